@@ -238,14 +238,47 @@ static void write_lags(struct metrics_page *p)
     write_each(p, lag_of);
 }
 
+/* Committed partitions of an existing topic whose end offset this node does not know. */
+static int64_t count_unmeasured(const struct metrics_page *p)
+{
+    int64_t count = 0, lag;
+
+    for (size_t i = 0; p->topic->image_at >= 0 && i < p->topic->count; i++) {
+        const struct metrics_position *at = &p->topic->at[i];
+
+        count += !at->of_other && at->offset >= 0 && !lag_of(p, at, &lag);
+    }
+    return count;
+}
+
+static void write_unmeasured(struct metrics_page *p)
+{
+    int64_t count = count_unmeasured(p);
+
+    if (count > 0) {
+        label_group_topic(p);
+        plain_series(p, count);
+    }
+}
+
+/* With unmeasured partitions, a topic's lag is a lower bound. That can raise an alert, but a bound of 0 would only mislead. */
 static void write_lag_sum(struct metrics_page *p)
 {
-    write_sum(p, lag_of);
+    bool lags = false;
+    int64_t lag;
+
+    for (size_t i = 0; i < p->topic->count && !lags; i++) {
+        lags = lag_of(p, &p->topic->at[i], &lag) && lag > 0;
+    }
+    if (lags || count_unmeasured(p) == 0) {
+        write_sum(p, lag_of);
+    }
 }
 
 static void write_lag_time(struct metrics_page *p)
 {
-    if (p->topic->lag_ms != LAG_TIME_UNKNOWN) {
+    if (p->topic->lag_ms >= 1000 ||
+        (p->topic->lag_ms != LAG_TIME_UNKNOWN && count_unmeasured(p) == 0)) {
         label_group_topic(p);
         plain_series(p, p->topic->lag_ms / 1000);
     }
@@ -339,6 +372,9 @@ static const struct family families[] = {
      TOPIC, write_fetched_records},
     {"weir_group_lag_seconds", "age of the oldest record that a group has not committed, by topic",
      GROUP_TOPIC, write_lag_time},
+    {"weir_group_unmeasured_partitions",
+     "committed partitions that the lag metrics of a group and topic leave out", GROUP_TOPIC,
+     write_unmeasured},
     {"kafka_consumergroup_members", "members of a group", GROUP, write_members},
     {"weir_group_generation", "generation (epoch) of a group; increases with every rebalance",
      GROUP, write_generation},

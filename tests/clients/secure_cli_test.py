@@ -14,6 +14,8 @@ from cli import (
     DENIED,
     NO_SERVER,
     NOT_FOUND,
+    OK,
+    PARTLY,
     REFUSED,
     USAGE,
     Running,
@@ -170,10 +172,10 @@ def a_user_with_few_rights_is_told_what_is_missing(node, folder):
     weir(node.at, "acl", "add", "bob", "--operation", "Describe", "--topic", "theirs")
     weir(node.at, "group", "seek", "watched", "--topic", "theirs", "--to", "1", "--yes", folder=folder)
     assert [row["topic"] for row in rows(None, "topic", "list", *bob)] == ["mine", "theirs"]
-    for allowed in ("health",), ("doctor",), ("topic", "describe", "mine"), ("offsets", "mine"), ("partition", "list"), ("consume", "mine", "-g", "bob", "-e"):
+    for allowed in ("health",), ("doctor",), ("offsets", "mine"), ("partition", "list"), ("consume", "mine", "-g", "bob", "-e"):
         weir(None, *allowed, *bob)
-    for partial in ("cluster", "health"), ("cluster", "status"):
-        assert "may not describe the cluster" in weir(None, *partial, *bob)[1]
+    for verb, status in ("health", PARTLY), ("status", OK):
+        assert "may not describe the cluster" in weir(None, "cluster", verb, *bob, expect=status)[1]
     assert [(g["group"], g["lag"]) for g in rows(None, "group", "list", *bob)] == [("bob", 0), ("watched", 1)]
     assert [(r["lag"], r["lag_ms"]) for r in rows(None, "group", "lag", "watched", "--interval", "0", *bob)] == [(1, None)]
     assert "may not see" in weir(None, "group", "lag", "long", *bob, expect=NOT_FOUND)[1]

@@ -63,7 +63,15 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
                         BYTES_ARG(name), m.topics.len);
     }
     *out = m.topics.at[0];
-    if (out->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+    bool is_absent = out->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if ((is_absent || out->error_code == KAFKA_INVALID_TOPIC_EXCEPTION) && c->embedding == NULL &&
+        cli_is_glob(name)) {
+        return cli_fail(c, is_absent ? CLI_NOT_FOUND : CLI_REFUSED,
+                        "%.*s: this command takes topic names, not patterns\n  list the matching "
+                        "names with: weir topic list %.*s -o name",
+                        BYTES_ARG(name), BYTES_ARG(cli_quoted(c->arena, name)));
+    }
+    if (is_absent) {
         return cli_fail(
             c, CLI_NOT_FOUND,
             "there is no topic %.*s\n"
@@ -249,8 +257,9 @@ static enum err ask_leader(struct client *c, struct arena *arena, struct cluster
     struct list_offsets_response rs;
     struct client_call call = {
         .broker = q[0].leader, .api = API_LIST_OFFSETS, .request = &rq, .response = &rs};
-    int16_t version = client_version(c, q[0].leader, API_LIST_OFFSETS);
+    int16_t version;
 
+    TRY(client_negotiate(c, q[0].leader, API_LIST_OFFSETS, &version));
     list_offsets_request_init(&rq);
     rq.replica_id = -1;
     rq.isolation_level = version >= 2 ? isolation : CLUSTER_READ_ALL;
@@ -281,8 +290,8 @@ static int32_t next_leader(const struct cluster_offset *q, int32_t count, int32_
     return at;
 }
 
-static enum err ask_leaders(struct client *c, struct arena *arena, struct cluster_offset *questions,
-                            int32_t count, int8_t isolation)
+enum err cluster_offsets_once(struct client *c, struct arena *arena,
+                              struct cluster_offset *questions, int32_t count, int8_t isolation)
 {
     enum err result = OK;
 
@@ -358,11 +367,11 @@ static void find_leaders(struct client *c, struct arena *arena, struct cluster_o
 enum err cluster_offsets(struct client *c, struct arena *arena, struct cluster_offset *questions,
                          int32_t count, int8_t isolation)
 {
-    enum err e = ask_leaders(c, arena, questions, count, isolation);
+    enum err e = cluster_offsets_once(c, arena, questions, count, isolation);
 
     while (!is_answered(questions, count) && client_settle(c)) {
         find_leaders(c, arena, questions, count);
-        e = ask_leaders(c, arena, questions, count, isolation);
+        e = cluster_offsets_once(c, arena, questions, count, isolation);
     }
     if (is_answered(questions, count)) {
         client_settled(c);
@@ -390,6 +399,21 @@ int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *an
                        found > TOLD_MAX ? " ..." : "");
     }
     return found;
+}
+
+int cluster_report_failed(const struct cli *c, const struct cluster_offset *answers, int32_t count)
+{
+    int failed = cluster_tell_leaderless(c, answers, count);
+
+    for (const struct cluster_offset *a = answers; a < answers + count; a++) {
+        if (a->error != KAFKA_NONE && a->error != KAFKA_LEADER_NOT_AVAILABLE) {
+            struct bytes what =
+                arena_format(c->arena, "%.*s[%d]", BYTES_ARG(a->topic), a->partition);
+            (void)cli_fail_kafka(c, what, a->error, BYTES_NULL);
+            failed++;
+        }
+    }
+    return failed;
 }
 
 int64_t cluster_record_count(struct cli *c, const struct metadata_response_topic *t)

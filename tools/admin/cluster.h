@@ -51,9 +51,14 @@ struct cluster_offset *cluster_offsets_of(struct arena *arena,
  * comes back. */
 enum err cluster_offsets(struct client *c, struct arena *arena, struct cluster_offset *questions,
                          int32_t count, int8_t isolation);
+/* The same without retries. */
+enum err cluster_offsets_once(struct client *c, struct arena *arena,
+                              struct cluster_offset *questions, int32_t count, int8_t isolation);
 /* Says in one line which partitions have no leader (LEADER_NOT_AVAILABLE), and what to do; returns how many. All are of one
  * topic. */
 int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *answers,
                             int32_t count);
+/* Reports every failed answer, which are all of one topic, and returns their number. */
+int cluster_report_failed(const struct cli *c, const struct cluster_offset *answers, int32_t count);
 /* The offsets that all partitions of a topic span; -1 if a partition does not answer. */
 int64_t cluster_record_count(struct cli *c, const struct metadata_response_topic *t);

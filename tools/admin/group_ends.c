@@ -219,7 +219,10 @@ static void take_end(const struct ends *e, struct group_offset *o, int64_t now_m
     const struct cluster_offset *q = &e->questions[o->place];
 
     o->leader = q->leader;
-    o->error = q->error;
+    /* The metadata has this partition, so a leader that does not know it is only behind. */
+    o->error = q->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? KAFKA_LEADER_NOT_AVAILABLE
+               : q->error != KAFKA_NONE                     ? q->error
+                                                            : o->commit_error;
     if (o->error != KAFKA_NONE || q->offset < 0) {
         return;
     }

@@ -54,6 +54,15 @@ static struct group_offset *add_offset(struct group_view_group *g, struct bytes 
     return o;
 }
 
+/* The partition stays in the view, so that its lag is unknown and not zero. */
+static void add_unreadable(struct group_view_group *g, struct bytes topic, int32_t partition,
+                           enum kafka_error error)
+{
+    struct group_offset *o = add_offset(g, topic, partition);
+
+    o->error = o->commit_error = error;
+}
+
 static int by_place(const void *a, const void *b)
 {
     const struct group_offset *x = a, *y = b;
@@ -95,7 +104,7 @@ static void end_offsets(struct group_view_group *g)
             continue;
         }
         const struct group_member *member = o->member != NULL ? o->member : last->member;
-        if (o->committed >= 0) {
+        if (o->committed >= 0 || o->commit_error != KAFKA_NONE) {
             *last = *o;
         }
         last->member = member;
@@ -120,7 +129,9 @@ static void take_commits(struct cli *c, struct group_view_group *g,
         const struct offset_fetch_response_group_topic *t = &from->topics.at[i];
         for (int32_t j = 0; j < t->partitions.len; j++) {
             const struct offset_fetch_response_group_partition *p = &t->partitions.at[j];
-            if (p->error_code == KAFKA_NONE && p->committed_offset >= 0) {
+            if (p->error_code != KAFKA_NONE) {
+                add_unreadable(g, t->name, p->partition_index, p->error_code);
+            } else if (p->committed_offset >= 0) {
                 struct group_offset *o = add_offset(g, t->name, p->partition_index);
                 o->committed = p->committed_offset;
                 o->metadata = p->metadata;
@@ -179,7 +190,9 @@ static void take_share_offsets(struct cli *c, struct group_view_group *g,
         const struct describe_share_group_offsets_response_topic *t = &from->topics.at[i];
         for (int32_t j = 0; j < t->partitions.len; j++) {
             const struct describe_share_group_offsets_response_partition *p = &t->partitions.at[j];
-            if (p->error_code == KAFKA_NONE && p->start_offset >= 0) {
+            if (p->error_code != KAFKA_NONE) {
+                add_unreadable(g, t->topic_name, p->partition_index, p->error_code);
+            } else if (p->start_offset >= 0) {
                 struct group_offset *o = add_offset(g, t->topic_name, p->partition_index);
                 o->committed = p->start_offset;
                 o->lag = p->lag;

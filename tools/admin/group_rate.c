@@ -24,6 +24,9 @@ double group_rate(const struct group_progress *p)
 
 const char *group_trend(const struct group_progress *p)
 {
+    if (p->unmeasured > 0) {
+        return NULL;
+    }
     if (p->lag == 0) {
         return p->uncommitted > 0 ? NULL : "caught up";
     }
@@ -40,7 +43,7 @@ const char *group_trend(const struct group_progress *p)
 
 int64_t group_done_in_ms(const struct group_progress *p)
 {
-    if (!p->compared || p->lag <= 0 || p->lag >= p->lag_before) {
+    if (!p->compared || p->unmeasured > 0 || p->lag <= 0 || p->lag >= p->lag_before) {
         return -1;
     }
     double ms =
@@ -51,6 +54,8 @@ int64_t group_done_in_ms(const struct group_progress *p)
 void group_progress_add(struct group_progress *sum, const struct group_progress *p)
 {
     sum->uncommitted += p->uncommitted;
+    sum->unmeasured += p->unmeasured;
+    sum->untimed += p->untimed;
     if (p->lag < 0) {
         return;
     }
@@ -86,12 +91,19 @@ struct bytes group_total_text(struct arena *arena, const struct group_progress *
     const char *trend = group_trend(sum);
     int64_t done_in_ms = group_done_in_ms(sum);
 
+    spaced(MAX(sum->lag, 0), number);
+    if (sum->unmeasured > 0) {
+        return arena_format(arena, "total unknown, %d partition%s not measured%s%s",
+                            sum->unmeasured, sum->unmeasured == 1 ? "" : "s",
+                            sum->lag > 0 ? ", at least " : "", sum->lag > 0 ? number : "");
+    }
     if (sum->lag < 0) {
         return arena_format(arena, "total unknown, nothing was committed");
     }
-    spaced(sum->lag, number);
     struct bytes text = arena_format(arena, "total %s", number);
-    if (sum->lag > 0 && sum->lag_time_ms >= 0) {
+    if (sum->untimed > 0) {
+        text = arena_format(arena, "%.*s, age unknown", BYTES_ARG(text));
+    } else if (sum->lag > 0 && sum->lag_time_ms >= 0) {
         duration_text(sum->lag_time_ms, span);
         text = arena_format(arena, "%.*s, %s behind", BYTES_ARG(text), span);
     }

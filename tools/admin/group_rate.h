@@ -10,6 +10,8 @@
 struct group_progress {
     int64_t lag, lag_time_ms; /* -1: unknown */
     int32_t uncommitted;      /* partitions with records of which nothing was committed */
+    int32_t unmeasured;       /* partitions whose lag is hidden by an error */
+    int32_t untimed;          /* partitions with unread records of unknown age */
     bool compared;            /* the fields below are known */
     int64_t lag_before;
     int64_t moved;    /* records consumed between the looks */
@@ -25,7 +27,7 @@ const char *group_trend(const struct group_progress *p);
 int64_t group_done_in_ms(const struct group_progress *p);
 /* A sum of none. */
 #define GROUP_PROGRESS_NONE ((struct group_progress){.lag = -1, .lag_time_ms = -1})
-/* Adds a partition to a sum: lags and moves add up, the oldest time counts, what is unknown is left out. */
+/* Adds a partition to a sum: lags and moves add up, the oldest time counts, what is unknown is only counted. */
 void group_progress_add(struct group_progress *sum, const struct group_progress *p);
 /* "total 1 240, 3.1 s behind, catching up, done in ~8 s, nothing committed in 2 partitions with records". BYTES_NULL: no memory. */
 struct bytes group_total_text(struct arena *arena, const struct group_progress *sum);

@@ -498,7 +498,7 @@ static void drop_untouched(struct group_view_group *g)
 
     for (int32_t i = 0; i < g->offset_count; i++) {
         const struct group_offset *o = &g->offsets[i];
-        if (o->committed >= 0 || o->member != NULL || o->lag > 0) {
+        if (o->committed >= 0 || o->member != NULL || o->lag > 0 || group_is_unmeasured(o)) {
             g->offsets[kept++] = *o;
         }
     }

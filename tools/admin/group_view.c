@@ -37,6 +37,27 @@ static enum group_type type_of(struct bytes name)
                          : GROUP_TYPE_UNKNOWN; /* brokers before 3.8 have no types */
 }
 
+bool group_is_unmeasured(const struct group_offset *o)
+{
+    return o->lag < 0 && o->error != KAFKA_NONE && o->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+           o->error != KAFKA_UNKNOWN_TOPIC_ID;
+}
+
+bool group_is_untimed(const struct group_offset *o)
+{
+    return o->lag > 0 && o->lag_time_ms < 0;
+}
+
+bool group_has_unmeasured(const struct group_view_group *g)
+{
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (group_is_unmeasured(&g->offsets[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int64_t group_lag(const struct group_view_group *g)
 {
     int64_t sum = -1;
@@ -46,7 +67,7 @@ int64_t group_lag(const struct group_view_group *g)
             sum = MAX(sum, 0) + g->offsets[i].lag;
         }
     }
-    return sum;
+    return group_has_unmeasured(g) ? -1 : sum;
 }
 
 int64_t group_lag_time_ms(const struct group_view_group *g)
@@ -54,6 +75,9 @@ int64_t group_lag_time_ms(const struct group_view_group *g)
     int64_t most = -1;
 
     for (int32_t i = 0; i < g->offset_count; i++) {
+        if (group_is_unmeasured(&g->offsets[i]) || group_is_untimed(&g->offsets[i])) {
+            return -1;
+        }
         most = MAX(most, g->offsets[i].lag_time_ms);
     }
     return most;
@@ -150,9 +174,23 @@ static void chosen_deinit(struct chosen *by)
     }
 }
 
-static void tell_missing(struct cli *c, struct bytes name, uint32_t parts)
+static bool may_lack_groups(const struct group_view *v)
 {
-    if ((parts & GROUP_VIEW_QUIET) == 0) {
+    return v->homeless || v->unsettled;
+}
+
+static void tell_missing(struct cli *c, const struct group_view *v, struct bytes name,
+                         uint32_t parts)
+{
+    if ((parts & GROUP_VIEW_QUIET) != 0) {
+        return;
+    }
+    if (may_lack_groups(v)) {
+        (void)cli_fail(
+            c, CLI_REFUSED,
+            "cannot tell whether the group %.*s exists, because a coordinator is unavailable",
+            BYTES_ARG(name));
+    } else {
         (void)cli_fail(c, CLI_NOT_FOUND,
                        "there is no group %.*s\n"
                        "  list groups with 'weir group list'%s",
@@ -170,12 +208,12 @@ static int count_missing(struct cli *c, const struct chosen *by, const struct gr
 
     if (by->one.at != NULL && v->count == 0) {
         missing = 1;
-        tell_missing(c, by->one, parts);
+        tell_missing(c, v, by->one, parts);
     }
     for (int i = 0; by->one.at == NULL && i < c->argument_count; i++) {
         if (!by->matched[i] && !is_pattern(c, i)) {
             missing++;
-            tell_missing(c, c->arguments[i], parts);
+            tell_missing(c, v, c->arguments[i], parts);
         }
     }
     return missing;
@@ -441,7 +479,10 @@ int group_view_one(struct cli *c, struct bytes name, uint32_t parts, struct grou
 {
     int exit = load_view(&(struct loading){.cli = c, .one = name, .parts = parts}, out);
 
-    return exit == CLI_OK && out->count == 0 ? CLI_NOT_FOUND : exit;
+    if (exit != CLI_OK || out->count > 0) {
+        return exit;
+    }
+    return may_lack_groups(out) && (parts & GROUP_VIEW_QUIET) == 0 ? CLI_REFUSED : CLI_NOT_FOUND;
 }
 
 int group_view_tell(struct cli *c, const struct group_view *v, int *exit)
@@ -455,6 +496,11 @@ int group_view_tell(struct cli *c, const struct group_view *v, int *exit)
             c, CLI_REFUSED,
             "partitions of __consumer_offsets have no leader, so their groups are not shown\n"
             "  'weir cluster health' shows which nodes are down");
+    } else if (v->unsettled) {
+        failed++;
+        *exit = cli_fail(c, CLI_REFUSED,
+                         "a coordinator is still loading its groups, so some may be missing\n  try "
+                         "again, or wait longer with --timeout");
     }
     for (int32_t i = 0; i < v->count; i++) {
         if (v->groups[i].error != KAFKA_NONE) {

@@ -49,7 +49,8 @@ struct group_offset {
     int32_t leader;        /* CLIENT_ANY_BROKER: unknown */
     int32_t place;         /* numbers the partitions of a view in order, if the end is known */
     const struct group_member *member; /* NULL: nobody has it */
-    enum kafka_error error;            /* of the end */
+    enum kafka_error error;            /* of the end, or commit_error */
+    enum kafka_error commit_error;     /* why `committed` could not be read */
 };
 
 struct group_view_group {
@@ -96,10 +97,17 @@ int group_view_one(struct cli *c, struct bytes name, uint32_t parts, struct grou
 int group_view_tell(struct cli *c, const struct group_view *v, int *exit);
 
 const char *group_type_name(enum group_type t);
-int64_t group_lag(const struct group_view_group *g);         /* -1: no partition tells */
-int64_t group_lag_time_ms(const struct group_view_group *g); /* -1: unknown */
+int64_t group_lag(
+    const struct group_view_group *g); /* -1: nothing is committed, or a partition is unmeasured */
+int64_t
+group_lag_time_ms(const struct group_view_group *g); /* -1: the same, or an age is unknown */
 int32_t group_topic_count(const struct group_view_group *g);
 bool group_is_active(const struct group_view_group *g);
 /* Is there less in the partition than was committed? Its lag is told as 0. */
 bool group_is_past_end(const struct group_offset *o);
+/* Whether an error hides the partition's lag. A deleted topic has no lag to hide. */
+bool group_is_unmeasured(const struct group_offset *o);
+/* Whether the partition has unread records of unknown age. Valid after GROUP_VIEW_TIMES. */
+bool group_is_untimed(const struct group_offset *o);
+bool group_has_unmeasured(const struct group_view_group *g);
 int group_place_compare(const void *a, const void *b); /* struct group_place */

@@ -65,10 +65,13 @@ static bool query_cluster(struct cli *c, struct cluster_nodes *n)
     struct describe_cluster_response rs;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_CLUSTER, .request = &rq, .response = &rs};
+    int16_t version;
 
+    if (client_negotiate(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_CLUSTER, &version) != OK) {
+        return false;
+    }
     describe_cluster_request_init(&rq);
-    rq.include_fenced_brokers =
-        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_CLUSTER) >= FENCED_FROM;
+    rq.include_fenced_brokers = version >= FENCED_FROM;
     if (client_do(c->client, &call, c->arena) != OK || rs.error_code != KAFKA_NONE) {
         return false;
     }
@@ -260,8 +263,9 @@ static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
     for (int32_t i = 0; i < out->count; i++) {
         query_node(c, &out->at[i], with_sizes);
     }
-    bool has_describe_quorum =
-        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0;
+    int16_t version;
+    bool has_describe_quorum = client_negotiate(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM,
+                                                &version) != ERR_UNSUPPORTED;
     enum quorum_result answer = out->metadata.controller_id >= 0 && has_describe_quorum
                                     ? cluster_quorum(c, &out->quorum)
                                     : QUORUM_NO_LEADER;
@@ -270,9 +274,11 @@ static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
     out->has_controller =
         out->metadata.controller_id >= 0 && (!has_describe_quorum || answer != QUORUM_NO_LEADER);
     if (out->denied) {
-        (void)cli_fail(c, CLI_OK,
-                       "this user may not describe the cluster: the controller quorum, the disks "
-                       "and topics without rights are left out");
+        (void)cli_fail(
+            c, CLI_OK,
+            "this user may not describe the cluster, so the controller quorum, the disks, the "
+            "nodes' versions and topics without rights are unknown\n"
+            "  an administrator can grant Describe on the cluster with 'weir acl add'");
     }
     if (out->has_quorum) {
         take_times(out, &out->quorum.current_voters);

@@ -84,8 +84,13 @@ int cli_fail(const struct cli *c, int exit, const char *format, ...)
     va_start(args, format);
     int len = vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    for (char *at = text; *at != 0; at++) { /* names may contain terminal escapes */
-        *at = ((unsigned char)*at >= ' ' || *at == '\n') && *at != 0x7f ? *at : '?';
+    struct bytes all = bytes_of(text);
+    for (size_t i = 0; i < all.len;) { /* names may contain terminal escapes */
+        size_t plain = text[i] == '\n' ? 1 : cli_plain_len(bytes_slice(all, i, all.len));
+        if (plain == 0) {
+            text[i] = '?';
+        }
+        i += MAX(plain, 1);
     }
     (void)fprintf(cli_err(c), "weir: %s%s\n", text, len >= CLI_MESSAGE_BYTES ? "..." : "");
     return exit;
@@ -215,7 +220,9 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at)
     enum cli_option o = cli_option_find(name);
 
     if (o == CLI_OPT_COUNT_OF) {
-        return cli_fail(c, CLI_USAGE, "unknown option %.*s; see 'weir help'", BYTES_ARG(name));
+        const char *hint = cli_hint_for_option(name);
+        return cli_fail(c, CLI_USAGE, "unknown option %.*s; see 'weir help'%s%s", BYTES_ARG(name),
+                        hint[0] == 0 ? "" : "\n  ", hint);
     }
     if (len < text.len) {
         value = bytes_slice(text, equals >= 0 ? len + 1 : len, text.len);
@@ -319,10 +326,13 @@ static int check_options(struct cli *c)
         struct cli_value *v = &c->values[i];
         const struct cli_option_use *use = cli_command_option(c->command, v->name);
         if (use == NULL) {
-            return cli_fail(c, CLI_USAGE, "'weir %s%s%s' does not take %s; see 'weir help %s%s%s'",
-                            c->command->noun, space, c->command->verb,
-                            cli_options[v->option].names[0], c->command->noun, space,
-                            c->command->verb);
+            bool is_argument =
+                v->option == CLI_OPT_TOPIC && strstr(c->command->arguments, "TOPIC") != NULL;
+            return cli_fail(
+                c, CLI_USAGE, "'weir %s%s%s' does not take %s; see 'weir help %s%s%s'%s",
+                c->command->noun, space, c->command->verb, cli_options[v->option].names[0],
+                c->command->noun, space, c->command->verb,
+                is_argument ? "\n  give the topic as an argument" : "");
         }
         v->option = use->option; /* "-r" means different options to different commands */
     }
@@ -339,6 +349,8 @@ static int choose_format(struct cli *c)
     static const char *const names[] = {"table", "json", "jsonl", "csv", "name"};
     struct bytes format = cli_value(c, CLI_OPT_OUTPUT);
 
+    c->for_spreadsheet = bytes_equal(format, BYTES("spreadsheet"));
+    format = c->for_spreadsheet ? BYTES("csv") : format;
     c->format = CLI_TABLE;
     for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (bytes_equal(format, bytes_of(names[i]))) {
@@ -347,9 +359,10 @@ static int choose_format(struct cli *c)
         }
     }
     if (format.at != NULL && bytes_find(format, '%') < 0) {
-        return cli_fail(c, CLI_USAGE,
-                        "-o %.*s: use table, json, jsonl, csv, name or a pattern with %%",
-                        BYTES_ARG(format));
+        return cli_fail(
+            c, CLI_USAGE,
+            "-o %.*s: use table, json, jsonl, csv, spreadsheet, name or a pattern with %%",
+            BYTES_ARG(format));
     }
     if (format.at != NULL) {
         c->format = CLI_PATTERN;

@@ -75,6 +75,8 @@ struct cli {
     int value_count;
     enum cli_format format;
     struct bytes pattern; /* CLI_PATTERN */
+    bool for_spreadsheet; /* CLI_CSV: -o spreadsheet */
+    bool warned_of_formula;
     bool terminal_out, terminal_err, terminal_in;
     struct bytes profile; /* name of the connection profile in use; null: none */
     const struct client_setting
@@ -194,13 +196,18 @@ int cli_table_end_partly(struct cli_table *t, int done, int failed, int exit);
 /* Asks on a terminal; elsewhere --yes must have said it: CLI_OK to go on. `what` is a question without its mark. */
 int cli_confirm(const struct cli *c, const char *what);
 
-/* As a terminal may get it: control characters, and bytes that are not UTF-8, as "\x1b". */
+/* As a terminal may get it: control characters, direction overrides, and bytes that are not UTF-8, as "\x1b". */
 struct bytes cli_plain(struct arena *arena, struct bytes text);
 /* As a shell takes it for one word. */
 struct bytes cli_quoted(struct arena *arena, struct bytes text);
 
-/* One cell of CSV on standard output, quoted if need be. */
-void cli_print_csv_cell(struct bytes text);
+/* Bytes of the first character if a terminal may get it as it is, else 0. `text` must not be empty. */
+size_t cli_plain_len(struct bytes text);
+
+/* CSV on standard output. Call cli_print_csv_begin() before the header line. */
+void cli_print_csv_begin(const struct cli *c);
+/* One cell of text: exact for -o csv, and harmless to open for -o spreadsheet. */
+void cli_print_csv_cell(struct cli *c, struct bytes text);
 
 /* ---- positions ---- */
 

@@ -37,6 +37,40 @@ struct bytes cli_bootstrap(const struct cli *c)
     return from_environment != NULL ? bytes_of(from_environment) : BYTES("localhost:9092");
 }
 
+static bool is_scheme(struct bytes scheme, const char *one, const char *other)
+{
+    return bytes_equal_ignoring_case(scheme, bytes_of(one)) ||
+           bytes_equal_ignoring_case(scheme, bytes_of(other));
+}
+
+/* The prefix of "SSL://host:port" selects nothing. If the settings give less security than it names, nothing is sent. */
+static int check_schemes(const struct cli *c)
+{
+    for (struct bytes rest = cli_bootstrap(c); rest.len > 0;) {
+        ptrdiff_t comma = bytes_find(rest, ',');
+        size_t len = comma < 0 ? rest.len : (size_t)comma;
+        struct bytes given = bytes_trim(bytes_slice(rest, 0, len)), address = given;
+        struct bytes scheme = client_take_scheme(&address);
+        bool tls = is_scheme(scheme, "SSL", "SASL_SSL") || is_scheme(scheme, "TLS", "kafka+ssl");
+        bool sasl = is_scheme(scheme, "SASL_PLAINTEXT", "SASL_SSL");
+
+        if (is_scheme(scheme, "http", "https")) {
+            return cli_fail(c, CLI_USAGE, "%.*s is a URL; give HOST:PORT of a Kafka listener",
+                            BYTES_ARG(given));
+        }
+        if ((tls && c->security.tls == NULL) || (sasl && c->security.sasl == NULL)) {
+            return cli_fail(
+                c, CLI_USAGE,
+                "%.*s: a prefix does not turn on TLS or a login; security.protocol does\n"
+                "  use --command-config FILE, or 'weir profile create NAME -b %.*s%s%s'",
+                BYTES_ARG(given), BYTES_ARG(address), tls ? " --tls" : "",
+                sasl ? " --user USER" : "");
+        }
+        rest = bytes_slice(rest, len + 1, rest.len);
+    }
+    return CLI_OK;
+}
+
 int cli_client_options(struct cli *c, struct client_options *out)
 {
     struct bytes id = client_settings_get(c, "client.id");
@@ -49,7 +83,7 @@ int cli_client_options(struct cli *c, struct client_options *out)
                                    .is_stopped = env_linux_stop_asked,
                                    .security = c->security,
                                    .refusal = &c->refusal};
-    return exit;
+    return exit == CLI_OK ? check_schemes(c) : exit;
 }
 
 static int connect_embedded(struct cli *c, int64_t timeout_ms)

@@ -32,6 +32,8 @@ const struct cli_option_use *cli_command_option(const struct cli_command *comman
 const struct cli_command *cli_command_find(struct bytes noun, struct bytes verb);
 /* Says which verbs the noun has, or that there is no such noun; returns CLI_USAGE. */
 int cli_fail_unknown(const struct cli *c, struct bytes noun);
+/* What to use instead of an option of Kafka's scripts; "" if there is no advice. */
+const char *cli_hint_for_option(struct bytes name);
 void cli_help_all(const struct cli *c);
 /* The commands of a noun; false when there are none. */
 bool cli_help_noun(struct bytes noun);

@@ -143,14 +143,23 @@ static bool stands_right(enum cli_column_kind kind)
     return kind == CLI_NUMBER || kind == CLI_DURATION || kind == CLI_SIZE;
 }
 
-/* Bytes of the character at the start that may be shown as they are; 0: the first byte is to be written out. */
-static size_t plain_len(struct bytes text)
+/* U+202A to U+202E and U+2066 to U+2069 change the direction of the text after them. */
+static bool is_direction_override(struct bytes character)
+{
+    const uint8_t *at = character.at;
+
+    return character.len == 3 && at[0] == 0xe2 &&
+           ((at[1] == 0x80 && at[2] >= 0xaa && at[2] <= 0xae) ||
+            (at[1] == 0x81 && at[2] >= 0xa6 && at[2] <= 0xa9));
+}
+
+size_t cli_plain_len(struct bytes text)
 {
     size_t len = text_character(text);
     bool control = text.at[0] < 0x20 || text.at[0] == 0x7f ||
                    (len == 2 && text.at[0] == 0xc2 && text.at[1] < 0xa0);
 
-    return control ? 0 : len;
+    return control || is_direction_override(bytes_slice(text, 0, len)) ? 0 : len;
 }
 
 struct bytes cli_plain(struct arena *arena, struct bytes text)
@@ -159,7 +168,7 @@ struct bytes cli_plain(struct arena *arena, struct bytes text)
     size_t odd = 0;
 
     for (size_t i = 0, len; i < text.len; i += MAX(len, 1)) {
-        len = plain_len(bytes_slice(text, i, text.len));
+        len = cli_plain_len(bytes_slice(text, i, text.len));
         odd += len == 0;
     }
     char *out = odd == 0 ? NULL : ARENA_ARRAY(arena, char, text.len + odd * (WRITTEN_OUT - 1) + 1);
@@ -168,7 +177,7 @@ struct bytes cli_plain(struct arena *arena, struct bytes text)
     }
     size_t end = 0;
     for (size_t i = 0, len; i < text.len; i += MAX(len, 1)) {
-        len = plain_len(bytes_slice(text, i, text.len));
+        len = cli_plain_len(bytes_slice(text, i, text.len));
         if (len == 0) {
             end += (size_t)snprintf(out + end, WRITTEN_OUT + 1, "\\x%02x", text.at[i]);
         } else {
@@ -292,33 +301,16 @@ struct bytes cli_quoted(struct arena *arena, struct bytes text)
     return (struct bytes){out, end};
 }
 
-void cli_print_csv_cell(struct bytes text)
-{
-    bool quote = false;
-
-    for (size_t i = 0; i < text.len; i++) {
-        quote = quote || text.at[i] == ',' || text.at[i] == '"' || text.at[i] == '\n' ||
-                text.at[i] == '\r';
-    }
-    if (!quote) {
-        put(stdout, text);
-        return;
-    }
-    (void)putchar('"');
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] == '"') {
-            (void)putchar('"');
-        }
-        (void)putchar(text.at[i]);
-    }
-    (void)putchar('"');
-}
-
 static void print_csv_line(const struct cli_table *t, const struct row *r)
 {
     for (int i = 0; i < t->column_count; i++) {
         (void)fputs(i == 0 ? "" : ",", stdout);
-        cli_print_csv_cell(r == NULL ? bytes_of(t->columns[i].key) : r->cells[i].text);
+        enum cli_column_kind kind = t->columns[i].kind;
+        if (r != NULL && kind != CLI_TEXT && kind != CLI_NUMBERS) {
+            put(stdout, r->cells[i].text); /* a negative number is not a formula */
+        } else {
+            cli_print_csv_cell(t->cli, r == NULL ? bytes_of(t->columns[i].key) : r->cells[i].text);
+        }
     }
     (void)fputs("\r\n", stdout);
 }
@@ -336,6 +328,7 @@ static void print_head(const struct cli_table *t)
         (void)putchar('[');
         break;
     case CLI_CSV:
+        cli_print_csv_begin(t->cli);
         print_csv_line(t, NULL);
         break;
     case CLI_JSONL:

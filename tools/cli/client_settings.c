@@ -108,6 +108,40 @@ bool client_setting_is_secret(struct bytes name)
            is_among(client_setting_name(name), names, COUNT_OF(names));
 }
 
+bool client_setting_is_path(struct bytes name)
+{
+    static const char *const names[] = {"ssl.keystore.location", "ssl.key.location",
+                                        "ssl.truststore.location", "ssl.crl.location",
+                                        "sasl.kerberos.keytab"};
+
+    return is_among(client_setting_name(name), names, COUNT_OF(names));
+}
+
+bool client_setting_may_be_shown(struct bytes name, struct bytes value)
+{
+    static const char *const sasl_names[] = {"sasl.mechanism",
+                                             "sasl.username",
+                                             "sasl.kerberos.service.name",
+                                             "sasl.kerberos.principal",
+                                             "sasl.kerberos.keytab",
+                                             "sasl.oauthbearer.client.credentials.client.id",
+                                             "sasl.oauthbearer.scope",
+                                             "sasl.oauthbearer.header.urlencode",
+                                             "sasl.login.connect.timeout.ms",
+                                             "sasl.login.read.timeout.ms"};
+
+    name = client_setting_name(name);
+    if (bytes_equal(name, BYTES("sasl.oauthbearer.token.endpoint.url"))) {
+        return !contains(value, "@") &&
+               !contains(value, "?"); /* credentials, or a query with a key */
+    }
+    if (bytes_starts_with(name, BYTES("sasl."))) {
+        return is_among(name, sasl_names, COUNT_OF(sasl_names));
+    }
+    return client_setting_is_known(name) && !client_setting_is_secret(name) &&
+           !contains(value, "PRIVATE KEY");
+}
+
 /* ---- collecting ---- */
 
 enum err client_settings_add(struct cli *c, struct bytes name, struct bytes value)
@@ -132,6 +166,16 @@ struct bytes client_settings_get(const struct cli *c, const char *name)
         s = s->next;
     }
     return s == NULL ? BYTES_NULL : s->value;
+}
+
+bool client_setting_is_in_force(const struct cli *c, const struct client_setting *setting)
+{
+    const struct client_setting *s = c->settings;
+
+    while (s != setting && !bytes_equal(s->name, setting->name)) {
+        s = s->next;
+    }
+    return s == setting;
 }
 
 static enum err take_property(struct cli *c, struct bytes name, struct bytes value)

@@ -20,6 +20,10 @@ struct bytes client_setting_name(struct bytes name);
 /* Whether the command line reads or knowingly ignores a setting of this name. */
 bool client_setting_is_known(struct bytes name);
 bool client_setting_is_secret(struct bytes name);
+/* Whether the value names a file or a directory. */
+bool client_setting_is_path(struct bytes name);
+/* Whether the value is certainly no secret. False for unknown names, because a misspelled one may hold a password. */
+bool client_setting_may_be_shown(struct bytes name, struct bytes value);
 
 /* Adds to c->settings. ERR_NOMEM. */
 enum err client_settings_add(struct cli *c, struct bytes name, struct bytes value);
@@ -28,6 +32,8 @@ enum err client_settings_add(struct cli *c, struct bytes name, struct bytes valu
 int client_settings_read(struct cli *c, struct bytes path);
 /* Returns BYTES_NULL if the setting is not set. */
 struct bytes client_settings_get(const struct cli *c, const char *name);
+/* False if a newer setting of the same name overrides this one. */
+bool client_setting_is_in_force(const struct cli *c, const struct client_setting *setting);
 
 /* Fills c->security, once: loads certificates and credentials. Prints its errors and returns an exit code. */
 int client_settings_secure(struct cli *c);

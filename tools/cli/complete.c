@@ -241,8 +241,9 @@ static void offer_value(struct cli *c, const struct line *l)
 {
     static const struct {
         enum cli_option option;
-        const char *values[6];
-    } fixed[] = {{CLI_OPT_OUTPUT, {"table", "json", "jsonl", "csv", "name"}},
+        const char *values[7];
+    } fixed[] = {{CLI_OPT_OUTPUT, {"table", "json", "jsonl", "csv", "name", "spreadsheet"}},
+                 {CLI_OPT_PARTITIONER, {"murmur2", "crc32", "fnv1a"}},
                  {CLI_OPT_CODEC, {"none", "gzip", "snappy", "lz4", "zstd"}},
                  {CLI_OPT_ACKS, {"all", "1", "0"}},
                  {CLI_OPT_INPUT, {"lines", "jsonl"}},
@@ -255,9 +256,9 @@ static void offer_value(struct cli *c, const struct line *l)
             offer(l, fixed[i].values[n]);
         }
     }
-    if (l->waiting == CLI_OPT_TOPIC) {
+    if (l->waiting == CLI_OPT_TOPIC || l->waiting == CLI_OPT_LIKE) {
         offer_topics(c, l);
-    } else if (l->waiting == CLI_OPT_GROUP) {
+    } else if (l->waiting == CLI_OPT_GROUP || l->waiting == CLI_OPT_TO_GROUP) {
         offer_groups(c, l);
     } else if (l->waiting == CLI_OPT_PROFILE) {
         offer_profiles(c, l);

@@ -21,6 +21,7 @@ enum {
     API_KEYS_MAX = 128,
     BOOTSTRAP_MAX = 16,
     DEFAULT_PORT = 9092,
+    METADATA_WITH_CREATION_FLAG = 4,
     RETRY_FIRST_MS = 20,
     RETRY_DOUBLINGS = 5,
     SETTLE_LOOKS_MAX = 9, /* 3 s */
@@ -398,15 +399,20 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
     return e;
 }
 
-int16_t client_version(struct client *c, int32_t broker, int16_t api)
+enum err client_negotiate(struct client *c, int32_t broker, int16_t api, int16_t *out)
 {
     struct client_connection *conn;
-    int16_t version = -1;
 
-    if (connect_broker(c, broker, &conn) != OK ||
-        choose_version(conn, api_find(api), 0, &version) != OK) {
-        return -1;
-    }
+    *out = -1;
+    TRY(connect_broker(c, broker, &conn));
+    return choose_version(conn, api_find(api), 0, out);
+}
+
+int16_t client_version(struct client *c, int32_t broker, int16_t api)
+{
+    int16_t version;
+
+    (void)client_negotiate(c, broker, api, &version);
     return version;
 }
 
@@ -448,19 +454,19 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
     struct metadata_request rq;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_METADATA, .request = &rq, .response = out};
+    int16_t version;
 
+    note_refusal(c, KAFKA_NONE);
+    TRY(client_negotiate(c, CLIENT_ANY_BROKER, API_METADATA, &version));
     metadata_request_init(&rq);
-    rq.allow_auto_topic_creation = c->creates;
+    /* Older versions cannot forbid it. */
+    rq.allow_auto_topic_creation = c->creates || version < METADATA_WITH_CREATION_FLAG;
     rq.topics.len = -1;
     if (names != NULL) {
         rq.topics = metadata_request_topics_new(arena, name_count);
         for (int32_t i = 0; i < rq.topics.len; i++) {
             rq.topics.at[i].name = names[i];
         }
-    }
-    /* Below 4 a broker would create the topics. */
-    if (client_version(c, CLIENT_ANY_BROKER, API_METADATA) < 4) {
-        rq.allow_auto_topic_creation = true;
     }
     TRY(client_do(c, &call, arena));
     for (int32_t i = 0; i < out->brokers.len; i++) {
@@ -516,8 +522,22 @@ enum err client_refused(struct client *c, const char *what, enum kafka_error err
 
 /* ---- life ---- */
 
+struct bytes client_take_scheme(struct bytes *address)
+{
+    ptrdiff_t colon = bytes_find(*address, ':');
+    struct bytes scheme = bytes_slice(*address, 0, (size_t)MAX(colon, 0));
+    struct bytes rest = bytes_slice(*address, scheme.len, address->len);
+
+    if (!bytes_starts_with(rest, BYTES("://"))) {
+        return BYTES("");
+    }
+    *address = bytes_slice(rest, BYTES("://").len, rest.len);
+    return scheme;
+}
+
 static enum err parse_address(struct bytes text, struct env_endpoint *out)
 {
+    (void)client_take_scheme(&text);
     size_t colon = text.len;
     int64_t port = DEFAULT_PORT;
 

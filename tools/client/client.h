@@ -44,6 +44,9 @@ struct client_options {
 
 enum { CLIENT_ANY_BROKER = -1, CLIENT_RESPONSE_BYTES_MAX = 128 << 20 };
 
+/* Removes a leading "NAME://" from one address and returns NAME; empty if there is none. Connections ignore that prefix, as in
+ * Kafka's clients. */
+struct bytes client_take_scheme(struct bytes *address);
 /* Is this a well-formed value for client_options.bootstrap? ERR_USAGE. */
 enum err client_check_bootstrap(struct bytes bootstrap);
 /* Connects. ERR_CLOSED: nobody answers at any address; the crumb says which were tried. */
@@ -89,7 +92,10 @@ struct client_call {
 /* Sends and waits. ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
  * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
-/* The version that client_do() would speak, -1: none. For requests that look different by version. */
+/* Connects, and sets *out to the version that client_do() will use. Call it before building a request that differs by version, and
+ * send nothing if it fails: client_do() would connect again and use another version. Errors as client_do(); *out is then -1. */
+enum err client_negotiate(struct client *c, int32_t broker, int16_t api, int16_t *out);
+/* The same version, to test for a feature. -1: the API is unsupported, or the broker is unreachable. */
 int16_t client_version(struct client *c, int32_t broker, int16_t api);
 
 /* Whether client_metadata() lets the broker create a topic that is asked for by name; at first it does not. */

@@ -108,8 +108,9 @@ static enum err fetch(struct consumer *c, int32_t leader)
                                .version_max = has_id ? 0 : VERSION_WITH_ID - 1,
                                .request = &rq,
                                .response = &c->response};
-    int16_t version = client_version(c->options.client, leader, API_FETCH);
+    int16_t version;
 
+    TRY(client_negotiate(c->options.client, leader, API_FETCH, &version));
     arena_reset(&c->arena);
     fetch_request_init(&rq);
     rq.max_wait_ms = c->wait_ms > 0 ? c->wait_ms : CONSUMER_WAIT_MS;

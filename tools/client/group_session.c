@@ -64,8 +64,10 @@ static enum err query_coordinator(struct client *c, struct arena *arena, struct 
     struct find_coordinator_request rq;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_FIND_COORDINATOR, .request = &rq, .response = rs};
-    bool many = client_version(c, CLIENT_ANY_BROKER, API_FIND_COORDINATOR) >= FIND_MANY_FIRST;
+    int16_t version;
 
+    TRY(client_negotiate(c, CLIENT_ANY_BROKER, API_FIND_COORDINATOR, &version));
+    bool many = version >= FIND_MANY_FIRST;
     find_coordinator_request_init(&rq);
     if (many) {
         rq.coordinator_keys = (struct string_array){&group, 1};
@@ -299,11 +301,13 @@ enum err group_session_offsets(struct group_session *s, struct arena *arena,
                                .version_max = OFFSET_FETCH_STABLE,
                                .request = &rq,
                                .response = &rs};
+    int16_t version;
 
+    /* Any broker, because the coordinator may have just failed. */
+    TRY(client_negotiate(s->client, CLIENT_ANY_BROKER, API_OFFSET_FETCH, &version));
     offset_fetch_request_init(&rq);
     rq.group_id = s->group;
-    rq.require_stable =
-        client_version(s->client, s->coordinator, API_OFFSET_FETCH) >= OFFSET_FETCH_STABLE;
+    rq.require_stable = version >= OFFSET_FETCH_STABLE;
     rq.topics = offset_fetch_request_topics_new(arena, assigned->len);
     for (int32_t i = 0; i < rq.topics.len; i++) {
         rq.topics.at[i].name = assigned->at[i].topic;

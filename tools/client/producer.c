@@ -243,12 +243,15 @@ static enum err send_to(struct producer *p, int32_t leader, bool *again)
                                .request = &rq,
                                .response = &rs,
                                .no_response = p->options.acks == 0};
-    int16_t version = client_version(p->client, leader, API_PRODUCE);
+    int16_t version;
+    enum err e = client_negotiate(p->client, leader, API_PRODUCE, &version);
 
     if (call.version_max > 0) {
         version = MIN(version, call.version_max);
     }
-    TRY(make_request(p, leader, version, &rq));
+    TRY(make_request(p, leader, version,
+                     &rq)); /* marks the leader's partitions as tried in this round */
+    TRY(e);
     TRY(client_do(p->client, &call, &p->arena));
     if (!call.no_response) {
         *again = take_answers(p, &rs) || *again;
@@ -387,7 +390,7 @@ static int32_t partition_for(struct producer *p, const struct producer_record *r
     if (r->partition != PRODUCER_PARTITION_BY_KEY) {
         return r->partition;
     }
-    return r->key.at != NULL ? murmur2_partition(r->key, p->part_count) : p->sticky;
+    return r->key.at != NULL ? p->options.partitioner(r->key, p->part_count) : p->sticky;
 }
 
 static void choose_sticky(struct producer *p)
@@ -470,6 +473,8 @@ enum err producer_new(const struct producer_options *options, struct producer **
         return fail(ERR_NOMEM, "out of memory for a producer");
     }
     p->options = *options;
+    p->options.partitioner =
+        options->partitioner != NULL ? options->partitioner : murmur2_partition;
     p->client = options->client;
     p->compression_level = codec_level_default(options->codec);
     p->producer_id = BATCH_NO_PRODUCER_ID;

@@ -11,6 +11,7 @@
 #include "schema/errors.h"
 #include "schema/metadata.h"
 #include "tools/client/client.h"
+#include "tools/client/partitioner.h"
 
 enum { PRODUCER_ACKS_ALL = -1, PRODUCER_PARTITION_BY_KEY = -1 };
 
@@ -20,7 +21,8 @@ struct producer_options {
     const struct metadata_response_topic *topic; /* partitions in order of their numbers; stays */
     int16_t acks;
     enum codec codec;
-    bool stops_at_failure; /* a refusal also fails the later pending records of its partition */
+    partitioner *partitioner; /* NULL: murmur2 */
+    bool stops_at_failure;    /* a refusal also fails the later pending records of its partition */
     /* A batch was stored; offset -1: unknown (acks=0, or a repetition that the broker had). */
     void (*on_sent)(void *context, int32_t partition, int64_t offset, int32_t count);
     void *context;

@@ -1,6 +1,7 @@
 /* tools/commands/cmd_cluster.c: `weir cluster status` shows the nodes, `weir cluster health` what is wrong and what to do.
  *
- * FORMAT   health exits with status 7 when something is wrong. Its checks are in tools/admin/health.h.
+ * FORMAT   health exits with status 7 when something is wrong, and otherwise with 6 if the user may not run every check.
+ *          Its checks are in tools/admin/health.h.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -131,7 +132,7 @@ int command_cluster_status(struct cli *c)
         cli_cell(t, role == NULL ? BYTES_NULL : bytes_of(role));
         cli_cell_number(t, at->leads);
         cli_cell_number(t, at->replicas);
-        cli_cell_number(t, at->behind);
+        cell_known(t, n.denied && at->behind == 0 ? -1 : at->behind);
         cell_known(t, at->bytes);
         cell_known(t, at->disk_free);
         cli_cell(t, at->version.len > 0 ? at->version : BYTES("unknown"));
@@ -155,9 +156,12 @@ int command_cluster_health(struct cli *c)
     health_check_partitions(&f, &n);
     health_check_placement(&f, &n);
     tls_health_check(&f, &n);
-    if (f.wrong == 0 && f.table == NULL) {
+    if (f.wrong == 0 && f.table == NULL && n.denied) {
+        (void)puts("unknown: no problem was found, but some checks could not run");
+    } else if (f.wrong == 0 && f.table == NULL) {
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",
                      n.metadata.topics.len, n.metadata.topics.len == 1 ? "" : "s");
     }
-    return findings_end(&f);
+    exit = findings_end(&f);
+    return exit == CLI_OK && n.denied ? CLI_PARTLY : exit;
 }

@@ -50,9 +50,10 @@ static bool is_caught_up(const struct consume *k)
     return true;
 }
 
-static void begin_round(struct loop *l)
+static int begin_round(struct loop *l)
 {
     struct consume *k = l->consume;
+    bool found = false;
 
     l->current = k->sources;
     l->open = 0;
@@ -61,9 +62,15 @@ static void begin_round(struct loop *l)
     }
     l->done = (l->open == 0 && k->has_to) ||
               (k->idle_ms >= 0 && idle_ms(l) >= k->idle_ms && is_caught_up(k));
-    if (l->open == 0 && !l->done) {
+    if (l->done || (!k->has_started && consume_waiting_count(k) > 0)) {
+        int exit = consume_finish_waiting(k, &found);
+        l->done = !found;
+        return exit;
+    }
+    if (l->open == 0) {
         (void)client_wait(k->cli->client, ROUND_WAIT_MS_MAX);
     }
+    return CLI_OK;
 }
 
 static bool is_maintenance_due(const struct loop *l)
@@ -80,6 +87,7 @@ static int maintain(struct loop *l)
                : check_topics     ? consume_update_sources(k, false)
                                   : CLI_OK;
 
+    exit = exit == CLI_OK ? consume_retry_waiting(k) : exit;
     l->maintained_us = env_now_us(k->cli->env);
     l->checked_us = check_topics ? l->maintained_us : l->checked_us;
     if (rejoined) {
@@ -95,7 +103,7 @@ static int read_source(struct loop *l)
     struct consume *k = l->consume;
     struct consume_source *s = l->current;
     struct consumed record;
-    int64_t count = k->count, round_ms = MIN(idle_ms(l) / IDLE_PER_WAIT, ROUND_WAIT_MS_MAX);
+    int64_t count = k->read_count, round_ms = MIN(idle_ms(l) / IDLE_PER_WAIT, ROUND_WAIT_MS_MAX);
     enum err e;
 
     topic_reader_set_wait(s->reader, (int32_t)MAX(round_ms / MAX(l->open, 1), 1));
@@ -104,7 +112,7 @@ static int read_source(struct loop *l)
         e = e == OK ? consume_print(k, s->topic, &record) : e;
     } while (e == OK && k->count != k->count_max && !ferror(stdout) && !env_linux_stop_asked() &&
              !is_maintenance_due(l));
-    l->active_us = k->count > count ? env_now_us(k->cli->env) : l->active_us;
+    l->active_us = k->read_count > count ? env_now_us(k->cli->env) : l->active_us;
     if (e == OK || env_linux_stop_asked()) {
         return CLI_OK;
     }
@@ -132,7 +140,7 @@ static int read_all(struct consume *k)
         } else if (is_maintenance_due(&l)) {
             exit = maintain(&l);
         } else if (l.current == NULL) {
-            begin_round(&l);
+            exit = begin_round(&l);
         } else if (l.current->reader == NULL) {
             l.current = l.current->next;
         } else {
@@ -230,9 +238,9 @@ static int check_combinations(const struct cli *c)
         return cli_fail(c, CLI_USAGE, "--group: the name must not be empty");
     }
     if (c->format == CLI_NAME || (c->format == CLI_TABLE && cli_has(c, CLI_OPT_OUTPUT))) {
-        return cli_fail(
-            c, CLI_USAGE,
-            "records are printed as json, jsonl, csv or by a pattern like '%%o %%v\\n'");
+        return cli_fail(c, CLI_USAGE,
+                        "records are printed as json, jsonl, csv, spreadsheet or by a pattern like "
+                        "'%%o %%v\\n'");
     }
     if (c->format == CLI_PATTERN && record_pattern_check(c->pattern) != OK) {
         return cli_fail(c, CLI_USAGE, "-o %.*s: %s", BYTES_ARG(c->pattern), err_reason());
@@ -260,6 +268,7 @@ static int take_options(struct consume *k)
     }
     int exit = check_combinations(c);
     exit = exit == CLI_OK ? take_isolation(k) : exit;
+    exit = exit == CLI_OK ? consume_filter_init(k) : exit;
     return exit == CLI_OK ? take_regexes(k) : exit;
 }
 
@@ -282,6 +291,7 @@ int command_consume(struct cli *c)
         arena_deinit(&k.scratch);
         arena_deinit(&k.source_arena);
     }
+    consume_filter_deinit(&k);
     for (int i = 0; i < k.regex_count; i++) {
         regfree(&k.regexes[i]);
     }

@@ -36,6 +36,7 @@ static void check_given(struct doctor *d, struct bytes address)
     struct finding one = {.check = "connect", .wrong = e != OK, .advice = BYTES_NULL};
 
     d->given++;
+    (void)client_take_scheme(&address);
     if (e == OK) {
         client_free(client);
         one.what = arena_format(c->arena, "%.*s answers", BYTES_ARG(address));

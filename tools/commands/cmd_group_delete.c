@@ -183,24 +183,41 @@ static int delete_topics(struct cli *c, const struct group_view *v, int failed, 
 
 /* ---- the command ---- */
 
+/* Without a name, or with an empty regular expression, the view would have every group. */
+static int check_selection(const struct cli *c)
+{
+    struct bytes regex;
+    bool is_valid = c->argument_count > 0 || cli_has(c, CLI_OPT_REGEX);
+
+    for (int i = 0; cli_value_at(c, CLI_OPT_REGEX, i, &regex); i++) {
+        is_valid = is_valid && regex.len > 0;
+    }
+    return is_valid ? CLI_OK
+                    : cli_fail(c, CLI_USAGE,
+                               "usage: weir group delete GROUP..., or weir group delete -r REGEX\n "
+                               " for example: %s",
+                               c->command->examples[0]);
+}
+
 int command_group_delete(struct cli *c)
 {
     struct group_view v;
-    int exit = cli_connect(c);
+    int exit = check_selection(c);
 
+    exit = exit == CLI_OK ? cli_connect(c) : exit;
     exit = exit == CLI_OK ? group_view_load(c, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS, &v) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
     int failed = group_view_tell(c, &v, &exit);
     if (v.count == 0) {
-        return exit;
+        return failed > 0 ? exit : cli_fail(c, CLI_OK, "no group matches, so nothing was deleted");
     }
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         print_plan(c, &v, stdout);
         return failed > 0 ? CLI_PARTLY : CLI_OK;
     }
-    if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
+    if (!cli_has(c, CLI_OPT_YES)) {
         print_plan(c, &v, stderr);
     }
     int confirmed =

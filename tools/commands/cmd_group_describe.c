@@ -7,6 +7,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "tools/admin/group_text.h"
+#include "tools/admin/group_unknown.h"
 #include "tools/records/json_text.h"
 
 #include <stdio.h>
@@ -249,6 +250,10 @@ int command_group_describe(struct cli *c)
         return exit;
     }
     end = c->format == CLI_CSV || c->format == CLI_NAME ? print_names(c, &v) : print_all(c, &v);
+    if (c->format != CLI_NAME) {
+        failed += group_report_unmeasured(c, v.groups, v.count);
+        (void)group_report_untimed(c, v.groups, v.count);
+    }
     return end == CLI_OK && failed > 0 ? CLI_PARTLY : end;
 }
 

@@ -7,13 +7,16 @@
  *          The last line, for eyes only, sums it up.
  * OWNER    A round's memory is an arena of its own, kept until the next round was compared with it.
  * FAILURE  A group whose offsets cannot be had is told, and makes the exit code 6. With --fail-if only rows that meet the
- *          condition are printed, and the exit code is 7 if there are any; --watch ends then.
+ *          condition are printed, and the exit code is 7 if there are any; --watch ends then. Otherwise it is 6 if a lag, or
+ *          what the condition tests, could not be measured.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
 #include "tools/admin/group_rate.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/group_unknown.h"
+#include "tools/admin/nodes.h"
 
 #include <stdio.h>
 
@@ -35,6 +38,7 @@ struct lag {
     bool compared; /* there is one before */
     struct group_progress sum;
     int32_t matched;
+    int32_t unrated; /* partitions that were unmeasured in the sample before */
 };
 
 static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
@@ -81,7 +85,9 @@ static struct group_progress progress_of(const struct lag *l, const struct group
 {
     struct group_progress p = {.lag = now->lag,
                                .lag_time_ms = now->lag_time_ms,
-                               .uncommitted = now->committed < 0 && now->lag > 0};
+                               .uncommitted = now->committed < 0 && now->lag > 0,
+                               .unmeasured = group_is_unmeasured(now),
+                               .untimed = group_is_untimed(now)};
 
     if (before != NULL && before->lag >= 0 && now->lag >= 0) {
         p.compared = true;
@@ -122,7 +128,9 @@ static void print_group(struct lag *l, struct cli_table *t, const struct group_v
 
     for (int32_t i = 0; i < g->offset_count; i++) {
         const struct group_offset *o = &g->offsets[i];
-        struct group_progress p = progress_of(l, o, offset_before(before, o, &at));
+        const struct group_offset *earlier = offset_before(before, o, &at);
+        struct group_progress p = progress_of(l, o, earlier);
+        l->unrated += earlier != NULL && group_is_unmeasured(earlier) && p.unmeasured == 0;
         group_progress_add(&l->sum, &p);
         if (l->has_condition && !group_condition_met(&l->condition, &p)) {
             continue;
@@ -138,6 +146,65 @@ static void print_group(struct lag *l, struct cli_table *t, const struct group_v
     }
 }
 
+/* Only groups named in full are few for sure. */
+static bool is_named(const struct cli *c)
+{
+    bool named = c->argument_count > 0 && !cli_has(c, CLI_OPT_REGEX);
+
+    for (int i = 0; i < c->argument_count; i++) {
+        named = named && !cli_is_glob(c->arguments[i]);
+    }
+    return named;
+}
+
+/* Brokers silently omit the groups and topics that a user may not describe, so a check that saw nothing has proved nothing. */
+static int report_invisible(struct cli *c, const struct group_view *v)
+{
+    struct describe_quorum_response_partition unused;
+    bool saw_offsets = false;
+    int found = 0;
+
+    for (const struct group_view_group *g = v->groups; g < v->groups + v->count; g++) {
+        saw_offsets = saw_offsets || g->offset_count > 0;
+        if (g->offset_count == 0 && g->error == KAFKA_NONE && is_named(c)) {
+            found++;
+            (void)cli_fail(c, CLI_PARTLY,
+                           "group %.*s was not checked: it has no offsets, or this user may not "
+                           "describe its topics",
+                           BYTES_ARG(g->name));
+        }
+    }
+    if (!saw_offsets && !is_named(c) && cluster_quorum(c, &unused) == QUORUM_DENIED) {
+        found++;
+        (void)cli_fail(c, CLI_PARTLY,
+                       "nothing was checked: no group matches whose offsets this user may see\n"
+                       "  the check needs Describe on the groups and on their topics");
+    }
+    return found;
+}
+
+/* Names what was not measured. Returns whether the result depends on it. */
+static bool report_unknown(const struct lag *l, const struct group_view *v)
+{
+    struct cli *c = l->cli;
+    int unknown = group_report_unmeasured(c, v->groups, v->count);
+
+    if (!l->has_condition) {
+        (void)group_report_untimed(c, v->groups, v->count);
+        return unknown > 0;
+    }
+    if (l->condition.measure == GROUP_MEASURE_LAG_TIME) {
+        unknown += group_report_untimed(c, v->groups, v->count);
+    }
+    if (l->condition.measure == GROUP_MEASURE_RATE && l->unrated > 0) {
+        unknown++;
+        (void)cli_fail(c, CLI_PARTLY,
+                       "the rate is unknown in %d partition%s, whose first sample failed",
+                       l->unrated, l->unrated == 1 ? "" : "s");
+    }
+    return unknown + report_invisible(c, v) > 0;
+}
+
 static int print_look(struct lag *l)
 {
     struct cli *c = l->cli;
@@ -149,7 +216,7 @@ static int print_look(struct lag *l)
     int exit, failed = group_view_tell(c, v, &exit);
 
     l->sum = GROUP_PROGRESS_NONE;
-    l->matched = 0;
+    l->matched = l->unrated = 0;
     for (int32_t i = 0; i < v->count; i++) {
         const struct group_view_group *g = &v->groups[i];
         print_group(l, t, g, l->compared ? group_before(before, g->name, &at) : NULL, with_group);
@@ -166,9 +233,11 @@ static int print_look(struct lag *l)
     if (exit == CLI_OK && fflush(stdout) != 0) {
         return CLI_REFUSED;
     }
+    bool is_incomplete = report_unknown(l, v);
     return exit != CLI_OK                       ? exit
            : failed > 0                         ? CLI_PARTLY
            : l->matched > 0 && l->has_condition ? CLI_CHECK
+           : is_incomplete                      ? CLI_PARTLY
                                                 : CLI_OK;
 }
 
@@ -241,17 +310,6 @@ static int show(struct lag *l)
 
 /* ---- the command ---- */
 
-/* Only groups named in full are few for sure. */
-static bool is_named(const struct cli *c)
-{
-    bool named = c->argument_count > 0 && !cli_has(c, CLI_OPT_REGEX);
-
-    for (int i = 0; i < c->argument_count; i++) {
-        named = named && !cli_is_glob(c->arguments[i]);
-    }
-    return named;
-}
-
 static int take_options(struct lag *l)
 {
     struct cli *c = l->cli;
@@ -275,6 +333,9 @@ static int take_options(struct lag *l)
     bool good = l->watches ? cli_duration(c, CLI_OPT_WATCH, WATCH_MS, &l->interval_ms)
                            : cli_duration(c, CLI_OPT_INTERVAL, needs_two ? INTERVAL_MS : 0,
                                           &l->interval_ms);
+    if (good && l->has_condition && needs_two && !l->watches && l->interval_ms == 0) {
+        return cli_fail(c, CLI_USAGE, "a rate needs two samples, so --interval cannot be 0");
+    }
     return good ? CLI_OK : CLI_USAGE;
 }
 

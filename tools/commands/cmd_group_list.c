@@ -8,13 +8,14 @@
  *            idle         no members, and nothing to read
  *            no commit    members read, and nothing was committed yet
  *            past end     it committed more than there is: the topic was made anew, or has lost records
- *            unknown      it could not be asked
+ *            unknown      a request about it failed, or its lag or the lag's age could not be measured
  * FAILURE  A group whose parts cannot be had is listed with "-", told on standard error, and makes the exit code 6.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "tools/admin/group_page.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/group_unknown.h"
 
 enum { BEHIND_MS = 60000 };
 
@@ -53,7 +54,7 @@ static bool has_commit(const struct group_view_group *g)
 
 static const char *status_of(const struct group_view_group *g, int64_t lag, int64_t lag_time_ms)
 {
-    if (g->error != KAFKA_NONE) {
+    if (g->error != KAFKA_NONE || group_has_unmeasured(g)) {
         return "unknown";
     }
     if (is_rebalancing(g->state)) {
@@ -68,7 +69,12 @@ static const char *status_of(const struct group_view_group *g, int64_t lag, int6
     if (lag < 0 || !has_commit(g)) {
         return "no commit";
     }
-    return lag_time_ms >= BEHIND_MS ? "behind" : "ok";
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (g->offsets[i].lag_time_ms >= BEHIND_MS) {
+            return "behind";
+        }
+    }
+    return lag_time_ms < 0 ? "unknown" : "ok";
 }
 
 int command_group_list(struct cli *c)
@@ -94,11 +100,15 @@ int command_group_list(struct cli *c)
         cli_cell(t, bytes_of(group_type_name(g->type)));
         cli_cell(t, g->state.len == 0 ? BYTES_NULL : g->state);
         group_cell(t, g->member_count);
-        cli_cell_number(t, group_topic_count(g));
+        group_cell(t, g->error == KAFKA_NONE ? group_topic_count(g) : -1);
         group_cell(t, lag);
         group_cell(t, lag_time_ms);
         cli_cell(t, bytes_of(status_of(g, lag, lag_time_ms)));
     }
     failed = group_view_tell(c, &page.view, &exit);
+    if (c->format != CLI_NAME) { /* the names are complete without the lag */
+        failed += group_report_unmeasured(c, page.view.groups, page.view.count);
+        (void)group_report_untimed(c, page.groups, page.count);
+    }
     return cli_table_end_partly(t, page.view.count, failed, exit);
 }

@@ -23,7 +23,8 @@ static const int64_t day_ms = 86400000;
 struct prune {
     struct cli *cli;
     struct group_view view;
-    int64_t *signs; /* by group: newest sign of life; -1: none */
+    int failed, exit; /* of the groups that could not be examined */
+    int64_t *signs;   /* by group: newest sign of life; -1: none */
 };
 
 static int name_to_group(const void *key, const void *item)
@@ -111,6 +112,8 @@ static int load(struct prune *p, int64_t older_ms)
     if (exit != CLI_OK) {
         return exit;
     }
+    p->view.missing = 0; /* a name that is absent needs no pruning */
+    p->failed = group_view_tell(p->cli, &p->view, &p->exit);
     p->signs = ARENA_ARRAY(p->cli->arena, int64_t, p->view.count);
     if (p->signs == NULL) {
         return cli_fail(p->cli, CLI_REFUSED, "out of memory for %d groups", p->view.count);
@@ -138,12 +141,13 @@ int command_group_prune(struct cli *c)
         return exit;
     }
     if (cli_has(c, CLI_OPT_DRY_RUN) || p.view.count == 0) {
-        return print_plan(&p);
+        exit = print_plan(&p);
+        return exit == CLI_OK && p.failed > 0 ? CLI_PARTLY : exit;
     }
     if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
         exit = print_plan(&p);
     }
     exit =
         exit == CLI_OK ? cli_confirm(c, "Delete these groups and their committed offsets") : exit;
-    return exit == CLI_OK ? group_delete_all(c, &p.view, 0, CLI_OK) : exit;
+    return exit == CLI_OK ? group_delete_all(c, &p.view, p.failed, p.exit) : exit;
 }

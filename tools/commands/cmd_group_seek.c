@@ -19,7 +19,7 @@
 
 struct seek {
     struct cli *cli;
-    struct bytes group, undo;
+    struct bytes group, undo, original; /* original: of --to-group */
     struct cli_position to;
     bool shifts;
     int64_t shift;
@@ -27,6 +27,7 @@ struct seek {
     struct group_view view;
     const struct group_view_group *found; /* NULL: there is no such group yet */
     struct group_plan plan;
+    int skipped; /* partitions of existing topics that cannot be reset now */
 };
 
 /* ---- which partitions ---- */
@@ -103,10 +104,12 @@ static int add_committed(struct seek *s)
 {
     for (int32_t i = 0; s->found != NULL && i < s->found->offset_count; i++) {
         const struct group_offset *o = &s->found->offsets[i];
-        if (o->committed < 0 || !partition_list_has(&s->partitions, o->partition)) {
+        if ((o->committed < 0 && o->commit_error == KAFKA_NONE) ||
+            !partition_list_has(&s->partitions, o->partition)) {
             continue;
         }
-        if (o->leader < 0) {
+        if (o->leader < 0 || o->commit_error != KAFKA_NONE) {
+            s->skipped += o->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
             (void)cli_fail(s->cli, CLI_PARTLY, "%.*s[%d] is skipped: %s", BYTES_ARG(o->topic),
                            o->partition, kafka_error_info(o->error)->name);
         } else if (add_move(s, o->topic, o->partition, o->leader) != OK) {
@@ -184,6 +187,9 @@ static int plan_position(struct seek *s)
 {
     int exit = cli_has(s->cli, CLI_OPT_TOPIC) ? add_topics(s) : add_committed(s);
 
+    if (exit == CLI_OK && s->plan.count == 0 && s->skipped > 0) {
+        return CLI_REFUSED;
+    }
     if (exit == CLI_OK && s->plan.count == 0) {
         return cli_fail(s->cli, CLI_NOT_FOUND,
                         "%.*s has no committed offsets to reset\n"
@@ -191,6 +197,65 @@ static int plan_position(struct seek *s)
                         BYTES_ARG(s->group));
     }
     return exit == CLI_OK ? resolve_all(s) : exit;
+}
+
+static bool is_selected(const struct seek *s, const struct group_offset *o)
+{
+    bool has_topic = !cli_has(s->cli, CLI_OPT_TOPIC);
+    struct bytes name;
+
+    for (int n = 0; !has_topic && cli_value_at(s->cli, CLI_OPT_TOPIC, n, &name); n++) {
+        has_topic = bytes_equal(name, o->topic);
+    }
+    return has_topic && partition_list_has(&s->partitions, o->partition);
+}
+
+/* A commit needs no leader, so the offsets of offline partitions are copied too. */
+static int add_copies(struct seek *s, const struct group_view_group *original)
+{
+    for (int32_t i = 0; i < original->offset_count; i++) {
+        const struct group_offset *o = &original->offsets[i];
+
+        if (!is_selected(s, o) || o->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+            continue;
+        }
+        if (o->commit_error != KAFKA_NONE) {
+            return cli_fail_kafka(
+                s->cli, arena_format(s->cli->arena, "%.*s[%d]", BYTES_ARG(o->topic), o->partition),
+                o->commit_error, BYTES_NULL);
+        }
+        if (o->committed < 0) {
+            continue;
+        }
+        if (add_move(s, o->topic, o->partition, o->leader) != OK) {
+            return no_memory(s);
+        }
+        s->plan.moves[s->plan.count - 1].to = o->committed;
+        s->plan.moves[s->plan.count - 1].to_metadata =
+            o->metadata.at == NULL ? BYTES("") : o->metadata;
+    }
+    return s->plan.count > 0 ? CLI_OK
+                             : cli_fail(s->cli, CLI_NOT_FOUND,
+                                        "%.*s has no committed offsets to copy\n  'weir group "
+                                        "describe' shows a group's offsets",
+                                        BYTES_ARG(s->original));
+}
+
+static int plan_copy(struct seek *s)
+{
+    struct group_view v;
+    int exit = group_view_one(s->cli, s->original, GROUP_VIEW_OFFSETS, &v);
+
+    if (exit != CLI_OK || group_view_tell(s->cli, &v, &exit) > 0) {
+        return exit;
+    }
+    if (v.groups[0].type == GROUP_SHARE && s->found == NULL) {
+        return cli_fail(s->cli, CLI_NOT_FOUND,
+                        "%.*s is a share group, and a new group would be a consumer group\n  "
+                        "create %.*s first, with 'weir share create'",
+                        BYTES_ARG(s->original), BYTES_ARG(s->group));
+    }
+    return add_copies(s, &v.groups[0]);
 }
 
 static int plan_undo(struct seek *s)
@@ -331,10 +396,12 @@ static int take_options(struct seek *s)
 
     s->group = c->arguments[0];
     s->undo = cli_value(c, CLI_OPT_UNDO);
+    s->original = cli_value(c, CLI_OPT_TO_GROUP);
     s->shifts = cli_has(c, CLI_OPT_SHIFT);
-    if ((to.at != NULL) + (s->undo.at != NULL) + s->shifts != 1) {
-        return cli_fail(c, CLI_USAGE,
-                        "give exactly one of --to POSITION, --shift N and --undo FILE");
+    if ((to.at != NULL) + (s->undo.at != NULL) + (s->original.at != NULL) + s->shifts != 1) {
+        return cli_fail(
+            c, CLI_USAGE,
+            "give exactly one of --to POSITION, --shift N, --to-group GROUP and --undo FILE");
     }
     if (s->undo.at != NULL && (cli_has(c, CLI_OPT_TOPIC) || cli_has(c, CLI_OPT_PARTITIONS))) {
         return cli_fail(c, CLI_USAGE,
@@ -350,7 +417,8 @@ static int take_options(struct seek *s)
 /* A group that is not there may be made by committing, if it was said where. */
 static int find(struct seek *s)
 {
-    bool may_be_new = cli_has(s->cli, CLI_OPT_TOPIC) || s->undo.at != NULL;
+    bool may_be_new =
+        cli_has(s->cli, CLI_OPT_TOPIC) || s->undo.at != NULL || s->original.at != NULL;
     int exit = group_view_one(s->cli, s->group,
                               GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS |
                                   (may_be_new ? (uint32_t)GROUP_VIEW_QUIET : 0),
@@ -383,7 +451,10 @@ int command_group_seek(struct cli *c)
     exit = exit == CLI_OK ? cli_connect(c) : exit;
     exit = exit == CLI_OK ? find(s) : exit;
     if (exit == CLI_OK) {
-        exit = s->undo.at != NULL ? plan_undo(s) : plan_position(s);
+        exit = s->undo.at != NULL       ? plan_undo(s)
+               : s->original.at != NULL ? plan_copy(s)
+                                        : plan_position(s);
     }
-    return exit == CLI_OK ? go(s) : exit;
+    exit = exit == CLI_OK ? go(s) : exit;
+    return exit == CLI_OK && s->skipped > 0 ? CLI_PARTLY : exit;
 }

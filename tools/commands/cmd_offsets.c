@@ -9,6 +9,7 @@
 
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/group_unknown.h"
 
 /* What --group names. */
 struct committers {
@@ -36,21 +37,6 @@ static struct cluster_offset *ask(struct cli *c, const struct metadata_response_
         (void)cli_fail(c, CLI_PARTLY, "%.*s: %s", BYTES_ARG(topic->name), err_reason());
     }
     return q;
-}
-
-static int count_failed(struct cli *c, const struct cluster_offset *q, int32_t count)
-{
-    int failed = cluster_tell_leaderless(c, q, count);
-
-    for (int32_t i = 0; i < count; i++) {
-        if (q[i].error != KAFKA_NONE && q[i].error != KAFKA_LEADER_NOT_AVAILABLE) {
-            struct bytes what =
-                arena_format(c->arena, "%.*s[%d]", BYTES_ARG(q[i].topic), q[i].partition);
-            (void)cli_fail_kafka(c, what, q[i].error, BYTES_NULL);
-            failed++;
-        }
-    }
-    return failed;
 }
 
 static const struct group_offset *committed_at(const struct group_view_group *g, struct bytes topic,
@@ -99,7 +85,9 @@ static int add_bounds(struct cli *c, struct cli_table *t,
             cells_of_group(t, &by->groups[i % by->count], &ends[at]);
         }
     }
-    *failed += count_failed(c, ends, topic->partitions.len);
+    int missing = cluster_report_failed(c, ends, topic->partitions.len);
+    missing = missing > 0 ? missing : cluster_report_failed(c, stable, topic->partitions.len);
+    *failed += missing > 0 ? missing : cluster_report_failed(c, starts, topic->partitions.len);
     return CLI_OK;
 }
 
@@ -121,7 +109,7 @@ static int add_moments(struct cli *c, struct cli_table *t,
             cli_cell_none(t);
         }
     }
-    *failed += count_failed(c, q, topic->partitions.len);
+    *failed += cluster_report_failed(c, q, topic->partitions.len);
     return CLI_OK;
 }
 
@@ -141,6 +129,7 @@ static int load_groups(struct cli *c, struct committers *out, int *failed)
         int exit = group_view_one(c, name, GROUP_VIEW_OFFSETS | GROUP_VIEW_TIMES, &v);
         if (exit == CLI_OK && group_view_tell(c, &v, &exit) == 0) {
             out->groups[out->count++] = v.groups[0];
+            *failed += c->argument_count == 0 ? group_report_unmeasured(c, v.groups, 1) : 0;
         } else {
             last = exit;
             ++*failed;

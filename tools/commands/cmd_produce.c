@@ -1,8 +1,8 @@
-/* tools/commands/cmd_produce.c: `weir produce`: records from arguments, lines or JSON lines.
+/* tools/commands/cmd_produce.c: `weir produce`: records from arguments, files, lines or JSON lines.
  *
  * WHY      The shortest way from a text to a record; with jsonl, the other half of `weir consume -o jsonl`.
- * FORMAT   A record's key decides its partition as in the Java producer; records without one share a partition as
- *          long as their batch lasts. -p N sends all of them there; "partition" in a JSON line counts unless -p
+ * FORMAT   A record's key decides its partition as in the Java producer, or by --partitioner; records without one share a
+ *          partition as long as their batch lasts. -p N sends all of them there; "partition" in a JSON line counts unless -p
  *          says N or "auto".
  *          --input '%k %v' cuts lines into fields (tools/records/record_form.h).
  * OWNER    One thread. A line's memory goes once it is in a batch.
@@ -13,6 +13,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
+#include "base/env_linux_stream.h"
 #include "protocol/queue_headers.h"
 #include "protocol/record_batch.h"
 #include "tools/admin/cluster.h"
@@ -34,6 +35,7 @@ enum {
     PROGRESS_FIRST_US = 1000000,
     PROGRESS_EACH_US = 250000,
     PARTITION_AUTO = -2, /* -p auto: by key, whatever a JSON line says */
+    PARTITION_ALL = -3,  /* -p all */
     /* 2001 to 2033 in seconds */
     SECONDS_FIRST = 1000000000,
     SECONDS_LAST = 2000000000,
@@ -48,6 +50,7 @@ struct produce {
     bool tombstones;          /* --tombstone: an empty value is null */
     struct record_form *form; /* --input '%k %v'; NULL: none */
     int32_t partition;        /* -1: not said */
+    int file_count;           /* of --file */
     struct bytes key;
     struct record_header headers[HEADERS_MAX];
     int32_t header_count;
@@ -58,6 +61,7 @@ struct produce {
     int64_t delay_ms;
     int64_t line_count;
     bool told_seconds;
+    bool has_guessed; /* a tombstone's partition came from the default partitioner */
     uint64_t began_us, shown_us;
     /* by partition, of what was stored */
     struct stored {
@@ -68,19 +72,49 @@ struct produce {
 
 /* ---- options ---- */
 
-static int take_partition(struct produce *p)
+static int take_partition(struct produce *p, struct producer_options *o)
 {
+    struct bytes hash = cli_value(p->cli, CLI_OPT_PARTITIONER);
     struct bytes text = cli_value(p->cli, CLI_OPT_PARTITIONS);
     int64_t n = PRODUCER_PARTITION_BY_KEY;
 
-    if (bytes_equal(text, BYTES("auto"))) {
+    if (bytes_equal(text, BYTES("auto")) || (text.at == NULL && hash.at != NULL)) {
         n = PARTITION_AUTO;
+    } else if (bytes_equal(text, BYTES("all"))) {
+        n = PARTITION_ALL;
     } else if (text.at != NULL && (bytes_to_i64(text, &n) != OK || n < 0 || n > INT32_MAX)) {
-        return cli_fail(p->cli, CLI_USAGE, "-p %.*s: expected a partition number or auto",
+        return cli_fail(p->cli, CLI_USAGE, "-p %.*s: expected a partition number, auto or all",
                         BYTES_ARG(text));
     }
     p->partition = (int32_t)n;
+    o->partitioner = partitioner_find(hash);
+    if (hash.at != NULL && o->partitioner == NULL) {
+        return cli_fail(p->cli, CLI_USAGE, "--partitioner %.*s: expected " PARTITIONER_NAMES,
+                        BYTES_ARG(hash));
+    }
+    if (hash.at != NULL && n != PARTITION_AUTO) {
+        return cli_fail(p->cli, CLI_USAGE,
+                        "--partitioner and -p %.*s cannot be combined: both choose the partition",
+                        BYTES_ARG(text));
+    }
     return CLI_OK;
+}
+
+static int take_files(struct produce *p)
+{
+    struct cli *c = p->cli;
+    struct bytes unused;
+
+    while (cli_value_at(c, CLI_OPT_FILE, p->file_count, &unused)) {
+        p->file_count++;
+    }
+    return p->file_count > 0 &&
+                   (c->argument_count > 1 || cli_has(c, CLI_OPT_INPUT) || p->tombstones)
+               ? cli_fail(c, CLI_USAGE,
+                          "--file sends a whole file as one record, so it cannot be combined with "
+                          "VALUE, --input or --tombstone\n"
+                          "  to send each line of a file, use: weir produce TOPIC < FILE")
+               : CLI_OK;
 }
 
 static int take_headers(struct produce *p)
@@ -139,10 +173,10 @@ static int take_queue_options(struct produce *p)
     if (cli_has(c, CLI_OPT_PRIORITY)) {
         add_queue_header(p, QUEUE_HEADER_PRIORITY, arena_format(c->arena, "%" PRId64, priority));
     }
-    if (cli_has(c, CLI_OPT_ID) && c->argument_count != 2) {
-        return cli_fail(
-            c, CLI_USAGE,
-            "--id needs exactly one VALUE, because further records would count as duplicates");
+    if (cli_has(c, CLI_OPT_ID) && c->argument_count - 1 + p->file_count != 1) {
+        return cli_fail(c, CLI_USAGE,
+                        "--id needs exactly one VALUE or --file, because further records would "
+                        "count as duplicates");
     }
     if (cli_has(c, CLI_OPT_ID)) {
         add_queue_header(p, QUEUE_HEADER_ID, cli_value(c, CLI_OPT_ID));
@@ -219,7 +253,8 @@ static int take_options(struct produce *p, struct producer_options *o)
         }
     }
     int exit = take_acks(p->cli, &o->acks);
-    exit = exit == CLI_OK ? take_partition(p) : exit;
+    exit = exit == CLI_OK ? take_partition(p, o) : exit;
+    exit = exit == CLI_OK ? take_files(p) : exit;
     exit = exit == CLI_OK ? take_queue_options(p) : exit;
     return exit == CLI_OK ? take_headers(p) : exit;
 }
@@ -286,6 +321,20 @@ static enum err add_queue_headers(struct produce *p, struct producer_record *r)
     return OK;
 }
 
+/* A tombstone removes its key only from its own partition, and which one has the key depends on the client that wrote it. */
+static enum err add_to_all_partitions(struct produce *p, struct producer_record *r)
+{
+    if (r->key.at == NULL || r->value.at != NULL) {
+        return fail(
+            ERR_USAGE,
+            "-p all is only for tombstones, which have a key and no value: use -k KEY --tombstone");
+    }
+    for (r->partition = 0; r->partition < p->topic.partitions.len; r->partition++) {
+        TRY(producer_add(p->producer, r));
+    }
+    return OK;
+}
+
 /* One value, or one line of JSON. ERR_MALFORMED, and what producer_add() says. */
 static enum err add(struct produce *p, struct bytes text)
 {
@@ -317,7 +366,11 @@ static enum err add(struct produce *p, struct bytes text)
         .header_count = json.header_count,
         .partition = partition_of(p, &json)};
     TRY(add_queue_headers(p, &r));
-    enum err e = producer_add(p->producer, &r);
+    p->has_guessed =
+        p->has_guessed || (p->partition == PRODUCER_PARTITION_BY_KEY && json.partition < 0 &&
+                           r.key.at != NULL && r.value.at == NULL);
+    enum err e = p->partition == PARTITION_ALL ? add_to_all_partitions(p, &r)
+                                               : producer_add(p->producer, &r);
 
     if (e == ERR_USAGE && json.partition >= 0 && !cli_has(p->cli, CLI_OPT_PARTITIONS)) {
         return fail(ERR_USAGE,
@@ -363,7 +416,7 @@ static void show_progress(struct produce *p)
 /* `-k KEY --tombstone` describes a whole record, so no input is needed. */
 static bool reads_input(const struct produce *p)
 {
-    return p->cli->argument_count == 1 &&
+    return p->cli->argument_count == 1 && p->file_count == 0 &&
            (!p->tombstones || p->key.at == NULL || cli_has(p->cli, CLI_OPT_INPUT));
 }
 
@@ -402,11 +455,38 @@ static enum err add_input(struct produce *p, struct input *in)
     return e == ERR_NOT_FOUND || (e == ERR_CLOSED && env_linux_stop_asked()) ? OK : e;
 }
 
+/* The bytes are not examined: a byte-order mark and a final newline belong to the value. */
+static enum err add_file(struct produce *p, struct bytes path)
+{
+    const char *name = bytes_equal(path, BYTES("-")) ? "/dev/stdin" : cli_cstr(p->cli->arena, path);
+    struct buf content;
+
+    buf_init(&content, INPUT_LINE_BYTES_MAX);
+    enum err e = env_linux_read_stream(name, &content);
+    if (e == OK) {
+        e = add(p, content.len == 0 ? BYTES("") : buf_view(&content));
+    } else if (e == ERR_LIMIT) {
+        e = fail(ERR_USAGE, "%s is larger than %d MiB", name, INPUT_LINE_BYTES_MAX >> 20);
+    } else {
+        e = fail(ERR_USAGE, "%s", err_reason());
+    }
+    buf_deinit(&content);
+    return e;
+}
+
 static enum err add_all(struct produce *p)
 {
     struct input *in;
     enum err e = OK;
 
+    if (p->file_count > 0) {
+        struct bytes path;
+        for (int i = 0; e == OK && cli_value_at(p->cli, CLI_OPT_FILE, i, &path); i++) {
+            p->line_count++;
+            e = add_file(p, path);
+        }
+        return e;
+    }
     if (p->cli->argument_count > 1) {
         for (int i = 1; i < p->cli->argument_count && e == OK; i++) {
             p->line_count++;
@@ -506,6 +586,12 @@ static int run(struct produce *p)
     exit = judge(p, e, exit);
     int end = print_end(p);
     exit = exit == CLI_OK ? end : exit;
+    if (exit == CLI_OK && p->has_guessed && p->topic.partitions.len > 1) {
+        (void)cli_fail(p->cli, CLI_OK,
+                       "tombstones went to the partition that a Java producer chooses; other "
+                       "clients may have put the key elsewhere\n"
+                       "  -p all reaches the key in every partition");
+    }
     return exit == CLI_OK && env_linux_stop_asked() ? CLI_INTERRUPTED : exit;
 }
 

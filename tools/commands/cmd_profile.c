@@ -1,4 +1,4 @@
-/* tools/commands/cmd_profile.c: `weir profile`: creates, changes, lists, selects and deletes connection profiles.
+/* tools/commands/cmd_profile.c: `weir profile`: creates, changes, lists, shows, selects and deletes connection profiles.
  *
  * FORMAT   tools/cli/profile_file.h. These commands never connect to a broker.
  */
@@ -69,7 +69,40 @@ static int store(struct cli *c, struct profile_file *f, struct bytes key, struct
     return value.at == NULL ? CLI_OK : set(c, f, c->arguments[0], key, value);
 }
 
-/* Stores the file options as absolute paths. Symbolic links are kept, because certificates are renewed by replacing their targets. */
+/* Symbolic links are kept, because certificates are renewed by replacing their targets. */
+static struct bytes absolute(struct cli *c, struct bytes path)
+{
+    char folder[PATH_MAX];
+
+    return path.len > 0 && path.at[0] != '/' && getcwd(folder, sizeof(folder)) != NULL
+               ? arena_format(c->arena, "%s/%.*s", folder, BYTES_ARG(path))
+               : path;
+}
+
+/* The properties file is read at each use, from any directory. So the profile overrides its relative paths with absolute ones, and
+ * drops the overrides of the paths that need none. */
+static int take_paths_of_properties(struct cli *c, struct profile_file *f)
+{
+    struct bytes file = cli_value(c, CLI_OPT_COMMAND_CONFIG);
+    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
+
+    for (const struct client_setting *s = c->settings; s != NULL && exit == CLI_OK; s = s->next) {
+        if (!client_setting_is_path(s->name) || !client_setting_is_in_force(c, s)) {
+            continue;
+        }
+        struct bytes path = absolute(c, s->value);
+        bool is_relative = path.len != s->value.len;
+        exit = store(c, f, s->name, is_relative ? path : BYTES_NULL);
+        if (is_relative) {
+            (void)fprintf(stderr, "%.*s is a relative path, so the profile uses %.*s\n",
+                          BYTES_ARG(s->name), BYTES_ARG(cli_plain(c->arena, path)));
+        }
+    }
+    c->settings = NULL;
+    return exit;
+}
+
+/* Stores the file options as absolute paths. */
 static int take_files(struct cli *c, struct profile_file *f)
 {
     static const struct {
@@ -79,14 +112,10 @@ static int take_files(struct cli *c, struct profile_file *f)
                  {CLI_OPT_CA_FILE, "ssl.truststore.location"},
                  {CLI_OPT_CERT_FILE, "ssl.keystore.location"},
                  {CLI_OPT_KEY_FILE, "ssl.key.location"}};
-    char folder[PATH_MAX];
-    int exit = CLI_OK;
+    int exit = take_paths_of_properties(c, f);
 
     for (size_t i = 0; i < COUNT_OF(files) && exit == CLI_OK; i++) {
-        struct bytes path = cli_value(c, files[i].option);
-        if (path.len > 0 && path.at[0] != '/' && getcwd(folder, sizeof(folder)) != NULL) {
-            path = arena_format(c->arena, "%s/%.*s", folder, BYTES_ARG(path));
-        }
+        struct bytes path = absolute(c, cli_value(c, files[i].option));
         exit = path.at == NULL ? CLI_OK : store(c, f, bytes_of(files[i].key), path);
     }
     return exit;
@@ -118,6 +147,9 @@ static int take_keys(struct cli *c, struct profile_file *f)
                 BYTES_ARG(key), BYTES_ARG(key));
         }
         exit = option == CLI_OPT_ASK ? password_read(c, cli_cstr(c->arena, key), &value) : CLI_OK;
+        if (client_setting_is_path(key) || bytes_equal(key, PROFILE_COMMAND_CONFIG)) {
+            value = absolute(c, value);
+        }
         exit = exit == CLI_OK ? store(c, f, key, value) : exit;
     }
     return exit;
@@ -326,4 +358,69 @@ int command_profile_list(struct cli *c)
         }
     }
     return cli_table_end(t);
+}
+
+static void add_setting(struct cli_table *t, struct bytes name, struct bytes value,
+                        struct bytes source)
+{
+    bool is_shown = value.len == 0 || bytes_equal(name, PROFILE_COMMAND_CONFIG) ||
+                    client_setting_may_be_shown(name, value);
+
+    cli_cell(t, name);
+    cli_cell(t, is_shown ? value : BYTES("(hidden)"));
+    cli_cell(t, source);
+}
+
+static bool has_own(const struct profile_file *f, struct bytes profile, struct bytes name)
+{
+    for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
+        if (bytes_equal(l->profile, profile) && bytes_equal(client_setting_name(l->key), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A profile that cannot be used is shown too, so that its mistake can be found. */
+static int print_profile(struct cli *c, const struct profile_file *f, struct bytes name)
+{
+    static const struct cli_column columns[] = {{"SETTING", "name", CLI_TEXT},
+                                                {"VALUE", "value", CLI_TEXT},
+                                                {"SOURCE", "source", CLI_TEXT}};
+    struct bytes file = profile_file_get(f, name, PROFILE_COMMAND_CONFIG);
+    struct bytes source = arena_format(c->arena, "profile %.*s", BYTES_ARG(name));
+    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
+        if (l->key.len > 0 && bytes_equal(l->profile, name)) {
+            add_setting(t, l->key, l->value, source);
+        }
+    }
+    for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
+        if (client_setting_is_in_force(c, s) && !has_own(f, name, s->name)) {
+            add_setting(t, s->name, s->value, file);
+        }
+    }
+    return cli_table_end_partly(t, 1, exit != CLI_OK, exit);
+}
+
+int command_profile_show(struct cli *c)
+{
+    const char *variable = getenv("WEIR_PROFILE");
+    struct profile_file f;
+    int exit = profiles_load(c, &f);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct bytes name = c->argument_count > 0                  ? c->arguments[0]
+                        : variable != NULL && variable[0] != 0 ? bytes_of(variable)
+                                                               : current_of(&f);
+    if (c->argument_count == 0 && name.len == 0) {
+        return cli_fail(c, CLI_NOT_FOUND,
+                        "no profile is current; 'weir profile list' shows the existing ones");
+    }
+    exit = profiles_require(c, &f, name);
+    return exit == CLI_OK ? print_profile(c, &f, name) : exit;
 }

@@ -39,6 +39,9 @@ static struct bytes unfinished_text(struct cli *c, const struct group_view_group
 {
     int64_t lag = group_lag(g);
 
+    if (group_has_unmeasured(g)) {
+        return arena_format(c->arena, "%s: unknown", what);
+    }
     return lag < 0 ? BYTES_NULL : arena_format(c->arena, "%s: %" PRId64, what, lag);
 }
 
@@ -50,7 +53,8 @@ static struct bytes records_text(struct cli *c, struct bytes name)
                         ? cluster_record_count(c, &m.topics.at[0])
                         : -1;
 
-    return count < 0 ? BYTES_NULL : arena_format(c->arena, "records: %" PRId64, count);
+    return count < 0 ? BYTES("records: unknown")
+                     : arena_format(c->arena, "records: %" PRId64, count);
 }
 
 static struct bytes names_text(struct cli *c,

@@ -1,4 +1,4 @@
-/* tools/commands/cmd_topic.c: topics: list, create, delete, add partitions.
+/* tools/commands/cmd_topic.c: topics: list, create, add partitions.
  *
  * WHY      What people do first and most often; one request for all topics named.
  * FAILURE  Each topic fails for itself with a line on standard error; the exit code tells whether all or some did.
@@ -8,12 +8,12 @@
 #include "broker/config/config_value.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
-#include "schema/delete_topics.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
+#include "tools/admin/configs.h"
+#include "tools/admin/nodes.h"
 #include "tools/cli/cli_page.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 static int32_t timeout_ms(const struct cli *c)
@@ -57,6 +57,24 @@ static void keep_listed(struct cli *c, struct metadata_response *m)
     m->topics.len = range.count;
 }
 
+/* Brokers that are down are missing from the metadata, and so are the sizes of their replicas. */
+static bool has_absent_replica(const struct metadata_response *m,
+                               const struct metadata_response_topic *t)
+{
+    for (int32_t i = 0; i < t->partitions.len; i++) {
+        const struct int32_array *replicas = &t->partitions.at[i].replica_nodes;
+        int32_t present = 0;
+
+        for (int32_t b = 0; b < m->brokers.len; b++) {
+            present += numbers_have(replicas, m->brokers.at[b].node_id);
+        }
+        if (present < replicas->len) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int command_topic_list(struct cli *c)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
@@ -75,7 +93,9 @@ int command_topic_list(struct cli *c)
         return exit;
     }
     keep_listed(c, &m);
-    struct cluster_sizes sizes = cluster_sizes(c, &m);
+    struct cluster_sizes sizes =
+        c->format == CLI_NAME ? (struct cluster_sizes){0} : cluster_sizes(c, &m);
+    int unknown = 0;
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.topics.len; i++) {
         const struct metadata_response_topic *topic = &m.topics.at[i];
@@ -84,7 +104,8 @@ int command_topic_list(struct cli *c)
         cli_cell_number(t, cluster_replicas(topic));
         uuid_text(topic->topic_id, id);
         cli_cell(t, uuid_is_zero(topic->topic_id) ? BYTES_NULL : bytes_of(id));
-        int64_t bytes = cluster_sizes_of(&sizes, topic->name);
+        int64_t bytes = has_absent_replica(&m, topic) ? -1 : cluster_sizes_of(&sizes, topic->name);
+        unknown += bytes < 0;
         if (bytes >= 0) {
             cli_cell_number(t, bytes);
         } else {
@@ -92,7 +113,14 @@ int command_topic_list(struct cli *c)
         }
         cluster_next_deletion_cells(t, cluster_next_deletion(&sizes, topic->name, -1));
     }
-    return cli_table_end(t);
+    exit = cli_table_end(t);
+    if (unknown > 0 && c->format != CLI_NAME) {
+        (void)cli_fail(c, CLI_OK,
+                       "the size of %d topic%s is unknown: a broker is down, or this user may not "
+                       "describe the cluster",
+                       unknown, unknown == 1 ? "" : "s");
+    }
+    return exit;
 }
 
 /* ---- create ---- */
@@ -132,9 +160,61 @@ static int take_configs(struct cli *c, struct create_topics_request_configs *out
     return CLI_OK;
 }
 
+static bool has_config(const struct create_topics_request_configs *configs, struct bytes name)
+{
+    for (int32_t i = 0; i < configs->len; i++) {
+        if (bytes_equal(configs->at[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The lists of throttled replicas belong to a reassignment of the original. */
+static bool is_copied(const struct describe_configs_response_config *config)
+{
+    return config->config_source == CONFIGS_FROM_TOPIC && config->value.at != NULL &&
+           !bytes_equal(config->name, BYTES("leader.replication.throttled.replicas")) &&
+           !bytes_equal(config->name, BYTES("follower.replication.throttled.replicas"));
+}
+
+/* --like: fills in what the other options have left open. */
+static int copy_settings(struct cli *c, struct create_topics_request_topic *to)
+{
+    struct configs_target target = {CONFIGS_TOPIC, cli_value(c, CLI_OPT_LIKE), CLIENT_ANY_BROKER};
+    struct describe_configs_response_configs configs = {0};
+    struct metadata_response_topic original = {0};
+    int exit = cluster_topic(c, c->arena, target.name, &original);
+
+    exit = exit == CLI_OK ? configs_describe(c, &target, &configs) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    const struct create_topics_request_configs given = to->configs;
+    to->configs = create_topics_request_configs_new(c->arena, given.len + configs.len);
+    if (c->arena->exhausted) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    for (to->configs.len = 0; to->configs.len < given.len; to->configs.len++) {
+        to->configs.at[to->configs.len] = given.at[to->configs.len];
+    }
+    for (int32_t i = 0; i < configs.len; i++) {
+        if (is_copied(&configs.at[i]) && !has_config(&given, configs.at[i].name)) {
+            to->configs.at[to->configs.len].name = configs.at[i].name;
+            to->configs.at[to->configs.len++].value = configs.at[i].value;
+        }
+    }
+    if (!cli_has(c, CLI_OPT_PARTITIONS)) {
+        to->num_partitions = original.partitions.len;
+    }
+    if (!cli_has(c, CLI_OPT_REPLICAS)) {
+        to->replication_factor = (int16_t)cluster_replicas(&original);
+    }
+    return CLI_OK;
+}
+
 static int make_create(struct cli *c, struct create_topics_request *rq)
 {
-    struct create_topics_request_configs configs;
     int64_t partitions, replicas;
 
     if (!cli_number(c, CLI_OPT_PARTITIONS, -1, &partitions) ||
@@ -145,16 +225,17 @@ static int make_create(struct cli *c, struct create_topics_request *rq)
         replicas < INT16_MIN) {
         return cli_fail(c, CLI_USAGE, "the number of partitions or replicas is out of range");
     }
-    int exit = take_configs(c, &configs);
+    struct create_topics_request_topic topic = {.num_partitions = (int32_t)partitions,
+                                                .replication_factor = (int16_t)replicas};
+    int exit = take_configs(c, &topic.configs);
+    exit = exit == CLI_OK && cli_has(c, CLI_OPT_LIKE) ? copy_settings(c, &topic) : exit;
     create_topics_request_init(rq);
     rq->timeout_ms = timeout_ms(c);
     rq->validate_only = cli_has(c, CLI_OPT_DRY_RUN);
     rq->topics = create_topics_request_topics_new(c->arena, c->argument_count);
     for (int32_t i = 0; i < rq->topics.len; i++) {
-        rq->topics.at[i].name = c->arguments[i];
-        rq->topics.at[i].num_partitions = (int32_t)partitions;
-        rq->topics.at[i].replication_factor = (int16_t)replicas;
-        rq->topics.at[i].configs = configs;
+        topic.name = c->arguments[i];
+        rq->topics.at[i] = topic;
     }
     return exit;
 }
@@ -214,123 +295,6 @@ int command_topic_create(struct cli *c)
         }
     }
     return cli_table_end_partly(t, rs.topics.len - failed, failed, exit);
-}
-
-/* ---- delete ---- */
-
-static bool is_absent(struct cli *c, struct bytes topic)
-{
-    struct metadata_response m;
-
-    return client_metadata(c->client, c->arena, &topic, 1, &m) == OK && m.topics.len == 1 &&
-           m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-}
-
-/* What would go; also proves that all of it is there. */
-static int print_plan(struct cli *c, FILE *to)
-{
-    for (int i = 0; i < c->argument_count; i++) {
-        struct metadata_response_topic t;
-        if (cli_has(c, CLI_OPT_IF_EXISTS) && is_absent(c, c->arguments[i])) {
-            (void)fprintf(to, "%.*s: not found\n", BYTES_ARG(c->arguments[i]));
-            continue;
-        }
-        int exit = cluster_topic(c, c->arena, c->arguments[i], &t);
-        if (exit != CLI_OK) {
-            return exit;
-        }
-        int64_t records = cluster_record_count(c, &t);
-        (void)fprintf(to, "%.*s: %d partition%s", BYTES_ARG(t.name), t.partitions.len,
-                      t.partitions.len == 1 ? "" : "s");
-        if (records >= 0) {
-            (void)fprintf(to, ", %" PRId64 " record%s", records, records == 1 ? "" : "s");
-        }
-        (void)fputc('\n', to);
-    }
-    return CLI_OK;
-}
-
-/* CLI_OK: go on. */
-static int ask(struct cli *c)
-{
-    char answer[8] = "";
-
-    if (cli_has(c, CLI_OPT_YES)) {
-        return CLI_OK;
-    }
-    if (!c->terminal_in) {
-        return cli_fail(c, CLI_USAGE,
-                        "this deletes the topics and all their records: confirm with --yes, or "
-                        "preview with --dry-run");
-    }
-    int exit = print_plan(c, stderr);
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    (void)fprintf(stderr, "Delete these topics and all their records? [y/N] ");
-    if (fgets(answer, sizeof(answer), stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
-        return cli_fail(c, CLI_USAGE, "nothing was deleted");
-    }
-    return CLI_OK;
-}
-
-static void make_delete(struct cli *c, struct delete_topics_request *rq)
-{
-    delete_topics_request_init(rq);
-    rq->timeout_ms = timeout_ms(c);
-    if (client_version(c->client, CLIENT_ANY_BROKER, API_DELETE_TOPICS) >= 6) {
-        rq->topics = delete_topics_request_topics_new(c->arena, c->argument_count);
-        for (int32_t i = 0; i < rq->topics.len; i++) {
-            rq->topics.at[i].name = c->arguments[i];
-        }
-        return;
-    }
-    rq->topic_names = string_array_new(c->arena, c->argument_count);
-    for (int32_t i = 0; i < rq->topic_names.len; i++) {
-        rq->topic_names.at[i] = c->arguments[i];
-    }
-}
-
-static int send_delete(struct cli *c)
-{
-    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
-                                                {"RESULT", "result", CLI_TEXT}};
-    struct delete_topics_request rq;
-    struct delete_topics_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_DELETE_TOPICS, .request = &rq, .response = &rs};
-    int exit = CLI_OK, failed = 0;
-
-    make_delete(c, &rq);
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "delete");
-    }
-    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
-    for (int32_t i = 0; i < rs.responses.len; i++) {
-        const struct delete_topics_response_topic *topic = &rs.responses.at[i];
-        bool absent =
-            topic->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && cli_has(c, CLI_OPT_IF_EXISTS);
-        if (topic->error_code != KAFKA_NONE && !absent) {
-            exit = cli_fail_kafka(c, topic->name, topic->error_code, topic->error_message);
-            failed++;
-            continue;
-        }
-        cli_cell(t, topic->name);
-        cli_cell(t, absent ? BYTES("not found") : BYTES("deleted"));
-    }
-    return cli_table_end_partly(t, rs.responses.len - failed, failed, exit);
-}
-
-int command_topic_delete(struct cli *c)
-{
-    int exit = cli_connect(c);
-
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
-        return print_plan(c, stdout);
-    }
-    exit = exit == CLI_OK ? ask(c) : exit;
-    return exit == CLI_OK ? send_delete(c) : exit;
 }
 
 /* ---- add-partitions ---- */

@@ -2,24 +2,24 @@
  *
  * FORMAT   For eyes: a line of summary, the settings with who set them, the partitions. json and jsonl: an object
  *          for each topic. csv and name: the partitions alone.
- * FAILURE  Offsets of a partition without a leader are shown as "-"; settings that may not be seen are left out.
+ * FAILURE  Offsets of a partition without a leader are shown as "-", and settings that cannot be read are left out. Both are
+ *          reported, and the exit status is 6.
  */
 #include "tools/cli/cli_internal.h"
 
-#include "schema/describe_configs.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
+#include "tools/admin/configs.h"
 #include "tools/records/json_text.h"
 
 #include <stdio.h>
-
-enum { RESOURCE_TOPIC = 2, SOURCE_BUILT_IN = 5 };
 
 struct description {
     struct metadata_response_topic topic;
     const struct cluster_offset *starts, *ends; /* by partition; NULL: unknown */
     struct cluster_sizes sizes;
     struct describe_configs_response_configs configs;
+    bool is_incomplete;
 };
 
 static const struct cluster_size *next_deletion(const struct description *d, int32_t partition)
@@ -43,7 +43,7 @@ static void keep_set(struct describe_configs_response_configs *configs)
     int32_t kept = 0;
 
     for (int32_t i = 0; i < configs->len; i++) {
-        if (configs->at[i].config_source != SOURCE_BUILT_IN) {
+        if (configs->at[i].config_source != CONFIGS_FROM_DEFAULT) {
             configs->at[kept++] = configs->at[i];
         }
     }
@@ -52,25 +52,19 @@ static void keep_set(struct describe_configs_response_configs *configs)
 
 static void ask_configs(struct cli *c, struct description *d)
 {
-    struct describe_configs_request rq;
-    struct describe_configs_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_CONFIGS, .request = &rq, .response = &rs};
+    struct configs_target target = {CONFIGS_TOPIC, d->topic.name, CLIENT_ANY_BROKER};
+    enum err e = configs_read(c, &target, &d->configs);
 
-    describe_configs_request_init(&rq);
-    rq.resources = describe_configs_request_resources_new(c->arena, 1);
-    if (rq.resources.len == 1) {
-        rq.resources.at[0].resource_type = RESOURCE_TOPIC;
-        rq.resources.at[0].resource_name = d->topic.name;
-        rq.resources.at[0].configuration_keys.len = -1;
-    }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e == OK && rs.results.len == 1 && rs.results.at[0].error_code == KAFKA_NONE) {
-        d->configs = rs.results.at[0].configs;
+    if (e == OK) {
         keep_set(&d->configs);
         return;
     }
-    (void)cli_fail(c, CLI_OK, "cannot get the settings of %.*s", BYTES_ARG(d->topic.name));
+    d->configs.len = 0;
+    d->is_incomplete = true;
+    (void)cli_fail(
+        c, CLI_PARTLY, "the settings of %.*s are unknown: %s%s", BYTES_ARG(d->topic.name),
+        err_reason(),
+        client_is_denial(c->refusal) ? "\n  reading them needs DescribeConfigs on the topic" : "");
 }
 
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
@@ -86,14 +80,16 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
     if (starts == NULL || ends == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
-    if (cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL) != OK ||
-        cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL) != OK) {
-        (void)cli_fail(c, CLI_OK, "cannot get some offsets: %s", err_reason());
-    }
+    (void)cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL);
+    (void)cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL);
+    d->is_incomplete =
+        cluster_report_failed(c, ends, count) > 0 || cluster_report_failed(c, starts, count) > 0;
     d->starts = starts;
     d->ends = ends;
     d->sizes = cluster_sizes_of_topic(c, &d->topic);
-    ask_configs(c, d);
+    if (c->format != CLI_CSV && c->format != CLI_NAME) {
+        ask_configs(c, d);
+    }
     return CLI_OK;
 }
 
@@ -265,7 +261,7 @@ static int print_one(struct cli *c, const struct description *d, int at)
 
 int command_topic_describe(struct cli *c)
 {
-    int exit = cli_connect(c), done = 0, last = CLI_OK;
+    int exit = cli_connect(c), done = 0, incomplete = 0, last = CLI_OK;
 
     if (exit != CLI_OK) {
         return exit;
@@ -281,13 +277,14 @@ int command_topic_describe(struct cli *c)
             exit = print_one(c, &d, done);
         }
         done += exit == CLI_OK;
+        incomplete += d.is_incomplete;
         last = exit == CLI_OK ? last : exit;
     }
     if (all != NULL) {
-        return cli_table_end_partly(all, done, c->argument_count - done, last);
+        return cli_table_end_partly(all, done, c->argument_count - done + incomplete, last);
     }
     if (c->format == CLI_JSON) {
         (void)puts(done == 0 ? "[]" : "]");
     }
-    return last == CLI_OK ? CLI_OK : done > 0 ? CLI_PARTLY : last;
+    return last == CLI_OK && incomplete == 0 ? CLI_OK : done > 0 ? CLI_PARTLY : last;
 }

@@ -40,6 +40,20 @@ static int load(struct cli *c, struct txn_view *v)
     return exit;
 }
 
+/* The records that these places block; -1 if one of them may belong to a partition that did not respond. */
+static int64_t blocked_by(const struct txn_view *v, const struct txn_place *places, int32_t count)
+{
+    int64_t sum = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        if (v->unknown > 0 && places[i].first_offset < 0) {
+            return -1;
+        }
+        sum += places[i].waiting;
+    }
+    return sum;
+}
+
 int command_txn_list(struct cli *c)
 {
     static const struct cli_column columns[] = {{"TXN-ID", "transactional_id", CLI_TEXT},
@@ -73,7 +87,7 @@ int command_txn_list(struct cli *c)
         cli_cell(t, one->state);
         group_cell(t, one->since_ms);
         cli_cell_number(t, one->place_count);
-        cli_cell_number(t, one->waiting);
+        group_cell(t, blocked_by(&v, one->places, one->place_count));
         shown++;
     }
     return cli_table_end_partly(t, shown, v.unknown, CLI_PARTLY);
@@ -95,13 +109,13 @@ static const struct cli_column place_columns[] = {{"TXN-ID", "transactional_id",
 
 enum { COLUMNS_OF_TRANSACTION = 6 };
 
-static void add_place(struct cli_table *t, const struct txn_place *p)
+static void add_place(struct cli_table *t, const struct txn_view *v, const struct txn_place *p)
 {
     cli_cell(t, p->topic);
     cli_cell_number(t, p->partition);
     group_cell(t, p->first_offset);
     group_cell(t, p->written_ms);
-    cli_cell_number(t, p->waiting);
+    group_cell(t, blocked_by(v, p, 1));
 }
 
 static void add_transaction(struct cli_table *t, const struct txn_view_one *one)
@@ -121,7 +135,7 @@ static int print_for_programs(struct cli *c, const struct txn_view *v)
     for (int32_t i = 0; i < v->count; i++) {
         for (int32_t k = 0; k < v->at[i].place_count; k++) {
             add_transaction(t, &v->at[i]);
-            add_place(t, &v->at[i].places[k]);
+            add_place(t, v, &v->at[i].places[k]);
         }
         if (v->at[i].place_count == 0) {
             add_transaction(t, &v->at[i]);
@@ -133,7 +147,7 @@ static int print_for_programs(struct cli *c, const struct txn_view *v)
     return cli_table_end_partly(t, v->count, v->unknown, CLI_PARTLY);
 }
 
-static int print_for_people(struct cli *c, const struct txn_view_one *one)
+static int print_for_people(struct cli *c, const struct txn_view *v, const struct txn_view_one *one)
 {
     char since[MOMENT_TEXT_BYTES], timeout[DURATION_TEXT_BYTES];
 
@@ -157,7 +171,7 @@ static int print_for_people(struct cli *c, const struct txn_view_one *one)
     struct cli_table *t = cli_table_begin(c, place_columns + COLUMNS_OF_TRANSACTION,
                                           (int)COUNT_OF(place_columns) - COLUMNS_OF_TRANSACTION);
     for (int32_t i = 0; i < one->place_count; i++) {
-        add_place(t, &one->places[i]);
+        add_place(t, v, &one->places[i]);
     }
     return cli_table_end(t);
 }
@@ -171,14 +185,14 @@ int command_txn_describe(struct cli *c)
         return exit;
     }
     if (v.count == 0 && (c->argument_count > 0 || cli_has(c, CLI_OPT_PRODUCER))) {
-        return txn_not_found(c);
+        return v.unknown > 0 ? CLI_PARTLY : txn_not_found(c); /* txn_view_load() has said why */
     }
     if (c->format != CLI_TABLE) {
         return print_for_programs(c, &v);
     }
     for (int32_t i = 0; i < v.count && exit == CLI_OK; i++) {
         (void)fputs(i == 0 ? "" : "\n", stdout);
-        exit = print_for_people(c, &v.at[i]);
+        exit = print_for_people(c, &v, &v.at[i]);
     }
     return exit == CLI_OK && v.unknown > 0 ? CLI_PARTLY : exit;
 }

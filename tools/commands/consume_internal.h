@@ -2,6 +2,9 @@
  *
  *     cmd_consume.c       options and the read loop
  *     consume_sources.c   which topics and partitions are read, and from which offset
+ *     consume_count.c     positions that count records: -N and +N
+ *     consume_offline.c   partitions that have no leader when the command starts
+ *     consume_filter.c    which records are printed
  *     consume_group.c     --group: rebalances and commits
  *     consume_print.c     records on standard output
  *
@@ -24,7 +27,13 @@ struct consume_source {
     struct consumer_partition *partitions;
     int64_t *committed; /* parallel to `partitions`; -1: no committed offset */
     int32_t count;
-    struct consumer *reader; /* NULL once the source is finished */
+    struct consumer *reader; /* NULL while no partition is left to read */
+    /* Parallel to `partitions`: it waits for a leader. Its `at` and `to` are then its committed offset, so it is neither read nor
+     * committed. */
+    bool *waits;
+    int32_t waiting_count;
+    uint64_t opened_us;
+    bool reported_waiting;
 };
 
 struct consume {
@@ -37,16 +46,20 @@ struct consume {
     struct bytes null_text;     /* printed for a null key or value */
     regex_t *regexes;
     int regex_count;
+    bool has_filter, has_grep;
+    regex_t grep;
     /* What is read. */
     struct consume_source *sources, *last_source;
     struct arena source_arena; /* reset by consume_close_sources() */
     struct arena scratch;      /* reset at each turn of the read loop */
+    bool has_started;          /* some partition has had a leader */
     /* --group. */
     struct group_session *session; /* NULL: no group */
     uint64_t layout;               /* topics_layout() of the subscription at the last join */
     /* Output. */
     struct arena record;
-    int64_t count; /* number of records printed */
+    int64_t count;      /* number of records printed */
+    int64_t read_count; /* the same, with those that the filter has dropped */
     bool explained_null;
 };
 
@@ -62,10 +75,42 @@ int consume_update_sources(struct consume *k, bool first);
 /* Opens a source for these partitions. `committed` has the offset to start at for each, or -1 for --from. */
 int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
                         struct int32_array partitions, const int64_t *committed);
+/* Sets the bounds of all partitions of `s`, and where to start and stop in them. */
+int consume_choose_offsets(struct consume *k, struct consume_source *s);
+/* Creates a reader for these partitions of the source's topic. */
+int consume_new_reader(struct consume *k, const struct consume_source *s,
+                       struct consumer_partition *partitions, struct consumer **out);
 void consume_finish_source(struct consume_source *s);
 void consume_close_sources(struct consume *k);
 /* Handles ERR_USAGE from the source's reader. Returns CLI_OK if it has moved the position so that reading can continue. */
 int consume_refused(struct consume *k, struct consume_source *s);
+
+/* ---- consume_count.c ---- */
+
+/* For a position -N or +N, sets offsets[i] for each partition of `s` where `wanted` is NULL or wanted[i] is negative. It reads the
+ * records, because markers, aborted records and compaction leave offsets without one. */
+int consume_count_records(struct consume *k, const struct consume_source *s,
+                          const struct cli_position *position, const int64_t *wanted,
+                          int64_t *offsets);
+
+/* ---- consume_offline.c ---- */
+
+/* Starts reading those waiting partitions whose known leader responds. It does not retry. */
+int consume_start_waiting(struct consume *k, struct consume_source *s);
+/* Called every second: tries again with current leaders, and warns once about partitions that keep waiting. */
+int consume_retry_waiting(struct consume *k);
+/* Called when everything else has been read: waits a few seconds for leaders. Sets *found if a partition can be read now. Otherwise
+ * it fails if any still waits. */
+int consume_finish_waiting(struct consume *k, bool *found);
+int32_t consume_waiting_count(const struct consume *k);
+
+/* ---- consume_filter.c ---- */
+
+/* Reads -k, -H and --grep. */
+int consume_filter_init(struct consume *k);
+void consume_filter_deinit(struct consume *k);
+/* Uses k->record, whose exhaustion the caller must check. */
+bool consume_filter_matches(struct consume *k, const struct consumed *record);
 
 /* ---- consume_group.c ---- */
 
@@ -80,6 +125,6 @@ int consume_group_leave(struct consume *k);
 /* ---- consume_print.c ---- */
 
 void consume_print_begin(const struct consume *k);
-/* Prints one record in the selected format. Fails with ERR_NOMEM. */
+/* Prints one record in the selected format, if it passes the filter. Fails with ERR_NOMEM. */
 enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record);
 void consume_print_end(const struct consume *k);

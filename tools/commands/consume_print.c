@@ -14,6 +14,7 @@
 void consume_print_begin(const struct consume *k)
 {
     if (k->cli->format == CLI_CSV) {
+        cli_print_csv_begin(k->cli);
         (void)fputs("topic,partition,offset,timestamp,key,value\r\n", stdout);
     }
     (void)fputs(k->cli->format == CLI_JSON ? "[" : "", stdout);
@@ -31,11 +32,11 @@ static struct bytes or_null_text(const struct consume *k, struct bytes b)
 
 static void print_csv(const struct consume *k, const struct record_json *r)
 {
-    (void)printf("%.*s,%d,%" PRId64 ",%" PRId64 ",", BYTES_ARG(r->topic), r->partition, r->offset,
-                 r->timestamp_ms);
-    cli_print_csv_cell(or_null_text(k, r->key));
+    cli_print_csv_cell(k->cli, r->topic);
+    (void)printf(",%d,%" PRId64 ",%" PRId64 ",", r->partition, r->offset, r->timestamp_ms);
+    cli_print_csv_cell(k->cli, or_null_text(k, r->key));
     (void)putchar(',');
-    cli_print_csv_cell(or_null_text(k, r->value));
+    cli_print_csv_cell(k->cli, or_null_text(k, r->value));
     (void)fputs("\r\n", stdout);
 }
 
@@ -82,9 +83,12 @@ static enum err print_record(struct consume *k, const struct record_json *r)
 enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record)
 {
     arena_reset(&k->record);
+    k->read_count++;
+    if (k->has_filter && !consume_filter_matches(k, record) && !k->record.exhausted) {
+        return OK;
+    }
     struct record_header *headers = consumed_headers(&k->record, record);
-
-    if (headers == NULL) {
+    if (headers == NULL || k->record.exhausted) {
         return fail(ERR_NOMEM, "out of memory for a record");
     }
     k->count++;

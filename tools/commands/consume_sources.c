@@ -162,13 +162,26 @@ static int load_bounds(struct consume *k, struct consume_source *s)
     return exit;
 }
 
-/* Converts a position to an offset. An explicit offset is not clamped, so that the reader reports it if it is out of range. */
-static int64_t resolve(const struct cli_position *at, const struct consumer_partition *p,
-                       const struct cluster_offset *times, int32_t i)
+/* Converts a position to an offset for each partition. `wanted` is as for consume_count_records(). An explicit offset
+ * is not clamped, so that the reader reports it if it is out of range. */
+static int resolve(struct consume *k, struct consume_source *s, const struct cli_position *at,
+                   const int64_t *wanted, int64_t *out)
 {
-    return at->kind == CLI_POSITION_OFFSET
-               ? at->value
-               : position_resolve(at, p->start, p->end, times == NULL ? -1 : times[i].offset);
+    struct cluster_offset *times = NULL;
+
+    if (at->kind == CLI_POSITION_FROM_END || at->kind == CLI_POSITION_FROM_START) {
+        return consume_count_records(k, s, at, wanted, out);
+    }
+    int exit = at->kind == CLI_POSITION_TIME
+                   ? list_offsets(k, s, at->value, k->read_committed, &times)
+                   : CLI_OK;
+    for (int32_t i = 0; exit == CLI_OK && i < s->count; i++) {
+        const struct consumer_partition *p = &s->partitions[i];
+        out[i] = at->kind == CLI_POSITION_OFFSET
+                     ? at->value
+                     : position_resolve(at, p->start, p->end, times == NULL ? -1 : times[i].offset);
+    }
+    return exit;
 }
 
 /* Warns if an open transaction makes -e stop early, since a user who copies a topic would otherwise miss records. */
@@ -192,24 +205,24 @@ static int warn_of_open_transactions(struct consume *k, struct consume_source *s
     return exit;
 }
 
-static int choose_offsets(struct consume *k, struct consume_source *s)
+int consume_choose_offsets(struct consume *k, struct consume_source *s)
 {
-    struct cluster_offset *from = NULL, *to = NULL;
-    int exit = load_bounds(k, s);
+    int64_t *from = ARENA_ARRAY(&k->scratch, int64_t, s->count);
+    int64_t *to = ARENA_ARRAY(&k->scratch, int64_t, s->count);
 
-    if (exit == CLI_OK && k->from.kind == CLI_POSITION_TIME) {
-        exit = list_offsets(k, s, k->from.value, k->read_committed, &from);
+    if (from == NULL || to == NULL) {
+        return out_of_memory(k);
     }
-    if (exit == CLI_OK && k->has_to && k->to.kind == CLI_POSITION_TIME) {
-        exit = list_offsets(k, s, k->to.value, k->read_committed, &to);
-    }
+    int exit = load_bounds(k, s);
+    exit = exit == CLI_OK ? resolve(k, s, &k->from, s->committed, from) : exit;
+    exit = exit == CLI_OK && k->has_to ? resolve(k, s, &k->to, NULL, to) : exit;
     if (exit == CLI_OK && k->has_to && k->to.kind == CLI_POSITION_END && k->read_committed) {
         exit = warn_of_open_transactions(k, s);
     }
     for (int32_t i = 0; exit == CLI_OK && i < s->count; i++) {
         struct consumer_partition *p = &s->partitions[i];
-        p->at = s->committed[i] >= 0 ? s->committed[i] : resolve(&k->from, p, from, i);
-        p->to = k->has_to ? resolve(&k->to, p, to, i) : INT64_MAX;
+        p->at = s->committed[i] >= 0 ? s->committed[i] : from[i];
+        p->to = k->has_to ? to[i] : INT64_MAX;
     }
     return exit;
 }
@@ -224,12 +237,13 @@ int consume_refused(struct consume *k, struct consume_source *s)
     if (r->error != KAFKA_OFFSET_OUT_OF_RANGE) {
         return cli_fail_kafka(k->cli, what, r->error, BYTES_NULL);
     }
-    int exit = load_bounds(k, s);
+    int exit =
+        load_bounds(k, &(struct consume_source){.topic = s->topic, .partitions = p, .count = 1});
     if (exit != CLI_OK) {
         return exit;
     }
     if (requested < p->start &&
-        (k->count > 0 || k->session != NULL || k->from.kind != CLI_POSITION_OFFSET)) {
+        (k->read_count > 0 || k->session != NULL || k->from.kind != CLI_POSITION_OFFSET)) {
         p->at = p->start;
         return cli_fail(k->cli, CLI_OK,
                         "%.*s: offsets %" PRId64 " to %" PRId64
@@ -252,15 +266,18 @@ int consume_refused(struct consume *k, struct consume_source *s)
 
 /* ---- sources ---- */
 
-static int32_t leader_of(const struct metadata_response_topic *t, int32_t partition)
+int consume_new_reader(struct consume *k, const struct consume_source *s,
+                       struct consumer_partition *partitions, struct consumer **out)
 {
-    for (int32_t i = 0; partition >= 0 && i < t->partitions.len; i++) {
-        int32_t at = (int32_t)(((int64_t)i + partition) % t->partitions.len); /* usually sorted */
-        if (t->partitions.at[at].partition_index == partition) {
-            return t->partitions.at[at].leader_id;
-        }
-    }
-    return CLIENT_ANY_BROKER;
+    struct consumer_options o = {.client = k->cli->client,
+                                 .topic = s->topic,
+                                 .topic_id = s->topic_id,
+                                 .partitions = partitions,
+                                 .partition_count = s->count,
+                                 .read_committed = k->read_committed};
+    enum err e = topic_reader_new(&o, out);
+
+    return e == OK ? CLI_OK : cli_fail_err(k->cli, e, "consume");
 }
 
 int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
@@ -278,32 +295,25 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
         .topic_partitions = topic->partitions.len,
         .partitions = ARENA_ARRAY(&k->source_arena, struct consumer_partition, partitions.len),
         .committed = ARENA_ARRAY(&k->source_arena, int64_t, partitions.len),
-        .count = partitions.len};
-    if (s->partitions == NULL || s->committed == NULL) {
+        .waits = ARENA_ARRAY(&k->source_arena, bool, partitions.len),
+        .count = partitions.len,
+        .waiting_count = partitions.len,
+        .opened_us = env_now_us(k->cli->env)};
+    if (s->partitions == NULL || s->committed == NULL || s->waits == NULL) {
         return out_of_memory(k);
     }
     for (int32_t i = 0; i < s->count; i++) {
-        s->partitions[i] = (struct consumer_partition){
-            .index = partitions.at[i], .leader = leader_of(topic, partitions.at[i])};
+        s->partitions[i] =
+            (struct consumer_partition){.index = partitions.at[i],
+                                        .leader = cluster_leader(topic, partitions.at[i]),
+                                        .at = committed[i],
+                                        .to = committed[i]};
         s->committed[i] = committed[i];
-    }
-    int exit = choose_offsets(k, s);
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    struct consumer_options o = {.client = k->cli->client,
-                                 .topic = s->topic,
-                                 .topic_id = s->topic_id,
-                                 .partitions = s->partitions,
-                                 .partition_count = s->count,
-                                 .read_committed = k->read_committed};
-    enum err e = topic_reader_new(&o, &s->reader);
-    if (e != OK) {
-        return cli_fail_err(k->cli, e, "consume");
+        s->waits[i] = true;
     }
     *(k->sources == NULL ? &k->sources : &k->last_source->next) = s;
     k->last_source = s;
-    return CLI_OK;
+    return consume_start_waiting(k, s);
 }
 
 void consume_finish_source(struct consume_source *s)
@@ -379,9 +389,11 @@ int consume_update_sources(struct consume *k, bool first)
 
     exit = exit == CLI_OK ? consume_topics(k, first, &topics) : exit;
     for (struct consume_source *s = k->sources; exit == CLI_OK && s != NULL; s = s->next) {
-        if (s->reader != NULL && consume_has_patterns(k) && was_deleted(s, &topics)) {
+        if ((s->reader != NULL || s->waiting_count > 0) && consume_has_patterns(k) &&
+            was_deleted(s, &topics)) {
             (void)cli_fail(k->cli, CLI_OK, "topic %.*s was deleted", BYTES_ARG(s->topic));
             consume_finish_source(s);
+            s->waiting_count = 0;
         }
     }
     for (int32_t i = 0; exit == CLI_OK && i < topics.len; i++) {

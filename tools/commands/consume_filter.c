@@ -1,0 +1,90 @@
+/* tools/commands/consume_filter.c: `weir consume -k KEY -H NAME=VALUE --grep REGEX`.
+ *
+ * The filters run here, so the broker still sends every record. A null key or value matches no filter on it.
+ */
+#include "tools/commands/consume_internal.h"
+
+int consume_filter_init(struct consume *k)
+{
+    struct cli *c = k->cli;
+    struct bytes regex = cli_value(c, CLI_OPT_GREP), second;
+
+    k->has_filter = regex.at != NULL || cli_has(c, CLI_OPT_KEY) || cli_has(c, CLI_OPT_HEADER);
+    if (k->has_filter && cli_has(c, CLI_OPT_GROUP)) {
+        return cli_fail(c, CLI_USAGE,
+                        "--group cannot be combined with -k, -H or --grep: the group would commit "
+                        "records that it never printed");
+    }
+    if (cli_value_at(c, CLI_OPT_GREP, 1, &second)) {
+        return cli_fail(c, CLI_USAGE, "--grep can be given only once; write alternatives as 'a|b'");
+    }
+    if (regex.at != NULL &&
+        regcomp(&k->grep, cli_cstr(c->arena, regex), REG_EXTENDED | REG_NOSUB) != 0) {
+        return cli_fail(c, CLI_USAGE, "--grep %.*s: not a regular expression", BYTES_ARG(regex));
+    }
+    k->has_grep = regex.at != NULL;
+    return CLI_OK;
+}
+
+void consume_filter_deinit(struct consume *k)
+{
+    if (k->has_grep) {
+        regfree(&k->grep);
+    }
+}
+
+static bool matches_key(const struct cli *c, struct bytes key)
+{
+    struct bytes wanted;
+
+    for (int i = 0; key.at != NULL && cli_value_at(c, CLI_OPT_KEY, i, &wanted); i++) {
+        if (bytes_equal(key, wanted)) {
+            return true;
+        }
+    }
+    return !cli_has(c, CLI_OPT_KEY);
+}
+
+/* `wanted` is NAME or NAME=VALUE. */
+static bool has_header(const struct consumed *record, struct bytes wanted)
+{
+    ptrdiff_t equals = bytes_find(wanted, '=');
+    struct bytes name = equals < 0 ? wanted : bytes_slice(wanted, 0, (size_t)equals);
+    struct bytes value = bytes_slice(wanted, name.len + 1, wanted.len), rest = record->headers;
+
+    for (int32_t i = 0; i < record->header_count; i++) {
+        struct record_header h = {0};
+
+        (void)record_header_next(&rest, &h);
+        if (bytes_equal(h.key, name) &&
+            (equals < 0 || (h.value.at != NULL && bytes_equal(h.value, value)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool matches_value(struct consume *k, struct bytes value)
+{
+    /* REG_STARTEND searches past zero bytes. The copy adds the terminator that sanitizers still expect. */
+    char *text = value.at == NULL ? NULL : ARENA_ARRAY(&k->record, char, value.len + 1);
+    regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)value.len};
+
+    if (text == NULL) {
+        return false;
+    }
+    memcpy(text, value.at, value.len);
+    return regexec(&k->grep, text, 1, &range, REG_STARTEND) == 0;
+}
+
+bool consume_filter_matches(struct consume *k, const struct consumed *record)
+{
+    struct bytes header;
+
+    for (int i = 0; cli_value_at(k->cli, CLI_OPT_HEADER, i, &header); i++) {
+        if (!has_header(record, header)) {
+            return false;
+        }
+    }
+    return matches_key(k->cli, record->key) && (!k->has_grep || matches_value(k, record->value));
+}
