@@ -228,13 +228,34 @@ static void round_due(struct timer *t)
     round_start(CONTAINER_OF(t, struct share_job, timer));
 }
 
+/* False if most of its replicas are on fenced nodes. */
+static bool may_get_leader(const struct image *image, const struct share_work_item *item)
+{
+    const struct image_topic *topic = image_topic_by_id(image, item->topic_id);
+    int32_t fenced = 0;
+
+    if (topic == NULL || item->partition < 0 || item->partition >= topic->partition_count) {
+        return true;
+    }
+    const struct image_partition *p = &topic->partitions[item->partition];
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        const struct image_broker *b = image_broker_find(image, p->replicas[i]);
+
+        fenced += b == NULL || b->fenced;
+    }
+    return 2 * fenced <= p->replica_count;
+}
+
 static void round_end(struct share_job *job)
 {
     struct request *rq = job->rq;
     bool is_open = false;
 
     for (int32_t i = 0; i < job->work.count; i++) {
-        is_open = is_open || job->is_open[i];
+        /* A description does not wait for an offline partition: a list of groups would wait once for each group. */
+        is_open =
+            is_open || (job->is_open[i] && (job->work.kind != SHARE_WORK_DESCRIBE ||
+                                            may_get_leader(rq->core->image, &job->work.items[i])));
     }
     if (is_open && rq->core->now_us < job->until_us && !rq->core->stopping &&
         !rq->arena->exhausted) {
