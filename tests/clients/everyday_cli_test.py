@@ -3,13 +3,14 @@
 import base64
 import csv
 import json
+import os
 import pathlib
 import zlib
 
 import certificates
 from ask import Client, patiently
 from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
-from node import Node, Tests, missing, run, until
+from node import CLI, Node, Tests, missing, run, until
 from transaction_client import Producer
 
 
@@ -116,6 +117,9 @@ def topics_are_deleted_by_pattern(node):
     assert weir(node.at, "topic", "delete", "tmp-[0-9]", "--dry-run")[0] == preview
     assert weir(node.at, "topic", "delete", "tmp-[0-9]", expect=USAGE)[1].startswith(preview)
     assert "no topic matches __*" in weir(node.at, "topic", "delete", "tmp-1", "__*", "--yes", expect=NOT_FOUND)[1]
+    script = pathlib.Path(node.data, "kafka-topics.sh")  # its patterns are regular expressions, so they must not become globs
+    script.symlink_to(pathlib.Path(__file__).resolve().parents[2] / "docker/kafka-tool")
+    run("env", f"PATH={pathlib.Path(CLI).parent}:{os.defpath}", "sh", str(script), "--bootstrap-server", node.at, "--delete", "--topic", "tmp*", expect=2)
     assert rows(node.at, "topic", "delete", "none*", "--if-exists", "--yes") == []
     assert sorted(t["topic"] for t in rows(node.at, "topic", "delete", "tmp-1", "tmp-*", "-r", "^tmp-x", "--yes")) == ["tmp-1", "tmp-2", "tmp-x"]
     assert weir(node.at, "topic", "list", "*tmp*", "-o", "name")[0] == "my-tmp\n"

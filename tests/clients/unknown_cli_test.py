@@ -178,7 +178,7 @@ tests.test(a_failed_reconnect_creates_no_topic)
 tests.test(checks_fail_for_a_user_with_few_rights)
 three, metrics_ports = Cluster(), [free_port() for _ in range(3)]
 three.set("offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
-          "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500", "weir.cores=1")
+          "broker.session.timeout.ms=4000", "weir.cores=1")
 for member, metrics_port in zip(three.members, metrics_ports, strict=True):
     member.set(f"weir.metrics.listener=127.0.0.1:{metrics_port}")
 with three:
