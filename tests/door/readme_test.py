@@ -129,14 +129,15 @@ def every_link_has_a_target():
     assert not dead, dead
 
 
-def the_readme_lists_every_page():
-    missing = [page for page in PAGES if page != "README.md" and f"({page})" not in PAGES["README.md"]]
+def the_index_lists_every_page():
+    missing = [page for page in PAGES if page != "docs/README.md" and f"({os.path.relpath(page, 'docs')}" not in PAGES["docs/README.md"]]
+    assert "(docs/README.md)" in PAGES["README.md"], "README.md does not link to the index"
     assert not missing, missing
 
 
 tests = Tests()
 for check in (the_readme_example_prints_what_it_shows, every_readme_block_belongs_to_a_test, the_generated_tables_are_current,
               the_map_names_every_folder, every_dev_command_exists, every_weir_command_and_option_exists,
-              every_source_file_on_the_architecture_page_exists, every_link_has_a_target, the_readme_lists_every_page):
+              every_source_file_on_the_architecture_page_exists, every_link_has_a_target, the_index_lists_every_page):
     tests.test(check)
 tests.end()
