@@ -72,7 +72,7 @@ def files(house, folder):
 
 
 def table(house, folder):
-    text = "| key | API | versions | |\n| ---: | --- | --- | --- |\n"
+    text = "| Key | API | Versions | Purpose |\n| ---: | --- | --- | --- |\n"
     for a in (a for a in served(house, folder) if "broker" in a.listeners and a.key < OWN_KEY_FIRST):
         text += f"| {a.key} | {a.name} | {a.advertise_from}-{a.last_stable} | {a.about} |\n"
     return text
