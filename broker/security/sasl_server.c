@@ -116,6 +116,7 @@ static enum err listener_configure(struct node *n, struct sasl_listener *l)
         bool is_usable = false;
         offer->scope = (struct sasl_scope){n, l->name, mechanism};
         if (offer_configure(n->sasl, offer, &is_usable) != OK || check_own_tokens(offer) != OK) {
+            l->count++; /* so that sasl_free() frees what the offer has allocated */
             return fail(ERR_USAGE, "listener %.*s, mechanism %s: %s", BYTES_ARG(l->name),
                         sasl_mechanism_name(mechanism), err_reason());
         }

@@ -29,8 +29,10 @@ RELEASE = os.path.abspath(os.path.join(os.environ.get("WEIR_BUILD", "build"), "r
 KAFKA = str(pathlib.Path(__file__).resolve().parents[1] / "oracle" / "kafka")  # runs Kafka's own tools and clients
 SETTINGS = tuple(os.environ.get("WEIR_TEST_SETTINGS", "").split())
 READY = re.compile(r"ready in (\d+) ms  kafka (\S+):(\d+)  data (.*)")
+SANITIZER_REPORT = re.compile(r"ERROR: \w+Sanitizer|: runtime error: ")
 WAIT_S = 60
-POLL_S = 0.03
+POLL_S, POLL_MAX_S = 0.03, 0.25
+LOG_SHOWN = 6000  # characters from each end of a long log
 # Below Linux's ephemeral ports, so that no outgoing connection takes a port before its broker starts or while it is down.
 PORTS, PORT_BLOCK = range(20000, 32768), 16
 
@@ -68,10 +70,11 @@ def free_port():
 
 def until(condition, what=None, seconds=WAIT_S):
     """Calls `condition` until its result is true, and returns that result. `what` names the condition if time runs out."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while not (result := condition()):
-        assert time.monotonic() < end, f"timed out after {seconds} s: {what or condition}"
-        time.sleep(POLL_S)
+        waited = time.monotonic() - began
+        assert waited < seconds, f"timed out after {seconds} s: {what or condition}"
+        time.sleep(min(max(waited / 5, POLL_S), POLL_MAX_S))  # many conditions start a process
     return result
 
 
@@ -86,6 +89,7 @@ class Node:
         self.at = f"127.0.0.1:{self.port}"
         self.process = None
         self.ready_ms = None
+        self.log_start = 0
 
     def set(self, setting):
         """From the next start on; takes the place of an earlier value."""
@@ -98,21 +102,30 @@ class Node:
         for setting in self.settings:
             command += ["--set", setting]
         self.log = open(f"{self.data}/log", "ab")
+        self.log_start = self.log.tell()
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=self.log,
                                         stdin=subprocess.DEVNULL, text=True)
         line = self.process.stdout.readline()
         found = READY.match(line)
         if not found:
-            self.kill9()
-            with open(f"{self.data}/log", encoding="utf-8", errors="replace") as log:
-                raise RuntimeError(f"the broker does not start: {line!r}\n{log.read()[-4000:]}")
+            status = self.kill9() if line else self.end(None)
+            said = f"the broker does not start: status {status}, {line!r}\n{self.log_of_this_start()}"
+            assert not SANITIZER_REPORT.search(said), said  # tests that expect a refusal catch only RuntimeError
+            raise RuntimeError(said)
         self.ready_ms = int(found.group(1))
         return self
 
+    def log_of_this_start(self):
+        """Both ends, because a sanitizer's report can be longer than all that came before it."""
+        text = pathlib.Path(self.data, "log").read_bytes()[self.log_start:].decode(errors="replace")
+        return text if len(text) <= 2 * LOG_SHOWN else f"{text[:LOG_SHOWN]}\n[...]\n{text[-LOG_SHOWN:]}"
+
     def end(self, how):
+        """Sends the signal, if any, and returns the exit status."""
         if self.process is None:
             return None
-        self.process.send_signal(how)
+        if how is not None:
+            self.process.send_signal(how)
         status = self.process.wait(timeout=WAIT_S)
         self.process.stdout.close()
         self.log.close()
@@ -126,8 +139,7 @@ class Node:
         """A clean stop; anything but exit status 0 is a failure, a sanitizer's report too."""
         status = self.end(signal.SIGTERM)
         if status not in (0, None):
-            with open(f"{self.data}/log", encoding="utf-8", errors="replace") as log:
-                raise RuntimeError(f"the broker ended with {status}\n{log.read()[-4000:]}")
+            raise RuntimeError(f"the broker ended with {status}\n{self.log_of_this_start()}")
 
     def __enter__(self):
         return self.start()
@@ -151,6 +163,14 @@ def run(*command, stdin=None, expect=0, timeout=WAIT_S, folder=None):
     return done.stdout
 
 
+def print_variables(error):
+    """For an assertion without a message: the plain values in the function that failed."""
+    *_, (frame, _) = traceback.walk_tb(error.__traceback__)
+    for name, value in frame.f_locals.items():
+        if isinstance(value, (str, bytes, int, float, list, tuple, dict, set)):
+            print(f"        {name} = {value!r:.1000}")
+
+
 class Tests:
     """Runs functions, counts, and prints the closing line."""
 
@@ -168,6 +188,8 @@ class Tests:
             print(f"FAILED  {name}: {type(error).__name__}: {error}")
             for frame in traceback.extract_tb(error.__traceback__)[1:]:
                 print(f"        at {os.path.basename(frame.filename)}:{frame.lineno}: {frame.line}")
+            if isinstance(error, AssertionError) and not error.args:
+                print_variables(error)
         else:
             self.passed += 1
             print(f"ok      {name} ({time.monotonic() - began:.1f} s)")

@@ -2,6 +2,9 @@
 """GSSAPI against a real KDC: the command line and kcat log in, and rules turn principals into user names."""
 import glob
 import json
+import os
+import tempfile
+from unittest import mock
 
 from identity_servers import NO_KDC, REALM, Kdc
 from node import Tests, missing, run, until
@@ -48,8 +51,10 @@ def kcat_logs_in(node, kdc):
 
 
 def wrong_settings_stop_the_start(kdc):
-    assert "cannot read the service key" in start_error("GSSAPI", jaas("GSSAPI", f'keyTab="{kdc.keytab("ann")}" principal="{SERVICE}"'))
-    assert "RULE:[1:$2]" in start_error("GSSAPI", jaas("GSSAPI", kdc.options(SERVICE)), "sasl.kerberos.principal.to.local.rules=RULE:[1:$2]")
+    with tempfile.NamedTemporaryFile("w") as file, mock.patch.dict(os.environ, LSAN_OPTIONS=f"suppressions={file.name}"):
+        print("leak:libkrb5.so", file=file, flush=True)  # the library keeps a copy of the principal when it finds no key
+        assert "cannot read the service key" in (said := start_error("GSSAPI", jaas("GSSAPI", f'keyTab="{kdc.keytab("ann")}" principal="{SERVICE}"'))), said
+    assert "RULE:[1:$2]" in (said := start_error("GSSAPI", jaas("GSSAPI", kdc.options(SERVICE)), "sasl.kerberos.principal.to.local.rules=RULE:[1:$2]")), said
 
 
 tests = Tests()
