@@ -10,6 +10,8 @@ from java_workload import KAFKA
 
 SOURCES = sorted((pathlib.Path(__file__).resolve().parent / "java").glob("*.java"))
 CHEAP = "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:CICompilerCount=1"
+SIMPLE_LOGGER = ("-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+                 "-Dlog4j2.simplelogLevel=WARN", "-Dlog4j2.simplelogShowdatetime=true")
 
 
 def compiled(home):
@@ -33,7 +35,7 @@ class Jvm:
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 ["java", "-Xmx256m", *CHEAP, "-XX:+ExitOnOutOfMemoryError", f"-XX:SharedArchiveFile={home}/tools.jsa", "-Xlog:disable",
-                 f"-Dlog4j2.configurationFile={home}/tools.properties", "-cp", f"{home}/tools/*:{compiled(home)}", "Clients"],
+                 *SIMPLE_LOGGER, "-cp", f"{home}/tools/*:{compiled(home)}", "Clients"],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         self.said = set()
         threading.Thread(target=self.listen, daemon=True).start()
