@@ -16,7 +16,7 @@ import struct
 import subprocess
 import sys
 
-from node import Node, Tests
+from node import WAIT_S, Node, Tests
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/oracle"))
@@ -107,7 +107,7 @@ class Broker:
         return answer
 
     def produce(self, records, partition=0, version=9):
-        answer = self.ask("Produce", version, {"acks": -1, "timeout_ms": 5000, "topic_data": [
+        answer = self.ask("Produce", version, {"acks": -1, "timeout_ms": WAIT_S * 1000, "topic_data": [
             {"name": TOPIC, "partition_data": [{"index": partition, "records": records}]}]})
         return answer["responses"][0]["partition_responses"][0]
 
@@ -123,7 +123,7 @@ class Broker:
         """On a connection of its own; waits until it is answered or refused, but not for long."""
         self.sent += 1
         host, port = self.node.at.split(":")
-        with socket.create_connection((host, int(port)), 5) as s:
+        with socket.create_connection((host, int(port)), WAIT_S) as s:
             s.settimeout(QUIET_S)
             try:
                 s.sendall(data)
@@ -211,6 +211,7 @@ def bombs(broker, _dice, _mutations):
             bad = batch(1, records=records[:900_000], attributes=codec, record_count=count, last_delta=count - 1)
             before = broker.rss_kb()
             answer = broker.produce(bad)
+            assert answer["error_code"] != "REQUEST_TIMED_OUT", answer  # then it may or may not be stored
             assert count == 1 or answer["error_code"] != "NONE", answer
             broker.next[0] += answer["error_code"] == "NONE"  # a record may be as large as that
             growth = broker.rss_kb() - before
@@ -232,11 +233,11 @@ def memory_stays(broker, start):
 def main():
     mutations = int(sys.argv[1]) if len(sys.argv) > 1 else 3
     dice = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else 4711)
-    os.environ.setdefault("ASAN_OPTIONS", "quarantine_size_mb=8")
+    os.environ["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=8"
     tests = Tests()
     with Node() as node:
         broker = Broker(node)
-        created = broker.ask("CreateTopics", 5, {"timeout_ms": 5000, "topics": [
+        created = broker.ask("CreateTopics", 5, {"timeout_ms": WAIT_S * 1000, "topics": [
             {"name": TOPIC, "num_partitions": PARTITIONS, "replication_factor": 1}]})
         assert created["topics"][0]["error_code"] == "NONE", created
         broker.is_well()

@@ -71,11 +71,11 @@ def refusal(function, *arguments, **more):
 
 def invalid_headers_and_settings_are_refused_by_name(node):
     with Client(node.at) as client:
-        assert "weir.queue=true cannot" in refusal(create, client, "compacted", **{"cleanup.policy": "compact"})
+        assert "weir.queue=true cannot" in (said := refusal(create, client, "compacted", **{"cleanup.policy": "compact"})), said
         create(client, "strict", **{"weir.queue.delay.max.ms": "1000"})
-        assert "weir.queue=true cannot" in refusal(client.alter, TOPIC, "strict", {"cleanup.policy": "compact,delete"})
-        assert "INVALID_RECORD The header weir-priority" in refusal(send, client, "strict", jobs([{}, {"weir-priority": 10}]))
-        assert "weir.queue.delay.max.ms" in refusal(send, client, "strict", jobs([{"weir-delay-ms": 60000}]))
+        assert "weir.queue=true cannot" in (said := refusal(client.alter, TOPIC, "strict", {"cleanup.policy": "compact,delete"})), said
+        assert "INVALID_RECORD The header weir-priority" in (said := refusal(send, client, "strict", jobs([{}, {"weir-priority": 10}]))), said
+        assert "weir.queue.delay.max.ms" in (said := refusal(send, client, "strict", jobs([{"weir-delay-ms": 60000}]))), said
         assert client.end_of("strict", 0) == 0
 
 
@@ -83,7 +83,7 @@ def the_state_topic_keeps_its_number_of_partitions(node):
     with Client(node.at) as client, Member(node.at, "first", create(client, "first")) as member:
         send(client, "first", jobs([{}]))
         assert next_offsets(member) == [0]
-        assert "INVALID_PARTITIONS" in refusal(client.grow, "__share_group_state", 51)
+        assert "INVALID_PARTITIONS" in (said := refusal(client.grow, "__share_group_state", 51)), said
 
 
 def a_high_priority_overtakes_the_backlog(node):

@@ -190,7 +190,7 @@ def on_leader(cluster, action):
                 try:
                     with Client(member.at) as client:
                         return [action(client)]
-                except Refused:
+                except (Refused, ConnectionError):  # a node that has just started closes connections until it has joined
                     pass
         return None
     return until(try_all, "a leader that serves the request")[0]

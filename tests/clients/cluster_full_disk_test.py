@@ -56,7 +56,7 @@ def fill(cluster, topic, acked):
         while time.monotonic() < last + FULL_FOR_S:
             assert time.monotonic() < begin + PATIENCE_S, "the disks do not fill up"
             for member in cluster.members:
-                with Client(member.at) as client, contextlib.suppress(Refused):
+                with Client(member.at) as client, contextlib.suppress(Refused, ConnectionError):
                     while True:
                         acked[partition], last = produce(client, topic, partition), time.monotonic()
             time.sleep(0.05)
@@ -72,16 +72,15 @@ def check_readable(cluster, topic, acked):
 
 
 def check_writable(cluster, topic):
-    for partition in range(PARTITIONS):
-        on_leader(cluster, lambda c, p=partition: produce(c, topic, p))
+    """Returns the offset that each partition acknowledged."""
+    return {partition: on_leader(cluster, lambda c, p=partition: produce(c, topic, p)) for partition in range(PARTITIONS)}
 
 
 def full_disks_can_be_read_and_emptied(mebibytes):
     with cluster_on_disks(mebibytes) as cluster:
         for topic in "old", "new":
             retry(cluster.at, "topic", "create", topic, "-p", str(PARTITIONS), "-r", str(NODES))
-        check_writable(cluster, "old")
-        acked = {}
+        acked = check_writable(cluster, "old")
         for _ in range(2):  # a restart frees the journal files
             fill(cluster, "old", acked)
             check_readable(cluster, "old", acked)

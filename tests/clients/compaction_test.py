@@ -5,7 +5,7 @@ import os
 import time
 
 from cli import rows, weir
-from node import CLI, WAIT_S, Node, Tests, missing, run
+from node import CLI, WAIT_S, Node, Tests, missing, run, until
 
 SETTINGS = ("log.retention.check.interval.ms=50", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0")
 KEYS, ROUNDS = 40, 60
@@ -53,9 +53,13 @@ def by_kcat(node, topic):
 
 def by_python(node, topic):
     import kafka  # pylint: disable=import-outside-toplevel
-    consumer = kafka.KafkaConsumer(topic, bootstrap_servers=node.at, auto_offset_reset="earliest", consumer_timeout_ms=2000)
+    consumer = kafka.KafkaConsumer(bootstrap_servers=node.at, auto_offset_reset="earliest")
     try:
-        return [(r.key and r.key.decode(), r.value.decode()) for r in consumer]
+        partition, found = kafka.TopicPartition(topic, 0), []
+        consumer.assign([partition])
+        end = consumer.end_offsets([partition])[partition]
+        until(lambda: found.extend(consumer.poll(timeout_ms=100).get(partition, ())) or consumer.position(partition) >= end, "the end")
+        return [(r.key and r.key.decode(), r.value.decode()) for r in found]
     finally:
         consumer.close()
 
@@ -66,9 +70,7 @@ def each_client_sees_the_last_value_of_each_key(codec):
         weir(node.at, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c", f"internal.segment.bytes={segment}")
         expected = fill(node, "t", 0, codec)
         all_of_it = KEYS * ROUNDS
-        end = time.monotonic() + WAIT_S
-        while len(by_weir(node, "t")) > all_of_it / 2:
-            assert time.monotonic() < end, "it is not compacted"
+        until(lambda: len(by_weir(node, "t")) <= all_of_it / 2, "compaction")
         for _ in range(2):
             for client in (by_weir, by_kcat, by_python)[:3 if codec == "none" else 2]:  # its codecs are extra packages
                 pairs = client(node, "t")

@@ -16,10 +16,9 @@ import threading
 import time
 
 from cluster import NODES, PATIENCE_S, Cluster, create, kill
-from node import Tests, free_port, run
+from node import KAFKA, Tests, free_port, run
 from writer import PARTITIONS, RDKAFKA
 
-KAFKA = str(pathlib.Path(__file__).resolve().parent.parent / "oracle" / "kafka")
 WORKERS = 2
 START_S = 120  # JVMs on a busy machine, and workers that must be missed first
 RETRY_S = 0.3

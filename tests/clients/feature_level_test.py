@@ -61,7 +61,7 @@ def a_single_node_is_at_its_level_at_once(folder):
     finally:
         assert node.end() == 0
     node.command += HOLD
-    assert f"at feature level {LATEST_LEVEL} already" in refusal(node)
+    assert f"at feature level {LATEST_LEVEL} already" in (said := refusal(node)), said
 
 
 def a_node_that_is_down_holds_the_level(folder):

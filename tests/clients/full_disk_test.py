@@ -15,9 +15,9 @@ from ask import TOPIC, Client, Refused, patiently
 from batch import batch, record, records
 from disk.mounted import inside
 from metrics import numbers
-from node import Node, Tests, free_port, run, until
+from node import WAIT_S, Node, Tests, free_port, run, until
 
-MEBIBYTES, BATCHES_MAX, WAIT_S = 96, 1000, 20
+MEBIBYTES, BATCHES_MAX = 96, 1000
 PARTITIONS = 2
 
 

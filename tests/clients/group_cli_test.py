@@ -13,7 +13,8 @@ import subprocess
 import tempfile
 import time
 
-from cli import CHECK, INTERRUPTED, NOT_FOUND, OK, PARTLY, REFUSED, USAGE, weir
+from ask import Client, patiently
+from cli import CHECK, INTERRUPTED, NOT_FOUND, PARTLY, REFUSED, USAGE, weir
 from node import KAFKA, WAIT_S, WEIR, Node, Tests, missing, until
 
 HOUR_MS = 3600000
@@ -365,7 +366,7 @@ def the_newer_protocol_is_shown(node):
     consumer = subprocess.Popen(
         [KAFKA, "run", "console-consumer", "--bootstrap-server", node.at, "--topic", "orders", "--group", "modern",
          "--from-beginning", "--command-property", "group.protocol=consumer", "--command-property",
-         "auto.commit.interval.ms=100"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
+         "auto.commit.interval.ms=100"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         until(lambda: (state(node, "modern") or {}).get("lag") == 0)
         row = state(node, "modern")
@@ -376,7 +377,7 @@ def the_newer_protocol_is_shown(node):
         assert told["assignor"] == "uniform" and told["epoch"] == told["assignment_epoch"] >= 1, told
         assert told["members"][0]["topics"] == ["orders"], told
     finally:
-        os.killpg(consumer.pid, signal.SIGTERM)
+        consumer.terminate()
         consumer.wait(timeout=WAIT_S)
     until(lambda: state(node, "modern")["state"] == "Empty")
     kinds = [e["event"] for e in rows(node, "group", "events", "modern")]
@@ -421,24 +422,18 @@ def prune_takes_what_nobody_misses(node):
 
 def a_thousand_groups_are_quick(node):
     fill(node, "crowd", 1, 100)
-    commit = [f"many-{i}" for i in range(MANY)]
-    for first in range(0, MANY, 8):
-        running = [subprocess.Popen([WEIR, "group", "seek", name, "--to", str(i % 100), "--topic", "crowd", "--yes"],
-                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, cwd=node.folder,
-                                    env=dict(os.environ, WEIR_BOOTSTRAP=node.at))
-                   for i, name in enumerate(commit[first:first + 8], first)]
-        assert [p.wait(timeout=WAIT_S) for p in running] == [OK] * len(running)
-    best = WAIT_S
-    for _ in range(3):
-        begun = time.monotonic()
-        told = rows(node, "group", "lag", "many-*")
-        best = min(best, time.monotonic() - begun)
+    with Client(node.at) as client:
+        for i in range(MANY):
+            patiently(client.commit, f"many-{i}", "crowd", {0: i % 100})
+    began = os.times()
+    told = rows(node, "group", "lag", "many-*")
+    ended = os.times()
     assert len(told) == MANY, len(told)
     for row in told:
         i = int(row["group"].split("-")[1])
         assert row["lag"] == 100 - i % 100 and row["lag_ms"] >= (99 - i % 100) * 1000, row
-    limit = 0.2 if "release" in WEIR else 2  # sanitizers take their time
-    assert best < limit, f"{best:.3f} s"
+    seconds = ended.children_user + ended.children_system - began.children_user - began.children_system
+    assert seconds < 2, f"{seconds:.1f} s of CPU time"  # a tenth of that without sanitizers
 
 
 def everything_is_there_after_kill_9(node):

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Apache Kafka's own consumers and kafka-consumer-groups, classic and KIP-848: groups share, commit, move, upgrade from one
 protocol to the other while they run, and what the tool shows is what was committed. Kafka comes from Maven Central."""
+import json
 import os
 import re
 import subprocess
-import time
 
-from node import KAFKA, Node, Tests, missing, run
+from cli import OK, attempt
+from node import KAFKA, Node, Tests, missing, run, until
 
 PROTOCOLS = ("classic", "consumer")
 COUNT, PARTITIONS, TOOL_S = 60, 4, 60
@@ -22,7 +23,8 @@ def groups(node, *arguments):
 
 def consumer(node, group, protocol, *more):
     return (KAFKA, "run", "console-consumer", "--bootstrap-server", node.at, "--topic", "java", "--group", group,
-            "--command-property", f"group.protocol={protocol}", "--command-property", "auto.offset.reset=earliest", *more)
+            "--command-property", f"group.protocol={protocol}", "--command-property", "auto.offset.reset=earliest",
+            *(("--command-property", "heartbeat.interval.ms=500") if protocol == "classic" else ()), *more)
 
 
 def fill(node, first=0):
@@ -74,17 +76,17 @@ class Running:
 
     def __init__(self, node, group, protocol, *more):
         self.process = subprocess.Popen(consumer(node, group, protocol, *more), stdout=subprocess.DEVNULL,
-                                        stderr=subprocess.DEVNULL, start_new_session=True)
+                                        stderr=subprocess.DEVNULL)
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        os.killpg(self.process.pid, 15)
+        self.process.terminate()
         try:
-            self.process.wait(timeout=30)
+            self.process.wait(timeout=TOOL_S)
         except subprocess.TimeoutExpired:
-            os.killpg(self.process.pid, 9)
+            self.process.kill()
             self.process.wait()
 
 
@@ -100,9 +102,14 @@ def state(node, group):
 
 
 def wait_for(node, group, wanted):
-    deadline = time.monotonic() + TOOL_S
-    while (shown := members(node, group)) != wanted:
-        assert time.monotonic() < deadline, f"{shown}, not {wanted}"
+    """Polls with weir, since Kafka's tool needs a second of CPU time to start. The tool must then show the same."""
+    def shares():
+        done = attempt(node.at, "group", "describe", group, "-o", "json")
+        found = json.loads(done.stdout)[0] if done.returncode == OK else {}
+        return found.get("state") == "Stable" and len(found["members"]) == len(wanted)
+
+    until(shares, f"{len(wanted)} members in {group}")
+    until(lambda: members(node, group) == wanted, f"Kafka's tool shows {wanted}")
 
 
 def two_members_share(node, protocol):
@@ -141,7 +148,8 @@ def main():
         tests.skip("Kafka's own consumers", f"{absent} is not installed" if absent else fetched.stderr.strip()[-200:])
         tests.end()
     os.environ.pop("KAFKA_OPTS", None)
-    with Node("group.initial.rebalance.delay.ms=0") as node:
+    with Node("group.initial.rebalance.delay.ms=0", "group.consumer.min.heartbeat.interval.ms=500",
+              "group.consumer.heartbeat.interval.ms=500") as node:
         kafka(node, "topics", "--create", "--topic", "java", "--partitions", str(PARTITIONS))
         fill(node)
         for protocol in PROTOCOLS:

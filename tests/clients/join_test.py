@@ -71,7 +71,7 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
         [checkpoint] = pathlib.Path(first.folder).glob("topics/__cluster_metadata/*/checkpoint")
         checkpoint.write_bytes(checkpoint.read_bytes()[::-1])
         for _ in range(2):  # the first start writes another checkpoint
-            assert "an empty data directory" in refusal(first)
+            assert "an empty data directory" in (said := refusal(first)), said
         nodes[0] = Joining(f"{folder}/anew", "--seed", nodes[1].at, "--set", "node.id=1").begin().wait()  # on another port
         until(lambda: nodes_of(nodes[0].at) == [1, 2, 3], "it is not taken in")
         assert run(CLI, "consume", "kept", "-e", "-b", nodes[0].at) == b"one\n"
@@ -101,7 +101,7 @@ def damaged_metadata_come_from_another_node(folder):
         run(CLI, "log", "verify", str(segment))
 
         damage_metadata(first, b"early")
-        assert "start with --seed" in refusal(first)
+        assert "start with --seed" in (said := refusal(first)), said
         first.command += ["--seed", f"127.0.0.1:{free_port()}"]
         first.begin()
         until(lambda: "still damaged" in pathlib.Path(f"{first.folder}.log").read_text(), "it does not say that it waits")

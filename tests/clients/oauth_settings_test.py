@@ -77,7 +77,7 @@ def a_check_that_would_not_be_made_stops_the_start(provider):
                   f"controller.quorum.voters=1@127.0.0.1:{free_port()},2@127.0.0.1:{free_port()}"), "cannot log in with unsigned")):
             assert expected in (error := start_error(OAUTH, *settings)), error
     with mock.patch.dict(os.environ, OAUTH_JWKS_ENDPOINT_URI=provider.url):
-        assert "from the environment" in start_error(OAUTH, placeholder)
+        assert "from the environment" in (said := start_error(OAUTH, placeholder)), said
 
 
 def a_new_key_set_applies_to_all_cores_at_once(_):
@@ -112,7 +112,7 @@ def a_key_file_may_be_empty_but_not_unusable(_):
     with tempfile.TemporaryDirectory() as folder:
         path = pathlib.Path(folder, "keys.json")
         path.write_text('{"keys": [{"kty": "oct"}]}', encoding="utf-8")
-        assert "no usable key" in start_error(OAUTH, *EXPECTED, URL + path.as_uri())
+        assert "no usable key" in (said := start_error(OAUTH, *EXPECTED, URL + path.as_uri())), said
         path.write_text('{"keys": []}', encoding="utf-8")
         with SaslNode(OAUTH, *EXPECTED, URL + path.as_uri()) as node:
             assert not node.accepts("oauth", Key("key").token())

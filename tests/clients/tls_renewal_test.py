@@ -107,7 +107,7 @@ def weak_certificates_are_left_out_unless_the_chain_needs_them(folder):
              signed(root, short, "-sha256") + read(short + ".crt"))
     with TlsNode({"ssl.keystore.location": write(server.base + ".store", store)}) as node:
         assert is_served(node.secured, root.context())
-    assert "too weak" in refusal_to_start({"ssl.keystore.location": write(server.base + ".store", own + weak_middle)})
+    assert "too weak" in (said := refusal_to_start({"ssl.keystore.location": write(server.base + ".store", own + weak_middle)})), said
 
 
 def an_obsolete_cipher_is_named(folder):
@@ -121,7 +121,7 @@ def an_obsolete_cipher_is_named(folder):
     said = refusal_to_start({"ssl.keystore.location": server.pkcs12("-legacy", "-keypbe", "PBE-SHA1-RC2-40"), "ssl.keystore.password": PASSWORD})
     assert "encrypted with RC2-40-CBC" in said, said
     openssl("pkcs8", "-topk8", "-v1", "PBE-SHA1-3DES", *legacy, "-in", server.key, "-out", key)
-    assert "check ssl.key.password" in refusal_to_start({"ssl.keystore.location": key, "ssl.key.password": "guess"})
+    assert "check ssl.key.password" in (said := refusal_to_start({"ssl.keystore.location": key, "ssl.key.password": "guess"})), said
 
 
 def revoked_clients_are_cut_off(folder):
@@ -180,9 +180,9 @@ def an_unusable_list_stops_the_start(folder):
     settings = {**broker_settings(ca.issue("server")), "ssl.client.auth": "required"}
     for text, words in ("", "empty"), (revocation_list(ca, signer=stranger), "signature"), (revocation_list(ca) + revocation_list(ca)[:99], "damaged"):
         assert words in (said := refusal_to_start({**settings, CRL: write(ca.base + ".crl", text)})), said
-    assert "ca.absent" in refusal_to_start({**settings, CRL: ca.base + ".absent"})
+    assert "ca.absent" in (said := refusal_to_start({**settings, CRL: ca.base + ".absent"})), said
     openssl("req", "-x509", "-key", ca.key, "-subj", "/CN=Test ca", "-addext", "keyUsage=keyCertSign", "-out", ca.certificate)
-    assert "cRLSign" in refusal_to_start({**settings, CRL: write(ca.base + ".crl", revocation_list(ca))})
+    assert "cRLSign" in (said := refusal_to_start({**settings, CRL: write(ca.base + ".crl", revocation_list(ca))})), said
 
 
 def a_node_keeps_a_certificate_that_the_others_accept(_):

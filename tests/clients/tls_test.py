@@ -295,7 +295,7 @@ def the_variables_of_kafkas_image_are_honoured(ca, server):
         with TlsNode({}) as node:
             assert is_served(node.secured, ca.context(server)) and not is_served(node.secured, ca.context())
         os.environ["KAFKA_SSL_KEYSTORE_CREDENTIALS"] = "weir-test-absent"
-        assert "/etc/kafka/secrets/weir-test-absent" in refusal_to_start({})
+        assert "/etc/kafka/secrets/weir-test-absent" in (said := refusal_to_start({})), said
     finally:
         for name in variables:
             del os.environ[name]

@@ -23,7 +23,7 @@ class Writer(threading.Thread):
         self.moved = threading.Condition()
         self.process = subprocess.Popen(
             [*self.program, node.at, topic, str(PARTITIONS), "0", str(count), *self.defaults, *settings],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)  # an unread pipe would fill and block it
 
     def run(self):
         for line in self.process.stdout:

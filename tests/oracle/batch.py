@@ -1,4 +1,5 @@
 """Record batches, good and bad: every header field can be given, the checksum is right unless it is."""
+import functools
 import struct
 
 MAGIC, HEADER_BYTES, CRC_AT, CRC_FROM = 2, 61, 17, 21
@@ -15,6 +16,12 @@ TABLE = [of_byte(byte) for byte in range(256)]
 
 
 def crc32c(data):
+    return cached_crc32c(bytes(data))
+
+
+@functools.lru_cache(maxsize=8)
+def cached_crc32c(data):
+    """Python needs 0.1 s for a large batch, and tests send the same one many times."""
     crc = 0xFFFFFFFF
     for byte in data:
         crc = crc >> 8 ^ TABLE[(crc ^ byte) & 255]

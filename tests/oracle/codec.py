@@ -19,7 +19,7 @@ PLAIN = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i
          "float64": ">d"}
 ZERO = {"bool": False, "float64": 0.0, "string": "", "bytes": b"", "records": b"", "uuid": str(uuid.UUID(int=0)),
         "error": "NONE"}
-ANSWER_S = 20
+ANSWER_S = 90  # longer than any request's own timeout
 ACKS_NONE = 0
 
 

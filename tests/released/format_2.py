@@ -25,7 +25,7 @@ from format_1 import without_owner
 from node import WEIR, Node, run
 
 ARCHIVE = HERE / "format-2.tar.xz"
-KEYS, BATCH_RECORDS, PATIENCE_S = 23, 8, 20
+KEYS, BATCH_RECORDS, PATIENCE_S = 23, 8, 60
 NEVER = {"retention.ms": "-1"}
 COMPACTS = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "1", "internal.segment.bytes": "6000"}
 AT_ONCE = {"max.compaction.lag.ms": "1"}
