@@ -10,9 +10,13 @@ no CPU; another one starts whenever the running ones leave enough CPU unused. A 
 the lowest priority and takes the rest.
 
 Every step ends with "N passed, N failed[, N skipped]"; one that does not counts as one failure. The last line is the sum.
-Each step's output is kept in BUILD/log.
+Each step's output is kept in BUILD/log, and its wall and CPU time in BUILD/times.txt. Long steps start first, so that the run does
+not end with one script on an idle machine. Before the first run, the times come from tests/times.txt, a copy of such a file.
 """
 import argparse
+import contextlib
+import ctypes
+import math
 import os
 import re
 import signal
@@ -24,18 +28,23 @@ from pathlib import Path
 
 CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 STEP_SECONDS_MAX = 1500
-FOREGROUND_PER_CORE_MAX = 3
-BUSY_SHARE_MAX = 0.7  # of all cores, used at normal priority; above it no further foreground step starts
+FOREGROUND_PER_CORE_MAX = 4
+BUSY_SHARE_MAX = 0.8  # of all cores, used at normal priority; above it no further foreground step starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
 PATIENT = ("env", "CK_TIMEOUT_MULTIPLIER=4")  # a unit test shares its core with several scripts
 SCRIPT_TARGETS = ("weir", "weir_unit_failing", "weir_rdkafka", "weir_record_load", "weir_rdkafka_load")
 FAILURE_LINES_SHOWN = 100
-# Sanitizers make the simulator three times slower, so most of its seeds run without them. Scenarios of whole clusters get a tenth.
-SANITIZED_SIM_SEEDS, SIM_SEEDS, RAFT_SIM_SEEDS = 20, 80, 200
-
-# These start first, so that the run does not end with one long script on an idle machine.
-LONGEST = ("unit", "console_test", "java_group_test", "cluster_cli_test", "trouble_test", "refused_write_test", "membership_test",
-           "runbooks_test", "soak_test", "cluster_transaction_test", "group_cli_test")
+# Sanitizers make the simulators four times slower, so most seeds run without them. Scenarios of whole clusters get a tenth of the
+# seeds, and a scenario gets no further seed once it has had so many events. 300,000 take about a second without sanitizers.
+SANITIZED_SIM_SEEDS, SANITIZED_SIM_EVENTS = 10, 200_000
+SIM_SEEDS, SIM_EVENTS = 90, 200_000
+SANITIZED_RAFT_SEEDS, RAFT_SEEDS = 20, 180
+# Freed memory that AddressSanitizer keeps makes each new allocation a page fault.
+ASAN_OPTIONS = "quarantine_size_mb=16"
+# These run the command line with sanitizers. Other scripts only use it to set up and inspect their brokers.
+COMMAND_LINE_TESTS = re.compile(r"(^|_)cli_test|^(completion|doctor|health|health_advice|log_verify)_test")
+INITIAL_TIMES = Path("tests/times.txt")
+PR_SET_CHILD_SUBREAPER = 36
 
 
 @dataclass
@@ -44,7 +53,8 @@ class Step:
     command: list[str]
     targets: list[str]
     foreground: bool = False
-    process: subprocess.Popen[bytes] | None = None
+    variables: dict[str, str] = field(default_factory=dict)
+    pid: int = 0
     started: float = 0.0
 
 
@@ -63,15 +73,22 @@ def test_files(folder: str, text: str) -> list[str]:
             if text in str(path) or any(text in name for name in re.findall(r"^TEST\(\w+", path.read_text(), re.MULTILINE))]
 
 
-def background_steps(build: Path, text: str) -> list[Step]:
-    def program(name: str, target: str, *arguments: str) -> Step:
-        return Step(name, [str(build / "debug" / target), *arguments], [target])
+def scenarios_of_planted_bugs() -> str:
+    """The planted bugs show that seeds of these scenarios find rare faults, so they get all their seeds, whatever the cost."""
+    heads = (re.search(r"^# found by: (.*)", patch.read_text(), re.MULTILINE) for patch in Path("tests/sim/planted").glob("*.patch"))
+    return ",".join(sorted({head[1].strip() for head in heads if head}))
 
-    # raft-sim uses one core and the other simulators all, so it goes first and the run ends with no core idle.
-    steps = [program("raft-sim", "weir_raft_sim", "--seeds", "1", str(RAFT_SIM_SEEDS)),
-             program("sim-sanitized", "weir_sim", "--seeds", "1", str(SANITIZED_SIM_SEEDS)),
-             Step("sim", [str(build / "fast" / "weir_sim"), "--seeds", str(1 + SANITIZED_SIM_SEEDS), str(SIM_SEEDS)], ["weir_sim"]),
-             program("raft-scenarios", "weir_raft_scenarios", *sorted(map(str, Path("tests/raft/scenarios").glob("*.txt")))),
+
+def background_steps(build: Path, text: str) -> list[Step]:
+    def program(name: str, target: str, *arguments: object, kind: str = "debug") -> Step:
+        return Step(name, [str(build / kind / target), *map(str, arguments)], [target])
+
+    steps = [program("raft-sim-sanitized", "weir_raft_sim", "--seeds", 1, SANITIZED_RAFT_SEEDS),
+             program("raft-sim", "weir_raft_sim", "--seeds", 1 + SANITIZED_RAFT_SEEDS, RAFT_SEEDS, kind="fast"),
+             program("sim-sanitized", "weir_sim", "--seeds", 1, SANITIZED_SIM_SEEDS, "--events", SANITIZED_SIM_EVENTS),
+             program("sim", "weir_sim", "--seeds", 1 + SANITIZED_SIM_SEEDS, SIM_SEEDS, "--events", SIM_EVENTS,
+                     "--except", scenarios_of_planted_bugs(), kind="fast"),
+             program("raft-scenarios", "weir_raft_scenarios", *sorted(Path("tests/raft/scenarios").glob("*.txt"))),
              program("vectors", "weir_vectors")]
     for source in sorted(Path("tests/fuzz").glob("*_fuzz.c")):
         name = source.name.removesuffix("_fuzz.c")
@@ -86,8 +103,40 @@ def foreground_steps(build: Path, text: str) -> list[Step]:
     for path in sorted([*Path("tests/door").iterdir(), *Path("tests/clients").iterdir()]):
         if path.is_file() and os.access(path, os.X_OK) and text in str(path):
             command = [sys.executable, "-u", str(path)] if path.suffix == ".py" else [str(path)]
-            steps.append(Step(path.stem, command, list(SCRIPT_TARGETS), foreground=True))
-    return sorted(steps, key=lambda step: LONGEST.index(step.name) if step.name in LONGEST else len(LONGEST))
+            command_line = build / ("debug" if COMMAND_LINE_TESTS.search(path.stem) else "release") / "weir"
+            steps.append(Step(path.stem, command, list(SCRIPT_TARGETS), foreground=True, variables={"WEIR_CLI": str(command_line)}))
+    return steps
+
+
+class Times:
+    """The wall and CPU seconds of each step when it last passed. The file has one line for each step, the costliest first."""
+
+    def __init__(self, build: Path) -> None:
+        self.file = build / "times.txt"
+        rows = [line.split() for file in (INITIAL_TIMES, self.file) if file.exists() for line in file.read_text().splitlines()[1:]]
+        self.seconds = {name: (float(wall), float(cpu)) for name, wall, cpu in rows}
+
+    def longest_first(self, steps: list[Step]) -> list[Step]:
+        """A background step's wall time only says how long it waited for the CPU. A new step may be long, so it starts early."""
+        return sorted(steps, key=lambda step: -self.seconds.get(step.name, (math.inf, math.inf))[0 if step.foreground else 1])
+
+    def save(self) -> None:
+        rows = sorted(self.seconds.items(), key=lambda row: -row[1][1])
+        self.file.write_text(f"{'step':26} {'wall':>6} {'cpu':>6}\n" + "".join(f"{name:26} {wall:6.1f} {cpu:6.1f}\n" for name, (wall, cpu) in rows))
+
+
+def supervise(command: list[str], environment: dict[str, str], log: Path) -> int:
+    """Runs in a process of its own. It adopts and reaps the step's orphans, such as a browser's, so that their CPU time counts."""
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    with log.open("wb") as output:
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment)
+    while (ended := os.wait())[0] != process.pid:
+        pass
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0] != 0:
+            pass
+    status = os.waitstatus_to_exitcode(ended[1])
+    return status if status >= 0 else 128 - status
 
 
 class CpuMeter:
@@ -113,8 +162,10 @@ class CpuMeter:
 class Run:
     def __init__(self, build: Path, steps: list[Step], jobs: int) -> None:
         self.logs = build / "log"
-        self.environment = {**os.environ, "WEIR_BUILD": str(build), "WEIR": str(build / "debug" / "weir")}
-        self.waiting, self.count, self.jobs = steps, len(steps), jobs
+        self.environment = {**os.environ, "WEIR_BUILD": str(build), "WEIR": str(build / "debug" / "weir"),
+                            "ASAN_OPTIONS": f"{ASAN_OPTIONS}:{os.environ.get('ASAN_OPTIONS', '')}"}
+        self.times, self.cpu_seconds = Times(build), 0.0
+        self.waiting, self.count, self.jobs = self.times.longest_first(steps), len(steps), jobs
         self.running: list[Step] = []
         self.totals = Totals()
         self.meter = CpuMeter()
@@ -126,9 +177,19 @@ class Run:
             return
         self.waiting.remove(step)
         priority = [] if foreground else ["nice", "-n", "19"]
-        with open(self.logs / f"{step.name}.log", "wb") as log:
-            step.process = subprocess.Popen([*priority, *step.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=self.environment, process_group=0)
+        log = self.logs / f"{step.name}.log"
+        log.write_bytes(b"")
+        if (pid := os.fork()) == 0:
+            status = 1
+            try:
+                os.setpgid(0, 0)
+                status = supervise([*priority, *step.command], {**self.environment, **step.variables}, log)
+            except OSError as error:
+                log.write_text(f"cannot run {step.command[0]}: {error}\n")
+            finally:
+                os._exit(status)
+        os.setpgid(pid, pid)  # in both processes, so that the group exists whichever runs first
+        step.pid = pid
         step.started = time.monotonic()
         self.running.append(step)
 
@@ -157,6 +218,9 @@ class Run:
         if failed:
             self.totals.failed_steps.append(step.name)
             print("\n".join(output.splitlines()[-FAILURE_LINES_SHOWN:]))
+        else:
+            self.times.seconds[step.name] = (time.monotonic() - step.started, cpu_seconds)
+        self.cpu_seconds += cpu_seconds
         done = self.count - len(self.waiting) - len(self.running)
         self.say(f"[{done:3}/{self.count}] {'FAILED' if failed else 'ok':6} {step.name:26} {summary} "
                  f"({time.monotonic() - step.started:.0f} s, {cpu_seconds:.0f} s of CPU)")
@@ -167,14 +231,12 @@ class Run:
 
     def collect(self) -> None:
         for step in list(self.running):
-            assert step.process is not None
-            pid, status, usage = os.wait4(step.process.pid, os.WNOHANG)
+            pid, status, usage = os.wait4(step.pid, os.WNOHANG)
             if pid != 0:
-                step.process.returncode = os.waitstatus_to_exitcode(status)
                 self.running.remove(step)
-                self.report(step, step.process.returncode, usage.ru_utime + usage.ru_stime)
+                self.report(step, os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime)
             elif time.monotonic() - step.started > STEP_SECONDS_MAX:
-                os.killpg(step.process.pid, signal.SIGKILL)
+                os.killpg(step.pid, signal.SIGKILL)
 
     def complete(self) -> Totals:
         self.logs.mkdir(parents=True, exist_ok=True)
@@ -187,8 +249,8 @@ class Run:
                     self.say(f"after {time.monotonic() - self.began:.0f} s, running: {', '.join(s.name for s in self.running)}")
         finally:  # on an interrupt the scripts stop their brokers and remove their files
             for step in self.running:
-                assert step.process is not None
-                os.killpg(step.process.pid, signal.SIGINT)
+                os.killpg(step.pid, signal.SIGINT)
+        self.times.save()
         return self.totals
 
 
@@ -198,7 +260,7 @@ def summarise(totals: Totals, run: Run) -> None:
         print("\n".join(f"  {reason}" for reason in totals.skip_reasons))
     if totals.failed_steps:
         print(f"Failed: {', '.join(totals.failed_steps)}. Their whole output is in {run.logs}.")
-    print(f"The tests took {time.monotonic() - run.began:.0f} s.")
+    print(f"The tests took {time.monotonic() - run.began:.0f} s and {run.cpu_seconds:.0f} s of CPU; {run.times.file} has each step's times.")
     print(f"{totals.passed} passed, {totals.failed} failed" + (f", {totals.skipped} skipped" if totals.skipped else ""))
 
 

@@ -26,7 +26,25 @@ static struct test *tests[TEST_COUNT_MAX];
 static bool *ended; /* shared with the children: an exit(0) in the middle of a test is no success */
 static struct arena test_arena;
 static uint64_t seed, random_state;
-static bool random_used;
+static bool random_used, is_forked;
+static bool heap_is_unchanged; /* the test in this process has freed every byte that it allocated */
+
+/* The sanitizers' interface; the first function is missing without them. */
+__attribute__((weak)) size_t __sanitizer_get_current_allocated_bytes(void);
+int __lsan_is_turned_off(void);
+
+/* The leak check at exit takes longer than most tests, and has nothing to find in an unchanged heap. */
+int __lsan_is_turned_off(void)
+{
+    return heap_is_unchanged;
+}
+
+static size_t heap_bytes(void)
+{
+    return __sanitizer_get_current_allocated_bytes == NULL
+               ? 0
+               : __sanitizer_get_current_allocated_bytes();
+}
 
 void test_register(struct test *t)
 {
@@ -71,12 +89,14 @@ START_TEST(one)
     struct test *t = tests[_i];
 
     arena_deinit(&test_arena); /* in one process, a failed test left its own */
+    size_t heap_before = heap_bytes();
     arena_init(&test_arena, TEST_ARENA_BYTES_MAX);
     err_crumbs_reset();
     random_state = bytes_hash(bytes_of(t->name), seed);
     random_used = false;
     t->run(&test_arena);
     arena_deinit(&test_arena);
+    heap_is_unchanged = is_forked && heap_bytes() == heap_before;
     ended[_i] = true;
 }
 END_TEST
@@ -134,6 +154,7 @@ static int run(int count)
         tcase_add_loop_test(one_case, one, i, i + 1);
         suite_add_tcase(suite, one_case);
     }
+    is_forked = srunner_fork_status(runner) == CK_FORK;
     srunner_run_all(runner, CK_SILENT);
     int result_count = srunner_ntests_failed(runner), failed = 0;
     TestResult **results = srunner_failures(runner);

@@ -4,6 +4,8 @@
  *     weir_sim [name part] --seed N [--trace]   one seed, with its hash; --trace tells every event
  *     --profile swarm|calm                      swarm (the default) draws faults from the seed
  *     --with A,B  --without C,D|all             forces what a scenario draws by name (everything/world.h)
+ *     --events N  [--except A,B]                a scenario gets no further seed once it has had N events, unless
+ *                                               its name contains A or B
  *     --twice                                   runs each seed twice and compares the hashes
  *     -l                                        lists the scenarios
  *
@@ -34,8 +36,9 @@ enum {
 };
 
 struct options {
-    const char *name_part, *with, *without;
+    const char *name_part, *with, *without, *except;
     uint64_t from, count;
+    uint64_t events_max; /* a budget that, unlike CPU time, is the same on every machine */
     bool calm, trace, twice, one, list;
 };
 
@@ -50,6 +53,7 @@ const char *__asan_default_options(void)
 struct progress {
     uint64_t seed;
     uint64_t simulated_us; /* of all seeds that passed */
+    uint64_t events;       /* of this scenario's seeds that passed */
     bool finished;         /* all seeds; what fails then is the leak check */
     char drawn[SCENARIO_DRAWN_BYTES];
 };
@@ -89,8 +93,9 @@ _Noreturn void scenario_fail(const char *file, int line, const char *format, ...
 
 /* One world from beginning to end; its hash. */
 static uint64_t run_once(const struct scenario *s, const struct options *o, uint64_t seed,
-                         char *drawn, uint64_t *took_us)
+                         struct progress *p)
 {
+    char *drawn = p->drawn;
     struct sim_profile profile =
         o->calm ? sim_profile_calm() : sim_profile_from_seed(seed, s->with);
     struct arena arena;
@@ -109,25 +114,22 @@ static uint64_t run_once(const struct scenario *s, const struct options *o, uint
         printf("%s seed %" PRIu64 ": hash %016" PRIx64 ", %" PRIu64 " events, %" PRIu64 " ms\n",
                s->name, seed, hash, sim_event_count(run.sim), sim_now(run.sim) / 1000);
     }
-    *took_us = sim_now(run.sim);
+    p->simulated_us += sim_now(run.sim);
+    p->events += sim_event_count(run.sim);
     sim_free(run.sim);
     arena_deinit(&arena);
     return hash;
 }
 
-/* How many simulated microseconds it took. */
-static uint64_t run_seed(const struct scenario *s, const struct options *o, uint64_t seed,
-                         char *drawn)
+static void run_seed(const struct scenario *s, const struct options *o, uint64_t seed,
+                     struct progress *p)
 {
-    uint64_t took_us;
-
     /* Processor time: a seed never waits, and a busy machine must not fail it. */
     (void)setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX}, NULL);
-    uint64_t hash = run_once(s, o, seed, drawn, &took_us);
-    if (o->twice && run_once(s, o, seed, drawn, &took_us) != hash) {
+    uint64_t hash = run_once(s, o, seed, p);
+    if (o->twice && run_once(s, o, seed, p) != hash) {
         scenario_fail(s->name, 0, "the same seed gave two histories");
     }
-    return took_us;
 }
 
 /* Runs seeds from `from` on in a child; true when all passed. */
@@ -140,9 +142,10 @@ static bool run_child(const struct scenario *s, const struct options *o, uint64_
     pid_t child = fork();
     ASSERT(child >= 0);
     if (child == 0) {
-        for (uint64_t seed = from; seed < o->from + o->count; seed++) {
+        for (uint64_t seed = from; seed < o->from + o->count && shared->events < o->events_max;
+             seed++) {
             shared->seed = seed;
-            shared->simulated_us += run_seed(s, o, seed, shared->drawn);
+            run_seed(s, o, seed, shared);
         }
         shared->finished = true;
         exit(EXIT_SUCCESS); /* with the leak check */
@@ -173,6 +176,7 @@ static uint64_t run_scenario(const struct scenario *s, const struct options *o,
     uint64_t failed = 0;
 
     shared->finished = false;
+    shared->events = 0;
     for (uint64_t from = o->from; from < o->from + o->count; from = shared->seed + 1) {
         if (run_child(s, o, from, shared)) {
             return failed;
@@ -186,7 +190,7 @@ static uint64_t run_scenario(const struct scenario *s, const struct options *o,
         print_failure(s, o, shared);
         if (failed == FAILURES_SHOWN_MAX) {
             printf("%s: the rest of its seeds is left out\n", s->name);
-            return o->from + o->count - shared->seed - 1 + failed;
+            return failed;
         }
     }
     return failed;
@@ -210,6 +214,14 @@ static int option_take(struct options *o, int left, char **words)
     }
     if ((strcmp(word, "--with") == 0 || strcmp(word, "--without") == 0) && left > 1) {
         *(strcmp(word, "--with") == 0 ? &o->with : &o->without) = words[1];
+        return 2;
+    }
+    if (strcmp(word, "--events") == 0 && left > 1) {
+        o->events_max = strtoull(words[1], NULL, 10);
+        return o->events_max > 0 ? 2 : 0;
+    }
+    if (strcmp(word, "--except") == 0 && left > 1) {
+        o->except = words[1];
         return 2;
     }
     if (strcmp(word, "--profile") == 0 && left > 1) {
@@ -237,6 +249,20 @@ static const struct scenario *scenario_at(const struct options *o, uint64_t at)
     return NULL;
 }
 
+/* `parts` is a comma-separated list. */
+static bool contains_any(const char *name, const char *parts)
+{
+    while (*parts != '\0') {
+        size_t len = strcspn(parts, ",");
+
+        if (len > 0 && memmem(name, strlen(name), parts, len) != NULL) {
+            return true;
+        }
+        parts += len + (parts[len] == ',');
+    }
+    return false;
+}
+
 /* Takes one scenario after the other until none is left. */
 static void work(const struct options *o, struct shared *all, struct progress *own)
 {
@@ -248,8 +274,12 @@ static void work(const struct options *o, struct shared *all, struct progress *o
         if (o->name_part[0] == '\0' && (s->with & SIM_FEW_SEEDS) != 0) {
             now.count = MAX(o->count / FEW, 1);
         }
+        if (contains_any(s->name, o->except)) {
+            now.events_max = UINT64_MAX;
+        }
+        own->seed = now.from - 1;
         uint64_t failed = run_scenario(s, &now, own);
-        __atomic_fetch_add(&all->ran, now.count, __ATOMIC_RELAXED);
+        __atomic_fetch_add(&all->ran, own->seed + 1 - now.from, __ATOMIC_RELAXED);
         __atomic_fetch_add(&all->failed, failed, __ATOMIC_RELAXED);
     }
 }
@@ -278,7 +308,13 @@ static bool run_all(const struct options *o, struct shared *all)
 
 int main(int argc, char **argv)
 {
-    struct options o = {.name_part = "", .with = "", .without = "", .from = 1, .count = 100};
+    struct options o = {.name_part = "",
+                        .with = "",
+                        .without = "",
+                        .except = "",
+                        .from = 1,
+                        .count = 100,
+                        .events_max = UINT64_MAX};
 
     for (int i = 1; i < argc;) {
         int taken = option_take(&o, argc - i, argv + i);
@@ -287,7 +323,7 @@ int main(int argc, char **argv)
             (void)fprintf(stderr,
                           "usage: weir_sim [name] --seed N | --seeds FROM COUNT"
                           " [--profile swarm|calm] [--with NAMES] [--without NAMES] [--trace] "
-                          "[--twice] | -l\n");
+                          "[--events N [--except NAMES]] [--twice] | -l\n");
             return 2;
         }
         i += taken;
