@@ -42,7 +42,7 @@ class Access(Workload):
 
         def nodes_that_allow():
             return [member.number for member in cluster.members
-                    if any(acl["operation"] == "Read" for acl in cluster.rows("acl", "list", "guest", "--topic", "secrets", at=member.at("CLIENT")))]
+                    if any(acl["operation"] == "Read" for acl in cluster.rows("acl", "list", "guest", "--topic", "secrets", at=member.at))]
 
         def still_allowed():
             cluster.attempt("acl", "delete", *READ, "--yes")  # it also fails if an earlier attempt got through
