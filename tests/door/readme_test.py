@@ -73,6 +73,8 @@ def the_generated_tables_are_current():
         found = re.search(rf"^<!-- {name} -->\n(.*?)^<!-- end of {name} -->$", PAGES[f"docs/{page}.md"], re.M | re.S)
         assert found and found.group(1).strip() == output_of("tools/dev", "tables", name).strip(), \
             f"the table in docs/{page}.md is outdated: run tools/dev tables"
+    undescribed = re.findall(r"^\| \d+ \| (\w+) \|.*\| +\|$", PAGES["docs/compatibility.md"], re.M)
+    assert not undescribed, f"these APIs need an 'about' in protocol/schema: {undescribed}"
 
 
 def the_map_names_every_folder():
