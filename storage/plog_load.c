@@ -85,6 +85,11 @@ static bool verify_epochs(const struct plog *l, struct load *d)
     return load_has_wanted(d);
 }
 
+static bool is_disk_slow(const struct store *s)
+{
+    return s->now_us < s->loads.slow_until_us;
+}
+
 static bool is_near_tail(const struct load *d)
 {
     return d->log->flushed_at - (d->segment->at + d->position) <= d->log->store->chunks->bytes_max;
@@ -116,8 +121,9 @@ static void cache(struct load *d)
     chunk_cache(c, &l->chunks);
     l->loads.end_at = c->log_at + c->used;
     l->loads.end_offset = c->next_offset;
-    /* Writing through the page cache costs producers. It does not help a reader that is far behind and reads from the disk. */
-    if (!d->has_missed || is_near_tail(d)) {
+    /* Writing through the page cache costs as much CPU time as it saves a lagging reader. So it pays only on a slow disk, and not
+     * for a reader that is far behind and reads from the disk anyway. */
+    if (is_disk_slow(l->store) && (!d->has_missed || is_near_tail(d))) {
         l->files_read_us = l->store->now_us;
     }
 }
@@ -403,7 +409,7 @@ bool load_prefers_direct(const struct plog *l, int64_t offset)
     bool is_single = offset == l->loads.end_offset && l->loads.keep_count == 0;
 
     return l->role == PLOG_RECORDS && l->failure == OK &&
-           (s->now_us >= s->loads.slow_until_us || (s->loads.is_disk_busy && is_single));
+           (!is_disk_slow(s) || (s->loads.is_disk_busy && is_single));
 }
 
 /* Small and scattered reads use the page cache, which keeps their bytes for the next one. */

@@ -547,7 +547,7 @@ TEST(a_slow_disk_is_read_through_the_page_cache_except_by_a_single_reader_beside
     backlog_end(&b);
 }
 
-TEST(only_a_reader_near_the_tail_makes_both_caches_keep_what_is_written)
+TEST(a_reader_near_the_tail_grows_the_cache_and_on_a_slow_disk_has_writes_use_the_page_cache)
 {
     struct backlog b = backlog_of(4);
     const struct storage_log *g = &b.host->logs[FIRST];
@@ -558,7 +558,13 @@ TEST(only_a_reader_near_the_tail_makes_both_caches_keep_what_is_written)
     int64_t offset = read_to(&b, 0, 1, MIB, &e);
     CHECK(g->log->files_read_us == 0 && !b.host->stores[0]->chunks->has_missed);
     CHECK_EQ(read_to(&b, offset, g->model.end, MIB, &e), g->model.end);
-    CHECK(g->log->files_read_us > 0 && b.host->stores[0]->chunks->has_missed);
+    CHECK(g->log->files_read_us == 0 && b.host->stores[0]->chunks->has_missed);
+    store_of(&b)->loads.slow_until_us = UINT64_MAX;
+    forget_chunks(&b);
+    offset = read_to(&b, 0, 1, MIB, &e);
+    CHECK_EQ(g->log->files_read_us, 0);
+    CHECK_EQ(read_to(&b, offset, g->model.end, MIB, &e), g->model.end);
+    CHECK(g->log->files_read_us > 0);
     backlog_end(&b);
 }
 
