@@ -169,7 +169,7 @@ static const struct core_module parts[] = {
     {.free = metadata_close},
     {.free = listeners_free},
     {.free = http_listeners_free},
-    {.free = replicas_free},
+    {.turn_end = replicas_turn_end, .free = replicas_free},
 };
 
 /* In their place, in a start that only mends the metadata. */
@@ -181,7 +181,7 @@ static const struct core_module repairing_parts[] = {
     {.turn = peers_turn, .turn_end = peers_turn_end, .release = peers_close, .free = peers_free},
     {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},
     {.free = metadata_close},
-    {.free = replicas_free},
+    {.turn_end = replicas_turn_end, .free = replicas_free},
 };
 
 static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,

@@ -532,6 +532,7 @@ struct raft_peer_view {
     enum raft_peer_state state;
     uint64_t match, durable, sent; /* a leader's; sent: bound after which it goes on */
     uint32_t in_flight;            /* messages */
+    uint64_t in_flight_bytes;      /* of their entries */
     /* When it answered last, and when it last had the whole log; 0: not while this replica leads. */
     uint64_t heard_at_ms, caught_up_at_ms;
     /* It has not answered since the last RAFT_IN_PEER about it, so its node may be running with another disk. */

@@ -53,6 +53,7 @@ bool raft_peer_get(const struct raft *r, uint32_t at, struct raft_peer_view *out
             .durable = p->durable,
             .sent = MIN(p->sent, r->last.index),
             .in_flight = p->sequence - p->answered,
+            .in_flight_bytes = p->sent_bytes - p->answered_bytes,
             .unconfirmed = p->unconfirmed,
             .round = p->round,
             .heard_at_ms = p->heard_at_ms,

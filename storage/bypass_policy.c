@@ -75,21 +75,6 @@ bool bypass_journal_takes(const struct plog *l, size_t bytes)
     return takes;
 }
 
-/* A follower without room refuses its copy, and the leader sends it again and again. A producer's batch can simply wait. */
-bool plog_crowds_out_copies(const struct plog *l, size_t bytes)
-{
-    enum {
-        LARGE_BYTES = 64 << 10,
-        GROUP_PART = 8,
-        USED_EIGHTHS = 5 /* recycling begins at 4 eighths */
-    };
-    const struct journal *j = &l->store->journal;
-
-    return bytes >= LARGE_BYTES && !bypass_flows(l) &&
-           (j->open.len >= JOURNAL_GROUP_BYTES_MAX / GROUP_PART ||
-            journal_used(j) > j->bytes_max / 8 * USED_EIGHTHS);
-}
-
 bool bypass_is_moderate(const struct store *s, uint64_t bytes)
 {
     return bytes > heavy_bytes(s) / MODERATE_PART && bytes < heavy_bytes(s);

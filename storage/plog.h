@@ -93,8 +93,6 @@ enum err plog_append(struct plog *l, struct bytes batches, int32_t leader_epoch,
 
 /* May plog_append() of so many bytes fail for lack of room in memory right now? Then wait. */
 bool plog_has_room(const struct plog *l, size_t bytes);
-/* Would an append of so many bytes take room in a crowded journal that followers on this core need for their copies? */
-bool plog_crowds_out_copies(const struct plog *l, size_t bytes);
 
 const char *plog_topic(const struct plog *l);   /* for messages */
 int64_t plog_start(const struct plog *l);       /* log start offset */

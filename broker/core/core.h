@@ -137,6 +137,9 @@ struct core {
     struct timer raft_groups_timer;        /* while some lead and cannot append */
     struct list raft_groups_gone;          /* while the node is taken apart */
     struct list raft_groups_throttled;     /* what they are to read for new replicas, and not yet */
+    struct raft_windows *raft_windows;     /* replica/raft_group_window.c; NULL until needed */
+    size_t raft_backlog_bytes;             /* replica/raft_group_backlog.c */
+    struct list room_queue;                /* replica/room_queue.h */
     struct leader_updates *leader_updates; /* partition/leader_updates.h; NULL until needed */
     struct reassigning *reassigning;       /* partition/reassign.c; NULL until needed */
     struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */

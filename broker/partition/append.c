@@ -35,7 +35,6 @@ enum {
     APPEND_TIME_BACK_MS_MAX = 60 * 1000, /* more: the machine's clock was set back */
     TAKEOVER_US = 10 * 1000 * 1000, /* requests of before a change of leader may still arrive */
     LEAD_WAIT_US = 3 * 1000 * 1000, /* some elections */
-    YIELD_US = 2 * 1000 * 1000, /* so that the copies of other leaders cannot starve producers */
     LEAD_LOOK_US = 50 * 1000,
 };
 
@@ -285,26 +284,40 @@ static bool take(struct append *a, struct partition *p)
         append_finish(a, KAFKA_NOT_ENOUGH_REPLICAS);
         return true;
     }
-    if (replica_is_replicated(&p->replica) && p->core->now_us - a->arrived_us < YIELD_US &&
-        plog_state(p->log) == OK && plog_crowds_out_copies(p->log, a->batch.len)) {
-        return false;
-    }
     return try_append(a, p);
 }
 
 static void retry_parked(struct partition *p);
 
-static void room_timer_fired(struct timer *t)
+static void retry_now(struct partition *p)
 {
-    struct partition *p = CONTAINER_OF(t, struct partition, room_timer);
-
     partition_enter(p);
     retry_parked(p);
     partition_leave(p);
 }
 
+static void room_timer_fired(struct timer *t)
+{
+    retry_now(CONTAINER_OF(t, struct partition, room_timer));
+}
+
+static void room_found(struct room_waiter *w)
+{
+    retry_now(CONTAINER_OF(w, struct partition, room_waiter));
+}
+
 static void retry_later(struct partition *p)
 {
+    size_t bytes = CONTAINER_OF(list_first(&p->room_waiting), struct append, link)->batch.len;
+
+    /* In a cluster the room would otherwise always go to the entries from other leaders. */
+    if (p->core->raft_windows != NULL && plog_state(p->log) == OK &&
+        !plog_has_room(p->log, bytes)) {
+        p->room_waiter.log = p->log;
+        p->room_waiter.bytes = bytes;
+        p->room_waiter.ready = room_found;
+        room_queue_join(p->core, &p->room_waiter);
+    }
     if (!timer_pending(&p->room_timer)) {
         p->room_timer.fire = room_timer_fired;
         core_timer(p->core, &p->room_timer,

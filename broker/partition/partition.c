@@ -228,6 +228,7 @@ static void log_moved(void *context, enum err e)
 static void partition_free(struct partition *p)
 {
     timer_wheel_cancel(&p->core->timers, &p->room_timer);
+    room_queue_leave(p->core, &p->room_waiter);
     replica_delete(&p->replica);
     mem_free((void *)(uintptr_t)p->topic.at);
     mem_free(p);
@@ -633,6 +634,7 @@ void partitions_close(struct core *c)
         map_remove(&c->partitions, link);
         maintenance_remove(c, p);
         timer_wheel_cancel(&c->timers, &p->room_timer);
+        room_queue_leave(c, &p->room_waiter);
         observers_closed(p);
         machine_free(p->machine);
         replica_close(&p->replica);

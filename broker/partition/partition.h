@@ -11,6 +11,7 @@
 #include "broker/image/image.h"
 #include "broker/partition/partition_observer.h"
 #include "broker/replica/replica.h"
+#include "broker/replica/room_queue.h"
 #include "schema/errors.h"
 
 /* Up to here the log had so many bytes: how waiters learn what the high watermark let through. */
@@ -59,6 +60,7 @@ struct partition {
     struct list_link retention_link, producers_link, compaction_link,
         in_sync_link; /* broker/partition/maintenance.h */
     struct timer room_timer;
+    struct room_waiter room_waiter; /* for the first of room_waiting */
     /* Bytes appended since the log was opened; of these, below the high watermark. */
     uint64_t appended_bytes, visible_bytes;
     struct traffic traffic;

@@ -71,6 +71,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     }
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
+    n->core_count = theirs->core_count;
     peer_link_open(l->core, l);
     peer_link_heartbeat(l, PEER_FRAME_BEAT);
     bool makes_offers =

@@ -145,6 +145,16 @@ uint64_t peers_lost_us(const struct core *c);
  * ERR_NOT_FOUND: the node's address is unknown. ERR_CLOSED: the node is unreachable. ERR_NOMEM. */
 enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m);
 
+/* How much a core may send to a node. */
+struct peer_capacity {
+    size_t window_bytes; /* this core's share of that node's peers_backlog_bytes_max() */
+    bool is_congested;   /* a send queue is long: records must wait, or they delay heartbeats */
+};
+/* False if the node is not alive. */
+bool peers_capacity(const struct core *c, int32_t node, struct peer_capacity *out);
+/* The memory that this core may use for received records that it cannot store yet. Other nodes derive it from the hello. */
+size_t peers_backlog_bytes_max(const struct core *c);
+
 struct peer_request;
 
 /* The handler for one kind of message: a row of the table in broker/node_life.c. Each callback may be NULL. */

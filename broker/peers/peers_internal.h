@@ -70,6 +70,7 @@ struct peer_node {
     struct peer_line lines[PEER_CHANNELS];
     struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
+    uint16_t core_count;  /* from its last hello */
     uint16_t offer_cores; /* the node's core count if this node makes offers to it, otherwise 0 */
     bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
     int refusals;         /* failed attempts to open the control connection */

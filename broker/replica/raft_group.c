@@ -195,8 +195,14 @@ static void step_once(struct raft_group *g, struct raft_in *in)
     }
     raft_step(g->raft, in);
     while (raft_next(g->raft, &out)) {
+        if (out.kind == RAFT_OUT_APPEND) {
+            g->newest_after = out.append.from;
+            g->newest_bytes = in->kind == RAFT_IN_PROPOSE ? in->propose.bytes : 0;
+        }
         raft_group_execute(g, &out);
     }
+    raft_group_read_end(&g->hot); /* it would keep its chunk in memory until the next append */
+    raft_group_window_update(g);
 }
 
 /* Informs the Raft core if retention has moved the start of the log. */
@@ -236,6 +242,7 @@ static void read_ended(struct raft_group_read *r)
     struct raft_in in = {.kind = RAFT_IN_FETCHED, .fetched = {.to = r->to, .after = r->after}};
 
     list_remove(&g->reading, &r->link);
+    (void)raft_group_window_release(r);
     if (g->raft != NULL) {
         in.fetched.result = raft_group_span(r, &in.fetched.span);
         raft_group_throttle_settle(g, r, in.fetched.span.bytes);
@@ -276,7 +283,7 @@ static void start_pending_reads(struct raft_group *g)
             continue;
         }
         if (!raft_group_throttle_read(g, r)) {
-            raft_group_read_start(g, r);
+            raft_group_window_read(g, r);
         }
     }
 }
@@ -292,7 +299,8 @@ static void drop_reads(struct raft_group *g)
         struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
 
         r->group = NULL; /* a throttled read is freed when the throttle releases it */
-        if (r->open) {   /* cancel it: a closing store would never call done() */
+        /* An open one is cancelled: a closing store would never call done(). */
+        if (raft_group_window_release(r) || r->open) {
             raft_group_read_end(r);
             mem_free(r);
         }
@@ -312,6 +320,8 @@ static void stop_raft(struct raft_group *g)
     g->leader = 0;
     raft_group_change_forget(g);
     raft_group_outbox_drop(g);
+    raft_group_backlog_drop(g);
+    raft_group_window_update(g);
     drop_reads(g);
     raft_group_read_end(&g->hot);
     if (!g->core->node->closing) { /* at shutdown the waiting requests are already freed */
@@ -423,6 +433,7 @@ static enum err keep_members(struct raft_group *g, const uint64_t *members, int 
 
 enum err raft_group_new(const struct raft_group_config *config, struct raft_group **out)
 {
+    TRY(raft_windows_open(config->core));
     struct raft_group *g = mem_zalloc(1, sizeof(*g));
 
     ASSERT(config->member_count <= RAFT_MEMBER_MAX);
@@ -487,6 +498,13 @@ void raft_group_free(struct raft_group *g)
     }
 }
 
+bool replicas_turn_end(struct core *c)
+{
+    bool has_appended = room_queue_turn_end(c);
+
+    return raft_windows_turn_end(c) || has_appended;
+}
+
 void replicas_free(struct core *c)
 {
     struct list_link *link;
@@ -498,6 +516,8 @@ void replicas_free(struct core *c)
         mem_free(CONTAINER_OF(link, struct raft_group_read, throttled_link));
     }
     map_deinit(&c->groups);
+    mem_free(c->raft_windows);
+    c->raft_windows = NULL;
 }
 
 /* ---- events ---- */

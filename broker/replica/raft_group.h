@@ -99,6 +99,8 @@ void raft_group_throttle_set(struct raft_group *g, bool throttled);
 
 /* ---- for the tables in broker/node_life.c ---- */
 
+/* Continues the appends that wait for room in a log or in a follower's window. */
+bool replicas_turn_end(struct core *c);
 /* Frees what the groups of this core left behind. Call it after all cores have stopped. */
 void replicas_free(struct core *c);
 

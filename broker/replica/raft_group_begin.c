@@ -28,7 +28,6 @@ enum {
         450, /* a partitioned leader steps down within twice this time: less than a second */
     BEAT_MS = 100,
     WINDOW_BYTES = 2 << 20,
-    WINDOW_MESSAGES = 64,
     FIRST_TERM = 1,
     CAMPAIGN_RETRY_MS = 5, /* doubles with each retry */
     LIVES_BITS =
@@ -40,7 +39,7 @@ enum {
     {                                                                              \
         .election_ms = ELECTION_MS, .beat_ms = BEAT_MS,                            \
         .append_bytes_max = RAFT_GROUP_APPEND_BYTES, .window_bytes = WINDOW_BYTES, \
-        .window_messages = WINDOW_MESSAGES, .commit_at_once = (at_once)            \
+        .window_messages = RAFT_GROUP_WINDOW_MESSAGES, .commit_at_once = (at_once) \
     }
 
 /* Sending each new commit index at once doubles the messages of a lightly loaded partition. So it waits for the next append or

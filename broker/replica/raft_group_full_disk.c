@@ -100,14 +100,6 @@ static bool has_records(struct bytes entries)
     return false;
 }
 
-/* Does the append begin at an entry that this log has? If not, Raft rejects it and writes nothing. */
-static bool follows_log(const struct raft_group *g, const struct raft_message_append *a)
-{
-    return a->prev.index < plog_bound_first(g->log).index ||
-           (a->prev.index <= plog_bound_last(g->log).index &&
-            (uint32_t)plog_term_at(g->log, a->prev.index) == a->prev.term);
-}
-
 /* A "busy" response carries no match index, and the commit index is not taken from a refused append. So if either would advance,
  * the append is processed as a heartbeat. The leader sends its entries again. */
 static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, struct raft_in *in)
@@ -129,10 +121,12 @@ static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, stru
 
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in)
 {
-    if (!plog_takes_internal_entries(g->log) || !plog_has_room(g->log, g->body.len)) {
+    if (!plog_takes_internal_entries(g->log) ||
+        (g->body.len > 0 && !plog_has_room(g->log, g->body.len))) {
         return true;
     }
-    if (plog_state(g->log) == OK || !has_records(g->body) || !follows_log(g, &m->append)) {
+    if (plog_state(g->log) == OK || !has_records(g->body) ||
+        !raft_group_follows_log(g, &m->append)) {
         return false;
     }
     const struct raft_group_full_disks *f = state_of(g);

@@ -7,7 +7,9 @@
 #include "broker/replica/raft_group_rebuild.h"
 #include "broker/replica/raft_wire.h"
 #include "broker/replica/replica.h"
+#include "broker/replica/replica_id.h"
 #include "broker/replica/replica_takeover.h"
+#include "broker/replica/room_queue.h"
 #include "storage/plog_raft.h"
 
 enum {
@@ -17,6 +19,9 @@ enum {
         64, /* messages that wait for an fsync; beyond this the oldest is dropped */
     RAFT_GROUP_CONFIGURATIONS = 4, /* most internal entries in one append message */
     RAFT_GROUP_APPEND_BYTES = 1 << 20,
+    RAFT_GROUP_WINDOW_MESSAGES = 64,        /* most appends in flight to one follower */
+    RAFT_GROUP_BULK_BYTES = 32 << 10,       /* an append of this size uses the bulk channel */
+    RAFT_GROUP_APPEND_OVERHEAD_BYTES = 256, /* memory of a waiting append besides its entries */
     RAFT_GROUP_SNAPSHOT_BYTES_MAX = 64 << 20,
 };
 
@@ -34,6 +39,12 @@ struct raft_group_held_message {
     uint8_t head[];
 };
 
+/* Bytes that count against the window of a node (raft_group_window.c). */
+struct raft_charge {
+    struct raft_window *window; /* NULL: none */
+    size_t bytes;
+};
+
 /* Entries read for a follower. */
 struct raft_group_read {
     struct plog_read read;
@@ -47,6 +58,8 @@ struct raft_group_read {
     struct replica_throttle throttle;
     struct list_link
         throttled_link; /* in core->raft_groups_throttled while it waits for the throttle */
+    struct list_link window_link; /* in charge.window while it waits for that */
+    struct raft_charge charge;
 };
 
 /* raft_group_clock.c */
@@ -123,7 +136,7 @@ struct raft_group {
     bool wants_new_id; /* `forgot` is set, and the others have a leader */
     bool
         damaged; /* the disk lost part of the log: the replica must not vote until it has caught up */
-    struct list reading;             /* struct raft_group_read: in flight or throttled */
+    struct list reading;             /* struct raft_group_read: in flight, or waiting to start */
     struct raft_group_read *fetched; /* the completed read, during a RAFT_IN_FETCHED step */
     struct raft_group_read hot;      /* the entries that the Raft core last read synchronously */
 
@@ -147,7 +160,15 @@ struct raft_group {
         repair_reads; /* struct repair_read: reads for the repair requests of other replicas */
     uint32_t
         choked; /* a bit for each node to which an append was dropped because the send queue was full */
-    uint64_t heavy_ms;  /* until then appends use the bulk channel */
+    /* A bit for each peer whose appends use the bulk channel, in raft_peer_get() order. */
+    uint64_t bulk_peers;
+    /* Flow control: as a leader (raft_group_window.c), and as a follower (raft_group_backlog.c). */
+    struct raft_charge charges[PARTITION_REPLICA_COUNT_MAX];
+    uint32_t charge_count;
+    uint32_t newest_bytes; /* size of the last append to the log; 0: an internal entry */
+    uint64_t newest_after; /* the index that it follows */
+    struct list backlog;
+    struct room_waiter room_waiter;
     bool awaits_copies; /* raft_group_copied_end() was below the committed end */
 
     /* struct replica_confirmation: waiting for Raft's result; waiting for their callback */
@@ -222,6 +243,29 @@ void raft_group_begin_later(struct raft_group *g);
 uint64_t raft_group_hash(const struct plog_key *key);
 /* NULL: this core has no such group. */
 struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key);
+/* Processes an append from the backlog. */
+void raft_group_take_waiting(struct raft_group *g, struct raft_message *message,
+                             const struct raft_wire_note *note, struct bytes entries);
+
+/* raft_group_backlog.c */
+/* True: the append was copied, and is processed when the log has room. False: process it now; it may have become a heartbeat. */
+bool raft_group_backlog_takes(struct raft_group *g, struct raft_message *m,
+                              const struct raft_wire_note *note, struct bytes *entries);
+void raft_group_backlog_drop(struct raft_group *g);
+
+/* raft_group_window.c */
+/* Allocates core->raft_windows if it is NULL. ERR_NOMEM. */
+enum err raft_windows_open(struct core *c);
+/* Starts the waiting reads that fit now. Returns true if there was one. */
+bool raft_windows_turn_end(struct core *c);
+/* Charges what the group has in flight now. Call whenever that may have changed. */
+void raft_group_window_update(struct raft_group *g);
+/* May every follower that needs the entries after index `after` be sent them now? May lower *bytes_max. */
+bool raft_group_window_admits(const struct raft_group *g, uint64_t after, uint32_t *bytes_max);
+/* Starts a read for a follower, now or when its node's window has room. */
+void raft_group_window_read(struct raft_group *g, struct raft_group_read *r);
+/* Call when a read ends or is dropped. Returns true if it had not started. */
+bool raft_group_window_release(struct raft_group_read *r);
 
 /* raft_group_quiesce.c */
 /* Wakes a quiesced replica and restarts its clock. */
@@ -252,7 +296,7 @@ void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_re
                                 uint32_t bytes);
 /* Are the entries after index `after` the next ones for a throttled new replica? */
 bool raft_group_throttle_is_at(const struct raft_group *g, uint64_t after);
-/* Starts a read for a follower without throttling. */
+/* Starts a read for a follower at once. */
 void raft_group_read_start(struct raft_group *g, struct raft_group_read *r);
 
 /* raft_group_log.c */
@@ -262,6 +306,8 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 void raft_group_read_begin(struct raft_group *g, struct raft_group_read *r, uint64_t after,
                            uint32_t bytes_max);
 void raft_group_read_end(struct raft_group_read *r);
+/* Does the append begin at an entry that this log has? If not, Raft rejects it and writes nothing. */
+bool raft_group_follows_log(const struct raft_group *g, const struct raft_message_append *a);
 /* Iterates over a run of entries and computes the Raft index and term of each. */
 struct raft_group_walk {
     struct bytes rest;

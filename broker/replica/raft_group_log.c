@@ -28,6 +28,13 @@ static uint64_t internal_index(const void *context)
     return plog_bound_last(g->log).index + 1;
 }
 
+bool raft_group_follows_log(const struct raft_group *g, const struct raft_message_append *a)
+{
+    return a->prev.index < plog_bound_first(g->log).index ||
+           (a->prev.index <= plog_bound_last(g->log).index &&
+            (uint32_t)plog_term_at(g->log, a->prev.index) == a->prev.term);
+}
+
 /* ---- iterating ---- */
 
 enum err raft_group_walk_next(struct raft_group_walk *w)
@@ -121,8 +128,8 @@ static enum raft_read after(const void *context, uint64_t prev, uint32_t bytes_m
     if (prev < plog_bound_first(g->log).index) {
         return RAFT_READ_GONE;
     }
-    if (raft_group_throttle_is_at(g, prev)) {
-        return RAFT_READ_COLD; /* forces a RAFT_OUT_FETCH, which identifies the follower to throttle */
+    if (raft_group_throttle_is_at(g, prev) || !raft_group_window_admits(g, prev, &bytes_max)) {
+        return RAFT_READ_COLD; /* forces a RAFT_OUT_FETCH, which identifies the follower that must wait */
     }
     if (!g->hot.open || g->hot.after != prev) {
         raft_group_read_begin(g, &g->hot, prev, bytes_max);

@@ -19,11 +19,7 @@ enum {
     NOTE_VERSION_DAMAGED = 2, /* the same fields; an older build rejects it, so it cannot vote */
     NOTE_BYTES = 29,
     NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
-    HEAVY_BYTES =
-        32 << 10, /* a message of this size switches the group's appends to the bulk channel */
     CHOKES = 32,
-    HEAVY_MS =
-        1000, /* appends stay on the bulk channel this long, because switching reorders them */
 };
 
 /* ---- writes ---- */
@@ -286,18 +282,55 @@ static int entries_of(struct raft_group *g, const struct raft_message_append *a,
     return count;
 }
 
-static enum peer_channel channel_of(struct raft_group *g, const struct raft_message *m,
-                                    size_t bytes)
+/* Heartbeats on the bulk channel wait for the entries before them, possibly for longer than an election timeout. So each gets a
+ * copy on the control channel. The copy follows what the follower is known to have, and repeats the number of an answered append.
+ * The follower cannot reject it, and the response leaves the entries in flight. */
+static void send_control_copy(struct raft_group *g, const struct raft_message *heartbeat,
+                              const struct raft_peer_view *p)
 {
-    uint64_t now_ms = g->core->now_us / 1000;
+    uint8_t head[RAFT_WIRE_BYTES_MAX];
+    struct raft_message copy = *heartbeat;
+    uint32_t term = (uint32_t)plog_term_at(g->log, p->match);
+    const struct raft_wire_note note = {.slowdown = raft_group_clock_announce(g)};
 
-    if (m->kind == RAFT_SNAPSHOT) {
-        return PEER_BULK;
+    copy.append.prev = term == 0 || p->match == 0 ? (struct raft_bound){0, 0}
+                                                  : (struct raft_bound){p->match, term};
+    copy.append.sequence -= p->in_flight;
+    copy.append.sent_bytes = 0;
+    const struct peer_message m = addressed(
+        g, replica_node(copy.to), (struct bytes){head, raft_wire_write(&copy, &note, head)});
+
+    (void)peers_send(g->core, PEER_CONTROL, &m);
+}
+
+/* A large append moves a follower to the bulk channel. It stays there while entries are in flight, so that none is overtaken. */
+static enum peer_channel channel_of(struct raft_group *g, const struct raft_message *m)
+{
+    struct raft_peer_view p;
+
+    if (m->kind != RAFT_APPEND) {
+        return m->kind == RAFT_SNAPSHOT ? PEER_BULK : PEER_CONTROL;
     }
-    if (bytes >= HEAVY_BYTES) {
-        g->heavy_ms = now_ms + HEAVY_MS;
+    uint32_t bytes = m->append.span.bytes, i = 0;
+
+    if (bytes < RAFT_GROUP_BULK_BYTES && g->bulk_peers == 0) {
+        return PEER_CONTROL;
     }
-    return m->kind == RAFT_APPEND && now_ms < g->heavy_ms ? PEER_BULK : PEER_CONTROL;
+    while (raft_peer_get(g->raft, i, &p) && p.replica_id != m->to) {
+        i++;
+    }
+    uint64_t bit = UINT64_C(1) << i;
+
+    if (bytes < RAFT_GROUP_BULK_BYTES &&
+        ((g->bulk_peers & bit) == 0 || p.in_flight_bytes <= bytes)) {
+        g->bulk_peers &= ~bit;
+        return PEER_CONTROL;
+    }
+    g->bulk_peers |= bit;
+    if (bytes == 0) {
+        send_control_copy(g, m, &p);
+    }
+    return PEER_BULK;
 }
 
 static uint32_t choke_of(const struct raft_message *m)
@@ -346,7 +379,10 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     if (out->send.after_ticket != 0) {
         keep(g, &m, out->send.after_ticket);
     } else {
-        send_now(g, message, channel_of(g, message, bytes), &m);
+        send_now(g, message, channel_of(g, message), &m);
+    }
+    if (bytes > 0) {
+        raft_group_window_update(g);
     }
 }
 
@@ -408,6 +444,7 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
     switch (out->kind) {
     case RAFT_OUT_ROLE:
         role(g, out);
+        raft_group_backlog_drop(g);
         break;
     case RAFT_OUT_HARD_STATE:
         hard_state(g, out);

@@ -61,7 +61,7 @@ static bool is_settled(const struct raft_group *g, const struct raft_view *v)
 {
     return !g->config.persists_commit && v->commit == v->last.index &&
            v->durable == v->last.index && !v->fenced && list_empty(&g->outbox) &&
-           list_empty(&g->reading) && plog_state(g->log) == OK;
+           list_empty(&g->reading) && list_empty(&g->backlog) && plog_state(g->log) == OK;
 }
 
 static bool follower_may(const struct raft_group *g, const struct raft_view *v, int32_t leader)

@@ -70,14 +70,46 @@ static void give_up_hidden(struct raft_group *g, const struct raft_message *m)
     }
 }
 
-static enum err receive(struct raft_group *g, const struct peer_message *m)
+static enum err take_append(struct raft_group *g, struct raft_message *message,
+                            const struct raft_wire_note *note)
 {
     struct raft_configuration_entry configurations[RAFT_GROUP_CONFIGURATIONS];
+    struct raft_in in = {.kind = RAFT_IN_RECV,
+                         .recv = {.message = message, .configurations = configurations}};
+
+    TRY(look_through(&message->append, g->body, note->delta, configurations,
+                     &in.recv.configuration_count));
+    g->body_prev = message->append.prev.index;
+    g->body_delta = note->delta;
+    g->body_append_ms = note->append_ms;
+    g->clock.announced = message->term >= g->term ? note->slowdown : g->clock.announced;
+    give_up_hidden(g, message);
+    in.recv.busy = raft_group_refuses_append(g, message, &in);
+    raft_group_step(g, &in);
+    return OK;
+}
+
+static void log_malformed(const struct raft_group *g, int32_t node)
+{
+    log_warn("dropped a malformed message from another replica",
+             "topic=%s partition=%d node=%d: %s", plog_topic(g->log), g->config.key.partition, node,
+             err_crumb());
+}
+
+void raft_group_take_waiting(struct raft_group *g, struct raft_message *message,
+                             const struct raft_wire_note *note, struct bytes entries)
+{
+    g->body = entries;
+    if (!raft_group_is_fenced_off(g, message->from) && take_append(g, message, note) != OK) {
+        log_malformed(g, replica_node(message->from));
+    }
+}
+
+static enum err receive(struct raft_group *g, const struct peer_message *m)
+{
     struct raft_message message;
     struct raft_snapshot snapshot;
     struct raft_wire_note note;
-    struct raft_in in = {.kind = RAFT_IN_RECV,
-                         .recv = {.message = &message, .configurations = configurations}};
 
     TRY(raft_wire_read(m->head, &message, &note, &snapshot));
     if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
@@ -96,20 +128,15 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
     }
     g->body = m->body_count > 0 ? m->body[0] : (struct bytes){m->head.at, 0};
     if (message.kind == RAFT_APPEND) {
-        TRY(look_through(&message.append, g->body, note.delta, configurations,
-                         &in.recv.configuration_count));
-        g->body_prev = message.append.prev.index;
-        g->body_delta = note.delta;
-        g->body_append_ms = note.append_ms;
-        g->clock.announced = message.term >= g->term ? note.slowdown : g->clock.announced;
-        give_up_hidden(g, &message);
-        in.recv.busy = raft_group_refuses_append(g, &message, &in);
+        return raft_group_backlog_takes(g, &message, &note, &g->body)
+                   ? OK
+                   : take_append(g, &message, &note);
     }
     if (message.kind == RAFT_SNAPSHOT && snapshot.bound.index > g->commit &&
         !g->config.may_begin(g->config.context, (int64_t)snapshot.log_start, m->node)) {
         return OK;
     }
-    raft_group_step(g, &in);
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_RECV, .recv.message = &message});
     return OK;
 }
 
@@ -139,9 +166,7 @@ void raft_groups_take(struct core *on, const struct peer_message *m)
         raft_group_report_full_disk(g, m->node);
     }
     if (g != NULL && (g->raft != NULL || g->forgot) && receive(g, m) != OK) {
-        log_warn("dropped a malformed message from another replica",
-                 "topic=%s partition=%d node=%d: %s", plog_topic(g->log), m->partition, m->node,
-                 err_crumb());
+        log_malformed(g, m->node);
     }
 }
 

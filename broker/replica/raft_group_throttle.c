@@ -70,7 +70,7 @@ static void go(struct replica_throttle *p)
     ASSERT(!p->is_settlement && p->bytes > 0 && p->bytes <= r->bytes_max);
     r->bytes_max = (uint32_t)p->bytes;
     list_remove(&g->reading, &r->link);
-    raft_group_read_start(g, r);
+    raft_group_window_read(g, r);
 }
 
 bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r)

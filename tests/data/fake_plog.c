@@ -103,14 +103,6 @@ enum err plog_append(struct plog *l, struct bytes batches, int32_t leader_epoch,
     return OK;
 }
 
-/* Only replicated logs are asked. */
-bool plog_crowds_out_copies(const struct plog *l, size_t bytes)
-{
-    (void)l;
-    (void)bytes;
-    UNREACHABLE();
-}
-
 bool plog_has_room(const struct plog *l, size_t bytes)
 {
     (void)bytes;

@@ -58,32 +58,6 @@ TEST(a_crowded_journal_is_left_to_logs_that_have_no_bypass_yet)
     work_end(h, sim);
 }
 
-TEST(large_appends_leave_room_for_copies_before_the_journal_refuses_any)
-{
-    enum { SMALL = 16 << 10, LARGE = 100 << 10, BATCHES = 14 };
-    struct sim *sim;
-    struct storage_host *h = work_host(&sim, 4, NULL);
-
-    h->journal_file_bytes = 0;
-    h->memory_bytes = 64 << 20;
-    h->logs[2].settings.segment_bytes = 64 << 20;
-    CHECK_EQ(storage_start(h, 1), OK);
-    const struct plog *l = h->logs[1].log;
-
-    CHECK(!plog_crowds_out_copies(l, LARGE));
-    for (int i = 0; i < BATCHES; i++) {
-        CHECK_EQ(storage_append(h, 2, &heavy), OK);
-    }
-    CHECK(plog_crowds_out_copies(l, LARGE) && plog_has_room(l, LARGE));
-    CHECK(!plog_crowds_out_copies(l, SMALL));
-    storage_settle(h);
-    CHECK(!plog_crowds_out_copies(l, LARGE));
-    h->stores[0]->journal.bytes_max =
-        JOURNAL_FILE_BYTES * 3 / 2; /* one journal file uses most of this limit */
-    CHECK(plog_crowds_out_copies(l, LARGE));
-    work_end(h, sim);
-}
-
 /* storage_turn() checks after every event that no log end has decreased without notice. */
 TEST(a_bypass_whose_file_fails_loses_appends_only_when_its_owner_is_told)
 {
