@@ -9,7 +9,7 @@
  * CROWDED  When many logs become busy at once, the journal refuses some appends. Then a single large group starts a bypass, and a
  *          log whose bypass is starting leaves the journal to the others. Otherwise the same few logs would fill every group.
  * CACHE    Consumers at the end of a log read from memory, so the page cache serves only those that lag. Rounds and large flushes
- *          of busy logs use direct I/O (direct.c), unless the log's files were read recently.
+ *          of busy logs or on a busy core use direct I/O (direct.c), unless the log's files were read recently.
  */
 #include "storage/bypass_policy.h"
 
@@ -49,7 +49,8 @@ bool bypass_passes_cache(const struct plog *l, uint64_t bytes)
     const struct store *s = l->store;
     uint64_t large_bytes = MIN(heavy_bytes(s), (uint64_t)STORE_BYPASS_BYTES) / LARGE_FLUSH_PART;
     bool is_large = l->role == PLOG_RECORDS && bytes >= large_bytes &&
-                    is_within(s, l->files_written_us, WRITTEN_RECENTLY_US);
+                    (is_within(s, l->files_written_us, WRITTEN_RECENTLY_US) ||
+                     s->chunks->dirty_bytes >= STORE_BYPASS_BYTES + bytes);
 
     return (bypass_flows(l) || is_large) && !is_within(s, l->files_read_us, READ_RECENTLY_US) &&
            l->flushed_at >= l->flush_failed_at;
