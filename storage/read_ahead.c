@@ -64,8 +64,8 @@ static void read_after(struct plog *l, struct chunk *c, bool is_for_replica)
     struct segment *g = plog_segment_at(l, c->log_at);
     uint64_t at = c->log_at + c->used, end = g == NULL ? 0 : end_of_gap(l, g, c);
 
-    if (end <= at || !load_prefers_direct(l, c->next_offset) ||
-        load_is_running(l, c->next_offset) ||
+    if (end <= at || chunk_buffer_bytes(s->chunks) == 0 ||
+        !load_prefers_direct(l, c->next_offset) || load_is_running(l, c->next_offset) ||
         load_is_cached(g, at, MIN(end - at, (uint64_t)chunk_buffer_bytes(s->chunks)))) {
         c->wants_next = false;
         return;
