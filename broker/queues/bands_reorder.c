@@ -4,7 +4,8 @@
  * records from the others. Otherwise the reader merges its bands: it yields their remaining records in offset order, ignoring
  * priorities and due times, by raising the floor. The position keeps its priorities until the floor has passed every band.
  *
- * A plain reader ignores due times, so a reader with priorities becomes plain only when no record ahead of it is scheduled either.
+ * A plain reader ignores due times, so a reader becomes plain only when no record ahead of it is scheduled either. A reader in offset
+ * order also waits for those that it has passed, because they may still be waiting for their key.
  */
 #include "broker/queues/bands_internal.h"
 
@@ -53,7 +54,9 @@ static bool may_have_scheduled(struct bands_reader *r, int64_t from)
     if (t == NULL || MAX(t->end, from) < r->queue_end) {
         return true;
     }
-    for (size_t i = band_table_find(t, from); i < band_table_count(t); i++) {
+    size_t first = r->position.order == BANDS_IN_ORDER ? 0 : band_table_find(t, from);
+
+    for (size_t i = first; i < band_table_count(t); i++) {
         if (band_table_at(t, i)->summary.due_max > now_ms) {
             return true;
         }
@@ -77,8 +80,7 @@ void bands_reorder(struct bands_reader *r, enum bands_order order)
     }
     int64_t offset = dividing_offset(r);
 
-    if (offset >= 0 && order == BANDS_PLAIN && r->position.order == BANDS_PRIORITY &&
-        may_have_scheduled(r, offset)) {
+    if (offset >= 0 && order == BANDS_PLAIN && may_have_scheduled(r, offset)) {
         return;
     }
     if (offset >= 0) {

@@ -15,9 +15,15 @@ bool share_decision_uses_keys(const struct share_partition *sp)
     return (sp->settings.key_order || sp->state.keys.unmarked > 0) && bands_ascend(sp->bands);
 }
 
+bool share_decision_uses_headers(const struct share_partition *sp)
+{
+    return sp->partition->settings.queue.enabled ||
+           (sp->bands != NULL && bands_position(sp->bands)->order == BANDS_IN_ORDER);
+}
+
 bool share_decision_is_needed(const struct share_partition *sp)
 {
-    return sp->filter != NULL || sp->settings.ttl_ms > 0 || sp->partition->settings.queue.enabled ||
+    return sp->filter != NULL || sp->settings.ttl_ms > 0 || share_decision_uses_headers(sp) ||
            share_decision_uses_keys(sp);
 }
 
@@ -43,7 +49,7 @@ struct share_decision share_decision_of(const struct share_partition *sp,
     struct share_decision v = {.action = SHARE_DELIVER, .ready_ms = record->timestamp_ms};
     struct queue_headers headers = {0};
 
-    if (sp->partition->settings.queue.enabled && record->record.header_count > 0) {
+    if (share_decision_uses_headers(sp) && record->record.header_count > 0) {
         (void)queue_headers_parse(&record->record, record->timestamp_ms, &headers);
     }
     if ((span == NULL || span->delivery_count == 0) &&

@@ -25,6 +25,8 @@ struct share_decision {
 bool share_decision_is_needed(const struct share_partition *sp);
 /* Do new records wait for earlier ones with the same key? */
 bool share_decision_uses_keys(const struct share_partition *sp);
+/* Do the queue headers apply? With per-key ordering they still do after weir.queue was turned off, while any record is scheduled. */
+bool share_decision_uses_headers(const struct share_partition *sp);
 /* The cost of a decision in share_reader.work. A long filter over long headers costs much more than reading the record. */
 int64_t share_decision_work(const struct share_partition *sp, const struct share_record *record);
 /* `span` is the available span that has the record; NULL for a record that the bands yield. */

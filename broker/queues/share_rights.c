@@ -6,6 +6,7 @@
 
 #include "broker/queues/durable_map.h"
 #include "broker/queues/share_core.h"
+#include "broker/queues/share_decision.h"
 #include "broker/queues/share_partition.h"
 #include "broker/security/acl_index.h"
 #include "broker/security/audit.h"
@@ -213,7 +214,7 @@ enum share_denial share_rights_of_sweep(struct share_partition *sp)
     const struct share_settings *s = &sp->settings;
     const struct share_rights *r = current(sp);
     bool has_rules = s->ttl_ms > 0 || sp->filter != NULL;
-    bool copies_by_header = s->dead_letter_topic.len > 0 && sp->partition->settings.queue.enabled;
+    bool copies_by_header = s->dead_letter_topic.len > 0 && share_decision_uses_headers(sp);
 
     if (!r->consumer_reads && (has_rules || copies_by_header)) {
         return SHARE_CONSUMER_CANNOT_READ;

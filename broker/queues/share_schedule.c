@@ -118,7 +118,7 @@ void share_schedule_run(struct share_partition *sp)
 
 static bool needs_delays(const struct share_partition *sp)
 {
-    return sp->partition->settings.queue.enabled || sp->state.has_delayed;
+    return share_decision_uses_headers(sp) || sp->state.has_delayed;
 }
 
 static void create(struct share_partition *sp, int64_t read_from)

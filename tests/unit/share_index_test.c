@@ -210,6 +210,36 @@ TEST(share_jobs_stay_scheduled_when_weir_queue_is_turned_off)
     }
 }
 
+/* The group has not reached the delayed job yet, or the job waits for an earlier one of its key. */
+TEST(share_jobs_with_key_order_keep_a_delay_that_was_not_seen_when_weir_queue_is_turned_off)
+{
+    enum { RESTARTS = 1, IS_DEFERRED = 2, CASES = 4 };
+
+    for (int how = 0; how < CASES; how++) {
+        struct trio t = {.count = 1, .arena = arena};
+        const char *key = (how & IS_DEFERRED) != 0 ? "a" : "b";
+
+        stage_start(&t, PAIRS("weir.queue", "true"), PAIRS("weir.share.order", "key"));
+        CHECK_EQ(stage_fetch(&t, "a", 9, 2000)->count, 0);
+        stage_produce(&t, (struct stage_batch){.key = "a"});
+        stage_produce(&t,
+                      (struct stage_batch){.key = key, .headers = PAIRS("weir-delay-ms", "60000")});
+        if ((how & IS_DEFERRED) != 0) {
+            stage_settle(&t, stage_fetch(&t, "a", 9, 2000), SHARE_ACK_RELEASE);
+        }
+        turn_queue_off(&t, (how & RESTARTS) != 0);
+
+        struct stage_call *c = stage_fetch(&t, "a", 9, 10000);
+
+        CHECK_ACQUIRED(c, 0);
+        stage_settle(&t, c, SHARE_ACK_ACCEPT);
+        CHECK_SAYS(stage_fetch(&t, "a", 9, 20000)->count == 0, "case %d", how);
+        stage_run_ms(&t, 40000);
+        CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 10000), 1);
+        trio_free(&t);
+    }
+}
+
 TEST(share_jobs_with_key_order_stay_scheduled_when_weir_queue_is_turned_off)
 {
     for (int restarts = 0; restarts <= 1; restarts++) {
