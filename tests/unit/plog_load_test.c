@@ -560,6 +560,7 @@ TEST(a_reader_near_the_tail_grows_the_cache_and_on_a_slow_disk_has_writes_use_th
     CHECK_EQ(read_to(&b, offset, g->model.end, MIB, &e), g->model.end);
     CHECK(g->log->files_read_us == 0 && b.host->stores[0]->chunks->has_missed);
     store_of(&b)->loads.slow_until_us = UINT64_MAX;
+    b.host->memory_bytes = 2 * (size_t)MIB - 1;
     forget_chunks(&b);
     offset = read_to(&b, 0, 1, MIB, &e);
     CHECK_EQ(g->log->files_read_us, 0);
