@@ -35,6 +35,11 @@ static void report(struct store *s)
 
     r->sender = s->member;
     r->sample = s->reporter.unsent;
+    list_for_each (&s->bypasses, link) {
+        const struct bypass *m = &CONTAINER_OF(link, const struct plog, bypass.link)->bypass;
+
+        r->sample.is_switching = r->sample.is_switching || m->way == BYPASS_BEGINS || m->loose;
+    }
     if (s->member == 0) {
         answer(s, r);
     } else {
@@ -49,12 +54,17 @@ void bypass_report_begin_group(struct store *s)
     s->reporter.bytes = s->reporter.moderate_bytes = 0;
 }
 
+void bypass_report_flushed(struct store *s, uint64_t bytes)
+{
+    s->reporter.unsent.bytes += bytes / 2;
+}
+
 void bypass_report_end_group(struct store *s)
 {
     struct bypass_reporter *p = &s->reporter;
     uint64_t now_us = env_now_us(s->env);
 
-    p->unsent.bytes += p->bytes;
+    p->unsent.bytes += p->bytes / 2;
     p->unsent.waited_us += p->moderate_bytes > p->bytes / 2 ? now_us - p->began_us : 0;
 
     bool is_relevant = p->unsent.waited_us > 0 || bypass_is_preferred(s);

@@ -36,6 +36,8 @@ struct bypass_reporter {
 void bypass_report_begin_group(struct store *s);
 /* That group is durable. */
 void bypass_report_end_group(struct store *s);
+/* So many bytes were written to segments. */
+void bypass_report_flushed(struct store *s, uint64_t bytes);
 /* True: the event was a report, and has been handled. */
 bool bypass_report_take(struct store *s, struct env_job *job);
 /* Should logs with moderate traffic bypass the journal now? */

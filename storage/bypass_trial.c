@@ -2,17 +2,19 @@
  *
  * WHY      The journal needs twice the bandwidth, and bypassing it needs several times the operations. Which costs more depends on
  *          the disk, the file system and the load, and a cloud volume changes its limits while it runs.
- * TRIAL    One window to switch, then MEASURED_WINDOWS to measure. The journal wins a close result, because its latency is lower.
+ * TRIAL    One window to switch, or as many as that takes, then MEASURED_WINDOWS to measure. The journal wins a close result, because its latency is lower.
  * WHEN     From the journal: only while a core waits at least half of its time for groups that could bypass it. Otherwise the disk
  *          is not the limit. From the bypass: also as soon as the rate falls below what the journal was measured to take.
- * COST     Each trial that confirms the choice makes the next pause longer, and more so if the result is clear. In the end a steady
- *          load spends 0.3 % of its time in trials.
+ * COST     A close result is checked again soon. Each trial that confirms the choice makes the next pause longer, until a steady
+ *          load spends about 0.5 % of its time in trials.
  */
 #include "storage/bypass_trial.h"
 
 enum {
     MEASURED_WINDOWS = 2,
+    DELAYS_MAX = 10,
     PAUSE_WINDOWS_MIN = 8,
+    PAUSE_WINDOWS_CLEAR = 64,
     PAUSE_WINDOWS_MAX = 1024,
     PAUSE_GROWTH = 4,
     CLOSE_PART = 8, /* rates that differ by less are equal */
@@ -24,23 +26,26 @@ static void end_trial(struct bypass_trial *t)
     uint64_t bypass_rate = tried_bypass ? t->trial_rate : t->rate;
     uint64_t journal_rate = tried_bypass ? t->rate : t->trial_rate;
     bool bypass_wins = bypass_rate > journal_rate + journal_rate / CLOSE_PART;
+    bool is_clear = bypass_rate > journal_rate + journal_rate / CLOSE_PART * 2 ||
+                    bypass_rate < journal_rate - journal_rate / CLOSE_PART;
 
     if (bypass_wins == tried_bypass) {
         t->trial_rate = t->rate;
         t->pause = 0;
-    } else {
-        if (t->trial_rate < t->rate - t->rate / CLOSE_PART) {
-            t->pause = MAX(t->pause * PAUSE_GROWTH, (uint32_t)PAUSE_WINDOWS_MIN);
-        }
-        t->prefers_bypass = !t->prefers_bypass;
     }
-    t->pause =
-        MIN(MAX(t->pause * PAUSE_GROWTH, (uint32_t)PAUSE_WINDOWS_MIN), (uint32_t)PAUSE_WINDOWS_MAX);
-    t->step = t->waited = t->steady = 0;
+    t->prefers_bypass = bypass_wins;
+    t->pause = MAX(t->pause * PAUSE_GROWTH,
+                   (uint32_t)(is_clear ? PAUSE_WINDOWS_CLEAR : PAUSE_WINDOWS_MIN));
+    t->pause = MIN(t->pause, (uint32_t)PAUSE_WINDOWS_MAX);
+    t->step = t->delays = t->waited = t->steady = 0;
 }
 
-static void end_window(struct bypass_trial *t, uint64_t rate)
+static void end_window(struct bypass_trial *t, uint64_t rate, bool is_switching)
 {
+    if (t->step <= 1 && is_switching && t->delays < DELAYS_MAX) {
+        t->delays++;
+        return;
+    }
     if (t->step > 0) {
         t->trial_rate = t->step == 1 ? 0 : t->trial_rate + rate / MEASURED_WINDOWS;
         if (t->step++ > MEASURED_WINDOWS) {
@@ -57,6 +62,7 @@ static void end_window(struct bypass_trial *t, uint64_t rate)
     t->waited = MIN(t->waited + 1, t->pause);
     if (t->steady > MEASURED_WINDOWS && (t->waited == t->pause || has_fallen)) {
         t->step = 1;
+        t->delays = 0;
         t->prefers_bypass = !t->prefers_bypass;
     }
 }
@@ -70,8 +76,10 @@ void bypass_trial_add(struct bypass_trial *t, struct bypass_window *w, struct by
     w->waited_us += sample.waited_us;
     t->is_disk_limit = t->is_disk_limit || w->waited_us >= BYPASS_WINDOW_US / 2;
     t->bytes += sample.bytes;
+    t->switching_us = sample.is_switching ? now_us : t->switching_us;
     if (now_us - t->began_us >= BYPASS_WINDOW_US) {
-        end_window(t, t->bytes * US_PER_S / (now_us - t->began_us));
+        end_window(t, t->bytes * US_PER_S / (now_us - t->began_us),
+                   now_us - t->switching_us < BYPASS_WINDOW_US / 4);
         t->began_us = now_us;
         t->bytes = 0;
         t->is_disk_limit = false;

@@ -17,6 +17,7 @@ struct bypass_trial {
     uint32_t pause, waited; /* windows between two trials; since the last one */
     uint32_t steady;        /* windows in a row after which a trial could begin */
     uint32_t step;          /* window of the trial, from 1; 0: there is no trial */
+    uint32_t delays;        /* windows that were not counted because of the last switch */
     uint64_t window_rate;   /* of the last winner, in its last window */
     uint64_t rate;          /* of the last winner, in its last two windows */
     uint64_t trial_rate;    /* of the other way, in the current or the last trial */
@@ -24,6 +25,7 @@ struct bypass_trial {
     /* The current window. */
     uint64_t began_us, bytes;
     bool is_disk_limit;
+    uint64_t switching_us; /* when a store last had logs that were still switching */
 };
 
 /* One store's part of the current window. */
@@ -31,10 +33,13 @@ struct bypass_window {
     uint64_t began_us, waited_us;
 };
 
-/* What one store has made durable since its last sample. */
+/* What one store has written since its last sample. */
 struct bypass_sample {
-    uint64_t bytes;     /* of all logs, also of those that bypass the journal */
+    /* Half of the bytes that became durable, and half of those that reached their segments. So the journal gets no credit for a
+     * growing backlog of flushes. */
+    uint64_t bytes;
     uint64_t waited_us; /* for journal groups that consist mostly of moderate traffic */
+    bool is_switching;  /* a log still flushes its backlog before it can bypass the journal */
 };
 
 /* Counts a sample of the store that `w` stands for. May begin or end a trial. */

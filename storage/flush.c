@@ -403,6 +403,7 @@ static void batch_done(struct store *s, struct store_job *j)
 {
     const struct flush_batch *b = CONTAINER_OF(j, struct flush_batch, job);
 
+    bypass_report_flushed(s, b->bytes);
     if (b->is_round) {
         s->rounds.count--;
         s->rounds.took_us = env_now_us(s->env) - b->submitted_us;
