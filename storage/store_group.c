@@ -7,6 +7,8 @@
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 
+enum { DROPPED_EVENTS = 64 };
+
 enum err store_group_join(struct store *s, const struct store *other)
 {
     struct store_group *g = other != NULL ? other->group : mem_zalloc(1, sizeof(*g));
@@ -24,9 +26,29 @@ enum err store_group_join(struct store *s, const struct store *other)
     return OK;
 }
 
+/* A message to a store that closed earlier is still in its poller, and the message's memory is part of the group. */
+static void drop_messages(struct env *env, const struct store_group *g)
+{
+    struct env_event events[DROPPED_EVENTS];
+
+    for (uint32_t i = 0; i < g->count; i++) {
+        for (bool found = true; found;) {
+            int n = env_poll(env, g->members[i].home, events, DROPPED_EVENTS, 0);
+
+            found = false;
+            for (int k = 0; k < n; k++) {
+                found = found || events[k].kind == ENV_EVENT_JOB;
+            }
+        }
+    }
+}
+
 void store_group_leave(struct store *s)
 {
     if (s->group != NULL && --s->group->users == 0) {
+        if (s->inline_jobs) { /* store_close(): the pollers still work */
+            drop_messages(s->env, s->group);
+        }
         store_recover_free(s->group->recovery);
         mem_free(s->group);
     }

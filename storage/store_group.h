@@ -33,5 +33,5 @@ struct store_group {
 
 /* Joins the group of `other`, or a new one if that is NULL. ERR_NOMEM, ERR_LIMIT. */
 enum err store_group_join(struct store *s, const struct store *other);
-/* The last store frees the group. Allowed for a store that has not joined. */
+/* The last store frees the group; after store_close() it first drops the job events of all members. Allowed for a store that has not joined. */
 void store_group_leave(struct store *s);

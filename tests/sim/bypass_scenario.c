@@ -66,7 +66,9 @@ SCENARIO(a_full_journal_and_bypassing_logs_never_wait_for_each_other, 0)
         h->logs[i].settings.segment_bytes = 100000 << below(h, 4);
     }
     for (int life = 0; life < LIVES; life++) {
-        SCENARIO_CHECK(storage_crash_and_restart(h, 1, true) == OK, "start: %s", err_crumb());
+        int cores = below(h, 4) == 0 ? 2 : 1;
+
+        SCENARIO_CHECK(storage_crash_and_restart(h, cores, true) == OK, "start: %s", err_crumb());
         storage_check(h);
         h->stores[0]->journal.bytes_max = h->journal_file_bytes * (uint64_t)(2 + below(h, 4));
         sim_disk_fault_add(sim_node_disk(h->node),

@@ -15,6 +15,7 @@ struct trial_node {
 struct trial_load {
     uint64_t journal_rate, bypass_rate; /* MB/s */
     uint64_t waited_us;                 /* for each group */
+    bool is_switching;
 };
 
 /* Returns the share of the time in which the bypass was preferred, in percent. */
@@ -31,14 +32,15 @@ static int run_for(struct trial_node *n, int seconds, struct trial_load load)
                          (struct bypass_sample){
 
                              .bytes = (bypasses ? load.bypass_rate : load.journal_rate) * GROUP_US,
-                             .waited_us = bypasses ? 0 : load.waited_us},
+                             .waited_us = bypasses ? 0 : load.waited_us,
+                             .is_switching = bypasses && load.is_switching},
                          n->now_us);
     }
     return (bypassed * 100 + seconds * SECOND_GROUPS / 2) / (seconds * SECOND_GROUPS);
 }
 
-static const struct trial_load fast_disk = {600, 400, 2 * GROUP_US};
-static const struct trial_load capped_disk = {60, 110, 2 * GROUP_US};
+static const struct trial_load fast_disk = {600, 400, 2 * GROUP_US, false};
+static const struct trial_load capped_disk = {60, 110, 2 * GROUP_US, false};
 
 TEST(the_faster_way_is_found_within_a_second_and_trials_become_rare)
 {
@@ -66,7 +68,7 @@ TEST(a_disk_that_is_not_the_limit_gets_no_trial)
 {
     struct trial_node n = {0};
 
-    (void)run_for(&n, 100, (struct trial_load){50, 500, GROUP_US * 3 / 4});
+    (void)run_for(&n, 100, (struct trial_load){50, 500, GROUP_US * 3 / 4, false});
     CHECK_EQ(n.trial.trial_rate, 0);
     CHECK(!n.trial.prefers_bypass);
 }
@@ -76,8 +78,22 @@ TEST(a_load_that_the_journal_can_take_returns_to_it_at_once)
     struct trial_node n = {0};
 
     (void)run_for(&n, 100, capped_disk);
-    (void)run_for(&n, 1, (struct trial_load){20, 20, 0});
-    CHECK_EQ(run_for(&n, 10, (struct trial_load){20, 20, 0}), 0);
+    (void)run_for(&n, 1, (struct trial_load){20, 20, 0, false});
+    CHECK_EQ(run_for(&n, 10, (struct trial_load){20, 20, 0, false}), 0);
+}
+
+TEST(a_trial_waits_for_logs_to_switch_but_not_for_ever)
+{
+    struct trial_node n = {0};
+    struct trial_load slow_switch = {60, 30, 2 * GROUP_US, true};
+
+    (void)run_for(&n, 1, slow_switch);
+    (void)run_for(&n, 1, capped_disk);
+    CHECK(n.trial.prefers_bypass);
+
+    n = (struct trial_node){0};
+    (void)run_for(&n, 2, slow_switch);
+    CHECK(!n.trial.prefers_bypass);
 }
 
 /* -- a store on a simulated disk -- */
@@ -124,10 +140,9 @@ static void check_ways(const struct storage_host *h, enum bypass_way way)
     }
 }
 
-static void follow_the_disk(int cores)
+static struct storage_host *started(struct sim **sim, int cores)
 {
-    struct sim *sim;
-    struct storage_host *h = work_host(&sim, 1, NULL);
+    struct storage_host *h = work_host(sim, 1, NULL);
 
     h->bypass_bytes = 16000;
     h->journal_file_bytes = 1 << 20;
@@ -136,8 +151,17 @@ static void follow_the_disk(int cores)
         h->logs[i].settings.segment_bytes = 64 << 20;
     }
     CHECK_OK(storage_start(h, cores));
+    return h;
+}
+
+static void follow_the_disk(int cores)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim, cores);
+
     produce_for(h, 10 * BYPASS_WINDOW_US, 1000, 1000);
     check_ways(h, BYPASS_FLOWS);
+    h->stores[0]->group->trial.pause = 1; /* saves seconds of simulated writes */
     produce_for(h, 12 * BYPASS_WINDOW_US, 200, 20000);
     check_ways(h, BYPASS_NOT);
     CHECK_OK(storage_crash_and_restart(h, 1, true));
@@ -149,4 +173,27 @@ TEST(moderate_logs_bypass_the_journal_only_while_the_disk_is_faster_that_way)
 {
     follow_the_disk(1);
     follow_the_disk(STORAGE_CORES_MAX);
+}
+
+/* Reports live in the store group, which the last store frees. */
+TEST(no_report_is_left_in_a_poller_when_the_last_store_has_closed)
+{
+    struct sim *sim;
+    struct storage_host *h = started(&sim, STORAGE_CORES_MAX);
+    struct env_event events[2];
+
+    for (int i = 1; i < h->cores; i++) {
+        h->stores[i]->reporter.prefers_bypass = true;
+        sim_run_for(sim, BYPASS_WINDOW_US);
+        bypass_report_end_group(h->stores[i]);
+        CHECK(h->stores[i]->reporter.is_away);
+    }
+    for (int i = 0; i < h->cores; i++) {
+        CHECK_OK(store_close(h->stores[i]));
+        h->stores[i] = NULL;
+    }
+    for (int i = 0; i < h->cores; i++) {
+        CHECK_EQ(env_poll(h->env, h->pollers[i], events, 2, 0), 0);
+    }
+    work_end(h, sim);
 }
