@@ -67,6 +67,15 @@ def padded_files(disk):
     return sum(path.read_bytes().endswith(bytes(100)) for path in disk.folder.glob("data/topics/t/*/*.log"))
 
 
+def send_until_direct(disk, producer):
+    """The journal takes further requests while a partition prepares to bypass it."""
+    for _ in range(ROUNDS_MAX // ROUNDS_BEFORE):
+        assert producer.send(ROUNDS_BEFORE) == 0
+        if padded_files(disk) > 0:
+            return
+    raise AssertionError("no partition wrote directly to its segment")
+
+
 def interrupt(dice, disk, producer, cuts_power):
     def strike():
         if cuts_power:
@@ -99,16 +108,14 @@ def nothing_acknowledged_is_lost(kind, seed, turns):
     with Disk(kind) as disk, Node(*SETTINGS, f"log.dirs={disk.folder}/data") as node:
         with Client(node.at) as client:
             client.create("t", PARTITIONS)
-        producer, padded = Producer(node), 0
+        producer = Producer(node)
         for turn in range(turns):
-            assert producer.send(ROUNDS_BEFORE) == 0
-            padded += padded_files(disk)
+            send_until_direct(disk, producer)
             make_trouble(turn, dice, disk, producer)
             node.start()
             producer.check()
             node.stop()  # a read sends the next writes through the page cache, and a start ends that
             node.start()
-        assert padded > 0, "no partition wrote directly to its segment"
         node.stop()
         run(CLI, "log", "verify", f"{disk.folder}/data")
 
