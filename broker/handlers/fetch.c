@@ -15,6 +15,7 @@
 #include "broker/handlers/handler.h"
 #include "schema/dispatch.h"
 
+#include "base/log.h"
 #include "broker/image/cluster_view.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/fetch_session.h"
@@ -246,6 +247,7 @@ static void answer(struct fetching *f, int32_t at, struct fetch_response_partiti
     out->high_watermark = good ? part->high_watermark : -1;
     out->last_stable_offset = good ? part->last_stable : -1;
     out->log_start_offset = good ? part->log_start : -1;
+    out->weir_transactions_end = good && f->in->weir_lag_probe ? part->transactions_end : 0;
     out->diverging_epoch.epoch = part->diverging_epoch;
     out->diverging_epoch.end_offset = part->diverging_epoch == -1 ? -1 : part->diverging_end;
     out->current_leader.leader_id = -1;
@@ -293,11 +295,14 @@ static void write_aborted(struct request *rq, const struct fetch_part *part,
     }
 }
 
+/* Lag probes and the console's reads, which have no connection, are not consumer traffic. */
 static void attach(struct request *rq, const struct fetch_part *part)
 {
+    const struct fetch_request *in = rq->in;
+
     for (int i = 0; part->data != NULL && i < part->data->read.range_count; i++) {
         request_attach(rq, part->data->read.ranges[i].at);
-        part->data->is_sent = true;
+        part->data->is_sent = !in->weir_lag_probe && rq->close_watches != NULL;
     }
 }
 
@@ -320,6 +325,9 @@ static void write_topic(struct fetching *f, int32_t from, int32_t end,
 
     out->topic = f->targets[from].topic;
     out->topic_id = f->targets[from].topic_id;
+    if (f->in->weir_lag_probe && f->targets[from].image != NULL) {
+        log_debug("lag probe", "topic=%.*s", BYTES_ARG(f->targets[from].image->name));
+    }
     for (int32_t i = from; i < end; i++) {
         if (f->targets[i].included && at < out->partitions.len) {
             answer(f, i, &out->partitions.at[at]);

@@ -316,6 +316,7 @@ static void answer(struct fetch_part *part, struct partition *p)
     part->high_watermark = partition_high_watermark(p);
     part->last_stable = partition_last_stable(p);
     part->log_start = plog_start(p->log);
+    part->transactions_end = transactions_noted_end(partition_transactions(p));
     p->shown_high_watermark = MAX(p->shown_high_watermark, part->high_watermark);
     note_seen(part, p);
     part->error = look(part, p);

@@ -48,7 +48,8 @@ struct fetch_part {
     /* The answer. With an error, and in these only, offsets are -1. */
     enum kafka_error error;
     int64_t high_watermark, last_stable, log_start;
-    int32_t diverging_epoch; /* -1: it does not diverge (KIP-595) */
+    int64_t transactions_end; /* transactions_noted_end() */
+    int32_t diverging_epoch;  /* -1: it does not diverge (KIP-595) */
     int64_t diverging_end;
     struct fetch_data *data; /* NULL: no bytes */
     int32_t near;            /* node of a replica to be read from instead; -1: this one */

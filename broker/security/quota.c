@@ -119,6 +119,14 @@ static void report_throttle(const struct request *rq, const struct dispatch_row 
     }
 }
 
+/* The records of a lag probe of the HTTP API, which has no connection, never reach the user. */
+static bool is_byte_limited_fetch(const struct request *rq)
+{
+    return rq->api_key == API_SHARE_FETCH ||
+           (rq->api_key == API_FETCH &&
+            (rq->close_watches != NULL || !((const struct fetch_request *)rq->in)->weir_lag_probe));
+}
+
 static void limit_fetch(struct request *rq)
 {
     struct account a = account_of(rq->core, rq, QUOTA_FETCH);
@@ -143,7 +151,7 @@ uint64_t quota_request_begins(struct request *rq)
     if (!is_subject(rq)) {
         return 0;
     }
-    if (rq->api_key == API_FETCH || rq->api_key == API_SHARE_FETCH) {
+    if (is_byte_limited_fetch(rq)) {
         limit_fetch(rq);
     }
     return env_now_us(rq->core->env);
@@ -171,7 +179,7 @@ static uint32_t charge_bytes(struct request *rq, const struct dispatch_row *row)
 
         ms = charge(&a, (double)rq->frame_bytes);
         stats->quota_produce_throttles += ms > 0;
-    } else if (rq->api_key == API_FETCH || rq->api_key == API_SHARE_FETCH) {
+    } else if (is_byte_limited_fetch(rq)) {
         struct account a = account_of(rq->core, rq, QUOTA_FETCH);
 
         ms = rq->throttle_ms; /* an empty response is free */

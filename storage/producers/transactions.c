@@ -84,6 +84,11 @@ int64_t transactions_oldest(const struct transactions *t)
     return first == NULL ? -1 : first->producer_id;
 }
 
+int64_t transactions_noted_end(const struct transactions *t)
+{
+    return t->noted_end;
+}
+
 static struct transaction *last_of(const struct list *l)
 {
     return list_empty(l) ? NULL : at(list_last(l));

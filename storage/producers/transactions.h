@@ -46,6 +46,8 @@ void transactions_start_moved(struct transactions *t, int64_t start);
 int64_t transactions_begun_at(const struct transactions *t, int64_t producer_id);
 /* The producer id of the oldest open transaction, which holds back the last stable offset; -1: none is open. */
 int64_t transactions_oldest(const struct transactions *t);
+/* The offset after the newest transactional batch or marker; 0: none is remembered. */
+int64_t transactions_noted_end(const struct transactions *t);
 
 /* The last stable offset for the high watermark `committed`: every transaction below it has a marker below `committed`. It never
  * decreases unless `committed` does. */

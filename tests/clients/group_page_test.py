@@ -2,6 +2,7 @@
 """Pages of the list of groups: the same rows as the whole list, at the cost of the page. And requests that name many groups."""
 import itertools
 import os
+import pathlib
 import random
 import re
 import signal
@@ -9,7 +10,7 @@ import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import rows
+from cli import rows, weir
 from cluster import Cluster
 from http_api import SPEC, Api, with_console
 from node import Node, Tests, until
@@ -71,14 +72,15 @@ def pages_are_slices_of_the_list(node, api):
     assert api.status("GET", "/groups", sort="absent") == api.status("GET", "/groups", limit=-1) == 400
 
 
-def a_page_reads_few_topics(api):
-    def fetched():
-        return set(re.findall(r"^weir_topic_fetched_bytes_total.*", api.raw("GET", "/metrics")[1].decode(), re.MULTILINE))
+def a_page_reads_few_topics(node, api):
+    def probed():
+        return re.findall(r"lag probe.* topic=(\S+)", pathlib.Path(node.data, "log").read_text(encoding="utf-8"))
 
+    weir(node.at, "config", "set", "root=debug", "--loggers")
     for sort in "", "-lag", "-lag_ms":
-        before = fetched()
+        before = len(probed())
         api.get("/groups", sort=sort, limit=1)
-        assert 0 < len(fetched() - before) < TOPICS // 2, (sort, fetched() - before)
+        assert 0 < len(set(probed()[before:])) < TOPICS // 2, (sort, probed()[before:])
 
 
 def ask_offsets(client, groups):
@@ -125,7 +127,7 @@ def main():
     with with_console(Node("weir.cores=2", "offsets.topic.num.partitions=4")) as node, Client(node.at) as client:
         tests.test(the_list_has_the_exact_lag, node, fill(client))
         tests.test(pages_are_slices_of_the_list, node, Api(node.http))
-        tests.test(a_page_reads_few_topics, Api(node.http))
+        tests.test(a_page_reads_few_topics, node, Api(node.http))
     cluster = Cluster()
     cluster.set("weir.cores=2", "offsets.topic.num.partitions=6")
     with cluster:

@@ -6,14 +6,15 @@
  *          asks every leader once, each partition from its first open want on, and settles all wants that the batches
  *          reach, so a thousand groups at nearly the same place cost one answer.
  * COUNTING A first pass subtracts from the lag what a consumer will never get: deleted records, transaction markers and
- *          aborted records. A lag of more than EXACT_LAG_MAX is corrected only up to its first record, and the pass
- *          ends once it has read COUNTING_BYTES_MAX. It takes the timestamps that it meets, and a second pass
- *          finds the rest: those of share groups, of open transactions, and beyond that limit.
+ *          aborted records. It reads past a group's first record only if the partition has transactions there, and the
+ *          lag is at most EXACT_LAG_MAX. The pass ends once it has read COUNTING_BYTES_MAX. It takes the timestamps that
+ *          it meets, and a second pass finds the rest: those of share groups, of open transactions, and beyond that limit.
  * OWNER    The command's arena; answers live in one of their own, for a round.
  * FAILURE  A partition that cannot be read, or a batch that cannot be unpacked, leaves its times unknown. An offset
  *          before the start of the log counts as the start.
- * LIMITS   A broker gives a first batch that is larger than asked for to the first partition of a request only; so what
- *          is asked for grows each round, and a round that settles nothing at the largest size is the last.
+ * LIMITS   A broker returns an oversized first batch only for the first partition of a request. So the size requested
+ *          doubles each round, which yields one large batch and not several. It grows faster while transactions are
+ *          counted. A round that settles nothing at the largest size is the last.
  */
 #include "tools/admin/group_view_internal.h"
 
@@ -31,7 +32,8 @@ enum {
     FETCH_BYTES_MAX = 32 << 20,
     PROBE_BYTES_FIRST = 4 << 10,
     PROBE_BYTES_MAX = 1 << 20,
-    PROBE_GROWTH = 16,
+    PROBE_GROWTH = 2,
+    COUNTING_GROWTH = 16,
     UNPACKED_BYTES_MAX = 256 << 20,
     ROUND_BYTES_MAX = 256 << 20,
     EXACT_LAG_MAX = 10000,
@@ -43,6 +45,7 @@ struct want {
     int64_t at;            /* the first offset that may be it */
     int32_t leader, place; /* copied, so that sorting stays within the array */
     bool timed;            /* the first pass has looked for its timestamp */
+    bool met_transaction;
     bool done;
     bool out; /* the log does not have that offset: where it begins must be asked */
 };
@@ -55,6 +58,7 @@ struct times {
     int32_t open;  /* not done */
     bool moved;    /* a want, in this round */
     bool counting; /* the first pass */
+    bool reads_on; /* a want must read past its first record, in this round */
     size_t bytes;  /* of batches received in this pass */
     int32_t probe_bytes;
     struct compression *compression;
@@ -248,6 +252,14 @@ static struct want *time_batch(struct times *t, const struct batch *b, struct wa
     return from;
 }
 
+/* Weir says where the transactions of a partition end. With other brokers, only what has been read shows that there are any. */
+static bool may_have_transactions(const struct fetch_response_partition *p, const struct want *w)
+{
+    return p->weir_transactions_end > 0
+               ? w->at < p->weir_transactions_end
+               : w->met_transaction || p->last_stable_offset < p->high_watermark;
+}
+
 static void count_batches(struct times *t, const struct fetch_response_partition *p,
                           struct want *from, struct want *to)
 {
@@ -255,6 +267,7 @@ static void count_batches(struct times *t, const struct fetch_response_partition
     struct bytes batches = p->records;
     struct batch b;
     struct want *untimed = from;
+    bool met_transaction = false;
     int64_t visible_end =
         -1; /* visible batches are passed together, because that visits every want */
 
@@ -262,6 +275,7 @@ static void count_batches(struct times *t, const struct fetch_response_partition
     aborted_filter_init(&aborted, p->aborted_transactions);
     while (batch_next(&batches, &b) == OK) {
         bool dropped = aborted_filter_drops(&aborted, &b.header);
+        met_transaction = met_transaction || batch_is_transactional(&b.header);
         if (dropped || batch_is_control(&b.header)) {
             pass(t, from, to, visible_end, false);
             pass(t, from, to, batch_next_offset(&b.header), true);
@@ -274,10 +288,13 @@ static void count_batches(struct times *t, const struct fetch_response_partition
     for (struct want *w = from; w < to; w++) {
         bool found_first = w->of->unread < w->at;
         bool large = w->of->end - w->of->unread > EXACT_LAG_MAX;
-        if (!w->done &&
-            (w->at >= MIN(w->of->end, p->last_stable_offset) || (found_first && large))) {
+
+        w->met_transaction = w->met_transaction || met_transaction;
+        if (!w->done && (w->at >= MIN(w->of->end, p->last_stable_offset) ||
+                         (found_first && (large || !may_have_transactions(p, w))))) {
             settle(t, w, -1);
         }
+        t->reads_on = t->reads_on || (!w->done && w->met_transaction);
     }
 }
 
@@ -416,6 +433,7 @@ static enum err ask_leader(struct times *t, int32_t from, int32_t to)
     arena_reset(&t->round);
     fetch_request_init(&rq);
     rq.min_bytes = 0;
+    rq.weir_lag_probe = true;
     rq.isolation_level = t->counting ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL;
     rq.max_bytes = FETCH_BYTES_MAX;
     rq.topics = topics_of(t, from, to);
@@ -470,7 +488,7 @@ static enum err run_pass(struct times *t, struct group_view *v, bool counting)
     t->probe_bytes = PROBE_BYTES_FIRST;
     TRY(collect(t, v));
     while (t->open > 0 && t->bytes < COUNTING_BYTES_MAX) {
-        t->moved = false;
+        t->moved = t->reads_on = false;
         for (int32_t from = 0, to; from < t->count; from = to) {
             to = from + 1;
             while (to < t->count && t->wants[to].leader == t->wants[from].leader) {
@@ -486,7 +504,8 @@ static enum err run_pass(struct times *t, struct group_view *v, bool counting)
         if (!t->moved && t->probe_bytes == PROBE_BYTES_MAX) {
             break;
         }
-        t->probe_bytes = MIN(t->probe_bytes * PROBE_GROWTH, PROBE_BYTES_MAX);
+        t->probe_bytes =
+            MIN(t->probe_bytes * (t->reads_on ? COUNTING_GROWTH : PROBE_GROWTH), PROBE_BYTES_MAX);
     }
     return OK;
 }
