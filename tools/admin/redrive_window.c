@@ -21,6 +21,7 @@ enum {
 
 enum letter_state {
     LETTER_UNSENT,
+    LETTER_KEPT, /* not chosen, so it is to be appended again */
     LETTER_SENT,
     LETTER_GONE,
     LETTER_REFUSED,
@@ -116,6 +117,12 @@ bool redrive_window_send(struct redrive_window *w, const struct consumed *letter
 bool redrive_window_skip(struct redrive_window *w, const struct consumed *letter)
 {
     return add(w, (struct letter){.state = w->dry_run ? LETTER_SKIPPED : LETTER_REFUSED,
+                                  .record = copy_record(w, letter)});
+}
+
+bool redrive_window_keep(struct redrive_window *w, const struct consumed *letter)
+{
+    return add(w, (struct letter){.state = w->dry_run ? LETTER_MOVED : LETTER_KEPT,
                                   .record = copy_record(w, letter)});
 }
 
@@ -321,9 +328,9 @@ static int send_copies(struct redrive_window *w)
 static int append_again(struct redrive_window *w, const struct letter *l, bool *done)
 {
     const struct consumed *r = &l->record;
+    int64_t time_ms = l->state == LETTER_KEPT ? r->timestamp_ms : env_wall_ms(w->cli->env);
     const struct producer_record record = {
-        env_wall_ms(w->cli->env),       r->key,          r->value,
-        consumed_headers(&w->arena, r), r->header_count, r->partition};
+        time_ms, r->key, r->value, consumed_headers(&w->arena, r), r->header_count, r->partition};
     enum kafka_error error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     enum err e = record.headers == NULL ? fail(ERR_NOMEM, "out of memory for a record")
                  : w->may_not_append    ? OK
@@ -331,9 +338,9 @@ static int append_again(struct redrive_window *w, const struct letter *l, bool *
 
     *done = e == OK && error == KAFKA_NONE;
     w->may_not_append = error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    return e == OK && (*done || w->may_not_append || is_fault_of_record(error))
-               ? CLI_OK
-               : report_failure(w, &w->dead_letter_topic, e);
+    bool may_fail = l->state != LETTER_KEPT && (w->may_not_append || is_fault_of_record(error));
+
+    return e == OK && (*done || may_fail) ? CLI_OK : report_failure(w, &w->dead_letter_topic, e);
 }
 
 static bool precedes_a_stored_copy(const struct redrive_window *w, const struct letter *l)
@@ -348,7 +355,7 @@ static bool precedes_a_stored_copy(const struct redrive_window *w, const struct 
 
 static bool is_open(const struct letter *l)
 {
-    return l->state == LETTER_UNSENT || l->state == LETTER_REFUSED;
+    return l->state == LETTER_UNSENT || l->state == LETTER_KEPT || l->state == LETTER_REFUSED;
 }
 
 /* Moves the position of the letter's partition back to it, unless it is further back already. */
@@ -367,9 +374,8 @@ static bool is_before_position(const struct redrive_window *w, const struct lett
 static int keep_pending(struct redrive_window *w, struct letter *l)
 {
     bool done = false;
-    int exit = l->state == LETTER_REFUSED || precedes_a_stored_copy(w, l)
-                   ? append_again(w, l, &done)
-                   : CLI_OK;
+    int exit = l->state != LETTER_UNSENT || precedes_a_stored_copy(w, l) ? append_again(w, l, &done)
+                                                                         : CLI_OK;
 
     if (exit == CLI_OK && l->state == LETTER_REFUSED) {
         l->state = LETTER_SKIPPED;

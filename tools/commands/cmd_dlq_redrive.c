@@ -8,6 +8,7 @@
 
 #include "base/env_linux.h"
 #include "tools/admin/cluster.h"
+#include "tools/admin/dead_letter_choice.h"
 #include "tools/admin/redrive_window.h"
 #include "tools/admin/share_group.h"
 
@@ -18,6 +19,7 @@ enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S };
 struct redrive {
     struct cli *cli;
     struct dead_letters letters;
+    struct dead_letter_choice choice;
     struct describe_share_group_offsets_response_topics
         topics;                     /* the topics that the group consumes */
     struct redrive_target *targets; /* one per topic; its metadata is loaded on first use */
@@ -163,6 +165,9 @@ static int add_original(struct redrive *r, const struct consumed *record,
 static int add_letter(struct redrive *r, const struct consumed *record,
                       const struct dead_letter *letter)
 {
+    if (!dead_letter_is_chosen(&r->choice, letter)) {
+        return added(r, redrive_window_keep(r->window, record));
+    }
     if (r->discards) {
         return added(r, redrive_window_discard(r->window, record));
     }
@@ -301,6 +306,7 @@ int command_dlq_redrive(struct cli *c)
     }
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
+    exit = exit == CLI_OK ? dead_letter_choice_find(c, &r.letters, &r.choice) : exit;
     exit = exit == CLI_OK && !r.discards ? find_topics(&r) : exit;
     if (exit == CLI_OK && r.discards && !r.dry_run) {
         exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
@@ -317,7 +323,7 @@ int command_dlq_redrive(struct cli *c)
         return cli_fail(c, CLI_REFUSED, "out of memory");
     }
     arena_init(&r.scratch, SCRATCH_BYTES_MAX);
-    exit = run(&r, count_max);
+    exit = run(&r, r.choice.count > 0 ? -1 : count_max);
     for (int32_t i = 0; i < r.topics.len; i++) {
         redrive_target_close(&r.targets[i]);
     }
