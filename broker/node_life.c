@@ -259,6 +259,7 @@ enum err node_new(const struct node_options *options, struct node **out)
     n->machines = machines;
     n->machine_count = COUNT_OF(machines);
     n->call_checks = &call_checks;
+    n->visit_clients = client_list_visit;
     n->peer_takers = takers;
     n->peer_handler_count = COUNT_OF(takers);
     n->broker_id = (int32_t)config_i64(options->config, CONFIG_NODE_ID);

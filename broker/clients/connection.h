@@ -16,6 +16,7 @@
 
 #include "base/transport.h"
 #include "broker/clients/budget.h"
+#include "broker/clients/client_list.h"
 #include "broker/clients/core_load.h"
 #include "broker/clients/exchange.h"
 #include "broker/core/core.h"
@@ -82,6 +83,7 @@ struct connection {
     /* From here on: broker/connection*.c only. */
     struct core *core; /* NULL: on its way to one */
     struct connection_move move;
+    struct client_identity identity;
     struct list_link link;        /* connections->open or ->ended */
     struct list_link dirty_link;  /* something to send */
     struct list_link resume_link; /* something to go on with */

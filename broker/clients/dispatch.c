@@ -298,6 +298,9 @@ void dispatch_request(struct exchange *e, struct bytes frame)
         refuse_request(e, why);
         return;
     }
+    if (!e->connection->identity.is_complete) {
+        client_identity_note(&e->connection->identity, rq);
+    }
     exchange_charge_arena(e);
     exchange_allow_answer(e);
     if (!admission_wait(e, frame)) {

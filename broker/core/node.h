@@ -55,6 +55,8 @@ struct node_options {
     void (*api_serve)(struct api_exchange *x); /* broker/http/api_exchange.h; NULL: no HTTP API */
 };
 
+struct client_view;
+
 struct node {
     struct env *env;
     const struct config *config;
@@ -80,6 +82,10 @@ struct node {
     const struct peer_handler *peer_takers; /* broker/peers/peers.h */
     int peer_handler_count;
     const struct call_checks *call_checks; /* broker/calls/broker_call.h */
+    /* client_list_visit() of broker/clients/client_list.h */
+    void (*visit_clients)(struct core *c,
+                          void (*each)(void *context, const struct client_view *one),
+                          void *context);
     int32_t
         unclean_ends;  /* of the data directory, this start's included; broker/cluster/identity.h */
     bool ends_unsaved; /* this start's is not in the directory yet */

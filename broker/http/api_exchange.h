@@ -28,7 +28,8 @@ struct api_exchange {
     struct bytes method, body;
     struct bytes path, query; /* percent-encoded; the path is without API_PATH_PREFIX */
     bool may_write, may_read_records;
-    bool is_crowded; /* few helper threads are free, so long polls should return early */
+    bool is_crowded;    /* few helper threads are free, so long polls should return early */
+    bool has_node_down; /* a broker is fenced, so reads should not wait long for a leader */
 
     /* B. Sends one Kafka request. *response has no header, and is valid until the next call.
      * ERR_CLOSED: no response. ERR_LIMIT: over a quota, or too busy. ERR_UNSUPPORTED, ERR_NOMEM. */

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/image.h"
 #include "schema/apis.h"
 #include "schema/dispatch.h"
 
@@ -221,6 +222,16 @@ static void work_ended(struct core *zero, struct core_job *work)
     job_free(job);
 }
 
+static bool has_fenced_broker(const struct image *image)
+{
+    for (int32_t i = 0; image != NULL && i < image_broker_count(image); i++) {
+        if (image_broker_at(image, i)->fenced) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind)
 {
     struct core *zero = jobs->core;
@@ -233,6 +244,7 @@ struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind)
     job->exchange =
         (struct api_exchange){.env = zero->env,
                               .is_crowded = jobs->all[kind].len >= API_THREADS_FOR_WAITS,
+                              .has_node_down = has_fenced_broker(zero->image),
                               .call = call_from_helper,
                               .status = HTTP_UNAVAILABLE};
     buf_init(&job->exchange.response, API_RESPONSE_BYTES_MAX);

@@ -66,6 +66,24 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Stats"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /clients:
+    get:
+      summary: Connections of Kafka clients, at most 10000 of each broker. Needs Describe on the cluster
+      parameters:
+        - {name: node, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Client"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /permissions:
+    get:
+      summary: What the user may do with the cluster, with at least one topic, and with each resource that is named
+      parameters:
+        - {name: topic, in: query, schema: {type: array, items: {type: string}}}
+        - {name: group, in: query, schema: {type: array, items: {type: string}}}
+        - {name: transactional_id, in: query, schema: {type: array, items: {type: string}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Permissions"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /partitions:
     get:
       summary: Leaders and replicas
@@ -119,6 +137,14 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicCreated"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /topic-summaries:
+    get:
+      summary: List topics with health, record count and cleanup policy
+      parameters:
+        - {name: internal, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicSummary"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /topics/{topic}:
     parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
     get:
@@ -167,6 +193,13 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Offsets"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/traffic:
+    parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: The topic's counters on each broker, since it started. Subtract two samples for a rate
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/TopicTraffic"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /topics/{topic}/records:
     parameters: [{name: topic, in: path, required: true, schema: {type: string}}]
     get:
@@ -181,6 +214,8 @@ paths:
         - {name: text, in: query, schema: {type: string}}
         - {name: isolation, in: query, schema: {type: string}}
         - {name: wait_ms, in: query, schema: {type: integer}}
+        - {name: until, in: query, schema: {type: string}}
+        - {name: value_offset, in: query, schema: {type: integer}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -213,6 +248,8 @@ paths:
                 text: {type: string}
                 isolation: {type: string}
                 wait_ms: {type: integer}
+                until: {type: string}
+                value_offset: {type: integer}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -252,6 +289,16 @@ paths:
         - {name: dry_run, in: query, schema: {type: boolean}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SettingResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /setting-descriptions:
+    get:
+      summary: What the settings of a topic, a group, a broker, or else the cluster mean
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+        - {name: group, in: query, schema: {type: string}}
+        - {name: broker, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SettingDescription"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /groups:
     get:
@@ -310,6 +357,35 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Queue"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a queue or change its settings, as `weir share create` does
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                group: {type: string}
+                topic: {type: string}
+                partitions: {type: integer}
+                replicas: {type: integer}
+                from: {enum: [start, end]}
+                attempts: {type: [integer, string], description: A number or "unlimited"}
+                backoff: {type: string, description: "A duration, such as 10s"}
+                lock: {type: string}
+                ttl: {type: string}
+                order: {enum: [key, none]}
+                dlq: {type: string, description: The dead-letter topic or "none"}
+                config: {type: array, items: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/QueuePart"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{group}/traffic:
+    parameters: [{name: group, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: The queue's counters on each broker. Subtract two samples for a rate; they fall when a broker loses a leadership
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/QueueTraffic"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /queues/{group}/inflight:
     parameters: [{name: group, in: path, required: true, schema: {type: string}}]
     get:
@@ -348,6 +424,7 @@ paths:
               properties:
                 count: {type: integer}
                 discard: {type: boolean}
+                only: {type: array, items: {type: string}, description: "In place of count: TOPIC:PARTITION:OFFSET of each original record"}
                 dry_run: {type: boolean}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Redriven"}}}}}}}
@@ -537,6 +614,8 @@ components:
         Up to `count` records (default 100, at most 1000), in order within each partition. `from` defaults to start. `key` and `text` (in key, value or
         headers) match parts; `header` is NAME or NAME=PART. `isolation` is committed (default) or uncommitted. With `wait_ms` (at most
         5000) the request waits for the first record. A request reads for about a second, so a filter may return no items before the end.
+        A cursor is `PARTITION:OFFSET,...`, by partition; only those partitions are read. `until` has the same form, and names the offsets
+        before which to stop. With `value_offset`, each value is the piece of up to 512 KiB that begins at that byte.
       $ref: "#/components/schemas/Page"
       required: [cursor, scanned, at_end]
       properties:
@@ -544,6 +623,10 @@ components:
         cursor: {type: string, description: Pass it in place of `from` to continue}
         scanned: {type: integer, description: Records that were looked at}
         at_end: {type: boolean}
+        held:
+          description: Present if open transactions hide `count` offsets from `offset` on. Left out with `until`
+          type: array
+          items: {required: [partition, offset, count], properties: {partition: {type: integer}, offset: {type: integer}, count: {type: integer}}}
     NewRecord:
       description: Without a partition the key decides. A value that is not a string is stored as JSON text
       properties:
@@ -629,6 +712,66 @@ components:
         bytes: {type: [integer, "null"]}
         next_deletion_ms: {type: [integer, "null"]}
         next_deletion_by: {type: [string, "null"]}
+    TopicSummary:
+      required: [topic, partitions, replicas, health, offline, under_replicated, records, bytes, cleanup_policy, retention_ms, retention_bytes]
+      properties:
+        topic: {type: string}
+        partitions: {type: integer}
+        replicas: {type: integer}
+        health: {enum: [ok, under-replicated, offline]}
+        offline: {type: integer, description: Partitions without a leader that answers}
+        under_replicated: {type: integer, description: Other partitions with a replica that is out of sync}
+        records: {type: [integer, "null"], description: "End offsets minus start offsets; compaction and transactions leave gaps"}
+        bytes: {type: [integer, "null"], description: Of all replicas on nodes that are up}
+        cleanup_policy: {type: [string, "null"]}
+        retention_ms: {type: [integer, "null"], description: "-1: no limit"}
+        retention_bytes: {type: [integer, "null"], description: "-1: no limit"}
+    TopicTraffic:
+      required: [node, time_ms, bytes_in, records_in, bytes_out, records_out]
+      properties:
+        node: {type: integer}
+        time_ms: {type: integer}
+        bytes_in: {type: integer}
+        records_in: {type: integer}
+        bytes_out: {type: integer}
+        records_out: {type: integer}
+    QueueTraffic:
+      required: [node, time_ms, bytes_in, records_in, accepted, dead_lettered]
+      properties:
+        node: {type: integer}
+        time_ms: {type: integer}
+        bytes_in: {type: integer}
+        records_in: {type: integer, description: Written to those topics of the queue that the user may see}
+        accepted: {type: integer, description: Jobs that workers have finished}
+        dead_lettered: {type: integer}
+    QueuePart:
+      required: [name, kind, result]
+      properties:
+        name: {type: string}
+        kind: {enum: [topic, dead-letter topic, share group]}
+        result: {enum: [created, updated, exists]}
+    Client:
+      required: [client_id, principal, address, software, node, listener, connected_ms, bytes]
+      properties:
+        client_id: {type: [string, "null"], description: The first 95 bytes}
+        principal: {type: [string, "null"], description: Null until the client has logged in}
+        address: {type: string}
+        software: {type: [string, "null"]}
+        node: {type: integer}
+        listener: {type: string}
+        connected_ms: {type: integer, description: For how long}
+        bytes: {type: integer, description: Received and sent}
+    Permissions:
+      required: [resource_type, resource_name, operations]
+      properties:
+        resource_type: {enum: [cluster, topic, group, transactional_id]}
+        resource_name: {type: [string, "null"], description: "Null for the cluster, and for at least one topic"}
+        operations: {type: array, items: {type: string}, description: "As in ACLs, such as Read and AlterConfigs"}
+    SettingDescription:
+      required: [name, description]
+      properties:
+        name: {type: string}
+        description: {type: [string, "null"]}
     TopicSetting:
       required: [name, value, source]
       properties:

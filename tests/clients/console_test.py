@@ -6,104 +6,27 @@ including a violation of the content security policy, and so does any finding of
 """
 import base64
 import json
-import os
 import pathlib
-import re
 import signal
-import sys
 import urllib.parse
 
-from acl_cluster import AUTHORIZER, PASSWORD, jaas, login
-from ask import accept, patiently
-from browser import ENTER, ESCAPE, TAB, Browser, axe_source
-from cli import Running, command, rows, weir
-from cluster import Cluster
-from node import Tests, free_port, missing, until
+import console_records
+from acl_cluster import login
+from browser import ENTER, ESCAPE, TAB, axe_source
+from cli import Running, command
+from console_page import (
+    BIG_NUMBER,
+    MARKUP,
+    ORDERS,
+    RECORD_ROWS,
+    Console,
+    ConsoleCluster,
+)
+from node import Tests, missing, until
 
-MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
 ODD_GROUP = "<b>a/b</b> ?#%&"
-BIG_NUMBER = "12345678901234567891"
-ORDERS = 240
 SPARE_TOPICS = 55
-RECORD_ROWS = ".records tbody tr:not(.detail)"
-SETTINGS = """
-listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT
-sasl.enabled.mechanisms=PLAIN
-sasl.mechanism.inter.broker.protocol=PLAIN
-sasl.mechanism.controller.protocol=PLAIN
-listener.name.plaintext.plain.sasl.jaas.config={jaas}
-listener.name.controller.plain.sasl.jaas.config={jaas}
-{authorizer}
-super.users=User:admin
-weir.cores=1
-weir.http.listener={http}
-offsets.topic.num.partitions=1
-transaction.state.log.num.partitions=1
-group.initial.rebalance.delay.ms=0
-"""
-
-
-class ConsoleCluster(Cluster):
-    def __init__(self):
-        super().__init__()
-        for member in self.members:
-            member.http = f"127.0.0.1:{free_port()}"
-            member.set(SETTINGS.format(jaas=jaas(["guest"]), authorizer=AUTHORIZER, http=member.http))
-        client = pathlib.Path(self.folder, "client.properties")
-        client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={jaas([])}\n", encoding="utf-8")
-        os.environ["WEIR_COMMAND_CONFIG"] = str(client)
-
-    def weir(self, *arguments, **how):
-        return weir(self.at, *arguments, **how)[0]
-
-    def rows(self, *arguments):
-        return rows(self.at, *arguments)
-
-    def produce(self, topic, records):
-        self.weir("produce", topic, "--input", "jsonl", stdin="".join(json.dumps(record) + "\n" for record in records))
-
-    def wait_until_healthy(self):
-        def healthy():
-            with Running(command(self.at, "cluster", "health")) as check:
-                return check.process.wait() == 0
-        until(healthy, "a healthy cluster")
-
-
-class Console(Browser):
-    def __init__(self, cluster):
-        self.base = f"http://{cluster.members[0].http}/"
-
-    def go(self, path):
-        self.open(f"{self.base}#/{path}")
-
-    def log_in(self, user, password=PASSWORD):
-        self.fill(user=user, password=password + ENTER)
-
-    def intercept(self, path, answer):
-        """Until the next reload, the page gets this JavaScript expression's value for requests whose URL contains `path`."""
-        self.run("const [path, real] = [arguments[0], fetch]; window.fetch = (url, options) => url.includes(path) ? "
-                 f"Promise.resolve({answer}).then(([status, body]) => Response.json(body, {{status}})) : real(url, options);", path)
-
-    def confirm(self, button, confirmation):
-        self.click(button)
-        self.sees(confirmation, within="#toast")
-
-    def has_records(self, number):
-        self.wait(lambda: self.count(RECORD_ROWS) == number and "Searching" not in self.text(), f"{number} records")
-
-    def inspect(self, name):
-        """Checks what every screen must satisfy."""
-        if len(sys.argv) > 1:
-            self.screenshot(f"{sys.argv[1]}/{name}.png")
-        assert self.run("return document.documentElement.scrollWidth <= innerWidth"), f"{name} is wider than the window"
-        assert not self.run("return window.injected") and self.count("main script, main b, main img[src=x]") == 0, f"markup in {name}"
-        assert not re.search(r"undefined|NaN|\[object", self.text()), f"{name} shows:\n{self.text()}"
-        assert self.count("#sidebar [aria-current]") <= 1 and self.count(".tabs [aria-current]") == self.count(".tabs"), name
-        assert not (violations := axe_source() and self.accessibility_violations()), f"{name}: {violations}"
-
-    def is_quiet(self, *expected):
-        """The browser logs each refused request. On a busy machine any may get 503, which the page retries."""
-        assert not (errors := self.errors("|".join(["status of 503", *expected]))), errors
+DISGUISED_GROUP, DISGUISE_SHOWN = "\u202egnillib\u200b ", r"\u202egnillib\u200b\u0020"
 
 
 def fill_cluster(cluster):
@@ -141,7 +64,7 @@ def login_leads_to_the_linked_screen(page, _):
     page.wait(lambda: page.count("[role=alert]"), "the refusal")
     page.inspect("login")
     page.log_in("admin")
-    page.sees("Offsets retained", str(ORDERS))
+    page.sees(f"Records\n{ORDERS}", "Oldest records expire in")
     page.inspect("topic-partitions")
     page.is_quiet("status of 401")
 
@@ -167,7 +90,7 @@ def topics_are_paged_and_searched_by_keyboard(page, cluster):
     page.press("/ord")
     page.sees("1 in total")
     page.reload()
-    page.sees("1 in total", "orders")
+    page.sees("1 in total", f"orders\tOK\t3\t3\t{ORDERS}\t", "Delete records after 7 d")
 
     page.press("/")
     cluster.weir("topic", "create", "orders-eu", "-r", "3")
@@ -177,51 +100,6 @@ def topics_are_paged_and_searched_by_keyboard(page, cluster):
     page.press(ENTER)
     page.has_records(100)
     assert page.run("return document.activeElement.localName") == "h1"
-    page.is_quiet()
-
-
-def messages_are_browsed_and_filtered(page, _):
-    page.go("topics/orders")
-    page.has_records(100)
-    page.click("Load older")
-    page.has_records(200)
-    page.choose("start", "start")
-    page.has_records(100)
-    for number in 200, ORDERS:
-        page.click("Load more")
-        page.has_records(number)
-    page.fill(key="customer-39" + ENTER)
-    page.has_records(ORDERS // 40)
-    page.fill(key="", header="region=north" + ENTER)
-    page.has_records(7)
-    page.fill(header="", text='"order":123,' + ENTER)
-    page.has_records(1)
-    page.fill(text="nowhere" + ENTER)
-    page.sees("No records match")
-
-    page.go("topics/orders/messages?partition=1")
-    page.has_records(ORDERS // 3)
-    page.choose("start", "offset")
-    page.fill(offset="75" + ENTER)
-    page.has_records(5)
-    page.go("topics/odd/messages?from=@1700000100000")
-    page.has_records(2)
-    page.click("Search")  # the form has taken the time from the address
-    page.has_records(2)
-    page.is_quiet()
-
-
-def records_are_shown_exactly_and_as_text(page, _):
-    page.go("topics/odd")
-    page.has_records(4)
-    for offset in range(4):
-        page.click(f"Details of record 0:{offset}")
-    page.sees(f'"id": {BIG_NUMBER},\n  "price": 1.10,\n  "tags": []', "ff fe 00 57 65 69 72", "...Weir", MARKUP, within="pre")
-    page.sees("null (a tombstone)")
-    page.sees(f"{MARKUP}\n{MARKUP}", within=".pairs")
-    page.inspect("messages")
-    page.click("Hex")
-    page.sees("7b 22 69 64 22", within="pre")
     page.is_quiet()
 
 
@@ -244,6 +122,13 @@ def a_topic_is_created_tailed_changed_and_deleted(page, cluster):
     cluster.weir("produce", "fresh", "arrived")
     page.has_records(2)
     page.sees("arrived", within=f"{RECORD_ROWS}:first-child")
+
+    def has_throughput():
+        cluster.weir("produce", "fresh", "traffic")
+        return page.text(".legend dd").split("\n")[0] not in ("–", "0 B/s", "")
+    page.click("Throughput")
+    page.wait(has_throughput, "the topic's throughput")
+    page.inspect("throughput")
 
     page.act("click", ".tabs a", "Partitions")
     page.click("Add partitions")
@@ -272,7 +157,7 @@ def a_topic_is_created_tailed_changed_and_deleted(page, cluster):
 
 def a_group_is_inspected_and_reset(page, cluster):
     page.click("Groups")
-    page.sees("billing", "mailers")
+    page.sees("billing\tNo consumers", "mailers")
     page.inspect("groups")
     page.click(ODD_GROUP)
     page.sees(ODD_GROUP, within="h1")
@@ -302,8 +187,14 @@ def a_group_is_inspected_and_reset(page, cluster):
         page.click("Members")
         page.sees("weir-cli", "orders 0, 1, 2")
         page.inspect("members")
+        page.click("Reset offsets")
+        page.click("Preview")
+        page.sees("The group has 1 active member: weir-cli on 127.0.0.1.", "Preview", within="dialog")
+        page.go("cluster/clients")
+        page.sees("weir-cli\tadmin\t127.0.0.1:")
+        page.inspect("clients")
         consumer.stop()
-    page.click("Rebalances")
+    page.go("groups/billing/rebalances")
     page.sees("Joined", "Rebalanced", "Left")
     page.inspect("rebalances")
     page.is_quiet("status of 404")  # a refresh may fall just after the deletion
@@ -343,26 +234,55 @@ def a_dead_letter_is_inspected_and_redriven(page, cluster):
     page.is_quiet()
 
 
-def begin_transaction(cluster, name):
-    with login(cluster.members[0].at, "admin") as client:
-        node = accept(client.call("find_coordinator", 3, key=name, key_type=1), "coordinator")["node_id"]
-    with login(cluster.members[node - 1].at, "admin") as client:
-        producer = accept(client.call("init_producer_id", 4, transactional_id=name, transaction_timeout_ms=600_000), "init")
-        answer = client.call("add_partitions_to_txn", 3, v3_and_below_transactional_id=name, v3_and_below_producer_id=producer["producer_id"],
-                             v3_and_below_producer_epoch=producer["producer_epoch"], v3_and_below_topics=[{"name": "odd", "partitions": [0]}])
-        result = answer["results_by_topic_v3_and_below"][0]["results_by_partition"][0]
-        accept({"error_code": result["partition_error_code"]}, "add a partition")
+def a_queue_is_created_and_gets_jobs(page, cluster):
+    page.click("Queues")
+    page.sees("mailers")
+    assert "weir-redrive" not in page.text()
+    page.click("Create queue")
+    page.fill(group="mailers" + ENTER)
+    page.sees("The queue mailers exists.")
+    page.fill(group="resizers", replicas="3", attempts="1")
+    page.inspect("create-queue")
+    page.confirm("Create queue", "Created queue resizers.")
+    page.sees("Ready\n0", within=".figures")
+    page.click("Send job")
+    page.fill(value="later", delay="90", priority="7")
+    page.inspect("send-job")
+    page.confirm("Send job", "Written to partition 0 at offset 0.")
+    page.sees("Scheduled\n1", within=".figures")
+    assert cluster.rows("consume", "resizers", "-e")[0]["headers"] == [
+        {"key": "weir-delay-ms", "value": "5400000"}, {"key": "weir-priority", "value": "7"}]
+    page.wait(lambda: page.count(".chart:last-child g:has(.line)") == 3, "the queue's rates")
+
+    cluster.weir("produce", "resizers", "a", "b", "c")
+    cluster.weir("share", "work", "resizers", "resizers", "-n", "3", "--", "false")
+    page.click("Dead letters")
+    page.sees("3 pending")
+    page.click("Select resizers:0:2")
+    page.inspect("chosen-dead-letters")
+    page.click("Redrive 1 selected")
+    page.click("Preview")
+    page.confirm("Redrive", "1 record sent back to the queue.")
+    page.sees("2 pending")
+    assert sorted(row["dead_letter"]["value"] for row in cluster.rows("dlq", "show", "resizers")) == ["a", "c"]
+    page.is_quiet()
 
 
 def cluster_screens_show_nodes_moves_and_transactions(page, cluster):
     page.click("Cluster")
     page.sees("Controller", "rack3", "Metadata quorum", "Silent for")
     page.inspect("nodes")
+    page.sees(cluster.rows("cluster", "status")[1]["version"], within="main")
+    page.click("Node 2")
+    page.fill(q="node.id")
+    page.sees("node.id", "Startup settings")
+    assert page.text(".setting .hint").strip(), "the settings have no descriptions"
+    page.inspect("node-settings")
+    page.click("Cluster")
     page.click("Partitions")
     page.sees("orders")
     page.inspect("partitions")
 
-    patiently(begin_transaction, cluster, "payments-1")
     page.click("Transactions")
     page.sees("payments-1", "Ongoing")
     page.inspect("transactions")
@@ -379,6 +299,8 @@ def cluster_screens_show_nodes_moves_and_transactions(page, cluster):
     cluster.weir("partition", "move", "spare-01", "--cancel")
     page.click("Quotas")
     page.sees("No quotas")
+    cluster.weir("quota", "set", "producer_byte_rate=10MiB", "--user", "dave")
+    page.sees("10 MiB/s")
     page.click("Settings")
     page.sees("log.")
     page.click("Partitions")
@@ -414,6 +336,15 @@ def users_and_acls_are_managed(page, cluster):
     page.click("Delete this ACL of User:carol")
     page.confirm("Delete ACL", "Deleted 1 ACL.")
     until(lambda: [acl["principal"] for acl in cluster.rows("acl", "list")] == ["User:guest"], "only the guest's ACL to remain")
+
+    page.click("Grant a role")
+    page.fill(principal="dave", topic="orders", group="billing" + ENTER)
+    page.sees("Allow Read\tGroup billing", within="dialog")
+    page.inspect("grant-role")
+    page.confirm("Add ACLs", "Added 3 ACLs.")
+    page.intercept("/acls", "[409, {error: 'the cluster has no authorizer\\n  set authorizer.class.name=...'}]")
+    page.sees("Access control is off")
+    page.reload()
     page.is_quiet()
 
 
@@ -445,10 +376,11 @@ def a_preview_is_not_confirmed_by_accident(page, _):
 def incomplete_and_old_data_is_marked(page, _):
     partial = "[200, {items: [], total: 0, partial: true, messages: ['node 3 is down'], cursor: '', scanned: 0, at_end: true}]"
     for request, screen, wrong in ("/groups?", "overview", "No group"), ("/transactions", "cluster/transactions", "No open"), (
-            "/search", "topics/orders", "No records"), ("/queues?", "queues/mailers", "No partitions"):
+            "/search", "topics/orders", "No records"), ("/queues?", "queues/mailers", "No partitions"), (
+            "/dead-letters?", "queues/mailers/dead-letters", "No dead"), ("/health", "overview", "is healthy"):
         page.intercept(request, partial)
         page.go(screen)
-        page.sees("This is incomplete: node 3 is down")
+        page.sees("This is incomplete. Node 3 is down.")
         assert wrong not in page.text("main"), screen
     page.go("overview")
     page.sees("The lag of some groups is unknown")
@@ -459,14 +391,18 @@ def incomplete_and_old_data_is_marked(page, _):
     page.is_quiet()
 
 
-def odd_names_and_large_values_are_explained(page, cluster):
+def odd_names_are_explained_and_escaped(page, cluster):
     page.go("groups/./rebalances")  # would be the group named "events"
     page.sees('A browser cannot put the name "." into a URL.')
-    cluster.weir("produce", "spare-02", stdin="x" * 300_000 + "\n")
-    page.go("topics/spare-02")
-    page.click("Details of record 0:0")
-    page.wait(lambda: page.count("[aria-label='Download the start of the value']"), "the download button")
-    page.is_quiet()
+    cluster.weir("group", "seek", DISGUISED_GROUP, "--topic", "odd", "--to", "start", "--yes", folder=cluster.folder)
+    page.go("groups")
+    page.click(DISGUISE_SHOWN)
+    page.sees(DISGUISE_SHOWN, within="h1")
+    page.click("Delete")
+    assert not {"\u202e", "\u200b"} & set(page.text() + page.run("return document.title"))
+    page.fill(name=DISGUISE_SHOWN)
+    page.confirm("Delete group", f"Deleted group {DISGUISE_SHOWN}.")
+    page.is_quiet("status of 404")
 
 
 def the_page_works_without_local_storage(page, _):
@@ -505,7 +441,12 @@ def modules_keep_64_bit_integers_and_calculate_quantiles(page, _):
         "9223372036854775807", 12, '9223372036854775807 "']
     assert evaluate("format", "[m.count('9223372036854775807'), m.time('9223372036854775807'), m.duration(90000), m.bytes(1536)]") == [
         "9,223,372,036,854,775,807", "9223372036854775807", "1 min 30 s", "1.5 KiB"]
-    assert evaluate("reader", "m.offsetsRetained({start: '9223372036854775800', end: '9223372036854775807'})") == 7
+    assert evaluate("topics", "m.offsetsRetained({start: '9223372036854775800', end: '9223372036854775807'})") == 7
+    assert evaluate("format", "[m.sum([{n: 1}, {n: 2}], 'n'), m.sum([{n: 1}, {n: null}], 'n')]") == [3, None]
+    hidden = "a\u200d\ufe0f\U000e0041\xa0\u3164\0"
+    family = "\U0001f468\u200d\U0001f467 \u2764\ufe0f\n"
+    assert evaluate("visible", f"m.visible({json.dumps(family + hidden)})") == (
+        family + r"a\u200d\ufe0f\u{e0041}\u00a0\u3164\u0000")
     buckets = "[{le_us: 1000, count: 10}, {le_us: 3000, count: 90}, {le_us: null, count: 100}]"
     assert evaluate("traffic", f"[m.quantileMs({buckets}, 0.5), m.quantileMs({buckets}, 0.99), m.quantileMs([], 0.5)]") == [2, 3, None]
 
@@ -516,7 +457,8 @@ def a_restricted_listener_is_explained(page, _):
     page.run(f"return import('{page.base}api.js').then((m) => Object.assign(m.session, {{can_write: false, can_read_records: false}}))")
     page.go("topics/orders")
     page.sees("Read-only", "Record contents are hidden")
-    assert page.count(".page-header button:disabled") == page.count(".page-header button") == 2
+    assert page.count(".page-header button[aria-disabled=true]") == page.count(".page-header button") == 3
+    page.is_refused("Produce", "This console is read-only.")
     page.inspect("restricted")
     page.reload()
     page.is_quiet()
@@ -532,6 +474,16 @@ def failed_nodes_are_reported_and_the_page_recovers(page, cluster):
         page.sees("ode 3", within=".health li")
         page.sees("Node 3\nNo answer", within=".disks")
         page.inspect("node-down")
+        page.go("cluster")
+        page.sees("Node 3\tDown")
+        page.go("topics?q=skewed")
+        page.sees("of 40 offline\t40\t1\t–\t–")
+        page.inspect("topics-node-down")
+        page.click("skewed")
+        page.sees("This is incomplete.", "partitions have no leader", "newest first")
+        page.inspect("records-node-down")
+        page.act("click", ".tabs a", "Partitions")
+        page.sees("Records\n–", "Offline")
     finally:
         other.start()
     page.go("topics")
@@ -557,14 +509,18 @@ def a_user_with_few_rights_sees_little(page, _):
     page.go("topics")
     page.sees("orders", "1 in total")
     page.click("orders")
-    page.sees("Not authorized")
-    page.click("Produce")
-    page.click("Produce")
-    page.wait(lambda: page.count("dialog .notice.bad"), "the refusal")
+    page.sees("Not authorized", "This needs Read on topic orders.")
+    page.is_refused("Produce", "This needs Write on topic orders.")
+    page.is_refused("Empty", "This needs Delete on topic orders.")
+    page.inspect("guest-topic")
     page.go("groups")
     page.sees("No groups")
+    page.click("Queues")
+    page.click("Create queue")
+    page.fill(group="mine" + ENTER)
+    page.sees("This needs AlterConfigs on group mine", within="dialog")
     page.go("cluster/acls")
-    page.sees("Not authorized")
+    page.sees("Not authorized", "This needs Describe on the cluster.")
     page.go("overview")
     page.sees("No problems in what you may see.", "No groups", "Not authorized")
     page.inspect("guest")
@@ -582,10 +538,11 @@ def main():
         fill_cluster(cluster)
         with Console(cluster) as page:
             for test in (login_leads_to_the_linked_screen, overview_shows_health_traffic_and_lag, topics_are_paged_and_searched_by_keyboard,
-                         messages_are_browsed_and_filtered, records_are_shown_exactly_and_as_text,
+                         *console_records.TESTS,
                          a_topic_is_created_tailed_changed_and_deleted, a_group_is_inspected_and_reset, a_dead_letter_is_inspected_and_redriven,
-                         cluster_screens_show_nodes_moves_and_transactions, users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,
-                         incomplete_and_old_data_is_marked, odd_names_and_large_values_are_explained,
+                         a_queue_is_created_and_gets_jobs, cluster_screens_show_nodes_moves_and_transactions,
+                         users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,
+                         incomplete_and_old_data_is_marked, odd_names_are_explained_and_escaped,
                          the_page_works_without_local_storage, dark_theme_and_phone_layout,
                          modules_keep_64_bit_integers_and_calculate_quantiles, a_restricted_listener_is_explained,
                          failed_nodes_are_reported_and_the_page_recovers, a_user_with_few_rights_sees_little):

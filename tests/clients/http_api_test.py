@@ -9,6 +9,7 @@ import signal
 import time
 
 from ask import Client, accept, patiently
+from batch import batch, record
 from cli import rows
 from cluster import Cluster
 from http_api import ROOT, SEEN, SPEC, Api, operations, quote, with_console
@@ -106,6 +107,75 @@ def records_are_written_read_and_filtered(node, api):
     assert api.get("/topics/shop/records", cursor="1:0", count=1)[0]["offset"] == 4
 
 
+def ranges_and_pieces_are_read(api):
+    page = api.page("GET", "/topics/shop/records", cursor="0:2,2:8", until="0:4,2:99")
+    assert sorted((r["partition"], r["offset"]) for r in page["items"]) == [(0, 2), (0, 3), (2, 8), (2, 9)]
+    assert (page["cursor"], page["at_end"]) == ("0:4,2:10", True) and api.status("GET", "/topics/shop/records", until="1:1,0:1") == 400
+    pieces = [api.get("/topics/a/records", value_offset=at)[0]["value"] for at in (0, 299997, 400000)]
+    assert pieces == ["€" * 100000, "€", ""]
+
+
+def topics_have_summaries_and_settings_have_descriptions(api):
+    api.post("/topics", topic="table", config=["cleanup.policy=compact", "retention.ms=-1"])
+    (shop,), (table,) = (api.get("/topic-summaries", search=name) for name in ("shop", "table"))
+    assert (shop["health"], shop["records"], shop["cleanup_policy"], shop["retention_ms"]) == ("ok", 27, "delete", 604800000), shop
+    assert (table["records"], table["cleanup_policy"], table["retention_ms"]) == (0, "compact", -1) and shop["bytes"] > 0, table
+    page = api.page("GET", "/topic-summaries", sort="-records", limit=2)
+    assert [t["topic"] for t in page["items"]] == ["shop", "a"] and page["total"] == len(api.get("/topics"))
+    assert [t["topic"] for t in api.get("/topic-summaries", offset=1, limit=2)] == [t["topic"] for t in api.get("/topics")[1:3]]
+    for target in {"topic": "shop"}, {"group": "any"}, {"broker": 1}, {}:
+        described = {s["name"] for s in api.get("/setting-descriptions", **target) if s["description"]}
+        assert described == {s["name"] for s in api.get("/settings", **target)}, target
+    assert api.status("GET", "/setting-descriptions", broker=9) == api.status("GET", "/setting-descriptions", topic="absent") == 404
+
+
+def only_consumers_count_as_traffic(node, api):
+    def counters():
+        (topic,), (total,) = api.get("/topics/watched/traffic"), api.get("/stats")
+        return topic["records_in"], topic["records_out"], total["bytes_out"]
+    api.post("/topics", topic="watched", partitions=2)
+    api.post("/topics/watched/records", records=[{"partition": n % 2, "value": "x" * 100} for n in range(10)])
+    api.post("/groups/watcher/seek", to="start", topic="watched")
+    before = counters()
+    assert api.get("/groups/watcher")[0]["lag"] == rows(node.at, "group", "list", "watcher")[0]["lag"] == len(api.get("/topics/watched/records"))
+    assert counters() == before and before[:2] == (10, 0) and api.status("GET", "/topics/absent/traffic") == 404
+    run(CLI, "consume", "watched", "-e", "-b", node.at)
+    until(lambda: counters()[1] == 10, "the consumer's records in the counter")
+    api.delete("/groups/watcher")
+
+
+def lag_takes_one_batch_unless_there_are_transactions(node, api):
+    def bytes_sent():
+        return int(re.search(rb"^weir_bytes_out_total (\d+)", api.raw("GET", "/metrics")[1], re.MULTILINE).group(1))
+    api.post("/topics", topic="deep", partitions=3)
+    large = batch(records=record(value=b"x" * 20000))
+    with Client(node.at) as client:
+        for partition in list(range(3)) * 20:
+            client.produce("deep", partition, large)
+        api.post("/groups/diver/seek", to="start", topic="deep")
+        before = bytes_sent()
+        assert rows(node.at, "group", "list", "diver")[0]["lag"] == 60
+        assert 3 * len(large) < bytes_sent() - before < 4 * len(large)
+        producer = Producer(client, "late")
+        producer.send("deep", 1, b"aborted")
+        producer.end(False)
+    until(lambda: api.get("/topics/deep/offsets")[1]["stable"] == 22, "the marker")
+    assert api.get("/groups/diver")[0]["lag"] == 60
+    api.delete("/groups/diver")
+
+
+def clients_are_listed(node, api):
+    with Client(node.at) as first, Client(node.at) as second:
+        first.call("api_versions", 3, client_software_name="probe", client_software_version="1.2")
+        second.topics()
+        listed = {c["address"]: c for c in api.get("/clients", node=1)}
+        one, two = (listed[f"127.0.0.1:{c.socket.getsockname()[1]}"] for c in (first, second))
+    assert (one["software"], two["software"], one["principal"], one["listener"]) == ("probe 1.2", None, "User:ANONYMOUS", "PLAINTEXT"), listed
+    assert one["client_id"] and one["bytes"] > 0 and [api.status("GET", "/clients", node=n) for n in (9, "x")] == [404, 400]
+    until(lambda: api.get("/clients") == [], "the end of the connections")
+    assert all("Alter" in p["operations"] for p in api.get("/permissions", topic="shop"))
+
+
 def a_tail_waits_for_records(api):
     cursor, began = api.page("GET", "/topics/shop/records", **{"from": "end"})["cursor"], time.monotonic()
     assert api.get("/topics/shop/records", cursor=cursor, wait_ms=300) == [] and time.monotonic() - began >= 0.3
@@ -161,11 +231,29 @@ def dead_letters_are_shown_and_redriven(node, api):
     assert values(api.get("/topics/mail/records")) == ["65", "1", "65"]
 
 
+def a_queue_is_created_and_chosen_dead_letters_are_redriven(node, api):
+    def pending():
+        return {d["dead_letter"]["value"]: d["dead_letter"]["timestamp"] for d in api.get("/dead-letters/pickers")}
+    assert [p["result"] for p in api.post("/queues", group="pickers", topic="fruit", attempts=1, lock="20s")] == ["created"] * 3
+    assert api.status("POST", "/queues", group="g", topic="t", attempts="often") in (400, 409) and api.status("GET", "/topics/t") == 404
+    api.post("/topics/fruit/records", records=[{"value": value} for value in ("1", "2", "3", "4", "5", "0")])
+    run(CLI, "share", "work", "pickers", "fruit", "-n", "6", "-b", node.at, "--", "sh", "-c", "exit $(cat)")
+    until(lambda: [(t["records_in"], t["accepted"], t["dead_lettered"]) for t in api.get("/queues/pickers/traffic")] == [(6, 1, 5)], "the counters")
+    before, path = pending(), "/dead-letters/pickers/redrive"
+    assert [api.status("POST", path, only=["fruit:0:1", other]) for other in ("fruit:0:5", "fruit:1", "fruit:0:-1")] == [404, 400, 400]
+    assert api.post(path, only=["fruit:0:1", "fruit:0:3"], dry_run=True)[0]["redriven"] == 2 and pending() == before
+    assert api.post(path, only=["fruit:0:1", "fruit:0:3"])[0]["redriven"] == 2
+    assert rows(node.at, "dlq", "redrive", "pickers", "--only", "fruit:0:0", "--discard", "--yes")[0]["discarded"] == 1
+    assert pending() == {value: before[value] for value in "35"} and api.get("/dead-letters", group="pickers")[0]["pending"] == 2
+    assert values(api.get("/topics/fruit/records"))[6:] == ["2", "4"] and api.status("GET", "/queues/absent/traffic") == 404
+
+
 def a_transaction_is_shown_and_aborted(node, api):
     with Client(node.at) as client:
         Producer(client, "payer").send("Shed", 0, b"open")
-    assert api.get("/transactions")[0]["state"] == "Ongoing" and api.get("/transactions/payer")[0]["topic"] == "Shed"
+    assert api.get("/transactions", search="payer")[0]["state"] == "Ongoing" and api.get("/transactions/payer")[0]["topic"] == "Shed"
     assert api.get("/topics/Shed/records") == [] and values(api.get("/topics/Shed/records", isolation="uncommitted")) == ["open"]
+    assert api.page("GET", "/topics/Shed/records")["held"] == [{"partition": 0, "offset": 0, "count": 1}]
     api.post("/transactions/payer/abort")
     until(lambda: api.page("GET", "/topics/Shed/records")["cursor"] == "0:2", "the marker")
     assert api.get("/topics/Shed/records") == []
@@ -204,6 +292,10 @@ def three_nodes_of_which_one_dies():
         assert sorted(values(one.get("/topics/wide/records"))) == list("012345678")
         assert [s["node"] for s in two.get("/stats", sort="node")] == [d["node"] for d in two.get("/disks", sort="node")] == [1, 2, 3]
         assert sum(s["records_in"] for s in one.get("/stats")) == 9 and len(one.get("/quorum")) == 3
+        assert sum(t["records_in"] for t in two.get("/topics/wide/traffic")) == 9
+        with Client(cluster.members[2].at) as client:
+            client.topics()
+            assert 3 in [c["node"] for c in one.get("/clients")]
         assert one.get("/cluster") == two.get("/cluster") == rows(cluster.at, "cluster", "id")
         until(lambda: one.get("/health") == [], "health")
 
@@ -212,6 +304,7 @@ def three_nodes_of_which_one_dies():
         until(lambda: one.status("POST", "/topics", topic="still", replicas=1) in (200, 409) and one.get("/topics", search="still"), "a change")
         page = until(lambda: (p := two.ask("GET", "/topics/wide/records")[1]).get("items") and p, "the records that are left")
         assert len(page["items"]) == 9 or (page["partial"] and "no leader" in page["messages"][0]), page
+        until(lambda: [t["health"] for t in one.get("/topic-summaries", search="wide")] != ["ok"], "the topic's health")
         with Client(cluster.members[0].at) as client:
             answer = accept(client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
                 {"name": "still", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}]), "move")
@@ -239,8 +332,12 @@ def main():
         tests.test(topics_and_settings, node, api)
         tests.test(bad_requests_are_explained, api)
         tests.test(records_are_written_read_and_filtered, node, api)
-        tests.test(a_tail_waits_for_records, api)
+        for test in ranges_and_pieces_are_read, topics_have_summaries_and_settings_have_descriptions, a_tail_waits_for_records:
+            tests.test(test, api)
         for test in groups_have_lag_and_can_be_reset, dead_letters_are_shown_and_redriven, a_transaction_is_shown_and_aborted, users_acls_and_quotas:
+            tests.test(test, node, api)
+        for test in (only_consumers_count_as_traffic, lag_takes_one_batch_unless_there_are_transactions, clients_are_listed,
+                     a_queue_is_created_and_chosen_dead_letters_are_redriven):
             tests.test(test, node, api)
         tests.test(many_groups_on_many_topics_fit_into_memory, api)
         tests.test(commands_print_nothing_into_the_brokers_output, node)

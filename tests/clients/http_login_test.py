@@ -136,6 +136,29 @@ def a_user_with_few_rights(node, admin):
     assert bob.status("GET", "/topics") == script.status("GET", "/topics") == 401
 
 
+def summaries_counters_and_queues_obey_acls(node, admin):
+    admin.post("/queues", group="crew", topic="public", attempts=1)
+    for user, operation, resource in ("bob", "Create", {"topic": "bob.", "prefixed": True}), ("eve", "Read", {"group": "*", "topic": "*"}):
+        admin.post("/acls", principal=user, operation=operation, **resource)
+    admin.post("/acls", principal="eve", operation="DescribeConfigs", group="crew")
+    admin.post("/users", user="eve", password="one")
+    bob, eve = Api(node.http, basic("bob", "two")), Api(node.http, basic("eve", "one"))
+    assert [(t["topic"], t["records"], t["bytes"], t["cleanup_policy"]) for t in bob.get("/topic-summaries")] == [("public", 1, None, None)]
+    assert bob.get("/topics/public/traffic")[0]["records_in"] == eve.get("/queues/crew/traffic")[0]["records_in"] == 1
+    assert [p["operations"] for p in bob.get("/permissions", topic=["public", "private", "bob.x"], group="crew")] == [
+        [], ["Read", "Create", "Describe"], ["Read", "Describe"], [], ["Create"], []]
+    for path, parameters in (("/topics/private/traffic", {}), ("/topics/absent/traffic", {}), ("/queues/crew/traffic", {}), ("/clients", {}),
+                             ("/setting-descriptions", {}), ("/setting-descriptions", {"topic": "public"})):
+        assert bob.status("GET", path, **parameters) == 403, (path, parameters)
+    assert bob.status("POST", "/queues", group="mine", topic="bob.jobs") == 403 and admin.status("GET", "/topics/bob.jobs") == 404
+
+    admin.post("/topics/dlq.crew/records", records=[{"value": "job", "headers": {f"__dlq.errors.{name}": value for name, value in (
+        ("group", "crew"), ("topic", "public"), ("partition", "0"), ("offset", offset))}} for offset in "01"])
+    status, answer = eve.ask("POST", "/dead-letters/crew/redrive", only="public:0:1", discard=True)
+    assert status == 403 and "needs Write on topic dlq.crew" in answer["error"] and len(eve.get("/dead-letters/crew")) == 2, answer
+    assert eve.post("/dead-letters/crew/redrive", only="public:0:0", discard=True)[0]["discarded"] == 1
+
+
 def quotas_apply(node, admin):
     admin.post("/acls", principal="ann", topic="public", operation="Read,Write")
     admin.post("/quotas", user="ann", set=["producer_byte_rate=100", "consumer_byte_rate=100"])
@@ -143,6 +166,9 @@ def quotas_apply(node, admin):
     ann.post("/topics/public/records", records=[{"value": "x" * 100000}])
     assert ann.status("POST", "/topics/public/records", records=[{}]) == 429 and int(ann.response.getheader("Retry-After")) > 60
     assert len(admin.get("/topics/public/records")) == 2
+    admin.post("/acls", principal="ann", group="slow", operation="Describe")
+    admin.post("/groups/slow/seek", to=1, topic="public")
+    assert all(ann.get("/groups/slow")[0]["lag_ms"] is not None for _ in range(3)), "measuring a lag has used up the quota"
     ann.get("/topics/public/records", cursor="0:1")
     assert ann.status("GET", "/topics/public/records") == 429 and ann.get("/topics/public")
 
@@ -223,7 +249,7 @@ def main():
         admin = Api(node.http, basic("admin", "secret"))
         tests.test(nothing_is_open_before_a_login, node)
         tests.test(a_cookie_lasts_until_the_logout, node)
-        for test in failures_are_alike_delayed_and_audited, a_user_with_few_rights, quotas_apply:
+        for test in failures_are_alike_delayed_and_audited, a_user_with_few_rights, summaries_counters_and_queues_obey_acls, quotas_apply:
             tests.test(test, node, admin)
     tests.test(logins_from_other_machines)
     tests.test(unsigned_tokens_count_only_on_this_machine)

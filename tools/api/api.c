@@ -26,13 +26,15 @@ static FILE *stream_into(struct buf *buf)
 static enum err relay_call(struct client_relay *relay, const struct client_call *call,
                            struct bytes request, int64_t timeout_ms, struct bytes *response)
 {
-    struct api_exchange *x = CONTAINER_OF(relay, struct api_request, relay)->exchange;
+    const struct api_request *r = CONTAINER_OF(relay, struct api_request, relay);
+    struct api_exchange *x = r->exchange;
     const struct api_call relayed = {call->broker == CLIENT_ANY_BROKER ? API_ANY_NODE
                                                                        : call->broker,
                                      call->api, call->version, request, timeout_ms};
     enum err e = x->call(x, &relayed, response);
 
     relay->is_over = x->is_over;
+    relay->is_hurried = relay->is_hurried || (e == ERR_CLOSED && r->route->access != API_CHANGE);
     return e;
 }
 
@@ -237,6 +239,7 @@ static enum http_status run(struct api_request *r)
     if (e != OK || (e = check_values(r)) != OK) {
         return refuse(r, e == ERR_NOMEM ? HTTP_UNAVAILABLE : HTTP_BAD_REQUEST, err_reason());
     }
+    r->relay.is_hurried = x->has_node_down && r->route->access != API_CHANGE;
     int exit = r->route->own != NULL ? r->route->own(r) : r->route->command(&r->cli);
     if (fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 || r->cli.arena->exhausted) {
         return refuse(r, HTTP_UNAVAILABLE, "the result is too large; ask for less");

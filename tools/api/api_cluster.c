@@ -10,7 +10,7 @@
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
 
-static int load_brokers(struct cli *c, struct metadata_response *m)
+int api_load_brokers(struct cli *c, struct metadata_response *m)
 {
     const struct bytes no_topic = BYTES("");
     int exit = cluster_nodes_connect(c);
@@ -66,7 +66,7 @@ int api_disks(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     bool with_sizes = !r->embedding.skips_sizes;
-    int exit = load_brokers(c, &m), failed = 0;
+    int exit = api_load_brokers(c, &m), failed = 0;
 
     if (exit != CLI_OK) {
         return exit;
@@ -110,7 +110,7 @@ int api_stats(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     struct describe_log_dirs_response unused;
-    int exit = load_brokers(c, &m), failed = 0;
+    int exit = api_load_brokers(c, &m), failed = 0;
 
     /* Older nodes do not check Describe on the cluster for their counters. DescribeLogDirs needs it, so it serves as the check. */
     exit = exit == CLI_OK ? describe_disks(c, CLIENT_ANY_BROKER, false, &unused) : exit;

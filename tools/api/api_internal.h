@@ -54,7 +54,16 @@ extern const int api_route_count;
 /* api_read.c, api_write.c */
 int api_read_records(struct api_request *r);
 int api_write_records(struct api_request *r);
-/* api_cluster.c */
+/* api_activity.c */
+int api_topic_traffic(struct api_request *r);
+int api_queue_traffic(struct api_request *r);
+int api_clients(struct api_request *r);
+/* api_permissions.c, api_topics.c, api_settings.c */
+int api_permissions(struct api_request *r);
+int api_topic_summaries(struct api_request *r);
+int api_setting_descriptions(struct api_request *r);
+/* api_cluster.c. The first connects and gets the brokers that are up, without topics. */
+int api_load_brokers(struct cli *c, struct metadata_response *m);
 int api_disks(struct api_request *r);
 int api_stats(struct api_request *r);
 int api_reassignments(struct api_request *r);

@@ -1,6 +1,7 @@
 /* tools/api/api_read.c: reads one page of a topic's records.
  *
  * CURSOR   "partition:offset,..." holds the next offset of each partition. The server keeps no state between requests.
+ * UNTIL    The same form: the offset before which each partition ends. With it a client reads backwards, one range at a time.
  * TAIL     A waiting request polls the end offsets a few times a second. It parks no Fetch, so producers never wake it.
  * FAIRNESS Without a filter each partition gets a share of the page, so that a long partition does not hide the others.
  */
@@ -23,7 +24,8 @@ enum {
     SCAN_US = 1000 * 1000,
     CLOCK_EVERY_RECORDS = 64,
     VALUE_BYTES_MAX = 256 << 10,
-    PAGE_BYTES = 2 << 20, /* the page ends with the record that exceeds this */
+    VALUE_PIECE_BYTES_MAX = 512 << 10, /* with value_offset */
+    PAGE_BYTES = 2 << 20,              /* the page ends with the record that exceeds this */
     SCRATCH_BYTES_MAX = 16 << 20,
 };
 
@@ -33,6 +35,8 @@ struct reading {
     struct metadata_response_topic topic;
     struct consumer_partition *partitions; /* `end` is -1 while the leader does not respond */
     int32_t partition_count;
+    int64_t *until;       /* by partition number */
+    int64_t value_offset; /* -1: not given */
     struct bytes key, text;
     bool is_committed;
     int64_t count_max, wait_ms, count, scanned;
@@ -80,7 +84,8 @@ static bool matches(const struct reading *g, const struct consumed *record)
 /* ---- positions ---- */
 
 /* Looks up one offset per partition, into g->scratch. The result for a leaderless partition has its error set. */
-static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **out)
+static int list_offsets(struct reading *g, int64_t at, int8_t isolation,
+                        struct cluster_offset **out)
 {
     struct cluster_offset *q = *out =
         ARENA_ARRAY(&g->scratch, struct cluster_offset, g->partition_count);
@@ -95,8 +100,7 @@ static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **o
                                        .leader = g->partitions[i].leader,
                                        .at = at};
     }
-    (void)cluster_offsets(g->cli->client, &g->scratch, q, g->partition_count,
-                          g->is_committed ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL);
+    (void)cluster_offsets(g->cli->client, &g->scratch, q, g->partition_count, isolation);
     for (int32_t i = 0; i < g->partition_count; i++) {
         answered += q[i].error == KAFKA_NONE;
         g->partitions[i].leader = q[i].error == KAFKA_NONE ? q[i].leader : -1;
@@ -113,12 +117,13 @@ static int list_offsets(struct reading *g, int64_t at, struct cluster_offset **o
 static int load_bounds(struct reading *g, const struct cli_position *from)
 {
     struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
+    int8_t isolation = g->is_committed ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL;
 
     arena_reset(&g->scratch);
-    int exit = list_offsets(g, CLUSTER_OFFSET_START, &starts);
-    exit = exit == CLI_OK ? list_offsets(g, CLUSTER_OFFSET_END, &ends) : exit;
+    int exit = list_offsets(g, CLUSTER_OFFSET_START, isolation, &starts);
+    exit = exit == CLI_OK ? list_offsets(g, CLUSTER_OFFSET_END, isolation, &ends) : exit;
     if (exit == CLI_OK && from->kind == CLI_POSITION_TIME) {
-        exit = list_offsets(g, from->value, &times);
+        exit = list_offsets(g, from->value, isolation, &times);
     }
     for (int32_t i = 0; exit == CLI_OK && starts != NULL && ends != NULL && i < g->partition_count;
          i++) {
@@ -132,6 +137,7 @@ static int load_bounds(struct reading *g, const struct cli_position *from)
             p->at = p->at >= 0 ? MAX(p->at, p->start)
                                : position_resolve(from, p->start, p->end,
                                                   times == NULL ? -1 : times[i].offset);
+            p->end = MIN(p->end, g->until[p->index]);
         }
     }
     return exit;
@@ -143,18 +149,28 @@ static void add_partition(struct reading *g, int32_t index, int64_t at)
         .index = index, .leader = g->topic.partitions.at[index].leader_id, .at = at};
 }
 
-static int take_cursor(struct reading *g, struct bytes cursor)
+static void set_until(struct reading *g, int32_t index, int64_t offset)
 {
-    for (int64_t before = -1; cursor.len > 0;) {
-        struct bytes offset = api_take_field(&cursor, ','),
-                     partition = api_take_field(&offset, ':');
+    g->until[index] = MAX(offset, 0);
+}
+
+/* Calls `take` for each "partition:offset" of the parameter. */
+static int take_offsets(struct reading *g, const char *name,
+                        void (*take)(struct reading *g, int32_t index, int64_t offset))
+{
+    struct bytes rest = api_parameter(&g->request->parameters, name);
+
+    for (int64_t before = -1; rest.len > 0;) {
+        struct bytes offset = api_take_field(&rest, ','), partition = api_take_field(&offset, ':');
         int64_t index, at;
 
         if (bytes_to_i64(partition, &index) != OK || bytes_to_i64(offset, &at) != OK ||
             index <= before || index >= g->topic.partitions.len) {
-            return cli_fail(g->cli, CLI_USAGE, "the cursor is not one of this topic");
+            return cli_fail(g->cli, CLI_USAGE,
+                            "%s must list PARTITION:OFFSET pairs of this topic, by partition",
+                            name);
         }
-        add_partition(g, (int32_t)index, MAX(at, -1));
+        take(g, (int32_t)index, MAX(at, -1));
         before = index;
     }
     return CLI_OK;
@@ -168,10 +184,15 @@ static int choose_partitions(struct reading *g)
     int exit = cli_partitions(c, &chosen);
 
     g->partitions = ARENA_ARRAY(c->arena, struct consumer_partition, g->topic.partitions.len);
-    if (g->partitions == NULL) {
+    g->until = ARENA_ARRAY(c->arena, int64_t, g->topic.partitions.len);
+    if (g->partitions == NULL || g->until == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory");
     }
-    exit = exit == CLI_OK ? take_cursor(g, cursor) : exit;
+    for (int32_t i = 0; i < g->topic.partitions.len; i++) {
+        g->until[i] = INT64_MAX;
+    }
+    exit = exit == CLI_OK ? take_offsets(g, "cursor", add_partition) : exit;
+    exit = exit == CLI_OK ? take_offsets(g, "until", set_until) : exit;
     for (int32_t i = 0; cursor.len == 0 && i < g->topic.partitions.len; i++) {
         if (partition_list_has(&chosen, i)) {
             add_partition(g, i, -1);
@@ -194,18 +215,29 @@ static int32_t count_unread(const struct reading *g)
 
 /* ---- records ---- */
 
-static enum err print_record(struct reading *g, const struct consumed *record)
+/* The part of a value that the response carries. It does not end inside a UTF-8 character. */
+static struct bytes piece_of(const struct reading *g, struct bytes value)
 {
     enum { CONTINUATION_MASK = 0xc0, CONTINUATION = 0x80, CHARACTER_BYTES_MAX = 4 };
+    size_t bytes_max = g->value_offset < 0 ? VALUE_BYTES_MAX : VALUE_PIECE_BYTES_MAX;
+    struct bytes rest = g->value_offset > 0 && value.at != NULL
+                            ? bytes_slice(value, (size_t)g->value_offset, value.len)
+                            : value;
+    struct bytes piece = {rest.at, MIN(rest.len, bytes_max)};
+
+    while (piece.len < rest.len && piece.len > bytes_max - CHARACTER_BYTES_MAX &&
+           (rest.at[piece.len] & CONTINUATION_MASK) == CONTINUATION) {
+        piece.len--;
+    }
+    return piece;
+}
+
+static enum err print_record(struct reading *g, const struct consumed *record)
+{
     FILE *out = cli_out(g->cli);
-    struct bytes value = record->value;
+    struct bytes value = piece_of(g, record->value);
 
     arena_reset(&g->scratch);
-    value.len = MIN(value.len, (size_t)VALUE_BYTES_MAX);
-    while (value.len < record->value.len && value.len > VALUE_BYTES_MAX - CHARACTER_BYTES_MAX &&
-           (value.at[value.len] & CONTINUATION_MASK) == CONTINUATION) {
-        value.len--;
-    }
     const struct record_json json = {g->topic.name,
                                      record->partition,
                                      record->offset,
@@ -303,6 +335,36 @@ static int read_page(struct reading *g, const struct cli_position *from)
     return exit;
 }
 
+/* The member "held": the partitions in which an open transaction keeps a reader of committed records from the end. */
+static struct bytes find_held(struct reading *g)
+{
+    struct cluster_offset *stable = NULL, *ends = NULL;
+    struct buf json;
+    enum err e = OK;
+
+    arena_reset(&g->scratch);
+    if (!g->is_committed || api_parameter(&g->request->parameters, "until").len > 0 ||
+        list_offsets(g, CLUSTER_OFFSET_END, CLUSTER_READ_ALL, &ends) != CLI_OK ||
+        list_offsets(g, CLUSTER_OFFSET_END, CLUSTER_READ_COMMITTED, &stable) != CLI_OK) {
+        return BYTES("");
+    }
+    buf_init(&json, API_BODY_BYTES_MAX);
+    for (int32_t i = 0; e == OK && stable != NULL && ends != NULL && i < g->partition_count; i++) {
+        int64_t count = ends[i].offset - stable[i].offset;
+
+        if (stable[i].error == KAFKA_NONE && ends[i].error == KAFKA_NONE && count > 0) {
+            e = buf_add_format(
+                &json, "%s{\"partition\":%d,\"offset\":%" PRId64 ",\"count\":%" PRId64 "}",
+                json.len == 0 ? "" : ",", stable[i].partition, stable[i].offset, count);
+        }
+    }
+    struct bytes held =
+        json.len == 0 ? BYTES("")
+                      : arena_format(g->cli->arena, ",\"held\":[%.*s]", BYTES_ARG(buf_view(&json)));
+    buf_deinit(&json);
+    return held;
+}
+
 static int end_page(struct reading *g)
 {
     struct buf cursor;
@@ -319,9 +381,16 @@ static int end_page(struct reading *g)
                 cli_fail(g->cli, CLI_PARTLY, "partition %d has no leader that answers", p->index);
         }
     }
+    struct bytes held = find_held(g);
+    if (held.len > 0 && exit == CLI_OK) {
+        (void)cli_fail(
+            g->cli, CLI_OK,
+            "an open transaction hides the newest records; isolation=uncommitted shows them");
+    }
     g->request->more = arena_format(
-        g->cli->arena, ",\"cursor\":\"%.*s\",\"scanned\":%" PRId64 ",\"at_end\":%s",
-        BYTES_ARG(buf_view(&cursor)), g->scanned, count_unread(g) == 0 ? "true" : "false");
+        g->cli->arena, ",\"cursor\":\"%.*s\",\"scanned\":%" PRId64 ",\"at_end\":%s%.*s",
+        BYTES_ARG(buf_view(&cursor)), g->scanned, count_unread(g) == 0 ? "true" : "false",
+        BYTES_ARG(held));
     buf_deinit(&cursor);
     return e == OK ? exit : cli_fail_err(g->cli, e, "the cursor");
 }
@@ -341,6 +410,7 @@ static int take_parameters(struct reading *g, struct cli_position *from)
         return cli_fail(g->cli, CLI_USAGE, "a filter may have %d bytes", FILTER_BYTES_MAX);
     }
     if (api_parameter_number(p, "count", COUNT_MAX, &g->count_max) != OK ||
+        api_parameter_number(p, "value_offset", INT32_MAX, &g->value_offset) != OK ||
         api_parameter_number(p, "wait_ms", WAIT_MS_MAX, &g->wait_ms) != OK) {
         return cli_fail(g->cli, CLI_USAGE, "%s", err_reason());
     }
@@ -354,7 +424,7 @@ static int take_parameters(struct reading *g, struct cli_position *from)
 int api_read_records(struct api_request *r)
 {
     struct cli *c = &r->cli;
-    struct reading g = {.request = r, .cli = c, .count_max = COUNT_DEFAULT};
+    struct reading g = {.request = r, .cli = c, .count_max = COUNT_DEFAULT, .value_offset = -1};
     struct cli_position from = {CLI_POSITION_START, 0};
     int exit = take_parameters(&g, &from);
 

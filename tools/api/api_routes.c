@@ -17,7 +17,7 @@
 #define PARTITIONS P("partitions", PARTITIONS)
 #define TARGET P("topic", TOPIC), P("group", GROUP), P("broker", BROKER)
 #define READING P("from", FROM), OWN("cursor"), PARTITIONS, OWN("count"), OWN("key"), P("header", HEADER), OWN("text"), \
-                OWN("isolation"), OWN("wait_ms")
+                OWN("isolation"), OWN("wait_ms"), OWN("until"), OWN("value_offset")
 #define ACL P("topic", TOPIC), P("group", GROUP), P("transactional_id", TRANSACTIONAL_ID), P("cluster", CLUSTER), \
             P("prefixed", PREFIXED), P("operation", OPERATION), P("role", ROLE), P("host", HOST), P("deny", DENY), DRY_RUN
 #define QUOTA P("user", USER), P("user_defaults", USER_DEFAULTS), P("client_id", CLIENT_ID), \
@@ -33,22 +33,27 @@ const struct api_route api_routes[] = {
     COMMAND(GET, "/quorum", VIEW, raft_status, NONE),
     FUNCTION(GET, "/disks", VIEW, disks, SIZES),
     FUNCTION(GET, "/stats", VIEW, stats, NONE),
+    FUNCTION(GET, "/clients", VIEW, clients, OWN("node")),
+    FUNCTION(GET, "/permissions", VIEW, permissions, OWN("topic"), OWN("group"), OWN("transactional_id")),
     COMMAND(GET, "/partitions", VIEW, partition_list, MAY("topic"), P("unhealthy", UNHEALTHY), P("internal", INTERNAL)),
     COMMAND(POST, "/partitions/elect", CHANGE, partition_elect, MAY("topic"), PARTITIONS, DRY_RUN),
     FUNCTION(GET, "/reassignments", VIEW, reassignments, NONE),
 
     COMMAND(GET, "/topics", VIEW, topic_list, P("internal", INTERNAL)),
+    FUNCTION(GET, "/topic-summaries", VIEW, topic_summaries, P("internal", INTERNAL)),
     COMMAND(POST, "/topics", CHANGE, topic_create, NEEDS("topic"), PARTITIONS, P("replicas", REPLICAS), P("config", CONFIG), DRY_RUN),
     COMMAND(GET, "/topics/*", VIEW, topic_describe, NONE),
     COMMAND(DELETE, "/topics/*", CHANGE, topic_delete, NONE),
     COMMAND(POST, "/topics/*/partitions", CHANGE, topic_add_partitions, NEEDS("count"), DRY_RUN),
     COMMAND(POST, "/topics/*/trim", CHANGE, topic_trim, P("to", TO), PARTITIONS, DRY_RUN),
     COMMAND(GET, "/topics/*/offsets", VIEW, offsets, NONE),
+    FUNCTION(GET, "/topics/*/traffic", VIEW, topic_traffic, NONE),
     FUNCTION(GET, "/topics/*/records", RECORDS, read_records, READING),
     FUNCTION(POST, "/topics/*/search", RECORDS, read_records, READING),
     FUNCTION(POST, "/topics/*/records", CHANGE, write_records, OWN("records")),
 
     COMMAND(GET, "/settings", VIEW, config_get, TARGET, P("changed", CHANGED)),
+    FUNCTION(GET, "/setting-descriptions", VIEW, setting_descriptions, TARGET),
     COMMAND(POST, "/settings", CHANGE, config_set, TARGET, NEEDS("set"), DRY_RUN),
     COMMAND(DELETE, "/settings", CHANGE, config_unset, TARGET, NEEDS("name"), DRY_RUN),
 
@@ -59,10 +64,14 @@ const struct api_route api_routes[] = {
     COMMAND(POST, "/groups/*/seek", CHANGE, group_seek, P("to", TO), P("shift", SHIFT), P("topic", TOPIC), PARTITIONS, DRY_RUN),
 
     COMMAND(GET, "/queues", VIEW, share_status, MAY("group")),
+    COMMAND(POST, "/queues", CHANGE, share_create, NEEDS("group"), NEEDS("topic"), PARTITIONS, P("replicas", REPLICAS), P("from", FROM),
+            P("attempts", ATTEMPTS), P("backoff", BACKOFF), P("lock", LOCK), P("ttl", TTL), P("order", ORDER), P("dlq", DLQ), P("config", CONFIG)),
+    FUNCTION(GET, "/queues/*/traffic", VIEW, queue_traffic, NONE),
     COMMAND(GET, "/queues/*/inflight", VIEW, share_inflight, P("count", COUNT)),
     COMMAND(GET, "/dead-letters", VIEW, dlq_list, MAY("group")),
     COMMAND(GET, "/dead-letters/*", RECORDS, dlq_show, {"count", CLI_OPT_COUNT, "100"}, P("all", ALL)),
-    COMMAND(POST, "/dead-letters/*/redrive", CHANGE, dlq_redrive, {"count", CLI_OPT_COUNT, "10000"}, P("discard", DISCARD), DRY_RUN),
+    COMMAND(POST, "/dead-letters/*/redrive", CHANGE, dlq_redrive, {"count", CLI_OPT_COUNT, "10000"}, P("discard", DISCARD),
+            P("only", ONLY), DRY_RUN),
 
     COMMAND(GET, "/transactions", VIEW, txn_list, P("hanging", HANGING)),
     COMMAND(GET, "/transactions/*", VIEW, txn_describe, NONE),

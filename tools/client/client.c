@@ -24,7 +24,8 @@ enum {
     METADATA_WITH_CREATION_FLAG = 4,
     RETRY_FIRST_MS = 20,
     RETRY_DOUBLINGS = 5,
-    SETTLE_LOOKS_MAX = 9, /* 3 s */
+    SETTLE_LOOKS_MAX = 9,  /* 3 s */
+    HURRIED_LOOKS_MAX = 3, /* 140 ms */
 };
 
 struct version_range {
@@ -342,7 +343,10 @@ bool client_wait(struct client *c, int64_t ms)
 
 bool client_settle(struct client *c)
 {
-    return c->settling.count < SETTLE_LOOKS_MAX && client_retry(c, &c->settling);
+    bool is_hurried = client_is_relayed(c) && c->options.relay->is_hurried;
+
+    return c->settling.count < (is_hurried ? HURRIED_LOOKS_MAX : SETTLE_LOOKS_MAX) &&
+           client_retry(c, &c->settling);
 }
 
 void client_settled(struct client *c)

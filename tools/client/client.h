@@ -22,7 +22,8 @@ struct client_relay {
     /* `request` and *response are messages without a header. *response is valid until the next call. Errors as client_do(). */
     enum err (*call)(struct client_relay *relay, const struct client_call *call,
                      struct bytes request, int64_t timeout_ms, struct bytes *response);
-    bool is_over; /* every further call will fail, so the client no longer waits or retries */
+    bool is_over;    /* every further call will fail, so the client no longer waits or retries */
+    bool is_hurried; /* client_settle() gives up sooner, because a leader may never come */
 };
 
 /* Such a client shares the broker's memory. */

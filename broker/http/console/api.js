@@ -1,7 +1,8 @@
 // Requests to the HTTP API, which ../openapi.yaml describes. A path is a list of segments.
 
-import { sentence } from "./format.js";
+import { readable } from "./format.js";
 import { parseExact } from "./json.js";
+import { noteMissing } from "./missing.js";
 import { address } from "./router.js";
 import { PAGE_ROWS, pageStart } from "./table.js";
 
@@ -9,6 +10,7 @@ const TIMEOUT_MS = 45_000;
 const UNREACHABLE = 0;
 const BAD_REQUEST = 400;
 const LOGIN_NEEDED = 401;
+const FORBIDDEN = 403;
 
 /** Who is logged in and what the listener allows: the latest answer of /session. */
 export const session = {};
@@ -17,14 +19,9 @@ class ApiError extends Error {
   constructor(status, message) {
     super(readable(message));
     this.status = status;
+    this.isDenial = status === FORBIDDEN && message.includes("AUTHORIZATION_FAILED"); // by an ACL, not by the listener
     this.temporary = status === UNREACHABLE || status === 429 || status >= 500;
   }
-}
-
-/** The server's lines as sentences, without protocol error codes where words follow. A leading name keeps its case. */
-function readable(message) {
-  return message.replace(/\b[A-Z_]+ \(\d+\): /g, "").split(/\n\s*/).map((line) =>
-    (/^\S+:/.test(line) ? line : sentence(line)) + (/[.?!]$/.test(line) ? "" : ".")).join(" ");
 }
 
 async function request(path, query, options) {
@@ -51,13 +48,19 @@ async function change(path, query, options) {
     if (error.status === UNREACHABLE && path[0] !== "session") error.message += " It may have carried out the request; check before you repeat it.";
     throw error;
   });
-  if (answer.partial) throw new ApiError(409, `Only part of this succeeded: ${answer.messages.join("; ")}`);
+  if (answer.partial) throw new ApiError(409, `Only part of this succeeded: ${answer.messages.join("\n")}`);
   return answer;
 }
 
 const posting = (body) => ({ method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
 
-export const get = (path, query, signal) => request(path, query, { signal });
+/** With the signal of a screen's load, the screen says what the answer has left out. */
+export async function get(path, query, signal) {
+  const answer = await request(path, query, { signal });
+  if (answer.partial) noteMissing(signal, answer.messages);
+  return answer;
+}
+
 export const post = (path, body = {}) => change(path, {}, posting(body));
 /** A dry run. Unlike a change, it may find that only a part would succeed. */
 export const dryRun = (path, body) => request(path, {}, posting({ ...body, dry_run: true }));
@@ -66,7 +69,12 @@ export const remove = (path, query) => change(path, query, { method: "DELETE" })
 /** A read whose parameters may be too long for a URL. */
 export const search = (path, body, signal) => request(path, {}, { ...posting(body), signal });
 
-export const getOne = async (path, signal) => (await get(path, {}, signal)).items[0];
+/** The only item of an answer, with the answer's messages. */
+export async function getOne(path, signal) {
+  const { items, messages } = await get(path, {}, signal);
+  if (items.length === 0) throw new ApiError(503, messages.join("\n") || "The answer is empty.");
+  return { ...items[0], messages };
+}
 
 /** The page of a list that the address asks for. */
 export function getPage(path, query, signal, parameters) {

@@ -3,6 +3,7 @@
 import { aclsTab, quotasTab, usersTab } from "./access.js";
 import { action } from "./actions.js";
 import { attempt, get, post } from "./api.js";
+import { clientsTab } from "./clients.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
 import { ago, bytes, count, duration, plain, sentence, words } from "./format.js";
@@ -10,23 +11,31 @@ import { partitionsTab, reassignmentsTab } from "./partitions.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf, table, toggle } from "./table.js";
-import { badge, card, code, emptyState, muted, orError, partialNotice } from "./widgets.js";
+import { badge, card, code, emptyState, link, muted, nameText, notice, orError } from "./widgets.js";
+
+const DESCRIBE_CLUSTER = [["Describe", "cluster"]];
+
+function stateBadge({ state }) {
+  if (state === "away") return badge("bad", "Down", "The controller has fenced this node, because it has stopped or does not respond");
+  return state === "up" ? badge("good", "Up") : badge("bad", sentence(state), "The cluster counts this node as up, but it does not respond");
+}
 
 const NODE_COLUMNS = [
-  { title: "Node", cell: (row) => h("strong", `Node ${row.node}`) },
-  { title: "State", cell: (row) => badge(row.state === "up" ? "good" : "bad", sentence(row.state)) },
+  { title: "Node", cell: (row) => link(["cluster", "nodes", row.node], `Node ${row.node}`) },
+  { title: "State", cell: stateBadge },
+  { title: "Version", minor: true, cell: (row) => (row.version === "unknown" ? muted("Unknown") : plain(row.version)) },
   { title: "Address", minor: true, cell: (row) => code(row.address) },
   { title: "Rack", minor: true, cell: (row) => plain(row.rack) },
   { title: "Role", cell: (row) => sentence(row.role) },
   { title: "Leaders", number: true, cell: (row) => count(row.leads) },
   { title: "Replicas", number: true, minor: true, cell: (row) => count(row.replicas) },
   { title: "Out of sync", number: true, minor: true, cell: (row) => (row.behind > 0 ? badge("warn", count(row.behind)) : count(row.behind)) },
-  { title: "Size", number: true, minor: true, cell: (row) => bytes(row.bytes) },
+  { title: "Data size", hint: "Of the replicas on this node", number: true, minor: true, cell: (row) => bytes(row.bytes) },
   { title: "Disk free", number: true, minor: true, cell: (row) => bytes(row.disk_free) },
 ];
 
 const VOTER_COLUMNS = [
-  NODE_COLUMNS[0],
+  { title: "Node", cell: (row) => h("strong", `Node ${row.node}`) },
   { title: "Role", cell: (row) => sentence(row.role) },
   { title: "Epoch", number: true, minor: true, cell: (row) => plain(row.epoch) },
   { title: "End offset", number: true, minor: true, cell: (row) => plain(row.end) },
@@ -34,13 +43,25 @@ const VOTER_COLUMNS = [
   { title: "Silent for", number: true, cell: (row) => duration(row.silent_ms) },
 ];
 
-export function clusterScreen(tab) {
+function nodeScreen(node, tab) {
+  return tabbedScreen({
+    title: `Node ${node}`,
+    parent: { title: "Cluster", path: ["cluster"] },
+    path: ["cluster", "nodes", node],
+    tab,
+    all: { settings: settingsTab({ broker: node }), clients: clientsTab(node) },
+  });
+}
+
+export function clusterScreen(tab, node, nodeTab) {
+  if (tab === "nodes" && node) return nodeScreen(node, nodeTab);
   return tabbedScreen({
     title: "Cluster",
     path: ["cluster"],
     tab,
     all: {
       nodes: nodesTab(),
+      clients: clientsTab(undefined),
       partitions: partitionsTab(),
       reassignments: reassignmentsTab(),
       transactions: transactionsTab(),
@@ -52,14 +73,20 @@ export function clusterScreen(tab) {
   });
 }
 
+function versionNotice(nodes) {
+  const versions = new Set(nodes.filter((node) => node.state === "up").map((node) => node.version));
+  return versions.size > 1 && notice("info", "The nodes run different versions. Finish the rolling upgrade.");
+}
+
 function nodesTab() {
   return {
     label: "Nodes",
     load: (query, signal) => Promise.all(["cluster", "nodes", "quorum"].map((name) => attempt(get([name], {}, signal)))),
     view: ([cluster, nodes, quorum]) => [
+      versionNotice(nodes.items ?? []),
       card("Nodes", orError(nodes, ({ items }) => table({ label: "Nodes", columns: NODE_COLUMNS, rows: items })),
         cluster.items?.[0] && muted(["Cluster ", code(cluster.items[0].cluster_id)])),
-      card("Metadata quorum", orError(quorum, ({ items }) => table({ label: "Metadata quorum", columns: VOTER_COLUMNS, rows: items }))),
+      card("Metadata quorum", orError(quorum, ({ items }) => table({ label: "Metadata quorum", columns: VOTER_COLUMNS, rows: items }), DESCRIBE_CLUSTER)),
     ],
   };
 }
@@ -67,25 +94,26 @@ function nodesTab() {
 function transactionsTab() {
   const isOpen = (row) => row.since !== null || row.partitions > 0;
   const columns = [
-    { title: "Transactional id", sort: "transactional_id", class: "wrap", cell: (row) => row.transactional_id ?? muted("Unknown to any coordinator") },
+    { title: "Transactional id", sort: "transactional_id", class: "wrap", cell: (row) => (row.transactional_id === null ? muted("Unknown to any coordinator") : nameText(row.transactional_id)) },
     { title: "State", sort: "state", cell: (row) => badge(isOpen(row) ? "info" : "quiet", words(row.state)) },
     { title: "Began", sort: "since", minor: true, cell: (row) => ago(row.since) },
     { title: "Producer id", number: true, minor: true, cell: (row) => plain(row.producer_id) },
     { title: "Partitions", number: true, minor: true, cell: (row) => count(row.partitions) },
     { title: "Records blocked", sort: "blocks", number: true, cell: (row) => count(row.blocks) },
-    { title: "Action", class: "narrow", cell: (row) => isOpen(row) && row.transactional_id && action("Abort", () => openAbort(row.transactional_id)) },
+    { title: "Action", class: "narrow", cell: (row) => isOpen(row) && row.transactional_id &&
+      action("Abort", [["Write", "transactional_id", row.transactional_id]], () => openAbort(row.transactional_id)) },
   ];
   return {
     label: "Transactions",
     load: (query, signal) => get(["transactions"], {}, signal),
-    view: (page, query) => [partialNotice(page), listing({
+    view: (page, query) => listing({
       label: "Transactions",
       columns,
       key: (row) => row.transactional_id ?? row.producer_id,
       tools: toggle("finished", "Show finished"),
       ...pageOf(page.items.filter((row) => query.finished || isOpen(row)), (row) => row.transactional_id ?? ""),
-      empty: !page.partial && emptyState("No open transactions", null, "check"),
-    })],
+      empty: emptyState("No open transactions", "Only transactions that you may see are listed.", "check"),
+    }),
   };
 }
 

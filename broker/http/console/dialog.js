@@ -2,7 +2,7 @@
 
 import { h, render } from "./dom.js";
 import { refresh } from "./screen.js";
-import { button, icon, notice, withCommands } from "./widgets.js";
+import { button, errorText, icon, notice } from "./widgets.js";
 
 const TOAST_MS = 6000;
 const SETTLE_MS = 500; // the node that serves the console may learn of a change just after the controller has confirmed it
@@ -20,12 +20,15 @@ export function toast(text, symbol = "check") {
  * returns the text that confirms it. If it throws, the dialog stays open and shows the error.
  *
  * With `preview`, the first submission only calls preview.load(values) and shows preview.view(result). Any input discards the
- * preview, so the user always confirms what is on the screen. A double click or a held Enter key does not confirm it.
+ * preview, so the user always confirms what is on the screen. A double click or a held Enter key does not confirm it. If
+ * preview.blocks(result) is true, the next submission is another preview.
+ *
+ * `needs(values)` returns the rights to name if an ACL refuses the change.
  */
-export function openForm({ title, action, danger, fields, preview, submit }) {
+export function openForm({ title, action, fields, submit, danger = false, preview = null, needs = null }) {
   const dialog = document.body.appendChild(document.createElement("dialog"));
   const state = { values: {}, previewed: null, error: null, busy: false };
-  const needsPreview = () => preview && !state.previewed;
+  const needsPreview = () => preview && (!state.previewed || preview.blocks?.(state.previewed));
   const update = (changes) => render(dialog, view(Object.assign(state, changes)));
   const read = (form) => Object.fromEntries(new FormData(form));
   const hasChanged = (values) => JSON.stringify(values) !== JSON.stringify(state.values);
@@ -66,7 +69,7 @@ export function openForm({ title, action, danger, fields, preview, submit }) {
       h("h2", { id: "dialog-title" }, title),
       fields(values),
       h("div.outcome", { "aria-live": "polite" },
-        previewed && preview.view(previewed), error && notice("bad", withCommands(error.message))),
+        previewed && preview.view(previewed), error && notice("bad", errorText(error, needs?.(values)))),
       h("div.actions", button("Cancel", () => dialog.close()),
         h("button.button", { type: "submit", key: "submit", class: danger && !needsPreview() ? "danger" : "primary", "aria-disabled": busy },
           needsPreview() ? "Preview" : action)));

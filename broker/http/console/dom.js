@@ -1,8 +1,12 @@
 // Describes elements with h() and brings the document in line with render().
 //
 // A child that is not an element becomes a text node, so data can never turn into markup. render() changes only what differs,
-// which keeps focus, selection, scroll position and half-typed input across a refresh.
+// which keeps focus, selection, scroll position and half-typed input across a refresh. It shows invisible characters as escapes,
+// except in the content of form controls.
 
+import { visible } from "./visible.js";
+
+const TEXT_ATTRIBUTES = ["title", "aria-label", "placeholder"];
 const SVG = document.querySelector("svg").namespaceURI;
 const rendered = new WeakMap(); // element -> the attributes it was last given
 
@@ -35,7 +39,7 @@ export function render(parent, ...children) {
 
   let next = parent.firstChild;
   nodes.forEach((node, index) => {
-    update(node, wanted[index]);
+    update(node, wanted[index], parent);
     if (node === next) next = next.nextSibling;
     else parent.insertBefore(node, next);
   });
@@ -59,9 +63,10 @@ function create(child, parent) {
   return document.createElementNS(child.tag === "svg" ? SVG : parent.namespaceURI, child.tag);
 }
 
-function update(node, child) {
+function update(node, child, parent) {
   if (!(child instanceof Description)) {
-    if (node.data !== String(child)) node.data = child;
+    const text = parent.localName === "textarea" ? String(child) : visible(String(child));
+    if (node.data !== text) node.data = text;
     return;
   }
   const before = rendered.get(node) ?? {};
@@ -75,6 +80,7 @@ function update(node, child) {
 function setAttribute(node, name, value) {
   if (name.startsWith("on")) node[name] = value || null;
   else if (name.startsWith("aria-") && typeof value === "boolean") node.setAttribute(name, value);
+  else if (present(value) && TEXT_ATTRIBUTES.includes(name)) node.setAttribute(name, visible(String(value)));
   else if (present(value)) node.setAttribute(name, value === true ? "" : value);
   else node.removeAttribute(name);
 

@@ -6,7 +6,7 @@ const grouped = new Intl.NumberFormat("en-US");
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 const rounded = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
 const BYTE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-const TIME_UNITS = [["d", 86_400_000], ["h", 3_600_000], ["min", 60_000], ["s", 1000]];
+const TIME_UNITS = [{ name: "d", ms: 86_400_000 }, { name: "h", ms: 3_600_000 }, { name: "min", ms: 60_000 }, { name: "s", ms: 1000 }];
 
 const ifKnown = (format) => (value) => (value === null || value === undefined ? UNKNOWN : format(value));
 const pad = (number, digits = 2) => String(number).padStart(digits, "0");
@@ -16,11 +16,21 @@ export const plain = ifKnown(String);
 export const count = ifKnown((value) => grouped.format(BigInt(value)));
 export const rate = ifKnown((value) => `${compact.format(value)}/s`);
 export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
-export const sum = (rows, field) => rows.reduce((total, row) => total + Number(row[field] ?? 0), 0);
+
+/** Null if any part is unknown. */
+export function sum(rows, field) {
+  return rows.some((row) => (row[field] ?? null) === null) ? null : rows.reduce((total, row) => total + Number(row[field]), 0);
+}
 
 /** "PreparingRebalance" and "falling behind" become "Preparing rebalance" and "Falling behind". */
 export const sentence = ifKnown((text) => text.charAt(0).toUpperCase() + text.slice(1));
 export const words = ifKnown((text) => sentence(text.replace(/([a-z])([A-Z])/g, "$1 $2").replaceAll("_", " ").toLowerCase()));
+
+/** The server's lines as sentences, without protocol error codes where words follow. A leading name keeps its case. */
+export function readable(message) {
+  return message.replace(/\b[A-Z_]+ \(\d+\): /g, "").split(/\n\s*/).map((line) =>
+    (/^\S+(:| @)/.test(line) ? line : sentence(line)) + (/[.?!]$/.test(line) ? "" : ".")).join(" ");
+}
 
 export const bytes = ifKnown((value) => {
   let size = Number(value);
@@ -29,14 +39,16 @@ export const bytes = ifKnown((value) => {
   return `${rounded.format(size)} ${BYTE_UNITS[unit]}`;
 });
 
+export const byteRate = ifKnown((value) => `${bytes(value)}/s`);
+
 /** Milliseconds in at most two units: "1.5 ms", "42 s", "3 h 20 min". */
 export const duration = ifKnown((value) => {
   const ms = Number(value);
-  const index = TIME_UNITS.findIndex(([, size]) => ms >= size);
+  const index = TIME_UNITS.findIndex((unit) => ms >= unit.ms);
   if (index < 0) return ms === 0 ? "0 s" : `${rounded.format(ms)} ms`;
-  const [[name, size], [smallName, smallSize] = []] = TIME_UNITS.slice(index);
-  const rest = smallName ? Math.floor((ms % size) / smallSize) : 0;
-  return `${grouped.format(Math.floor(ms / size))} ${name}${rest ? ` ${rest} ${smallName}` : ""}`;
+  const [unit, small] = TIME_UNITS.slice(index);
+  const rest = small ? Math.floor((ms % unit.ms) / small.ms) : 0;
+  return `${grouped.format(Math.floor(ms / unit.ms))} ${unit.name}${rest ? ` ${rest} ${small.name}` : ""}`;
 });
 
 export const ago = ifKnown((ms) => `${duration(Math.max(1000, Date.now() - ms))} ago`);

@@ -1,6 +1,6 @@
 // The list of groups, and one group with its lag, members and rebalances.
 
-import { action, confirmDeletion } from "./actions.js";
+import { action, confirmByName } from "./actions.js";
 import { get, getOne, getPage, remove } from "./api.js";
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
@@ -11,7 +11,7 @@ import { navigate } from "./router.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf } from "./table.js";
-import { badge, code, emptyState, figures, link, pageHeader, partialNotice, topicLink } from "./widgets.js";
+import { badge, code, emptyState, figures, link, nameText, pageHeader, topicLink } from "./widgets.js";
 
 const EVENTS_SHOWN = 200;
 
@@ -38,14 +38,14 @@ export function groupListTab(filter) {
       recordLag(page.items);
       return page;
     },
-    view: (page) => [partialNotice(page), listing({
+    view: (page) => listing({
       label: "Groups",
       columns: GROUP_COLUMNS,
       rows: page.items,
       total: page.total,
       key: (row) => row.group,
       empty: noGroups(),
-    })],
+    }),
   };
 }
 
@@ -56,24 +56,27 @@ export function groupScreen(group, tab) {
     path: ["groups", group],
     tab,
     all: { lag: lagTab(group), members: membersTab(group), rebalances: rebalancesTab(group), settings: settingsTab({ group }) },
-    actions: groupActions(group, "groups"),
+    actions: () => groupActions(group, "groups"),
   });
 }
 
 /** `section` is where to go after the group has been deleted. */
 export function groupActions(group, section) {
-  const openDelete = () => confirmDeletion({
+  const openDelete = () => confirmByName({
     kind: "group",
     name: group,
     consequence: "Its offsets are deleted. The records stay in their topics.",
     submit: () => remove(["groups", group]).then(() => navigate([section])),
   });
-  return [action("Delete", openDelete), action("Reset offsets", () => openReset(group), { symbol: "undo" })];
+  return [
+    action("Delete", [["Delete", "group", group]], openDelete),
+    action("Reset offsets", [["Read", "group", group]], () => openReset(group), { symbol: "undo" })];
 }
 
 function lagTab(group) {
   return {
     label: "Lag",
+    needs: [["Describe", "group", group]],
     async load(query, signal) {
       const detail = await getOne(["groups", group], signal);
       recordLag([detail]);
@@ -83,7 +86,7 @@ function lagTab(group) {
       figures({
         State: words(detail.state),
         Trend: trendOf(group),
-        Members: count(detail.members.length),
+        Members: detail.state === null ? UNKNOWN : count(detail.members.length),
         Protocol: sentence(detail.type),
         Coordinator: detail.coordinator === null ? UNKNOWN : `Node ${detail.coordinator}`,
       }),
@@ -98,7 +101,7 @@ function lagTab(group) {
 function offsetList({ offsets, members }) {
   const clients = new Map(members.map(({ member, client }) => [member, client]));
   const nextRecord = ({ topic, partition, committed }) =>
-    (committed === null ? UNKNOWN : link(["topics", topic, "messages"], plain(committed), { partition, from: committed }));
+    (committed === null ? UNKNOWN : link(["topics", topic, "records"], plain(committed), { partition, from: committed }));
   return listing({
     label: "Partitions",
     columns: [
@@ -108,7 +111,7 @@ function offsetList({ offsets, members }) {
       { title: "End offset", number: true, minor: true, cell: (row) => plain(row.end) },
       { ...groupColumns.lag, sort: "lag" },
       { ...groupColumns.behind, sort: "lag_ms" },
-      { title: "Client", minor: true, cell: (row) => h("span", { title: row.member }, plain(clients.get(row.member))) },
+      { title: "Client", minor: true, cell: (row) => h("span", { title: row.member }, nameText(clients.get(row.member))) },
     ],
     key: (row) => `${row.topic} ${row.partition}`,
     ...pageOf(offsets, (row) => row.topic),
@@ -120,13 +123,14 @@ export function membersTab(group) {
   const assignment = (partitions) => [...Map.groupBy(partitions, (place) => place.topic)].map(([topic, places]) =>
     h("div", topicLink(topic), ` ${places.map((place) => place.partition).join(", ")}`));
   const columns = [
-    { title: "Client", sort: "client", class: "wrap", cell: (row) => plain(row.client) },
+    { title: "Client", sort: "client", class: "wrap", cell: (row) => nameText(row.client) },
     { title: "Host", sort: "host", cell: (row) => plain(row.host?.replace(/^\//, "")) },
     { title: "Member id", class: "wrap", minor: true, cell: (row) => [code(row.member), row.instance && [" ", badge("quiet", `static: ${row.instance}`)]] },
     { title: "Assigned partitions", class: "wrap", cell: (row) => (row.partitions.length > 0 ? assignment(row.partitions) : "None") },
   ];
   return {
     label: "Members",
+    needs: [["Describe", "group", group]],
     load: (query, signal) => getOne(["groups", group], signal),
     view: ({ members }) => listing({
       label: "Members",

@@ -7,7 +7,21 @@ import { badge, emptyState, link } from "./widgets.js";
 
 const TREND_WINDOW_MS = 60_000;
 const TREND_SAMPLES_MIN = 4;
-const STATUS_TONES = { ok: "good", behind: "bad", "past end": "bad", unread: "warn", "no commit": "warn", rebalancing: "info" };
+const STATUSES = {
+  ok: ["good", "OK", "The group is less than a minute behind"],
+  behind: ["bad", "Behind", "The oldest unread record is more than a minute old"],
+  "past end": ["bad", "Past the end", "The group has committed an offset that the topic does not have"],
+  unread: ["warn", "No consumers", "Records are waiting, and no consumer is connected"],
+  idle: ["quiet", "Idle", "No records are waiting, and no consumer is connected"],
+  "no commit": ["warn", "No commits", "Consumers are connected, but have not committed an offset"],
+  rebalancing: ["info", "Rebalancing", "The consumers are agreeing on who reads which partition"],
+  unknown: ["warn", "Unknown", "The lag could not be measured"],
+};
+
+function statusBadge({ status }) {
+  const [tone, text, hint] = STATUSES[status] ?? ["warn", sentence(status)];
+  return badge(tone, text, hint);
+}
 
 export const lagSamples = (group) => samplesOf(`lag ${group}`);
 
@@ -19,6 +33,7 @@ export function recordLag(groups) {
 /** Lag rises between two commits and drops at each. So this compares the lowest points of the two halves of the last minute. */
 export function trendOf(group) {
   const lags = lagSamples(group).filter(({ time, lag }) => lag !== null && Date.now() - time < TREND_WINDOW_MS).map(({ lag }) => lag);
+  if ((lagSamples(group).at(-1)?.lag ?? null) === null) return "Unknown";
   if (lags.at(-1) === 0) return "Caught up";
   if (lags.length < TREND_SAMPLES_MIN) return "Measuring…";
   const [earlier, later] = [lags.slice(0, lags.length / 2), lags.slice(lags.length / 2)].map((half) => Math.min(...half));
@@ -29,8 +44,8 @@ export const noGroups = () => emptyState("No groups", "There are none yet, or no
 
 export const groupColumns = {
   group: { title: "Group", class: "wrap", cell: (row) => link([row.type === "share" ? "queues" : "groups", row.group], row.group) },
-  status: { title: "Status", cell: (row) => badge(STATUS_TONES[row.status] ?? "quiet", row.status === "ok" ? "OK" : sentence(row.status)) },
-  lag: { title: "Lag", number: true, cell: (row) => count(row.lag) },
-  behind: { title: "Behind by", number: true, cell: (row) => duration(row.lag_ms) },
+  status: { title: "Status", cell: statusBadge },
+  lag: { title: "Lag", hint: "Records that the group has not committed yet", number: true, cell: (row) => count(row.lag) },
+  behind: { title: "Behind by", hint: "Age of the oldest record that the group has not committed", number: true, cell: (row) => duration(row.lag_ms) },
   trend: { title: "Trend", minor: true, class: "narrow", cell: (row) => sparkline(lagSamples(row.group), "lag", trendOf(row.group)) },
 };

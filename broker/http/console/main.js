@@ -11,7 +11,7 @@ import { queueScreen, queuesScreen } from "./queues.js";
 import { currentRoute, href } from "./router.js";
 import { refresh, show } from "./screen.js";
 import { topicScreen, topicsScreen } from "./topics.js";
-import { badge, emptyState, icon, iconButton, link, muted, pageHeader } from "./widgets.js";
+import { badge, emptyState, icon, iconButton, link, pageHeader } from "./widgets.js";
 
 const SECTIONS = new Map([
   ["overview", { title: "Overview", symbol: "overview", open: overviewScreen }],
@@ -66,7 +66,8 @@ function sidebarView(current) {
       h("a", { href: href([name]), "aria-current": name === current ? "page" : null }, icon(symbol), title))),
     h("div.account",
       h("div.limits", !session.can_write && badge("warn", "Read-only"), !session.can_read_records && badge("quiet", "Contents hidden")),
-      h("div.identity", !isAnonymous && h("strong", { title: user }, user), muted(`Node ${session.node} · ${session.version}`)),
+      h("div.identity", !isAnonymous && h("strong", { title: user }, user),
+        h("span.muted", { title: session.version }, `Node ${session.node} · ${session.version.split("+")[0]}`)),
       iconButton("theme", "Switch between light and dark", switchTheme),
       !isAnonymous && iconButton("logout", "Log out", logOut)),
   ];
@@ -111,7 +112,7 @@ function connectingScreen() {
 }
 
 function focusSearch(event) {
-  const box = document.querySelector("main input[type=search]");
+  const box = /** @type {HTMLElement} */ (document.querySelector("main input[type=search]"));
   if (event.key !== "/" || event.ctrlKey || event.metaKey || !box || event.target.closest("input, textarea, select, dialog")) return;
   event.preventDefault();
   box.focus();

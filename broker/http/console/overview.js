@@ -3,40 +3,42 @@
 import { attempt, get } from "./api.js";
 import { chart } from "./chart.js";
 import { h } from "./dom.js";
-import { UNKNOWN, ago, bytes, duration, plural, rate, sentence } from "./format.js";
+import { ago, bytes, duration, plural, sentence } from "./format.js";
 import { groupColumns, noGroups, recordLag } from "./lag.js";
 import { SlowPart } from "./screen.js";
 import { table } from "./table.js";
-import { recordTraffic, trafficSamples } from "./traffic.js";
-import { card, emptyState, errorState, icon, link, loading, meter, muted, orError, pageHeader, partialNotice, withCommands } from "./widgets.js";
+import { recordTraffic, throughputCharts, trafficInterval, trafficSamples } from "./traffic.js";
+import { card, emptyState, errorState, icon, link, loading, meter, missingNotice, muted, orError, pageHeader, withCommands } from "./widgets.js";
 
 const GROUPS_SHOWN = 5;
-const FIRST_SAMPLES = 4; // come sooner, so that the charts do not stay empty for long
-const FIRST_SAMPLES_MS = 1000;
 const DISK_WARN = 0.8;
 const DISK_BAD = 0.95;
+const DESCRIBE_CLUSTER = [["Describe", "cluster"]];
+
+const partialNotice = (page) => page.partial && missingNotice(page.messages);
 
 export function overviewScreen() {
   const behind = new SlowPart(loadGroupsBehind); // needs the offsets of every group
   return {
     title: "Overview",
     header: () => pageHeader({ title: "Overview" }),
+    namesMissing: true,
     async load(query, signal) {
       behind.refresh();
       const part = (name, parameters) => attempt(get([name], parameters, signal));
       const [health, nodes, topics, stats, disks] = await Promise.all([
         part("health"), part("nodes", { sizes: false }), part("topics", { limit: 1 }), part("stats"), part("disks", { sizes: false })]);
-      recordTraffic(stats.items ?? []);
+      recordTraffic("cluster", stats);
       return { health, nodes, topics, stats, disks };
     },
-    interval: ({ stats }) => (stats.items && trafficSamples().length < FIRST_SAMPLES ? FIRST_SAMPLES_MS : null),
-    view: ({ health, nodes, topics, stats, disks }) => [
-      health instanceof Error ? card("Health", errorState(health)) : healthCard(health.items, { nodes, topics, stats, groups: behind.result }),
-      stats instanceof Error ? card("Traffic", errorState(stats)) : trafficCharts(),
+    interval: ({ stats }) => (stats.items ? trafficInterval("cluster") : null),
+    view: ({ health, nodes, topics, stats, disks }, query, isStale) => [
+      health instanceof Error ? card("Health", errorState(health)) : healthCard(health, { nodes, topics, stats, groups: behind.result }, isStale),
+      stats instanceof Error ? card("Traffic", errorState(stats, DESCRIBE_CLUSTER)) : [partialNotice(stats), trafficCharts()],
       h("div.columns.uneven", { key: "details" },
         card("Groups furthest behind", behind.result ? [behind.notice, orError(behind.result, groupsBehind)] : loading(),
           link(["groups"], "All groups", { sort: "-lag_ms" })),
-        card("Disks", orError(disks, ({ items }) => diskList(items, nodes.items ?? [])), link(["cluster"], "All nodes"))),
+        card("Disks", orError(disks, ({ items }) => diskList(items, nodes.items ?? []), DESCRIBE_CLUSTER), link(["cluster"], "All nodes"))),
     ],
   };
 }
@@ -47,19 +49,27 @@ async function loadGroupsBehind() {
   return page;
 }
 
-function healthCard(findings, { nodes, topics, stats, groups }) {
-  const problems = findings.filter((finding) => finding.result !== "ok");
+/** The cluster is called healthy only if every check has just passed. */
+function summaryOf(problems, { isStale, isPartial, isRestricted }) {
   const isOutage = problems.some(({ check }) => ["controller", "leader", "min_isr", "storage"].includes(check));
-  const allWell = stats.status === 403 ? "No problems in what you may see." : "The cluster is healthy.";
+  if (isStale) return { tone: "warn", symbol: "alert", text: "The cluster's health is unknown." };
+  if (problems.length > 0) return { tone: isOutage ? "bad" : "warn", symbol: "alert", text: `The cluster has ${plural(problems.length, "problem")}.` };
+  if (isRestricted) return { tone: "quiet", symbol: "info", text: "No problems in what you may see." };
+  if (isPartial) return { tone: "warn", symbol: "alert", text: "Some checks could not run." };
+  return { tone: "good", symbol: "check", text: "The cluster is healthy." };
+}
+
+function healthCard(health, { nodes, topics, stats, groups }, isStale) {
+  const problems = health.items.filter((finding) => finding.result !== "ok");
+  const { tone, symbol, text } = summaryOf(problems, { isStale, isPartial: health.partial, isRestricted: stats.status === 403 });
   const facts = [
     nodes.items && `${nodes.items.filter((node) => node.state === "up").length} of ${plural(nodes.total, "node")} up`,
     topics.items && plural(topics.total, "topic"),
-    groups?.items && plural(groups.total, "group"),
+    groups?.items && `${groups.partial ? "at least " : ""}${plural(groups.total, "group")}`,
   ];
-  return h("section.health.card", { class: problems.length === 0 ? "good" : isOutage ? "bad" : "warn" },
-    h("div.verdict", icon(problems.length === 0 ? "check" : "alert"),
-      h("div", h("h2", { "aria-live": "polite" }, problems.length === 0 ? allWell : `The cluster has ${plural(problems.length, "problem")}.`),
-        h("p.muted", facts.filter(Boolean).join(" · ")))),
+  return h("section.health.card", { class: tone },
+    h("div.verdict", icon(symbol), h("div", h("h2", { "aria-live": "polite" }, text), !isStale && h("p.muted", facts.filter(Boolean).join(" · ")))),
+    stats.status !== 403 && partialNotice(health),
     problems.length > 0 && h("ol", problems.map(({ what, since_ms, advice }) =>
       h("li", h("p", headline(sentence(what)), since_ms && muted(` · began ${ago(since_ms)}`)),
         advice && h("p.muted", withCommands(sentence(advice)))))));
@@ -72,11 +82,9 @@ function headline(text) {
 }
 
 function trafficCharts() {
-  const samples = trafficSamples();
-  const byteRate = (value) => (value === null ? UNKNOWN : `${bytes(value)}/s`);
+  const samples = trafficSamples("cluster");
   return h("div.columns", { key: "charts" },
-    chart({ title: "Throughput", samples, series: { bytes_in: "In", bytes_out: "Out" }, format: byteRate, base: 1024 }),
-    chart({ title: "Records", samples, series: { records_in: "In", records_out: "Out" }, format: rate }),
+    throughputCharts(samples),
     chart({ title: "Produce latency", samples, series: { p50: "Median", p99: "99th percentile" }, format: duration }));
 }
 
@@ -87,7 +95,7 @@ function groupsBehind(page) {
   return [partialNotice(page), table({
     label: "Groups furthest behind",
     columns: Object.values(groupColumns),
-    rows: items.filter((group) => group.lag > 0),
+    rows: items.filter((group) => group.lag > 0 || group.status === "unknown"),
     key: (row) => row.group,
     empty: total > 0 || partial ? noneBehind : noGroups(),
   })];

@@ -6,7 +6,7 @@ import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
 import { duration, plain, plural } from "./format.js";
 import { listing, pageOf, toggle } from "./table.js";
-import { badge, code, emptyState, meter, muted, notice, partialNotice, topicLink } from "./widgets.js";
+import { badge, code, emptyState, meter, muted, notice, topicLink } from "./widgets.js";
 
 const STATES = {
   ok: ["good", "OK"],
@@ -15,6 +15,11 @@ const STATES = {
   behind: ["warn", "Under-replicated"],
   offline: ["bad", "Offline"],
 };
+
+function stateBadge({ state }) {
+  const [tone, text] = STATES[state] ?? ["warn", plain(state)];
+  return badge(tone, text);
+}
 
 const PLACE_COLUMNS = [
   { title: "Topic", sort: "topic", class: "wrap", cell: (row) => topicLink(row.topic) },
@@ -29,22 +34,23 @@ export function replicaBadges({ replicas, isr }) {
 export function partitionsTab() {
   const columns = [
     ...PLACE_COLUMNS,
-    { title: "State", sort: "state", cell: (row) => badge(...(STATES[row.state] ?? ["quiet", plain(row.state)])) },
+    { title: "State", sort: "state", cell: stateBadge },
     { title: "Leader", sort: "leader", minor: true, cell: (row) => (row.state === "offline" ? "None" : `Node ${row.leader}`) },
     { title: "Replicas", minor: true, cell: replicaBadges },
   ];
   return {
     label: "Partitions",
     load: (query, signal) => getPage(["partitions"], query, signal, { unhealthy: query.unhealthy, internal: query.internal }),
-    view: (page, query) => [partialNotice(page), listing({
+    view: (page, query) => listing({
       label: "Partitions",
       columns,
       rows: page.items,
       total: page.total,
       key: placeOf,
-      tools: [toggle("unhealthy", "Only unhealthy"), toggle("internal", "Show internal topics"), action("Elect preferred leaders", openElection)],
-      empty: query.unhealthy ? emptyState("All partitions are healthy", null, "check") : emptyState("No partitions", null, "topics"),
-    })],
+      tools: [toggle("unhealthy", "Only unhealthy"), toggle("internal", "Show internal topics"),
+        action("Elect preferred leaders", [["Alter", "cluster"]], openElection)],
+      empty: query.unhealthy ? emptyState("No unhealthy partitions", "Only topics that you may see are listed.", "check") : emptyState("No partitions", null, "topics"),
+    }),
   };
 }
 
@@ -72,6 +78,7 @@ export function reassignmentsTab() {
   ];
   return {
     label: "Reassignments",
+    needs: [["Describe", "cluster"]],
     load: (query, signal) => get(["reassignments"], {}, signal),
     view: ({ items }) => listing({
       label: "Reassignments",

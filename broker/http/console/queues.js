@@ -1,15 +1,21 @@
 // Work queues: the list of share groups, and one of them with its depth and the records in flight.
 
+import { action } from "./actions.js";
 import { attempt, get } from "./api.js";
 import { chart } from "./chart.js";
-import { deadLettersTab } from "./dead_letters.js";
-import { count, duration, plain, sentence, sum } from "./format.js";
+import { REDRIVE_PREFIX, deadLettersTab } from "./dead_letters.js";
+import { toast } from "./dialog.js";
+import { h } from "./dom.js";
+import { count, duration, plain, rate, sentence, sum } from "./format.js";
 import { groupActions, membersTab } from "./groups.js";
 import { addSample, samplesOf } from "./history.js";
+import { openProduce } from "./produce.js";
+import { openCreateQueue } from "./queue_form.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf } from "./table.js";
-import { badge, code, emptyState, figures, link, notice, pageHeader, partialNotice, topicLink, withCommands } from "./widgets.js";
+import { recordTraffic, trafficInterval, trafficSamples } from "./traffic.js";
+import { badge, card, emptyState, errorState, figures, link, nameText, notice, pageHeader, topicLink, withCommands } from "./widgets.js";
 
 const IN_FLIGHT_SHOWN = 200;
 const COUNTS = { ready: "Ready", locked: "In flight", waiting: "Waiting", scheduled: "Scheduled" };
@@ -28,16 +34,22 @@ function adviceOf(partitions) {
   return [...tones].map(([advice, tone]) => notice(tone, withCommands(sentence(advice))));
 }
 
-/** Adds up the partitions of a queue. */
-function depthOf(partitions) {
+const topicsOf = (partitions) => [...new Set(partitions.map((row) => row.topic).filter(Boolean))];
+
+/** Adds up the partitions of a queue. The totals are unknown unless all partitions have answered. */
+function depthOf(partitions, isComplete) {
+  const isKnown = isComplete && partitions.length > 0 && sum(partitions, "ready") !== null;
   const ages = partitions.map((row) => row.oldest_ready_ms).filter((age) => age !== null);
   return {
-    ...Object.fromEntries(Object.keys(COUNTS).map((name) => [name, sum(partitions, name)])),
-    oldest_ready_ms: ages.length > 0 ? Math.max(...ages) : null,
+    ...Object.fromEntries(Object.keys(COUNTS).map((name) => [name, isKnown ? sum(partitions, name) : null])),
+    oldest_ready_ms: isKnown && ages.length > 0 ? Math.max(...ages) : null,
     stopped: partitions.some((row) => row.stopped),
-    topics: [...new Set(partitions.map((row) => row.topic).filter(Boolean))],
+    topics: topicsOf(partitions),
   };
 }
+
+/** A partition that has not answered has no row, and the messages name it as "TOPIC[PARTITION]". */
+const isWhole = (page, partitions) => !page.partial || !topicsOf(partitions).some((topic) => page.messages.some((text) => text.includes(`${topic}[`)));
 
 export function queuesScreen() {
   const deadLetters = ({ group, dead }) => (dead > 0 ? link(["queues", group, "dead-letters"], badge("bad", count(dead))) : count(dead));
@@ -47,40 +59,53 @@ export function queuesScreen() {
     ...DEPTH_COLUMNS,
     { title: "Dead letters", sort: "dead", number: true, cell: deadLetters },
   ];
+  let names = [];
   return {
     title: "Queues",
-    header: () => pageHeader({ title: "Queues" }),
-    load: (query, signal) => Promise.all([get(["queues"], {}, signal), attempt(get(["dead-letters"], {}, signal))]),
-    view([page, letters]) {
+    header: () => pageHeader({ title: "Queues", actions: action("Create queue", [], () => openCreateQueue(names), { symbol: "plus", class: "primary" }) }),
+    async load(query, signal) {
+      const [page, letters] = await Promise.all([get(["queues"], {}, signal), attempt(get(["dead-letters"], {}, signal))]);
       const pending = new Map(letters.items?.map((row) => [row.group, row.pending]));
-      const partitions = Map.groupBy(page.items, (row) => row.group);
-      const queues = [...new Set([...partitions.keys(), ...pending.keys()])].sort().map((group) =>
-        ({ group, ...depthOf(partitions.get(group) ?? []), dead: pending.get(group) }));
-      return [partialNotice(page), listing({
-        label: "Queues",
-        columns,
-        key: (row) => row.group,
-        ...pageOf(queues, (row) => `${row.group} ${row.topics}`),
-        empty: emptyState("No queues", ["A queue is a topic with a share group. Create one with ", code("weir share create GROUP TOPIC"), "."]),
-      })];
+      const rows = Map.groupBy(page.items.filter((row) => !row.group.startsWith(REDRIVE_PREFIX)), (row) => row.group);
+      names = [...new Set([...rows.keys(), ...pending.keys()])].sort();
+      return names.map((group) => ({ group, ...depthOf(rows.get(group) ?? [], isWhole(page, rows.get(group) ?? [])), dead: pending.get(group) }));
     },
+    view: (queues) => listing({
+      label: "Queues",
+      columns,
+      key: (row) => row.group,
+      ...pageOf(queues, (row) => `${row.group} ${row.topics}`),
+      empty: emptyState("No queues", "A queue is a topic with a share group, whose workers each take some of the jobs."),
+    }),
   };
 }
 
 export function queueScreen(group, tab) {
+  let topics = []; // known once the depth has been loaded
+  async function openJob() {
+    try {
+      if (topics.length === 0) topics = topicsOf((await get(["queues"], { group })).items);
+      if (topics.length === 0) throw new Error("This queue has no topic yet.");
+      openProduce(topics, true, null);
+    } catch (error) {
+      toast(error.message, "alert");
+    }
+  }
   return tabbedScreen({
     title: group,
     parent: { title: "Queues", path: ["queues"] },
     path: ["queues", group],
     tab,
     all: {
-      depth: depthTab(group),
+      depth: depthTab(group, (found) => (topics = found)),
       "in-flight": inFlightTab(group),
       "dead-letters": deadLettersTab(group),
       workers: { ...membersTab(group), label: "Workers" },
       settings: settingsTab({ group }),
     },
-    actions: groupActions(group, "queues"),
+    actions: () => [
+      groupActions(group, "queues"),
+      action("Send job", [topics.length === 1 ? ["Write", "topic", topics[0]] : ["Write", "topic"]], openJob, { symbol: "plus", class: "primary" })],
   });
 }
 
@@ -89,51 +114,56 @@ const PLACE_COLUMNS = [
   { title: "Partition", number: true, cell: (row) => row.partition },
 ];
 
-function depthTab(group) {
-  const history = `depth ${group}`;
+function depthTab(group, onTopics) {
+  const name = `queue ${group}`;
+  const series = { records_in: "In", accepted: "Done", dead_lettered: "Dead letters" };
   return {
     label: "Depth",
+    needs: [["Describe", "group", group]],
     async load(query, signal) {
-      const page = await get(["queues"], { group }, signal);
+      const [page, traffic] = await Promise.all([get(["queues"], { group }, signal), attempt(get(["queues", group, "traffic"], {}, signal))]);
       const partitions = page.items.filter((row) => row.topic !== null);
-      if (!page.partial) addSample(history, depthOf(partitions));
-      return { page, partitions };
+      const depth = depthOf(partitions, !page.partial);
+      onTopics(depth.topics);
+      addSample(name, depth);
+      recordTraffic(name, traffic);
+      return { partitions, depth, traffic };
     },
-    view({ page, partitions }) {
-      const depth = depthOf(partitions);
-      return [
-        partialNotice(page),
-        ...adviceOf(partitions),
-        figures(Object.fromEntries(DEPTH_COLUMNS.map(({ title, cell }) => [title, cell(depth)]))),
-        chart({ title: "Depth", samples: samplesOf(history), series: { ready: "Ready", locked: "In flight" }, format: (value) => count(value && Math.round(value)) }),
-        listing({
-          label: "Partitions",
-          columns: [...PLACE_COLUMNS, ...DEPTH_COLUMNS],
-          ...pageOf(partitions, (row) => row.topic),
-          empty: !page.partial && emptyState("No partitions yet", "They appear when the first worker connects."),
-        }),
-      ];
-    },
+    interval: ({ traffic }) => (traffic.items ? trafficInterval(name) : null),
+    view: ({ partitions, depth, traffic }) => [
+      ...adviceOf(partitions),
+      figures(Object.fromEntries(DEPTH_COLUMNS.map(({ title, cell }) => [title, cell(depth)]))),
+      h("div.columns",
+        chart({ title: "Depth", samples: samplesOf(name), series: { ready: "Ready", locked: "In flight" }, format: (value) => count(value && Math.round(value)) }),
+        traffic.items ? chart({ title: "Jobs per second", samples: trafficSamples(name), series, format: rate }) : card("Jobs per second", errorState(traffic))),
+      listing({
+        label: "Partitions",
+        columns: [...PLACE_COLUMNS, ...DEPTH_COLUMNS],
+        ...pageOf(partitions, (row) => row.topic),
+        empty: emptyState("No partitions yet", "They appear when the first worker connects."),
+      }),
+    ],
   };
 }
 
 function inFlightTab(group) {
   const columns = [
     ...PLACE_COLUMNS.map((column) => ({ ...column, minor: true })),
-    { title: "Offset", number: true, cell: ({ topic, partition, offset }) => link(["topics", topic, "messages"], plain(offset), { partition, from: offset }) },
+    { title: "Offset", number: true, cell: ({ topic, partition, offset }) => link(["topics", topic, "records"], plain(offset), { partition, from: offset }) },
     { title: "State", sort: "state", cell: (row) => badge(row.state === "locked" ? "info" : "warn", sentence(row.state)) },
     { title: "Attempt", sort: "delivery_count", number: true, cell: (row) => count(row.delivery_count) },
     { title: "Time left", sort: "remaining_ms", number: true, cell: (row) => duration(row.remaining_ms) },
-    { title: "Worker", class: "wrap", minor: true, cell: (row) => plain(row.client) },
+    { title: "Worker", class: "wrap", minor: true, cell: (row) => nameText(row.client) },
   ];
   return {
     label: "In flight",
+    needs: [["Describe", "group", group]],
     load: (query, signal) => get(["queues", group, "inflight"], { count: IN_FLIGHT_SHOWN }, signal),
-    view: (page) => [partialNotice(page), listing({
+    view: (page) => listing({
       label: "Records in flight",
       columns,
       ...pageOf(page.items, (row) => `${row.topic} ${row.offset} ${row.client}`),
       empty: emptyState("Nothing is in flight", "No worker holds a record, and no record waits for a retry.", "check"),
-    })],
+    }),
   };
 }

@@ -4,6 +4,7 @@ import { toast } from "./dialog.js";
 import { h } from "./dom.js";
 import { bytes, hexDump, plain, time } from "./format.js";
 import { highlightJson, isJson } from "./json.js";
+import { asJsonLines, base64Of, bytesOf, decodeBase64, isNull, wholeRecord } from "./record_bytes.js";
 import { redraw } from "./screen.js";
 import { badge, code, iconButton, muted, notice, segmented } from "./widgets.js";
 
@@ -36,7 +37,7 @@ export class Expander {
       columns: [{ title: h("span.unseen", "Details"), class: "narrow", cell: opener }, ...columns],
       detail: (row) => isOpen(row) && detail(row, this.#open.get(key(row))),
       onRowClick: (row, { target }) => {
-        if (target.closest("a") || (!target.closest("button") && !getSelection().isCollapsed)) return;
+        if (target.closest("a, label") || (!target.closest("button") && !getSelection().isCollapsed)) return;
         if (!this.#open.delete(key(row))) this.#open.set(key(row), {});
         redraw();
         this.onToggle?.();
@@ -45,23 +46,13 @@ export class Expander {
   }
 }
 
-// The API sends valid UTF-8 as text, such as `value`, and anything else as `value_base64`.
-const base64Of = (holder, name) => holder[`${name}_base64`];
-const isNull = (holder, name) => (holder[name] ?? base64Of(holder, name) ?? null) === null;
-const decodeBase64 = (text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
-const bytesOf = (holder, name) => (base64Of(holder, name) ? decodeBase64(base64Of(holder, name)) : new TextEncoder().encode(holder[name]));
 const toHex = (data) => [...data].map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-
-/** Shows control characters, and those that reorder the text around them, as escapes. */
-function visible(text) {
-  return text.replace(/[^\P{Cc}\t\n\r]|\p{Bidi_Control}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
 
 /** The start of the key or value of a record or a header. */
 export function preview(holder, name, length = PREVIEW_CHARACTERS) {
   if (isNull(holder, name)) return muted("null");
   const base64 = base64Of(holder, name);
-  if (!base64) return holder[name] === "" ? muted("empty") : code(visible(holder[name].slice(0, length)));
+  if (!base64) return holder[name] === "" ? muted("empty") : code(holder[name].slice(0, length));
   const data = decodeBase64(base64.slice(0, 4 * Math.ceil(length / 4)));
   return [badge("quiet", "binary"), " ", code(toHex(length > PREVIEW_CHARACTERS ? data : data.subarray(0, PREVIEW_BYTES)))];
 }
@@ -72,7 +63,7 @@ export function recordDetail(record, formats, extra) {
   return h("div.record",
     h("div.record-side",
       payload(record, "value", formats),
-      record.value_bytes && notice("info", `This is the start of a value of ${bytes(record.value_bytes)}.`),
+      record.value_bytes && notice("info", `This is the start of a value of ${bytes(record.value_bytes)}. The download has all of it.`),
       extra),
     h("div.record-side",
       payload(record, "key", formats),
@@ -92,10 +83,11 @@ function payload(record, name, formats) {
   const text = isBinary ? new TextDecoder().decode(data) : record[name];
   const choices = isBinary ? ["Hex", "Text"] : text.length <= HIGHLIGHT_CHARACTERS_MAX && isJson(text) ? ["JSON", "Text", "Hex"] : ["Text", "Hex"];
   const format = formats[name] ?? choices[0];
-  const content = { JSON: () => highlightJson(visible(text)), Text: () => visible(text), Hex: () => hexDump(data) }[format]();
+  const content = { JSON: () => highlightJson(text), Text: () => text, Hex: () => hexDump(data) }[format]();
   const isCut = name === "value" && Boolean(record.value_bytes);
   const what = isCut ? "the start of the value" : `the ${name}`;
-  const fileName = `${record.topic}-${record.partition}-${record.offset}.${name}${isCut ? ".truncated" : ""}`;
+  const fileName = `${record.topic}-${record.partition}-${record.offset}.${name}`;
+  const save = () => download(fileName, async () => [isCut ? bytesOf(await wholeRecord(record), name) : data]);
   const choose = (choice) => {
     formats[name] = choice;
     redraw();
@@ -106,12 +98,19 @@ function payload(record, name, formats) {
   return h("div",
     h("div.record-heading", h("h2", `${title} · ${bytes(data.length)}`), segmented(`Format of the ${name}`, choices, format, choose),
       navigator.clipboard && iconButton("copy", `Copy ${what}`, copy),
-      iconButton("download", `Download ${what}`, () => download(fileName, data))),
+      iconButton("download", `Download the ${name}`, save)),
     h("pre", { class: format === "Hex" && "hex", tabindex: 0 }, content));
 }
 
-export function download(name, content) {
-  const url = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href: url, download: name }).click();
-  URL.revokeObjectURL(url);
+/** `load` resolves to the parts of the file. */
+async function download(name, load) {
+  try {
+    const url = URL.createObjectURL(new Blob(await load(), { type: "application/octet-stream" }));
+    Object.assign(document.createElement("a"), { href: url, download: name }).click();
+    URL.revokeObjectURL(url);
+  } catch (error) {
+    toast(`Nothing was downloaded. ${error.message}`, "alert");
+  }
 }
+
+export const downloadRecords = (topic, records) => download(`${topic}.jsonl`, () => asJsonLines(records));

@@ -1,6 +1,6 @@
 // The form that resets a group's offsets. It shows the old and new offsets before it changes anything.
 
-import { post } from "./api.js";
+import { getOne, post } from "./api.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, plain, plural, sum } from "./format.js";
@@ -9,6 +9,7 @@ import { field, input, notice, select, timeInput } from "./widgets.js";
 
 const TARGETS = [["start", "The oldest record"], ["end", "The end"], ["time", "A time"], ["offset", "An offset"], ["shift", "Forwards or back by"]];
 const PREVIEW_ROWS_MAX = 500;
+const CLIENTS_NAMED_MAX = 3;
 
 const COLUMNS = [
   { title: "Topic", class: "wrap", cell: (row) => row.topic },
@@ -35,7 +36,12 @@ export function openReset(group) {
         field("Topic", input("topic", { placeholder: "All with offsets" })),
         field("Partitions", input("partitions", { placeholder: "All, or such as 0,2,5-7" }))),
     ],
-    preview: { load: (values) => seek(values, true), view: ({ items }) => previewOf(items) },
+    needs: ({ topic }) => [["Read", "group", group], ["Read", "topic", topic || undefined]],
+    preview: {
+      load: async (values) => ({ rows: (await seek(values, true)).items, members: (await getOne(["groups", group])).members }),
+      view: previewOf,
+      blocks: ({ members }) => members.length > 0,
+    },
     async submit(values) {
       return `Reset the offsets of ${plural((await seek(values, false)).items.length, "partition")}.`;
     },
@@ -47,11 +53,16 @@ function parametersOf({ target, moment, offset, shift, topic, partitions }) {
   return { ...position, topic: topic ? [topic] : undefined, partitions: partitions || undefined };
 }
 
-function previewOf(rows) {
+function previewOf({ rows, members }) {
   const again = Math.abs(sum(rows.filter((row) => row.delta < 0), "delta"));
   const skipped = sum(rows.filter((row) => row.delta > 0), "delta");
+  const unknown = rows.filter((row) => row.delta === null).length;
+  const clients = [...new Set(members.map(({ client, host }) => `${client} on ${host?.replace(/^\//, "")}`))];
   return [
-    notice(skipped > 0 ? "warn" : "info", `The group will read ${plural(again, "record")} again and skip ${count(skipped)}.`),
+    members.length > 0 && notice("bad", `The group has ${plural(members.length, "active member")}: ${clients.slice(0, CLIENTS_NAMED_MAX).join(", ")}`,
+      clients.length > CLIENTS_NAMED_MAX && " and others", ". Offsets can be reset only when all have stopped."),
+    unknown < rows.length && notice(skipped > 0 ? "warn" : "info", `The group will read ${plural(again, "record")} again and skip ${count(skipped)}.`),
+    unknown > 0 && notice("warn", `The group has no offset in ${plural(unknown, "partition")}, so the change there is unknown.`),
     table({ label: "New offsets", columns: COLUMNS, rows: rows.slice(0, PREVIEW_ROWS_MAX) }),
     rows.length > PREVIEW_ROWS_MAX && h("p.muted", `And ${plural(rows.length - PREVIEW_ROWS_MAX, "more partition")}.`),
   ];

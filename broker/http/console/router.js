@@ -1,4 +1,4 @@
-// The address of a screen: #/topics/orders/messages?from=start. Searches, sort orders and pages are part of it, so every view
+// The address of a screen: #/topics/orders/records?from=start. Searches, sort orders and pages are part of it, so every view
 // can be bookmarked and shared.
 
 export function currentRoute() {
@@ -14,9 +14,10 @@ function decode(segment) {
   }
 }
 
-/** "a/b?x=1" from ["a", "b"] and { x: 1 }. Empty parameters are left out. */
+/** "a/b?x=1" from ["a", "b"] and { x: 1 }. Empty parameters are left out, and a list repeats its name. */
 export function address(path, query = {}) {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
+  const pairs = Object.entries(query).flatMap(([name, values]) => [values].flat().map((value) => [name, value]));
+  const given = pairs.filter(([, value]) => value !== undefined && value !== null && value !== "");
   return path.map(encodeURIComponent).join("/") + (given.length ? `?${new URLSearchParams(given)}` : "");
 }
 

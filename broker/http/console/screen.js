@@ -1,13 +1,16 @@
 // Runs the current screen: loads its data, draws it, and loads it again at intervals while the tab is visible.
 //
-// A screen is { title, load(query, signal), view(data, query), header(), interval(data) }. The header also appears before the
-// first load has finished and after it has failed. interval() is optional, and returns the milliseconds until the next load or null
-// for the default. Only one load runs at a time.
+// A screen is { title, load(query, signal), view(data, query, isStale), header(), interval(data), needs }. The header also appears
+// before the first load has finished and after it has failed. interval() is optional, and returns the milliseconds until the next
+// load or null for the default. `needs` lists the rights to name if the load is refused. Only one load runs at a time.
+// What the load's answers have left out is named above the view, unless the screen sets `namesMissing` and does that itself.
 
 import { h, render } from "./dom.js";
 import { clock } from "./format.js";
+import { missingOf, showMissing } from "./missing.js";
 import { currentRoute } from "./router.js";
-import { errorState, loading, notice } from "./widgets.js";
+import { visible } from "./visible.js";
+import { errorState, loading, missingNotice, notice } from "./widgets.js";
 
 const REFRESH_MS = 3000;
 const REFRESH_MAX_MS = 10_000;
@@ -20,8 +23,8 @@ let current = null;
 
 export function show(screen) {
   stop();
-  current = { screen, data: undefined, error: null, loadedAt: null, timer: null, loading: null };
-  document.title = `${screen.title} · Weir`;
+  current = { screen, data: undefined, missing: [], error: null, loadedAt: null, timer: null, loading: null };
+  document.title = visible(`${screen.title} · Weir`);
   redraw();
   refresh();
 }
@@ -42,8 +45,8 @@ export async function refresh() {
   const { signal } = (state.loading = new AbortController());
   const began = performance.now();
   const outcome = await state.screen.load(currentRoute().query, signal).then(
-    (data) => ({ data, error: null, loadedAt: Date.now() }),
-    (error) => (error.temporary ? { error } : { error, data: undefined }));
+    (data) => ({ data, missing: missingOf(signal), error: null, loadedAt: Date.now() }),
+    (error) => (error.temporary ? { error } : { error, data: undefined, missing: [] }));
   if (signal.aborted) return;
 
   Object.assign(state, outcome);
@@ -57,10 +60,13 @@ export async function refresh() {
 
 export function redraw() {
   if (!current) return;
-  const { screen, data, error, loadedAt } = current;
-  const content = data !== undefined ? screen.view(data, currentRoute().query) : error ? h("div.card", errorState(error)) : loading();
-  render(main, screen.header(), content);
-  render(document.getElementById("banner"), error?.temporary && data !== undefined && staleNotice(error, loadedAt));
+  const { screen, data, missing, error, loadedAt } = current;
+  const isStale = error !== null && data !== undefined;
+  showMissing(missing);
+  const content = data !== undefined ? screen.view(data, currentRoute().query, isStale) : error ? h("div.card", errorState(error, screen.needs)) : loading();
+  render(main, screen.header(), !screen.namesMissing && missingNotice(missing), content);
+  main.classList.toggle("stale", isStale);
+  render(document.getElementById("banner"), isStale && staleNotice(error, loadedAt));
 }
 
 const staleNotice = (error, loadedAt) => notice("warn", `${error.message} Showing data from ${clock(loadedAt)}, and trying again.`);

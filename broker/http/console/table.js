@@ -1,10 +1,11 @@
 // Tables, with search, sorting and paging that are kept in the address.
 //
-// A column is { title, cell(row), sort, number, minor }. `sort` names the field to sort by, `number` aligns to the right and
-// sorts the largest first, and a `minor` column is hidden on a phone.
+// A column is { title, cell(row), sort, number, minor, hint }. `sort` names the field to sort by, `number` aligns to the right and
+// sorts the largest first, a `minor` column is hidden on a phone, and `hint` is the tooltip of the title.
 
 import { h } from "./dom.js";
 import { count } from "./format.js";
+import { isIncomplete } from "./missing.js";
 import { currentRoute, href, setQuery } from "./router.js";
 import { emptyState, icon, iconButton, input } from "./widgets.js";
 
@@ -14,7 +15,7 @@ const SEARCH_DELAY_MS = 150;
 const classOf = (column) => [column.number && "number", column.minor && "minor", column.class].filter(Boolean).join(" ");
 
 /** `key` identifies a row, and `detail` returns what to show below it, if anything. */
-export function table({ label, columns, rows, key, detail, empty, onRowClick }) {
+export function table({ label, columns, rows, key = null, detail = null, empty = null, onRowClick = null }) {
   if (rows.length === 0) return empty;
   const body = rows.map((row, index) => {
     const id = key ? key(row) : index;
@@ -30,7 +31,7 @@ export function table({ label, columns, rows, key, detail, empty, onRowClick }) 
 }
 
 function heading(column) {
-  const attributes = { scope: "col", class: classOf(column) };
+  const attributes = { scope: "col", class: classOf(column), title: column.hint };
   if (!column.sort) return h("th", attributes, column.title);
   const { sort } = currentRoute().query;
   const [ascending, descending] = [column.sort, `-${column.sort}`];
@@ -58,13 +59,16 @@ export function pageOf(rows, text) {
 const compare = (a, b) => (Number.isNaN(a - b) ? String(a).localeCompare(b) : a - b);
 
 /** A table of one page out of `total` rows, below a search box and `tools`. */
-export function listing({ total, tools, empty, ...content }) {
+export function listing({ label, columns, rows, total, key = null, tools = null, empty = null }) {
   const { query } = currentRoute();
   const nothing = query.q || total > 0 ? emptyState("No matches", "Try another search, or an earlier page.", "search") : empty;
-  return h("section.card", { key: content.label },
-    h("div.toolbar", searchBox(content.label, query.q), tools, pager(pageStart(query), total)),
-    table({ ...content, empty: nothing }));
+  return h("section.card", { key: label },
+    h("div.toolbar", searchBox(label, query.q), tools, pager(pageStart(query), total)),
+    table({ label, columns, rows, key, empty: isIncomplete() ? unknownState() : nothing }));
 }
+
+/** In place of an empty list, if the answer was incomplete. */
+export const unknownState = () => emptyState("Unknown", "A part of the cluster did not answer.", "alert");
 
 let searchTimer;
 

@@ -1,35 +1,55 @@
 // The list of topics, and one topic with its tabs.
 
-import { action, confirmDeletion } from "./actions.js";
-import { getOne, getPage, post, remove } from "./api.js";
+import { action, confirmByName } from "./actions.js";
+import { attempt, get, getOne, getPage, post, remove } from "./api.js";
 import { openForm } from "./dialog.js";
 import { h } from "./dom.js";
-import { bytes, count, duration, plain } from "./format.js";
+import { UNKNOWN, bytes, count, duration, plain, sentence, sum } from "./format.js";
 import { groupListTab } from "./groups.js";
-import { messagesTab } from "./messages.js";
 import { replicaBadges } from "./partitions.js";
 import { openProduce } from "./produce.js";
-import { offsetsRetained } from "./reader.js";
+import { recordsTab } from "./record_list.js";
 import { navigate } from "./router.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf, toggle } from "./table.js";
-import { badge, emptyState, field, figures, input, link, pageHeader, partialNotice, select, topicLink } from "./widgets.js";
+import { recordTraffic, throughputCharts, trafficInterval, trafficSamples } from "./traffic.js";
+import { badge, card, emptyState, errorState, field, figures, input, link, pageHeader, select, topicLink } from "./widgets.js";
+
+const RECORDS_HINT = "End offsets minus start offsets. Compaction and transactions leave gaps, so there may be fewer records";
+
+function healthBadge({ health, offline, under_replicated, partitions }) {
+  const of = (number) => `${count(number)} of ${count(partitions)}`;
+  if (health === "offline") return badge("bad", `${of(offline)} offline`, "These partitions have no leader that answers");
+  return health === "ok" ? badge("good", "OK") : badge("warn", `${of(under_replicated)} under-replicated`, "These partitions have replicas that are out of sync");
+}
+
+function cleanupText({ cleanup_policy: policy, retention_ms: ms, retention_bytes: size }) {
+  if (policy === null) return UNKNOWN;
+  const limits = policy.includes("delete") ? [ms >= 0 && `after ${duration(ms)}`, size >= 0 && `beyond ${bytes(size)} per partition`].filter(Boolean) : [];
+  const steps = [policy.includes("compact") && "compact", limits.length > 0 && `delete records ${limits.join(" or ")}`].filter(Boolean);
+  return sentence(steps.join(", ") || "keep forever");
+}
+
+/** Replicas on a node that is down are not measured. */
+const sizeText = (row) => (row.bytes !== null && row.health !== "ok" ? `at least ${bytes(row.bytes)}` : bytes(row.bytes));
 
 const TOPIC_COLUMNS = [
   { title: "Topic", sort: "topic", class: "wrap", cell: (row) => topicLink(row.topic) },
-  { title: "Partitions", sort: "partitions", number: true, cell: (row) => count(row.partitions) },
+  { title: "Health", sort: "health", cell: healthBadge },
+  { title: "Partitions", sort: "partitions", number: true, minor: true, cell: (row) => count(row.partitions) },
   { title: "Replicas", sort: "replicas", number: true, minor: true, cell: (row) => count(row.replicas) },
-  { title: "Size", sort: "bytes", number: true, cell: (row) => bytes(row.bytes) },
-  { title: "Next deletion in", sort: "next_deletion_ms", number: true, minor: true, cell: (row) => duration(row.next_deletion_ms) },
+  { title: "Records", sort: "records", number: true, hint: RECORDS_HINT, cell: (row) => count(row.records) },
+  { title: "Size of all replicas", sort: "bytes", number: true, minor: true, cell: sizeText },
+  { title: "Cleanup", sort: "cleanup_policy", class: "wrap", minor: true, cell: cleanupText },
 ];
 
 export function topicsScreen() {
   return {
     title: "Topics",
-    header: () => pageHeader({ title: "Topics", actions: action("Create topic", openCreate, { symbol: "plus", class: "primary" }) }),
-    load: (query, signal) => getPage(["topics"], query, signal, { internal: query.internal }),
-    view: (page) => [partialNotice(page), listing({
+    header: () => pageHeader({ title: "Topics", actions: action("Create topic", [["Create", "topic"]], openCreate, { symbol: "plus", class: "primary" }) }),
+    load: (query, signal) => getPage(["topic-summaries"], query, signal, { internal: query.internal }),
+    view: (page) => listing({
       label: "Topics",
       columns: TOPIC_COLUMNS,
       rows: page.items,
@@ -37,47 +57,71 @@ export function topicsScreen() {
       key: (row) => row.topic,
       tools: toggle("internal", "Show internal topics"),
       empty: emptyState("No topics", "There are none yet, or none that you may see.", "topics"),
-    })],
+    }),
   };
 }
 
 export function topicScreen(topic, tab) {
-  const messages = messagesTab(topic);
+  const records = recordsTab(topic);
+  const needs = (operation) => [[operation, "topic", topic]];
   return tabbedScreen({
     title: topic,
     parent: { title: "Topics", path: ["topics"] },
     path: ["topics", topic],
     tab,
-    all: { messages, partitions: partitionsTab(topic), groups: groupListTab({ topic }), settings: settingsTab({ topic }) },
-    actions: [
-      action("Delete", () => openDelete(topic)),
-      action("Produce", () => openProduce(topic, messages.restart), { symbol: "plus", class: "primary" })],
+    all: { records, throughput: throughputTab(topic), partitions: partitionsTab(topic), groups: groupListTab({ topic }), settings: settingsTab({ topic }) },
+    actions: () => [
+      action("Delete", needs("Delete"), () => openDelete(topic)),
+      action("Empty", needs("Delete"), () => openEmpty(topic, records.restart)),
+      action("Produce", needs("Write"), () => openProduce([topic], false, records.restart), { symbol: "plus", class: "primary" })],
   });
 }
 
+function throughputTab(topic) {
+  const name = `topic ${topic}`;
+  return {
+    label: "Throughput",
+    async load(query, signal) {
+      const traffic = await attempt(get(["topics", topic, "traffic"], {}, signal));
+      recordTraffic(name, traffic);
+      return traffic;
+    },
+    interval: (traffic) => (traffic.items ? trafficInterval(name) : null),
+    view: (traffic) => (traffic.items ? h("div.columns", throughputCharts(trafficSamples(name)))
+      : card("Throughput", errorState(traffic, [["Describe", "topic", topic]]))),
+  };
+}
+
+/** Null if the partition has no leader. Offsets may be strings, which subtraction would round. */
+export const offsetsRetained = ({ start, end }) => (start === null || end === null ? null : Number(BigInt(end) - BigInt(start)));
+
 function partitionsTab(topic) {
+  const isOffline = (row) => row.leader === null || row.end === null;
   const columns = [
-    { title: "Partition", sort: "partition", cell: (row) => link(["topics", topic, "messages"], row.partition, { partition: row.partition }) },
-    { title: "Leader", sort: "leader", cell: (row) => (row.leader >= 0 && row.leader !== null ? `Node ${row.leader}` : badge("bad", "None")) },
+    { title: "Partition", sort: "partition", cell: (row) => link(["topics", topic, "records"], row.partition, { partition: row.partition }) },
+    { title: "Leader", sort: "leader", cell: (row) => (isOffline(row) ? badge("bad", "Offline") : `Node ${row.leader}`) },
     { title: "Replicas", cell: replicaBadges },
     { title: "Start offset", sort: "start", number: true, minor: true, cell: (row) => plain(row.start) },
     { title: "End offset", sort: "end", number: true, cell: (row) => plain(row.end) },
+    { title: "Oldest records expire in", sort: "next_deletion_ms", number: true, minor: true, cell: (row) => duration(row.next_deletion_ms) },
   ];
   return {
     label: "Partitions",
+    needs: [["Describe", "topic", topic]],
     load: (query, signal) => getOne(["topics", topic], signal),
     view: ({ partitions }) => [
       figures({
         Partitions: count(partitions.length),
         Replicas: count(partitions[0]?.replicas.length),
-        "Under-replicated": count(partitions.filter((row) => row.isr.length < row.replicas.length).length),
-        "Offsets retained": count(partitions.reduce((total, row) => total + offsetsRetained(row), 0)),
+        Offline: count(partitions.filter(isOffline).length),
+        "Under-replicated": count(partitions.filter((row) => !isOffline(row) && row.isr.length < row.replicas.length).length),
+        Records: h("span", { title: RECORDS_HINT }, count(sum(partitions.map((row) => ({ retained: offsetsRetained(row) })), "retained"))),
       }),
       listing({
         label: "Partitions",
         columns,
         key: (row) => row.partition,
-        tools: action("Add partitions", () => openAddPartitions(topic, partitions.length)),
+        tools: action("Add partitions", [["Alter", "topic", topic]], () => openAddPartitions(topic, partitions.length)),
         ...pageOf(partitions, (row) => String(row.partition)),
       }),
     ],
@@ -89,6 +133,7 @@ function openCreate() {
   openForm({
     title: "Create a topic",
     action: "Create topic",
+    needs: ({ topic }) => [["Create", "topic", topic]],
     fields: () => [
       field("Name", input("topic", { required: true, maxlength: 249 }), "Letters, digits, dots, underscores and hyphens."),
       h("div.field-row", field("Partitions", optionalNumber("partitions")), field("Replicas", optionalNumber("replicas"))),
@@ -120,8 +165,19 @@ function openAddPartitions(topic, current) {
   });
 }
 
+function openEmpty(topic, onEmptied) {
+  confirmByName({
+    kind: "topic",
+    name: topic,
+    verb: "Empty",
+    done: "Emptied",
+    consequence: "All its records are deleted, also those that no group has read. The topic keeps its partitions and settings.",
+    submit: () => post(["topics", topic, "trim"], { to: "end" }).finally(onEmptied),
+  });
+}
+
 function openDelete(topic) {
-  confirmDeletion({
+  confirmByName({
     kind: "topic",
     name: topic,
     consequence: "All its records are deleted.",

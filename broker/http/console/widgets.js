@@ -1,22 +1,30 @@
 // The small parts that screens are made of. A tone is "good", "warn", "bad", "info" or "quiet".
 
 import { h } from "./dom.js";
-import { UNKNOWN, time } from "./format.js";
+import { UNKNOWN, count, readable, time } from "./format.js";
 import { href } from "./router.js";
+import { visibleName } from "./visible.js";
+
+const MISSING_SHOWN = 3;
 
 /** One of the symbols in index.html. */
 export const icon = (name) => h("svg.icon", { "aria-hidden": true }, h("use", { href: `#icon-${name}` }));
 
-export const badge = (tone, text) => h("span.badge", { class: tone }, text);
+export const badge = (tone, text, title) => h("span.badge", { class: tone, title }, text);
 export const muted = (text) => h("span.muted", text);
 export const code = (text) => h("code", text ?? UNKNOWN);
-export const link = (path, text, query) => h("a", { href: href(path, query) }, h("bdi", text));
+
+/** A name that a user has chosen. Its writing direction does not affect the text around it. */
+export const nameText = (name) => h("bdi", typeof name === "string" ? visibleName(name) : name ?? UNKNOWN);
+export const link = (path, text, query) => h("a", { href: href(path, query) }, nameText(text));
 export const topicLink = (name) => link(["topics", name], name);
 
 /** Text in which the server quotes commands, 'like this'. */
 export const withCommands = (text) => text.split(/['`](weir [^'`]+)['`]/).map((part, index) => (index % 2 ? code(part) : part));
 
-export function button(label, onclick, { symbol, ...attributes } = {}) {
+/** @param {Record<string, any>} [options] The name of a `symbol`, and attributes. */
+export function button(label, onclick, options = {}) {
+  const { symbol, ...attributes } = options;
   return h("button.button", { type: "button", onclick, ...attributes }, symbol && icon(symbol), label);
 }
 
@@ -24,10 +32,10 @@ export function iconButton(symbol, label, onclick, attributes) {
   return h("button.icon-button", { type: "button", onclick, title: label, "aria-label": label, ...attributes }, icon(symbol));
 }
 
-export function pageHeader({ title, parent, actions }) {
+export function pageHeader({ title, parent = null, actions = null }) {
   return h("header.page-header",
     h("div.page-title", parent && h("div.crumb", link(parent.path, parent.title), icon("right")),
-      h("h1", { tabindex: -1 }, h("bdi", title))),
+      h("h1", { tabindex: -1 }, nameText(title))),
     h("div.actions", actions));
 }
 
@@ -52,20 +60,34 @@ export function emptyState(title, text, symbol = "inbox") {
   return h("div.empty", icon(symbol), h("p.empty-title", title), text && h("p", text));
 }
 
-export function errorState(error) {
+/** Names rights, which rights.js describes. */
+export function needsText(rights) {
+  const resource = (type, name) => (type === "cluster" ? "the cluster" : name === undefined ? `a ${type}` : `${type.replace("_", " ")} ${visibleName(name)}`);
+  return `This needs ${new Intl.ListFormat("en-US").format(rights.map(([operation, type, name]) => `${operation} on ${resource(type, name)}`))}.`;
+}
+
+/** The server does not say which right is missing, so a refusal names the rights that the request `needs`. */
+export function errorText(error, needs) {
+  return withCommands(error.isDenial && needs?.length > 0 ? `${needsText(needs)} An administrator can add an ACL for you.` : error.message);
+}
+
+export function errorState(error, needs) {
   const [title, symbol] = { 403: ["Not authorized", "lock"], 404: ["Not found", "search"] }[error.status] ?? ["Could not load this", "alert"];
-  return emptyState(title, withCommands(error.message), symbol);
+  return emptyState(title, errorText(error, needs), symbol);
 }
 
 /** Shows a result of api.attempt(): its content, or why there is none. */
-export const orError = (result, view) => (result instanceof Error ? errorState(result) : view(result));
+export const orError = (result, view, needs) => (result instanceof Error ? errorState(result, needs) : view(result));
 
 export function notice(tone, ...text) {
   return h("p.notice", { class: tone }, icon({ good: "check", info: "info" }[tone] ?? "alert"), h("span", text));
 }
 
-/** Says what is missing from an answer that is incomplete. */
-export const partialNotice = (page) => page.partial && notice("warn", "This is incomplete: ", withCommands(page.messages.slice(0, 3).join("; ")));
+/** Shows the server's messages about what it has left out, if there are any. */
+export function missingNotice(messages) {
+  return messages.length > 0 && notice("warn", h("strong", "This is incomplete. "), withCommands(readable(messages.slice(0, MISSING_SHOWN).join("\n"))),
+    messages.length > MISSING_SHOWN && ` And ${count(messages.length - MISSING_SHOWN)} more.`);
+}
 
 /** A bar that is filled to a fraction between 0 and 1. */
 export function meter(fraction, label, tone = "info") {

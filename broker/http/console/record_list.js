@@ -1,28 +1,35 @@
-// The message browser: where to start, filters, the records, and the live tail.
+// A topic's records: where to start, filters, the list, and the live tail.
 
-import { getOne, session } from "./api.js";
+import { action } from "./actions.js";
+import { get, session } from "./api.js";
 import { h } from "./dom.js";
 import { count, plain, plural, time } from "./format.js";
-import { Reader, recordId } from "./reader.js";
-import { Expander, download, preview, recordDetail } from "./record.js";
+import { HeldNotice } from "./held.js";
+import { openResend } from "./produce.js";
+import { ForwardReader, NewestReader, recordId } from "./reader.js";
+import { Expander, downloadRecords, preview, recordDetail } from "./record.js";
 import { href, setQuery } from "./router.js";
 import { redraw, refresh } from "./screen.js";
-import { table } from "./table.js";
-import { badge, button, emptyState, field, iconButton, input, link, partialNotice, select, timeInput } from "./widgets.js";
+import { table, toggle, unknownState } from "./table.js";
+import { badge, button, emptyState, field, iconButton, input, link, missingNotice, notice, select, timeInput } from "./widgets.js";
 
 const TAIL_PAUSE_MS = 500;
+const PARTITIONS_NAMED_MAX = 20;
 const STARTS = [["", "Newest"], ["start", "Oldest"], ["offset", "Offset"], ["time", "Time"]];
 
-export function messagesTab(topic) {
-  if (!session.can_read_records) return { label: "Messages", load: async () => null, view: contentsHidden };
+export function recordsTab(topic) {
+  if (!session.can_read_records) return { label: "Records", restart: () => null, load: async () => null, view: contentsHidden };
   const expander = new Expander(refresh);
+  const heldNotice = new HeldNotice();
   let browser = null; // { address, reader, partitionCount, start }
   let isLive = false;
   const isTailing = () => isLive && !expander.isAnyOpen && browser !== null;
+  const isWaiting = () => browser?.reader.done && browser.reader.missing.length > 0 && !isLive && !expander.isAnyOpen; // for a leader
   const restart = () => (browser = null);
 
   async function load({ live, ...query }, signal) {
     isLive = Boolean(live) && !query.from;
+    if (isWaiting() && !(await get(["topics", topic, "offsets"], {}, signal)).partial) restart();
     if (browser?.address !== href([], query)) {
       browser = await openBrowser(topic, query, signal);
       expander.closeAll();
@@ -34,15 +41,19 @@ export function messagesTab(topic) {
   }
 
   return {
-    label: "Messages",
+    label: "Records",
+    needs: [["Read", "topic", topic]],
+    namesMissing: true,
     restart,
     load,
-    interval: () => (!browser?.reader.done ? 0 : isTailing() ? TAIL_PAUSE_MS : Infinity),
+    interval: () => (!browser?.reader.done ? 0 : isTailing() ? TAIL_PAUSE_MS : isWaiting() ? null : Infinity),
     view: (data, query) => h("section.records.card",
       filterForm(data, query, restart),
       statusBar(data.reader, Boolean(query.live) && !query.from, expander),
-      data.reader.incomplete && partialNotice(data.reader.incomplete),
-      recordTable(data.reader, expander)),
+      missingNotice(joinLeaderless(data.reader.missing)),
+      heldNotice.view(topic, data.reader.held),
+      query.uncommitted && notice("info", "This includes the records of open and aborted transactions."),
+      recordTable(data.reader, expander, restart)),
   };
 }
 
@@ -52,14 +63,17 @@ export function contentsHidden() {
 }
 
 async function openBrowser(topic, query, signal) {
-  const { partitions } = await getOne(["topics", topic], signal);
+  const partitions = (await get(["topics", topic, "offsets"], {}, signal)).items;
   const chosen = partitions.filter(({ partition }) => String(partition) === query.partition);
-  const reader = new Reader({
-    topic,
-    partitions: chosen.length > 0 ? chosen : partitions,
-    position: query.from ?? null,
-    filters: { partitions: chosen.length > 0 ? query.partition : undefined, key: query.key, header: query.header && [query.header], text: query.text },
-  });
+  const filters = {
+    partitions: chosen.length > 0 ? query.partition : undefined,
+    key: query.key,
+    header: query.header && [query.header],
+    text: query.text,
+    isolation: query.uncommitted && "uncommitted",
+  };
+  const starts = new Map((chosen.length > 0 ? chosen : partitions).map(({ partition, start }) => [partition, start]));
+  const reader = query.from ? new ForwardReader(topic, filters, query.from) : new NewestReader(topic, filters, starts);
   const start = !query.from || query.from === "start" ? (query.from ?? "") : query.from.startsWith("@") ? "time" : "offset";
   return { address: href([], query), reader, partitionCount: partitions.length, start };
 }
@@ -68,7 +82,7 @@ function filterForm(browser, query, restart) {
   function onsubmit(event) {
     event.preventDefault();
     const { start, offset, moment, ...filters } = Object.fromEntries(new FormData(event.target));
-    const from = { offset, time: `@${new Date(moment).getTime()}` }[start] ?? start;
+    const from = { offset, time: `@${new Date(String(moment)).getTime()}` }[start] ?? start;
     restart();
     setQuery({ ...filters, from, live: from ? null : query.live });
     refresh(); // the address may be unchanged
@@ -105,34 +119,50 @@ function statusBar(reader, isLive, expander) {
     setQuery({ live: isLive ? null : "true", from: null });
     redraw();
   }
-  const save = () => download(`${reader.topic}.jsonl`, reader.records.map((record) => `${JSON.stringify(record)}\n`).join(""));
-  const moreLabel = reader.position ? "Load more" : reader.isFiltered ? "Search further back" : "Load older";
+  const save = () => downloadRecords(reader.topic, reader.records);
+  const moreLabel = reader.position ? "Load more" : reader.isFiltered && reader.records.length < reader.limit ? "Search further back" : "Load older";
 
   return h("div.records-status.toolbar",
     isLive && (expander.isAnyOpen ? badge("quiet", "Paused while a record is open") : badge("good", reader.skipped ? "Live, showing a sample" : "Live")),
     h("span", { role: isLive ? null : "status" }, summary(reader)),
     h("div.actions",
+      toggle("uncommitted", "Include uncommitted"),
       reader.records.length > 0 && iconButton("download", "Download these records as JSON lines", save),
       !isLive && (!reader.done || reader.hasMore) && button(reader.done ? moreLabel : "Stop", reader.done ? more : stop, { key: "more" }),
       button(isLive ? "Pause" : "Live tail", toggleLive, { key: "live", symbol: isLive ? "pause" : "play" })));
 }
 
-function summary({ records, scanned, done, isFiltered, position, hasMore }) {
+function summary({ records, scanned, done, isFiltered, position }) {
   if (!done) return `Searching… ${count(records.length)} found in ${plural(scanned, "record")}`;
-  if (isFiltered) return `${count(records.length)} found in ${!hasMore || position ? "" : "the newest "}${plural(scanned, "record")}`;
+  if (isFiltered) return `${count(records.length)} found in ${plural(scanned, "record")} searched`;
   return `${plural(records.length, "record")}, ${position ? "oldest" : "newest"} first`;
 }
 
-function recordTable(reader, expander) {
-  const permalink = ({ partition, offset }) => link(["topics", reader.topic, "messages"], "Browse from here", { partition, from: offset });
-  const empty = reader.isFiltered || reader.position
-    ? emptyState("No records match", reader.hasMore && "Not all of the topic has been searched yet.", "search")
-    : emptyState("No records", "Produce one, or start the live tail to wait for them.");
+/** The API has one message for each partition without a leader. */
+function joinLeaderless(messages) {
+  const numbers = messages.map((text) => text.match(/^partition (\d+) has no leader/)?.[1]);
+  if (numbers.length < 2 || numbers.includes(undefined)) return messages;
+  return [`${plural(numbers.length, "partition")} have no leader: ${numbers.slice(0, PARTITIONS_NAMED_MAX).join(", ")}` +
+    (numbers.length > PARTITIONS_NAMED_MAX ? " and others" : "")];
+}
+
+function noRecords({ done, missing, held, isFiltered, position, hasMore }) {
+  if (!done) return null;
+  if (missing.length > 0) return unknownState();
+  if (hasMore) return emptyState("No records so far", "Not all of the topic has been searched yet.", "search");
+  if (isFiltered || position) return emptyState(`No ${held.length > 0 ? "committed " : ""}records match`, null, "search");
+  return held.length > 0 ? emptyState("No records before the open transaction") : emptyState("No records", "Produce one, or start the live tail to wait for them.");
+}
+
+function recordTable(reader, expander, restart) {
+  const tools = (record) => h("div.actions",
+    action("Send again", [["Write", "topic"]], () => openResend(record, restart), { symbol: "undo" }),
+    link(["topics", reader.topic, "records"], "Browse from here", { partition: record.partition, from: record.offset }));
   return table({
     label: "Records",
     rows: reader.records,
-    empty: reader.done && !reader.incomplete && empty,
-    ...expander.rows(recordId, (record, formats) => recordDetail(record, formats, permalink(record)), [
+    empty: noRecords(reader),
+    ...expander.rows(recordId, (record, formats) => recordDetail(record, formats, tools(record)), [
       { title: "Time", minor: true, class: "narrow", cell: (row) => time(row.timestamp) },
       { title: "Partition", number: true, minor: true, class: "narrow", cell: (row) => row.partition },
       { title: "Offset", number: true, class: "narrow", cell: (row) => plain(row.offset) },

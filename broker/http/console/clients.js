@@ -1,0 +1,33 @@
+// The Kafka clients that are connected to the cluster, or to one node.
+
+import { getPage } from "./api.js";
+import { h } from "./dom.js";
+import { bytes, duration, plain } from "./format.js";
+import { listing } from "./table.js";
+import { code, emptyState, link, nameText } from "./widgets.js";
+
+const COLUMNS = [
+  { title: "Client id", sort: "client_id", class: "wrap", cell: (row) => nameText(row.client_id) },
+  { title: "User", sort: "principal", class: "wrap", cell: (row) => nameText(row.principal?.replace(/^User:/, "")) },
+  { title: "Address", sort: "address", minor: true, cell: (row) => h("span", { title: `Listener ${row.listener}` }, code(row.address)) },
+  { title: "Software", sort: "software", minor: true, cell: (row) => plain(row.software) },
+  { title: "Node", sort: "node", cell: (row) => link(["cluster", "nodes", row.node, "clients"], `Node ${row.node}`) },
+  { title: "Connected for", sort: "connected_ms", number: true, minor: true, cell: (row) => duration(row.connected_ms) },
+  { title: "Bytes moved", sort: "bytes", number: true, minor: true, hint: "Received and sent on this connection", cell: (row) => bytes(row.bytes) },
+];
+
+export function clientsTab(node) {
+  return {
+    label: "Clients",
+    needs: [["Describe", "cluster"]],
+    load: (query, signal) => getPage(["clients"], { sort: "client_id", ...query }, signal, { node }),
+    view: ({ items, total }) => listing({
+      label: "Client ids",
+      columns: COLUMNS,
+      rows: items,
+      total,
+      key: (row) => `${row.node} ${row.address}`,
+      empty: emptyState("No clients are connected", "Connections between nodes and to this console are not listed.", "groups"),
+    }),
+  };
+}
