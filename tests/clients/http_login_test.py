@@ -121,7 +121,8 @@ def a_user_with_few_rights(node, admin):
     bob = Api(node.http)
     bob.log_in(user="bob", password="one")
     assert [t["topic"] for t in bob.get("/topics")] == ["public"] and bob.get("/topics/public/records")[0]["value"] == "hello"
-    assert bob.get("/groups") == bob.get("/health") == []
+    health = bob.ask("GET", "/health")[1]
+    assert bob.get("/groups") == health["items"] == [] and health["partial"]
     for method, path, parameters in (("GET", "/topics/private", {}), ("GET", "/topics/private/records", {}), ("GET", "/stats", {}),
                                      ("GET", "/disks", {}), ("GET", "/users", {}), ("GET", "/acls", {}), ("GET", "/quotas", {}),
                                      ("GET", "/reassignments", {}), ("GET", "/settings", {"topic": "public"}), ("DELETE", "/topics/public", {}),
@@ -170,7 +171,7 @@ def quotas_apply(node, admin):
     admin.post("/groups/slow/seek", to=1, topic="public")
     assert all(ann.get("/groups/slow")[0]["lag_ms"] is not None for _ in range(3)), "measuring a lag has used up the quota"
     ann.get("/topics/public/records", cursor="0:1")
-    assert ann.status("GET", "/topics/public/records") == 429 and ann.get("/topics/public")
+    assert ann.status("GET", "/topics/public/records") == 429 and ann.get("/topics/public/offsets")
 
 
 def logins_from_other_machines():
