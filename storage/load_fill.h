@@ -30,7 +30,7 @@ struct load {
     uint32_t cut_count;
     uint32_t run_bytes;  /* of the chunk that it continues; 0: none */
     bool is_only_reader; /* it continues the last load of the log, and no other reader follows */
-    bool is_backlog;     /* it runs in the backlog pool */
+    bool is_backlog;     /* it runs in the backlog lane */
 
     /* What to load. */
     char path[ENV_PATH_BYTES];

@@ -102,7 +102,7 @@ void read_ahead_note(const struct plog_read *r)
         }
         last = c;
     }
-    /* A store without a flush pool is being closed. */
+    /* A store without a flush lane is being closed. */
     if (last != NULL && last->wants_next && last->log != NULL &&
         r->log->store->flush_lane != NULL) {
         read_after(r->log, last, r->entries);

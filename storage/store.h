@@ -114,7 +114,7 @@ bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */
 void store_compaction_hurry(struct store *s, bool hurry);
 
-/* Does any core append? While one does, consumers that read a backlog from the disk take turns on the backlog pool. */
+/* Does any core append? While one does, consumers that read a backlog from the disk take turns on the backlog lane. */
 void store_disk_busy_set(struct store *s, bool is_busy);
 
 /* How much room the disk has. done() is called once, on the core; err is ERR_CLOSED when the store goes first. */
