@@ -94,7 +94,7 @@ def a_preferred_replica_that_is_behind_leads_when_it_has_caught_up(cluster):
             late.process.send_signal(signal.SIGCONT)
         results = accept(answer.result(), "elect")["replica_election_results"][0]["partition_result"]
         assert results and all(p["error_code"] == "NONE" for p in results), results
-        assert all(p["leader_id"] == late.number for p in states()), states()
+        until(lambda: all(p["leader_id"] == late.number for p in states()), "the other node learns of the new leader")
 
 
 def clients_are_not_sent_to_a_node_that_has_stopped(cluster):

@@ -241,6 +241,7 @@ def a_queue_is_created_and_chosen_dead_letters_are_redriven(node, api):
     until(lambda: [(t["records_in"], t["accepted"], t["dead_lettered"]) for t in api.get("/queues/pickers/traffic")] == [(6, 1, 5)], "the counters")
     before, path = pending(), "/dead-letters/pickers/redrive"
     assert [api.status("POST", path, only=["fruit:0:1", other]) for other in ("fruit:0:5", "fruit:1", "fruit:0:-1")] == [404, 400, 400]
+    assert api.status("POST", path, only=[], discard=True) == 400
     assert api.post(path, only=["fruit:0:1", "fruit:0:3"], dry_run=True)[0]["redriven"] == 2 and pending() == before
     assert api.post(path, only=["fruit:0:1", "fruit:0:3"])[0]["redriven"] == 2
     assert rows(node.at, "dlq", "redrive", "pickers", "--only", "fruit:0:0", "--discard", "--yes")[0]["discarded"] == 1

@@ -119,6 +119,9 @@ static enum err add_member(struct arena *a, struct api_parameters *p, struct byt
         p->records = json_array_size(value) == 0 ? BYTES_NULL : text;
         return add(p, name, BYTES(""));
     }
+    if (bytes_equal(name, BYTES("only")) && json_array_size(value) == 0) {
+        return fail(ERR_MALFORMED, "only is an empty list; leave it out to select everything");
+    }
     struct json_source texts = json_source_of(text);
     for (size_t i = 0; i < json_array_size(value); i++) {
         TRY(add_scalar(a, p, name, json_array_get(value, i), json_source_next(&texts)));

@@ -111,7 +111,7 @@ function openRedrive({ group, discard, only, onDone }) {
         : field("How many", input("limit", { type: "number", min: 1, placeholder: "All, up to 10,000" }), "From the top of the list."),
     ],
     preview: {
-      load: ({ limit }) => dryRun(path, { count: Number(limit) || undefined, discard, only }),
+      load: ({ limit }) => dryRun(path, { count: Number(limit) || undefined, discard, only: only.length > 0 ? only : undefined }),
       view: (plan) => notice("info", `${plural(handled(plan), "record")} will be ${outcome}.`, gone(plan) > 0 && ` ${count(gone(plan))} no longer exist.`,
         skipped(plan) > 0 && ` ${count(skipped(plan))} cannot be redriven and will be skipped.`),
     },
