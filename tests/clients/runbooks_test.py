@@ -11,9 +11,8 @@ import re
 import sys
 
 import runbook
-from cluster import NODES
 from node import Tests
-from runbook import RECORDS, Machines
+from runbook import NODES, RECORDS, Machines
 from sasl import SHA_512
 from tls_node import AUTHORIZER
 
