@@ -101,7 +101,7 @@ static int connect_embedded(struct cli *c, int64_t timeout_ms)
 int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
 {
     if (c->embedding != NULL) {
-        return connect_embedded(c, timeout_ms);
+        return c->client != NULL ? CLI_OK : connect_embedded(c, timeout_ms);
     }
     struct bytes bootstrap = cli_bootstrap(c);
     struct client_options options;
