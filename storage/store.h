@@ -119,12 +119,12 @@ void store_disk_busy_set(struct store *s, bool is_busy);
 
 /* How much room the disk has. done() is called once, on the core; err is ERR_CLOSED when the store goes first. */
 struct store_space {
-    void (*done)(struct store_space *asked);
+    void (*done)(struct store_space *request);
     enum err err;
     struct env_disk_space space;
 };
 /* ERR_NOMEM: done() will not be called. */
-enum err store_space_ask(struct store *s, struct store_space *asked);
+enum err store_space_ask(struct store *s, struct store_space *request);
 
 struct store_stats {
     uint64_t groups, group_bytes, appends, append_bytes, syncs, cold_reads, chunk_bytes,

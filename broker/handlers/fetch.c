@@ -296,13 +296,13 @@ static void write_aborted(struct request *rq, const struct fetch_part *part,
 }
 
 /* Lag probes and the console's reads, which have no connection, are not consumer traffic. */
-static void attach(struct request *rq, const struct fetch_part *part)
+static void attach(const struct fetching *f, const struct fetch_part *part)
 {
-    const struct fetch_request *in = rq->in;
+    struct request *rq = f->fetch.rq;
 
     for (int i = 0; part->data != NULL && i < part->data->read.range_count; i++) {
         request_attach(rq, part->data->read.ranges[i].at);
-        part->data->is_sent = !in->weir_lag_probe && rq->close_watches != NULL;
+        part->data->is_sent = !f->in->weir_lag_probe && rq->close_watches != NULL;
     }
 }
 
@@ -332,7 +332,7 @@ static void write_topic(struct fetching *f, int32_t from, int32_t end,
         if (f->targets[i].included && at < out->partitions.len) {
             answer(f, i, &out->partitions.at[at]);
             write_aborted(rq, &f->fetch.parts[i], &out->partitions.at[at++]);
-            attach(rq, &f->fetch.parts[i]);
+            attach(f, &f->fetch.parts[i]);
         }
     }
 }
