@@ -1,0 +1,90 @@
+/* protocol/registry/schema_format.h: what the schema registry needs from a schema language.
+ *
+ * Avro, Protobuf and JSON Schema each implement this table. Every operation is a function of its arguments and may run on any
+ * thread. A parsed schema is immutable, lives in the arena that parse() was given, and may be shared between threads.
+ *
+ * Errors: ERR_MALFORMED for invalid input, ERR_LIMIT past a limit, ERR_UNSUPPORTED for a construct that cannot be checked, and
+ * ERR_NOMEM, also for an exhausted arena. err_reason() then names the place (a line, or the path of a field) and the cause.
+ */
+#pragma once
+
+#include "base/arena.h"
+
+enum {
+    SCHEMA_TEXT_BYTES_MAX = 4 << 20,
+    SCHEMA_NESTING_MAX = 128,      /* of the declarations in one schema */
+    SCHEMA_DATA_NESTING_MAX = 256, /* of the values in one payload */
+    SCHEMA_FINDINGS_MAX = 64,      /* reported by one comparison */
+};
+
+struct schema_format;
+
+/* A parsed schema. It is the first member of each format's own struct. */
+struct schema {
+    const struct schema_format *format;
+};
+
+/* Another schema of the same format, already parsed with its own references. It must outlive the schema that uses it. */
+struct schema_reference {
+    struct bytes name; /* an Avro full name, a Protobuf import path or a JSON $ref */
+    const struct schema *schema;
+};
+
+struct schema_source {
+    struct bytes text; /* borrowed during parse() only */
+    const struct schema_reference *references;
+    int32_t reference_count;
+    bool
+        is_stored; /* registered earlier or imported: skips the checks that only new schemas must pass */
+};
+
+enum schema_form {
+    SCHEMA_FORM_STORED,     /* the text that a registry stores, returns and hashes */
+    SCHEMA_FORM_NORMALIZED, /* equal for schemas that differ only in order or notation */
+    SCHEMA_FORM_RESOLVED, /* with the references inlined; the stored form if the format has none */
+    SCHEMA_FORM_SERIALIZED, /* a Protobuf descriptor in base64; the stored form in other formats */
+    SCHEMA_FORM_INDENTED, /* one declaration per line, for people and for line-based differences */
+};
+
+/* One reason why two schemas are incompatible. The texts live in the comparison's scratch arena. */
+struct schema_finding {
+    const char *kind;         /* Confluent's name, such as READER_FIELD_MISSING_DEFAULT_VALUE */
+    struct bytes path;        /* the place in the schema */
+    struct bytes description; /* for people: "`currency` was added without a default" */
+};
+
+/* Can `reader` read everything that was written with `writer`? */
+struct schema_comparison {
+    const struct schema *reader, *writer; /* of one format */
+    bool reader_is_newer;                 /* affects only the descriptions: "added" or "removed" */
+    bool is_lenient;                      /* JSON Schema's LENIENT policy */
+    int32_t finding_count;                /* result; 0 means compatible */
+    struct schema_finding findings[SCHEMA_FINDINGS_MAX];
+};
+
+/* A payload is what follows the schema id in a key or value. In Protobuf it begins with the message indexes. */
+struct schema_format {
+    const char *name; /* AVRO, PROTOBUF or JSON, as in the REST API */
+
+    enum err (*parse)(struct arena *arena, const struct schema_source *source,
+                      const struct schema **out);
+    /* Appends the schema's text to `out`. */
+    enum err (*print)(const struct schema *s, enum schema_form form, struct arena *scratch,
+                      struct buf *out);
+    /* Incompatible schemas are a result, not an error. */
+    enum err (*compare)(struct schema_comparison *c, struct arena *scratch);
+    /* The record's full name, for subject name strategies; null if it has none. Only Protobuf reads `payload`. */
+    struct bytes (*record_name)(const struct schema *s, struct bytes payload);
+
+    /* ERR_UNSUPPORTED if the schema has a constraint that validate() cannot check. */
+    enum err (*can_validate)(const struct schema *s);
+    /* ERR_MALFORMED if the payload does not match. The time is bounded by a constant multiple of the payload's size plus a
+     * constant; past that bound the result is ERR_LIMIT. */
+    enum err (*validate)(const struct schema *s, struct bytes payload, struct arena *scratch);
+    /* Appends the payload to `out` as one line of JSON. */
+    enum err (*to_json)(const struct schema *s, struct bytes payload, struct arena *scratch,
+                        struct buf *out);
+    /* Appends the payload for `json` to `out`. `message` names a Protobuf message; null selects the first. */
+    enum err (*from_json)(const struct schema *s, struct bytes message, struct bytes json,
+                          struct arena *scratch, struct buf *out);
+};
