@@ -1,7 +1,10 @@
 /* tests/unit/json_text_test.c: any bytes as a JSON string. */
 #include "tools/records/json_text.h"
 
+#include "base/json_text.h"
 #include "tests/harness/test.h"
+
+#include <math.h>
 
 static struct bytes printed(struct arena *arena, struct bytes text)
 {
@@ -36,4 +39,63 @@ TEST(what_is_not_utf_8_becomes_the_replacement_character)
     CHECK_BYTES_EQ(printed(arena, BYTES("a\xff"
                                         "b")),
                    BYTES("\"a\\ufffdb\""));
+}
+
+TEST(each_style_escapes_control_characters_in_its_own_way)
+{
+    static const char *const expected[] = {
+        [JSON_TEXT_USUAL] = "\"\\n\\t\\u000d\\u0008\\u000c\\u001f\\u007f\\u0000/\"",
+        [JSON_TEXT_NUMERIC] = "\"\\u000a\\u0009\\u000d\\u0008\\u000c\\u001f\\u007f\\u0000/\"",
+        [JSON_TEXT_JACKSON] = "\"\\n\\t\\r\\b\\f\\u001F\x7f\\u0000/\""};
+    struct buf out;
+
+    buf_init(&out, 64);
+    for (size_t i = 0; i < COUNT_OF(expected); i++) {
+        buf_reset(&out);
+        CHECK_OK(
+            json_text_add_styled(&out, BYTES("\n\t\r\b\f\x1f\x7f\0/"), (enum json_text_style)i));
+        CHECK_BYTES_EQ(buf_view(&out), bytes_of(expected[i]));
+    }
+    CHECK_ERR(json_text_add_string(&out, BYTES("more than the buffer has room for, by far")),
+              ERR_LIMIT);
+    buf_deinit(&out);
+}
+
+TEST(a_run_ends_between_two_characters)
+{
+    struct json_text_escaper e = {.rest = BYTES("a\xc3\xbcz\"")};
+
+    CHECK_BYTES_EQ(json_text_next(&e, 2), BYTES("a\xc3\xbc"));
+    CHECK_BYTES_EQ(json_text_next(&e, 9), BYTES("z"));
+    CHECK_BYTES_EQ(json_text_next(&e, 1), BYTES("\\\""));
+    CHECK_EQ(e.rest.len, 0);
+}
+
+TEST(a_floating_point_number_is_written_in_its_shortest_form)
+{
+    static const struct {
+        double value;
+        const char *as_double, *as_float;
+    } cases[] = {{0.1, "0.1", "0.1"},
+                 {-0.0, "-0", "-0"},
+                 {100, "100", "100"},
+                 {1e30, "1e+30", "1e+30"},
+                 {0.30000000000000004, "0.30000000000000004", "0.3"},
+                 {1.0 / 3, "0.3333333333333333", "0.33333334"},
+                 {5e-324, "5e-324", "0"},
+                 {NAN, "\"NaN\"", "\"NaN\""},
+                 {INFINITY, "\"Infinity\"", "\"Infinity\""},
+                 {-INFINITY, "\"-Infinity\"", "\"-Infinity\""}};
+    struct buf out;
+
+    buf_init(&out, 64);
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        buf_reset(&out);
+        CHECK_OK(json_text_add_double(&out, cases[i].value));
+        CHECK_BYTES_EQ(buf_view(&out), bytes_of(cases[i].as_double));
+        buf_reset(&out);
+        CHECK_OK(json_text_add_float(&out, (float)cases[i].value));
+        CHECK_BYTES_EQ(buf_view(&out), bytes_of(cases[i].as_float));
+    }
+    buf_deinit(&out);
 }

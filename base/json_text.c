@@ -1,0 +1,133 @@
+/* base/json_text.c: escapes strings and formats floating-point numbers. */
+#include "base/json_text.h"
+
+#include "base/text.h"
+
+#include <float.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { DELETE = 0x7f, NUMBER_TEXT_BYTES = 32 };
+
+/* The length of the first character if it needs no escape, else 0. */
+static size_t plain_bytes(struct bytes text, enum json_text_style style)
+{
+    uint8_t c = text.at[0];
+
+    if (c > DELETE) {
+        return text_character(text);
+    }
+    return c >= ' ' && c != '"' && c != '\\' && (c != DELETE || style == JSON_TEXT_JACKSON);
+}
+
+static struct bytes escape(struct json_text_escaper *e, uint8_t c)
+{
+    /* A style uses the first so many of the short escapes. */
+    static const char characters[] = "\"\\\n\t\r\b\f", letters[] = "\"\\ntrbf";
+    static const size_t counts[] = {
+        [JSON_TEXT_NUMERIC] = 2, [JSON_TEXT_USUAL] = 4, [JSON_TEXT_JACKSON] = 7};
+    const char *found = memchr(characters, c, counts[e->style]);
+
+    if (c > DELETE) {
+        return BYTES("\\ufffd");
+    }
+    if (found != NULL) {
+        e->escape[0] = '\\';
+        e->escape[1] = letters[found - characters];
+        return (struct bytes){(const uint8_t *)e->escape, 2};
+    }
+    (void)snprintf(e->escape, sizeof(e->escape),
+                   e->style == JSON_TEXT_JACKSON ? "\\u%04X" : "\\u%04x", c);
+    return bytes_of(e->escape);
+}
+
+struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes)
+{
+    struct bytes text = e->rest;
+    size_t len = 0;
+
+    ASSERT(text.len > 0 && run_bytes > 0);
+    while (len < text.len && len < run_bytes) {
+        size_t more = plain_bytes((struct bytes){text.at + len, text.len - len}, e->style);
+        if (more == 0) {
+            break;
+        }
+        len += more;
+    }
+    e->rest = bytes_slice(text, MAX(len, (size_t)1), text.len);
+    return len > 0 ? (struct bytes){text.at, len} : escape(e, text.at[0]);
+}
+
+enum err json_text_add_styled(struct buf *out, struct bytes text, enum json_text_style style)
+{
+    struct json_text_escaper e = {.rest = text, .style = style};
+
+    TRY(buf_add_u8(out, '"'));
+    while (e.rest.len > 0) {
+        TRY(buf_add(out, json_text_next(&e, SIZE_MAX)));
+    }
+    return buf_add_u8(out, '"');
+}
+
+enum err json_text_add_string(struct buf *out, struct bytes text)
+{
+    return json_text_add_styled(out, text, JSON_TEXT_USUAL);
+}
+
+/* Returns the precision used. A normal number keeps every decimal of up to DBL_DIG digits, and %g drops trailing zeros, so the
+ * search can begin there. */
+static int format_shortest(char text[NUMBER_TEXT_BYTES], double value, bool is_float)
+{
+    int digits = is_float ? FLT_DIG : DBL_DIG;
+    double smallest_normal = is_float ? FLT_MIN : DBL_MIN;
+
+    if (value < smallest_normal && value > -smallest_normal) {
+        digits = 1;
+    }
+    for (;; digits++) {
+        int len = snprintf(text, NUMBER_TEXT_BYTES, "%.*g", digits, value);
+        ASSERT(len < NUMBER_TEXT_BYTES);
+        double back = is_float ? strtof(text, NULL) : strtod(text, NULL);
+        if (back == value || digits >= DBL_DECIMAL_DIG) {
+            return digits;
+        }
+    }
+}
+
+static enum err add_number(struct buf *out, double value, bool is_float)
+{
+    char text[NUMBER_TEXT_BYTES];
+
+    if (isnan(value)) {
+        return buf_add(out, BYTES("\"NaN\""));
+    }
+    if (isinf(value)) {
+        return buf_add(out, value < 0 ? BYTES("\"-Infinity\"") : BYTES("\"Infinity\""));
+    }
+    (void)format_shortest(text, value, is_float);
+    return buf_add(out, bytes_of(text));
+}
+
+enum err json_text_add_double(struct buf *out, double value)
+{
+    return add_number(out, value, false);
+}
+
+enum err json_text_add_float(struct buf *out, float value)
+{
+    return add_number(out, value, true);
+}
+
+int json_text_double_digits(double value)
+{
+    char text[NUMBER_TEXT_BYTES];
+    int digits = format_shortest(text, value, false);
+    int len = snprintf(text, sizeof(text), "%.*e", digits - 1, value);
+
+    ASSERT(len < NUMBER_TEXT_BYTES);
+    for (size_t end = strcspn(text, "e"); digits > 1 && text[end - 1] == '0'; end--) {
+        digits--;
+    }
+    return digits;
+}
