@@ -1,0 +1,372 @@
+/* protocol/registry/json_tree_parse.c: builds a tree from text. It is the registry's only user of jansson.
+ *
+ * jansson decodes the strings that have escapes. The punctuation and the numbers are read here, because jansson's own tree rounds
+ * numbers, knows no comments, rejects NUL in names, and takes memory outside the arena's limit.
+ */
+#include "protocol/registry/json_tree.h"
+
+#include "base/text.h"
+#include "protocol/registry/json_number.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+
+enum { END_OF_TEXT = -1, QUOTED_NAME_BYTES_MAX = 60 };
+
+struct parser {
+    struct arena *arena;
+    const struct json_tree_options *options;
+    const uint8_t *at, *end, *line_start;
+    int32_t line, depth;
+    struct buf open; /* the items and members read so far of the arrays and objects that are open */
+};
+
+static int peek(const struct parser *p)
+{
+    return p->at < p->end ? *p->at : END_OF_TEXT;
+}
+
+static bool take(struct parser *p, int c)
+{
+    bool found = peek(p) == c;
+
+    p->at += found;
+    return found;
+}
+
+static bool take_word(struct parser *p, struct bytes word)
+{
+    bool found = bytes_starts_with((struct bytes){p->at, (size_t)(p->end - p->at)}, word);
+
+    p->at += found ? word.len : 0;
+    return found;
+}
+
+static enum err refuse(const struct parser *p, enum err e, const char *why)
+{
+    size_t column = 1;
+
+    for (const uint8_t *c = p->line_start; c < p->at; c++) {
+        column += (*c & 0xc0) != 0x80;
+    }
+    return fail(e, "invalid JSON at line %d, column %zu: %s%s", p->line, column, why,
+                p->at == p->end ? ", but the text ends" : "");
+}
+
+static enum err out_of_memory(void)
+{
+    return fail(ERR_NOMEM, "not enough memory for the JSON document");
+}
+
+static void skip_byte(struct parser *p)
+{
+    if (*p->at++ == '\n') {
+        p->line++;
+        p->line_start = p->at;
+    }
+}
+
+static enum err skip_block_comment(struct parser *p)
+{
+    while (!take_word(p, BYTES("*/"))) {
+        if (p->at == p->end) {
+            return refuse(p, ERR_MALFORMED, "expected the end of a comment");
+        }
+        skip_byte(p);
+    }
+    return OK;
+}
+
+static enum err skip_blanks(struct parser *p)
+{
+    for (;;) {
+        int c = peek(p);
+
+        if (c == ' ' || c == '\n' || c == '\r' || c == '\t') {
+            skip_byte(p);
+        } else if (c != '/') {
+            return OK;
+        } else if (!p->options->allows_comments) {
+            return refuse(p, ERR_MALFORMED, "comments are not allowed");
+        } else if (take_word(p, BYTES("//"))) {
+            while (p->at < p->end && *p->at != '\n' && *p->at != '\r') {
+                p->at++;
+            }
+        } else if (take_word(p, BYTES("/*"))) {
+            TRY(skip_block_comment(p));
+        } else {
+            return refuse(p, ERR_MALFORMED, "a comment begins with // or /*");
+        }
+    }
+}
+
+/* `quote` is the opening quote of the string that was just read. */
+static enum err decode_escapes(struct parser *p, const uint8_t *quote, struct bytes *out)
+{
+    json_error_t error;
+    json_t *string = json_loadb((const char *)quote, (size_t)(p->at - quote),
+                                JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+
+    if (string == NULL) {
+        p->at = quote;
+        return refuse(p, ERR_MALFORMED,
+                      "the string has an invalid escape sequence or half of a surrogate pair");
+    }
+    *out = arena_copy(p->arena, (struct bytes){(const uint8_t *)json_string_value(string),
+                                               json_string_length(string)});
+    json_decref(string);
+    return out->at == NULL ? out_of_memory() : OK;
+}
+
+/* The opening quote has been read. */
+static enum err read_string(struct parser *p, struct bytes *out)
+{
+    const uint8_t *start = p->at;
+    bool has_escapes = false;
+
+    for (int c = peek(p); c != '"'; c = peek(p)) {
+        size_t len = 1;
+
+        if (c == END_OF_TEXT) {
+            return refuse(p, ERR_MALFORMED, "expected a closing quote");
+        }
+        if (c < ' ') {
+            return refuse(p, ERR_MALFORMED,
+                          "a line break or control character in a string must be escaped");
+        }
+        if (c == '\\') {
+            has_escapes = true;
+            len += p->end - p->at > 1;
+        } else if (c > INT8_MAX) {
+            len = text_character((struct bytes){p->at, (size_t)(p->end - p->at)});
+        }
+        if (len == 0) {
+            return refuse(p, ERR_MALFORMED, "the text is not UTF-8");
+        }
+        p->at += len;
+    }
+    *out = (struct bytes){start, (size_t)(p->at - start)};
+    p->at++;
+    return has_escapes ? decode_escapes(p, start - 1, out) : OK;
+}
+
+static size_t take_digits(struct parser *p)
+{
+    const uint8_t *start = p->at;
+
+    while (peek(p) >= '0' && peek(p) <= '9') {
+        p->at++;
+    }
+    return (size_t)(p->at - start);
+}
+
+static enum err read_number(struct parser *p, struct json_node *out)
+{
+    const uint8_t *start = p->at;
+    bool is_negative = take(p, '-'), begins_with_zero = peek(p) == '0';
+    size_t digits = take_digits(p);
+
+    if (digits == 0) {
+        return refuse(p, ERR_MALFORMED, is_negative ? "expected a digit" : "expected a value");
+    }
+    if (begins_with_zero && digits > 1) {
+        p->at = start;
+        return refuse(p, ERR_MALFORMED, "a number cannot have leading zeros");
+    }
+    const uint8_t *integer_end = p->at;
+    if (take(p, '.') && take_digits(p) == 0) {
+        return refuse(p, ERR_MALFORMED, "expected a digit");
+    }
+    if (take(p, 'e') || take(p, 'E')) {
+        (void)(take(p, '-') || take(p, '+'));
+        digits = take_digits(p);
+        if (digits == 0) {
+            return refuse(p, ERR_MALFORMED, "expected a digit");
+        }
+        if (digits > JSON_NUMBER_EXPONENT_DIGITS_MAX) {
+            p->at = start;
+            return refuse(p, ERR_LIMIT, "the exponent has too many digits");
+        }
+    }
+    out->kind = JSON_KIND_NUMBER;
+    out->is_integer = p->at == integer_end;
+    out->text = (struct bytes){start, (size_t)(p->at - start)};
+    return OK;
+}
+
+/* Members with equal names stay in the document's order. */
+static int by_name(const void *a, const void *b)
+{
+    const struct json_member *x = *(const struct json_member *const *)a;
+    const struct json_member *y = *(const struct json_member *const *)b;
+    int order = json_tree_compare_names(x->name, y->name);
+
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+static void sort_members(const struct json_member **sorted, const struct json_member *members,
+                         int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        sorted[i] = &members[i];
+    }
+    qsort(sorted, (size_t)count, sizeof(const struct json_member *), by_name);
+}
+
+/* Sorts the members and merges those with equal names. */
+static enum err finish_object(struct parser *p, struct json_member *members, struct json_node *out)
+{
+    const struct json_member **sorted =
+        ARENA_ARRAY(p->arena, const struct json_member *, out->count);
+    int32_t kept = 0;
+
+    if (sorted == NULL) {
+        return out_of_memory();
+    }
+    sort_members(sorted, members, out->count);
+    for (int32_t i = out->count - 1; i > 0; i--) {
+        struct bytes name = sorted[i]->name;
+
+        if (!bytes_equal(name, sorted[i - 1]->name)) {
+            continue;
+        }
+        if (p->options->rejects_duplicates) {
+            return fail(ERR_MALFORMED, "invalid JSON at line %d: the name `%.*s` occurs twice",
+                        sorted[i]->value.line,
+                        BYTES_ARG(bytes_slice(name, 0, QUOTED_NAME_BYTES_MAX)));
+        }
+        members[sorted[i - 1] - members].value = sorted[i]->value;
+        members[sorted[i] - members].name = BYTES_NULL;
+    }
+    for (int32_t i = 0; i < out->count; i++) {
+        if (members[i].name.at != NULL) {
+            members[kept++] = members[i];
+        }
+    }
+    if (kept < out->count) {
+        sort_members(sorted, members, kept);
+    }
+    out->count = kept;
+    out->members = members;
+    out->sorted = sorted;
+    return OK;
+}
+
+static enum err read_value(struct parser *p, struct json_node *out);
+
+/* Reads an item or a member, and the blanks after it, onto p->open. */
+static enum err read_element(struct parser *p, bool is_member)
+{
+    struct json_member m = {0};
+
+    if (is_member) {
+        TRY(skip_blanks(p));
+        if (!take(p, '"')) {
+            return refuse(p, ERR_MALFORMED, "expected a name in double quotes");
+        }
+        TRY(read_string(p, &m.name));
+        TRY(skip_blanks(p));
+        if (!take(p, ':')) {
+            return refuse(p, ERR_MALFORMED, "expected ':'");
+        }
+    }
+    TRY(read_value(p, &m.value));
+    struct bytes element = is_member ? (struct bytes){(const uint8_t *)&m, sizeof(m)}
+                                     : (struct bytes){(const uint8_t *)&m.value, sizeof(m.value)};
+    return buf_add(&p->open, element) == OK ? skip_blanks(p) : out_of_memory();
+}
+
+static enum err read_container(struct parser *p, bool is_object, struct json_node *out)
+{
+    size_t base = p->open.len;
+    int closer = is_object ? '}' : ']';
+
+    if (++p->depth > p->options->depth_max) {
+        return fail(ERR_LIMIT, "the JSON is nested more than %d levels deep at line %d",
+                    p->options->depth_max, p->line);
+    }
+    TRY(skip_blanks(p));
+    while (!take(p, closer)) {
+        if (out->count > 0 && !take(p, ',')) {
+            return refuse(p, ERR_MALFORMED,
+                          is_object ? "expected ',' or '}'" : "expected ',' or ']'");
+        }
+        TRY(read_element(p, is_object));
+        out->count++;
+    }
+    void *elements = arena_alloc(p->arena, p->open.len - base);
+    if (elements == NULL) {
+        return out_of_memory();
+    }
+    if (out->count > 0) {
+        memcpy(elements, p->open.at + base, p->open.len - base);
+    }
+    p->open.len = base;
+    p->depth--;
+    out->kind = is_object ? JSON_KIND_OBJECT : JSON_KIND_ARRAY;
+    out->items = elements;
+    return is_object ? finish_object(p, elements, out) : OK;
+}
+
+static enum err read_value(struct parser *p, struct json_node *out)
+{
+    TRY(skip_blanks(p));
+    int c = peek(p);
+
+    *out = (struct json_node){.kind = JSON_KIND_NULL, .line = p->line};
+    if (take(p, '"')) {
+        out->kind = JSON_KIND_STRING;
+        return read_string(p, &out->text);
+    }
+    if (take(p, '{') || take(p, '[')) {
+        return read_container(p, c == '{', out);
+    }
+    if ((c == 't' && take_word(p, BYTES("true"))) || (c == 'f' && take_word(p, BYTES("false")))) {
+        out->kind = JSON_KIND_BOOLEAN;
+        out->is_true = c == 't';
+        return OK;
+    }
+    return c == 'n' && take_word(p, BYTES("null")) ? OK : read_number(p, out);
+}
+
+static enum err read_document(struct parser *p, struct json_node *root)
+{
+    TRY(read_value(p, root));
+    TRY(skip_blanks(p));
+    return p->at == p->end ? OK : refuse(p, ERR_MALFORMED, "unexpected text after the value");
+}
+
+enum err json_tree_parse(struct arena *arena, struct bytes text,
+                         const struct json_tree_options *options, const struct json_node **out)
+{
+    size_t bytes_max = MIN(options->bytes_max, (size_t)INT32_MAX - 1);
+
+    if (text.len > bytes_max) {
+        return fail(ERR_LIMIT, "the JSON has %zu bytes; the limit is %zu", text.len, bytes_max);
+    }
+    if (text.len == 0) {
+        return fail(ERR_MALFORMED, "invalid JSON: the text is empty");
+    }
+    const char *encoding = text_wide_encoding(text);
+    if (encoding != NULL) {
+        return fail(ERR_MALFORMED, "the JSON is encoded in %s; convert it to UTF-8", encoding);
+    }
+    text = text_without_mark(text);
+    text = options->borrows_text ? text : arena_copy(arena, text);
+    struct json_node *root = ARENA_NEW(arena, struct json_node);
+    if (root == NULL || text.at == NULL) {
+        return out_of_memory();
+    }
+    struct parser p = {.arena = arena,
+                       .options = options,
+                       .at = text.at,
+                       .end = text.at + text.len,
+                       .line_start = text.at,
+                       .line = 1};
+
+    buf_init(&p.open, arena->bytes_max);
+    enum err e = read_document(&p, root);
+    buf_deinit(&p.open);
+    *out = root;
+    return e;
+}

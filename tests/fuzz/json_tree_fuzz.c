@@ -1,0 +1,64 @@
+/* tests/fuzz/json_tree_fuzz.c: JSON documents.
+ *
+ * jansson must agree on what is valid, and printed text must read back equal.
+ */
+#include "protocol/registry/json_tree.h"
+
+#include "base/text.h"
+
+#include <jansson.h>
+
+enum { BYTES_MAX = 64 << 20, DEPTH_MAX = 64 };
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const struct json_tree_options plain = {.bytes_max = BYTES_MAX, .depth_max = DEPTH_MAX};
+
+static void check_with_jansson(struct bytes text, enum err ours)
+{
+    json_error_t error;
+    json_t *theirs = json_loadb((const char *)text.at, text.len,
+                                JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &error);
+
+    if (theirs != NULL) {
+        ASSERT(ours != ERR_MALFORMED || bytes_find(text, 0) >= 0); /* it ignores some NUL bytes */
+    } else if (ours == OK) {
+        ASSERT(json_error_code(&error) == json_error_numeric_overflow ||
+               json_error_code(&error) == json_error_null_byte_in_key);
+    }
+    json_decref(theirs);
+}
+
+static void print_and_read(struct arena *arena, const struct json_node *root,
+                           struct json_tree_style style)
+{
+    const struct json_node *again;
+    struct buf out;
+
+    buf_init(&out, BYTES_MAX);
+    ASSERT(json_tree_print(root, style, &out) == OK);
+    enum err e = json_tree_parse(arena, buf_view(&out), &plain, &again);
+    ASSERT(e != ERR_MALFORMED);
+    ASSERT(e != OK || style.numbers == JSON_NUMBERS_JAVA_DOUBLE || json_tree_equal(root, again));
+    buf_deinit(&out);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct json_tree_options commented = plain;
+    struct bytes text = {data, size};
+    const struct json_node *root;
+    struct arena arena;
+
+    arena_init(&arena, BYTES_MAX);
+    check_with_jansson(text_without_mark(text), json_tree_parse(&arena, text, &plain, &root));
+    commented.allows_comments = commented.borrows_text = true;
+    if (json_tree_parse(&arena, text, &commented, &root) == OK) {
+        print_and_read(&arena, root, (struct json_tree_style){.indents = true});
+        print_and_read(&arena, root,
+                       (struct json_tree_style){JSON_NUMBERS_JAVA_DECIMAL, true, false});
+        print_and_read(&arena, root, (struct json_tree_style){.numbers = JSON_NUMBERS_JAVA_DOUBLE});
+    }
+    arena_deinit(&arena);
+    return 0;
+}
