@@ -21,7 +21,12 @@
 #include "broker/peers/peers.h"
 #include "broker/replica/replica_progress.h"
 
-enum { VOTERS = 3, FIRST_PRIORITY = 1, SILENT_MS = 3000 };
+enum {
+    VOTERS = 3,
+    FIRST_PRIORITY = 1,
+    SILENT_MS = 3000,
+    RENEWED_MAX = REPLICA_COUNT_MAX - NODE_COUNT_MAX, /* replicas replaced in one change */
+};
 
 struct wanted {
     struct replica_member at[REPLICA_COUNT_MAX];
@@ -29,6 +34,7 @@ struct wanted {
     int count;
     int most; /* the maximum number of nodes */
     int renewed; /* members that replace a lost replica; the old one remains until the change completes */
+    bool is_partial; /* some replacements have to wait for the next change */
 };
 
 static int node_count_max(const struct core *c)
@@ -91,9 +97,9 @@ static void put(struct wanted *w, const struct replica_member *member)
 {
     for (int i = 0; i < w->count; i++) {
         if (replica_node(w->at[i].id) == replica_node(member->id)) {
-            if (w->at[i].id != member->id &&
-                w->renewed < REPLICA_COUNT_MAX -
-                                 NODE_COUNT_MAX) { /* otherwise it is replaced on a later request */
+            if (w->at[i].id != member->id && w->renewed == RENEWED_MAX) {
+                w->is_partial = true;
+            } else if (w->at[i].id != member->id) {
                 w->renewed++;
                 w->at[i].id = member->id;
                 w->at[i].voter = w->at[i].voter || member->voter;
@@ -272,6 +278,7 @@ static void update_members(struct core *c)
         return;
     }
     list_members(m, &w);
+    m->has_waiting_members = w.is_partial;
     if (has_list(c->node)) {
         choose_named(c, &w);
     } else {
@@ -376,6 +383,20 @@ bool members_leadership_transferred(struct core *c)
     struct metadata *m = c->index == 0 ? c->metadata : NULL;
 
     return m == NULL || replica_retire(&m->replica);
+}
+
+/* A node whose replacement waits may have registered already, and then sends no further join request. */
+void members_log_moved(struct core *core_0)
+{
+    struct replica_member now[REPLICA_COUNT_MAX];
+    bool settled = false;
+
+    if (core_0->metadata != NULL && core_0->metadata->has_waiting_members) {
+        (void)replica_members(&core_0->metadata->replica, now, &settled);
+    }
+    if (settled) {
+        update_members(core_0);
+    }
 }
 
 void members_peer_changed(struct core *c)

@@ -15,6 +15,9 @@
  * receives the log, because a change of controller discards pending requests. */
 void members_request_join(struct core *core_0, uint64_t id);
 
+/* The metadata log or its membership has changed. Starts the replacements that did not fit into the previous change. */
+void members_log_moved(struct core *core_0);
+
 /* A node has come up or gone down. */
 void members_peer_changed(struct core *c);
 

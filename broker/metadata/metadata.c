@@ -20,6 +20,7 @@
 #include "broker/core/request.h"
 #include "broker/image/features.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_level.h"
 #include "broker/metadata/metadata_members.h"
@@ -175,6 +176,7 @@ static void log_moved(void *context, enum err err)
         pending_done(m, replica_promised(&m->replica));
         metadata_follow(m);
         metadata_level_review(m);
+        members_log_moved(m->core);
     } else {
         pending_failed(m, err);
     }

@@ -33,7 +33,8 @@ struct metadata {
     struct core *core;
     struct metadata_join_request join_requests[METADATA_JOIN_REQUESTS_MAX];
     int join_request_count;
-    struct replica replica; /* the local replica of the metadata log */
+    bool has_waiting_members; /* a granted request did not fit into the current change */
+    struct replica replica;   /* the local replica of the metadata log */
     struct metadata_snapshots *snapshots;
     const struct image *durable; /* the newest image that may be published */
     const struct image *draft;

@@ -17,6 +17,7 @@
 
 enum {
     NODES = 3,
+    NODES_MAX = 7,
     SOURCE = 0,
     PORT = 9092,
     VALUES = 60,
@@ -41,8 +42,9 @@ struct place {
 struct world {
     struct scenario_run *run;
     struct sim_random *random;
-    struct node_voter voters[NODES];
-    struct place places[NODES];
+    int count;
+    struct node_voter voters[NODES_MAX];
+    struct place places[NODES_MAX];
     struct node_writer *writer;
     struct node_reader *reader;
     bool is_rebuilt;
@@ -58,7 +60,7 @@ static struct place *place_of(struct world *w, const struct sim_node *machine)
 
     while (w->places[i].machine != machine) {
         i++;
-        ASSERT(i < NODES);
+        ASSERT(i < w->count);
     }
     return &w->places[i];
 }
@@ -82,7 +84,7 @@ static bool start(struct world *w, struct sim_node *machine)
                                          .core_count = (int)sim_random_range(w->random, 1, 2),
                                          .memory_bytes = 64 << 20,
                                          .voters = w->voters,
-                                         .voter_count = NODES,
+                                         .voter_count = w->count,
                                          .clustered = true};
 
     SCENARIO_CHECK(node_new(&options, &p->node) == OK, "node_new: %s", err_crumb());
@@ -118,10 +120,11 @@ static void supervise(struct world *w, struct place *p)
 static void step(struct world *w)
 {
     sim_run_for(w->run->sim, STEP_US);
-    for (int i = 0; i < NODES; i++) {
+    for (int i = 0; i < w->count; i++) {
         supervise(w, &w->places[i]);
     }
-    SCENARIO_CHECK(node_writer_wrong(w->writer) == NULL, "%s", node_writer_wrong(w->writer));
+    SCENARIO_CHECK(w->writer == NULL || node_writer_wrong(w->writer) == NULL, "%s",
+                   node_writer_wrong(w->writer));
 }
 
 /* Stalls of the network and the disks end half-way: no progress is promised while they last. */
@@ -181,7 +184,7 @@ static void topic_created(struct metadata_change *change)
 /* Submits a topic creation on each node that considers itself the controller. */
 static void create_topics(struct world *w)
 {
-    for (int i = 0; i < NODES && w->topic_count < TOPICS_MAX; i++) {
+    for (int i = 0; i < w->count && w->topic_count < TOPICS_MAX; i++) {
         struct place *p = &w->places[i];
         struct core *zero = p->node == NULL ? NULL : node_core(p->node, 0);
 
@@ -250,7 +253,7 @@ static void rebuild(struct world *w)
 
 static bool is_whole(const struct world *w)
 {
-    for (int i = 0; i < NODES; i++) {
+    for (int i = 0; i < w->count; i++) {
         const struct node *n = w->places[i].node;
         struct replica_member members[REPLICA_COUNT_MAX];
         bool settled = false;
@@ -261,13 +264,17 @@ static bool is_whole(const struct world *w)
         }
         const struct core *zero = node_core(n, 0);
         int count = replica_members(&zero->metadata->replica, members, &settled);
-        if (count != NODES || !settled || !members[0].voter || !members[1].voter ||
-            !members[2].voter || !registration_is_active(zero) ||
+        int voters = 0;
+
+        for (int k = 0; k < count; k++) {
+            voters += members[k].voter;
+        }
+        if (count != w->count || voters != count || !settled || !registration_is_active(zero) ||
             image_version(zero->image) != image_version(node_core(w->places[0].node, 0)->image)) {
             return false;
         }
     }
-    return node_writer_acked(w->writer) > 0;
+    return w->writer == NULL || node_writer_acked(w->writer) > 0;
 }
 
 static bool all_is_read(const struct world *w)
@@ -284,7 +291,7 @@ static void check(struct world *w)
 
         SCENARIO_CHECK(w->fates[t] != (exists ? MUST_NOT_EXIST : MUST_EXIST), "topic %d: exists=%d",
                        t, exists);
-        for (int i = 1; i < NODES; i++) {
+        for (int i = 1; i < w->count; i++) {
             SCENARIO_CHECK(has_topic(&w->places[i], t) == exists, "node %d differs on topic %d", i,
                            t);
         }
@@ -311,11 +318,11 @@ static void set(struct config *c, const char *key, const char *value)
 
 static void set_up(struct world *w)
 {
-    for (int i = 0; i < NODES; i++) {
+    for (int i = 0; i < w->count; i++) {
         w->voters[i] = (struct node_voter){.node = i, .at.port = PORT};
         (void)snprintf(w->voters[i].at.host, sizeof(w->voters[i].at.host), "10.0.0.%d", i + 1);
     }
-    for (int i = 0; i < NODES; i++) {
+    for (int i = 0; i < w->count; i++) {
         struct place *p = &w->places[i];
         char text[ENV_HOST_BYTES + NAME_BYTES];
 
@@ -330,6 +337,19 @@ static void set_up(struct world *w)
             w->run->seed % 2 == 0 ? "500" : "1000000");
         up(w, p->machine);
     }
+}
+
+static void tear_down(struct world *w)
+{
+    for (int i = 0; i < w->count; i++) {
+        sim_node_kill(w->places[i].machine);
+        down(w, w->places[i].machine);
+        config_free(w->places[i].config);
+    }
+}
+
+static void start_writer(struct world *w)
+{
     w->writer = node_writer_new(sim_node_env(sim_node_add(w->run->sim, "10.0.1.1")),
                                 &(struct node_writer_options){.server = w->voters[0].at.host,
                                                               .port = PORT,
@@ -342,10 +362,11 @@ static void set_up(struct world *w)
 
 SCENARIO(a_rebuilt_quorum_replaces_the_old_majority, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 {
-    struct world w = {.run = run, .random = sim_random(run->sim)};
+    struct world w = {.run = run, .random = sim_random(run->sim), .count = NODES};
     struct sim_node *machines[NODES];
 
     set_up(&w);
+    start_writer(&w);
     wait_for(&w, is_whole, "no cluster");
     run_with_changes(&w, sim_random_below(w.random, TROUBLE_STEPS / 4));
     rebuild(&w);
@@ -368,9 +389,33 @@ SCENARIO(a_rebuilt_quorum_replaces_the_old_majority, SIM_WITH_NET_ERRORS | SIM_F
     nemesis_free(m);
     node_writer_free(w.writer);
     node_reader_free(w.reader);
-    for (int i = 0; i < NODES; i++) {
-        sim_node_kill(machines[i]);
-        down(&w, machines[i]);
-        config_free(w.places[i].config);
+    tear_down(&w);
+}
+
+/* More replicas are lost than one membership change may replace. */
+SCENARIO(all_other_voters_return_to_a_rebuilt_quorum_with_empty_disks, SIM_FEW_SEEDS)
+{
+    struct world w = {
+        .run = run, .random = sim_random(run->sim), .count = 5 + (int)(run->seed % 3)};
+
+    set_up(&w);
+    wait_for(&w, is_whole, "no cluster");
+    for (int i = 0; i < w.count; i++) {
+        struct sim_node *machine = w.places[i].machine;
+
+        sim_node_kill(machine);
+        down(&w, machine);
+        if (i != SOURCE) {
+            sim_disk_wipe(sim_node_disk(machine));
+        }
+        (void)sim_node_restart(machine);
     }
+    (void)rebuild_once(w.places[SOURCE].machine);
+    w.is_rebuilt = true;
+    for (int i = 0; i < w.count; i++) {
+        up(&w, w.places[i].machine);
+        sim_run_for(run->sim, sim_random_below(w.random, 4 * (uint64_t)STEP_US));
+    }
+    wait_for(&w, is_whole, "the nodes do not form one quorum again");
+    tear_down(&w);
 }
