@@ -284,7 +284,10 @@ static void take_run(struct bands_user *u, const struct bands_run *run, int64_t 
     const struct bands_stage *s = u->stage;
     int64_t count = (int64_t)sim_random_range(s->random, 1, (uint64_t)run->count);
     bool ascends = bands_ascend(u->reader);
+    /* A pass that was begun under a clock too far ahead to wait for is finished by that clock. */
+    int64_t pass_ms = bands_position(u->reader)->bands[run->priority].pass_ms;
 
+    now_ms = run->ascends && pass_ms - 1 - now_ms > SKEW_MS ? pass_ms - 1 : now_ms;
     u->stage->pass_runs += run->ascends;
     for (int64_t offset = run->offset; offset < run->offset + count; offset++) {
         int64_t early_ms = bands_stage_due_ms(s, offset) - now_ms;
