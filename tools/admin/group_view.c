@@ -13,6 +13,7 @@
 
 #include <fnmatch.h>
 #include <regex.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- what groups say of themselves ---- */
@@ -119,11 +120,13 @@ struct chosen {
     bool matched[CLI_ARGUMENTS_MAX]; /* by argument */
     bool exact[CLI_ARGUMENTS_MAX];   /* a group has this very name: it is meant alone */
     struct bytes one;                /* only this one; null: by arguments */
+    bool is_to_delete;
+    bool takes_no_globs;
 };
 
-static bool is_pattern(const struct cli *c, int argument)
+static bool is_pattern(const struct cli *c, const struct chosen *by, int argument)
 {
-    return c->embedding == NULL && cli_is_glob(c->arguments[argument]);
+    return c->embedding == NULL && !by->takes_no_globs && cli_is_glob(c->arguments[argument]);
 }
 
 static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
@@ -135,9 +138,9 @@ static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
     const char *name = yes ? "" : cli_cstr(c->arena, group);
 
     for (int i = 0; i < c->argument_count; i++) {
-        if (by->exact[i]
-                ? bytes_equal(c->arguments[i], group)
-                : is_pattern(c, i) && fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
+        if (by->exact[i] ? bytes_equal(c->arguments[i], group)
+                         : is_pattern(c, by, i) &&
+                               fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
             by->matched[i] = yes = true;
         }
     }
@@ -211,9 +214,14 @@ static int count_missing(struct cli *c, const struct chosen *by, const struct gr
         tell_missing(c, v, by->one, parts);
     }
     for (int i = 0; by->one.at == NULL && i < c->argument_count; i++) {
-        if (!by->matched[i] && !is_pattern(c, i)) {
+        if (!by->matched[i] && !is_pattern(c, by, i)) {
             missing++;
             tell_missing(c, v, c->arguments[i], parts);
+            if (by->takes_no_globs && c->embedding == NULL && cli_is_glob(c->arguments[i])) {
+                (void)fputs(
+                    "  so it is not used as a glob; -r REGEX selects among the available groups\n",
+                    cli_err(c));
+            }
         }
     }
     return missing;
@@ -339,6 +347,8 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
     if (told == NULL || v->groups == NULL) {
         return fail(ERR_NOMEM, "out of memory for %zu groups", room);
     }
+    by->takes_no_globs = by->is_to_delete && may_lack_groups(v);
+    memset(by->matched, 0, sizeof(by->matched));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         take_groups(c, v, by, m.brokers.at[i].node_id, &told[i]);
     }
@@ -449,6 +459,7 @@ static int load_view(const struct loading *l, struct group_view *out)
     enum err e = OK;
     int exit = chosen_init(c, l->one, &by);
 
+    by.is_to_delete = (l->parts & GROUP_VIEW_TO_DELETE) != 0;
     if (exit == CLI_OK) {
         do {
             e = look(l, &by, out);

@@ -74,6 +74,8 @@ enum group_view_part {
     GROUP_VIEW_OFFSETS = 4,
     GROUP_VIEW_TIMES = 8,  /* needs OFFSETS; reads the logs for the lag's age and exact size */
     GROUP_VIEW_QUIET = 16, /* names that are not there are counted only */
+    /* Globs are taken as names while some groups cannot be listed, because one of those may have that very name. */
+    GROUP_VIEW_TO_DELETE = 32,
 };
 
 enum { GROUPS_AT_ONCE = 2000 };

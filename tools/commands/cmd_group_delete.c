@@ -205,7 +205,10 @@ int command_group_delete(struct cli *c)
     int exit = check_selection(c);
 
     exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? group_view_load(c, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS, &v) : exit;
+    exit =
+        exit == CLI_OK
+            ? group_view_load(c, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TO_DELETE, &v)
+            : exit;
     if (exit != CLI_OK) {
         return exit;
     }

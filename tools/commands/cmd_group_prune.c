@@ -107,7 +107,9 @@ static int load(struct prune *p, int64_t older_ms)
     int exit = cli_connect(p->cli);
 
     exit = exit == CLI_OK
-               ? group_view_load(p->cli, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS, &p->view)
+               ? group_view_load(p->cli,
+                                 GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TO_DELETE,
+                                 &p->view)
                : exit;
     if (exit != CLI_OK) {
         return exit;
