@@ -4,7 +4,7 @@
  *          operator would send, which a controller of any version understands.
  * WHEN     Only after a broker has joined or come back, and until nothing is missing. An operator who shrinks these topics in order
  *          to remove a node is not overruled at once.
- * MIN ISR  min.insync.replicas of __transaction_state was limited to its replicas. It is raised after they have reached the factor.
+ * MIN ISR  A topic's own min.insync.replicas was limited to its replicas. It is raised after they have reached the factor.
  * FAILURE  What is missing is computed from the image again RETRY_US after each request, so the answers need no reading.
  */
 #include "broker/controller/internal_growth.h"

@@ -30,6 +30,7 @@ const struct internal_topic internal_topics[INTERNAL_TOPIC_COUNT] = {
      .replicas = CONFIG_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
      .segment_bytes = CONFIG_SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES,
      .min_isr = CONFIG_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR,
+     .raises_min_isr = true,
      .writers = WRITERS_NONE, /* one malformed record would keep many groups from loading */
      .allows_delete_records = true,
      .no_deletion = BYTES("__share_group_state cannot be deleted, because running share groups "

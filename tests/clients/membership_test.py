@@ -46,18 +46,20 @@ def the_settings_of_brokers_count_where_the_controller_is_separate(nodes):
 
 
 def internal_topics_grow_and_shrink_with_the_cluster(nodes):
-    nodes.start(1).wait()
+    nodes.start(1, "--set", "share.coordinator.state.topic.num.partitions=1").wait()
     with Client(nodes.at(1)) as client:
         client.create("t", 1)
         patiently(client.coordinator, "g")
         patiently(client.commit, "g", "t", {0: 7})
         client.call("find_coordinator", 4, key_type=1, coordinator_keys=["x"])
         until(lambda: "__transaction_state" in client.topics(), "no topic for transactions")
+        nodes.weir(1, "share", "create", "workers", "t", "--dlq", "none")
         for number in (2, 3):
             nodes.start(number, "--seed", nodes.at(1)).wait()
         for topic in ("__consumer_offsets", "__transaction_state"):
             until(lambda topic=topic: nodes.replicas(1, topic) == [[1, 2, 3]] * 3, f"{topic} does not grow")
-        until(lambda: client.settings(TOPIC, "__transaction_state")["min.insync.replicas"][0] == "2", "min.insync.replicas stays 1")
+        for topic in ("__transaction_state", "__share_group_state"):
+            until(lambda topic=topic: client.settings(TOPIC, topic)["min.insync.replicas"][0] == "2", f"min.insync.replicas of {topic} stays 1")
     for leaving, staying in ((1, [2, 3]), (2, [3])):
         decommission(nodes, leaving, 3, voters_before=lambda now, leaving=leaving: len(now) == 3 or leaving not in now)
         assert nodes.replicas(3, "__consumer_offsets") == [staying] * 3
