@@ -40,9 +40,34 @@ static bool is_shown_as_is(const struct metric_info *m, enum metrics_names names
            (m->offset != offsetof(struct core_stats, commit_us) || names == METRICS_NAMES_ALL);
 }
 
-static void write_counters(struct metrics_text *out, const struct core_stats *stats,
+/* While coordinators are loading, their gauges are lower bounds. */
+static bool is_incomplete(const struct metrics_tour *snapshot, const struct metric_info *m)
+{
+    switch (m->offset) {
+    case offsetof(struct core_stats, groups):
+    case offsetof(struct core_stats, group_members_classic):
+    case offsetof(struct core_stats, group_members_consumer):
+    case offsetof(struct core_stats, group_members_share):
+        return snapshot->loading > 0;
+    case offsetof(struct core_stats, txn_open):
+        return snapshot->transactions_loading > 0;
+    default:
+        return false;
+    }
+}
+
+/* A lower bound of 0 says nothing, and would look like a measurement. */
+static void series_if_known(struct metrics_text *out, uint64_t value, bool is_lower_bound)
+{
+    if (value > 0 || !is_lower_bound) {
+        series(out, value);
+    }
+}
+
+static void write_counters(struct metrics_text *out, const struct metrics_tour *snapshot,
                            enum metrics_names names)
 {
+    const struct core_stats *stats = &snapshot->summary.stats;
     const struct metric_info *m;
     char name[NAME_BYTES_MAX];
 
@@ -51,7 +76,7 @@ static void write_counters(struct metrics_text *out, const struct core_stats *st
             (void)snprintf(name, sizeof(name), "weir_%s%s", m->name,
                            m->kind == METRIC_COUNTER ? "_total" : "");
             metrics_text_family(out, name, m->text, m->kind);
-            series(out, metric_value(stats, m));
+            series_if_known(out, metric_value(stats, m), is_incomplete(snapshot, m));
         }
     }
     time_counter(out, "weir_commit_seconds_total",
@@ -234,15 +259,20 @@ static void write_coordinators(struct metrics_text *out, const struct core *zero
 
     gauge(out, "weir_group_coordinators_loading",
           "group coordinators that are still loading their groups", snapshot->loading);
-    gauge(out, "weir_txn_oldest_open_seconds", "age of the oldest open transaction, in seconds",
-          (uint64_t)((zero->wall_ms - began_ms) / MS_PER_SECOND));
+    gauge(out, "weir_txn_coordinators_loading",
+          "transaction coordinators that are still loading their transactions",
+          snapshot->transactions_loading);
+    metrics_text_family(out, "weir_txn_oldest_open_seconds",
+                        "age of the oldest open transaction, in seconds", METRIC_GAUGE);
+    series_if_known(out, (uint64_t)((zero->wall_ms - began_ms) / MS_PER_SECOND),
+                    snapshot->transactions_loading > 0);
 }
 
 void metrics_node_write(struct metrics_text *out, const struct core *zero,
                         const struct metrics_tour *snapshot, enum metrics_names names)
 {
     write_identity(out, zero->node);
-    write_counters(out, &snapshot->summary.stats, names);
+    write_counters(out, snapshot, names);
     write_requests(out, zero->node, &snapshot->summary.stats);
     write_resources(out, zero->node, &snapshot->summary);
     write_certificates(out, zero);

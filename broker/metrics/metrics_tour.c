@@ -168,6 +168,7 @@ static void find_oldest_transaction(const struct core *on, struct metrics_tour *
             t->oldest_transaction_ms =
                 MIN(t->oldest_transaction_ms, txns_oldest_open_ms(transaction_machine_txns(m)));
         }
+        t->transactions_loading += !machine_is_active(m) && !machine_is_elsewhere(m);
     }
 }
 

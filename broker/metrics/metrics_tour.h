@@ -76,6 +76,7 @@ struct metrics_tour {
     struct metrics_share *shares;
     struct metrics_replicas replicas;
     int64_t oldest_transaction_ms; /* when it began, since 1970; INT64_MAX: none is open */
+    size_t transactions_loading;   /* coordinators whose transactions are not known yet */
     size_t loading;                /* coordinators whose groups are not known yet */
     size_t left_out;               /* series for which there was no room */
     /* By topic of the image, by partition; NULL: no room. */

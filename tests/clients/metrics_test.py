@@ -124,6 +124,7 @@ def transactions_are_counted(node):
         good, bad, slow = (Producer(client, name, timeout_ms) for name, timeout_ms in (("good", 60000), ("bad", 60000), ("slow", 200)))
         for producer in (good, bad):
             producer.send("paid", 0, b"x")
+        until(lambda: numbers(node)[("weir_txn_coordinators_loading", "")] == 0, "all coordinators")
         assert told() == (2, 0, 0, 0), told()
         assert 0 <= numbers(node)[("weir_txn_oldest_open_seconds", "")] < WAIT_S
         repeat(good.end, True)

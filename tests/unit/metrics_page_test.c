@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "schema/create_topics.h"
 #include "schema/find_coordinator.h"
+#include "schema/init_producer_id.h"
 #include "schema/offset_commit.h"
 #include "tests/harness/test.h"
 #include "tests/sim/engine.h"
@@ -15,11 +16,21 @@ static void set(struct engine *e, struct bytes key, struct bytes value)
     CHECK_OK(config_set(e->config, key, value, CONFIG_FROM_SET));
 }
 
+static void start_node(struct engine *e)
+{
+    struct node_options options = {.data_dir = BYTES("/data"),
+                                   .core_count = CORES,
+                                   .memory_bytes = 64 << 20,
+                                   .env = sim_node_env(e->server),
+                                   .config = e->config};
+
+    CHECK_OK(node_new(&options, &e->node));
+    CHECK_OK(node_start(e->node));
+}
+
 static struct engine start(struct arena *arena)
 {
     struct engine e = {.sim = sim_new(1, NULL), .arena = arena};
-    struct node_options options = {
-        .data_dir = BYTES("/data"), .core_count = CORES, .memory_bytes = 64 << 20};
 
     log_level_set(LOG_ERROR);
     e.server = sim_node_add(e.sim, "10.0.0.1");
@@ -27,10 +38,8 @@ static struct engine start(struct arena *arena)
     CHECK_OK(config_new(&e.config));
     set(&e, BYTES("listeners"), BYTES("PLAINTEXT://10.0.0.1:9092"));
     set(&e, BYTES("offsets.topic.num.partitions"), BYTES("3"));
-    options.env = sim_node_env(e.server);
-    options.config = e.config;
-    CHECK_OK(node_new(&options, &e.node));
-    CHECK_OK(node_start(e.node));
+    set(&e, BYTES("transaction.state.log.num.partitions"), BYTES("3"));
+    start_node(&e);
     return e;
 }
 
@@ -158,6 +167,51 @@ TEST(a_page_shows_groups_and_partitions_wherever_they_live)
         CHECK(has(text, line));
     }
     metrics_page_free(a.page);
+    engine_stop(&e);
+}
+
+static void make_transactional_id(struct engine *e)
+{
+    struct find_coordinator_request find = {.key = BYTES("x"), .key_type = 1};
+    struct init_producer_id_request in;
+
+    init_producer_id_request_init(&in);
+    in.transactional_id = find.key;
+    in.transaction_timeout_ms = 1000;
+    call(e, API_FIND_COORDINATOR, 1, find_coordinator_request_bytes(e->arena, &find, 1));
+    call(e, API_INIT_PRODUCER_ID, 1, init_producer_id_request_bytes(e->arena, &in, 1));
+}
+
+TEST(a_page_has_no_zeros_for_coordinators_that_are_loading)
+{
+    struct engine e = start_with_groups(arena);
+    int with_groups = 0, with_transactions = 0;
+
+    make_transactional_id(&e);
+    CHECK_OK(node_stop(e.node));
+    node_free(e.node);
+    start_node(&e);
+    for (int pages = 0, is_loaded = false; !is_loaded; pages++) {
+        struct ask a;
+
+        CHECK(pages < 10000 && begin(&e, &a));
+        for (int i = 0; i < 1000 && !a.done; i++) {
+            engine_run(&e, STEP_US);
+        }
+        struct bytes text = metrics_page_text(a.page);
+        bool loads_groups = !has(text, "weir_group_coordinators_loading 0");
+        bool loads_transactions = !has(text, "weir_txn_coordinators_loading 0");
+
+        CHECK(!loads_groups || !has(text, "weir_groups 0"));
+        CHECK_EQ(has(text, "weir_group_members_classic 0"), !loads_groups);
+        CHECK_EQ(has(text, "weir_txn_open 0"), !loads_transactions);
+        CHECK_EQ(has(text, "weir_txn_oldest_open_seconds 0"), !loads_transactions);
+        with_groups += loads_groups;
+        with_transactions += loads_transactions;
+        is_loaded = has(text, "weir_groups 2") && !loads_groups && !loads_transactions;
+        metrics_page_free(a.page);
+    }
+    CHECK(with_groups > 0 && with_transactions > 0);
     engine_stop(&e);
 }
 
