@@ -172,6 +172,17 @@ def profiles_work_in_any_directory(node):
     for profile in "file", "set":
         weir(None, "profile", "set", profile, "--tls", env=env, folder="/")  # loads the certificates
 
+    def trust_store():
+        return [row["value"] for row in rows(None, "profile", "show", "file", env=env, folder="/") if row["name"] == "ssl.truststore.location"]
+    (folder / "plain").write_text(f"bootstrap.servers={node.at}\nsecurity.protocol=SSL\n", encoding="utf-8")
+    (folder / "absolute").write_text(f"bootstrap.servers={node.at}\nssl.ca.location=/absent\n", encoding="utf-8")
+    assert trust_store() == [str(folder.resolve() / name)]
+    weir(None, "profile", "set", "file", "--command-config", "plain", env=env, folder=folder)
+    assert trust_store() == [], "a path of the previous file remains"
+    weir(None, "profile", "set", "file", "--ca-file", authority.certificate, env=env)
+    weir(None, "profile", "set", "file", "--command-config", "absolute", env=env, folder=folder)
+    assert trust_store() == [str(authority.certificate)]
+
 
 tests = Tests()
 with Node("offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1") as broker:

@@ -117,6 +117,11 @@ bool client_setting_is_path(struct bytes name)
     return is_among(client_setting_name(name), names, COUNT_OF(names));
 }
 
+bool client_setting_is_relative_path(const struct client_setting *s)
+{
+    return client_setting_is_path(s->name) && s->value.len > 0 && s->value.at[0] != '/';
+}
+
 bool client_setting_may_be_shown(struct bytes name, struct bytes value)
 {
     static const char *const sasl_names[] = {"sasl.mechanism",

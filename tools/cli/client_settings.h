@@ -22,6 +22,7 @@ bool client_setting_is_known(struct bytes name);
 bool client_setting_is_secret(struct bytes name);
 /* Whether the value names a file or a directory. */
 bool client_setting_is_path(struct bytes name);
+bool client_setting_is_relative_path(const struct client_setting *s);
 /* Whether the value is certainly no secret. False for unknown names, because a misspelled one may hold a password. */
 bool client_setting_may_be_shown(struct bytes name, struct bytes value);
 

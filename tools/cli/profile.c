@@ -108,7 +108,8 @@ static int add_default(struct cli *c, enum cli_option option, struct bytes value
 
 static int apply_setting(struct cli *c, const struct profile_line *l)
 {
-    if (bytes_equal(l->key, PROFILE_COMMAND_CONFIG)) {
+    if (bytes_equal(l->key, PROFILE_COMMAND_CONFIG) ||
+        bytes_equal(l->key, PROFILE_COMMAND_DIRECTORY)) {
         return CLI_OK;
     }
     if (!client_setting_is_known(l->key)) {
@@ -119,10 +120,29 @@ static int apply_setting(struct cli *c, const struct profile_line *l)
     return e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
 }
 
-int profile_read(struct cli *c, const struct profile_file *f, struct bytes name)
+int profile_read_properties(struct cli *c, const struct profile_file *f, struct bytes name)
 {
     struct bytes file = profile_file_get(f, name, PROFILE_COMMAND_CONFIG);
+    struct bytes directory = profile_file_get(f, name, PROFILE_COMMAND_DIRECTORY);
+    const struct client_setting *before = c->settings;
     int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
+
+    for (const struct client_setting *s = c->settings; s != before && exit == CLI_OK; s = s->next) {
+        if (directory.len > 0 && client_setting_is_relative_path(s) &&
+            client_setting_is_in_force(c, s)) {
+            enum err e = client_settings_add(
+                c, s->name,
+                arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(s->value)));
+
+            exit = e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
+        }
+    }
+    return exit;
+}
+
+int profile_read(struct cli *c, const struct profile_file *f, struct bytes name)
+{
+    int exit = profile_read_properties(c, f, name);
 
     for (const struct profile_line *l = f->first; exit == CLI_OK && l != NULL; l = l->next) {
         exit = l->key.len > 0 && bytes_equal(l->profile, name) ? apply_setting(c, l) : CLI_OK;

@@ -18,7 +18,9 @@
 #define PROFILE_BOOTSTRAP BYTES("bootstrap.servers")
 #define PROFILE_COMMAND_CONFIG \
     BYTES("command.config") /* a properties file; the profile's own keys win */
-#define PROFILE_TIMEOUT BYTES("request.timeout.ms")
+/* The directory that relative paths in that file start from. Without it, they start from the working directory. */
+#define PROFILE_COMMAND_DIRECTORY BYTES("command.config.directory")
+#define PROFILE_TIMEOUT           BYTES("request.timeout.ms")
 
 /* A missing file is an empty one. */
 int profiles_load(struct cli *c, struct profile_file *out);
@@ -26,6 +28,8 @@ int profiles_load(struct cli *c, struct profile_file *out);
 int profiles_save(struct cli *c, const struct profile_file *f);
 /* CLI_NOT_FOUND if the file has no such profile. */
 int profiles_require(struct cli *c, const struct profile_file *f, struct bytes name);
+/* Adds the settings of the profile's properties file, if it has one, to c->settings. */
+int profile_read_properties(struct cli *c, const struct profile_file *f, struct bytes name);
 /* Adds the profile's settings to c->settings. An unknown setting is refused. */
 int profile_read(struct cli *c, const struct profile_file *f, struct bytes name);
 /* Fills c->settings from the profile and the properties file of this command, and adds the options that they imply. */

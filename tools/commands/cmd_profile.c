@@ -79,27 +79,24 @@ static struct bytes absolute(struct cli *c, struct bytes path)
                : path;
 }
 
-/* The properties file is read at each use, from any directory. So the profile overrides its relative paths with absolute ones, and
- * drops the overrides of the paths that need none. */
-static int take_paths_of_properties(struct cli *c, struct profile_file *f)
+/* The properties file is read at each use, from any directory. So if it has relative paths, the profile stores where they start. */
+static int take_directory(struct cli *c, struct profile_file *f, struct bytes file)
 {
-    struct bytes file = cli_value(c, CLI_OPT_COMMAND_CONFIG);
+    char folder[PATH_MAX];
+    struct bytes directory = BYTES_NULL;
     int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
 
     for (const struct client_setting *s = c->settings; s != NULL && exit == CLI_OK; s = s->next) {
-        if (!client_setting_is_path(s->name) || !client_setting_is_in_force(c, s)) {
-            continue;
-        }
-        struct bytes path = absolute(c, s->value);
-        bool is_relative = path.len != s->value.len;
-        exit = store(c, f, s->name, is_relative ? path : BYTES_NULL);
-        if (is_relative) {
-            (void)fprintf(stderr, "%.*s is a relative path, so the profile uses %.*s\n",
-                          BYTES_ARG(s->name), BYTES_ARG(cli_plain(c->arena, path)));
+        if (client_setting_is_relative_path(s) && getcwd(folder, sizeof(folder)) != NULL) {
+            directory = arena_copy(c->arena, bytes_of(folder));
         }
     }
     c->settings = NULL;
-    return exit;
+    if (directory.at != NULL) {
+        (void)fprintf(stderr, "the profile resolves the file's relative paths from %.*s\n",
+                      BYTES_ARG(cli_plain(c->arena, directory)));
+    }
+    return exit == CLI_OK ? store(c, f, PROFILE_COMMAND_DIRECTORY, directory) : exit;
 }
 
 /* Stores the file options as absolute paths. */
@@ -112,13 +109,19 @@ static int take_files(struct cli *c, struct profile_file *f)
                  {CLI_OPT_CA_FILE, "ssl.truststore.location"},
                  {CLI_OPT_CERT_FILE, "ssl.keystore.location"},
                  {CLI_OPT_KEY_FILE, "ssl.key.location"}};
-    int exit = take_paths_of_properties(c, f);
+    struct bytes properties = cli_value(c, CLI_OPT_COMMAND_CONFIG);
+    int exit = properties.at != NULL ? take_directory(c, f, properties) : CLI_OK;
 
     for (size_t i = 0; i < COUNT_OF(files) && exit == CLI_OK; i++) {
         struct bytes path = absolute(c, cli_value(c, files[i].option));
         exit = path.at == NULL ? CLI_OK : store(c, f, bytes_of(files[i].key), path);
     }
     return exit;
+}
+
+static bool names_properties(struct bytes key)
+{
+    return bytes_equal(key, PROFILE_COMMAND_CONFIG) || bytes_equal(key, PROFILE_COMMAND_DIRECTORY);
 }
 
 /* Applies --set KEY=VALUE, --ask KEY and --unset KEY. */
@@ -147,7 +150,10 @@ static int take_keys(struct cli *c, struct profile_file *f)
                 BYTES_ARG(key), BYTES_ARG(key));
         }
         exit = option == CLI_OPT_ASK ? password_read(c, cli_cstr(c->arena, key), &value) : CLI_OK;
-        if (client_setting_is_path(key) || bytes_equal(key, PROFILE_COMMAND_CONFIG)) {
+        if (exit == CLI_OK && bytes_equal(key, PROFILE_COMMAND_CONFIG)) {
+            exit = take_directory(c, f, value);
+        }
+        if (client_setting_is_path(key) || names_properties(key)) {
             value = absolute(c, value);
         }
         exit = exit == CLI_OK ? store(c, f, key, value) : exit;
@@ -363,8 +369,8 @@ int command_profile_list(struct cli *c)
 static void add_setting(struct cli_table *t, struct bytes name, struct bytes value,
                         struct bytes source)
 {
-    bool is_shown = value.len == 0 || bytes_equal(name, PROFILE_COMMAND_CONFIG) ||
-                    client_setting_may_be_shown(name, value);
+    bool is_shown =
+        value.len == 0 || names_properties(name) || client_setting_may_be_shown(name, value);
 
     cli_cell(t, name);
     cli_cell(t, is_shown ? value : BYTES("(hidden)"));
@@ -389,7 +395,7 @@ static int print_profile(struct cli *c, const struct profile_file *f, struct byt
                                                 {"SOURCE", "source", CLI_TEXT}};
     struct bytes file = profile_file_get(f, name, PROFILE_COMMAND_CONFIG);
     struct bytes source = arena_format(c->arena, "profile %.*s", BYTES_ARG(name));
-    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
+    int exit = profile_read_properties(c, f, name);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
