@@ -16,7 +16,7 @@ struct counting {
 static void count_exactly(struct counting *c, const struct band_detail *d, int64_t from, int64_t to)
 {
     const struct band_position *at = &c->reader->position.bands[c->band];
-    bool delays = c->reader->position.order == BANDS_PRIORITY;
+    bool delays = c->reader->position.order != BANDS_PLAIN;
 
     for (int64_t offset = from; offset < to; offset++) {
         struct band_key key = band_key_at(d, offset);
@@ -63,6 +63,20 @@ static void count_skipped(struct counting *c, const struct band_table *t)
     }
 }
 
+/* A reader in offset order yields delayed records at once, but its group delivers them only when they are due. */
+static int timed_in(const struct counting *c, const struct band_summary *s)
+{
+    int sum = 0;
+
+    if (c->reader->position.order != BANDS_IN_ORDER) {
+        return band_timed(c->reader, c->band, s);
+    }
+    for (int i = 0; i < BAND_COUNT; i++) {
+        sum += s->timed[i];
+    }
+    return sum;
+}
+
 static void count_fresh(struct counting *c, const struct band_table *t)
 {
     int64_t offset = MAX(c->reader->position.bands[c->band].offset, c->floor);
@@ -71,8 +85,7 @@ static void count_fresh(struct counting *c, const struct band_table *t)
         const struct band_block *b = band_table_at(t, i);
         const struct band_summary *s = &b->summary;
         int64_t from = MAX(s->first, offset), to = MIN(s->end, c->end), size = s->end - s->first;
-        int64_t records = band_records(c->reader, c->band, s),
-                timed = band_timed(c->reader, c->band, s);
+        int64_t records = band_records(c->reader, c->band, s), timed = timed_in(c, s);
 
         if (from >= to || records == 0) {
             continue;

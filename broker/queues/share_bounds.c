@@ -101,7 +101,9 @@ enum share_limit share_limit_reached(struct share_partition *sp)
         return SHARE_LIMIT_NONE;
     }
     const struct share_spans *s = &sp->state;
-    bool has_fresh = bands_backlog(sp->bands, share_partition_end(sp)).ready > 0;
+    struct bands_backlog backlog = bands_backlog(sp->bands, share_partition_end(sp));
+    bool takes_delayed = bands_position(sp->bands)->order == BANDS_IN_ORDER;
+    bool has_fresh = backlog.ready > 0 || (takes_delayed && backlog.scheduled > 0);
     bool has_new = has_fresh || share_schedule_count(sp).ready > 0;
     bool is_starved = s->keys.starved.root != NULL;
     enum bands_index_state index = MAX(bands_index_state(sp->bands), share_schedule_state(sp));

@@ -427,6 +427,26 @@ TEST(share_schedules_merge_the_pages_that_short_delays_leave_almost_empty)
 
 /* ---- changes of the topic's settings ---- */
 
+TEST(share_key_order_counts_delayed_jobs_as_scheduled_before_a_fetch_reaches_them)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, PAIRS("weir.queue", "true"), PAIRS("weir.share.order", "key"));
+    stage_produce(&t, (struct stage_batch){.key = "first"});
+    stage_settle(&t, stage_fetch(&t, "a", 1, 5000), SHARE_ACK_ACCEPT);
+    stage_produce(&t, (struct stage_batch){.count = 2, .key = "now"});
+    stage_produce(&t, (struct stage_batch){
+                          .count = 5, .key = "later", .headers = PAIRS("weir-delay-ms", "60000")});
+    stage_run_ms(&t, 3000);
+    CHECK_EQ(stage_describe(&t).depth.ready, 2);
+    CHECK_EQ(stage_describe(&t).depth.scheduled, 5);
+    CHECK_EQ(stage_describe(&t).lag, 2);
+    stage_run_ms(&t, 60000);
+    CHECK_EQ(stage_describe(&t).depth.scheduled, 0);
+    CHECK_EQ(stage_describe(&t).lag, 7);
+    trio_free(&t);
+}
+
 TEST(share_delay_headers_do_not_count_on_a_topic_that_is_no_queue)
 {
     struct trio t = {.count = 1, .arena = arena};
