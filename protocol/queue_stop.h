@@ -22,6 +22,9 @@ enum queue_stop {
 };
 enum { QUEUE_STOP_COUNT = QUEUE_STOP_INDEX_FAILED + 1 };
 
+/* Sent with the names of the stops in DescribeLogDirs, for a queue that runs but loses dead letters. */
+#define QUEUE_WARNING_COMPACTED "dead_letters_compacted"
+
 struct queue_stop_info {
     const char *name;   /* "not_authorized" */
     const char *what;   /* a clause that says what is wrong */

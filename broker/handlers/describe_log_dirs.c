@@ -65,7 +65,11 @@ static struct string_array names_of_stops(struct arena *arena, uint32_t stops)
     struct string_array names = string_array_new(arena, __builtin_popcount(stops));
 
     for (int32_t i = 0; i < names.len; i++, stops &= stops - 1) {
-        names.at[i] = bytes_of(queue_stop_info((enum queue_stop)__builtin_ctz(stops))->name);
+        int bit = __builtin_ctz(stops);
+
+        names.at[i] =
+            bytes_of(bit == SHARE_COMPACTED_BIT ? QUEUE_WARNING_COMPACTED
+                                                : queue_stop_info((enum queue_stop)bit)->name);
     }
     return names;
 }

@@ -136,6 +136,7 @@ uint32_t share_stops_of(const struct partition *p)
         share_for_each_group(l, sp)
         {
             stops |= 1U << share_stop_of(sp);
+            stops |= (uint32_t)dead_letters_are_compacted(sp) << SHARE_COMPACTED_BIT;
         }
     }
     return stops & ~(1U << QUEUE_RUNNING);

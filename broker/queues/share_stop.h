@@ -16,5 +16,6 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
 
 /* Has this leader waited unusually long to load or to save the state of its groups? `p` may be NULL. */
 bool share_state_is_unavailable(const struct partition *p);
-/* The stop reasons of all groups of the partition, as a bit mask of 1 << reason. */
+enum { SHARE_COMPACTED_BIT = QUEUE_STOP_COUNT }; /* a group's dead-letter topic is compacted */
+/* The stop reasons of all groups of the partition, as a bit mask of 1 << reason and 1 << SHARE_COMPACTED_BIT. */
 uint32_t share_stops_of(const struct partition *p);

@@ -9,12 +9,14 @@ import tempfile
 import time
 
 from cli import (
+    CHECK,
     INTERRUPTED,
     NOT_FOUND,
     PARTLY,
     REFUSED,
     USAGE,
     Running,
+    attempt,
     command,
     rows,
     weir,
@@ -239,7 +241,11 @@ def a_compacted_dead_letter_topic_is_reported(at, _):
         work(at, "lossy", "-n", "1", script="exit 65")
         until(lambda: status(at, "lossy", "lag") == 0, f"dead letter {count}")
     until(lambda: len(rows(at, "dlq", "show", "lossy")) < 3, "compaction")
+    assert remedy in weir(at, "dlq", "list", "lossy")[1]
+    assert "compacted dead-letter topic: 1 partition (lossy[0])" in weir(at, "cluster", "health", expect=CHECK)[0]
     assert "have no record" in weir(at, "dlq", "redrive", "lossy", expect=PARTLY)[1]
+    weir(at, *remedy.split()[1:])
+    until(lambda: "compacted" not in attempt(at, "cluster", "health").stdout, "the remedy")
 
 
 def group_commands_know_share_groups(at, folder):

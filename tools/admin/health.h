@@ -7,7 +7,7 @@
  *     disk        a disk is almost full
  *     voter       a voter of the metadata quorum does not replicate
  *     storage     replicas on a node are corrupt, or cannot be written
- *     queue       share groups are stopped; the finding begins with the reason (protocol/queue_stop.h)
+ *     queue       share groups are stopped or lose dead letters; the finding begins with the reason (protocol/queue_stop.h)
  *     tls         a node has rejected new TLS files, or has an expired revocation list (tls_health.h)
  *     leader      partitions have no leader
  *     min_isr     partitions refuse acks=all

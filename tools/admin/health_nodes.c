@@ -166,9 +166,9 @@ static bool has_name(struct string_array names, const char *name)
     return false;
 }
 
-static void report_queue_stop(struct findings *f, int32_t node,
-                              const struct describe_log_dirs_response_result *dir,
-                              const struct queue_stop_info *stop)
+/* Reports the partitions whose queues have the stop or the warning `name`. */
+static void report_queues(struct findings *f, const struct describe_log_dirs_response_result *dir,
+                          const char *name, struct bytes what, const char *advice)
 {
     struct arena *arena = f->cli->arena;
     struct health_problem found = {0};
@@ -177,18 +177,35 @@ static void report_queue_stop(struct findings *f, int32_t node,
         const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
 
         for (int32_t k = 0; k < t->partitions.len; k++) {
-            if (has_name(t->partitions.at[k].weir_queue_stops, stop->name)) {
+            if (has_name(t->partitions.at[k].weir_queue_stops, name)) {
                 health_problem_add(arena, &found, t->name, t->partitions.at[k].partition_index);
             }
         }
     }
     health_problem_report(
-        f, &found,
-        (struct finding){.check = "queue",
-                         .what =
-                             arena_format(arena, "%s: queues on node %d are stopped, because %s",
-                                          stop->name, node, stop->what),
-                         .advice = bytes_of(stop->advice)});
+        f, &found, (struct finding){.check = "queue", .what = what, .advice = bytes_of(advice)});
+}
+
+static void check_queues(struct findings *f, int32_t node,
+                         const struct describe_log_dirs_response_result *dir)
+{
+    struct arena *arena = f->cli->arena;
+
+    for (int i = QUEUE_RUNNING + 1; i < QUEUE_STOP_COUNT; i++) {
+        const struct queue_stop_info *stop = queue_stop_info((enum queue_stop)i);
+
+        report_queues(f, dir, stop->name,
+                      arena_format(arena, "%s: queues on node %d are stopped, because %s",
+                                   stop->name, node, stop->what),
+                      stop->advice);
+    }
+    report_queues(
+        f, dir, QUEUE_WARNING_COMPACTED,
+        arena_format(arena,
+                     QUEUE_WARNING_COMPACTED
+                     ": queues on node %d lose dead letters in a compacted dead-letter topic",
+                     node),
+        "set cleanup.policy=delete on the dead-letter topic that 'weir share status' names");
 }
 
 /* Also detects a node that has not joined its cluster: it responds to ApiVersions, but to no other request. */
@@ -222,9 +239,7 @@ static void check_storage(struct findings *f, const struct cluster_nodes *all,
         for (size_t k = 0; k < COUNT_OF(faults); k++) {
             report_fault(f, all, n->id, &rs.results.at[i], &faults[k]);
         }
-        for (int stop = QUEUE_RUNNING + 1; stop < QUEUE_STOP_COUNT; stop++) {
-            report_queue_stop(f, n->id, &rs.results.at[i], queue_stop_info((enum queue_stop)stop));
-        }
+        check_queues(f, n->id, &rs.results.at[i]);
     }
 }
 
