@@ -162,7 +162,11 @@ void sasl_scram_step(struct sasl_session *s)
         return;
     }
     enum err e = scram_server_final(&s->scram, s->token, &reply);
-    if (s->decoy_cause != NULL && e != ERR_NOMEM) {
+    bool is_refused = e == ERR_USAGE || (s->decoy_cause != NULL && e != ERR_NOMEM);
+
+    if (is_refused && s->began_behind) {
+        sasl_session_reject(s, BYTES_NULL, "this node may not have the current credentials yet");
+    } else if (is_refused && s->decoy_cause != NULL) {
         sasl_session_reject(s, BYTES_NULL, s->decoy_cause);
     } else if (e != OK) {
         sasl_session_fail(s, e);

@@ -147,6 +147,7 @@ def a_node_that_is_behind_does_not_refuse_users():
             until(lambda n=starts: third.logged().count("ready in") == n, "the node listens")
             assert login_at(third, user, "secret") == login_at(third, "token", "hmac", ",tokenauth=true") == "closed"
             assert Api(port, basic(user, "secret")).raw("GET", "/api/v1/session")[0] == 503
+            until(lambda u=user: f'may not have the current credentials yet" user="{u}"' in third.logged(), "the cause in the log")
             if user == "bob":
                 assert all(login_at(third, "eve", "guess") == "closed" for _ in range(FAILURE_BURST))
                 assert Api(port, basic("eve", "guess")).raw("GET", "/api/v1/session")[0] == 429
