@@ -40,6 +40,8 @@ def a_change_over_http_has_an_owner_whose_denial_is_audited():
         [queue] = admin.get("/queues", group="mailers")
         assert (queue["owner"], queue["stopped"], queue["dead_letters_pending"]) == ("User:ann", "not_authorized", 1), queue
         audited(admin, event="denied", principal="User:ann", api="DeadLetter", client_id="mailers", operation="Read", resource="mail")
+        again = [admin.page("POST", "/queues", group="mailers", topic="mail", attempts=4)["messages"] for _ in range(2)]
+        assert "now the owner of mailers (before: User:ann)" in str(again[0]) and again[1] == [], again
         assert not any("owner" in setting["name"] for setting in admin.get("/settings", group="mailers"))
 
 

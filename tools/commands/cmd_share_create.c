@@ -318,13 +318,14 @@ static struct bytes owner_in(const struct describe_share_group_offsets_response_
     return BYTES_NULL;
 }
 
-/* Returns this client's principal, or null if only the broker can derive it, as with certificates and tokens. */
+/* Returns this client's principal, or null if only the broker can derive it, as with certificates, tokens and the HTTP API. */
 static struct bytes own_principal(struct cli *c)
 {
     const struct sasl_credentials *sasl = c->security.sasl;
 
     if (sasl == NULL) {
-        return c->security.tls == NULL ? BYTES("User:ANONYMOUS") : BYTES_NULL;
+        return c->security.tls == NULL && c->embedding == NULL ? BYTES("User:ANONYMOUS")
+                                                               : BYTES_NULL;
     }
     return sasl->username.len == 0 || sasl->delegation_token
                ? BYTES_NULL
@@ -336,11 +337,12 @@ static void report_new_owner(struct create *k)
 {
     struct cli *c = k->cli;
     struct describe_share_group_offsets_response_topics now;
-    bool is_news = k->owner.len > 0 ? !bytes_equal(k->owner, own_principal(c))
-                                    : share_group_describe(c, k->group.name, 0, &now) == OK &&
-                                          owner_in(&now).len > 0;
+    struct bytes owner = k->owner.len > 0 ? own_principal(c) : BYTES_NULL;
 
-    if (is_news) {
+    if (owner.len == 0 && share_group_describe(c, k->group.name, 0, &now) == OK) {
+        owner = owner_in(&now);
+    }
+    if (owner.len > 0 && !bytes_equal(owner, k->owner)) {
         (void)cli_fail(c, CLI_OK,
                        "warning: you are now the owner of %.*s (before: %.*s), so its dead letters "
                        "and expiry use your rights\n"
