@@ -231,6 +231,9 @@ def a_dead_letter_is_inspected_and_redriven(page, cluster):
     page.fill(limit="1" + ENTER)
     page.confirm("Discard", "1 record discarded.")
     page.sees("1 pending")
+    page.click("Delete group")
+    page.sees("only the share group", "weir share delete", within="dialog")
+    page.click("Cancel")
     page.is_quiet()
 
 

@@ -62,14 +62,18 @@ export function groupScreen(group, tab) {
 
 /** `section` is where to go after the group has been deleted. */
 export function groupActions(group, section) {
+  const isQueue = section === "queues";
   const openDelete = () => confirmByName({
     kind: "group",
     name: group,
-    consequence: "Its offsets are deleted. The records stay in their topics.",
+    consequence: isQueue
+      ? h("span", "This deletes only the share group, which records the jobs that are finished. The topic with the jobs, the dead letters and the ",
+        "settings stay; ", code("weir share delete"), " deletes the whole queue.")
+      : "Its offsets are deleted. The records stay in their topics.",
     submit: () => remove(["groups", group]).then(() => navigate([section])),
   });
   return [
-    action("Delete", [["Delete", "group", group]], openDelete),
+    action(isQueue ? "Delete group" : "Delete", [["Delete", "group", group]], openDelete),
     action("Reset offsets", [["Read", "group", group]], () => openReset(group), { symbol: "undo" })];
 }
 
