@@ -30,6 +30,7 @@ enum {
     SESSION_BEGIN = 0,       /* epochs of KIP-227 */
     SESSION_NONE = -1,
     READ_COMMITTED = 1,
+    LAG_PROBE_BYTES_MAX = 64 << 10, /* of one partition */
 };
 
 struct target {
@@ -295,14 +296,16 @@ static void write_aborted(struct request *rq, const struct fetch_part *part,
     }
 }
 
-/* Lag probes and the console's reads, which have no connection, are not consumer traffic. */
+/* The console's reads, which have no connection, are not consumer traffic. Nor are small lag probes; any client can set that tag. */
 static void attach(const struct fetching *f, const struct fetch_part *part)
 {
     struct request *rq = f->fetch.rq;
 
     for (int i = 0; part->data != NULL && i < part->data->read.range_count; i++) {
         request_attach(rq, part->data->read.ranges[i].at);
-        part->data->is_sent = !f->in->weir_lag_probe && rq->close_watches != NULL;
+        bool is_probe = f->in->weir_lag_probe && part->data->read.bytes <= LAG_PROBE_BYTES_MAX;
+
+        part->data->is_sent = !is_probe && rq->close_watches != NULL;
     }
 }
 
