@@ -21,6 +21,9 @@ struct api_call {
     int16_t api, version;
     struct bytes request; /* without a header */
     int64_t timeout_ms;
+    /* The command must store its progress before it ends. So after a disconnect, a timeout or a long throttle, its calls are still
+     * served for a short time, except a Produce or Fetch that is over a quota. It must end soon after must_stop is set. */
+    bool may_finish;
 };
 
 struct api_exchange {
@@ -34,7 +37,8 @@ struct api_exchange {
     /* B. Sends one Kafka request. *response has no header, and is valid until the next call.
      * ERR_CLOSED: no response. ERR_LIMIT: over a quota, or too busy. ERR_UNSUPPORTED, ERR_NOMEM. */
     enum err (*call)(struct api_exchange *x, const struct api_call *call, struct bytes *response);
-    bool is_over;         /* set by call() on disconnect, timeout or node shutdown */
+    bool is_over;   /* set by call() on disconnect, timeout or node shutdown */
+    bool must_stop; /* set by call() with is_over, and in place of it for a call with may_finish */
     uint32_t throttle_ms; /* set by call() when a quota rejects the request */
 
     enum http_status status;

@@ -59,11 +59,30 @@ static struct api_throttle *throttle_of(const struct api_job *job)
     return first;
 }
 
+/* The time that the current call may take; 0 if it must not be served. */
+static uint64_t time_left_us(const struct api_job *job)
+{
+    uint64_t now_us = job->jobs->core->now_us;
+    uint64_t until_us = job->until_us + (job->current.may_finish ? API_FINISH_US : 0);
+    bool is_unwanted = job->jobs->is_stopped || (job->is_cancelled && !job->current.may_finish);
+
+    return is_unwanted || now_us >= until_us ? 0 : until_us - now_us;
+}
+
+static bool obeys_throttle(const struct api_job *job)
+{
+    const struct api_call *call = &job->current;
+
+    return job->kind == API_JOB_REQUEST &&
+           (!call->may_finish || call->api == API_PRODUCE || call->api == API_FETCH);
+}
+
 static void reply(struct api_job *job, enum err e)
 {
     job->is_calling = false;
     job->result = e;
-    job->is_last = job->is_cancelled || job->jobs->core->now_us >= job->until_us;
+    job->is_last = time_left_us(job) == 0;
+    job->is_late = job->is_cancelled || job->jobs->core->now_us >= job->until_us;
     post(job, &job->reply, job->poller);
 }
 
@@ -108,18 +127,17 @@ static void request_arrived(struct core *zero, struct core_job *request_message)
                                 .request = job->current.request,
                                 .local = job->local,
                                 .login = job->kind == API_JOB_LOGIN ? &job->login : NULL};
-    if (job->is_cancelled || zero->now_us >= job->until_us) {
+    if (time_left_us(job) == 0) {
         reply(job, ERR_AGAIN);
         return;
     }
-    if (job->kind == API_JOB_REQUEST && throttle->key == throttle_key(job) &&
+    if (obeys_throttle(job) && throttle->key == throttle_key(job) &&
         throttle->until_us > zero->now_us) {
         job->request.throttle_ms = (uint32_t)((throttle->until_us - zero->now_us) / US_PER_MS + 1);
         reply(job, ERR_LIMIT);
         return;
     }
-    uint64_t timeout_us =
-        MIN((uint64_t)job->current.timeout_ms * US_PER_MS, job->until_us - zero->now_us);
+    uint64_t timeout_us = MIN((uint64_t)job->current.timeout_ms * US_PER_MS, time_left_us(job));
     job->is_calling = true;
     start_call(zero, job, timeout_us);
 }
@@ -176,15 +194,20 @@ static enum err call_from_helper(struct api_exchange *x, const struct api_call *
             break;
         }
         uint32_t throttle_ms = job->request.throttle_ms;
+        x->must_stop = x->must_stop || job->is_late;
         if (throttle_ms == 0) {
             x->is_over = job->is_last && job->result != OK;
             *response = job->request.response;
             return job->result == OK ? OK : explain(job);
         }
         x->throttle_ms = throttle_ms > THROTTLE_WAIT_MS_MAX ? throttle_ms : 0;
+        if (x->throttle_ms > 0 && call->may_finish) {
+            x->must_stop = true;
+            return fail(ERR_LIMIT, "a quota is exceeded");
+        }
         x->is_over = x->throttle_ms > 0 || receive(job, (int64_t)throttle_ms * US_PER_MS) != NULL;
     }
-    x->is_over = true;
+    x->is_over = x->must_stop = true;
     return x->throttle_ms > 0 ? fail(ERR_LIMIT, "a quota is exceeded")
                               : fail(ERR_CLOSED, "the request was ended");
 }
@@ -264,12 +287,25 @@ void api_job_start(struct api_job *job)
     env_job_submit(job->exchange.env, job->jobs->lanes[job->kind], &job->work.job);
 }
 
+static void end_unwanted_call(struct api_job *job)
+{
+    if (job->is_calling && time_left_us(job) == 0) {
+        broker_call_cancel(&job->call);
+        reply(job, ERR_AGAIN);
+    }
+}
+
 void api_job_cancel(struct api_job *job)
 {
     job->is_cancelled = true;
-    if (job->is_calling) {
-        broker_call_cancel(&job->call);
-        reply(job, ERR_AGAIN);
+    end_unwanted_call(job);
+}
+
+void api_jobs_stop(struct api_jobs *jobs)
+{
+    jobs->is_stopped = true;
+    list_for_each (&jobs->all[API_JOB_REQUEST], link) {
+        end_unwanted_call(CONTAINER_OF(link, struct api_job, link));
     }
 }
 

@@ -16,6 +16,7 @@ enum {
     API_LOGIN_THREADS = 2,
     API_JOBS_MAX = 64, /* running or queued jobs of each kind */
     API_JOB_US = 30 * 1000 * 1000,
+    API_FINISH_US = 10 * 1000 * 1000, /* added for calls with may_finish */
     API_THROTTLES_MAX = 256,
 };
 
@@ -25,6 +26,7 @@ struct api_jobs {
     struct core *core;
     struct env_lane *lanes[API_JOB_KINDS], *messenger;
     struct list all[API_JOB_KINDS];
+    bool is_stopped;
     /* Users that are over a quota. Kafka throttles by pausing the connection, but HTTP clients can open a new one. */
     struct api_throttle {
         uint64_t key, until_us;
@@ -54,7 +56,7 @@ struct api_job {
     struct api_call current;
     struct client_request request;
     enum err result;
-    bool is_last;
+    bool is_last, is_late; /* no call will be served any more; only those with may_finish will */
     struct arena call_arena;
     /* Used only by core 0. */
     struct broker_call call;
@@ -63,12 +65,14 @@ struct api_job {
 
 /* B. Creates the lanes. api_jobs_free() is safe to call after an error. */
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs);
-/* B. Waits for the helper threads. Call after all cores have stopped and every job has been cancelled. */
+/* Fails all running and later calls, including those with may_finish. Call at shutdown, after every job has been cancelled. */
+void api_jobs_stop(struct api_jobs *jobs);
+/* B. Waits for the helper threads. Call after api_jobs_stop(), when all cores have stopped. */
 void api_jobs_free(struct api_jobs *jobs);
 
 /* Returns NULL if there are too many jobs or no memory. The caller fills in the public fields and calls api_job_start(). */
 struct api_job *api_job_new(struct api_jobs *jobs, enum api_job_kind kind);
 /* If the job's arena is exhausted, done() gets status 503 and run() is not called. */
 void api_job_start(struct api_job *job);
-/* done() will not be called. The job's calls fail from now on, and it is freed when run() has returned. */
+/* done() will not be called. The job's calls without may_finish fail from now on, and it is freed when run() has returned. */
 void api_job_cancel(struct api_job *job);

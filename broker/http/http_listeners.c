@@ -202,6 +202,7 @@ void http_listeners_stop(struct core *zero)
         http_server_close(l->metrics);
         http_server_close(l->console);
         l->metrics = l->console = NULL;
+        api_jobs_stop(&l->api.jobs);
     }
 }
 

@@ -221,9 +221,9 @@ static enum err exchange_frame(struct api_job *job, struct bytes request, struct
     struct bytes body = BYTES_NULL;
 
     TRY(frame_read_request(bytes_slice(request, FRAME_LENGTH_BYTES, request.len), &f));
-    TRY(job->exchange.call(&job->exchange,
-                           &(struct api_call){API_ANY_NODE, f.key, f.version, f.body, STEP_MS},
-                           &body));
+    TRY(job->exchange.call(
+        &job->exchange, &(struct api_call){API_ANY_NODE, f.key, f.version, f.body, STEP_MS, false},
+        &body));
     size_t size = frame_response_size(f.api, f.version) + body.len;
     uint8_t *at = arena_alloc(&job->arena, size);
     if (at == NULL) {

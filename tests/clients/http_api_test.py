@@ -2,6 +2,7 @@
 """The HTTP API on one node and on three: every operation of broker/http/openapi.yaml, compared with the command line."""
 import base64
 import concurrent.futures
+import contextlib
 import json
 import pathlib
 import re
@@ -111,6 +112,7 @@ def ranges_and_pieces_are_read(api):
     page = api.page("GET", "/topics/shop/records", cursor="0:2,2:8", until="0:4,2:99")
     assert sorted((r["partition"], r["offset"]) for r in page["items"]) == [(0, 2), (0, 3), (2, 8), (2, 9)]
     assert (page["cursor"], page["at_end"]) == ("0:4,2:10", True) and api.status("GET", "/topics/shop/records", until="1:1,0:1") == 400
+    assert len(api.post("/topics/shop/search", cursor="0:2", until="0:" + "0" * 20000 + "4")) == 2  # as long as for 2,000 partitions
     pieces = [api.get("/topics/a/records", value_offset=at)[0]["value"] for at in (0, 299997, 400000)]
     assert pieces == ["€" * 100000, "€", ""]
 
@@ -141,6 +143,11 @@ def only_consumers_count_as_traffic(node, api):
     assert counters() == before and before[:2] == (10, 0) and api.status("GET", "/topics/absent/traffic") == 404
     run(CLI, "consume", "watched", "-e", "-b", node.at)
     until(lambda: counters()[1] == 10, "the consumer's records in the counter")
+    api.post("/topics/watched/records", records=[{"partition": 0, "value": "x" * 100000}])
+    with Client(node.at) as client:  # too much for a probe
+        client.call("fetch", 12, weir_lag_probe=True, topics=[{"topic": "watched", "partitions": [
+            {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}])
+    until(lambda: counters()[1] == 16, "a large probe in the counter")
     api.delete("/groups/watcher")
 
 
@@ -249,6 +256,31 @@ def a_queue_is_created_and_chosen_dead_letters_are_redriven(node, api):
     assert values(api.get("/topics/fruit/records"))[6:] == ["2", "4"] and api.status("GET", "/queues/absent/traffic") == 404
 
 
+def an_interrupted_redrive_duplicates_nothing(node, api):
+    """The client disconnects while the dead letters before the chosen one are appended again. Then a quota ends the request."""
+    count, path = 200, "/dead-letters/sorters/redrive"
+
+    def listed(column):
+        return api.get("/dead-letters", group="sorters")[0][column]
+
+    def pending():
+        return sorted(d["offset"] for d in api.get("/dead-letters/sorters", count=2 * count))
+    api.post("/queues", group="sorters", topic="parcels")
+    api.post("/topics/dlq.sorters/records", records=[{"value": "x" * 1000, "headers": {
+        f"__dlq.errors.{name}": str(field) for name, field in (("group", "sorters"), ("topic", "parcels"), ("partition", 0), ("offset", n))}}
+        for n in range(count)])
+    with Client(node.at) as client, contextlib.closing(api.connect()) as connection:
+        connection.request("POST", "/api/v1" + path, json.dumps({"only": [f"parcels:0:{count - 1}"]}), {"Content-Type": "application/json"})
+        until(lambda: client.fetch("dlq.sorters", 0, count, wait_ms=1000)["records"], "the first append")
+    until(lambda: listed("pending") + len(api.get("/topics/parcels/records")) == count < listed("records"), "the stored progress")
+
+    api.post("/quotas", user="ANONYMOUS", set=["producer_byte_rate=10"])
+    before = pending()
+    status, _ = api.ask("POST", path, only=[f"parcels:0:{api.get('/dead-letters/sorters', count=count)[-2]['offset']}"])
+    api.delete("/quotas", user="ANONYMOUS", name=["producer_byte_rate"])
+    assert status == 429 and pending() == before, status
+
+
 def a_transaction_is_shown_and_aborted(node, api):
     with Client(node.at) as client:
         Producer(client, "payer").send("Shed", 0, b"open")
@@ -341,6 +373,7 @@ def main():
                      a_queue_is_created_and_chosen_dead_letters_are_redriven):
             tests.test(test, node, api)
         tests.test(many_groups_on_many_topics_fit_into_memory, api)
+        tests.test(an_interrupted_redrive_duplicates_nothing, node, api)  # leaves the user throttled
         tests.test(commands_print_nothing_into_the_brokers_output, node)
     tests.test(three_nodes_of_which_one_dies)
     tests.test(every_operation_has_answered_with_an_item)

@@ -202,12 +202,20 @@ static int64_t sum_of_positions(const struct dead_letters *d)
     return sum;
 }
 
+bool dead_letters_must_stop(const struct cli *c)
+{
+    const struct client_relay *relay = c->embedding == NULL ? NULL : c->embedding->relay;
+
+    return env_linux_stop_asked() || (relay != NULL && relay->may_finish && relay->must_stop);
+}
+
 static int read_all(struct cli *c, const struct dead_letters *d, struct consumer *reader,
                     const struct dead_letter_visitor *v, int64_t *records)
 {
     int exit = CLI_OK;
 
-    for (int64_t count = 0; exit == CLI_OK && count != v->count_max && !env_linux_stop_asked();) {
+    for (int64_t count = 0;
+         exit == CLI_OK && count != v->count_max && !dead_letters_must_stop(c);) {
         struct consumed record;
         struct dead_letter letter;
         enum err e = topic_reader_next(reader, &record);

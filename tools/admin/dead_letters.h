@@ -49,9 +49,12 @@ enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes t
  * Null if the limit of `queue` cannot be read. */
 struct bytes dead_letters_room_for(struct cli *c, struct bytes queue);
 
+/* True after Ctrl-C, and when the HTTP request of a redrive has to end. */
+bool dead_letters_must_stop(const struct cli *c);
+
 /* Calls `visit` for each of the group's dead letters from `at` to `to`, and moves `at` past it. Other records are skipped.
  * `pause`, which may be NULL, is called between fetches. It stops after `count_max` dead letters (-1: no limit), at the first
- * callback that does not return CLI_OK, or on Ctrl-C. */
+ * callback that does not return CLI_OK, or when dead_letters_must_stop() holds. */
 struct dead_letter_visitor {
     int (*visit)(void *context, const struct consumed *record, const struct dead_letter *letter);
     int (*pause)(void *context);

@@ -401,7 +401,9 @@ int redrive_window_settle(struct redrive_window *w, struct redrive_counts *count
     int64_t repeated = 0;
 
     for (struct letter *l = w->at; l < w->at + w->count; l++) {
-        if (is_open(l) && is_before_position(w, l) && appending == CLI_OK) {
+        bool is_left = l->state == LETTER_KEPT && dead_letters_must_stop(w->cli);
+
+        if (is_open(l) && !is_left && is_before_position(w, l) && appending == CLI_OK) {
             appending = keep_pending(w, l);
         }
         if (is_open(l)) {

@@ -42,7 +42,7 @@ bool redrive_window_send(struct redrive_window *w, const struct consumed *letter
                          const struct consumed *body, struct redrive_target *to, int32_t partition);
 /* Adds a dead letter that must not be sent; it stays pending. The caller has already printed the reason. */
 bool redrive_window_skip(struct redrive_window *w, const struct consumed *letter);
-/* It was not chosen, and stays pending. */
+/* It was not chosen, and stays pending. Settle before adding a chosen one: a stop may leave the position before this one. */
 bool redrive_window_keep(struct redrive_window *w, const struct consumed *letter);
 bool redrive_window_gone(struct redrive_window *w, const struct consumed *letter);
 bool redrive_window_discard(struct redrive_window *w, const struct consumed *letter);

@@ -30,10 +30,15 @@ static enum err relay_call(struct client_relay *relay, const struct client_call 
     struct api_exchange *x = r->exchange;
     const struct api_call relayed = {call->broker == CLIENT_ANY_BROKER ? API_ANY_NODE
                                                                        : call->broker,
-                                     call->api, call->version, request, timeout_ms};
+                                     call->api,
+                                     call->version,
+                                     request,
+                                     timeout_ms,
+                                     relay->may_finish};
     enum err e = x->call(x, &relayed, response);
 
     relay->is_over = x->is_over;
+    relay->must_stop = x->must_stop;
     relay->is_hurried = relay->is_hurried || (e == ERR_CLOSED && r->route->access != API_CHANGE);
     return e;
 }
@@ -181,7 +186,10 @@ static enum err check_values(const struct api_request *r)
             return fail(ERR_MALFORMED,
                         "change TLS settings with 'weir config', which tries them first");
         }
-        if (p->value.len > INT16_MAX / 2 && !bytes_equal(p->name, BYTES("cursor"))) {
+        bool is_cursor =
+            bytes_equal(p->name, BYTES("cursor")) || bytes_equal(p->name, BYTES("until"));
+
+        if (p->value.len > INT16_MAX / 2 && !is_cursor) {
             return fail(ERR_MALFORMED, "%.*s is longer than %d bytes", BYTES_ARG(p->name),
                         INT16_MAX / 2);
         }
@@ -244,7 +252,9 @@ static enum http_status run(struct api_request *r)
     if (fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 || r->cli.arena->exhausted) {
         return refuse(r, HTTP_UNAVAILABLE, "the result is too large; ask for less");
     }
-    if (x->is_over && (exit != CLI_PARTLY || r->route->access != API_CHANGE)) {
+    bool was_stopped = x->is_over || (x->must_stop && r->relay.may_finish && exit != CLI_OK);
+
+    if (was_stopped && (exit != CLI_PARTLY || r->route->access != API_CHANGE)) {
         return refuse(r, x->throttle_ms > 0 ? HTTP_TOO_MANY_REQUESTS : HTTP_UNAVAILABLE,
                       x->throttle_ms > 0 ? "a quota is exceeded; try again later"
                                          : "the request took too long");

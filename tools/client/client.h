@@ -24,6 +24,9 @@ struct client_relay {
                      struct bytes request, int64_t timeout_ms, struct bytes *response);
     bool is_over;    /* every further call will fail, so the client no longer waits or retries */
     bool is_hurried; /* client_settle() gives up sooner, because a leader may never come */
+    bool
+        may_finish; /* set by a command that checks must_stop, and then needs calls to store its progress */
+    bool must_stop; /* the command's time is up, or its caller has gone */
 };
 
 /* Such a client shares the broker's memory. */

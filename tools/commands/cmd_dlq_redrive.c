@@ -26,7 +26,8 @@ struct redrive {
     struct redrive_window *window;
     struct arena scratch;
     bool dry_run, discards;
-    bool has_failed; /* sending or committing has failed, so do not commit again */
+    bool has_failed;   /* sending or committing has failed, so do not commit again */
+    bool has_unchosen; /* the window has dead letters that --only does not name */
     struct redrive_counts committed;
     uint64_t shown_us;
 };
@@ -46,6 +47,7 @@ static int commit(void *context)
         r->shown_us = env_now_us(c->env);
         (void)fprintf(cli_err(c), "%" PRId64 " so far\n", r->committed.redriven);
     }
+    r->has_unchosen = false;
     r->has_failed = exit != CLI_OK || stored != CLI_OK;
     return exit != CLI_OK ? exit : stored;
 }
@@ -166,6 +168,7 @@ static int add_letter(struct redrive *r, const struct consumed *record,
                       const struct dead_letter *letter)
 {
     if (!dead_letter_is_chosen(&r->choice, letter)) {
+        r->has_unchosen = true;
         return added(r, redrive_window_keep(r->window, record));
     }
     if (r->discards) {
@@ -199,12 +202,22 @@ static int add_letter(struct redrive *r, const struct consumed *record,
 static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
 {
     struct redrive *r = context;
-    int exit = add_letter(r, record, letter);
+    int64_t *position = &r->letters.partitions[record->partition].at, next = *position;
+    int exit = CLI_OK;
 
+    *position = record->offset; /* it is pending until it is in the window */
+    /* Pass the unchosen ones first. If that failed after the copy was sent, the next redrive would send it again. */
+    if (r->has_unchosen && dead_letter_is_chosen(&r->choice, letter)) {
+        exit = commit(r);
+        if (exit != CLI_OK || dead_letters_must_stop(r->cli)) {
+            return exit;
+        }
+    }
+    exit = add_letter(r, record, letter);
     if (exit != CLI_OK) {
-        r->letters.partitions[record->partition].at = record->offset; /* it is still pending */
         return exit;
     }
+    *position = next;
     return redrive_window_is_full(r->window) ? commit(r) : CLI_OK;
 }
 
@@ -257,6 +270,16 @@ static bool tell_missing(const struct redrive *r)
     return d->missing > 0 && policy != DEAD_LETTERS_KEPT;
 }
 
+static bool has_unread(const struct dead_letters *d)
+{
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        if (d->partitions[i].at < d->partitions[i].to) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int run(struct redrive *r, int64_t count_max)
 {
     /* Commit first, to verify that the position can be stored before anything is copied. */
@@ -270,6 +293,11 @@ static int run(struct redrive *r, int64_t count_max)
     int64_t left_out = r->committed.gone + r->committed.skipped;
 
     exit = exit == CLI_OK ? last : exit;
+    if (exit == CLI_OK && r->cli->embedding != NULL && dead_letters_must_stop(r->cli) &&
+        has_unread(&r->letters)) {
+        exit = cli_fail(r->cli, CLI_NO_SERVER,
+                        "the request took too long; send it again for the rest");
+    }
     if (exit != CLI_OK && r->committed.redriven + left_out == 0) {
         return exit;
     }
@@ -317,6 +345,9 @@ int command_dlq_redrive(struct cli *c)
     client_ignore_stop(c->client); /* Ctrl-C stops between records, and the progress is committed */
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
+    }
+    if (c->embedding != NULL) {
+        c->embedding->relay->may_finish = !r.dry_run;
     }
     r.window = redrive_window_new(c, &r.letters, r.dry_run);
     if (r.window == NULL) {
