@@ -136,7 +136,7 @@ def locks_are_renewed_and_a_signal_lets_jobs_finish(at, folder):
 
 def a_killed_worker_leaves_no_job_running(at, folder):
     create(at, "killed", jobs=["a"])
-    for attempt, how in (1, signal.SIGINT), (2, signal.SIGKILL):
+    for delivery, how in (1, signal.SIGINT), (2, signal.SIGKILL):
         with holding(at, "killed", folder / "never") as worker:
             until(worker.lines, "the job")
             _, count, pid = worker.lines()[0].split()
@@ -145,7 +145,7 @@ def a_killed_worker_leaves_no_job_running(at, folder):
                 until(lambda w=worker: "second signal" in w.errors(), "the first signal")
                 worker.process.send_signal(how)
                 assert worker.process.wait(WAIT_S) == INTERRUPTED
-            assert int(count) == attempt
+            assert int(count) == delivery
             until(lambda p=pid: not is_running(p), "the end of the job")
 
 
