@@ -14,7 +14,7 @@ import tempfile
 from node import missing, run
 
 MEBIBYTES, FLUSHED_S = 512, 120
-REQUEST_KIB = 64
+REQUEST_LIMIT, REQUEST_KIB = "queue/max_sectors_kb", 64
 NAMESPACES = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 ENTERED = "WEIR_TEST_DISK"
 EXT4, OVERLAY = "on ext4", "on overlayfs"
@@ -45,7 +45,7 @@ class Disk:
         self.kind = kind
         self.home = pathlib.Path(tempfile.mkdtemp(prefix="weir-test-disk-"))
         self.file, self.below, self.folder = self.home / "disk", self.home / "ext4", self.home / "folder"
-        self.device = None
+        self.device = self.loop = self.usual_limit = None
 
     def __enter__(self):
         self.file.touch()
@@ -77,8 +77,9 @@ class Disk:
         run("mount", "-o", "loop", str(self.file), str(self.below), timeout=FLUSHED_S)
         # A loop device takes a write that was cut short for a whole one, so each must reach the device in one piece.
         device = self.below.stat().st_dev
-        queue = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/queue")
-        (queue / "max_sectors_kb").write_text(str(REQUEST_KIB), encoding="ascii")
+        self.loop = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
+        self.usual_limit = (self.loop / REQUEST_LIMIT).read_text(encoding="ascii")
+        (self.loop / REQUEST_LIMIT).write_text(str(REQUEST_KIB), encoding="ascii")
         upper, work = self.below / "upper", self.below / "work"
         upper.mkdir(exist_ok=True)
         work.mkdir(exist_ok=True)
@@ -89,8 +90,11 @@ class Disk:
             run("mount", "--bind", str(upper), str(self.folder))
 
     def unmount(self):
-        for place in (self.folder, self.below):
-            run("umount", str(place), timeout=FLUSHED_S)
+        """The limit would outlast the mount. While the loop device is open, no other program can get it."""
+        with open(f"/dev/{self.loop.name}", "rb"):
+            for place in (self.folder, self.below):
+                run("umount", str(place), timeout=FLUSHED_S)
+            (self.loop / REQUEST_LIMIT).write_text(self.usual_limit, encoding="ascii")
 
     def cut_power(self):
         """Back to what was flushed. No process may use the folder any more."""
