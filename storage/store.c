@@ -19,7 +19,7 @@
 #include <stdio.h>
 
 enum { GATHER_US = 200, GATHER_BYTES_MAX = 64 << 10 };
-enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_TRIES = 1000, DRAIN_WAIT_US = 10000 };
+enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_WAIT_US = 10 * 1000 * 1000 };
 
 /* -- jobs -- */
 
@@ -409,14 +409,19 @@ void store_free(struct store *s)
     mem_free(s);
 }
 
-/* Events of jobs that ended before the lanes did. */
+/* Takes back all jobs. Those in shared lanes may still run, and use memory of the store, so there is no time limit. */
 static void drain(struct store *s)
 {
     struct env_event events[DRAIN_EVENTS];
+    uint64_t warn_us = env_now_us(s->env) + DRAIN_WAIT_US;
 
-    for (int tries = 0; tries < DRAIN_TRIES && !list_empty(&s->jobs); tries++) {
-        int n = env_poll(s->env, s->config.home, events, DRAIN_EVENTS, DRAIN_WAIT_US);
-
+    for (int n = 0; n != ENV_POLL_ENDED && !list_empty(&s->jobs);) {
+        if (env_now_us(s->env) >= warn_us) {
+            log_warn("the shutdown is waiting for the disk", "core=%d jobs=%zu", s->config.core,
+                     s->jobs.len);
+            warn_us = UINT64_MAX;
+        }
+        n = env_poll(s->env, s->config.home, events, DRAIN_EVENTS, DRAIN_WAIT_US);
         for (int i = 0; i < n; i++) {
             if (events[i].kind == ENV_EVENT_JOB) {
                 (void)store_job_done(s, events[i].tag);

@@ -79,8 +79,8 @@ void store_recover_free(struct store_recovery *r);
 enum err store_new(const struct store_config *config, struct store **out);
 /* B. Frees the store in any case, also when something could not be written (then the journals stay, and the
  * next start replays them). Appends still pending complete here. Its logs become shells: nothing but
- * plog_free() may be called with them; chunks that readers hold stay valid. No core runs, no read is in
- * flight. */
+ * plog_free() may be called with them; chunks that readers hold stay valid. No core runs. It waits for the
+ * store's jobs, however long the disk takes. */
 enum err store_close(struct store *s);
 /* Without writing anything, as after a crash (tests, failed start). Logs become shells. The read lane and
  * the slow lane have no job of it (any more). */

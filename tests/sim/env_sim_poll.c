@@ -186,8 +186,8 @@ int sim_env_poll(struct env *e, struct env_poller *poller, struct env_event *eve
 {
     struct sim_process *p = sim_process_of(e);
 
-    if (p->dead) {
-        return 0;
+    if (p->dead) { /* a shutdown must not wait for jobs that died with the process */
+        return p->stepping == NULL && timeout_us != 0 ? ENV_POLL_ENDED : 0;
     }
     ASSERT(max >= 2 && p->doing != SIM_DOING_JOB);
     if (p->stepping == NULL && timeout_us != 0 && poller->jobs_out > 0) {

@@ -517,6 +517,52 @@ TEST(a_log_can_be_deleted_and_a_store_freed_during_a_read_ahead)
     }
 }
 
+/* An env whose jobs stay on their helpers for so many polls, each of which takes a second. */
+struct stall {
+    struct env_vtable calls;
+    const struct env_vtable *real;
+    int *polls_left;
+};
+
+enum { STALLED_POLLS = 100000 };
+
+static uint64_t now_stalled(struct env *e)
+{
+    const struct stall *stall = CONTAINER_OF(e->v, const struct stall, calls);
+
+    return stall->real->now_us(e) + (uint64_t)(STALLED_POLLS - *stall->polls_left) * US_PER_S;
+}
+
+static int poll_stalled(struct env *e, struct env_poller *p, struct env_event *events, int max,
+                        int64_t timeout_us)
+{
+    const struct stall *stall = CONTAINER_OF(e->v, const struct stall, calls);
+
+    if (*stall->polls_left > 0) {
+        --*stall->polls_left;
+        return 0;
+    }
+    return stall->real->poll(e, p, events, max, timeout_us);
+}
+
+TEST(closing_a_store_waits_for_a_load_however_long_the_disk_stalls)
+{
+    struct backlog b = cold_backlog_of(5);
+    struct env *env = b.host->env;
+    int polls_left = STALLED_POLLS;
+    struct stall stall = {.calls = *env->v, .real = env->v, .polls_left = &polls_left};
+
+    (void)start_read_ahead(&b);
+    stall.calls.poll = poll_stalled;
+    stall.calls.now_us = now_stalled;
+    env->v = &stall.calls;
+    CHECK_OK(store_close(store_of(&b)));
+    b.host->stores[0] = NULL;
+    env->v = stall.real;
+    CHECK_EQ(polls_left, 0);
+    backlog_end(&b);
+}
+
 /* Reads the whole first log, from an empty cache. True: it was read ahead, hence directly. */
 static bool reads_directly(struct backlog *b)
 {
