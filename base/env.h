@@ -115,6 +115,7 @@ struct env_vtable {
                       uint64_t position);
     void (*write_all)(struct env *, struct env_write *writes, int count);
     enum err (*sync)(struct env *, int file);
+    enum err (*start_writeback)(struct env *, int file);
     void (*sync_each)(struct env *, struct env_sync *files, int count);
     enum err (*sync_dir)(struct env *, const char *path);
     enum err (*sync_all)(struct env *, int file);
@@ -222,6 +223,12 @@ static inline void env_write_all(struct env *e, struct env_write *writes, int co
 static inline enum err env_sync(struct env *e, int file)
 {
     return e->v->sync(e, file);
+}
+/* B. Starts to write the file's dirty pages, and does not wait for them. It makes nothing durable, and hides no failure from the next
+ * env_sync(). But that may not repeat an error returned here, so treat one as a failed sync. OK where the system has no such call. */
+static inline enum err env_start_writeback(struct env *e, int file)
+{
+    return e->v->start_writeback(e, file);
 }
 /* B. env_sync() for up to ENV_WRITES_MAX files at the same time, so that they share the flush of the disk's cache. */
 static inline void env_sync_each(struct env *e, struct env_sync *files, int count)
@@ -361,7 +368,8 @@ static inline void env_unwatch(struct env *e, struct env_poller *p, int socket)
     e->v->unwatch(e, p, socket);
 }
 /* Waits at most timeout_us (0: not at all, -1: until something happens); returns how many events. A
- * wake ends the wait and is no event. In simulation it never waits: it notes when to be called again. */
+ * wake ends the wait and is no event. In simulation it never waits: it notes when to be called again. Outside a step, a simulated
+ * process that has crashed gets ENV_POLL_ENDED in place of a wait. */
 static inline int env_poll(struct env *e, struct env_poller *p, struct env_event *events, int max,
                            int64_t timeout_us)
 {

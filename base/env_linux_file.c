@@ -169,6 +169,18 @@ static enum err file_sync(struct env *e, int file)
     return fdatasync(file) == 0 ? OK : env_linux_file_error(errno, "sync", file);
 }
 
+/* The flags that wait would take a reported failure away from the next fdatasync(2). */
+static enum err file_start_writeback(struct env *e, int file)
+{
+    (void)e;
+    if (sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WRITE) == 0) {
+        return OK;
+    }
+    bool is_unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP ||
+                          errno == EINVAL || errno == EINTR;
+    return is_unsupported ? OK : env_linux_file_error(errno, "sync", file);
+}
+
 static enum err folder_sync(struct env *e, const char *path)
 {
     (void)e;
@@ -419,6 +431,7 @@ void env_linux_file_calls(struct env_vtable *v)
     v->read = file_read;
     v->write = file_write;
     v->sync = file_sync;
+    v->start_writeback = file_start_writeback;
     v->sync_dir = folder_sync;
     v->sync_all = file_sync_all;
     v->truncate = file_truncate;

@@ -5,8 +5,9 @@
  *          opened, and on some file systems not even those. So the only proof is to sync each file through the descriptor that
  *          wrote it.
  * SPEED    Synced one by one, hundreds of files would each wait for a file system commit. So they are synced concurrently, and
- *          share commits and disk flushes. At startup and shutdown, one syncfs() beforehand does nearly all of the work; its result is
- *          ignored. A running store never calls it, because it also waits for the data of other programs.
+ *          share commits and disk flushes. Writeback is started for all of them first, so that few syncs have to wait for data. At
+ *          startup and shutdown, one syncfs() does that and more; its result is ignored. A running store never calls it, because it
+ *          also waits for the data of other programs.
  * NAMES    A new file survives a power failure only if the directories on its path were synced. Each directory is synced once. If
  *          that fails, all of its files fail.
  */
@@ -131,8 +132,18 @@ static void sync_file(void *context, uint32_t i)
     const struct run *r = context;
     struct sync_file *f = &r->set->files[i];
 
-    if (f->file >= 0) {
+    if (f->file >= 0 && f->err == OK) {
         enum err e = env_sync(r->env, f->file);
+
+        note(f, e, e == OK ? NULL : err_crumb());
+    }
+}
+
+static void start_writeback(struct sync_set *y, struct env *env)
+{
+    for (uint32_t i = 0; i < y->count; i++) {
+        struct sync_file *f = &y->files[i];
+        enum err e = f->file < 0 ? OK : env_start_writeback(env, f->file);
 
         note(f, e, e == OK ? NULL : err_crumb());
     }
@@ -215,7 +226,7 @@ static void sync_names(struct run *r)
     }
 }
 
-void sync_set_run(struct sync_set *y, struct env *env)
+static void sync_files_and_names(struct sync_set *y, struct env *env)
 {
     struct run r = {.set = y, .env = env};
 
@@ -223,6 +234,14 @@ void sync_set_run(struct sync_set *y, struct env *env)
     if (y->name_count > 0) {
         sync_names(&r);
     }
+}
+
+void sync_set_run(struct sync_set *y, struct env *env)
+{
+    if (y->count > TOGETHER_MIN) {
+        start_writeback(y, env);
+    }
+    sync_files_and_names(y, env);
 }
 
 void sync_set_run_offline(struct sync_set *y, struct env *env)
@@ -233,5 +252,5 @@ void sync_set_run_offline(struct sync_set *y, struct env *env)
             break;
         }
     }
-    sync_set_run(y, env);
+    sync_files_and_names(y, env);
 }

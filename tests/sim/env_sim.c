@@ -97,6 +97,7 @@ const struct env_vtable sim_vtable = {
     .sync = sim_env_sync,
     .sync_dir = sim_env_sync_dir,
     .sync_each = sim_env_sync_each,
+    .start_writeback = sim_env_start_writeback,
     .sync_all = sim_env_sync_all,
     .truncate = sim_env_truncate,
     .allocate = sim_env_allocate,

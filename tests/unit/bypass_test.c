@@ -87,28 +87,58 @@ TEST(a_bypass_whose_file_fails_loses_appends_only_when_its_owner_is_told)
     work_end(h, sim);
 }
 
-/* syncfs(2) also writes the data of other programs, which can take seconds. */
-TEST(a_running_store_syncs_only_its_own_files)
+/* Log 1 has so many unsynced segments that their writeback is started before they are synced. */
+static struct storage_host *with_unsynced_segments(struct sim **sim)
 {
     enum { SEGMENTS = 40 };
-    struct sim *sim;
-    struct storage_host *h = work_host(&sim, 4, NULL);
-    struct sim_disk *disk = sim_node_disk(h->node);
+    struct storage_host *h = work_host(sim, 4, NULL);
 
     h->journal_file_bytes = 0;
     h->memory_bytes = 64 << 20;
     CHECK_EQ(storage_start(h, 1), OK);
-    sim_disk_fault_add(disk,
-                       &(struct sim_disk_fault){.op = SIM_DISK_SYNC_ALL, .nth = 1, .err = ERR_IO});
     for (int i = 0; i < SEGMENTS; i++) {
         CHECK_EQ(storage_append(h, 1, &heavy), OK);
         storage_settle(h);
     }
     CHECK(h->stores[0]->unsynced_segments.len > SEGMENTS / 2);
+    return h;
+}
+
+static void sync_with_fault(struct storage_host *h, struct sim_disk_fault fault)
+{
+    sim_disk_fault_add(sim_node_disk(h->node), &fault);
     sync_start(h->stores[0]);
-    sim_run_for(sim, US_PER_S);
+    sim_run_for(h->sim, US_PER_S);
     storage_settle(h);
+}
+
+/* syncfs(2) also writes the data of other programs, which can take seconds. */
+TEST(a_running_store_syncs_only_its_own_files)
+{
+    struct sim *sim;
+    struct storage_host *h = with_unsynced_segments(&sim);
+
+    sync_with_fault(h, (struct sim_disk_fault){.op = SIM_DISK_SYNC_ALL, .nth = 1, .err = ERR_IO});
     CHECK(list_empty(&h->stores[0]->unsynced_segments));
-    CHECK_EQ(sim_disk_fault_count(disk), 0);
+    CHECK_EQ(sim_disk_fault_count(sim_node_disk(h->node)), 0);
     work_end(h, sim);
+}
+
+/* The simulated disk counts a start of writeback as a sync, so each file has two. */
+TEST(a_log_fails_and_loses_nothing_whether_the_start_of_writeback_fails_or_the_sync_after_it)
+{
+    for (int fails_late = 0; fails_late < 2; fails_late++) {
+        struct sim *sim;
+        struct storage_host *h = with_unsynced_segments(&sim);
+        uint64_t nth = 1 + (fails_late ? h->stores[0]->unsynced_segments.len : 0);
+
+        h->logs_may_fail = true;
+        sync_with_fault(h,
+                        (struct sim_disk_fault){
+                            .op = SIM_DISK_SYNC, .path_part = ".log", .nth = nth, .err = ERR_IO});
+        CHECK_EQ(h->logs[1].log->failure, ERR_IO);
+        CHECK_EQ(storage_crash_and_restart(h, 1, true), OK);
+        storage_check(h);
+        work_end(h, sim);
+    }
 }

@@ -106,6 +106,7 @@ TEST(all_slices_are_written_one_after_the_other)
     CHECK_OK(env_read(f.env, file, have, 10, size, &got));
     CHECK_EQ(got, 0);
     CHECK_OK(env_sync(f.env, file));
+    CHECK_OK(env_start_writeback(f.env, file));
     CHECK_OK(env_sync_all(f.env, file));
     CHECK_OK(env_truncate(f.env, file, 3));
     CHECK_OK(env_size(f.env, file, &size));
@@ -388,6 +389,7 @@ TEST(a_wrong_descriptor_is_an_error_everywhere)
     CHECK_ERR(env_read(f.env, -1, byte, 1, 0, &got), ERR_IO);
     CHECK_ERR(env_write(f.env, -1, &s, 1, 0), ERR_IO);
     CHECK_ERR(env_sync(f.env, -1), ERR_IO);
+    CHECK_ERR(env_start_writeback(f.env, -1), ERR_IO);
     CHECK_ERR(env_sync_all(f.env, -1), ERR_IO);
     CHECK_ERR(env_truncate(f.env, -1, 0), ERR_IO);
     CHECK_ERR(env_allocate(f.env, -1, 0, 1), ERR_IO);
