@@ -12,6 +12,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#if defined(__x86_64__)
+#include <emmintrin.h>
+#endif
+
 enum {
     PAGE_BYTES = 4096,
     ALLOCATOR_BYTES = 16 /* of its own, beside each block */
@@ -107,6 +111,29 @@ void *mem_huge_page(void)
         (void)madvise(at, MEM_HUGE_PAGE_BYTES, MADV_HUGEPAGE);
     }
     return at;
+}
+
+/* A store into a cache line that a device has read waits until the line was fetched again. Streaming stores do not. */
+void mem_copy_away(void *to, const void *from, size_t bytes)
+{
+    uint8_t *out = to;
+    const uint8_t *in = from;
+    size_t done = 0;
+
+#if defined(__x86_64__)
+    enum { LINE_BYTES = 64 };
+
+    if (bytes >= PAGE_BYTES) {
+        done = -(uintptr_t)out % LINE_BYTES;
+        memcpy(out, in, done);
+        for (size_t end = bytes - (bytes - done) % LINE_BYTES; done < end;
+             done += sizeof(__m128i)) {
+            _mm_stream_si128((void *)(out + done), _mm_loadu_si128((const void *)(in + done)));
+        }
+        _mm_sfence();
+    }
+#endif
+    memcpy(out + done, in + done, bytes - done);
 }
 
 void *mem_counted_alloc(size_t *sum, size_t bytes)

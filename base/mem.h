@@ -27,6 +27,9 @@ void *mem_table(size_t bytes);
  * with mem_free(). */
 void *mem_huge_page(void);
 
+/* memcpy() into a buffer that a disk will read, and no thread: a large copy bypasses the processor's caches. */
+void mem_copy_away(void *to, const void *from, size_t bytes);
+
 /* Cleared memory that is counted: *sum has what it takes until mem_counted_free(), which need not know of whom it is.
  * All blocks of one sum belong to one core. */
 void *mem_counted_alloc(size_t *sum, size_t bytes);

@@ -60,7 +60,7 @@ static void copy_next(const struct direct_write *w, struct env_slice to)
         struct env_slice part = overlap(&w->slices[i], at, w->next, w->next + to.len);
 
         if (part.len > 0) {
-            memcpy((uint8_t *)to.at + done, part.at, part.len);
+            mem_copy_away((uint8_t *)to.at + done, part.at, part.len);
             done += part.len;
         }
     }

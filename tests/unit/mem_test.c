@@ -69,3 +69,23 @@ TEST(every_error_has_a_name_and_a_text)
     CHECK_STR_EQ(err_name(ERR_NOMEM), "ERR_NOMEM");
     CHECK_STR_EQ(err_text(ERR_NOMEM), "out of memory");
 }
+
+TEST(a_copy_past_the_caches_is_exact_at_every_alignment)
+{
+    enum { LINE_BYTES = 64, BYTES = 4608 };
+    static const size_t lengths[] = {0, 1, 4095, 4096, 4097, 4096 + 63, 4500};
+    uint8_t from[BYTES], to[BYTES], expected[BYTES];
+
+    for (size_t i = 0; i < BYTES; i++) {
+        from[i] = (uint8_t)(1 + i % 251);
+    }
+    for (size_t at = 0; at <= LINE_BYTES; at++) {
+        for (size_t i = 0; i < COUNT_OF(lengths); i++) {
+            memset(to, 0, BYTES);
+            memset(expected, 0, BYTES);
+            memcpy(expected + at, from + i, lengths[i]);
+            mem_copy_away(to + at, from + i, lengths[i]);
+            CHECK(memcmp(to, expected, BYTES) == 0);
+        }
+    }
+}
