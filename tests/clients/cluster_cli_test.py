@@ -183,8 +183,6 @@ def without_a_majority_commands_say_what_is_missing(cluster):
         err = weir(at, *arguments, expect=status)[1]
         assert re.search(r"orders: no leader for partitions 0, 1, 2, 3", err), err
     assert "their groups are not shown" in weir(at, "group", "list", expect=REFUSED)[1]
-    err = weir(at, "group", "delete", "group-*", "--yes", "--timeout", "1", expect=REFUSED)[1]
-    assert "cannot tell whether the group group-* exists" in err, err
     assert "no controller" in weir(at, "topic", "create", "new", "--timeout", "2", expect=NO_SERVER)[1]
     found = {p["check"] for p in rows(at, "cluster", "health", expect=CHECK)}
     assert {"controller", "node", "leader"} <= found, found

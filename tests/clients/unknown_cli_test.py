@@ -2,6 +2,7 @@
 """What cannot be measured is named, and never shown as zero or healthy: with a partition offline, and for a user with few rights."""
 import concurrent.futures
 import json
+import signal
 import socket
 import struct
 import threading
@@ -112,6 +113,24 @@ def consume_reads_a_partition_when_it_returns(cluster):
     assert [row["committed"] for row in json.loads(retry(at, "group", "lag", "slow", "--interval", "0", "-o", "json"))] == [1, 1, 501]
 
 
+def a_missing_coordinator_neither_blocks_a_list_nor_widens_a_deletion():
+    cluster, groups = Cluster(), ["a*", "a1", "a2", "a3"]
+    cluster.set("offsets.topic.num.partitions=3", "offsets.topic.replication.factor=1", "weir.cores=1")
+    with cluster:
+        at = cluster.members[0].at
+        until(lambda: len(json.loads(retry(at, "cluster", "status", "-o", "json"))) == len(cluster.members), "all nodes")
+        retry(at, "topic", "create", "t", "-r", "3", "--if-not-exists")
+        for group in groups:
+            retry(at, "group", "seek", group, "--topic", "t", "--to", "end", "--yes", folder=cluster.folder)
+        with Client(at) as client:
+            homes = {c["key"]: c["node_id"] for c in client.call("find_coordinator", 4, coordinator_keys=groups)["coordinators"]}
+        down = homes["a*"]
+        cluster.members[down - 1].end(signal.SIGTERM)
+        at = cluster.members[down % len(cluster.members)].at
+        assert "cannot tell whether the group a* exists" in weir(at, "group", "delete", "a*", "--yes", expect=REFUSED)[1]
+        assert [row["group"] for row in rows(at, "group", "list", expect=PARTLY)] == [g for g in groups if homes[g] != down]
+
+
 def checks_fail_for_a_user_with_few_rights():
     node, guarded = Node(), f"127.0.0.1:{free_port()}"
     node.settings += (f"listeners=PLAINTEXT://{node.at},SECURED://{guarded}", "sasl.enabled.mechanisms=PLAIN", AUTHORIZER,
@@ -175,6 +194,7 @@ def a_failed_reconnect_creates_no_topic():
 
 tests = Tests()
 tests.test(a_failed_reconnect_creates_no_topic)
+tests.test(a_missing_coordinator_neither_blocks_a_list_nor_widens_a_deletion)
 tests.test(checks_fail_for_a_user_with_few_rights)
 three, metrics_ports = Cluster(), [free_port() for _ in range(3)]
 three.set("offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",

@@ -445,8 +445,11 @@ static enum err look(const struct loading *l, struct chosen *by, struct group_vi
 {
     struct cli *c = l->cli;
 
-    *v = (struct group_view){0};
-    TRY(list(c, by, v));
+    /* Loading the parts resets client_settle(), so it must stay outside this loop. */
+    do {
+        *v = (struct group_view){0};
+        TRY(list(c, by, v));
+    } while (v->homeless && client_settle(c->client));
     TRY(l->load != NULL ? l->load(v, l->context) : load_parts(c, v, l->parts));
     return c->arena->exhausted ? fail(ERR_NOMEM, "out of memory for %d groups", v->count) : OK;
 }
@@ -463,9 +466,8 @@ static int load_view(const struct loading *l, struct group_view *out)
     if (exit == CLI_OK) {
         do {
             e = look(l, &by, out);
-        } while (
-            ((e == ERR_CLOSED || (e == OK && out->unsettled)) && client_retry(c->client, &retry)) ||
-            (e == OK && out->homeless && client_settle(c->client)));
+        } while ((e == ERR_CLOSED || (e == OK && out->unsettled)) &&
+                 client_retry(c->client, &retry));
         exit = e == OK ? CLI_OK : cli_fail_err(c, e, "groups");
     }
     if (exit == CLI_OK) {
