@@ -7,6 +7,7 @@ project(weir LANGUAGES C)
 
 set(WEIR_SANITIZE "" CACHE STRING "address,undefined or thread; empty for none")
 option(WEIR_TEST_HOOKS "slow assertions and fault hooks" OFF)
+option(WEIR_UBSAN_MESSAGES "reports of undefined behavior also give its kind and the values; slower" OFF)
 option(WEIR_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(WEIR_TESTS "build the tests" ON)
 option(WEIR_WERROR "treat warnings as errors; off in a release build, which a newer compiler must not break" ${WEIR_TESTS})
@@ -40,6 +41,16 @@ if(WEIR_SANITIZE)
   # -O1 -g1 halves the compile time, and reports still have files and lines.
   add_compile_options(-O1 -g1 -fsanitize=${WEIR_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${WEIR_SANITIZE})
+  if(WEIR_SANITIZE MATCHES "address" AND NOT WEIR_FUZZ)
+    add_library(sanitizer_options OBJECT tests/harness/sanitizer_options.c)
+    link_libraries(sanitizer_options)
+    # The checks are the same, and AddressSanitizer reports the trap with its stack. The messages need 20 MB of data and
+    # relocations, which every process loads, registers and scans for leaks.
+    if(NOT WEIR_UBSAN_MESSAGES)
+      add_compile_options(-fsanitize-undefined-trap-on-error)
+      add_link_options(-fsanitize-undefined-trap-on-error)
+    endif()
+  endif()
 else()
   # Some compilers predefine _FORTIFY_SOURCE, and redefining it is a warning.
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-clash-protection)

@@ -39,8 +39,6 @@ FAILURE_LINES_SHOWN = 100
 SANITIZED_SIM_SEEDS, SANITIZED_SIM_EVENTS = 10, 200_000
 SIM_SEEDS, SIM_EVENTS = 90, 200_000
 SANITIZED_RAFT_SEEDS, RAFT_SEEDS = 20, 180
-# Freed memory that AddressSanitizer keeps makes each new allocation a page fault.
-ASAN_OPTIONS = "quarantine_size_mb=16"
 # These run the command line with sanitizers. Other scripts only use it to set up and inspect their brokers.
 COMMAND_LINE_TESTS = re.compile(r"(^|_)cli_test|^(completion|doctor|health|health_advice|log_verify)_test")
 INITIAL_TIMES = Path("tests/times.txt")
@@ -162,8 +160,7 @@ class CpuMeter:
 class Run:
     def __init__(self, build: Path, steps: list[Step], jobs: int) -> None:
         self.logs = build / "log"
-        self.environment = {**os.environ, "WEIR_BUILD": str(build), "WEIR": str(build / "debug" / "weir"),
-                            "ASAN_OPTIONS": f"{ASAN_OPTIONS}:{os.environ.get('ASAN_OPTIONS', '')}"}
+        self.environment = {**os.environ, "WEIR_BUILD": str(build), "WEIR": str(build / "debug" / "weir")}
         self.times, self.cpu_seconds = Times(build), 0.0
         self.waiting, self.count, self.jobs = self.times.longest_first(steps), len(steps), jobs
         self.running: list[Step] = []

@@ -19,6 +19,7 @@ WANTED = {  # test: what is said about it
     "an_early_exit_is_one_failed_test": r"left before its end",
     "a_leak_is_one_failed_test": r"Early exit",
     "a_read_past_the_end_is_one_failed_test": r"Early exit",
+    "a_signed_overflow_is_one_failed_test": r"Early exit",
 }
 
 
@@ -40,6 +41,9 @@ for test, words in WANTED.items():
     results.append(expect(test, found and re.search(words, found.group(1)), whole.stdout))
 results.append(expect("the sum", whole.stdout.endswith(f"\n1 passed, {len(WANTED)} failed\n") and whole.returncode == 1,
                       whole.stdout))
+overflow = run("a_signed_overflow").stderr
+results.append(expect("undefined behavior is reported with its line", re.search(r"SUMMARY: .*failing\.c:\d+|failing\.c:[\d:]+ runtime error", overflow),
+                      overflow))
 one = run("this_one")
 results.append(expect("a filter", one.stdout == "1 passed, 0 failed\n" and one.returncode == 0, one.stdout))
 none = run("no_such_test")

@@ -77,6 +77,13 @@ TEST(a_read_past_the_end_is_one_failed_test)
     CHECK(at != NULL);
     CHECK_EQ(at[10], at[10]);
 }
+
+TEST(a_signed_overflow_is_one_failed_test)
+{
+    volatile int32_t largest = INT32_MAX;
+
+    largest = largest + 1;
+}
 #endif
 
 TEST(this_one_passes)

@@ -42,13 +42,6 @@ struct options {
     bool calm, trace, twice, one, list;
 };
 
-/* Freed memory that the address sanitizer keeps costs a page fault for each new piece; 16 MiB find enough. */
-const char *__asan_default_options(void);
-const char *__asan_default_options(void)
-{
-    return "quarantine_size_mb=16";
-}
-
 /* What the child tells the parent. */
 struct progress {
     uint64_t seed;
