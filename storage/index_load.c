@@ -65,7 +65,7 @@ static enum err rebuild(struct env *env, struct index_job *x, const char *path)
 {
     struct walk w = {.env = env, .offset = x->base, .max_timestamp = BATCH_NO_TIMESTAMP};
 
-    w.piece = mem_alloc(PIECE_BYTES);
+    w.piece = mem_alloc((size_t)MIN(x->bytes + 1, (uint64_t)PIECE_BYTES));
     if (w.piece == NULL) {
         return fail(ERR_NOMEM, "out of memory for reading a segment");
     }
