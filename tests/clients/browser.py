@@ -14,9 +14,11 @@ import time
 import urllib.error
 import urllib.request
 
-from node import WAIT_S, free_port
+from node import WAIT_S, free_port, pause_between_polls
 
 AXE_VERSION = "4.14.1"
+# The headless shell is the same engine without the browser's own interface, and needs a third of the CPU time.
+HEADLESS_SHELL = shutil.which("chromium-headless-shell")
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"
 TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update",
@@ -61,7 +63,8 @@ class Browser:
         try:
             self.wait(lambda: self.call("GET", "/status")["ready"], "chromedriver")
             self.url += "/session/" + self.call("POST", "/session", capabilities={"alwaysMatch": {
-                "goog:chromeOptions": {"binary": shutil.which("chromium"), "args": flags},
+                "browserName": "chrome-headless-shell" if HEADLESS_SHELL else "chrome",
+                "goog:chromeOptions": {"binary": HEADLESS_SHELL or shutil.which("chromium"), "args": flags},
                 "goog:loggingPrefs": {"browser": "WARNING"}, "timeouts": {"script": WAIT_S * 1000}}})["sessionId"]
             self.resize(1280, 800)
         except BaseException:
@@ -90,14 +93,14 @@ class Browser:
 
     def wait(self, condition, what):
         """Returns the condition's first true value. A page that is changing may make it fail meanwhile."""
-        end, failure = time.monotonic() + WAIT_S, None
-        while time.monotonic() < end:
+        began, failure = time.monotonic(), None
+        while (waited := time.monotonic() - began) < WAIT_S:
             try:
                 if result := condition():
                     return result
             except (WebDriverError, OSError) as error:
                 failure = error
-            time.sleep(0.05)
+            pause_between_polls(waited)
         page = self.text() if "/session/" in self.url else ""
         raise AssertionError(f"timed out waiting for {what} ({failure}); the page shows:\n{page[:1500]}")
 

@@ -68,13 +68,18 @@ def free_port():
         return next(FREE_PORTS)
 
 
+def pause_between_polls(waited):
+    """The pause grows with the seconds already waited, because many conditions start a process or ask a browser."""
+    time.sleep(min(max(waited / 5, POLL_S), POLL_MAX_S))
+
+
 def until(condition, what=None, seconds=WAIT_S):
     """Calls `condition` until its result is true, and returns that result. `what` names the condition if time runs out."""
     began = time.monotonic()
     while not (result := condition()):
         waited = time.monotonic() - began
         assert waited < seconds, f"timed out after {seconds} s: {what or condition}"
-        time.sleep(min(max(waited / 5, POLL_S), POLL_MAX_S))  # many conditions start a process
+        pause_between_polls(waited)
     return result
 
 

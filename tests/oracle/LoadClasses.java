@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.tools.consumer.group.ConsumerGroupCommand;
@@ -14,6 +15,7 @@ import org.apache.kafka.tools.consumer.group.ConsumerGroupCommand;
 public class LoadClasses {
     public static void main(String[] arguments) throws Exception {
         try (ServerSocket silent = new ServerSocket(0, 0, InetAddress.getLoopbackAddress())) {
+            Errors.values(); // has a lambda for each error code, and is otherwise loaded with the first response
             String at = "localhost:" + silent.getLocalPort();
             new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", at), new StringSerializer(), new StringSerializer())
                 .close(Duration.ZERO);

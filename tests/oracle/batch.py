@@ -2,6 +2,11 @@
 import functools
 import struct
 
+try:
+    from crc32c import crc32c as native_crc32c
+except ImportError:  # `tools/dev test` installs it
+    native_crc32c = None
+
 MAGIC, HEADER_BYTES, CRC_AT, CRC_FROM = 2, 61, 17, 21
 POLYNOMIAL = 0x82F63B78  # CRC-32C, reflected
 
@@ -16,7 +21,7 @@ TABLE = [of_byte(byte) for byte in range(256)]
 
 
 def crc32c(data):
-    return cached_crc32c(bytes(data))
+    return (native_crc32c or cached_crc32c)(bytes(data))
 
 
 @functools.lru_cache(maxsize=8)

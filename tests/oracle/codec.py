@@ -7,6 +7,7 @@
 Fields that a request leaves out take their defaults. Errors are read by name.
 """
 import collections
+import functools
 import json
 import pathlib
 import socket
@@ -23,6 +24,7 @@ ANSWER_S = 90  # longer than any request's own timeout
 ACKS_NONE = 0
 
 
+@functools.cache
 def inside(versions, version):
     """Is the version in "3+", "3-12", "0" or None, which is all?"""
     if versions is None:
@@ -73,7 +75,7 @@ class Message:
                 if field["name"] in value:
                     tagged.append((field["tag"], self.put(field, value[field["name"]], version, True)))
                 continue
-            out += self.put(field, value.get(field["name"], self.default(field)), version, False)
+            out += self.put(field, value[field["name"]] if field["name"] in value else self.default(field), version, False)
         if inside(self.flexible, version):
             out += varint(len(tagged))
             out += b"".join(varint(tag) + varint(len(data)) + data for tag, data in sorted(tagged))
@@ -237,10 +239,10 @@ class Peer:
         return api.response.read(data[header:], version)
 
     def take(self, count):
-        data = b""
+        data = bytearray()
         while len(data) < count:
             more = self.socket.recv(count - len(data))
             if not more:
                 raise EOFError
             data += more
-        return data
+        return bytes(data)
