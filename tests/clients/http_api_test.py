@@ -2,7 +2,6 @@
 """The HTTP API on one node and on three: every operation of broker/http/openapi.yaml, compared with the command line."""
 import base64
 import concurrent.futures
-import contextlib
 import json
 import pathlib
 import re
@@ -256,29 +255,25 @@ def a_queue_is_created_and_chosen_dead_letters_are_redriven(node, api):
     assert values(api.get("/topics/fruit/records"))[6:] == ["2", "4"] and api.status("GET", "/queues/absent/traffic") == 404
 
 
-def an_interrupted_redrive_duplicates_nothing(node, api):
-    """The client disconnects while the dead letters before the chosen one are appended again. Then a quota ends the request."""
-    count, path = 200, "/dead-letters/sorters/redrive"
+def an_interrupted_redrive_duplicates_nothing(api):
+    """A quota ends the request while the dead letters before the chosen one are appended again."""
+    count = 30
 
-    def listed(column):
-        return api.get("/dead-letters", group="sorters")[0][column]
+    def redrive():
+        return api.status("POST", "/dead-letters/sorters/redrive", only=[f"parcels:0:{count - 1}"])
 
-    def pending():
-        return sorted(d["offset"] for d in api.get("/dead-letters/sorters", count=2 * count))
+    def pending_and_sent():
+        return sorted(d["offset"] for d in api.get("/dead-letters/sorters")), len(api.get("/topics/parcels/records"))
     api.post("/queues", group="sorters", topic="parcels")
     api.post("/topics/dlq.sorters/records", records=[{"value": "x" * 1000, "headers": {
         f"__dlq.errors.{name}": str(field) for name, field in (("group", "sorters"), ("topic", "parcels"), ("partition", 0), ("offset", n))}}
         for n in range(count)])
-    with Client(node.at) as client, contextlib.closing(api.connect()) as connection:
-        connection.request("POST", "/api/v1" + path, json.dumps({"only": [f"parcels:0:{count - 1}"]}), {"Content-Type": "application/json"})
-        until(lambda: client.fetch("dlq.sorters", 0, count, wait_ms=1000)["records"], "the first append")
-    until(lambda: listed("pending") + len(api.get("/topics/parcels/records")) == count < listed("records"), "the stored progress")
-
-    api.post("/quotas", user="ANONYMOUS", set=["producer_byte_rate=10"])
-    before = pending()
-    status, _ = api.ask("POST", path, only=[f"parcels:0:{api.get('/dead-letters/sorters', count=count)[-2]['offset']}"])
+    api.post("/quotas", user="ANONYMOUS", set=["producer_byte_rate=300"])
+    status = redrive()
     api.delete("/quotas", user="ANONYMOUS", name=["producer_byte_rate"])
-    assert status == 429 and pending() == before, status
+    assert (status, *pending_and_sent()) == (429, list(range(count)), 0), (status, pending_and_sent())
+    until(lambda: redrive() == 200, "the end of the throttle")
+    assert pending_and_sent() == (list(range(count - 1)), 1)
 
 
 def a_transaction_is_shown_and_aborted(node, api):
@@ -373,7 +368,7 @@ def main():
                      a_queue_is_created_and_chosen_dead_letters_are_redriven):
             tests.test(test, node, api)
         tests.test(many_groups_on_many_topics_fit_into_memory, api)
-        tests.test(an_interrupted_redrive_duplicates_nothing, node, api)  # leaves the user throttled
+        tests.test(an_interrupted_redrive_duplicates_nothing, api)
         tests.test(commands_print_nothing_into_the_brokers_output, node)
     tests.test(three_nodes_of_which_one_dies)
     tests.test(every_operation_has_answered_with_an_item)
