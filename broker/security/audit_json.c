@@ -5,7 +5,7 @@
  */
 #include "broker/security/audit_json.h"
 
-#include "base/text.h"
+#include "base/json_text.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "protocol/frame.h"
@@ -24,23 +24,14 @@ void audit_json_add(struct audit_json *j, struct bytes raw)
 
 static void add_string(struct audit_json *j, struct bytes text, size_t bytes_max)
 {
+    struct json_text_escaper e = {.rest = text, .style = JSON_TEXT_NUMERIC};
     size_t end = j->text.len + bytes_max;
 
     audit_json_add(j, BYTES("\""));
-    while (text.len > 0 && j->text.len < end && !j->failed) {
-        size_t len = text_character(text);
-
-        if (len == 0) {
-            audit_json_add(j, BYTES("\\ufffd"));
-        } else if (text.at[0] < ' ' || text.at[0] == '\x7f') {
-            note(j, buf_add_format(&j->text, "\\u%04x", text.at[0]));
-        } else {
-            audit_json_add(j, text.at[0] == '"' || text.at[0] == '\\' ? BYTES("\\") : BYTES(""));
-            audit_json_add(j, bytes_slice(text, 0, len));
-        }
-        text = bytes_slice(text, MAX(len, (size_t)1), text.len);
+    while (e.rest.len > 0 && j->text.len < end && !j->failed) {
+        audit_json_add(j, json_text_next(&e, end - j->text.len));
     }
-    j->truncated = j->truncated || text.len > 0;
+    j->truncated = j->truncated || e.rest.len > 0;
     audit_json_add(j, BYTES("\""));
 }
 

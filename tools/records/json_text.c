@@ -1,38 +1,19 @@
-/* tools/records/json_text.c: JSON strings (RFC 8259 section 7) out of bytes that may be anything.
+/* tools/records/json_text.c: writes the pieces of an escaped string to a stream.
  *
- * WHY      Records hold any bytes; what is printed must be JSON all the same. Printing needs no tree in
- *          memory, so this does not go through the JSON library, which reads (tools/records/record_json.c).
+ * A record can be large, so the escaped text is never held in memory.
  */
 #include "tools/records/json_text.h"
 
-#include "base/text.h"
-
-static void print_character(FILE *to, struct bytes text, size_t len)
-{
-    uint8_t c = text.at[0];
-
-    if (len == 0) {
-        (void)fputs("\\ufffd", to);
-    } else if (c == '"' || c == '\\') {
-        (void)fprintf(to, "\\%c", c);
-    } else if (c == '\n') {
-        (void)fputs("\\n", to);
-    } else if (c == '\t') {
-        (void)fputs("\\t", to);
-    } else if (c < 0x20 || c == 0x7f) {
-        (void)fprintf(to, "\\u%04x", c);
-    } else {
-        (void)fwrite(text.at, 1, len, to);
-    }
-}
+#include "base/json_text.h"
 
 void json_text_print(FILE *to, struct bytes text)
 {
+    struct json_text_escaper e = {.rest = text, .style = JSON_TEXT_USUAL};
+
     (void)fputc('"', to);
-    while (text.len > 0) {
-        size_t len = text_character(text);
-        print_character(to, text, len);
-        text = bytes_slice(text, MAX(len, 1u), text.len);
+    while (e.rest.len > 0) {
+        struct bytes piece = json_text_next(&e, SIZE_MAX);
+        (void)fwrite(piece.at, 1, piece.len, to);
     }
     (void)fputc('"', to);
 }
