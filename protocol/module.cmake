@@ -21,7 +21,7 @@ add_custom_command(
   DEPENDS ${schema_generator} ${schema_generator_parts} ${schema_files} ${schema_out}/schema_files.txt
   COMMENT "protocol/schema -> structs and tables")
 
-weir_module(protocol weir_base zstd lz4 snappy z jansson)
+weir_module(protocol weir_base zstd lz4 snappy z jansson pcre2-8)
 target_sources(weir_protocol PRIVATE ${schema_sources} ${schema_headers})
 target_include_directories(weir_protocol PUBLIC ${schema_out})
 

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-enum { JSON_NUMBER_EXPONENT_DIGITS_MAX = 9 };
+enum { JSON_NUMBER_BYTES_MAX = 1000, JSON_NUMBER_EXPONENT_DIGITS_MAX = 9 };
 
 /* Negative, zero or positive as a is less than, equal to or greater than b. */
 int json_number_compare(struct bytes a, struct bytes b);

@@ -188,6 +188,10 @@ static enum err read_number(struct parser *p, struct json_node *out)
             return refuse(p, ERR_LIMIT, "the exponent has too many digits");
         }
     }
+    if (p->at - start > JSON_NUMBER_BYTES_MAX) {
+        p->at = start;
+        return refuse(p, ERR_LIMIT, "the number has too many digits");
+    }
     out->kind = JSON_KIND_NUMBER;
     out->is_integer = p->at == integer_end;
     out->text = (struct bytes){start, (size_t)(p->at - start)};

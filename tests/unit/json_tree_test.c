@@ -135,6 +135,7 @@ TEST(invalid_json_is_refused_with_its_position)
     }
     check_refused(arena, BYTES("\xff\xfe{\0}\0"), &lax, ERR_MALFORMED, "UTF-16");
     check_refused(arena, BYTES("[[[[[]]]]]"), &lax, ERR_LIMIT, "more than 4 levels");
+    check_refused(arena, arena_format(arena, "1%01000d", 0), &lax, ERR_LIMIT, "too many digits");
     check_refused(arena, BYTES("1e1234567890"), &lax, ERR_LIMIT, "exponent");
     check_refused(arena, BYTES("12345678901234567"), &strict, ERR_LIMIT, "the limit is 16");
     check_refused(arena, BYTES("1 // a"), &strict, ERR_MALFORMED, "comments are not allowed");

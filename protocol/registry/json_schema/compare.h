@@ -1,0 +1,8 @@
+/* protocol/registry/json_schema/compare.h: decides whether one schema can read the data of another, as Confluent does. */
+#pragma once
+
+#include "protocol/registry/json_schema/subschema.h"
+
+/* Sets the findings of `c`. ERR_LIMIT if the schemas are too costly to compare; ERR_NOMEM. */
+enum err json_schema_compare(struct schema_comparison *c, const struct json_schema *writer,
+                             const struct json_schema *reader, struct arena *scratch);

@@ -1,0 +1,39 @@
+/* protocol/registry/json_schema/resolver.h: finds the target of a `$ref` in a schema and the schemas that it references.
+ *
+ * A resolver exists only while one schema is compiled. The resources that it creates are in the schema's arena.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "protocol/registry/json_schema/subschema.h"
+
+/* A value in a document that is, or may become, a subschema. */
+struct schema_place {
+    struct map_link link;
+    const struct json_node *json;
+    struct schema_resource *resource; /* the innermost one that contains it */
+    struct subschema *subschema;      /* set by the compiler */
+    struct schema_place *next;        /* in the compiler's queue */
+};
+
+struct resolver {
+    struct arena *arena;
+    struct arena temporary;
+    struct map places; /* by the address of the value */
+    struct buf names;  /* URIs and anchors, sorted */
+    int32_t resource_count;
+};
+
+/* Indexes the ids and anchors of the schema and of all that it references, directly or not. ERR_LIMIT, ERR_NOMEM. Call
+ * resolver_deinit() whatever the result. */
+enum err resolver_init(struct resolver *r, struct arena *arena, const struct json_schema *schema);
+void resolver_deinit(struct resolver *r);
+
+/* The place of a value. If it has none yet, it gets one in `resource`. NULL if memory is exhausted. */
+struct schema_place *resolver_place(struct resolver *r, const struct json_node *json,
+                                    struct schema_resource *resource);
+/* Sets *out to the target, or to NULL if there is none. ERR_LIMIT, ERR_NOMEM. */
+enum err resolver_find(struct resolver *r, const struct schema_resource *from,
+                       struct bytes reference, struct schema_place **out);
+/* True if the URI names one of the specification's own schemas. */
+bool resolver_is_meta_schema(struct bytes uri);

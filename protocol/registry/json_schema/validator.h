@@ -1,0 +1,62 @@
+/* protocol/registry/json_schema/validator.h: the state of one validation, shared by validate.c and validate_values.c.
+ *
+ * A check returns true if the value matches. Otherwise it has set `mismatch` or `err`. Once `err` is set, no result means anything.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "protocol/registry/json_schema/mismatch.h"
+#include "protocol/registry/json_schema/pattern.h"
+
+struct validator {
+    const struct json_schema *schema;
+    struct arena *scratch;
+    struct schema_search search; /* its steps limit all the work */
+    enum err err;
+    struct mismatch mismatch;
+    int32_t nesting;  /* of the subschemas being applied */
+    int32_t trials;   /* how many of them are alternatives */
+    struct buf marks; /* a stack of flags: which items or members of a value have been evaluated */
+    struct map results; /* of references that were costly to check within an alternative */
+};
+
+enum { NO_MARKS = -1 };
+
+/* A subschema being applied to a value. */
+struct visit {
+    const struct visit *outer;
+    const struct subschema *schema;
+    const struct json_node *value;
+    int32_t depth; /* of the value */
+    ptrdiff_t
+        marks; /* where the value's flags begin in the validator's; NO_MARKS if none are needed */
+};
+
+typedef bool rule_check(struct validator *v, const struct visit *at, const struct rule *rule);
+
+/* False if the work allowed is used up, or `err` is set. */
+static inline bool validator_spend(struct validator *v, int64_t steps)
+{
+    v->search.steps -= steps;
+    if (v->search.steps < 0 && v->err == OK) {
+        v->err = ERR_LIMIT;
+    }
+    return v->err == OK;
+}
+
+/* Records a mismatch, and returns false. */
+static inline bool validator_reject(struct validator *v, const struct visit *at,
+                                    const struct rule *rule, int64_t found)
+{
+    v->mismatch =
+        (struct mismatch){.rule = rule, .value = at->value, .depth = at->depth, .found = found};
+    return false;
+}
+
+/* True if the pattern is found in the text. Sets no mismatch. */
+bool validator_search(struct validator *v, const struct schema_pattern *pattern, struct bytes text);
+/* True if the object has all the properties in `names`, an array of strings. */
+bool validator_has_all(struct validator *v, const struct visit *at, const struct rule *rule,
+                       const struct json_node *names);
+/* The check of a keyword that has no subschemas; NULL for other keywords. */
+rule_check *validator_value_check(enum keyword keyword);
