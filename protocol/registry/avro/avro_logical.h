@@ -1,0 +1,37 @@
+/* protocol/registry/avro/avro_logical.h: logical types, and the notations in which people read them. */
+#pragma once
+
+#include "protocol/registry/avro/avro_schema.h"
+
+enum {
+    AVRO_DECIMAL_DIGITS_MAX =
+        150, /* of a decimal that is shown as a number; also its largest scale */
+    AVRO_DECIMAL_BYTES_MAX = 64, /* enough for those digits and a sign */
+    AVRO_UUID_BYTES = 16,
+};
+
+struct avro_logical_text {
+    char text[AVRO_DECIMAL_DIGITS_MAX + sizeof("-0.")];
+};
+
+/* Sets `logical`, `precision` and `scale` from the type's properties. An invalid logical type is ignored, as Avro specifies. */
+void avro_logical_recognize(struct avro_type *t);
+
+/* Formats a UUID of AVRO_UUID_BYTES as 8-4-4-4-12 hexadecimal digits. */
+struct bytes avro_uuid_format(struct bytes value, struct avro_logical_text *out);
+bool avro_uuid_parse(struct bytes text, uint8_t out[AVRO_UUID_BYTES]);
+
+/* avro_time.c: formats a date, time or timestamp as in RFC 3339. Null if it is outside of a day, or of the years 0 to 9999. */
+struct bytes avro_time_format(const struct avro_type *t, int64_t value,
+                              struct avro_logical_text *out);
+/* False if the text is invalid, is out of range, or has more precision than the type. */
+bool avro_time_parse(const struct avro_type *t, struct bytes text, int64_t *out);
+/* A valid text, for messages. */
+const char *avro_time_example(const struct avro_type *t);
+
+/* avro_decimal.c: formats a big-endian two's complement value as a JSON number. Null if it is empty or has too many digits. */
+struct bytes avro_decimal_format(const struct avro_type *t, struct bytes value,
+                                 struct avro_logical_text *out);
+/* Converts a JSON number's text to the shortest such value, in `out`. Null if the type cannot hold the number exactly. */
+struct bytes avro_decimal_parse(const struct avro_type *t, struct bytes number,
+                                uint8_t out[AVRO_DECIMAL_BYTES_MAX]);
