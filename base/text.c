@@ -27,12 +27,13 @@ size_t text_character(struct bytes t)
 
 bool text_is_utf8(struct bytes text)
 {
-    while (text.len > 0) {
-        size_t len = text_character(text);
+    for (size_t i = 0; i < text.len;) {
+        size_t len =
+            text.at[i] < 0x80 ? 1 : text_character((struct bytes){text.at + i, text.len - i});
         if (len == 0) {
             return false;
         }
-        text = bytes_slice(text, len, text.len);
+        i += len;
     }
     return true;
 }
