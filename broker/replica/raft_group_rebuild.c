@@ -41,11 +41,20 @@ void raft_group_rebuild_note_repaired(struct raft_group *g)
     g->rebuild.unfit_first_us = g->rebuild.unfit_last_us = 0;
 }
 
+/* A replica that cannot read its log to truncate it restarts after every append, and so never knows a current leader. The last
+ * one will do, because only the leader of this replica's term consents. 0: none. */
+static uint64_t last_leader(const struct raft_group *g)
+{
+    uint64_t id = g->leader != 0 ? g->leader : g->left_leader;
+
+    return id == g->config.replica_id ? 0 : id;
+}
+
 static void give_up(struct raft_group *g)
 {
     log_warn("corrupt data cannot be repaired in place; rebuilding the replica from the leader",
              "topic=%s partition=%d leader=%d", plog_topic(g->log), g->config.key.partition,
-             replica_node(g->leader));
+             replica_node(last_leader(g)));
     g->core->stats.replica_rebuilds++;
     g->fatal = g->forgot = g->wants_new_id = true;
     g->broken = true; /* the step only stops the Raft core */
@@ -58,8 +67,8 @@ static void on_response(struct core *on, struct peer_call *call, enum err e, str
 
     (void)on;
     g->rebuild.is_requesting = false;
-    if (e == OK && response.len > 0 && response.at[0] == 1 && g->raft != NULL && g->leader != 0 &&
-        g->term == g->rebuild.request_term && plog_has_corruption(g->log)) {
+    if (e == OK && response.len > 0 && response.at[0] == 1 && g->raft != NULL &&
+        last_leader(g) != 0 && g->term == g->rebuild.request_term && plog_has_corruption(g->log)) {
         give_up(g);
     }
 }
@@ -75,7 +84,7 @@ static void request_rebuild(struct raft_group *g)
     g->rebuild.request_term = g->term;
     g->rebuild.call = (struct peer_call){.done = on_response};
     peers_call(g->core, &g->rebuild.call,
-               &(struct peer_message){.node = replica_node(g->leader),
+               &(struct peer_message){.node = replica_node(last_leader(g)),
                                       .kind = PEER_REBUILD,
                                       .group = g->config.key.topic_id,
                                       .partition = g->config.key.partition,
@@ -110,7 +119,7 @@ bool raft_group_rebuild_consider(struct raft_group *g)
         r->transferred_us = now_us;
         raft_group_transfer_leadership(g,
                                        raft_group_has_intact_follower(g) ? 0 : any_other_voter(g));
-    } else if (g->leader != 0 && g->leader != g->config.replica_id && !r->is_requesting &&
+    } else if (last_leader(g) != 0 && !r->is_requesting &&
                r->unfit_last_us >= r->unfit_first_us + UNFIT_US &&
                g->core->feature_level >= FEATURE_LEVEL_1) {
         request_rebuild(g);

@@ -4,11 +4,13 @@
  * leadership, it must not get it back while an intact replica can lead. Everything here is about partition 0 of the stage's topic.
  */
 #include "base/log.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
 #include "schema/elect_leaders.h"
 #include "storage/scrub.h"
+#include "storage/storage_internal.h"
 #include "tests/sim/scenario_core.h"
 #include "tests/sim/script_client.h"
 #include "tests/sim/takeover_stage.h"
@@ -31,6 +33,7 @@ struct corrupt_cluster {
     uint64_t corrupt_id;
     char paths[REPLICAS][ENV_PATH_BYTES]; /* of the corrupt files */
     bool may_lead;                        /* whether the corrupt replica may lead */
+    int64_t segment_base;                 /* of the segment to corrupt */
     /* What a node does with PEER_REBUILD messages. */
     bool refuses_rebuilds, ignores_notices;
 };
@@ -64,6 +67,7 @@ static void corrupt(struct corrupt_cluster *c, int replica)
 {
     struct sim_disk *disk = sim_node_disk(c->stage.brokers[c->brokers[replica]].machine);
     char *path = c->paths[replica];
+    struct bytes name = arena_format(c->stage.run->arena, "-0/%020" PRId64 ".log", c->segment_base);
     struct buf names;
 
     buf_init(&names, NAMES_BYTES_MAX);
@@ -71,7 +75,7 @@ static void corrupt(struct corrupt_cluster *c, int replica)
     for (const char *at = (const char *)names.at; at < (const char *)names.at + names.len;
          at += strlen(at) + 1) {
         if (strstr(at, "/" NODE_TOPIC "/") != NULL &&
-            strstr(at, "-0/00000000000000000000.log") != NULL) {
+            memmem(at, strlen(at), name.at, name.len) != NULL) {
             SCENARIO_CHECK(bytes_to_cstr(bytes_of(at), path, ENV_PATH_BYTES) == OK, "%s", at);
         }
     }
@@ -314,6 +318,44 @@ SCENARIO(a_replica_that_was_repaired_offline_leads_again, SIM_FEW_SEEDS)
     sim_run_for(run->sim, WATCH_US / 2);
     SCENARIO_CHECK(leader(&c) == c.brokers[0] && !plog_has_corruption(group_of(&c, 0)->log),
                    "the replica still counts as corrupt");
+    end(&c);
+}
+
+static bool preferred_accepts_clients(void *context)
+{
+    const struct corrupt_cluster *c = context;
+
+    return leader(c) == c->brokers[0] &&
+           registration_is_active(node_core(c->stage.brokers[c->brokers[0]].node, 0));
+}
+
+/* To truncate the record that it never committed, the replica must read it. Each failed read restarts the replica, which then
+ * knows no leader. */
+SCENARIO(a_replica_that_cannot_truncate_its_corrupt_end_is_rebuilt, SIM_FEW_SEEDS)
+{
+    const struct script_batch batch = {
+        .topic = NODE_TOPIC, .value_bytes = 100, .records = 1, .acks = 1};
+    struct corrupt_cluster c = {0};
+
+    begin(&c, run, REPLICAS);
+    await(&c, preferred_accepts_clients, PATIENCE_US, "the leader's broker does not register");
+    takeover_isolate(&c.stage, c.brokers[0]);
+    const int64_t committed = plog_end(group_of(&c, 0)->log);
+
+    /* The first attempt may find its connection closed. */
+    for (int i = 0; i < 2 && plog_end(group_of(&c, 0)->log) == committed; i++) {
+        (void)script_produce(c.client, c.brokers[0], &batch);
+    }
+    SCENARIO_CHECK(plog_end(group_of(&c, 0)->log) > committed, "the record was not appended");
+    await(&c, intact_replica_leads, PATIENCE_US, "no other replica takes over");
+    for (int i = 0; i < 2; i++) { /* so that the record is only in the segment file */
+        cluster_stage_power_cut(&c.stage, c.brokers[0]);
+        sim_run_for(run->sim, SECOND_US);
+    }
+    c.segment_base = plog_last_segment(group_of(&c, 0)->log)->summary.base_offset;
+    corrupt(&c, 0);
+    sim_net_heal_all(run->sim);
+    await(&c, is_rebuilt, PATIENCE_US, "the replica is not rebuilt");
     end(&c);
 }
 
