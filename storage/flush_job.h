@@ -24,9 +24,9 @@ struct flush_job {
     char path[ENV_PATH_BYTES]; /* set by the helper */
     int file;                  /* -1: the helper opens it */
     bool create, opens;
-    uint64_t grow_to; /* size to preallocate; 0: none */
-    uint64_t position,
-        upto; /* segment position of the first new byte; log position after the last */
+    uint64_t grow_to;  /* size to preallocate; 0: none */
+    uint64_t position; /* where the new bytes start in the segment */
+    uint64_t upto;     /* where they end in the log */
     struct env_slice
         slices[1 + FLUSH_SLICES]; /* slices[0]: the existing bytes of the first block, or empty */
     struct chunk *chunks[FLUSH_SLICES];

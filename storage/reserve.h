@@ -37,9 +37,9 @@ struct reserve {
 };
 
 void reserve_init(struct store *s);
-/* B. At startup: removes the reserve files of earlier runs, because the replay may need their space. */
+/* Blocks. At startup: removes the reserve files of earlier runs, because the replay may need their space. */
 enum err reserve_remove_all(struct env *env, const char *data_dir);
-/* B. At shutdown: removes the file, because the last flushes may need its space. */
+/* Blocks. At shutdown: removes the file, because the last flushes may need its space. */
 void reserve_close(const struct store *s);
 
 /* The most unflushed bytes that the reserve can cover. */

@@ -283,8 +283,8 @@ static bool same_voters(const struct node *n, const struct formation_message *m)
     return same;
 }
 
-/* May this node be the founder? With seeds only the sender knows all ids, so any lower id is accepted. That is safe, because a
- * founder needs every node's agreement and each node agrees once. */
+/* Do we agree that `node` founds the cluster? With seeds we do not know all node ids, so we accept any id below ours. There cannot
+ * be two founders, because a founder needs every node's agreement, and a node agrees only once. */
 static bool may_found(const struct node *n, int32_t node)
 {
     return n->options.seeds_begin != NULL ? node >= 0 && node < n->broker_id

@@ -34,7 +34,7 @@ struct api_exchange {
     bool is_crowded;    /* few helper threads are free, so long polls should return early */
     bool has_node_down; /* a broker is fenced, so reads should not wait long for a leader */
 
-    /* B. Sends one Kafka request. *response has no header, and is valid until the next call.
+    /* Blocks. Sends one Kafka request. *response has no header, and is valid until the next call.
      * ERR_CLOSED: no response. ERR_LIMIT: over a quota, or too busy. ERR_UNSUPPORTED, ERR_NOMEM. */
     enum err (*call)(struct api_exchange *x, const struct api_call *call, struct bytes *response);
     bool is_over;   /* set by call() on disconnect, timeout or node shutdown */

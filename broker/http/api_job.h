@@ -63,11 +63,11 @@ struct api_job {
     bool is_calling, is_cancelled;
 };
 
-/* B. Creates the lanes. api_jobs_free() is safe to call after an error. */
+/* Blocks. Creates the lanes. api_jobs_free() is safe to call after an error. */
 enum err api_jobs_open(struct core *zero, struct api_jobs *jobs);
 /* Fails all running and later calls, including those with may_finish. Call at shutdown, after every job has been cancelled. */
 void api_jobs_stop(struct api_jobs *jobs);
-/* B. Waits for the helper threads. Call after api_jobs_stop(), when all cores have stopped. */
+/* Blocks. Waits for the helper threads. Call after api_jobs_stop(), when all cores have stopped. */
 void api_jobs_free(struct api_jobs *jobs);
 
 /* Returns NULL if there are too many jobs or no memory. The caller fills in the public fields and calls api_job_start(). */

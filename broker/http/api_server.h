@@ -15,9 +15,9 @@ struct api_server {
         headers; /* separate, or cookie lookups would allow unthrottled password guessing */
 };
 
-/* B. api_server_free() is safe to call after an error. */
+/* Blocks. api_server_free() is safe to call after an error. */
 enum err api_server_open(struct core *zero, struct api_server *s);
-/* B. Call after the HTTP server is closed and all cores have stopped. */
+/* Blocks. Call after the HTTP server is closed and all cores have stopped. */
 void api_server_free(struct api_server *s);
 
 /* The path must begin with API_PATH_PREFIX, and the caller must have checked the request's host and origin. */

@@ -63,7 +63,7 @@ struct http_server_options {
 
 struct http_server;
 
-/* B. Returns ERR_NOMEM or an error of env_listen(). http_server_close() is safe to call after an error. */
+/* Blocks. Returns ERR_NOMEM or an error of env_listen(). http_server_close() is safe to call after an error. */
 enum err http_server_open(struct core *c, const struct http_server_options *options,
                           struct http_server **out);
 uint16_t http_server_port(const struct http_server *s);

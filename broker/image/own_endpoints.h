@@ -22,7 +22,8 @@ int own_endpoints(const struct node *n, bool for_others,
 const struct image_endpoint *endpoint_for_client(const struct request *rq,
                                                  const struct image_broker *b);
 
-/* Returns the address at which this node should connect to `b`: the nearest one of `listener` (if null or missing, of b's first
- * listener), avoiding this node's own address. NULL if `b` has no explicit host and port. */
+/* Returns the address at which this node should connect to `b`. It is an address of `listener`, or of b's first listener if that is
+ * null or missing. Of several, the one on the closest network is preferred, and this node's own address comes last.
+ * NULL if `b` has no explicit host and port. */
 const struct image_endpoint *endpoint_for_node(const struct node *n, const struct image_broker *b,
                                                struct bytes listener);

@@ -17,7 +17,7 @@
 #include "broker/core/core.h"
 #include "broker/image/image.h"
 
-/* B. Call after opening the log and before replaying it. Returns disk errors, or ERR_CORRUPT if the source's metadata is damaged. */
+/* Blocks. Call after opening the log and before replaying it. Returns disk errors, or ERR_CORRUPT if the source's metadata is damaged. */
 enum err metadata_rebuild_prepare(struct metadata *m);
 
 /* What a rebuild from this node would keep. */
@@ -28,5 +28,5 @@ struct metadata_survey {
     int64_t committed_offset;
     uint32_t last_term, highest_term; /* the last record's term; the highest term seen */
 };
-/* B. ERR_USAGE: the node was never in a cluster. ERR_CORRUPT: its metadata is damaged. */
+/* Blocks. ERR_USAGE: the node was never in a cluster. ERR_CORRUPT: its metadata is damaged. */
 enum err metadata_survey(struct metadata *m, struct metadata_survey *out);

@@ -21,7 +21,7 @@ struct metadata_log {
     bool alone;  /* unreplicated; otherwise a fetched snapshot may be ahead of the log */
 };
 
-/* B. At startup, begins the writer and replays the newest valid snapshot and the log after it. ERR_CORRUPT: the metadata is
+/* Blocks. At startup, begins the writer and replays the newest valid snapshot and the log after it. ERR_CORRUPT: the metadata is
  * incomplete and cannot be repaired. */
 enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log *from,
                                  struct metadata_writer *w, struct metadata_snapshots **out);

@@ -9,8 +9,8 @@
 
 /* Call for every Raft message from `node`, even while Raft is stopped. If the local disk is full, reports that to the node. */
 void raft_group_report_full_disk(struct raft_group *g, int32_t node);
-/* Call before a follower processes an append whose entries are in g->body. True: it must respond "busy". The function may instead
- * remove the entries from the message. */
+/* Call before a follower processes the append in g->body. Returns true if the follower must respond "busy". It may instead remove
+ * the entries from the message and return false. */
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
 /* Has this other replica reported a full disk within the last second? */
 bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id);

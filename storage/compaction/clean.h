@@ -78,7 +78,7 @@ struct cleaning {
 void clean_init(struct cleaning *c);
 /* Call before the first step to drop the records below `offset` and keep all others, instead of compacting by key. */
 void clean_trim(struct cleaning *c, int64_t offset);
-/* B. Closes the files, and removes an unfinished output file. */
+/* Blocks. Closes the files, and removes an unfinished output file. */
 void clean_deinit(struct cleaning *c);
-/* B. After an error nothing may be called but clean_deinit(). */
+/* Blocks. After an error nothing may be called but clean_deinit(). */
 enum err clean_step(struct cleaning *c, enum clean_next *next);

@@ -32,14 +32,14 @@ enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key 
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
                                const struct journal_file *f);
 
-/* B. Reads the listed files, and copies the entries of the listed logs. */
+/* Blocks. Reads the listed files, and copies the entries of the listed logs. */
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);
-/* B. The same from journals that are already scanned: copies the entries of every log that is marked `failed`. */
+/* Blocks. The same from journals that are already scanned: copies the entries of every log that is marked `failed`. */
 enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o);
 
 /* Is this journal file a quarantine file, by its name? */
 bool quarantine_has_name(const char *name);
-/* B. Replaces a quarantine file with one that lacks the entries of these logs, or removes it if no others are left. After a crash
+/* Blocks. Replaces a quarantine file with one that lacks the entries of these logs, or removes it if no others are left. After a crash
  * there is the old file or the new one. */
 enum err quarantine_drop_logs(struct env *env, const char *journal_dir, const char *name,
                               const struct plog_key *keys, size_t key_count);

@@ -50,7 +50,7 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 }
 
 /* recovery.c */
-/* B. For a log with journal entries: queues a checkpoint that durably replaces the old one before the journals are removed. If
+/* Blocks. For a log with journal entries: queues a checkpoint that durably replaces the old one before the journals are removed. If
  * that fails, the log fails. ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 
@@ -59,5 +59,5 @@ enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);
 /* Adds the next batch to `g`, the last segment so far. ERR_CORRUPT: the batch does not continue the log. ERR_NOMEM. */
 enum err opening_take(struct opening *o, struct segment *g, const struct batch *b);
-/* B. Scans and verifies the files from the checkpoint to their end. */
+/* Blocks. Scans and verifies the files from the checkpoint to their end. */
 enum err opening_scan(struct opening *o);

@@ -29,11 +29,12 @@ struct portion {
     struct env_lane *lane; /* NULL unless the job runs */
 };
 
-enum { PORTION_DESCRIPTORS_BESIDE = 2 }; /* descriptors that a running job's poller needs */
+/* The extra file descriptors that each running job needs for its poller. */
+enum { PORTION_DESCRIPTORS_BESIDE = 2 };
 
 /* NULL: no memory. */
 struct portion *portion_new(struct env *env);
-/* B. Waits for the job, and closes the files. NULL is allowed. */
+/* Blocks. Waits for the job, and closes the files. NULL is allowed. */
 void portion_free(struct portion *p);
 
 /* `dir` is the log's directory, which is synced too. Takes the descriptor (-1: none), and closes it after ERR_NOMEM. */
@@ -42,11 +43,11 @@ enum err portion_add_file(struct portion *p, int file, void *owner, const char *
 enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *owner,
                                 const char *dir);
 
-/* B. Syncs everything. Afterwards each file and checkpoint has its result. */
+/* Blocks. Syncs everything. Afterwards each file and checkpoint has its result. */
 void portion_sync(struct portion *p);
 /* Starts portion_sync() on a helper thread, or runs it inline if none can be created. Do not touch `p` before portion_wait(). */
 void portion_sync_begin(struct portion *p);
-/* B. Waits for the job. Returns at once if none runs. */
+/* Blocks. Waits for the job. Returns at once if none runs. */
 void portion_wait(struct portion *p);
 /* Closes the files and empties the portion. */
 void portion_reset(struct portion *p);

@@ -91,14 +91,14 @@ struct store_recovery {
     char full_why[160];
 };
 
-/* B. Scans all journals of the data directory. */
+/* Blocks. Scans all journals of the data directory. */
 enum err recovery_scan(struct store_recovery *r);
-/* B. Scans one more file, up to position `end`. ERR_IO: a group before that is corrupt. */
+/* Blocks. Scans one more file, up to position `end`. ERR_IO: a group before that is corrupt. */
 enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t end);
 /* Registers a file to be removed with the others. It is scanned only if the caller sets (*out)->generation. ERR_NOMEM. */
 enum err recovery_add_file(struct store_recovery *r, const char *name,
                            const struct journal_file_header *h, struct recovered_file **out);
-/* B. Reads the last valid group of a file. *out points into `bytes`, which the caller frees. ERR_NOT_FOUND: there is none. */
+/* Blocks. Reads the last valid group of a file. *out points into `bytes`, which the caller frees. ERR_NOT_FOUND: there is none. */
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
                              struct journal_group *out);
 /* Marks a log as failed, and restricts later scans to the logs marked this way. ERR_NOMEM. */
@@ -110,21 +110,22 @@ struct recovered_log *recovery_log(const struct store_recovery *r, const struct 
 /* Records that this log was opened, so that its directory is not removed as a stray. ERR_NOMEM. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
-/* B. Appends the directory of every log that was not opened, each with a NUL. */
+/* Blocks. Appends the directory of every log that was not opened, each with a NUL. */
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
 /* Parses the name of a log's directory into its key. False: the name has another form. */
 bool recovery_parse_dir(const char *name, struct plog_key *key);
 /* Call when a log is freed during startup. Does nothing if `r` is NULL. */
 void recovery_forget(struct store_recovery *r, const struct plog *l);
-/* B. Appends the payload of one of the log's entries. ERR_NOT_FOUND: it never reached the disk; the entry and the later ones in its
+/* Blocks. Appends the payload of one of the log's entries. ERR_NOT_FOUND: it never reached the disk; the entry and the later ones in its
  * file have been turned into a TRUNCATE (a NOTE into a no-op). ERR_CORRUPT: corruption, which has been logged. */
 enum err recovery_payload(struct store_recovery *r, struct recovered_log *log, size_t entry,
                           struct buf *out);
 /* Drops the first `count` entries of the log. */
 void recovery_skip(struct recovered_log *log, size_t count);
 
-/* raft_state.c: B. Restores the newest note from the checkpoint and the journal entries (NULL: none). ERR_IO, ERR_NOMEM. */
+/* raft_state.c: Blocks. Restores the newest note from the checkpoint and the journal entries (NULL: none). ERR_IO, ERR_NOMEM. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from);
 
-/* last_group.c: B. Makes the last group of every journal durable. After an error a power failure may still lose some. ERR_NOMEM. */
+/* last_group.c: Blocks. Syncs the last group of writes in each journal. If that fails, a power failure can still lose them.
+ * May return ERR_NOMEM. */
 enum err recovery_save_last(struct store_recovery *r);

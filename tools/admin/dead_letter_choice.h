@@ -13,8 +13,9 @@ struct dead_letter_choice {
     int64_t unchosen; /* pending dead letters before the last chosen one of their partition */
 };
 
-/* Reads the option, finds those dead letters, and sets each partition's `to` just after its last chosen one. Prints why and returns
- * the exit code if a name is malformed or not pending, or if the user may not append the unchosen ones again. */
+/* Finds the dead letters that --only names, and sets each partition's `to` just past the last one. The others before that point
+ * must be appended again, so the user needs the right to do so. If it is missing, or a name is malformed or not pending, prints the
+ * error and returns its exit code. */
 int dead_letter_choice_find(struct cli *c, struct dead_letters *d, struct dead_letter_choice *out);
 bool dead_letter_is_chosen(const struct dead_letter_choice *choice,
                            const struct dead_letter *letter);

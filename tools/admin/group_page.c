@@ -53,7 +53,7 @@ static const struct order orders[] = {
 
 /* ---- order ---- */
 
-/* For an order by name, the groups must already be sorted by name. */
+/* Ranks the groups for sorting. To order by name it uses their positions, so the caller must have sorted them by name. */
 static void set_ranks(const struct order *order, struct group_view_group *groups, int32_t count)
 {
     for (int32_t i = 0; i < count; i++) {
