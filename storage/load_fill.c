@@ -303,6 +303,8 @@ static enum err fill_directly(struct env *env, struct load *d)
         d->source = LOAD_DIRECT;
         d->has_missed = true;
         d->direct_file = file;
+        /* Faults in a new huge page. Inside the read, that would hold the process's mmap lock, and the cores would wait for it. */
+        d->chunk->memory[0] = 0;
         e = fill(env, d);
         d->direct_file = -1;
     }
