@@ -6,6 +6,7 @@
 
 #include "base/env_linux.h"
 #include "tools/cli/client_settings.h"
+#include "tools/client/address.h"
 
 #include <stdlib.h>
 

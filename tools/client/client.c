@@ -13,6 +13,7 @@
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
 #include "schema/sasl_handshake.h"
+#include "tools/client/address.h"
 
 enum {
     CLIENT_BROKERS_MAX = 64,
@@ -20,7 +21,6 @@ enum {
     CLIENT_EVENTS = 8,
     API_KEYS_MAX = 128,
     BOOTSTRAP_MAX = 16,
-    DEFAULT_PORT = 9092,
     METADATA_WITH_CREATION_FLAG = 4,
     RETRY_FIRST_MS = 20,
     RETRY_DOUBLINGS = 5,
@@ -526,66 +526,6 @@ enum err client_refused(struct client *c, const char *what, enum kafka_error err
 
 /* ---- life ---- */
 
-struct bytes client_take_scheme(struct bytes *address)
-{
-    ptrdiff_t colon = bytes_find(*address, ':');
-    struct bytes scheme = bytes_slice(*address, 0, (size_t)MAX(colon, 0));
-    struct bytes rest = bytes_slice(*address, scheme.len, address->len);
-
-    if (!bytes_starts_with(rest, BYTES("://"))) {
-        return BYTES("");
-    }
-    *address = bytes_slice(rest, BYTES("://").len, rest.len);
-    return scheme;
-}
-
-static enum err parse_address(struct bytes text, struct env_endpoint *out)
-{
-    (void)client_take_scheme(&text);
-    size_t colon = text.len;
-    int64_t port = DEFAULT_PORT;
-
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] == ':') {
-            colon = i;
-        }
-    }
-    if (text.len > 0 && text.at[text.len - 1] == ']') {
-        colon = text.len; /* [::1] */
-    }
-    if (colon < text.len && bytes_to_i64(bytes_slice(text, colon + 1, text.len), &port) != OK) {
-        port = 0;
-    }
-    struct bytes host = bytes_slice(text, 0, colon);
-    if (host.len >= 2 && host.at[0] == '[' && host.at[host.len - 1] == ']') {
-        host = bytes_slice(host, 1, host.len - 2);
-    }
-    if (colon == 0 && text.len > 0) {
-        host = BYTES("localhost"); /* ":9092" */
-    }
-    if (host.len == 0 || port <= 0 || port > UINT16_MAX) {
-        return fail(ERR_USAGE, "'%.*s' is not host:port", BYTES_ARG(text));
-    }
-    out->port = (uint16_t)port;
-    return bytes_to_cstr(host, out->host, sizeof(out->host));
-}
-
-enum err client_check_bootstrap(struct bytes bootstrap)
-{
-    struct env_endpoint unused;
-
-    if (bytes_find(bootstrap, '\n') >= 0 || bytes_find(bootstrap, '\r') >= 0) {
-        return fail(ERR_USAGE, "separate addresses with commas, not line breaks");
-    }
-    do {
-        ptrdiff_t comma = bytes_find(bootstrap, ',');
-        size_t len = comma < 0 ? bootstrap.len : (size_t)comma;
-        TRY(parse_address(bytes_trim(bytes_slice(bootstrap, 0, len)), &unused));
-        bootstrap = bytes_slice(bootstrap, len + 1, bootstrap.len);
-    } while (bootstrap.len > 0);
-    return OK;
-}
-
 static enum err try_bootstrap(struct client *c)
 {
     struct bytes rest = c->options.bootstrap;
@@ -596,7 +536,7 @@ static enum err try_bootstrap(struct client *c)
         size_t len = comma < 0 ? rest.len : (size_t)comma;
         struct client_connection *conn = &c->connections[0];
         *conn = (struct client_connection){.broker = CLIENT_ANY_BROKER, .channel.setup = &c->setup};
-        e = parse_address(bytes_trim(bytes_slice(rest, 0, len)), &conn->channel.address);
+        e = client_parse_address(bytes_trim(bytes_slice(rest, 0, len)), &conn->channel.address);
         if (e == OK) {
             e = connect_to(c, conn);
         }

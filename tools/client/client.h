@@ -48,11 +48,6 @@ struct client_options {
 
 enum { CLIENT_ANY_BROKER = -1, CLIENT_RESPONSE_BYTES_MAX = 128 << 20 };
 
-/* Removes a leading "NAME://" from one address and returns NAME; empty if there is none. Connections ignore that prefix, as in
- * Kafka's clients. */
-struct bytes client_take_scheme(struct bytes *address);
-/* Is this a well-formed value for client_options.bootstrap? ERR_USAGE. */
-enum err client_check_bootstrap(struct bytes bootstrap);
 /* Connects. ERR_CLOSED: nobody answers at any address; the crumb says which were tried. */
 enum err client_new(const struct client_options *options, struct client **out);
 void client_free(struct client *c);

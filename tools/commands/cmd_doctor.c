@@ -11,6 +11,7 @@
 #include "tools/admin/min_isr.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/findings.h"
+#include "tools/client/address.h"
 
 enum { COPIES_MIN = 3 };
 

@@ -7,6 +7,7 @@
 #include "tools/cli/client_settings.h"
 #include "tools/cli/password.h"
 #include "tools/cli/profile.h"
+#include "tools/client/address.h"
 
 #include <limits.h>
 #include <stdio.h>
