@@ -1,4 +1,7 @@
-/* tools/client/address.c: parses the addresses of brokers. */
+/* tools/client/address.c: parses the addresses of brokers.
+ *
+ * No name is resolved here. A missing host means localhost, and a missing port 9092.
+ */
 #include "tools/client/address.h"
 
 enum { DEFAULT_PORT = 9092 };

@@ -1,4 +1,7 @@
-/* tools/commands/produce_options.c: validates the options of `weir produce`. */
+/* tools/commands/produce_options.c: validates the options of `weir produce`.
+ *
+ * The queue options become record headers. Only --ttl is left to each record, because its expiry depends on when it is produced.
+ */
 #include "tools/commands/produce_internal.h"
 
 #include "protocol/queue_headers.h"
