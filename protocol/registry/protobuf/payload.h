@@ -1,0 +1,70 @@
+/* protocol/registry/protobuf/payload.h: encoded messages, seen through their schema.
+ *
+ * A payload begins with the message indexes: a count and then the position of a message at each level of nesting, all as zig-zag
+ * varints. A count of 0 means the first message.
+ */
+#pragma once
+
+#include "protocol/registry/protobuf/encoding.h"
+
+/* The way from the payload's message to a value, for errors and for the depth limit. It lives on the stack. */
+struct protobuf_path {
+    const struct protobuf_path *parent;
+    struct bytes name;
+    int32_t index; /* in a JSON array; -1 otherwise */
+    int32_t depth; /* the number of enclosing messages */
+};
+
+static inline struct protobuf_path protobuf_path_to(const struct protobuf_path *parent,
+                                                    struct bytes name)
+{
+    return (struct protobuf_path){parent, name, -1, parent == NULL ? 0 : parent->depth + 1};
+}
+
+/* Like fail(), with the path before the text. The text may quote err_reason(). */
+enum err protobuf_fail_in(enum err code, const struct protobuf_path *path, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+/* ERR_LIMIT if a message at `path` is nested too deeply. */
+enum err protobuf_check_depth(const struct protobuf_path *path);
+
+/* The top level that message indexes refer to. It is that of the imported file if `file` only forwards one public import. */
+const struct protobuf_type *protobuf_indexed_scope(const struct protobuf_file *file);
+/* Reads the indexes and removes them from `payload`. ERR_MALFORMED. */
+enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *payload,
+                               const struct protobuf_type **out);
+/* Writes the indexes of the message called `name`, with or without its package; null selects the first. ERR_MALFORMED. */
+enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,
+                                struct protobuf_writer *w, const struct protobuf_type **out);
+
+/* One occurrence of a known field. */
+struct protobuf_value {
+    const struct protobuf_field *field;
+    struct protobuf_item item;
+};
+
+/* Orders values by field number. */
+int protobuf_by_field(const void *a, const void *b);
+/* Decodes one level of a message that protobuf_check_encoding() accepted. `parts` are the values whose bytes merge into this
+ * message. The result is sorted by field number, without unknown fields and without the members of oneofs that were replaced. The
+ * caller checks `scratch`. */
+struct protobuf_list protobuf_decode(struct arena *scratch, const struct protobuf_type *type,
+                                     struct protobuf_list parts);
+/* `parts` for a message that is all of `body`. */
+struct protobuf_list protobuf_whole(struct arena *scratch, struct bytes body);
+
+/* Checks everything except required fields. */
+enum err protobuf_check_encoding(const struct protobuf_type *type, struct bytes body,
+                                 const struct protobuf_path *path);
+/* ERR_MALFORMED if a required field has no value in `values`, which are sorted and begin with a pointer to their field. */
+enum err protobuf_check_required(const struct protobuf_type *type, struct protobuf_list values,
+                                 const struct protobuf_path *path);
+
+/* The operations of schema_format.h. The caller checks `scratch`. */
+enum err protobuf_validate(const struct protobuf_file *file, struct bytes payload,
+                           struct arena *scratch);
+enum err protobuf_to_json(const struct protobuf_file *file, struct bytes payload,
+                          struct arena *scratch, struct buf *out);
+enum err protobuf_from_json(const struct protobuf_file *file, struct bytes message,
+                            struct bytes json, struct arena *scratch, struct buf *out);
+/* The message that the URL of an Any names, or NULL if the schema does not declare it. */
+const struct protobuf_type *protobuf_any_type(const struct protobuf_file *file, struct bytes url);
