@@ -3,7 +3,7 @@
  * WHY      Kafka's brokers do not listen until they are registered. Weir listens at once, because other nodes use the same listeners.
  * WAIT     The wait ends when the image contains this process and all live voters, at the timeout, or at shutdown (which closes the
  *          waiting connections). After that no request waits here again.
- * CUT OFF  Evaluated for each Metadata or FindCoordinator request, from the brokers that this core can reach. No state is kept.
+ * CUT OFF  Evaluated for each Metadata or FindCoordinator request, from the brokers that this core can reach.
  * OWNER    Each core has its own list. Entries live in the arenas of their requests.
  */
 #include "broker/clients/admission.h"
@@ -63,7 +63,7 @@ static bool should_ask_elsewhere(const struct exchange *e)
 
     return (e->rq.api_key == API_METADATA || e->rq.api_key == API_FIND_COORDINATOR) &&
            c->peers != NULL && c->image != NULL && !e->rq.to_controller &&
-           c->now_us - e->connection->opened_us >= ADMISSION_NEW_US && is_cut_off(c);
+           c->now_us >= e->connection->first_use_us + ADMISSION_NEW_US && is_cut_off(c);
 }
 
 /* Nodes log in to each other before the cluster exists. */
@@ -165,6 +165,9 @@ bool admission_wait(struct exchange *e, struct bytes frame)
     struct core *c = e->rq.core;
     struct waiting *w;
 
+    if (e->connection->first_use_us == 0 && !is_answered_at_once(e->rq.api_key)) {
+        e->connection->first_use_us = c->now_us;
+    }
     if (should_ask_elsewhere(e)) {
         send_away(e,
                   "this node cannot reach a majority of the brokers; the client should try another "

@@ -11,8 +11,8 @@
  *
  * A node that is cut off from most brokers does not learn of new leaders. A client with no other connection would get stale metadata
  * for as long as the network partition lasts. So on such a node Metadata and FindCoordinator close the connection, and the client
- * tries another broker. A connection younger than ADMISSION_NEW_US still gets a response: the other brokers may be down, and tools
- * must be able to show that.
+ * tries another broker. A new connection still gets a response: the other brokers may be down, and tools must be able to show that.
+ * It is new for ADMISSION_NEW_US from its first request after the login, because a TLS handshake and a login can take longer.
  *
  * OWNER  Each core, through its module hooks (broker/node_life.c). A single node never holds requests back.
  */

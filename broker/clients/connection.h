@@ -76,6 +76,7 @@ struct connection {
     struct login login;     /* the listener sets its protocol */
     int home;               /* core that made it */
     uint64_t opened_us;     /* by the clock of the core that serves it */
+    uint64_t first_use_us;  /* time of its first request after the login; 0: none yet */
     struct message message; /* lends it, and brings it home */
     /* Runs at home when the connection has ended and the socket is closed. */
     void (*ended)(struct core *home, struct connection *c);
