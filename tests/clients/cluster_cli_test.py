@@ -4,12 +4,14 @@
 Kills come without a pause before the next command: what the cluster settles in a moment, nobody should see.
 """
 import json
+import os
 import re
+import signal
 import subprocess
 from functools import partial
 
 from ask import Client
-from cli import CHECK, NO_SERVER, NOT_FOUND, PARTLY, REFUSED, USAGE, rows, weir
+from cli import CHECK, NO_SERVER, NOT_FOUND, PARTLY, REFUSED, USAGE, attempt, rows, weir
 from cluster import NODES, Cluster, create, kill_nodes, start_nodes
 from health import is_healthy
 from node import WAIT_S, Tests, until
@@ -92,6 +94,20 @@ def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
     until(partial(is_healthy, at))
 
 
+def a_leader_that_hangs_is_not_described_as_the_leader(cluster):
+    until(partial(is_healthy, cluster.at))
+    leader = rows(cluster.at, "partition", "list", "orders")[0]["leader"]
+    at, process = cluster.members[leader % NODES].at, cluster.members[leader - 1].process
+    process.send_signal(signal.SIGSTOP)
+    try:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+        done = attempt(at, "topic", "describe", "orders", "--timeout", "3", "-o", "json")
+    finally:
+        process.send_signal(signal.SIGCONT)
+    assert leader not in [p["leader"] for topic in json.loads(done.stdout) for p in topic["partitions"]], done
+    until(partial(is_healthy, at))
+
+
 def values(at, topic):
     return sorted(int(v) for v in weir(at, "consume", topic, "-e")[0].split())
 
@@ -162,7 +178,7 @@ def a_node_without_most_others_sends_clients_elsewhere(cluster):
     """It cannot tell whether they are down or it is cut off. Without one of them it stays as it is."""
     at = cluster.members[0].at
     questions = (Client.topics, lambda client: client.call("find_coordinator", 4, coordinator_keys=["group"]))
-    with Client(at) as first, Client(at) as second:
+    with Client(at) as unused, Client(at) as first, Client(at) as second:
         kill_nodes(cluster, 2)
         until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
         assert not any(is_sent_away(first, question) for question in questions)
@@ -171,6 +187,7 @@ def a_node_without_most_others_sends_clients_elsewhere(cluster):
         kill_nodes(cluster, 2, 3)
         for client, question in zip((first, second), questions):
             until(partial(is_sent_away, client, question))
+        assert not is_sent_away(unused, Client.topics), "a client with a slow login gets no metadata at all"
     start_nodes(cluster, 2, 3)
     until(partial(is_healthy, at))
 
@@ -182,6 +199,8 @@ def without_a_majority_commands_say_what_is_missing(cluster):
     for arguments, status in ((("offsets", "orders"), PARTLY), (("consume", "orders", "-e"), REFUSED)):
         err = weir(at, *arguments, expect=status)[1]
         assert re.search(r"orders: no leader for partitions 0, 1, 2, 3", err), err
+    advice = [p["advice"] for p in rows(at, "doctor", expect=CHECK) if p["check"] == "address" and p["result"] == "wrong"]
+    assert advice and all(re.match(r"start node [23]; only if it is running, set advertised", text) for text in advice), advice
     assert "their groups are not shown" in weir(at, "group", "list", expect=REFUSED)[1]
     assert "no controller" in weir(at, "topic", "create", "new", "--timeout", "2", expect=NO_SERVER)[1]
     found = {p["check"] for p in rows(at, "cluster", "health", expect=CHECK)}
@@ -199,6 +218,7 @@ def main():
         tests.test(a_node_that_went_just_now_is_not_noticed, cluster)
         tests.test(the_nodes_are_shown_with_what_they_have, cluster)
         tests.test(health_names_the_node_that_is_missing_and_what_lacks_it, cluster)
+        tests.test(a_leader_that_hangs_is_not_described_as_the_leader, cluster)
         tests.test(a_node_without_most_others_sends_clients_elsewhere, cluster)
         tests.test(without_a_majority_commands_say_what_is_missing, cluster)
         tests.test(replicas_move_and_keep_every_record, cluster)

@@ -244,6 +244,8 @@ def a_queue_is_created_and_gets_jobs(page, cluster):
     page.click("Create queue")
     page.fill(group="mailers" + ENTER)
     page.sees("The queue mailers exists.")
+    page.fill(group="my queue" + ENTER)
+    page.sees("The name may have up to 245 letters")
     page.fill(group="resizers", replicas="3", attempts="1")
     page.inspect("create-queue")
     page.confirm("Create queue", "Created queue resizers.")
@@ -390,6 +392,16 @@ def incomplete_and_old_data_is_marked(page, _):
     page.intercept("/groups?", "[503, {error: 'the request took too long'}]")
     page.sees("The request took too long. Showing data from", within="main")
     page.inspect("stale")
+    hint = "is unknown\\n  see the health"
+    page.intercept("/groups?", f"[200, {{items: [], total: 14, partial: true, messages: ['lag of a {hint}', 'lag of b {hint}']}}]")
+    page.sees("Lag of a is unknown. Lag of b is unknown. See the health.", "· 14 groups")
+    page.reload()
+    page.sees("The cluster is healthy.")
+    page.intercept("/health", "new Promise(() => null)")  # as from a node that hangs
+    page.sees("This node is slow or not responding.", "health is unknown")
+    page.intercept("/settings", "[200, {items: [{name: 'cleanup.policy', value: 'compact'}]}]")
+    page.go("topics/orders")
+    page.confirm("Empty", "A compacted topic cannot be emptied.")
     page.reload()
     page.is_quiet()
 
@@ -475,7 +487,7 @@ def failed_nodes_are_reported_and_the_page_recovers(page, cluster):
     try:
         page.sees("The cluster has", "2 of 3 nodes up", within=".health")
         page.sees("ode 3", within=".health li")
-        page.sees("Node 3\nNo answer", within=".disks")
+        page.sees("Node 3\nDown", within=".disks")
         page.inspect("node-down")
         page.go("cluster")
         page.sees("Node 3\tDown")

@@ -98,7 +98,7 @@ def a_seek_makes_a_group_and_the_list_shows_it(node):
     assert re.search(r"^undo with: weir group seek billing --undo weir-undo-billing-\S+\.jsonl$", err, re.M), err
     text = out(node, "groups", "ls")
     assert re.fullmatch(r"GROUP +TYPE +STATE +MEMBERS +TOPICS +LAG +LAG-TIME +STATUS\n"
-                        r"billing +classic +Empty +0 +1 +120 +(39|[45]\d)\.\d s +unread\n", text), text
+                        r"billing +classic +Empty +0 +1 +120 +(39|[45]\d)\.\d s +no consumers\n", text), text
     row = rows(node, "group", "list", "bil*")[0]
     assert 39000 <= row.pop("lag_ms") < 60000, row
     assert row == {"group": "billing", "type": "classic", "state": "Empty", "members": 0, "topics": 1, "lag": 120,

@@ -215,7 +215,7 @@ def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
     weir(at, "topic", "delete", "triple", "--yes")
     until(lambda: "drain" in finding(at, "replica", "pair[0]")["advice"], "the advice to drain")
     follow(at, "cluster drain NODE", "--yes", reported=finding(at, "replica"), NODE=3)
-    follow(at, "cluster remove NODE", reported=finding(at, "node", "is away"), NODE=3)
+    follow(at, "cluster remove NODE", reported=finding(at, "node", "is down"), NODE=3)
     cluster.members[2].start()
     wait_until_healthy(at)
 

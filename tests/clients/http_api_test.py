@@ -332,7 +332,9 @@ def three_nodes_of_which_one_dies():
         until(lambda: one.status("POST", "/topics", topic="still", replicas=1) in (200, 409) and one.get("/topics", search="still"), "a change")
         page = until(lambda: (p := two.ask("GET", "/topics/wide/records")[1]).get("items") and p, "the records that are left")
         assert len(page["items"]) == 9 or (page["partial"] and "no leader" in page["messages"][0]), page
-        until(lambda: [t["health"] for t in one.get("/topic-summaries", search="wide")] != ["ok"], "the topic's health")
+        page = until(lambda: (p := one.ask("GET", "/topic-summaries", search="wide")[1]).get("partial") and p, "the topic's summary")
+        assert "node 3 " in page["messages"][0], page
+        until(lambda: one.ask("GET", "/topic-summaries", search="wide")[1]["items"][0]["health"] != "ok", "the topic's health")
         with Client(cluster.members[0].at) as client:
             answer = accept(client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
                 {"name": "still", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}]), "move")

@@ -12,6 +12,7 @@ from acl_cluster import AUTHORIZER
 from ask import Client
 from cli import (
     CHECK,
+    DENIED,
     NOT_FOUND,
     OK,
     PARTLY,
@@ -29,6 +30,7 @@ from node import WAIT_S, Node, Tests, free_port, until
 from sasl import jaas
 
 QUEUES = ("workers", "workers-2", "workers-3")  # if each made the broker wait, a list of them would time out
+HEALTH = "'weir cluster health' shows"
 UNKNOWN = "group app: the lag in events[2] is unknown"
 
 
@@ -37,7 +39,7 @@ def set_up(cluster):
     at = cluster.members[0].at
     until(lambda: len(json.loads(retry(at, "cluster", "status", "-o", "json"))) == len(cluster.members), "all nodes")
     with Client(at) as client:
-        for topic, nodes in ("events", (1, 2, 3)), ("gone", (3,)):
+        for topic, nodes in ("events", (1, 2, 3)), ("gone", (3,)), ("here", (1,)), ("dlq.lost", (3,)):
             client.call("create_topics", 5, timeout_ms=WAIT_S * 1000, topics=[{
                 "name": topic, "num_partitions": -1, "replication_factor": -1,
                 "assignments": [{"partition_index": i, "broker_ids": [node]} for i, node in enumerate(nodes)]}])
@@ -47,6 +49,8 @@ def set_up(cluster):
         retry(at, "group", "seek", group, "--topic", "events", "--to", to, "--yes", folder=cluster.folder)
     for queue in QUEUES:
         weir(at, "share", "create", queue, "events", "-r", "3")
+    retry(at, "topic", "alter", "dlq.lost", "-c", "errors.deadletterqueue.group.enable=true")
+    retry(at, "share", "create", "lost", "here")
     weir(at, "produce", "events", "-p", "2", stdin="late\n" * 500)
     weir(at, "group", "lag", "app", "--fail-if", "lag>100", expect=CHECK)
     kill_nodes(cluster, 3)
@@ -74,7 +78,13 @@ def commands_name_an_offline_partition(cluster):
         ("group lag app --interval 0", PARTLY, UNKNOWN, last_line, "total unknown, 1 partition not measured"),
         ("group lag slow --interval 0", PARTLY, "events[2]", last_line, "total unknown, 1 partition not measured, at least 2"),
         ("group list app -o json", PARTLY, UNKNOWN, field(0, "status"), "unknown"),
-        ("group list -o name", OK, "", str.split, ["app", "slow", *QUEUES]),
+        ("group list -o name", OK, "", str.split, ["app", "lost", "slow", *QUEUES]),
+        ("group list --topic here -o json", OK, "", field(-1, "group"), "lost"),
+        ("share status workers -o json", PARTLY, HEALTH, lambda out: [row["lag"] for row in json.loads(out)], [1, 1, None]),
+        ("dlq list lost -o json", PARTLY, HEALTH, field(0), {"group": "lost", "topic": "dlq.lost", "pending": None, "records": None}),
+        ("dlq show lost", REFUSED, HEALTH, str, ""),
+        ("topic trim gone --to end --dry-run", REFUSED, HEALTH, str, ""),
+        ("cluster status", OK, "", lambda out: " down " in last_line(out), True),
         ("group describe app -o json", PARTLY, UNKNOWN, field(0, "lag"), None),
         ("group seek app --to start --dry-run -o json", PARTLY, "events[2] is skipped", field(-1, "partition"), 1),
         ("group seek copy --to-group app --dry-run -o json", OK, "", field(2, "new"), 1),
@@ -92,6 +102,13 @@ def commands_name_an_offline_partition(cluster):
              for (words, status, said, part, value), done in zip(cases, results, strict=True)
              if done.returncode != status or said not in done.stderr or part(done.stdout) != value]
     assert not wrong, "\n".join(map(str, wrong))
+
+
+def the_http_api_names_the_node_that_it_leaves_out(port):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for path in "clients", "stats", "disks", "topics/gone/traffic", "topic-summaries?search=dlq.workers":
+        answer = json.load(opener.open(f"http://127.0.0.1:{port}/api/v1/{path}", timeout=WAIT_S))
+        assert answer.get("partial") and "node 3 is down, so it is left out" in answer["messages"], (path, answer)
 
 
 def metrics_count_what_they_leave_out(ports):
@@ -143,7 +160,8 @@ def checks_fail_for_a_user_with_few_rights():
             return weir(None, *words, "--profile", "eve", expect=expect, env=env)
 
         weir(guarded, "profile", "create", "eve", "--user", "eve", "--mechanism", "PLAIN", stdin="secret", env=env)
-        weir(node.at, "produce", "orders", "a", "b")
+        weir(node.at, "topic", "create", "orders", "-p", "2")
+        weir(node.at, "produce", "orders", "a", "b", "-p", "0")
         weir(node.at, "group", "seek", "app", "--topic", "orders", "--to", "start", "--yes", folder=node.data)
         weir(node.at, "group", "lag", "-r", "^none", "--fail-if", "lag>0")
         assert "two samples" in weir(node.at, "group", "lag", "--fail-if", "rate<1", "--interval", "0", expect=USAGE)[1]
@@ -158,6 +176,12 @@ def checks_fail_for_a_user_with_few_rights():
         assert [(n["behind"], n["version"]) for n in json.loads(eve("cluster", "status", "-o", "json")[0])] == [(None, "unknown")]
         assert "needs DescribeConfigs" in eve("topic", "describe", "orders", expect=PARTLY)[1]
         assert eve("topic", "list", "-o", "name") == ("orders\n", "")
+        for words, right in (("produce orders x", "Write on the topic"), ("topic trim orders --to end --yes", "Delete on the topic"),
+                             ("topic create copy --like orders", "DescribeConfigs on the topic"),
+                             ("group delete app --yes", "Delete on the group"), ("quota list", "DescribeConfigs on the cluster")):
+            err = eve(*words.split(), expect=DENIED)[1]
+            assert err.count(f"this needs {right};") == 1, (words, err)
+        assert "xargs -n 250" in eve("topic", "describe", *["orders"] * 257, expect=USAGE)[1]
 
 
 class Flaky:
@@ -190,9 +214,18 @@ def a_failed_reconnect_creates_no_topic():
         for drops in range(1, 4):
             done = attempt(Flaky(node, drops).at, "offsets", "absent")
             assert (done.returncode, rows(node.at, "topic", "list")) == (NOT_FOUND, []), (drops, done.stderr)
+        weir(Flaky(node, 1).at, "health")  # it asks for metadata only once, so the client must reconnect
+
+
+def an_unreachable_leader_is_named_once():
+    with Node(f"advertised.listeners=PLAINTEXT://127.0.0.1:{free_port()}") as node:
+        weir(node.at, "topic", "create", "t")
+        err = weir(node.at, "offsets", "t", "--timeout", "2", expect=PARTLY)[1]
+        assert err.count("Connection refused") == 1 and "t: node 1: " in err, err
 
 
 tests = Tests()
+tests.test(an_unreachable_leader_is_named_once)
 tests.test(a_failed_reconnect_creates_no_topic)
 tests.test(a_missing_coordinator_neither_blocks_a_list_nor_widens_a_deletion)
 tests.test(checks_fail_for_a_user_with_few_rights)
@@ -201,9 +234,12 @@ three.set("offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.p
           "broker.session.timeout.ms=4000", "weir.cores=1")
 for member, metrics_port in zip(three.members, metrics_ports, strict=True):
     member.set(f"weir.metrics.listener=127.0.0.1:{metrics_port}")
+http_port = free_port()
+three.members[0].set(f"weir.http.listener=127.0.0.1:{http_port}")
 with three:
     set_up(three)
     tests.test(commands_name_an_offline_partition, three)
+    tests.test(the_http_api_names_the_node_that_it_leaves_out, http_port)
     tests.test(metrics_count_what_they_leave_out, metrics_ports[:2])
     tests.test(consume_reads_a_partition_when_it_returns, three)
 tests.end()

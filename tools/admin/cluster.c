@@ -294,6 +294,7 @@ enum err cluster_offsets_once(struct client *c, struct arena *arena,
                               struct cluster_offset *questions, int32_t count, int8_t isolation)
 {
     enum err result = OK;
+    struct bytes reason = BYTES("");
 
     for (int32_t i = 0; i < count; i++) {
         questions[i].error = KAFKA_LEADER_NOT_AVAILABLE;
@@ -303,9 +304,12 @@ enum err cluster_offsets_once(struct client *c, struct arena *arena,
     for (int32_t at = next_leader(questions, count, &leader); at < count;
          at = next_leader(questions, count, &leader)) {
         enum err e = ask_leader(c, arena, questions + at, count - at, isolation);
-        result = result == OK ? e : result;
+        if (result == OK && e != OK) {
+            result = e;
+            reason = arena_format(arena, "node %d: %s", leader, err_reason());
+        }
     }
-    return result;
+    return result == OK ? OK : fail(result, "%.*s", BYTES_ARG(reason));
 }
 
 static bool is_answered(const struct cluster_offset *q, int32_t count)

@@ -98,8 +98,12 @@ static bool query_log_dirs(struct cli *c, int32_t broker,
     describe_log_dirs_request_init(&rq);
     rq.weir_next_deletion = true;
     rq.topics = topics;
-    return !c->arena->exhausted && client_do(c->client, &call, c->arena) == OK &&
-           rs.error_code == KAFKA_NONE && add(c, s, &rs);
+    enum err e = c->arena->exhausted ? ERR_NOMEM : client_do(c->client, &call, c->arena);
+    if (e == ERR_CLOSED) {
+        s->has_silent_node = true;
+        s->silent_node = broker;
+    }
+    return e == OK && rs.error_code == KAFKA_NONE && add(c, s, &rs);
 }
 
 struct cluster_sizes cluster_sizes(struct cli *c, const struct metadata_response *m)

@@ -16,7 +16,9 @@ struct cluster_size {
 struct cluster_sizes {
     struct cluster_size *at; /* sorted by topic */
     int32_t count;
-    bool known; /* false if a request to any broker failed */
+    bool known;           /* false if a request to any broker failed */
+    bool has_silent_node; /* it failed because `silent_node` did not answer */
+    int32_t silent_node;
 };
 
 /* Gets the sizes of the topics in `m` from every broker. */

@@ -182,6 +182,7 @@ static enum err load_page(struct group_view *v, void *context)
         stage = STAGE_OFFSETS;
         filter(p, reads_topic);
     }
+    out->matching = out->count;
     TRY(advance(p, all_of(p), stage, p->order->needs));
     stage = MAX(stage, p->order->needs);
     sort_by(p->order, out->groups, out->count);

@@ -8,6 +8,7 @@ struct group_page {
     struct group_view_group
         *groups; /* the page, in order and completely loaded; points into the view */
     int32_t count;
+    int32_t matching; /* the view begins with this many groups that pass the filters */
 };
 
 /* Like group_view_load() with members, offsets and times, for the groups that read `topic` (null: all groups). It applies

@@ -34,7 +34,7 @@ static void check_reachable(struct findings *f, const struct cluster_node *n, bo
 
     if (n->state == NODE_AWAY) {
         one.what =
-            arena_format(arena, "node %d at %.*s:%d is away", n->id, BYTES_ARG(n->host), n->port);
+            arena_format(arena, "node %d at %.*s:%d is down", n->id, BYTES_ARG(n->host), n->port);
         one.advice =
             n->replicas > 0 || !has_controller
                 ? BYTES(
@@ -257,7 +257,7 @@ static void check_voter(struct findings *f, const struct cluster_node *node,
         v->log_end_offset < 0; /* the node has reconnected, but its replica has not responded */
 
     if (node == NULL && (is_unconfirmed || v->last_fetch_timestamp < now_ms - SILENT_MS)) {
-        one.what = arena_format(arena, "node %d is a voter of the metadata quorum, and is away",
+        one.what = arena_format(arena, "node %d is a voter of the metadata quorum, and is down",
                                 v->replica_id);
         one.advice =
             BYTES("start it: without a majority of the voters the cluster has no controller");

@@ -85,6 +85,21 @@ static bool query_cluster(struct cli *c, struct cluster_nodes *n)
     return n->at != NULL;
 }
 
+int cluster_report_fenced(struct cli *c)
+{
+    struct cluster_nodes n = {0};
+    int fenced = 0;
+
+    (void)query_cluster(c, &n);
+    for (int32_t i = 0; i < n.count; i++) {
+        if (n.at[i].state == NODE_AWAY) {
+            fenced++;
+            (void)cli_fail(c, CLI_PARTLY, "node %d is down, so it is left out", n.at[i].id);
+        }
+    }
+    return fenced;
+}
+
 static void take_brokers(struct cli *c, struct cluster_nodes *n)
 {
     n->at = ARENA_ARRAY(c->arena, struct cluster_node, n->metadata.brokers.len);

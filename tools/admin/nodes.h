@@ -46,6 +46,8 @@ struct cluster_nodes {
 int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
 /* Also sets each node's `bytes`. That is slower, because brokers must measure every partition. */
 int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out);
+/* Metadata omits fenced nodes, so a result from all of its brokers lacks them. Names each one, and returns their number. */
+int cluster_report_fenced(struct cli *c);
 /* Only connects, with the short timeout. */
 int cluster_nodes_connect(struct cli *c);
 /* Sets leader_id to -1 where the leader is unreachable. Without a controller, metadata keeps listing dead leaders. */

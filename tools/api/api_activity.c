@@ -1,6 +1,6 @@
 /* tools/api/api_activity.c: the routes that ask every broker what it is doing: the traffic of a topic or queue, and its clients.
  *
- * A broker that does not answer is left out with a message, and the result is marked as partial.
+ * A broker that is down or does not answer is left out with a message, and the result is marked as partial.
  */
 #include "tools/api/api_internal.h"
 
@@ -63,7 +63,7 @@ static int print_traffic(struct cli *c, const struct describe_traffic_request *r
         cli_cell_number(t, is_queue ? rs.accepted : rs.bytes_out);
         cli_cell_number(t, is_queue ? rs.dead_lettered : rs.records_out);
     }
-    return cli_table_end_partly(t, m.brokers.len - failed, failed, exit);
+    return api_end_node_table(c, t, m.brokers.len - failed, failed, exit);
 }
 
 int api_topic_traffic(struct api_request *r)
@@ -163,5 +163,6 @@ int api_clients(struct api_request *r)
         (void)cli_table_drop(t);
         return cli_fail(c, CLI_NOT_FOUND, "the node does not exist or is down");
     }
-    return cli_table_end_partly(t, done, failed, exit);
+    return node < 0 ? api_end_node_table(c, t, done, failed, exit)
+                    : cli_table_end_partly(t, done, failed, exit);
 }

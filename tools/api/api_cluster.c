@@ -1,6 +1,6 @@
 /* tools/api/api_cluster.c: the cluster routes that have no matching command: disks, counters and reassignments.
  *
- * A broker that does not respond is left out with a message, and the result is marked as partial.
+ * A broker that is down or does not respond is left out with a message, and the result is marked as partial.
  */
 #include "tools/api/api_internal.h"
 
@@ -19,22 +19,28 @@ int api_load_brokers(struct cli *c, struct metadata_response *m)
     return e == OK ? exit : cli_fail_err(c, e, "metadata");
 }
 
+int api_end_node_table(struct cli *c, struct cli_table *t, int done, int failed, int exit)
+{
+    return cli_table_end_partly(t, done, failed + (done > 0 ? cluster_report_fenced(c) : 0), exit);
+}
+
 static int describe_disks(struct cli *c, int32_t node, bool with_topics,
                           struct describe_log_dirs_response *rs)
 {
     struct describe_log_dirs_request rq;
     struct client_call call = {
         .broker = node, .api = API_DESCRIBE_LOG_DIRS, .request = &rq, .response = rs};
+    struct bytes what = node == CLIENT_ANY_BROKER ? BYTES("describe the node")
+                                                  : arena_format(c->arena, "node %d", node);
 
     describe_log_dirs_request_init(&rq);
     rq.topics.len = with_topics ? -1 : 0;
     enum err e = client_do(c->client, &call, c->arena);
     if (e != OK) {
-        return cli_fail_err(c, e, "describe the node");
+        return cli_fail_err(c, e, cli_cstr(c->arena, what));
     }
-    return rs->error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("describe the node"), rs->error_code, BYTES_NULL);
+    return rs->error_code == KAFKA_NONE ? CLI_OK
+                                        : cli_fail_kafka(c, what, rs->error_code, BYTES_NULL);
 }
 
 static void add_disk(struct cli_table *t, int32_t node, bool with_sizes,
@@ -82,7 +88,7 @@ int api_disks(struct api_request *r)
         failed += result != CLI_OK;
         exit = result != CLI_OK ? result : exit;
     }
-    return cli_table_end_partly(t, m.brokers.len - failed, failed, exit);
+    return api_end_node_table(c, t, m.brokers.len - failed, failed, exit);
 }
 
 static enum err print_stats(struct api_request *r, int32_t node)
@@ -99,7 +105,7 @@ static enum err print_stats(struct api_request *r, int32_t node)
     struct wire_reader reader = wire_reader_of(response);
     TRY(message_read(&reader, r->cli.arena, &node_stats_response_message, 0, &rs));
     if (rs.error_code != KAFKA_NONE) {
-        return fail(ERR_AGAIN, "node %d: %s", node, kafka_error_info(rs.error_code)->text);
+        return fail(ERR_AGAIN, "%s", kafka_error_info(rs.error_code)->text);
     }
     (void)fprintf(cli_out(&r->cli), "%.*s\n", BYTES_ARG(rs.json));
     return OK;
@@ -117,9 +123,11 @@ int api_stats(struct api_request *r)
     for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
         if (print_stats(r, m.brokers.at[i].node_id) != OK) {
             failed++;
-            (void)cli_fail(c, CLI_OK, "no counters: %s", err_reason());
+            (void)cli_fail(c, CLI_OK, "node %d: no counters: %s", m.brokers.at[i].node_id,
+                           err_reason());
         }
     }
+    failed += exit == CLI_OK ? cluster_report_fenced(c) : 0;
     return failed > 0 ? CLI_PARTLY : exit;
 }
 

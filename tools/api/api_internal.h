@@ -64,6 +64,8 @@ int api_topic_summaries(struct api_request *r);
 int api_setting_descriptions(struct api_request *r);
 /* api_cluster.c. The first connects and gets the brokers that are up, without topics. */
 int api_load_brokers(struct cli *c, struct metadata_response *m);
+/* Like cli_table_end_partly(), for a table with rows from each of those brokers. The other brokers make it partial. */
+int api_end_node_table(struct cli *c, struct cli_table *t, int done, int failed, int exit);
 int api_disks(struct api_request *r);
 int api_stats(struct api_request *r);
 int api_reassignments(struct api_request *r);

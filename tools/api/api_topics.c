@@ -9,6 +9,7 @@
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/configs.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/nodes.h"
 
 #include <stdlib.h>
 
@@ -149,6 +150,31 @@ static int32_t add_health(struct cli_table *t, const struct metadata_response_to
     return offline;
 }
 
+static bool has_offline_replicas(const struct metadata_response_topics *topics)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
+            if (topics->at[i].partitions.at[k].offline_replicas.len > 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Names the nodes whose replicas are missing from the sizes. Returns whether there are any. */
+static bool report_unmeasured(struct cli *c, const struct metadata_response_topics *topics,
+                              const struct cluster_sizes *sizes)
+{
+    bool is_silent = topics->len > 0 && sizes->has_silent_node;
+
+    if (is_silent) {
+        (void)cli_fail(c, CLI_PARTLY, "node %d does not answer, so the sizes are unknown",
+                       sizes->silent_node);
+    }
+    return (has_offline_replicas(topics) && cluster_report_fenced(c) > 0) || is_silent;
+}
+
 int api_topic_summaries(struct api_request *r)
 {
     static const struct cli_column columns[] = {{"", "topic", CLI_TEXT},
@@ -189,5 +215,6 @@ int api_topic_summaries(struct api_request *r)
         group_cell(t, offline > 0 ? -1 : cluster_sizes_of(&sizes, topic->name));
         add_settings(t, topic->name, i < settings.len ? &settings.at[i] : NULL);
     }
-    return cli_table_end(t);
+    exit = cli_table_end(t);
+    return exit == CLI_OK && report_unmeasured(c, &m.topics, &sizes) ? CLI_PARTLY : exit;
 }

@@ -10,6 +10,7 @@
 
 #include "base/env_linux.h"
 #include "tools/admin/nodes.h"
+#include "tools/cli/cli_advice.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"
 #include "tools/cli/profile.h"
@@ -123,39 +124,25 @@ int cli_exit_of(enum err e)
     UNREACHABLE();
 }
 
-/* Nodes answer, but what only the controller can do waits for one in vain. (Metadata name some node in any case.) */
-static bool lacks_controller(const struct cli *c)
-{
-    struct describe_quorum_response_partition log;
-
-    return c->client != NULL &&
-           client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) >= 0 &&
-           cluster_quorum(c, &log) == QUORUM_NO_LEADER;
-}
-
-static const char *denial_advice(enum kafka_error error)
-{
-    return client_is_denial(error) && error != KAFKA_SASL_AUTHENTICATION_FAILED
-               ? "\n  this user lacks the right; an administrator can grant it with 'weir acl'"
-               : "";
-}
-
 int cli_fail_err(const struct cli *c, enum err e, const char *doing)
 {
     const char *crumb = err_reason();
     struct bytes why = arena_format(c->arena, "%s", crumb[0] == 0 ? err_text(e) : crumb);
+    struct describe_quorum_response_partition log;
 
-    if (e == ERR_UNSUPPORTED && client_is_denial(c->refusal)) {
-        return cli_fail(c, CLI_DENIED, "%s: %.*s%s", doing, BYTES_ARG(why),
-                        denial_advice(c->refusal));
+    if (e == ERR_UNSUPPORTED) {
+        return cli_fail(c, client_is_denial(c->refusal) ? CLI_DENIED : cli_exit_of(e), "%s: %.*s%s",
+                        doing, BYTES_ARG(why), cli_advice(c, c->refusal));
     }
-    if (e == ERR_CLOSED && lacks_controller(c)) {
-        return cli_fail(c, cli_exit_of(e),
-                        "%s: the cluster has no controller, because too few nodes are up\n"
-                        "  'weir cluster health' shows which nodes are down",
-                        doing);
+    if (e != ERR_CLOSED || c->client == NULL ||
+        client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
+        return cli_fail(c, cli_exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
     }
-    return cli_fail(c, cli_exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
+    /* Some node answers. Its metadata names a controller even if there is none, so the quorum is asked. */
+    if (cluster_quorum(c, &log) == QUORUM_NO_LEADER) {
+        why = BYTES("the cluster has no controller, because too few nodes are up");
+    }
+    return cli_fail(c, cli_exit_of(e), "%s: %.*s" CLI_SEE_HEALTH, doing, BYTES_ARG(why));
 }
 
 int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error error,
@@ -166,7 +153,7 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
                    error == KAFKA_GROUP_ID_NOT_FOUND;
     int exit = missing ? CLI_NOT_FOUND : client_is_denial(error) ? CLI_DENIED : CLI_REFUSED;
 
-    return cli_fail(c, exit, "%.*s%s", BYTES_ARG(text), denial_advice(error));
+    return cli_fail(c, exit, "%.*s%s", BYTES_ARG(text), cli_advice(c, error));
 }
 
 /* ---- parsing ---- */
@@ -263,7 +250,10 @@ static int parse_all(struct cli *c, int argc, char **argv)
             continue;
         }
         if (c->argument_count == CLI_ARGUMENTS_MAX) {
-            return cli_fail(c, CLI_USAGE, "more than %d arguments", CLI_ARGUMENTS_MAX);
+            return cli_fail(
+                c, CLI_USAGE,
+                "more than %d arguments\n  pass them in batches, for example with 'xargs -n 250'",
+                CLI_ARGUMENTS_MAX);
         }
         c->arguments[c->argument_count++] = text;
     }

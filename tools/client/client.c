@@ -4,7 +4,7 @@
  *          the protocol said. It is also the smallest honest user of protocol/.
  * FORMAT   protocol/frame.h.
  * OWNER    One thread. A connection is broken by any error on it and made anew when it is next needed.
- * FAILURE  Time is bounded by options.timeout_ms per call; nothing is retried here but connecting.
+ * FAILURE  Time is bounded by options.timeout_ms per call; only connecting and Metadata are retried here.
  * LIMITS   CLIENT_BROKERS_MAX connections, CLIENT_RESPONSE_BYTES_MAX bytes of response.
  */
 #include "tools/client/client.h"
@@ -49,6 +49,7 @@ struct client {
     int any; /* the connection for what any broker answers */
     struct client_retry settling;
     int32_t correlation_id;
+    int16_t last_api;
     bool creates; /* client_create_topics() */
 };
 
@@ -388,6 +389,7 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
     struct client_connection *conn;
 
     ASSERT(api != NULL);
+    c->last_api = call->api;
     note_refusal(c, KAFKA_NONE);
     TRY(connect_broker(c, call->broker, &conn));
     TRY(choose_version(conn, api, call->version_max, &call->version));
@@ -397,10 +399,15 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
         c->setup.security.sasl == NULL) {
         e = explain_closing(c, conn, arena);
     }
-    if (e != OK) {
+    if (e != OK && conn == &c->connections[c->any]) {
         c->any = (c->any + 1) % c->connection_count; /* this one may hang */
     }
     return e;
+}
+
+int16_t client_last_api(const struct client *c)
+{
+    return c->last_api;
 }
 
 enum err client_negotiate(struct client *c, int32_t broker, int16_t api, int16_t *out)
@@ -452,15 +459,14 @@ static void note_broker(struct client *c, const struct metadata_response_broker 
     conn->channel.address = address;
 }
 
-enum err client_metadata(struct client *c, struct arena *arena, const struct bytes *names,
-                         int32_t name_count, struct metadata_response *out)
+static enum err request_metadata(struct client *c, struct arena *arena, const struct bytes *names,
+                                 int32_t name_count, struct metadata_response *out)
 {
     struct metadata_request rq;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_METADATA, .request = &rq, .response = out};
     int16_t version;
 
-    note_refusal(c, KAFKA_NONE);
     TRY(client_negotiate(c, CLIENT_ANY_BROKER, API_METADATA, &version));
     metadata_request_init(&rq);
     /* Older versions cannot forbid it. */
@@ -472,7 +478,22 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
             rq.topics.at[i].name = names[i];
         }
     }
-    TRY(client_do(c, &call, arena));
+    return client_do(c, &call, arena);
+}
+
+enum err client_metadata(struct client *c, struct arena *arena, const struct bytes *names,
+                         int32_t name_count, struct metadata_response *out)
+{
+    uint64_t deadline_us = deadline_of(c, 0);
+
+    note_refusal(c, KAFKA_NONE);
+    enum err e = request_metadata(c, arena, names, name_count, out);
+    /* A node that cannot reach most others closes an older connection at this request, but answers on a new one. */
+    if (e == ERR_CLOSED && !client_is_relayed(c) && !is_stopped(c) &&
+        env_now_us(c->env) < deadline_us) {
+        e = request_metadata(c, arena, names, name_count, out);
+    }
+    TRY(e);
     for (int32_t i = 0; i < out->brokers.len; i++) {
         note_broker(c, &out->brokers.at[i]);
     }

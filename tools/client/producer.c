@@ -438,6 +438,10 @@ static enum err ask_id(struct producer *p)
     } while ((e == ERR_CLOSED || (e == OK && kafka_error_info(rs.error_code)->retriable)) &&
              client_retry(p->client, &retry));
     TRY(e);
+    if (rs.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) { /* Write on any topic would do */
+        return client_refused(p->client, "cannot write to the topic",
+                              KAFKA_TOPIC_AUTHORIZATION_FAILED, p->options.topic->name);
+    }
     if (rs.error_code != KAFKA_NONE) {
         return client_refused(p->client, "cannot get a producer id", rs.error_code, BYTES_NULL);
     }

@@ -99,7 +99,7 @@ static struct bytes feature_level_text(struct cli *c)
 
 int command_cluster_status(struct cli *c)
 {
-    static const char *const states[] = {"up", "no answer", "away"};
+    const char *const states[] = {"up", "no answer", c->format == CLI_TABLE ? "down" : "away"};
     static const struct cli_column columns[] = {
         {"NODE", "node", CLI_NUMBER},         {"ADDRESS", "address", CLI_TEXT},
         {"RACK", "rack", CLI_TEXT},           {"STATE", "state", CLI_TEXT},

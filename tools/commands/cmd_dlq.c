@@ -17,13 +17,21 @@ enum { TABLE_ROWS = 100, TABLE_TEXT_BYTES = 60, RECORD_BYTES_MAX = 1 << 30 };
 /* ---- list ---- */
 
 /* Adds the group's row. Sets *may_share if the topic has records and is not named after the group. Counting only the group's own
- * dead letters would require reading them all, and Read permission on the topic. */
+ * dead letters would require reading them all, and Read permission on the topic. Returns CLI_PARTLY if the topic is
+ * unavailable; the row then has no counts. */
 static int add_group(struct cli *c, struct cli_table *t, struct bytes group, bool *may_share)
 {
     struct dead_letters d;
     int64_t pending = 0, records = 0;
     int exit = dead_letters_open(c, group, &d);
 
+    if (exit != CLI_OK && exit != CLI_DENIED && d.topic.partitions.len > 0) {
+        cli_cell(t, group);
+        cli_cell(t, d.topic.name);
+        cli_cell_none(t);
+        cli_cell_none(t);
+        return CLI_PARTLY;
+    }
     if (exit != CLI_OK) {
         return exit;
     }
@@ -69,7 +77,7 @@ int command_dlq_list(struct cli *c)
         }
         int result = dead_letters_topic(c, group, &topic);
         result = result == CLI_OK && topic.len > 0 ? add_group(c, t, group, &may_share) : result;
-        done += result == CLI_OK && topic.len > 0;
+        done += (result == CLI_OK || result == CLI_PARTLY) && topic.len > 0;
         failed += result != CLI_OK;
         exit = result != CLI_OK ? result : exit;
     }

@@ -119,6 +119,7 @@ static void check_advertised(struct doctor *d, int32_t at)
     const struct metadata_response_broker *b = &d->metadata.brokers.at[at];
     const struct metadata_response_broker *other = same_address(&d->metadata, at);
     struct metadata_response theirs;
+    bool may_be_down = false;
     struct finding one = {.check = "address", .wrong = true};
     struct bytes advertised = arena_format(c->arena, "node %d advertises %.*s:%d", b->node_id,
                                            BYTES_ARG(b->host), b->port);
@@ -127,6 +128,7 @@ static void check_advertised(struct doctor *d, int32_t at)
         one.what = arena_format(c->arena, "%.*s, and so does node %d", BYTES_ARG(advertised),
                                 other->node_id);
     } else if (query_node(c, b->node_id, &theirs) != OK) {
+        may_be_down = d->metadata.brokers.len > 1; /* a single node has just answered */
         one.what = arena_format(c->arena, "%.*s, which is not reachable from here: %s",
                                 BYTES_ARG(advertised), err_reason());
     } else if (!bytes_equal(theirs.cluster_id, d->metadata.cluster_id)) {
@@ -137,6 +139,10 @@ static void check_advertised(struct doctor *d, int32_t at)
         one.what = arena_format(c->arena, "%.*s, which is reachable", BYTES_ARG(advertised));
     }
     one.advice = one.wrong ? advice_for(d, b) : BYTES_NULL;
+    if (may_be_down) {
+        one.advice = arena_format(c->arena, "start node %d; only if it is running, %.*s",
+                                  b->node_id, BYTES_ARG(one.advice));
+    }
     finding_add(&d->findings, &one);
 }
 

@@ -4,7 +4,7 @@
  *            ok           members read, and are less than a minute behind
  *            behind       the oldest record not consumed is older than that
  *            rebalancing  members agree on who reads what at the moment
- *            unread       there are records, and no members
+ *            unread       there are records, and no members; the table says "no consumers"
  *            idle         no members, and nothing to read
  *            no commit    members read, and nothing was committed yet
  *            past end     it committed more than there is: the topic was made anew, or has lost records
@@ -103,11 +103,13 @@ int command_group_list(struct cli *c)
         group_cell(t, g->error == KAFKA_NONE ? group_topic_count(g) : -1);
         group_cell(t, lag);
         group_cell(t, lag_time_ms);
-        cli_cell(t, bytes_of(status_of(g, lag, lag_time_ms)));
+        struct bytes status = bytes_of(status_of(g, lag, lag_time_ms));
+        bool is_reworded = c->format == CLI_TABLE && bytes_equal(status, BYTES("unread"));
+        cli_cell(t, is_reworded ? BYTES("no consumers") : status);
     }
     failed = group_view_tell(c, &page.view, &exit);
     if (c->format != CLI_NAME) { /* the names are complete without the lag */
-        failed += group_report_unmeasured(c, page.view.groups, page.view.count);
+        failed += group_report_unmeasured(c, page.view.groups, page.matching);
         (void)group_report_untimed(c, page.groups, page.count);
     }
     return cli_table_end_partly(t, page.view.count, failed, exit);

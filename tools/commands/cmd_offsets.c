@@ -26,14 +26,16 @@ static void cell_offset(struct cli_table *t, const struct cluster_offset *o)
     }
 }
 
-/* One question about all partitions; those without an answer are told and counted. NULL: no memory. */
+/* Requests one offset of every partition. Reports a failed request unless *has_reported, and then sets it. NULL: no memory. */
 static struct cluster_offset *ask(struct cli *c, const struct metadata_response_topic *topic,
-                                  int64_t at, int8_t isolation)
+                                  int64_t at, int8_t isolation, bool *has_reported)
 {
     struct cluster_offset *q = cluster_offsets_of(c->arena, topic, at);
 
     if (q != NULL &&
-        cluster_offsets(c->client, c->arena, q, topic->partitions.len, isolation) != OK) {
+        cluster_offsets(c->client, c->arena, q, topic->partitions.len, isolation) != OK &&
+        !*has_reported) {
+        *has_reported = true;
         (void)cli_fail(c, CLI_PARTLY, "%.*s: %s", BYTES_ARG(topic->name), err_reason());
     }
     return q;
@@ -67,9 +69,13 @@ static int add_bounds(struct cli *c, struct cli_table *t,
                       const struct metadata_response_topic *topic, const struct committers *by,
                       int *failed)
 {
-    const struct cluster_offset *starts = ask(c, topic, CLUSTER_OFFSET_START, CLUSTER_READ_ALL);
-    const struct cluster_offset *stable = ask(c, topic, CLUSTER_OFFSET_END, CLUSTER_READ_COMMITTED);
-    const struct cluster_offset *ends = ask(c, topic, CLUSTER_OFFSET_END, CLUSTER_READ_ALL);
+    bool has_reported = false;
+    const struct cluster_offset *starts =
+        ask(c, topic, CLUSTER_OFFSET_START, CLUSTER_READ_ALL, &has_reported);
+    const struct cluster_offset *stable =
+        ask(c, topic, CLUSTER_OFFSET_END, CLUSTER_READ_COMMITTED, &has_reported);
+    const struct cluster_offset *ends =
+        ask(c, topic, CLUSTER_OFFSET_END, CLUSTER_READ_ALL, &has_reported);
 
     if (starts == NULL || stable == NULL || ends == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for offsets");
@@ -94,7 +100,8 @@ static int add_bounds(struct cli *c, struct cli_table *t,
 static int add_moments(struct cli *c, struct cli_table *t,
                        const struct metadata_response_topic *topic, int64_t at, int *failed)
 {
-    const struct cluster_offset *q = ask(c, topic, at, CLUSTER_READ_ALL);
+    bool has_reported = false;
+    const struct cluster_offset *q = ask(c, topic, at, CLUSTER_READ_ALL, &has_reported);
 
     if (q == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for offsets");

@@ -58,6 +58,28 @@ static void add_depths(struct report *r, const struct group_view_group *g, struc
     r->done++;
 }
 
+static void add_unknown_depths(struct report *r, const struct group_view_group *g,
+                               struct bytes topic, int32_t partition)
+{
+    const struct describe_share_group_offsets_response_partition unknown = {
+        .partition_index = partition,
+        .lag = -1,
+        .weir_ready = -1,
+        .weir_locked = -1,
+        .weir_waiting = -1,
+        .weir_scheduled = -1,
+        .weir_dead_letters_pending = -1,
+        .weir_oldest_ready_ms = -1};
+
+    add_depths(r, g, topic, &unknown);
+}
+
+static bool is_unavailable(enum kafka_error error)
+{
+    return !client_is_denial(error) && error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+           error != KAFKA_UNKNOWN_TOPIC_ID;
+}
+
 static const struct group_member *member_of(const struct group_view_group *g, struct bytes id)
 {
     for (int32_t i = 0; i < g->member_count; i++) {
@@ -129,6 +151,9 @@ static void add_group(struct report *r, const struct group_view_group *g)
             if (p->error_code == KAFKA_NONE) {
                 r->add(r, g, topics.at[i].topic_name, p);
                 continue;
+            }
+            if (r->add == add_depths && is_unavailable(p->error_code)) {
+                add_unknown_depths(r, g, topics.at[i].topic_name, p->partition_index);
             }
             r->failed++;
             r->exit =

@@ -10,6 +10,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/configs.h"
+#include "tools/cli/cli_advice.h"
 #include "tools/records/json_text.h"
 
 #include <stdio.h>
@@ -67,6 +68,51 @@ static void ask_configs(struct cli *c, struct description *d)
         client_is_denial(c->refusal) ? "\n  reading them needs DescribeConfigs on the topic" : "");
 }
 
+/* A request to a node that hangs can outlast a failover. The partitions are then loaded again, so that the leaders and in-sync
+ * replicas are as recent as the offsets. */
+static void follow_failover(struct cli *c, struct description *d,
+                            const struct cluster_offset *answers)
+{
+    struct metadata_response_topic now;
+
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        int32_t before = d->topic.partitions.at[i].leader_id;
+
+        if (answers[i].leader == before || answers[i].leader < 0) {
+            continue;
+        }
+        if (before >= 0) {
+            (void)cli_fail(c, CLI_OK,
+                           "warning: node %d lost the leadership of %.*s[%d] while this command "
+                           "ran" CLI_SEE_HEALTH,
+                           before, BYTES_ARG(d->topic.name), answers[i].partition);
+        }
+        if (cluster_topic(c, c->arena, d->topic.name, &now) == CLI_OK &&
+            now.partitions.len == d->topic.partitions.len) {
+            d->topic = now;
+        }
+        return;
+    }
+}
+
+/* Returns NULL without memory. A leader that does not answer is cleared, so that no later request waits for it again. */
+static const struct cluster_offset *query_offsets(struct cli *c, struct description *d, int64_t at)
+{
+    struct cluster_offset *answers = cluster_offsets_of(c->arena, &d->topic, at);
+
+    if (answers == NULL) {
+        return NULL;
+    }
+    (void)cluster_offsets(c->client, c->arena, answers, d->topic.partitions.len, CLUSTER_READ_ALL);
+    follow_failover(c, d, answers);
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        if (answers[i].error == KAFKA_LEADER_NOT_AVAILABLE) {
+            d->topic.partitions.at[i].leader_id = CLIENT_ANY_BROKER;
+        }
+    }
+    return answers;
+}
+
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
 {
     int exit = cluster_topic(c, c->arena, name, &d->topic);
@@ -75,13 +121,11 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
         return exit;
     }
     int32_t count = d->topic.partitions.len;
-    struct cluster_offset *starts = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_START);
-    struct cluster_offset *ends = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_END);
+    const struct cluster_offset *starts = query_offsets(c, d, CLUSTER_OFFSET_START);
+    const struct cluster_offset *ends = query_offsets(c, d, CLUSTER_OFFSET_END);
     if (starts == NULL || ends == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for %d partitions", count);
     }
-    (void)cluster_offsets(c->client, c->arena, starts, count, CLUSTER_READ_ALL);
-    (void)cluster_offsets(c->client, c->arena, ends, count, CLUSTER_READ_ALL);
     d->is_incomplete =
         cluster_report_failed(c, ends, count) > 0 || cluster_report_failed(c, starts, count) > 0;
     d->starts = starts;

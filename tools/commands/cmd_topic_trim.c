@@ -47,6 +47,9 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
 {
     struct bytes why = BYTES_NULL;
 
+    if (client_is_denial(error)) {
+        return cli_fail_kafka(c, topic, error, BYTES_NULL);
+    }
     if (error == KAFKA_POLICY_VIOLATION) { /* DeleteRecords has no error message field */
         why = arena_format(c->arena,
                            "a topic with cleanup.policy=compact cannot be trimmed\n"
@@ -74,9 +77,10 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
         if (!partition_list_has(&t->partitions, starts[i].partition)) {
             continue;
         }
-        if (ends[i].error != KAFKA_NONE || starts[i].error != KAFKA_NONE) {
-            return fail_partition(t->cli, topic->name, starts[i].partition,
-                                  ends[i].error != KAFKA_NONE ? ends[i].error : starts[i].error);
+        enum kafka_error error = ends[i].error != KAFKA_NONE ? ends[i].error : starts[i].error;
+        error = error != KAFKA_NONE ? error : times[i].error;
+        if (error != KAFKA_NONE) {
+            return fail_partition(t->cli, topic->name, starts[i].partition, error);
         }
         t->cuts[t->count++] = (struct cut){
             .topic = topic->name,
@@ -202,6 +206,14 @@ static bool is_leader_done(const struct trimming *t, int32_t at)
     return false;
 }
 
+/* A denial applies to the whole topic, so it is reported once. */
+static bool repeats_denial(const struct trimming *t, int32_t at)
+{
+    return at > 0 && client_is_denial(t->cuts[at].error) &&
+           t->cuts[at - 1].error == t->cuts[at].error &&
+           bytes_equal(t->cuts[at - 1].topic, t->cuts[at].topic);
+}
+
 static int print(struct trimming *t, bool done)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
@@ -214,7 +226,9 @@ static int print(struct trimming *t, bool done)
     for (int32_t i = 0; i < t->count; i++) {
         const struct cut *cut = &t->cuts[i];
         if (done && cut->error != KAFKA_NONE) {
-            exit = fail_partition(t->cli, cut->topic, cut->partition, cut->error);
+            exit = repeats_denial(t, i)
+                       ? exit
+                       : fail_partition(t->cli, cut->topic, cut->partition, cut->error);
             failed++;
             continue;
         }

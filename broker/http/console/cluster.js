@@ -17,7 +17,7 @@ const DESCRIBE_CLUSTER = [["Describe", "cluster"]];
 
 function stateBadge({ state }) {
   if (state === "away") return badge("bad", "Down", "The controller has fenced this node, because it has stopped or does not respond");
-  return state === "up" ? badge("good", "Up") : badge("bad", sentence(state), "The cluster counts this node as up, but it does not respond");
+  return state === "up" ? badge("good", "Up") : badge("bad", "Down", "This node does not respond, but the controller has not fenced it");
 }
 
 const NODE_COLUMNS = [

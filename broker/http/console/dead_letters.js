@@ -55,6 +55,7 @@ export function deadLettersTab(group) {
     view({ summary, page }) {
       if (!summary) return h("div.card", isIncomplete() ? unknownState() : emptyState("No dead-letter topic", "This queue drops the records that have run out of attempts."));
       const { pending, topic } = summary;
+      if (pending === null) return h("div.card", unknownState());
       const letters = page.items ?? [];
       const only = [...new Set(letters.map(originOf))].filter((origin) => chosen.has(origin));
       const needs = [["Read", "topic", topic], ["Read", "group", REDRIVE_PREFIX + group]];

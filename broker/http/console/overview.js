@@ -59,13 +59,16 @@ function summaryOf(problems, { isStale, isPartial, isRestricted }) {
   return { tone: "good", symbol: "check", text: "The cluster is healthy." };
 }
 
+/** A list that is partial only because of unknown lag still has every group. */
+const lacksGroups = (page) => page.partial && page.messages.some((text) => /groups are not shown|some may be missing/.test(text));
+
 function healthCard(health, { nodes, topics, stats, groups }, isStale) {
   const problems = health.items.filter((finding) => finding.result !== "ok");
   const { tone, symbol, text } = summaryOf(problems, { isStale, isPartial: health.partial, isRestricted: stats.status === 403 });
   const facts = [
     nodes.items && `${nodes.items.filter((node) => node.state === "up").length} of ${plural(nodes.total, "node")} up`,
     topics.items && plural(topics.total, "topic"),
-    groups?.items && `${groups.partial ? "at least " : ""}${plural(groups.total, "group")}`,
+    groups?.items && `${lacksGroups(groups) ? "at least " : ""}${plural(groups.total, "group")}`,
   ];
   return h("section.health.card", { class: tone },
     h("div.verdict", icon(symbol), h("div", h("h2", { "aria-live": "polite" }, text), !isStale && h("p.muted", facts.filter(Boolean).join(" · ")))),
@@ -102,7 +105,8 @@ function groupsBehind(page) {
 }
 
 function diskList(disks, nodes) {
-  const silent = nodes.filter(({ node }) => !disks.some((disk) => disk.node === node)).map(({ node }) => ({ node, error: "No answer" }));
+  const silent = nodes.filter(({ node }) => !disks.some((disk) => disk.node === node))
+    .map(({ node, state }) => ({ node, error: state === "up" ? "No answer" : "Down" }));
   return h("div.disks", [...disks, ...silent].sort((a, b) => a.node - b.node).map(({ node, path, error, total_bytes, free_bytes }) => {
     const used = total_bytes > 0 ? 1 - free_bytes / total_bytes : 0;
     return h("div",

@@ -7,6 +7,8 @@ import { readable } from "./format.js";
 import { navigate } from "./router.js";
 import { field, input, select } from "./widgets.js";
 
+const QUEUE_NAME = /^[\w.-]{1,245}$/; // "dlq.NAME" must be a topic name
+
 /** The API would change the settings of a queue that exists, so the form refuses the names in `existing`. */
 export function openCreateQueue(existing) {
   const optionalNumber = (name) => input(name, { type: "number", min: 1, placeholder: "Cluster default" });
@@ -29,6 +31,7 @@ export function openCreateQueue(existing) {
     ],
     async submit({ group, topic, ...options }) {
       if (existing.includes(group)) throw new Error(`The queue ${group} exists. Change it on its Settings tab.`);
+      if (!QUEUE_NAME.test(group)) throw new Error("The name may have up to 245 letters, digits, dots, underscores and hyphens, because the dead-letter topic is named after it.");
       const { messages } = await post(["queues"], { group, topic: topic || group, ...Object.fromEntries(Object.entries(options).filter(([, value]) => value)) });
       navigate(["queues", group]);
       return [`Created queue ${group}.`, ...messages.map((text) => readable(text.split("\n")[0]))].join(" ");

@@ -37,7 +37,7 @@ function adviceOf(partitions) {
 const topicsOf = (partitions) => [...new Set(partitions.map((row) => row.topic).filter(Boolean))];
 
 /** Adds up the partitions of a queue. The totals are unknown unless all partitions have answered. */
-function depthOf(partitions, isComplete) {
+function depthOf(partitions, isComplete = true) {
   const isKnown = isComplete && partitions.length > 0 && sum(partitions, "ready") !== null;
   const ages = partitions.map((row) => row.oldest_ready_ms).filter((age) => age !== null);
   return {
@@ -47,9 +47,6 @@ function depthOf(partitions, isComplete) {
     topics: topicsOf(partitions),
   };
 }
-
-/** A partition that has not answered has no row, and the messages name it as "TOPIC[PARTITION]". */
-const isWhole = (page, partitions) => !page.partial || !topicsOf(partitions).some((topic) => page.messages.some((text) => text.includes(`${topic}[`)));
 
 export function queuesScreen() {
   const deadLetters = ({ group, dead }) => (dead > 0 ? link(["queues", group, "dead-letters"], badge("bad", count(dead))) : count(dead));
@@ -68,7 +65,7 @@ export function queuesScreen() {
       const pending = new Map(letters.items?.map((row) => [row.group, row.pending]));
       const rows = Map.groupBy(page.items.filter((row) => !row.group.startsWith(REDRIVE_PREFIX)), (row) => row.group);
       names = [...new Set([...rows.keys(), ...pending.keys()])].sort();
-      return names.map((group) => ({ group, ...depthOf(rows.get(group) ?? [], isWhole(page, rows.get(group) ?? [])), dead: pending.get(group) }));
+      return names.map((group) => ({ group, ...depthOf(rows.get(group) ?? []), dead: pending.get(group) }));
     },
     view: (queues) => listing({
       label: "Queues",

@@ -15,6 +15,7 @@ import { errorState, loading, missingNotice, notice } from "./widgets.js";
 const REFRESH_MS = 3000;
 const REFRESH_MAX_MS = 10_000;
 const RETRY_MS = 2000;
+const LATE_MS = 6000; // a load that takes longer has missed two refreshes
 const FORBIDDEN = 403;
 const IDLE_PER_LOAD = 4; // wait this many times as long as a load took, so that a busy node is asked less often
 
@@ -23,7 +24,7 @@ let current = null;
 
 export function show(screen) {
   stop();
-  current = { screen, data: undefined, missing: [], error: null, loadedAt: null, timer: null, loading: null };
+  current = { screen, data: undefined, missing: [], error: null, loadedAt: null, tookMs: 0, timer: null, loading: null };
   document.title = visible(`${screen.title} · Weir`);
   redraw();
   refresh();
@@ -44,18 +45,27 @@ export async function refresh() {
   state.loading?.abort();
   const { signal } = (state.loading = new AbortController());
   const began = performance.now();
+  const late = setTimeout(() => signal.aborted || markLate(state), Math.max(LATE_MS, 2 * Math.min(state.tookMs, REFRESH_MAX_MS)));
   const outcome = await state.screen.load(currentRoute().query, signal).then(
     (data) => ({ data, missing: missingOf(signal), error: null, loadedAt: Date.now() }),
     (error) => (error.temporary ? { error } : { error, data: undefined, missing: [] }));
+  clearTimeout(late);
   if (signal.aborted) return;
 
-  Object.assign(state, outcome);
-  const usual = Math.min(REFRESH_MAX_MS, Math.max(REFRESH_MS, IDLE_PER_LOAD * (performance.now() - began)));
+  Object.assign(state, outcome, { tookMs: performance.now() - began });
+  const usual = Math.min(REFRESH_MAX_MS, Math.max(REFRESH_MS, IDLE_PER_LOAD * state.tookMs));
   const retry = state.error?.status === FORBIDDEN ? REFRESH_MAX_MS : RETRY_MS; // the node logs each denial
   const wait = state.error ? retry : (state.screen.interval?.(state.data) ?? usual);
   if (Number.isFinite(wait)) state.timer = setTimeout(() => document.hidden || refresh(), wait);
   redraw();
   if (state.error && state.error.status === undefined) reportError(state.error); // a bug in the console, not a failed request
+}
+
+/** A node that hangs keeps its connections open, so its requests fail only at their timeout. The data is marked as old before that. */
+function markLate(state) {
+  if (state.data === undefined) return;
+  state.error ??= new Error("This node is slow or not responding.");
+  redraw();
 }
 
 export function redraw() {

@@ -2,7 +2,7 @@
 
 import { action, confirmByName } from "./actions.js";
 import { attempt, get, getOne, getPage, post, remove } from "./api.js";
-import { openForm } from "./dialog.js";
+import { openForm, toast } from "./dialog.js";
 import { h } from "./dom.js";
 import { UNKNOWN, bytes, count, duration, plain, sentence, sum } from "./format.js";
 import { groupListTab } from "./groups.js";
@@ -165,7 +165,12 @@ function openAddPartitions(topic, current) {
   });
 }
 
-function openEmpty(topic, onEmptied) {
+async function openEmpty(topic, onEmptied) {
+  const settings = await get(["settings"], { topic, search: "cleanup.policy" }).catch(() => null); // the broker checks it too
+  if (settings?.items.some(({ name, value }) => name === "cleanup.policy" && value === "compact")) {
+    toast("A compacted topic cannot be emptied. Set cleanup.policy to compact,delete on its Settings tab first.", "alert");
+    return;
+  }
   confirmByName({
     kind: "topic",
     name: topic,

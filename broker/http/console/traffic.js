@@ -14,11 +14,15 @@ export const trafficSamples = (name) => samplesOf(`traffic ${name}`);
 /** The interval of a screen with these charts. */
 export const trafficInterval = (name) => (trafficSamples(name).length < FIRST_SAMPLES ? FIRST_SAMPLES_MS : null);
 
-/** Takes an answer with the counters of each node, or its error. A sample has values only if all nodes have answered twice. */
-export function recordTraffic(name, { items: nodes = [], partial = false }) {
+/**
+ * Takes an answer with the counters of each node, or its error. A sample has values only if all nodes have answered twice.
+ * A node that the controller has fenced serves no clients, so the sum of the others is still right.
+ */
+export function recordTraffic(name, { items: nodes = [], partial = false, messages = [] }) {
+  const lacksTraffic = partial && !messages.every((text) => /^node \d+ is down/.test(text));
   const previous = trafficSamples(name).at(-1)?.nodes ?? [];
   const changes = nodes.map((now) => changeOf(previous.find(({ node }) => node === now.node), now));
-  if (partial || changes.length === 0 || changes.includes(null)) {
+  if (lacksTraffic || changes.length === 0 || changes.includes(null)) {
     addSample(`traffic ${name}`, { nodes });
     return;
   }

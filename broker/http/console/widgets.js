@@ -83,9 +83,10 @@ export function notice(tone, ...text) {
   return h("p.notice", { class: tone }, icon({ good: "check", info: "info" }[tone] ?? "alert"), h("span", text));
 }
 
-/** Shows the server's messages about what it has left out, if there are any. */
+/** Shows the server's messages about what it has left out, if there are any. Advice that they share appears once. */
 export function missingNotice(messages) {
-  return messages.length > 0 && notice("warn", h("strong", "This is incomplete. "), withCommands(readable(messages.slice(0, MISSING_SHOWN).join("\n"))),
+  const lines = messages.slice(0, MISSING_SHOWN).join("\n").split("\n").filter((line, index, all) => all.lastIndexOf(line) === index);
+  return messages.length > 0 && notice("warn", h("strong", "This is incomplete. "), withCommands(readable(lines.join("\n"))),
     messages.length > MISSING_SHOWN && ` And ${count(messages.length - MISSING_SHOWN)} more.`);
 }
 
