@@ -80,7 +80,7 @@ struct env_job {
 };
 
 struct env_disk_space {
-    uint64_t free_bytes, total_bytes;
+    uint64_t free_bytes, total_bytes; /* env_space() gives ERR_UNSUPPORTED if there is no size */
     uint64_t free_files; /* inodes; UINT64_MAX if the file system has no fixed number */
 };
 

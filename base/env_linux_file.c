@@ -372,6 +372,9 @@ static enum err path_space(struct env *e, const char *path, struct env_disk_spac
     if (statvfs(path, &s) != 0) {
         return fail_errno(errno, "get the free space of", path);
     }
+    if (s.f_blocks == 0) { /* ramfs, tmpfs without a size, some FUSE file systems */
+        return fail(ERR_UNSUPPORTED, "the file system of %s does not report its size", path);
+    }
     out->free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     out->total_bytes = (uint64_t)s.f_blocks * s.f_frsize;
     out->free_files = s.f_files == 0 ? UINT64_MAX : (uint64_t)s.f_favail;

@@ -112,6 +112,10 @@ static void reserve_work(struct store_job *j)
         j->err = j->err == ERR_NOT_FOUND ? OK : j->err;
     }
     enum err e = env_space(j->env, j->store->data_dir, &x->space);
+    if (e == ERR_UNSUPPORTED) { /* the size is unknown, so only a failed write shows a full disk */
+        x->space = (struct env_disk_space){INT64_MAX, INT64_MAX, UINT64_MAX};
+        e = OK;
+    }
     if (!x->remove) {
         j->err = e == OK ? make(j->env, x) : e;
         x->made_headroom = j->err == OK && x->wants_headroom &&

@@ -318,6 +318,7 @@ TEST(space_is_told_and_a_missing_path_is_not)
     CHECK_OK(env_space(f.env, f.root, &space));
     CHECK(space.total_bytes > 0 && space.free_bytes <= space.total_bytes);
     CHECK_ERR(env_space(f.env, path(&f, "missing"), &space), ERR_NOT_FOUND);
+    CHECK_ERR(env_space(f.env, "/proc", &space), ERR_UNSUPPORTED); /* no blocks, like ramfs */
     tear_down(&f);
 }
 
