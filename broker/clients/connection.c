@@ -336,6 +336,7 @@ void connection_exchange_done(struct exchange *e)
     }
     struct connection *c = e->connection;
     connection_pause(c, (uint64_t)e->rq.throttle_ms * US_PER_MS);
+    c->fetch_queued_us = e->rq.fetch_queued_us;
     connection_move_note(c, e);
     if (!c->serves_alone || connection_login_answered(c, e)) {
         connection_advance(c);
@@ -355,7 +356,7 @@ enum err connections_new(struct core *c, const struct connection_limits *limits)
     cs->limits = *limits;
     budget_init(&cs->budget, limits->budget_bytes);
     c->connections = cs;
-    c->fetch_lent_max = limits->budget_bytes;
+    fetch_memory_limit_set(c, limits->budget_bytes);
     return OK;
 }
 
@@ -363,7 +364,8 @@ void connections_memory_set(struct core *c, size_t budget_bytes, size_t frame_by
 {
     struct connections *cs = c->connections;
 
-    cs->limits.budget_bytes = cs->budget.bytes_max = c->fetch_lent_max = budget_bytes;
+    cs->limits.budget_bytes = cs->budget.bytes_max = budget_bytes;
+    fetch_memory_limit_set(c, budget_bytes);
     cs->limits.frame_bytes_max = frame_bytes_max;
 }
 
@@ -429,6 +431,7 @@ bool connections_send(struct core *core)
     }
     send_home(cs);
     (void)budget_serve(&cs->budget, SERVE_PER_TURN); /* what replies have given back */
+    connections_watch_stalls(cs);
     connections_measure_load(core);
     return !list_empty(&cs->resume) || !list_empty(&cs->dirty);
 }

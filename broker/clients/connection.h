@@ -129,6 +129,7 @@ struct connection {
     struct timer timer;                 /* silence */
     uint64_t active_us, half_closed_us;
     uint64_t moved, moved_seen; /* bytes in and out */
+    uint64_t fetch_queued_us;   /* of its last completed request */
 };
 
 struct connections {
@@ -140,6 +141,7 @@ struct connections {
     size_t login_frame_bytes; /* of frames with before_login */
     uint8_t *scratch;         /* NULL until the first read */
     struct timer stall_timer;
+    bool stall_is_for_budget; /* a connection waited for the budget while the timer ran */
     uint64_t log_window_us;
     int log_lines;
     uint64_t log_dropped;
@@ -221,6 +223,9 @@ const char *connection_node_refusal(struct connection *c, struct caller *caller)
 void connection_receive(struct connection *c);
 void connection_go_on(struct connection *c);
 void connection_input_drop(struct connection *c);
+/* connection_stall.c */
+/* Starts to watch for stalled connections if a request or a fetch waits for memory. */
+void connections_watch_stalls(struct connections *cs);
 /* connection_write.c */
 void connection_flush(struct connection *c);
 /* Replies that are first in line become output. */

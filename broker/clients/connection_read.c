@@ -43,27 +43,6 @@ static void granted(struct budget_waiter *w)
     connection_resume(c);
 }
 
-static void stalls_look(struct timer *t)
-{
-    struct connections *cs = CONTAINER_OF(t, struct connections, stall_timer);
-
-    list_for_each (&cs->open, link) {
-        struct connection *c = CONTAINER_OF(link, struct connection, link);
-        bool holds = (c->frame.at != NULL && !timer_pending(&c->pause_timer)) ||
-                     c->output_bytes > 0 || c->unsent_charged > 0;
-        if (holds && c->moved - c->moved_seen < CONNECTION_STALL_BYTES) {
-            cs->core->stats.connections_stalled_closed++;
-            connection_end(c,
-                           "the connection is stalled and holds memory that other connections are "
-                           "waiting for");
-        }
-        c->moved_seen = c->moved;
-    }
-    if (!list_empty(&cs->budget.waiters)) {
-        core_timer(cs->core, t, CONNECTION_STALL_US);
-    }
-}
-
 static void wait_for_budget(struct connection *c, size_t bytes)
 {
     struct connections *cs = c->core->connections;
@@ -72,14 +51,7 @@ static void wait_for_budget(struct connection *c, size_t bytes)
     c->waiter.granted = granted;
     budget_wait(&cs->budget, &c->waiter, bytes);
     c->core->stats.budget_waits++;
-    if (!timer_pending(&cs->stall_timer)) {
-        list_for_each (&cs->open, link) {
-            struct connection *o = CONTAINER_OF(link, struct connection, link);
-            o->moved_seen = o->moved;
-        }
-        cs->stall_timer.fire = stalls_look;
-        core_timer(c->core, &cs->stall_timer, CONNECTION_STALL_US);
-    }
+    connections_watch_stalls(cs);
 }
 
 /* Charges `bytes`; false: the connection waits now. */

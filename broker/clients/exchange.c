@@ -90,6 +90,7 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
                              .local = on->local,
                              .to_controller = on->to_controller,
                              .received_us = on->core->now_us,
+                             .fetch_queued_us = on->fetch_queued_us,
                              .close_watches = &on->close_watches,
                              .frame_bytes = frame.len};
     list_add_last(&cs->running, &e->running);

@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "base/timer_wheel.h"
 #include "broker/core/feature_level.h"
+#include "broker/core/fetch_memory.h"
 #include "broker/core/mailbox.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/metrics.h"
@@ -156,8 +157,9 @@ struct core {
     struct peers *peers;            /* peers/peers.h; NULL: the node is in no cluster */
     struct list
         fetches_out; /* partition/fetch_part.c: reads of this core's logs that are not given back */
-    /* partition/fetch_wait.c: log bytes in replies that are not sent, and how many there may be; 0: any number. */
+    /* core/fetch_memory.h: record bytes in unsent responses, and their limit; 0: no limit. */
     size_t fetch_lent, fetch_lent_max;
+    struct fetch_memory fetch_memory;
     struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
     struct share_core *share_core;         /* queues/share_core.h; NULL until needed */
     struct share_sessions *share_sessions; /* coordinators/share/share_session.h */

@@ -47,6 +47,8 @@ struct request {
     bool to_controller;       /* its listener is one of controllers: KIP-919 */
     uint64_t received_us;
     size_t frame_bytes;
+    /* fetch_claim.since_us, which the connection carries from one request to the next. */
+    uint64_t fetch_queued_us;
     /* The connection's (broker/core/close_watch.h), unless the request is abandoned. NULL: it has no connection. */
     struct list *close_watches;
     struct client_state client_state; /* set by the handler */

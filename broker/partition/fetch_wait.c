@@ -11,8 +11,8 @@
  *          and every part waits at its partition. One part alone waits for all the bytes that lack; of
  *          several, each tells of any, and their sum counts. The next round ends the waits that are left.
  *          A reply never leaves while a part is away: `waiting` counts until the last message is back.
- * MEMORY   All replies of a core that are not sent together may point to as many log bytes as its requests may
- *          hold. Past that a fetch still gets its one batch, so everybody moves on.
+ * MEMORY   A round reads only with an allowance (broker/core/fetch_memory.h). Without one it still visits its parts, so that
+ *          errors are reported and a fetch with nothing to read waits as usual. If there are records, it queues for memory.
  * TIME     One timer: the deadline, or sooner to see whether the client has gone or the node stops.
  * OWNER    The request's core.
  */
@@ -25,21 +25,18 @@ static void pump(struct fetch *f);
 
 /* ---- a round ---- */
 
-/* What may still be lent: clients that take their replies slowly pin what these point to. */
-static size_t room_of(const struct core *c)
+static size_t room_of(const struct fetch *f)
 {
-    size_t most = c->fetch_lent_max == 0 ? SIZE_MAX : c->fetch_lent_max;
-
-    return most > c->fetch_lent ? most - c->fetch_lent : 0;
+    return fetch_memory_room(f->rq->core, &f->claim, f->bytes + f->reserved);
 }
 
 static void start_round(struct fetch *f)
 {
     timer_wheel_cancel(&f->rq->core->timers, &f->timer);
     f->state = FETCH_VISITING;
-    f->budget = MIN(f->bytes_max, room_of(f->rq->core));
     f->reserved = 0;
     f->bytes = 0;
+    f->budget = fetch_memory_take(f->rq->core, &f->claim) ? MIN(f->bytes_max, room_of(f)) : 0;
     f->next = 0;
     f->forced = false;
     f->urgent = false;
@@ -50,8 +47,8 @@ static void send_visit(struct fetch *f, struct fetch_part *part, bool first_whol
 {
     size_t room = part->bytes_max > 0 ? (size_t)part->bytes_max : 0;
 
-    part->budget = MIN(MIN(room, f->budget), room_of(f->rq->core));
-    part->first_whole = first_whole;
+    part->budget = MIN(MIN(room, f->budget), room_of(f));
+    part->first_whole = first_whole && f->claim.has_allowance;
     f->budget -= part->budget;
     f->reserved += part->budget;
     f->rq->core->fetch_lent += part->budget; /* until it is back: many fetches may read at once */
@@ -66,7 +63,7 @@ static void visited(struct fetch_part *part)
 
     f->visiting--;
     f->reserved -= part->budget;
-    f->rq->core->fetch_lent -= part->budget;
+    fetch_memory_return(f->rq->core, part->budget);
     f->budget += part->budget;
     f->budget -= MIN(bytes, f->budget);
     f->bytes += bytes;
@@ -107,7 +104,7 @@ static void pump(struct fetch *f)
         struct fetch_part *part = starved(f);
 
         f->forced = true;
-        if (part != NULL) {
+        if (part != NULL && f->claim.has_allowance) {
             send_visit(f, part, true);
         }
     }
@@ -194,6 +191,28 @@ static void start_wait(struct fetch *f)
     }
 }
 
+static void complete(struct fetch *f)
+{
+    struct request *rq = f->rq;
+
+    rq->fetch_queued_us = f->claim.since_us;
+    f->state = FETCH_DONE;
+    f->done(f);
+    request_release(rq);
+}
+
+static void memory_wait_ended(struct fetch_claim *claim)
+{
+    struct fetch *f = CONTAINER_OF(claim, struct fetch, claim);
+
+    ASSERT(f->state == FETCH_QUEUED);
+    if (claim->has_allowance) {
+        start_round(f);
+    } else {
+        complete(f);
+    }
+}
+
 /* All parts are back from their visits. */
 static void decide(struct fetch *f)
 {
@@ -202,19 +221,24 @@ static void decide(struct fetch *f)
     if (f->waiting > 0) {
         return; /* a message is on its way; woken() comes here again */
     }
+    if (!f->claim.has_allowance && !f->urgent && starved(f) != NULL) {
+        f->state = FETCH_QUEUED;
+        fetch_memory_wait(rq->core, &f->claim, memory_wait_ended);
+        return;
+    }
+    fetch_memory_release(rq->core, &f->claim);
     if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
         available_bytes(f) < f->bytes_min) {
         start_wait(f);
         return;
     }
-    f->state = FETCH_DONE;
-    f->done(f);
-    request_release(rq);
+    complete(f);
 }
 
 void fetch_start(struct fetch *f)
 {
     f->deadline_us = f->rq->core->now_us + f->wait_us;
+    f->claim.since_us = f->rq->fetch_queued_us;
     f->live = 0;
     for (int32_t i = 0; i < f->count; i++) {
         struct fetch_part *part = &f->parts[i];
@@ -234,7 +258,8 @@ void fetch_start(struct fetch *f)
 void fetch_end(struct fetch *f)
 {
     timer_wheel_cancel(&f->rq->core->timers, &f->timer);
-    f->rq->core->fetch_lent -= f->reserved; /* visits that a node's end cut off */
+    fetch_memory_release(f->rq->core, &f->claim);
+    fetch_memory_return(f->rq->core, f->reserved); /* visits that a node's end cut off */
     f->reserved = 0;
     fetch_data_return(f->rq->core, f->parts, f->count);
 }

@@ -9,7 +9,7 @@
 #include "broker/core/request.h"
 #include "broker/partition/fetch_part.h"
 
-enum fetch_state { FETCH_VISITING, FETCH_WAITING, FETCH_DONE };
+enum fetch_state { FETCH_VISITING, FETCH_WAITING, FETCH_QUEUED, FETCH_DONE };
 
 /* In the request's arena. */
 struct fetch {
@@ -25,6 +25,7 @@ struct fetch {
     enum fetch_state state;
     uint64_t deadline_us;
     struct timer timer;
+    struct fetch_claim claim;
     size_t budget;         /* of this round, not given to anybody */
     size_t reserved;       /* given to visits under way */
     size_t bytes;          /* read in this round */

@@ -123,10 +123,13 @@ static void acquire_done(struct partition_op *op)
     if (part->record_count > 0) {
         call->record_count += part->record_count;
         call->bytes += part->record_bytes.len;
+        call->core->fetch_lent += part->record_bytes.len;
     } else {
         share_buffer_give(call->core, &part->record_bytes);
         buf_deinit(&part->acquired_ranges);
     }
+    fetch_memory_return(call->core, call->bytes_reserved);
+    call->bytes_reserved = 0;
     advance(call);
 }
 
@@ -134,7 +137,8 @@ static size_t bytes_left(const struct share_call *call)
 {
     size_t max = MIN(call->bytes_max, (size_t)REPLY_BYTES_MAX);
 
-    return max - MIN(call->bytes, max);
+    return MIN(max - MIN(call->bytes, max),
+               fetch_memory_room(call->core, &call->claim, call->bytes));
 }
 
 static size_t bytes_missing(const struct share_call *call)
@@ -175,7 +179,8 @@ static void acquire_next(struct share_call *call)
     call->is_acquiring = true;
     call->next = (call->next + 1) % call->count;
     part->records_max = call->records_max - call->record_count;
-    part->bytes_max = bytes_left(call);
+    part->bytes_max = call->bytes_reserved = bytes_left(call);
+    call->core->fetch_lent += call->bytes_reserved;
     call->bytes_ready -= part->bytes_ready;
     part->bytes_ready = 0;
     part->bytes_min = bytes_missing(call);
@@ -232,9 +237,19 @@ static void publish(struct share_part *part)
     }
 }
 
+static void memory_wait_ended(struct fetch_claim *claim)
+{
+    struct share_call *call = CONTAINER_OF(claim, struct share_call, claim);
+
+    call->is_over = call->is_over || !claim->has_allowance;
+    advance(call);
+}
+
 /* Operations on the call's own core complete synchronously and call this again, so is_advancing prevents recursion. */
 static void advance(struct share_call *call)
 {
+    bool needs_memory = false;
+
     if (call->is_advancing) {
         return;
     }
@@ -244,11 +259,20 @@ static void advance(struct share_call *call)
         if (!may_acquire(call)) {
             break;
         }
+        if (!fetch_memory_take(call->core, &call->claim)) {
+            needs_memory = !call->has_failed;
+            break;
+        }
         acquire_next(call);
     }
-    if (!call->is_acquiring && !call->has_recalled && (call->is_over || !keeps_waiting(call))) {
-        call->is_over = true;
-        recall_all(call);
+    if (needs_memory) {
+        fetch_memory_wait(call->core, &call->claim, memory_wait_ended);
+    } else if (!call->is_acquiring) {
+        fetch_memory_release(call->core, &call->claim);
+        if (!call->has_recalled && (call->is_over || !keeps_waiting(call))) {
+            call->is_over = true;
+            recall_all(call);
+        }
     }
     call->is_advancing = false;
     if (call->has_recalled && call->in_flight == 0 && call->parked == 0) {
@@ -292,6 +316,9 @@ void share_call_stop_waiting(struct share_call *call)
 void share_call_end(struct share_call *call)
 {
     timer_wheel_cancel(&call->core->timers, &call->timer);
+    fetch_memory_release(call->core, &call->claim);
+    fetch_memory_return(call->core, call->bytes + call->bytes_reserved);
+    call->bytes = call->bytes_reserved = 0;
     for (int32_t i = 0; i < call->count; i++) {
         share_buffer_give(call->core, &call->parts[i].record_bytes);
         buf_deinit(&call->parts[i].acquired_ranges);

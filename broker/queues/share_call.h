@@ -9,7 +9,7 @@
  * done() is called once, possibly inside share_call_start(): when all acknowledgements are committed or have failed, and
  * records were acquired, a partition failed or the wait is over. Everything that the call points to must live until then.
  * A call that has found nothing only because the disk or the stored state is being read waits for up to a second, even if
- * wait_us is shorter.
+ * wait_us is shorter. The same holds for a call that waits for memory (broker/core/fetch_memory.h); it then ends without records.
  */
 #pragma once
 
@@ -92,6 +92,7 @@ struct share_call {
         bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
     /* If set, a partition without state for the group creates it with state epoch 0. Otherwise: UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
+    struct fetch_claim claim; /* the caller may set since_us, and read it in done() */
     void (*done)(struct share_call *call);
 
     /* Private to share_call.c. */
@@ -102,8 +103,8 @@ struct share_call {
     int32_t busy;                  /* parked parts that wait only for the disk or the state */
     int32_t acquire_count;         /* acquire operations so far, capped at `count` */
     int32_t record_count;
-    size_t bytes;
-    size_t bytes_ready;  /* the sum over all parts */
+    size_t bytes, bytes_reserved; /* acquired; for the acquire in flight. Both count as lent. */
+    size_t bytes_ready;           /* the sum over all parts */
     uint64_t recheck_us; /* when to retry the parts with too few bytes; 0: there are none */
     bool is_acquiring, is_advancing, has_failed, is_over, has_recalled, is_done;
 };

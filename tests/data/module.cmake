@@ -2,7 +2,7 @@
 #
 # The broker's own files are compiled once more: linking its library would bring the real log along.
 file(GLOB data_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/data/*.c)
-set(data_tested core/memory_held core/request replica/replica replica/room_queue
+set(data_tested core/fetch_memory core/memory_held core/request replica/replica replica/room_queue
     partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/marker partition/marker_call
     partition/in_sync partition/partition partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce

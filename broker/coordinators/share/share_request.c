@@ -72,7 +72,6 @@ static void called(struct share_call *call)
         if (t->part != NULL) {
             t->error = t->part->error;
             t->ack_error = t->part->ack_count > 0 ? t->part->ack_error : t->ack_error;
-            r->lent_bytes += t->part->records.len;
         }
         if (is_led_elsewhere(t->error) || is_led_elsewhere(t->ack_error)) {
             t->leader = leader_hint(&r->hints, r->rq, t->topic, t->id.partition);
@@ -82,7 +81,7 @@ static void called(struct share_call *call)
         }
     }
     r->count = shown;
-    call->core->fetch_lent += r->lent_bytes;
+    r->rq->fetch_queued_us = call->claim.since_us;
     finish(r);
 }
 
@@ -92,7 +91,6 @@ static void sent(struct request *rq)
 
     timer_wheel_cancel(&rq->core->timers, &r->timer);
     share_session_leave(&r->fetch);
-    rq->core->fetch_lent -= r->lent_bytes;
     if (r->is_started) {
         share_call_end(&r->call);
     }
@@ -177,15 +175,6 @@ static void make_parts(struct share_request *r)
     }
 }
 
-/* Responses that slow clients have not read yet count against the core's budget. Over budget, a fetch still gets one batch. */
-static size_t bytes_allowed(const struct core *c, size_t wanted)
-{
-    size_t room = c->fetch_lent_max > c->fetch_lent ? c->fetch_lent_max - c->fetch_lent : 1;
-
-    wanted = MIN(wanted, (size_t)config_i64(c->config, CONFIG_FETCH_MAX_BYTES));
-    return c->fetch_lent_max == 0 ? wanted : MIN(wanted, room);
-}
-
 /* `session` is NULL if it is on another core, or has been closed by this request. */
 static void start_call(struct share_request *r, struct share_session *session)
 {
@@ -200,7 +189,9 @@ static void start_call(struct share_request *r, struct share_session *session)
         r->call.records_max = 0;
     }
     make_parts(r);
-    r->call.bytes_max = bytes_allowed(rq->core, r->call.bytes_max);
+    r->call.bytes_max =
+        MIN(r->call.bytes_max, (size_t)config_i64(rq->core->config, CONFIG_FETCH_MAX_BYTES));
+    r->call.claim.since_us = rq->fetch_queued_us;
     r->call.wait_us = rq->core->stopping ? 0 : r->call.wait_us;
     r->call.may_create = true;
     r->call.done = called;

@@ -54,7 +54,6 @@ struct share_request {
     bool has_acks, has_session, is_started;
     struct share_session_fetch fetch;
     struct timer timer;
-    size_t lent_bytes;
 };
 
 /* Allocates a request with `count` zeroed targets. Returns NULL if the arena is exhausted. */

@@ -1,0 +1,161 @@
+/* broker/core/fetch_memory.c: hands out allowances, and keeps the queue of fetches that wait for one.
+ *
+ * The size of a batch is unknown until it is read, so each allowance counts as FETCH_ALLOWANCE_BYTES for as long as it is held.
+ */
+#include "broker/core/fetch_memory.h"
+
+#include "broker/core/core.h"
+#include "broker/core/node.h"
+
+enum {
+    /* Larger responses are no faster. This, the allowances and a full log cache fit in 512 MiB. */
+    NODE_BYTES_MAX = 128 << 20,
+    CORE_BYTES_MIN = 16 << 20, /* of that cap, however many cores there are */
+    ALLOWANCES_MIN = 4,        /* above the limit, however low that is */
+    RESUMES_PER_TURN = 64,
+};
+
+void fetch_memory_limit_set(struct core *c, size_t share_bytes)
+{
+    size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
+
+    c->fetch_lent_max = MIN(share_bytes, cap);
+}
+
+static bool is_full(const struct core *c)
+{
+    size_t max = c->fetch_lent_max;
+
+    return max > 0 && c->fetch_lent + c->fetch_memory.allowance_count * FETCH_ALLOWANCE_BYTES >=
+                          max + MAX(max / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
+}
+
+bool fetch_memory_is_exhausted(const struct core *c)
+{
+    return c->fetch_lent >= c->fetch_lent_max &&
+           (is_full(c) || !list_empty(&c->fetch_memory.queue));
+}
+
+static void grant(struct core *c, struct fetch_claim *claim)
+{
+    c->fetch_memory.allowance_count++;
+    claim->has_allowance = true;
+    claim->since_us = 0;
+}
+
+bool fetch_memory_take(struct core *c, struct fetch_claim *claim)
+{
+    if (!claim->has_allowance && list_empty(&c->fetch_memory.queue) && !is_full(c)) {
+        grant(c, claim);
+    }
+    return claim->has_allowance;
+}
+
+/* A small rest of the allowance is not offered: it would load a batch from each further partition, only to find it too large. */
+size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes)
+{
+    size_t max = c->fetch_lent_max == 0 ? SIZE_MAX : c->fetch_lent_max;
+    size_t allowed =
+        used_bytes <= FETCH_ALLOWANCE_BYTES / 2 ? FETCH_ALLOWANCE_BYTES - used_bytes : 0;
+
+    return claim->has_allowance ? MAX(max - MIN(c->fetch_lent, max), allowed) : 0;
+}
+
+/* ---- the queue ---- */
+
+static void dequeue(struct core *c, struct fetch_claim *claim)
+{
+    list_remove(&c->fetch_memory.queue, &claim->link);
+    timer_wheel_cancel(&c->timers, &claim->timer);
+}
+
+static bool can_resume(const struct core *c)
+{
+    return !list_empty(&c->fetch_memory.queue) && !is_full(c);
+}
+
+static void wake_soon(struct core *c);
+
+static void wake(struct core *c, struct message *m)
+{
+    ASSERT(m == &c->fetch_memory.wake);
+    for (int i = 0; i < RESUMES_PER_TURN && can_resume(c); i++) {
+        struct fetch_claim *claim =
+            CONTAINER_OF(list_first(&c->fetch_memory.queue), struct fetch_claim, link);
+
+        dequeue(c, claim);
+        grant(c, claim);
+        claim->resume(claim);
+    }
+    c->fetch_memory.is_waking = false;
+    wake_soon(c);
+}
+
+/* Memory is returned in the middle of sending or closing, where no other request may complete. So this sends a message. */
+static void wake_soon(struct core *c)
+{
+    if (can_resume(c) && !c->fetch_memory.is_waking && !c->node->closing) {
+        c->fetch_memory.is_waking = true;
+        c->fetch_memory.wake.run = wake;
+        mailbox_send(c, c->index, &c->fetch_memory.wake);
+    }
+}
+
+static void wait_expired(struct timer *t)
+{
+    struct fetch_claim *claim = CONTAINER_OF(t, struct fetch_claim, timer);
+
+    dequeue(claim->core, claim);
+    claim->resume(claim);
+}
+
+static void enqueue(struct list *queue, struct fetch_claim *claim)
+{
+    struct list_link *last = list_last(queue);
+
+    if (last == NULL || CONTAINER_OF(last, struct fetch_claim, link)->since_us <= claim->since_us) {
+        list_add_last(queue, &claim->link);
+        return;
+    }
+    struct list_link *later = list_first(queue);
+
+    while (CONTAINER_OF(later, struct fetch_claim, link)->since_us <= claim->since_us) {
+        later = later->next;
+    }
+    list_insert_before_(queue, later, &claim->link);
+}
+
+void fetch_memory_wait(struct core *c, struct fetch_claim *claim,
+                       void (*resume)(struct fetch_claim *claim))
+{
+    ASSERT(!claim->has_allowance);
+    if (list_linked(&claim->link)) {
+        return;
+    }
+    claim->since_us = claim->since_us == 0 ? c->now_us : claim->since_us;
+    claim->resume = resume;
+    claim->core = c;
+    claim->timer.fire = wait_expired;
+    core_timer(c, &claim->timer, FETCH_MEMORY_WAIT_US);
+    enqueue(&c->fetch_memory.queue, claim);
+    wake_soon(c);
+}
+
+void fetch_memory_release(struct core *c, struct fetch_claim *claim)
+{
+    if (list_linked(&claim->link)) {
+        dequeue(c, claim);
+    } else if (claim->has_allowance) {
+        claim->has_allowance = false;
+        c->fetch_memory.allowance_count--;
+        wake_soon(c);
+    }
+}
+
+void fetch_memory_return(struct core *c, size_t bytes)
+{
+    /* What was still on its way here when the node stopped has not been counted. */
+    ASSERT(c->fetch_lent >= bytes || c->node->closing);
+    c->fetch_lent -= MIN(bytes, c->fetch_lent);
+    wake_soon(c);
+}

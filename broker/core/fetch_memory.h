@@ -1,0 +1,64 @@
+/* broker/core/fetch_memory.h: limits the records that a core holds for Fetch and ShareFetch responses until they are sent.
+ *
+ * core->fetch_lent counts those bytes, and the bytes reserved for reads in progress. A fetch reads only while it has an allowance.
+ *
+ * - Below core->fetch_lent_max, a fetch may read whatever room is left.
+ * - Above it, a fetch may still read FETCH_ALLOWANCE_BYTES, or one batch if that is larger. So a few stalled clients with large
+ *   responses do not stop the others.
+ * - At one and a half times the limit there are no more allowances. Fetches queue, and stalled connections are closed.
+ *
+ * A fetch leaves the queue after FETCH_MEMORY_WAIT_US and is answered without records. A stalled client sends no new request, so it
+ * drops out. Any other client asks again and gets its old place back (fetch_claim.since_us).
+ *
+ * All functions run on the core of the request.
+ */
+#pragma once
+
+#include "base/list.h"
+#include "base/timer_wheel.h"
+#include "broker/core/mailbox.h"
+
+struct core;
+
+enum { FETCH_ALLOWANCE_BYTES = 1 << 20, FETCH_MEMORY_WAIT_US = 1000 * 1000 };
+
+/* A core's state; initially zero. */
+struct fetch_memory {
+    size_t allowance_count;
+    struct list queue; /* struct fetch_claim, ordered by since_us */
+    struct message wake;
+    bool is_waking;
+};
+
+/* One fetch's allowance, or its place in the queue; initially zero. */
+struct fetch_claim {
+    /* When the client began to wait, possibly in an earlier request. 0 once it has got an allowance. */
+    uint64_t since_us;
+    bool has_allowance;
+
+    /* Private to fetch_memory.c. */
+    void (*resume)(struct fetch_claim *claim);
+    struct core *core;
+    struct list_link link;
+    struct timer timer;
+};
+
+/* Sets core->fetch_lent_max to the core's share of the memory limit, or less if memory is plentiful. */
+void fetch_memory_limit_set(struct core *c, size_t share_bytes);
+
+/* True if the claim has an allowance now. It never overtakes the queue. */
+bool fetch_memory_take(struct core *c, struct fetch_claim *claim);
+/* Queues a claim that has no allowance, unless it is queued already. resume() is called later, with an allowance or, when the wait
+ * is over, without one. */
+void fetch_memory_wait(struct core *c, struct fetch_claim *claim,
+                       void (*resume)(struct fetch_claim *claim));
+/* Gives up the allowance or the place in the queue, if the claim has either. */
+void fetch_memory_release(struct core *c, struct fetch_claim *claim);
+
+/* How many more bytes a fetch may read that has read or reserved `used_bytes`. The caller adds them to core->fetch_lent. */
+size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes);
+/* Subtracts from core->fetch_lent. Never calls resume() itself. */
+void fetch_memory_return(struct core *c, size_t bytes);
+
+/* True if fetches cannot read because responses hold the memory. */
+bool fetch_memory_is_exhausted(const struct core *c);

@@ -1,0 +1,157 @@
+/* tests/data/fetch_memory_test.c: the records in unsent responses are limited, and every consumer still makes progress. */
+#include "tests/data/rig.h"
+
+enum { MIB = 1 << 20, LIMIT_BYTES = 4 * MIB, BATCHES = 12, CLIENTS = 40 };
+
+/* The partitions of "t" are on different cores. Each has BATCHES batches, of which 5 fit in 1 MiB. */
+static struct rig *rig_with_backlog(struct arena *arena)
+{
+    struct rig *rig = rig_new(arena, 2);
+    struct bytes batch = rig_batch(rig, (struct rig_batch){.value_bytes = 200000});
+
+    rig_topic(rig, "t", 2, NULL);
+    for (int i = 0; i < 2 * BATCHES; i++) {
+        served_end(rig_produce(rig, i % 2, 9,
+                               rig_produce_one(rig, "t", i % 2, 0, arena_copy(arena, batch))));
+        fake_plog_sync(rig_log(rig, "t", i % 2));
+    }
+    rig->cores[0].fetch_lent_max = LIMIT_BYTES;
+    return rig;
+}
+
+static struct served *fetch_from(struct rig *rig, int64_t offset)
+{
+    struct fetch_request *in = rig_fetch_of(rig, "t", 2, (int64_t[]){offset, offset});
+
+    in->max_bytes = 50 * MIB;
+    for (int i = 0; i < 2; i++) {
+        in->topics.at[0].partitions.at[i].partition_max_bytes = 50 * MIB;
+    }
+
+    struct served *s = rig_fetch(rig, 0, 12, in);
+
+    rig_run(rig);
+    return s;
+}
+
+static size_t batches_in(struct rig *rig, const struct served *s)
+{
+    return (served_fetched(s, 0)->records.len + served_fetched(s, 1)->records.len) /
+           rig_log(rig, "t", 0)->batches[0].len;
+}
+
+static void end_all(struct rig *rig, struct served **s, int count)
+{
+    for (int i = 0; i < count; i++) {
+        CHECK(s[i]->finished);
+        CHECK(batches_in(rig, s[i]) > 0);
+        served_end(s[i]);
+        rig_run(rig);
+        CHECK(rig->cores[0].fetch_lent <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
+    }
+}
+
+TEST(a_large_unsent_response_leaves_the_others_their_allowance)
+{
+    struct rig *rig = rig_with_backlog(arena);
+    struct served *s[3];
+
+    for (int i = 0; i < 3; i++) {
+        s[i] = fetch_from(rig, 0);
+        CHECK_EQ(batches_in(rig, s[i]), i == 0 ? 20 : 5);
+    }
+    end_all(rig, s, 3);
+    rig_end(rig);
+}
+
+TEST(unsent_responses_stay_within_the_limit_and_fetches_are_served_in_order)
+{
+    for (int is_cold = 0; is_cold < 2; is_cold++) {
+        struct rig *rig = rig_with_backlog(arena);
+        struct served *s[CLIENTS];
+
+        rig_log(rig, "t", 0)->cold = is_cold;
+        for (int i = 0; i < CLIENTS; i++) {
+            s[i] = fetch_from(rig, 0);
+        }
+        rig_log(rig, "t", 0)->cold = false;
+        fake_plog_answer(rig_log(rig, "t", 0));
+        rig_run(rig);
+        CHECK(rig->cores[0].fetch_lent <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
+        CHECK(!s[CLIENTS - 1]->finished);
+        end_all(rig, s, CLIENTS);
+        rig_end(rig);
+    }
+}
+
+TEST(without_memory_a_fetch_reports_errors_at_once_and_ends_empty_after_a_second)
+{
+    struct rig *rig = rig_with_backlog(arena);
+
+    rig->cores[0].fetch_lent = 2 * LIMIT_BYTES;
+
+    struct served *wrong = fetch_from(rig, BATCHES + 1), *idle = fetch_from(rig, BATCHES);
+    struct served *queued = fetch_from(rig, 0);
+
+    CHECK_EQ(served_fetched(wrong, 0)->error_code, KAFKA_OFFSET_OUT_OF_RANGE);
+    CHECK_EQ(rig->cores[0].fetch_memory.queue.len, 1);
+    rig_wait(rig, FETCH_MEMORY_WAIT_US * 3 / 4);
+    CHECK(idle->finished && !queued->finished);
+    CHECK_EQ(idle->rq.fetch_queued_us, 0);
+    rig_wait(rig, FETCH_MEMORY_WAIT_US / 2);
+    CHECK_EQ(served_fetched(queued, 0)->error_code, KAFKA_NONE);
+    CHECK_EQ(served_fetched(queued, 0)->high_watermark, BATCHES);
+    CHECK_EQ(batches_in(rig, queued), 0);
+    CHECK(queued->rq.fetch_queued_us > 0);
+    served_end(wrong);
+    served_end(idle);
+    served_end(queued);
+    fetch_memory_return(&rig->cores[0], 2 * LIMIT_BYTES);
+    rig_end(rig);
+}
+
+static void resumed(struct fetch_claim *claim)
+{
+    CHECK(claim->has_allowance && claim->since_us == 0);
+}
+
+TEST(a_client_that_asks_again_keeps_its_place_in_the_queue)
+{
+    struct rig *rig = rig_new(arena, 1);
+    struct core *c = &rig->cores[0];
+    struct fetch_claim claims[] = {{0}, {.since_us = 5}, {.since_us = 9}, {.since_us = 7}};
+    struct fetch_claim newcomer = {0};
+    const int order[] = {1, 3, 2, 0};
+
+    c->fetch_lent_max = LIMIT_BYTES;
+    c->fetch_lent = 2 * LIMIT_BYTES;
+    for (int i = 0; i < 4; i++) {
+        fetch_memory_wait(c, &claims[i], resumed);
+    }
+    fetch_memory_return(c, 1);
+    for (int i = 0; i < 4; i++) {
+        CHECK(!fetch_memory_take(c, &newcomer));
+        rig_run(rig);
+        CHECK(claims[order[i]].has_allowance);
+        CHECK_EQ(c->fetch_memory.allowance_count, 1);
+        fetch_memory_release(c, &claims[order[i]]);
+    }
+    fetch_memory_return(c, c->fetch_lent);
+    rig_end(rig);
+}
+
+TEST(a_node_stops_while_fetches_wait_for_memory)
+{
+    struct rig *rig = rig_with_backlog(arena);
+    struct served *s[CLIENTS];
+
+    for (int i = 0; i < CLIENTS; i++) {
+        s[i] = fetch_from(rig, 0);
+    }
+    rig_stop(rig);
+    for (int i = 0; i < CLIENTS; i++) {
+        served_drop(s[i]);
+    }
+    CHECK(list_empty(&rig->cores[0].fetch_memory.queue));
+    rig_end(rig);
+}
