@@ -238,6 +238,8 @@ def check_objects(folder):  # fortified (__read_chk) and large-file (open64) nam
         module = re.match(r"libweir_([a-z]+)", library).group(1)
         wanted = re.findall(r":([^:\n]+)\.o: +[Uw] (\w+)", output_of("nm", "-A", "-u", f"{folder}/{library}"))
         for member, symbol in wanted:
+            if (module, symbol) == ("broker", "abort") and member in ("llhttp.c", "api.c"):  # llhttp's own sources
+                continue
             plain = re.sub(r"^__|(64)?(_2|_chk)?$", "", symbol)
             for calls, home, instead in CALLS if module in LAYERS else ():
                 if re.fullmatch("|".join(calls.split()), plain) and not re.fullmatch(home, f"{module}/{member}"):
