@@ -16,7 +16,7 @@
 
 enum { PAIR = 2 };
 
-/* Is this replica in every majority of the voter set? True for an empty set, which needs no majority. */
+/* True if this replica is in every majority of the voter set. Also true for an empty set, which needs no majority. */
 static bool is_essential_in(const struct raft *r, enum raft_member_role set)
 {
     uint32_t count = 0;

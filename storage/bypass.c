@@ -61,7 +61,7 @@ static void end(struct plog *l)
 
 /* -- rounds -- */
 
-/* Returns the log to the journal: its pending appends are copied there, as later ones will be. False: the journal has no room. */
+/* Switches the log back to the journal, and copies its pending appends there. Returns false if the journal has no room. */
 static bool fall_back(struct plog *l)
 {
     uint64_t at = l->journaled.at;
@@ -107,7 +107,7 @@ static void set_goal(struct plog *l, const struct mark *to)
     l->bypass.synced = false;
 }
 
-/* Chooses the position up to which the next round syncs. False: the log needs no round. */
+/* Chooses the log's goal: the position up to which the next round syncs it. Returns false if the log needs no round. */
 static bool choose_goal(struct plog *l)
 {
     struct bypass *m = &l->bypass;
@@ -163,8 +163,9 @@ static bool is_synced(const struct plog *l)
     return true;
 }
 
-/* The journal's reserve has one block for each log, so the entry must release all older files that the log holds. A goal from before
- * the current file would not, and is dropped: the next round chooses a new one. */
+/* True if the log's SYNCED entry may use the journal's reserved space. The reserve has only one block for each log, so the entry must
+ * release all older journal files that the log holds. A goal that was chosen before the current journal file would not release them.
+ * Such a goal is dropped, and the next round chooses a new one. */
 static bool may_use_reserve(struct bypass *m, uint64_t generation)
 {
     if (m->named_from >= generation || m->named_next != 0) {
@@ -220,7 +221,7 @@ static bool lacks_bytes(const struct plog *l)
     return l->flushed_at < l->bypass.goal.at || l->cut.pending;
 }
 
-/* Adds the SYNCED entry if the goal is written and synced. True: the files still need an fsync. */
+/* Adds the log's SYNCED entry if its files are written and synced up to the goal. Returns true if they still need an fsync. */
 static bool step(struct plog *l)
 {
     if (!l->bypass.has_goal || lacks_bytes(l)) {
@@ -271,7 +272,7 @@ static void end_failed(struct plog *l)
     }
 }
 
-/* Adds the SYNCED entries that are due. True: the files of some logs still need an fsync. */
+/* Adds the SYNCED entries that are due. Returns true if the files of some logs still need an fsync. */
 static bool step_all(struct store *s)
 {
     bool wait = false;
@@ -309,7 +310,8 @@ void bypass_run(struct store *s)
     if (!step_all(s) && bypass_round_is_due(s)) {
         start_round(s);
     }
-    /* Again, because a new goal may need no flush. A round syncs its own files, except new ones and those written before it. */
+    /* Check all logs again, because a new goal may need no flush. A round syncs the files that it writes, but new files and files that
+     * were written before the round need a separate fsync. */
     if (step_all(s)) {
         sync_start_bypasses(s);
     }
@@ -379,7 +381,7 @@ void bypass_synced(struct store *s)
     }
 }
 
-/* For a log reset. The journal keeps the log's SYNCED entry until the reset has reached the files. */
+/* Ends the bypass because the log is being reset. The journal keeps the log's SYNCED entry until the reset has reached the files. */
 void bypass_drop(struct plog *l)
 {
     uint64_t named = l->bypass.named_from;

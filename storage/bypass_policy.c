@@ -105,7 +105,8 @@ void bypass_policy_update(struct store *s)
             m->due_us = s->now_us + MIN(r->took_us, (uint64_t)LINGER_US_MAX);
         }
         if (was_preferred && !r->is_preferred && bypass_flows(l)) {
-            m->heavy = BYPASS_LIGHT_ROUNDS; /* a trial has no time to wait for them */
+            m->heavy =
+                BYPASS_LIGHT_ROUNDS; /* a speed trial cannot wait for the usual run of small rounds */
         }
         r->waiting_bytes += l->flush_busy || !bypass_flows(l) ? 0 : l->end.at - l->flushed_at;
     }

@@ -13,7 +13,7 @@ static void carry_report(struct env_job *job)
     (void)job; /* only the job's completion event matters */
 }
 
-/* A store that is closing has no lanes and drops the report. */
+/* Sends the report to store `member` of the group. A store that is closing has no I/O lanes, and drops the report. */
 static void send_to(struct store *s, struct bypass_report *r, uint32_t member)
 {
     if (s->reporter.lane != NULL) {

@@ -9,13 +9,13 @@
 
 struct store;
 
-/* A message that goes to the first store and returns to its sender. It belongs to the core that it has reached. */
+/* A message that a store sends to the first store of the group, which returns it. The core that currently has the message owns it. */
 struct bypass_report {
     struct env_job job;
     uint32_t sender; /* index in the store group */
     struct bypass_sample sample;
     struct bypass_window window; /* used by the first store */
-    bool prefers_bypass;         /* its answer */
+    bool prefers_bypass;         /* the first store's answer */
 };
 
 /* A store's own state. */
@@ -23,22 +23,25 @@ struct bypass_reporter {
     struct env_lane *lane; /* carries only reports, so that they never wait for the disk */
     struct bypass_sample unsent;
     uint64_t sent_us;
-    bool is_away;        /* its report has not returned yet */
-    bool prefers_bypass; /* by the last answer */
+    bool is_away;        /* this store's report has not returned yet */
+    bool prefers_bypass; /* the last answer from the first store */
 
     /* The journal group in flight. */
     uint64_t began_us;
-    uint64_t bytes;          /* that it makes durable, with those that bypass the journal */
-    uint64_t moderate_bytes; /* of logs that would bypass the journal if that were preferred */
+    /* Bytes that the group makes durable, including those that bypass the journal. */
+    uint64_t bytes;
+
+    /* Bytes from logs that would bypass the journal if bypassing were preferred. */
+    uint64_t moderate_bytes;
 };
 
-/* A journal group is about to be written. Its logs then add to `bytes` and `moderate_bytes`. */
+/* Call when a journal group is about to be written. The logs in the group then add to `bytes` and `moderate_bytes`. */
 void bypass_report_begin_group(struct store *s);
-/* That group is durable. */
+/* Call when the journal group in flight has become durable. */
 void bypass_report_end_group(struct store *s);
-/* So many bytes were written to segments. */
+/* Call when this many bytes have been written to segment files. */
 void bypass_report_flushed(struct store *s, uint64_t bytes);
-/* True: the event was a report, and has been handled. */
+/* Handles the completed job and returns true if it is a bypass report. Returns false for any other job. */
 bool bypass_report_take(struct store *s, struct env_job *job);
-/* Should logs with moderate traffic bypass the journal now? */
+/* True if logs with moderate traffic should bypass the journal now. */
 bool bypass_is_preferred(const struct store *s);

@@ -1,10 +1,12 @@
-/* storage/bypass_trial.c: tries the other way of writing now and then, and keeps the faster one.
+/* storage/bypass_trial.c: now and then tries the other way of writing (journal or journal bypass), and keeps the faster one.
  *
  * WHY      The journal needs twice the bandwidth, and bypassing it needs several times the operations. Which costs more depends on
  *          the disk, the file system and the load, and a cloud volume changes its limits while it runs.
- * TRIAL    One window to switch, or as many as that takes, then MEASURED_WINDOWS to measure. The journal wins a close result, because its latency is lower.
- * WHEN     From the journal: only while a core waits at least half of its time for groups that could bypass it. Otherwise the disk
- *          is not the limit. From the bypass: also as soon as the rate falls below what the journal was measured to take.
+ * TRIAL    A trial spends at least one window on switching the logs, and then measures for MEASURED_WINDOWS. The journal wins a close
+ *          result, because its latency is lower.
+ * WHEN     While the journal is preferred, a trial starts only if a core waits at least half of its time for groups that could bypass
+ *          it. Otherwise the disk is not the limit. While the bypass is preferred, a trial also starts as soon as the rate falls
+ *          below the journal's measured rate.
  * COST     A close result is checked again soon. Each trial that confirms the choice makes the next pause longer, until a steady
  *          load spends about 0.5 % of its time in trials.
  */
@@ -17,7 +19,7 @@ enum {
     PAUSE_WINDOWS_CLEAR = 64,
     PAUSE_WINDOWS_MAX = 1024,
     PAUSE_GROWTH = 4,
-    CLOSE_PART = 8, /* rates that differ by less are equal */
+    CLOSE_PART = 8, /* rates that differ by less than 1/CLOSE_PART count as equal */
 };
 
 static void end_trial(struct bypass_trial *t)

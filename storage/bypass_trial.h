@@ -10,17 +10,21 @@
 
 enum { BYPASS_WINDOW_US = 100 * 1000 }; /* rates are measured over at least this time */
 
-/* All zeroes at first, which prefers the journal. Rates are in bytes per second. */
+/* The state of the comparison between the two ways of writing. Initially zeroed, which prefers the journal. Rates are in bytes per
+ * second, and a window is one measuring period of at least BYPASS_WINDOW_US. */
 struct bypass_trial {
-    bool
-        prefers_bypass; /* for logs with moderate traffic: the last winner, or the other way during a trial */
-    uint32_t pause, waited; /* windows between two trials; since the last one */
-    uint32_t steady;        /* windows in a row after which a trial could begin */
-    uint32_t step;          /* window of the trial, from 1; 0: there is no trial */
-    uint32_t delays;        /* windows that were not counted because of the last switch */
-    uint64_t window_rate;   /* of the last winner, in its last window */
-    uint64_t rate;          /* of the last winner, in its last two windows */
-    uint64_t trial_rate;    /* of the other way, in the current or the last trial */
+    /* The choice for logs with moderate traffic: the last trial's winner, or the other way while a trial runs. */
+    bool prefers_bypass;
+
+    /* Windows to wait between two trials, and windows waited since the last trial. */
+    uint32_t pause, waited;
+
+    uint32_t steady; /* consecutive windows in which the conditions for starting a trial held */
+    uint32_t step;   /* number of the current window within the trial, from 1; 0 outside a trial */
+    uint32_t delays; /* windows that were not counted because logs were still switching */
+    uint64_t window_rate; /* rate of the last trial's winner in its last window */
+    uint64_t rate;        /* rate of the last trial's winner over its last two windows */
+    uint64_t trial_rate;  /* rate of the other way of writing, in the current or the last trial */
 
     /* The current window. */
     uint64_t began_us, bytes;
@@ -35,13 +39,15 @@ struct bypass_window {
 
 /* What one store has written since its last sample. */
 struct bypass_sample {
-    /* Half of the bytes that became durable, and half of those that reached their segments. So the journal gets no credit for a
-     * growing backlog of flushes. */
+    /* The average of the bytes that became durable and the bytes that reached their segment files. With this measure the journal gets
+     * no credit for a growing backlog of flushes. */
     uint64_t bytes;
-    uint64_t waited_us; /* for journal groups that consist mostly of moderate traffic */
-    bool is_switching;  /* a log still flushes its backlog before it can bypass the journal */
+    /* Time spent waiting for journal groups that consist mostly of moderate traffic. */
+    uint64_t waited_us;
+
+    bool is_switching; /* a log still flushes its backlog before it can bypass the journal */
 };
 
-/* Counts a sample of the store that `w` stands for. May begin or end a trial. */
+/* Adds one store's sample to the current window. `w` is that store's part of the window. May begin or end a trial. */
 void bypass_trial_add(struct bypass_trial *t, struct bypass_window *w, struct bypass_sample sample,
                       uint64_t now_us);

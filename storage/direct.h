@@ -7,11 +7,12 @@
 
 enum { DIRECT_BLOCK_BYTES = 4096 };
 
-/* One write, as for env_write(). A partial block at either end goes through the page cache. The caller avoids that at the start
- * by supplying the whole block, and at the end with `pads`. No block that is written whole may have unsynced bytes in the cache. */
+/* One write, with the arguments of env_write(). A partial block at either end goes through the page cache. To avoid that, the caller
+ * supplies the whole first block, and sets `pads` for the last block. A block that is written whole must not have unsynced bytes in the
+ * page cache. */
 struct direct_write {
     const char *path;
-    int file; /* open for writing at `path`, not direct. Its next sync makes the bytes durable, or reports that they are not */
+    int file; /* `path`, open for ordinary writes. Its next fsync makes the bytes durable or reports the failure. */
     const struct env_slice *slices;
     int count;
     uint64_t position;
@@ -23,11 +24,12 @@ struct direct_write {
     uint64_t end, next, blocks_end;
 };
 
-/* Makes up to ENV_WRITES_MAX writes to different files, with one more descriptor for each during the call. `stage` is scratch
- * memory of whole blocks, from mem_table() or mem_pages(). Without it or without a descriptor, the page cache takes the write. */
+/* Executes up to ENV_WRITES_MAX writes, each to a different file. Each write opens one more descriptor during the call. `stage` is a
+ * scratch buffer of whole blocks, from mem_table() or mem_pages(). If there is no such buffer or no free descriptor, the write goes
+ * through the page cache. */
 void direct_write_all(struct env *env, struct env_slice stage, struct direct_write *writes,
                       int count);
 
-/* The same for one write without padding. It allocates its own scratch memory. */
+/* Like direct_write_all(), for one write without padding. Allocates its own scratch buffer. */
 enum err direct_write(struct env *env, const char *path, int file, struct env_slice bytes,
                       uint64_t position);

@@ -71,7 +71,8 @@ uint64_t plog_needed_from(const struct plog *l)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
-/* The log's chunks will never be flushed. Left dirty, they would count against the other logs' memory for ever. */
+/* Releases the memory of a failed log, whose chunks will never be flushed. If they stayed dirty, they would reduce the other logs'
+ * memory for ever. */
 static void release_memory(struct plog *l)
 {
     list_for_each (&l->chunks, link) {

@@ -8,25 +8,26 @@
 
 enum { FLUSH_SLICES = 64 };
 
-/* The work for one log, in the order of the fields. */
+/* The work for one log. The helper thread does the steps in the order of these fields. */
 struct flush_job {
     struct list_link link; /* flush_batch.jobs */
     struct plog *log;
     char dir[ENV_PATH_BYTES];
     bool make_dirs;
-    struct room
-        need; /* space for new files, checked against the floor (room.h); zeroes: no check */
+    /* Disk space for new files, checked with room_check(); all zero skips the check. */
+    struct room need;
+
     struct padding trim; /* padding to remove, if trim.exists */
     struct file_cut cut;
 
-    struct segment *segment; /* NULL: the job writes no records */
+    struct segment *segment; /* NULL if the job writes no records */
     int64_t base;
     char path[ENV_PATH_BYTES]; /* set by the helper */
-    int file;                  /* -1: the helper opens it */
+    int file;                  /* -1 if the helper must open the file */
     bool create, opens;
     uint64_t grow_to;  /* size to preallocate; 0: none */
-    uint64_t position; /* where the new bytes start in the segment */
-    uint64_t upto;     /* where they end in the log */
+    uint64_t position; /* position in the segment file at which the new bytes start */
+    uint64_t upto;     /* position in the log at which the new bytes end */
     struct env_slice
         slices[1 + FLUSH_SLICES]; /* slices[0]: the existing bytes of the first block, or empty */
     struct chunk *chunks[FLUSH_SLICES];
@@ -55,9 +56,9 @@ struct flush_batch {
     struct list jobs;
     uint64_t bytes;
     uint64_t submitted_us;
-    bool is_round;          /* a round of journal bypass, so producers wait for it */
+    bool is_round; /* the batch is a round of journal bypass (bypass.c), so producers wait for it */
     struct env_slice stage; /* the store's staging buffer, for direct_write_all() */
-    int width;              /* descriptors that it may open at a time */
+    int width;              /* number of descriptors that the batch may have open at a time */
 };
 
 /* Executes a batch on a helper thread, and sets the outcome of every job. Blocks. */

@@ -54,8 +54,8 @@ static enum err cut_files(struct env *env, const struct flush_job *f)
     return segment_file_cut(env, path, f->cut.position);
 }
 
-/* Preallocation only saves time, so a lack of space is left for the write to find. The core chose the size from an earlier
- * measurement, and another program may have taken the space since. */
+/* Preallocates file space. That only saves time, so a full disk is not an error here, and the write will report it. The disk can be
+ * full because the core chose the size from an earlier measurement, and another program may have taken the space since. */
 static enum err grow(struct env *env, struct flush_job *f)
 {
     enum { FREE_PART = 4 };
@@ -87,7 +87,7 @@ static enum err check_room(const struct store_job *j, const struct flush_job *f,
     return OK;
 }
 
-/* Truncation frees space, so the room for a new segment is checked after it. */
+/* Prepares a job's files for writing. Truncation frees space, so the room for a new segment is checked after the truncation. */
 static enum err prepare(const struct store_job *j, struct flush_job *f, uint64_t *promised)
 {
     struct env *env = j->env;

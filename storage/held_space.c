@@ -38,7 +38,7 @@ uint64_t held_space_allowance(const struct plog *l)
 
 /* -- finding held space -- */
 
-/* A journal file is freed by flushing its logs, so flushes must work. */
+/* True if journal files can be freed now. A journal file is freed by flushing its logs, so flushes must be working. */
 static bool journal_is_releasable(const struct store *s)
 {
     return s->journal.bytes > RESERVE_OWN_BYTES && s->flush_err == OK && s->kept_from == 0 &&
@@ -141,7 +141,7 @@ bool held_space_is_short(const struct store *s)
     return s->now_us < s->held.short_until_us;
 }
 
-/* While retired files wait, retiring the new one too would only take more space. */
+/* Does nothing while earlier retired journal files still wait for removal: retiring the current file too would only take more space. */
 void held_space_release_journal(struct store *s)
 {
     if (journal_is_releasable(s) && !journal_is_draining(&s->journal)) {

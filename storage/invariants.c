@@ -30,7 +30,7 @@ static void check_bypass(const struct plog *l)
     ASSERT(m->way == BYPASS_FLOWS || !m->padding.exists);
     ASSERT(m->way != BYPASS_BEGINS || l->flushed_at <= l->stable.at);
     ASSERT(l->flushed_at <= MAX(m->reached, l->stable.at));
-    /* From then on a SYNCED entry must record where the log ends, for the next startup. */
+    /* After BYPASS_BEGINS, a SYNCED entry must record where the log ends, for the next startup. */
     ASSERT(m->way == BYPASS_BEGINS || m->named_from != 0);
     ASSERT(m->named_next == 0 || m->named_next >= m->named_from);
     ASSERT(m->named_next == 0 || list_linked(&l->open_link) || list_linked(&l->flying_link));
@@ -91,7 +91,7 @@ static void check_failure(const struct store *s)
     const struct journal *j = &s->journal;
 
     ASSERT(s->journal_err != OK || (list_empty(&s->failed_logs) && !s->trying && !j->kept));
-    /* After a failure only the kept group and the state of the logs are written. */
+    /* After a journal failure, only a retry writes: the failed group if it is kept, and the state of the affected logs. */
     ASSERT(s->journal_err == OK || s->trying || (!j->busy && j->open.entry_count == 0));
     ASSERT(!j->kept || s->told_written);
     ASSERT(!s->journal_errors.switching || (s->journal_err == ERR_IO && commit_will_retry(s)));
@@ -152,7 +152,7 @@ void space_check(const struct store *s)
 
     ASSERT(!r->wanted || (r->lent && (r->there || r->busy)));
     ASSERT(!r->lent || s->journal.sparing);
-    /* While the reserve is released, records are refused or wait. */
+    /* While the reserve file is released, appends of records are refused or wait. */
     ASSERT(!r->lent || reclaims || reserve_refusal(s, PLOG_RECORDS) != OK);
     ASSERT(!reclaims || s->journal_err != OK || reserve_refusal(s, PLOG_RECORDS) != ERR_NOSPACE);
     /* A full disk refuses metadata only if the journal itself cannot be written. */

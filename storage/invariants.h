@@ -8,14 +8,14 @@
 struct store;
 struct store_recovery;
 
-/* Journal bypass: nothing is acknowledged before its SYNCED entry, and the journal records where each such log ends. */
+/* Checks journal bypass: nothing is acknowledged before its SYNCED entry, and the journal records where each bypassing log ends. */
 void bypass_check(const struct store *s);
-/* The journal: files and groups are in order, and no file is recycled while a log or an earlier run needs it. */
+/* Checks the journal: files and groups are in order, and no file is recycled while a log or an earlier run needs it. */
 void journal_check(const struct store *s);
-/* Disk space: on a full disk appends either wait or are refused, and preallocation is accounted for. */
+/* Checks disk space: on a full disk appends either wait or are refused, and preallocation is accounted for. */
 void space_check(const struct store *s);
 /* Runs the three checks above. */
 void store_check(const struct store *s);
 
-/* The journals as startup has read them: files and each log's entries are in replay order. Once, after the scan. */
+/* Checks that the journal files, and each log's entries, are in replay order. Call it once at startup, after the journal scan. */
 void recovery_check(const struct store_recovery *r);

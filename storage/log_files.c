@@ -8,8 +8,9 @@
 
 enum { MAKE_TRIES_MAX = 100 };
 
-/* The topic's directory usually exists. Another core may remove it between the two calls, when it deletes its last log of that
- * topic (trash.c). Each retry means that another deletion has finished, so the loop ends. */
+/* Creates the log's directory, and the topic's directory if it is missing. Another core may remove the topic's directory between those two
+ * steps, when it deletes its last log of that topic (trash.c), so they are retried. Each retry means that another deletion has finished,
+ * so the loop ends. */
 enum err log_dirs_make(struct env *env, const char *dir)
 {
     char path[ENV_PATH_BYTES];
@@ -25,8 +26,8 @@ enum err log_dirs_make(struct env *env, const char *dir)
     return e;
 }
 
-/* Truncates the file, but never extends it. It is synced, because the TRUNCATE entry is dropped once the checkpoint is written.
- * That includes a file that already has this length: an earlier process may have truncated it and failed to sync. */
+/* Truncates the file, but never extends it. The file is synced, because the journal's TRUNCATE entry is dropped once the checkpoint is
+ * written. It is synced even if it already has this length, because an earlier process may have truncated it and failed to sync. */
 enum err segment_file_cut(struct env *env, const char *path, uint64_t bytes)
 {
     uint64_t size;

@@ -49,7 +49,8 @@ static size_t first_look(const struct plog *l, const struct chunk *c, int64_t of
                : (size_t)(g->at + sample->position - c->log_at);
 }
 
-/* Finds the cached chunk with the entry after r->next_index, and sets *from to its position there. NULL: not cached. */
+/* Finds the cached chunk with the entry after r->next_index, and sets *from to the entry's position in it. Returns NULL if the entry is
+ * not cached. */
 static struct chunk *chunk_of(const struct plog *l, const struct plog_read *r, size_t *from)
 {
     int64_t offset = plog_offset_at(l, r->next_index);
@@ -113,7 +114,7 @@ static bool add_entry(struct plog_read *r, struct chunk *c, const struct batch *
     return read_add_range(r, c, b->bytes);
 }
 
-/* Adds as many entries of one chunk as fit. True: continue with the next chunk. */
+/* Adds as many entries of one chunk to the read as fit. Returns true if the read should continue with the next chunk. */
 static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from)
 {
     struct bytes rest = {c->at + from, c->used - from};
@@ -141,7 +142,7 @@ bool entries_collect(struct plog_read *r)
     bool found = c != NULL;
 
     while (c != NULL) {
-        chunk_ref(c); /* the chunk for the rest of a hole may evict this one */
+        chunk_ref(c); /* allocating a chunk for the rest of an emptied batch may evict this chunk */
         struct chunk *next =
             collect_chunk(r, c, from) && c->log != NULL ? read_chunk_after(r->log, c) : NULL;
 

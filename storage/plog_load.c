@@ -62,7 +62,7 @@ static uint32_t epochs_up_to(const struct plog *l, int64_t offset)
     return count;
 }
 
-/* Ends the chunk before the first batch whose epoch differs from the one in memory. False: that is the wanted batch. */
+/* Ends the chunk before the first batch whose leader epoch differs from the one in memory. Returns false if that is the wanted batch. */
 static bool verify_epochs(const struct plog *l, struct load *d)
 {
     struct bytes rest = {d->chunk->at, d->used};
@@ -95,7 +95,7 @@ static bool is_near_tail(const struct load *d)
     return d->log->flushed_at - (d->segment->at + d->position) <= d->log->store->chunks->bytes_max;
 }
 
-/* A reader has shown that it is sequential when it has read half a buffer in at least two loads. */
+/* True if the next chunk should be read ahead. A reader counts as sequential once it has read half a buffer in at least two loads. */
 static bool wants_read_ahead(const struct load *d, const struct chunk *c)
 {
     size_t buffer_bytes = chunk_buffer_bytes(c->pool);
@@ -207,7 +207,8 @@ static enum err accept_result(struct store *s, struct load *d, enum err e, const
     return e;
 }
 
-/* One fast load outweighs many slow ones, which a busy CPU or new memory can cause too. */
+/* Decides from the duration of a direct load whether the disk is slow. One fast load outweighs many slow ones, because a busy CPU or
+ * newly allocated memory can also make a load slow. */
 static void rate_disk(struct store *s, const struct load *d)
 {
     struct store_loads *loads = &s->loads;
@@ -281,7 +282,7 @@ static const struct chunk *chunk_nearest(const struct plog *l, const struct segm
                : NULL;
 }
 
-/* Is this a random-access read? Its distance from the nearest cached chunk is estimated from that chunk's record size. */
+/* True if this is a random-access read. Its distance from the nearest cached chunk is estimated from that chunk's record size. */
 static bool is_jump(const struct plog_read_work *w, const struct segment *g)
 {
     const struct plog *l = w->log;
@@ -325,7 +326,7 @@ void load_note_second_reader(struct plog *l)
     l->loads.keep_count = KEPT_LOADS;
 }
 
-/* Tracks the log's readers. True: this load is the first or continues the last one, and no other reader seems to follow. */
+/* Tracks the log's readers. Returns true if this load is the log's first or continues the last one, and no other reader seems to follow. */
 static bool note_reader(const struct load *d)
 {
     struct log_loads *loads = &d->log->loads;
@@ -341,7 +342,7 @@ static bool note_reader(const struct load *d)
     return continues && loads->keep_count == 0;
 }
 
-/* Rounds up to a few distinct sizes, so that chunks can be reused. */
+/* Returns the size of the chunk for a load. It is rounded up to one of a few sizes, so that chunks can be reused. */
 static size_t load_bytes(const struct plog_read_work *w)
 {
     size_t wanted = MAX(MIN(w->read->bytes_max, (size_t)LOAD_BYTES_MAX), MAX(w->need, (size_t)1));
@@ -412,7 +413,7 @@ bool load_prefers_direct(const struct plog *l, int64_t offset)
            (!is_disk_slow(s) || (s->loads.is_disk_busy && is_single));
 }
 
-/* Small and scattered reads use the page cache, which keeps their bytes for the next one. */
+/* Chooses between the page cache and direct I/O. Small and scattered reads use the page cache, which keeps their bytes for later reads. */
 static enum load_source source_of(const struct load *d)
 {
     bool is_bulk = d->run_bytes > 0 || d->work->read->bytes_max >= LOAD_PIECE_BYTES;
@@ -453,7 +454,8 @@ static struct chunk *plan(struct load *d, struct plog_read_work *w)
 
 /* -- on the core or as a job -- */
 
-/* True: the read can continue. False: a job finds out what is missing or wrong. */
+/* Tries to load from the page cache on the core itself. Returns true if the read can continue. Otherwise a job must repeat the load, and
+ * finds out what is missing or wrong. */
 static bool load_on_core(struct store *s, struct load *d)
 {
     struct plog_read_work *w = d->work;
@@ -472,13 +474,13 @@ static bool load_on_core(struct store *s, struct load *d)
     return false;
 }
 
-/* Replicas, state machines and small reads do not wait behind a backlog. */
+/* Submits the load as a job. Loads for replicas, state machines and small reads do not queue behind consumers of old records. */
 static void submit(struct store *s, struct load *d, bool is_for_replica)
 {
     d->is_backlog = s->loads.is_disk_busy && s->config.backlog_lane != NULL && !is_for_replica &&
                     !d->is_jump && d->log->role == PLOG_RECORDS &&
                     d->limit - d->from.position > LOAD_PIECE_BYTES;
-    /* A jump too: one disk read is cheaper than one per header. */
+    /* Random-access reads also use large pieces here, because one disk read is cheaper than one read per batch header. */
     d->piece_bytes =
         d->source == LOAD_BUFFERED || s->loads.is_disk_busy ? LOAD_PIECE_BYTES : LOAD_BYTES_MAX;
     d->may_block = true;
@@ -529,7 +531,7 @@ void load_ahead(struct segment *g, const struct chunk *before, uint64_t end, str
     submit(g->log->store, d, is_for_replica);
 }
 
-/* Where the read waits before anything is planned; NULL: nowhere. */
+/* Returns the queue in which the read must wait before its load is planned, or NULL if it need not wait. */
 static struct list *queue_for(struct store *s, const struct plog_read_work *w,
                               const struct segment *g)
 {
@@ -551,7 +553,7 @@ static bool may_load_on_core(const struct load *d)
            (w->read->at_once ? d->bytes_max <= LOAD_PIECE_BYTES : w->need <= LOAD_BYTES_MAX);
 }
 
-/* Takes over `d`. Results as for load_start(). */
+/* Runs the load on the core or as a job, and takes ownership of `d`. The results are those of load_start(). */
 static enum err run(struct store *s, struct load *d, struct chunk *before, bool *is_done)
 {
     struct plog_read_work *w = d->work;

@@ -10,14 +10,15 @@ struct segment;
 /* A read that waits for an index, a load, or the next turn of the event loop. */
 struct read_wait {
     struct list_link link;
-    /* e: OK, continue. ERR_CLOSED: the store is being freed; free the wait and make no callback. */
+    /* Called with OK when the read may continue. With ERR_CLOSED the store is being freed, and the callback must free the wait without
+     * calling the reader back. */
     void (*resume)(struct read_wait *w, enum err e);
 };
 
 /* A read that needs loads. */
 struct plog_read_work {
     struct read_wait wait;
-    struct plog_read *read; /* NULL: the caller released the read while it waited */
+    struct plog_read *read; /* NULL if the caller has released the read while it waited */
     struct plog *log;
     size_t need; /* size of a batch that did not fit into the last chunk */
     int tries;
@@ -32,37 +33,40 @@ struct log_loads {
 };
 
 struct store_loads {
-    uint32_t job_count;     /* load jobs in flight */
-    struct list job_queue;  /* struct read_wait: wait for one of the jobs to end */
-    size_t turn_bytes;      /* bytes that the core itself has copied since store_commit() */
-    struct list turn_queue; /* struct read_wait: wait for the next turn */
+    uint32_t job_count;    /* load jobs in flight */
+    struct list job_queue; /* struct read_wait: reads that wait for a load job to end */
+    size_t turn_bytes;     /* bytes that the core itself has copied since store_commit() */
+    /* struct read_wait: reads that wait for the next event loop iteration. */
+    struct list turn_queue;
     /* Reads were resumed in this turn; their callbacks may have left work for the next one. */
     bool has_resumed;
-    uint64_t slow_bytes;    /* of the latest direct loads, which were all slow */
+    uint64_t slow_bytes;    /* bytes in the current run of consecutive slow direct loads */
     uint64_t slow_until_us; /* the disk counts as slow until then */
-    bool is_disk_busy;      /* store_disk_busy_set() */
+    bool is_disk_busy;      /* set by store_disk_busy_set() */
 };
 
-/* Loads the next batches of w->read from `g`, whose index must be loaded. OK with *is_done: they are cached now. OK without it:
- * w->wait is resumed later. ERR_AGAIN: an `at_once` read would have to wait. ERR_CORRUPT, ERR_NOMEM, or the log's failure. */
+/* Loads the next batches of w->read from segment `g`, whose index must be loaded. On OK, *is_done tells whether the batches are cached
+ * now. If they are not, w->wait is resumed later. Returns ERR_AGAIN if an `at_once` read would have to wait. Can also fail with
+ * ERR_CORRUPT, ERR_NOMEM, or the error with which the log has failed. */
 enum err load_start(struct plog_read_work *w, struct segment *g, bool *is_done);
 /* Call once per turn of the event loop. Resumes the reads in turn_queue, and frees unused buffers. */
 void loads_run(struct store *s);
-/* When loads_run() has something to do; UINT64_MAX for never. */
+/* Returns when loads_run() next has work, or UINT64_MAX for never. */
 uint64_t loads_deadline_us(const struct store *s);
 /* Call when no job runs any more. Resumes all queued reads with ERR_CLOSED. */
 void loads_drop(struct store *s);
 
 /* -- for read_ahead.c -- */
 
-/* Starts a job that loads what follows `before` into `buffer`, up to log position `end` at most. It takes the caller's reference. */
+/* Starts a job that loads the bytes after chunk `before` into `buffer`, at most up to log position `end`. The job takes over the
+ * caller's reference to `buffer`. */
 void load_ahead(struct segment *g, const struct chunk *before, uint64_t end, struct chunk *buffer,
                 bool is_for_replica);
-/* Is a job loading this offset? */
+/* True if a job is loading this offset. */
 bool load_is_running(const struct plog *l, int64_t offset);
-/* Should a load of this offset bypass the page cache, if that lacks it? */
+/* True if a load of this offset should use direct I/O when the page cache does not have the bytes. */
 bool load_prefers_direct(const struct plog *l, int64_t offset);
-/* Is it known that the page cache has these bytes? `at` is a log position. */
+/* True if the page cache is known to have `len` bytes at log position `at`. */
 bool load_is_cached(const struct segment *g, uint64_t at, uint64_t len);
-/* The log's next loads stay cached, because a second reader follows the first closely. */
+/* Call when a second reader follows the first closely. The log's next loads then stay cached for it. */
 void load_note_second_reader(struct plog *l);

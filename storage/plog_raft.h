@@ -29,7 +29,8 @@ struct plog_bound plog_bound_first(const struct plog *l);
 struct plog_bound plog_bound_last(const struct plog *l);
 /* All entries up to this index are durable. */
 uint64_t plog_durable_index(const struct plog *l);
-/* The term of the entry that covers `index`; for the first boundary, the term before it. 0: the index is not in the log. */
+/* Returns the term of the entry that covers `index`, or 0 if the index is not in the log. For the index of plog_bound_first(), returns
+ * the term of the entry before it. */
 int32_t plog_term_at(const struct plog *l, uint64_t index);
 /* End of the newest run of entries whose term is <= term_max; the first boundary when there is none. */
 struct plog_bound plog_run_end(const struct plog *l, int32_t term_max);
@@ -42,8 +43,8 @@ struct plog_internal {
     int32_t term;
     int64_t wall_ms;
 };
-/* Appends an internal entry. Errors as plog_append(); ERR_LIMIT also if the payload is too large. out->base_offset is the next
- * offset, and out->last_offset is one less. */
+/* Appends an internal entry. It takes no offset, so out->base_offset is the next record's offset and out->last_offset is one less.
+ * Returns the errors of plog_append(), or ERR_LIMIT if the payload is too large. */
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
                               struct plog_appended *out);
 
@@ -51,24 +52,24 @@ enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
  * watermark. plog_start() follows as soon as all records before `offset` are written here. */
 enum err plog_append_start(struct plog *l, int64_t offset, int32_t term, int64_t wall_ms,
                            struct plog_appended *out);
-/* The offset in the newest log start entry; 0: there is none, or it was forgotten in a restart. */
+/* Returns the offset in the newest log start entry, or 0 if there is no such entry or it was forgotten in a restart. */
 int64_t plog_start_said(const struct plog *l);
 
-/* Appends another replica's entries unchanged, including internal and emptied batches. They must continue this log. The bytes are
- * untrusted: ERR_MALFORMED for an invalid checksum, order, kind or term. Other errors as plog_append(). On error nothing was
- * appended. `append_time_ms` is the other replica's plog_stamp_at(); 0: unknown, so the current time is used. */
+/* Appends another replica's entries unchanged, including internal and emptied batches. They must continue this log. `append_time_ms` is
+ * the other replica's plog_stamp_at(); pass 0 to use the current time. The bytes are untrusted, so an invalid checksum, order, kind or
+ * term returns ERR_MALFORMED. The other errors are those of plog_append(). On error nothing was appended. */
 enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
                           struct plog_appended *out);
 
-/* Truncates the log to this index, which must not be below the commit index. ERR_AGAIN: its file position is not in memory; read
- * the entries after it (plog_read.entries), then call again. ERR_USAGE: the index is inside an entry, or compacted. Producers that
- * lose all their remembered batches are forgotten (KIP-360). */
+/* Truncates the log to this index, which must not be below the commit index. Producers that lose all their remembered batches are
+ * forgotten (KIP-360). Returns ERR_USAGE if the index is inside an entry or has been compacted. Returns ERR_AGAIN if the index's file
+ * position is not in memory. In that case, read the entries after the index (plog_read.entries) and call again. */
 enum err plog_truncate_index(struct plog *l, uint64_t index, uint64_t *ticket);
 /* True if corruption hides the end of the log: an unknown number of durable entries followed the last readable one. The log
  * refuses appends and keeps those bytes until plog_truncate_index() discards them. Truncating to the current last index does that. */
 bool plog_end_is_hidden(const struct plog *l);
-/* Discards a hidden end, and makes the next entry begin a segment, so that a log start there frees all older files. Errors as
- * plog_append(). */
+/* Makes the next entry begin a new segment, so that moving the log start there frees all older files. If corruption hides the end of the
+ * log (plog_end_is_hidden()), discards that end. Returns the errors of plog_append(). */
 enum err plog_start_segment(struct plog *l);
 /* True if, at startup, the files ended before the durable end in the checkpoint. The log still accepts entries. */
 bool plog_end_was_lost(const struct plog *l);
@@ -85,15 +86,16 @@ struct plog_entry_note {
     struct bytes payload;
 };
 
-/* Returns the number of configuration entries in `out`, newest first, even if their segments are deleted. The payloads are valid
- * until the log changes. After a truncation there may be only one; the entries before it were committed. */
+/* Fills `out` with the newest configuration entries, newest first, and returns their number. They are known even if their segments are
+ * deleted. The payloads are valid until the log changes. After a truncation only one may be left, and all earlier ones were committed. */
 int plog_configurations(const struct plog *l, struct plog_entry_note out[2]);
 
-/* Saves the log's note: a few bytes with the replica's term and vote. It is durable with *ticket, even in a log without records.
- * After an error in on_durable() it may not be on disk, so set it again before relying on it. ERR_LIMIT: too large, or the journal
- * is full; retry after the next on_durable(). ERR_IO, ERR_NOSPACE, ERR_NOMEM. */
+/* Saves the log's note: a few bytes with the replica's term and vote. The note is durable once *ticket is, even in a log without records.
+ * After an error in on_durable() the note may not be on disk, so set it again before relying on it. Returns ERR_LIMIT if the note is too
+ * large or the journal is full; for a full journal, retry after the next on_durable(). Can also fail with ERR_IO, ERR_NOSPACE or
+ * ERR_NOMEM. */
 enum err plog_note_set(struct plog *l, struct bytes note, uint64_t *ticket);
-/* The newest note, durable or not; empty: none. Valid until the next plog_note_set(). */
+/* Returns the newest note, durable or not, or empty bytes if there is none. Valid until the next plog_note_set(). */
 struct bytes plog_note(const struct plog *l);
 /* True if a note may have existed but cannot be read. The replica may have voted, so it must not take part in Raft any more,
  * unless it is the only replica. */
@@ -114,20 +116,22 @@ struct plog_origin {
 };
 
 /* Discards everything but the note, and restarts the log at `o`. The log start is o->offset, and becomes o->log_start when the log
- * gets there. The reset is atomic across a crash, includes the current note, and is durable with *ticket; until then
- * plog_durable_index() is 0. ERR_MALFORMED: `o`, which comes from a peer, is invalid. Other errors as plog_note_set(). */
+ * gets there. The reset is atomic across a crash, includes the current note, and is durable once *ticket is. Until then
+ * plog_durable_index() is 0. `o` comes from a peer, and ERR_MALFORMED is returned if it is invalid. The other errors are those of
+ * plog_note_set(). */
 enum err plog_reset(struct plog *l, const struct plog_origin *o, uint64_t *ticket);
 /* True if a read found corruption that is not repaired yet. It is in the first entries after *index. */
 bool plog_damage(const struct plog *l, uint64_t *index);
-/* Did plog_scan() stop at corruption that plog_repair() can fix? False if the corruption hides the end of the log. */
+/* True if plog_scan() stopped at corruption that plog_repair() can fix. Corruption that hides the end of the log does not count. */
 bool plog_scan_met_damage(const struct plog *l);
-/* Locates that corruption as if a read had found it, and reports it through on_damage(). May be called again. */
+/* Locates the corruption at which plog_scan() stopped, and reports it through on_damage() as a read would. May be called repeatedly. */
 void plog_look_for_damage(struct plog *l);
-/* Overwrites the corrupt range with a peer's copy: complete, committed entries from the index of plog_damage() on, the more the
- * better. The bytes are copied. on_damage() gets the result; ERR_NOT_FOUND there means that they do not fit. Returns ERR_AGAIN if
- * there is nothing to repair now (a read will find any remaining corruption), or ERR_NOMEM. */
+/* Overwrites the corrupt range with a peer's copy. `entries` must be complete, committed entries that start at the index from
+ * plog_damage(). More entries make a fit more likely. The bytes are copied. on_damage() gets the result, which is ERR_NOT_FOUND if the
+ * entries do not fit into the file. Returns ERR_NOMEM, or ERR_AGAIN if there is nothing to repair now. A later read finds any remaining
+ * corruption. */
 enum err plog_repair(struct plog *l, struct bytes entries);
 
 /* Describes the start of this log, for a follower that must begin at plog_bound_first(). The producer state is appended to
- * `memory`. The configuration is valid until the log changes. ERR_LIMIT, ERR_NOMEM. */
+ * `memory`. The configuration is valid until the log changes. Can fail with ERR_LIMIT or ERR_NOMEM. */
 enum err plog_origin_get(struct plog *l, struct buf *memory, struct plog_origin *out);

@@ -16,5 +16,5 @@ struct plog_task {
     void (*done)(struct plog_task *t, enum err e);
 };
 
-/* ERR_NOMEM: done() will not be called. */
+/* Starts the task. If this returns ERR_NOMEM, done() will not be called. */
 enum err plog_task_start(struct plog *l, struct plog_task *t);

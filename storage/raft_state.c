@@ -131,7 +131,7 @@ enum err raft_skip_to(struct plog *l, int64_t delta)
 
 /* -- configurations -- */
 
-/* Is configuration `i` in force at the start of some segment? */
+/* True if configuration `i` is in force at the start of some segment. */
 static bool is_needed(const struct plog *l, uint32_t i)
 {
     const struct raft_entry *c = &l->raft->configurations[i];
@@ -146,7 +146,7 @@ static bool is_needed(const struct plog *l, uint32_t i)
     return false;
 }
 
-/* Could a truncation make configuration `i` one of the newest two again? Anything that is not durable on this disk can be rolled
+/* True if a truncation could make configuration `i` one of the newest two again. Anything that is not durable on this disk can be rolled
  * back, even if other replicas have committed it. */
 static bool may_be_new_again(const struct plog *l, uint32_t i)
 {

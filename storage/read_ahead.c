@@ -15,7 +15,8 @@
 
 enum {
     UNUSED_US = 5 * 1000 * 1000,
-    JOBS_KEPT_FREE = 2, /* of LOADS_MAX, for reads that wait */
+    /* read-ahead leaves this many of the LOADS_MAX jobs to reads that are waiting. */
+    JOBS_KEPT_FREE = 2,
 };
 
 static struct plog *log_of(const struct chunk *c)
@@ -37,7 +38,7 @@ static struct chunk *finished_buffer(const struct chunk_pool *p, bool is_shared_
     return NULL;
 }
 
-/* NULL: all buffers are in use, or there is no memory. */
+/* Returns a buffer to read ahead into, or NULL if all buffers are in use or there is no memory. */
 static struct chunk *take_buffer(struct chunk_pool *p)
 {
     struct chunk *finished = finished_buffer(p, false);
@@ -57,7 +58,7 @@ static uint64_t end_of_gap(const struct plog *l, const struct segment *g, const 
     return next == NULL ? end : MIN(end, CONTAINER_OF(next, const struct chunk, in_log)->log_at);
 }
 
-/* Without a free job or buffer the chunk stays marked, and the next read from it tries again. */
+/* Starts reading ahead after chunk `c`. If no job or buffer is free, the chunk stays marked and the next read from it tries again. */
 static void read_after(struct plog *l, struct chunk *c, bool is_for_replica)
 {
     struct store *s = l->store;

@@ -7,7 +7,7 @@
 
 /* Call it when a read has collected its ranges. It may submit a job, and never makes a callback. */
 void read_ahead_note(const struct plog_read *r);
-/* Once per turn: frees the buffers that no reader has used for some seconds. */
+/* Call once per event loop iteration. Frees the read-ahead buffers that no reader has used for some seconds. */
 void read_ahead_run(struct store *s);
-/* When read_ahead_run() has something to do; UINT64_MAX for never. */
+/* Returns when read_ahead_run() next has work, or UINT64_MAX for never. */
 uint64_t read_ahead_deadline_us(const struct store *s);

@@ -234,7 +234,8 @@ void reserve_run(struct store *s)
     store_submit(s, s->flush_lane, &x->job);
 }
 
-/* While no journal file can be recycled, the second half of the journal is for metadata. */
+/* True if the remaining journal space is only for metadata: the journal is more than half full, and no file can be recycled because
+ * deferred logs still need the old journals. */
 static bool is_journal_scarce(const struct store *s)
 {
     return s->deferred.keeps_journals && journal_used(&s->journal) > s->journal.bytes_max / 2;
@@ -263,8 +264,8 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
     return r->lent ? ERR_NOSPACE : OK;
 }
 
-/* Records are written twice, to the journal and to a segment. Every core sees the same free space, so each is charged as if all
- * of them took as much; the next measurement corrects that. */
+/* Records are charged twice, because they are written to the journal and to a segment. All cores see the same free space, so each core is
+ * charged as if every core had taken the same amount. The next measurement of the disk corrects the estimate. */
 bool plog_borrow_reserve(struct plog *l, size_t bytes)
 {
     struct store *s = l->store;

@@ -15,11 +15,11 @@
 
 enum { RESERVE_SHARE = 20, RESERVE_OWN_BYTES = 1 << 20 };
 
-/* Can the log write its note and internal entries (storage/plog_raft.h)? It can on a full disk: elections and DeleteRecords need
- * them, and they are small. */
+/* True if the log can write its note and Raft's internal entries (storage/plog_raft.h). That is allowed even on a full disk, because they
+ * are small, and elections and DeleteRecords need them. */
 bool plog_takes_internal_entries(const struct plog *l);
-/* May a follower whose disk is full copy this many bytes of records? True: they are charged to the space that the reserve has
- * freed. False: retry later; the store tries to free its journal files meanwhile. */
+/* Returns true if a follower whose disk is full may copy this many bytes of records. The bytes are then charged to the space that removing
+ * the reserve file has freed. After false, retry later: the store tries to free its journal files meanwhile. */
 bool plog_borrow_reserve(struct plog *l, size_t bytes);
 
 /* -- internal to storage -- */
@@ -49,7 +49,7 @@ uint64_t reserve_dirty_max(const struct store *s);
 void reserve_lend(struct store *s);
 /* Call once per turn of the event loop. Starts a job that creates or removes the file, if one is due. */
 void reserve_run(struct store *s);
-/* When reserve_run() has something to do; UINT64_MAX for never. */
+/* Returns when reserve_run() next has work, or UINT64_MAX for never. */
 uint64_t reserve_deadline_us(const struct store *s);
 /* The error with which a log of this role refuses appends now, or OK. */
 enum err reserve_refusal(const struct store *s, enum plog_role role);

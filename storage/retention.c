@@ -37,7 +37,7 @@ static bool is_old(const struct segment *g, const struct plog_retention *r, stru
     return r->ms >= 0 && age_ms(g, r, now) > r->ms;
 }
 
-/* Would a log of `bytes` still reach the size limit without this segment? */
+/* True if a log of `bytes` bytes would still reach the size limit without this segment. */
 static bool is_too_much(const struct segment *g, uint64_t bytes, const struct plog_retention *r)
 {
     return r->bytes >= 0 && bytes >= (uint64_t)r->bytes &&
@@ -66,7 +66,7 @@ static int64_t kept_from(const struct plog *l, const struct plog_retention *r, i
     return from;
 }
 
-/* Segments that were stamped by a wrong clock age from now on. */
+/* Corrects segment timestamps that came from a wrong clock, so that the age of those segments counts from now. */
 static void correct_stamps(struct plog *l, struct expiry_time now)
 {
     list_for_each (&l->segments, link) {

@@ -16,11 +16,11 @@ struct room {
     uint64_t bytes, files;
 };
 
-/* ERR_NOSPACE: taking `need` would leave less than the floor for this many cores. With 0 cores there is no floor. If the disk
- * cannot be measured the result is OK, and a write will report any lack of space. */
+/* Returns ERR_NOSPACE if using `need` would leave less free than the floor (see above) for this many cores. With 0 cores there is no floor.
+ * Returns OK if the disk cannot be measured, and a later write then reports any lack of space. */
 enum err room_check(struct env *env, const char *data_dir, uint32_t cores, struct room need);
 
-/* Creates the headroom unless it exists. ERR_NOSPACE, ERR_IO. */
+/* Creates the headroom files unless they exist. Can fail with ERR_NOSPACE or ERR_IO. */
 enum err headroom_make(struct env *env, const char *data_dir, uint32_t cores);
 /* Removes the headroom if the disk is nearly full. */
 void headroom_release(struct env *env, const char *data_dir);

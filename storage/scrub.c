@@ -19,7 +19,8 @@ enum {
     PIECE_BYTES = 256 << 10,
     STEP_BYTES = 1 << 20,
     STEP_COST_BYTES_MIN =
-        64 << 10, /* least charge for a step: opening a small file costs about as much */
+        64
+        << 10, /* a step counts as at least this many bytes, because opening a small file costs about as much */
     FIRST_PASS_US = 60 * US_PER_S,
 };
 
@@ -42,7 +43,7 @@ struct scrub_job {
 
 /* -- on a helper -- */
 
-/* At least one and at most `want` bytes of the file from `position` on; valid until the next call. */
+/* Sets *out to between one and `want` bytes of the file, starting at `position`. They are valid until the next call. */
 static enum err bytes_at(struct scrub_job *x, uint64_t position, size_t want, struct bytes *out)
 {
     if (position >= x->piece_position + x->piece_len) {
@@ -230,7 +231,7 @@ static void scrub_done(struct store *s, struct store_job *j)
 
 /* -- on the core: the start of a step -- */
 
-/* Corrects the cursor after truncation, compaction or deletion, and returns its segment. NULL: nothing is left to verify. */
+/* Corrects the cursor after truncation, compaction or deletion, and returns its segment. Returns NULL if nothing is left to verify. */
 static struct segment *aim(const struct plog *l, struct scrub_cursor *at)
 {
     if (!can_verify(l) || list_empty(&l->segments)) {
@@ -253,7 +254,7 @@ static struct segment *aim(const struct plog *l, struct scrub_cursor *at)
     return g->at + at->position < MIN(segment_end(g), l->flushed_at) ? g : NULL;
 }
 
-/* False: out of memory. */
+/* Submits a job that verifies the next part of segment `g`. Returns false if out of memory. */
 static bool start_step(struct segment *g, const struct scrub_cursor *at, bool of_suspect)
 {
     struct plog *l = g->log;

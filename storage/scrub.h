@@ -11,12 +11,12 @@
 #include "storage/segment.h"
 #include "storage/store.h"
 
-/* Does the log have corrupt bytes that were found and are not repaired yet? Takes time in proportion to its segments. */
+/* True if corruption was found in the log and is not repaired yet. Takes time in proportion to the number of segments. */
 bool plog_has_corruption(const struct plog *l);
 
-/* The base offset of the first corrupt segment; -1: none. Takes time in proportion to the segments. */
+/* Returns the base offset of the first corrupt segment, or -1 if there is none. Takes time in proportion to the number of segments. */
 int64_t plog_corrupt_offset(const struct plog *l);
-/* Marks the segment with this offset as corrupt until it has been verified. False: there is no such segment. */
+/* Marks the segment with this offset as corrupt until it has been verified. Returns false if there is no such segment. */
 bool plog_presume_corrupt(struct plog *l, int64_t offset);
 /* If no repair is under way, verifies the first corrupt segment soon: it is then repaired, or no longer counts as corrupt. Does
  * nothing while the store verifies another segment that way, so call it repeatedly. */
@@ -44,9 +44,11 @@ struct scrub_cursor {
 struct scrub {
     struct scrub_cursor pass, suspect;
     size_t logs_left; /* logs left in this pass, from the head of store.logs; 0: between passes */
-    uint64_t pass_began_us;  /* start of the latest pass */
-    uint64_t due_us;         /* next step of the pass; UINT64_MAX: never */
-    uint64_t suspect_due_us; /* UINT64_MAX: no segment is suspect */
+    uint64_t pass_began_us; /* start of the latest pass */
+    uint64_t due_us;        /* next step of the pass; UINT64_MAX: never */
+    /* When to verify the segment given to scrub_suspect(); UINT64_MAX if there is none. */
+    uint64_t suspect_due_us;
+
     bool busy;
     uint64_t bytes, passes;
 };
@@ -56,5 +58,5 @@ void scrub_init(struct store *s);
 void scrub_suspect(const struct segment *g);
 /* Call once per turn of the event loop. */
 void scrub_run(struct store *s);
-/* When scrub_run() has something to do; UINT64_MAX for never. */
+/* Returns when scrub_run() next has work, or UINT64_MAX for never. */
 uint64_t scrub_deadline_us(const struct store *s);

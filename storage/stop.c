@@ -13,7 +13,7 @@
 
 enum { BATCH_LOGS = 256 };
 
-/* One flush is enough for most logs. In batches they share the syncs of their checkpoints. */
+/* Flushes the logs in batches, so that their checkpoints are synced together. One flush is enough for most logs. */
 static enum err flush_in_batches(struct store *s)
 {
     size_t count = 0;
@@ -87,7 +87,7 @@ static void checkpoint_rename(const struct plog *l)
     }
 }
 
-/* Syncs those checkpoints, and only then renames them into place. */
+/* Syncs the checkpoints for which needs_sync() is true, and only then renames them into place. */
 static void rename_synced(struct env *env, struct sync_set *y)
 {
     if (y->count > 0) {
@@ -113,7 +113,7 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     if (!needs_sync(l) && l->checkpoint_end == 0 &&
         room_check(env, l->store->data_dir, l->store->group->count,
                    (struct room){ROOM_BLOCK_BYTES, 1}) != OK) {
-        return OK; /* it would only save a scan, and the next startup needs the space */
+        return OK; /* skip the checkpoint: it would only save a scan, and the next startup needs the space */
     }
     TRY(checkpoint_take(l));
     plog_dir(l, dir);

@@ -26,7 +26,8 @@ enum err store_group_join(struct store *s, const struct store *other)
     return OK;
 }
 
-/* A message to a store that closed earlier is still in its poller, and the message's memory is part of the group. */
+/* Drops the messages that are still queued for stores that closed earlier. The memory of those messages is part of the group, which is
+ * about to be freed. */
 static void drop_messages(struct env *env, const struct store_group *g)
 {
     struct env_event events[DROPPED_EVENTS];
@@ -46,7 +47,7 @@ static void drop_messages(struct env *env, const struct store_group *g)
 void store_group_leave(struct store *s)
 {
     if (s->group != NULL && --s->group->users == 0) {
-        if (s->inline_jobs) { /* store_close(): the pollers still work */
+        if (s->inline_jobs) { /* called from store_close(), so the pollers still work */
             drop_messages(s->env, s->group);
         }
         store_recover_free(s->group->recovery);

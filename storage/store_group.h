@@ -20,18 +20,21 @@ struct space_request {
 };
 
 struct store_group {
-    uint32_t count, users;           /* stores that have joined; stores that have not left yet */
+    /* Number of stores that have joined, and number that have not left yet. */
+    uint32_t count, users;
+
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct bypass_trial trial;       /* belongs to the core of the first store */
     struct store_member {
         struct env_poller *home;
         struct space_request
             request; /* stored here, because it may outlive the store that sent it */
-        struct bypass_report report; /* likewise */
+        struct bypass_report report; /* stored here for the same reason */
     } members[STORE_GROUP_MAX];
 };
 
-/* Joins the group of `other`, or a new one if that is NULL. ERR_NOMEM, ERR_LIMIT. */
+/* Adds `s` to the group of store `other`, or to a new group if `other` is NULL. Can fail with ERR_NOMEM or ERR_LIMIT. */
 enum err store_group_join(struct store *s, const struct store *other);
-/* The last store frees the group; after store_close() it first drops the job events of all members. Allowed for a store that has not joined. */
+/* Removes `s` from its group. The last store to leave frees the group. If that happens in store_close(), it first drops the pending job
+ * events of all members. It is safe to call this for a store that has not joined. */
 void store_group_leave(struct store *s);

@@ -11,8 +11,8 @@ struct unlinked_file {
     uint64_t step; /* bytes to free at a time */
 };
 
-/* Unlinks a file that no reader needs any more. out->file stays open if there is space left to free, and is -1 otherwise. Errors
- * as env_unlink(). */
+/* Unlinks a file that no reader needs any more. out->file stays open if there is space left to free, and is -1 otherwise. Returns the
+ * errors of env_unlink(). */
 enum err unlinked_file_make(struct env *env, const char *path, uint64_t step,
                             struct unlinked_file *out);
 /* Frees one step plus `more` bytes. Closes the file when at most one step is left. */

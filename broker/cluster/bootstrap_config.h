@@ -24,6 +24,6 @@ struct bootstrap_config {
     struct voters voters; /* from controller.quorum.voters, if those nodes form the cluster */
 };
 
-/* Call it after config_complete(). ERR_USAGE: the settings contradict each other. */
+/* Fills `out` from the settings. Call it after config_complete(). Returns ERR_USAGE if the settings contradict each other. */
 enum err bootstrap_config_of(struct env *env, const struct config *config,
                              struct bootstrap_config *out);

@@ -100,7 +100,7 @@ static void begin(struct core *zero)
     env_job_submit(zero->env, f->lane, &f->job.job);
 }
 
-/* The notification is back on its own core and can be reused. */
+/* Runs when the notification message has returned to the core that sent it. That core may now send it again. */
 static void notification_returned(struct core *on, struct message *m)
 {
     (void)m;

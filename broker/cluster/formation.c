@@ -47,15 +47,21 @@ enum {
 /* One of the other voters, or a seed. */
 struct other {
     struct formation *formation;
-    struct node_voter at;    /* a negative node id marks a seed whose id is not known yet */
-    struct node_voter first; /* the original target, used again if `at` is no longer in a cluster */
+    struct node_voter at; /* a negative node id marks a seed whose id is not known yet */
+    /* The address that was polled first; polled again if the node at `at` is no longer in a cluster. */
+    struct node_voter first;
+
     struct peer_call call;
     bool request_pending;
-    bool doubled;              /* it has the same node id as this node or as another one */
-    enum formation_kind state; /* its last response; FORMATION_NONE: none */
+    bool doubled; /* this node has the same id as the local node or as another polled node */
+    /* The kind of this node's last response; FORMATION_NONE if it has not responded. */
+    enum formation_kind state;
+
     uint64_t replica;
-    bool knows_us; /* FORMATION_IN_CLUSTER: this node's replica is a member */
-    bool full;     /* FORMATION_IN_CLUSTER: the cluster has no room for this node */
+    /* Set by a FORMATION_IN_CLUSTER response that lists the local replica as a member. */
+    bool knows_us;
+
+    bool full; /* the response said that the cluster has no room for the local node */
 };
 
 struct formation {
@@ -64,8 +70,9 @@ struct formation {
     struct other others[VOTER_COUNT_MAX + SEED_COUNT_MAX];
     int count;
     bool ready, founded, over;
-    bool outside,
-        telling; /* a cluster exists without this node; that is being broadcast to the cores */
+    /* `news` is telling the cores whether a cluster exists that this node is not in. */
+    bool outside, telling;
+
     struct core_broadcast news;
     uint64_t begin_us;
     char last_logged[TEXT_BYTES];
@@ -88,7 +95,7 @@ static bool is_founder(const struct formation *f)
     return true;
 }
 
-/* Is this process registered in the metadata, and is the controller's address known, so that further metadata can arrive? */
+/* True if this process is registered in the metadata and knows the controller's address, so that further metadata can arrive. */
 static bool is_settled(const struct core *zero)
 {
     int32_t controller = image_controller_id(zero->image);
@@ -117,7 +124,7 @@ static void log_throttled(struct formation *f, const char *event, const char *te
     }
 }
 
-/* Returns why this node blocks formation or joining, or NULL if it does not. */
+/* Returns the reason why node `o` blocks forming or joining the cluster, or NULL if it does not. */
 static const char *why_not(const struct other *o)
 {
     if (o->doubled) {
@@ -178,7 +185,7 @@ static int agreed_count(const struct formation *f)
     return count;
 }
 
-/* Is formation blocked by none of the other nodes? */
+/* True if none of the other nodes blocks forming the cluster. */
 static bool is_ready(const struct formation *f)
 {
     for (int i = 0; i < f->count; i++) {
@@ -272,7 +279,8 @@ static void visited(struct core_broadcast *r)
     CONTAINER_OF(r, struct formation, news)->telling = false;
 }
 
-/* Broadcasts `outside` to all cores. A change during a broadcast is skipped; the next response repeats it. */
+/* Tells all cores whether this node is outside an existing cluster. Does nothing while an earlier broadcast is running: the next
+ * response calls this function again. */
 static void tell_cores(struct formation *f, bool outside)
 {
     if (f->telling || f->outside == outside) {
@@ -300,7 +308,7 @@ static void know_member(const struct other *o)
     }
 }
 
-/* Tries the addresses in a response; see MOVED at the top of this file. */
+/* Tries the addresses in a response, in case the responding node or the controller has a new address. */
 static void follow_moves(const struct other *o, const struct formation_message *m)
 {
     struct core *c = o->formation->core;
@@ -465,7 +473,7 @@ static void add(struct formation *f, const struct node_voter *at)
     f->others[f->count++] = (struct other){.formation = f, .at = *at, .first = *at};
 }
 
-/* Adds the brokers in the metadata as targets. Any of them can name the controller, so a subset is enough. */
+/* Adds the brokers in the metadata to the nodes that are polled. Any of them can name the controller, so a subset is enough. */
 static void add_known(struct formation *f)
 {
     const struct core *c = f->core;

@@ -30,10 +30,10 @@ void formation_peer_changed(struct core *on, int32_t node, bool alive);
 /* Fills `out` with the addresses at which other nodes reach this one, and returns their number. */
 int formation_own_addresses(const struct core *c,
                             struct image_endpoint out[FORMATION_ADDRESSES_MAX]);
-/* Tries this address for the node for a while, unless the node responds at its known address. */
+/* For a limited time, tries to reach `node` at the address `at`. Does nothing if the node responds at its known address. */
 void formation_try_address(struct core *c, int32_t node, const struct env_endpoint *at);
 /* Sends this node's addresses to a node that has just become reachable. */
 void formation_announce(struct core *c, int32_t node);
-/* Picks the best reachable of the addresses in the message. Returns false if there is none. */
+/* Picks the address in the message at which this node can best reach the other node. Returns false if none is usable. */
 bool formation_address(const struct core *c, const struct formation_message *m,
                        struct env_endpoint *out);

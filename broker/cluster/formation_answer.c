@@ -206,7 +206,7 @@ static const struct grant *other_grant(const struct formation_state *d, int32_t 
     return NULL;
 }
 
-/* Does the id belong to a node that is running or may come back? */
+/* True if the node id belongs to a node that is running or may come back. */
 static bool is_used(const struct core *c, int32_t node)
 {
     uint64_t members[REPLICA_COUNT_MAX];
@@ -226,7 +226,7 @@ static int32_t choose_node_id(struct formation_state *d, const struct formation_
     int32_t node = request->node >= 0 ? request->node : 1;
 
     if (request->node >=
-        0) { /* the id may be registered, since the node's disk may have been wiped */
+        0) { /* a registered id may be requested again, because that node's disk may have been wiped */
         return node == c->node->broker_id || peers_is_alive(c, node) ? -1 : node;
     }
     while (is_used(c, node) || other_grant(d, node, request->directory) != NULL) {
@@ -266,7 +266,7 @@ static void give_node_id(struct core *c, const struct formation_message *request
 
 /* ---- requests ---- */
 
-/* Is the sender configured to form the same cluster as this node? */
+/* True if the sender is configured to form the same cluster as this node. */
 static bool same_voters(const struct node *n, const struct formation_message *m)
 {
     if (n->options.seeds_begin != NULL) {
@@ -283,8 +283,8 @@ static bool same_voters(const struct node *n, const struct formation_message *m)
     return same;
 }
 
-/* Do we agree that `node` founds the cluster? With seeds we do not know all node ids, so we accept any id below ours. There cannot
- * be two founders, because a founder needs every node's agreement, and a node agrees only once. */
+/* True if this node accepts `node` as the founder of the cluster. With seeds, not all node ids are known, so any id below this node's
+ * is accepted. There still cannot be two founders, because a founder needs every node's agreement, and a node agrees only once. */
 static bool may_found(const struct node *n, int32_t node)
 {
     return n->options.seeds_begin != NULL ? node >= 0 && node < n->broker_id
@@ -316,7 +316,8 @@ void formation_try_address(struct core *c, int32_t node, const struct env_endpoi
     }
 }
 
-/* Handles a node that wants to replicate the metadata. Its address is tried even without a controller: its vote may be needed. */
+/* Handles a node that asks for a replica of the metadata log. Its address is tried even while there is no controller, because its
+ * vote may be needed to elect one. */
 static void admit_node(struct core *c, int32_t node, const struct formation_message *m)
 {
     struct formation_state *d = c->formation_state;

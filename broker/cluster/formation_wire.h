@@ -14,9 +14,11 @@ enum { FORMATION_BYTES_MAX = 4096, FORMATION_ADDRESSES_MAX = 8 };
 enum formation_kind {
     FORMATION_NONE = 0, /* never sent */
     /* requests */
-    FORMATION_GET_STATE = 1,         /* what is your state? If you are in a cluster, add me */
-    FORMATION_REQUEST_AGREEMENT = 2, /* agree to me as the founder */
-    FORMATION_REQUEST_NODE_ID = 3,   /* assign me a node id */
+    /* Requests the receiver's state; a receiver that is in a cluster adds the sender. */
+    FORMATION_GET_STATE = 1,
+
+    FORMATION_REQUEST_AGREEMENT = 2, /* asks the receiver to accept the sender as the founder */
+    FORMATION_REQUEST_NODE_ID = 3,   /* asks the receiver to assign a node id to the sender */
     /* responses */
     FORMATION_FRESH = 16,       /* not in a cluster, and has agreed to no founder */
     FORMATION_AGREED = 17,      /* has agreed to the requesting founder */
@@ -25,23 +27,25 @@ enum formation_kind {
     FORMATION_OTHER_VOTERS = 20, /* its settings list different voters */
     FORMATION_FULL =
         22, /* like FORMATION_IN_CLUSTER, but the cluster has no room for another node */
-    FORMATION_NODE_ID =
-        21, /* `node` is the assigned id; -1: the requested id belongs to a running node */
+    /* `node` is the assigned id, or -1 if the requested id belongs to a running node. */
+    FORMATION_NODE_ID = 21,
 };
 
 struct formation_message {
     enum formation_kind kind;
-    int32_t
-        node; /* request: the sender's id, or the id it wants (-1: any). Response: the controller (-1: unknown) */
+    /* In a request, the sender's id or the id it wants (-1 for any). In a response, the controller's id (-1 if unknown). */
+    int32_t node;
+
     struct uuid directory; /* request: the sender's directory id */
     uint64_t replica;      /* response: the sender's metadata replica id */
     int32_t voters[VOTER_COUNT_MAX];
     int voter_count;
     uint64_t members[REPLICA_COUNT_MAX];
     int member_count;
-    struct bytes
-        cluster_id; /* request: id of the cluster to form, if derived from addresses; "" with a list of voters */
-    struct image_endpoint addresses[FORMATION_ADDRESSES_MAX]; /* of `node` */
+    /* In a request, the cluster id that was derived from the addresses. Empty if voters are configured. */
+    struct bytes cluster_id;
+
+    struct image_endpoint addresses[FORMATION_ADDRESSES_MAX]; /* the addresses of `node` */
     int address_count;
 };
 

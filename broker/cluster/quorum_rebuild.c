@@ -85,7 +85,7 @@ static void describe(struct quorum_rebuild *r, const struct metadata_survey *sur
     }
 }
 
-/* The caller acts as core 0 (core_act_as()). */
+/* Reads the directory's metadata. The calling thread must be acting as core 0 (core_act_as()). */
 static enum err read_metadata(struct quorum_rebuild *r)
 {
     struct node *n = r->node;
@@ -106,7 +106,9 @@ static enum err read_metadata(struct quorum_rebuild *r)
 
 static enum err open_node(struct quorum_rebuild *r, struct env *env, const char *data_dir)
 {
-    enum err e = identity_read(env, data_dir, &r->id); /* before anything is created there */
+    enum err e = identity_read(
+        env, data_dir,
+        &r->id); /* checks that this is a data directory before anything is created in it */
 
     if (e == ERR_NOT_FOUND) {
         return fail(e, "%s is not a data directory: it has no meta.properties", data_dir);

@@ -23,15 +23,19 @@ struct quorum_rebuild_plan {
     int32_t voter_count;
     int32_t topic_count;
     int64_t partition_count;
-    int64_t partitions_elsewhere; /* that have no replica on this node */
+    int64_t partitions_elsewhere; /* number of partitions that have no replica on this node */
     bool is_broker_only;          /* the node last registered without the controller role */
 };
 
-/* Locks the directory and reads its metadata. ERR_EXISTS: a broker is using it; ERR_NOT_FOUND: it is no data directory; ERR_USAGE:
- * it was never in a cluster; ERR_CORRUPT; ERR_UNSUPPORTED: a newer version wrote it. */
+/* Locks the directory and reads its metadata. Returns:
+ *   ERR_EXISTS       if a broker is using the directory
+ *   ERR_NOT_FOUND    if it is not a data directory
+ *   ERR_USAGE        if its node was never in a cluster
+ *   ERR_CORRUPT      if the metadata is damaged
+ *   ERR_UNSUPPORTED  if a newer version wrote it */
 enum err quorum_rebuild_open(struct env *env, const char *data_dir, struct quorum_rebuild **out);
 const struct quorum_rebuild_plan *quorum_rebuild_plan(const struct quorum_rebuild *r);
-/* Durable when it returns. ERR_LIMIT: too many rebuilds; errors of the disk. */
+/* Records the rebuild durably. Returns ERR_LIMIT if the quorum has been rebuilt too often, or a disk error. */
 enum err quorum_rebuild_commit(struct quorum_rebuild *r);
-/* NULL is allowed. */
+/* Unlocks the directory and frees `r`, which may be NULL. */
 void quorum_rebuild_close(struct quorum_rebuild *r);

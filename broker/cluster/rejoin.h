@@ -25,7 +25,7 @@ void rejoin_image_changed(struct core *c, const struct image *old);
 /* Blocks. Saves the adopted id or term, if the node stopped in order to rejoin. Call it after the cores have stopped, while the
  * directory is still locked. */
 enum err rejoin_save(const struct node *n);
-/* Blocks. On the first startup with the metadata of a rebuilt quorum, moves the replicas that it does not assign to this node to
- * <data>/set-aside-<term>/. Call it when all partitions are open. A failure is logged, and the next startup retries. */
+/* Moves the replicas that a rebuilt quorum does not assign to this node to <data>/set-aside-<term>/. This happens on the first startup
+ * with that quorum's metadata. Call it when all partitions are open. Blocks. A failure is logged, and the next startup retries. */
 void rejoin_set_aside(const struct node *n, struct identity *id);
 void rejoin_free(struct core *c);

@@ -16,8 +16,9 @@ struct seeds_stop {
     bool (*is_stopped)(void);
 };
 
-/* Blocks until a seed responds; the log explains the wait. Sets node.id and cluster.id from the seeds or the data directory.
- * ERR_USAGE: the id belongs to another node, or the directory to a single-node cluster. ERR_CLOSED: the process is stopping. */
+/* Sets node.id and cluster.id from the data directory or from the seeds. Blocks until a seed responds, and logs why it is waiting.
+ * Returns ERR_USAGE if the id belongs to another node, or if the directory belongs to a single-node cluster. Returns ERR_CLOSED if the
+ * process is stopping. */
 enum err seeds_settle(struct env *env, struct config *config, struct bytes data_dir,
                       const struct bootstrap_config *bootstrap_config,
                       const struct seeds_stop *stop);

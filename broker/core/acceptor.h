@@ -9,7 +9,7 @@
 
 enum { ACCEPTS_PER_TURN = 32, ACCEPTOR_PAUSE_US = 100 * 1000 };
 
-/* Embed it in its owner, zeroed. */
+/* Embed this struct in the object that owns the listening socket, and zero it before use. */
 struct acceptor {
     /* Set by the owner. */
     bool (*has_room)(struct acceptor *a); /* can the owner take one more connection? */
@@ -25,7 +25,7 @@ struct acceptor {
     bool open, watched, full;
 };
 
-/* Blocks. Returns the errors of env_listen() and env_watch(). acceptor_close() is safe to call after an error. */
+/* Starts listening at `at`. Blocks. Returns the errors of env_listen() and env_watch(). acceptor_close() is safe after an error. */
 enum err acceptor_open(struct acceptor *a, struct core *c, const struct env_endpoint *at);
 /* Resumes accepting. Call it when the owner may have room again. */
 void acceptor_resume(struct acceptor *a);

@@ -10,18 +10,18 @@
 
 /* How ACLs apply to a caller, from least to most strict. */
 enum caller_checks {
-    CALLER_UNCHECKED,          /* there is no authorizer, or it is a super user or a node */
+    CALLER_UNCHECKED,          /* there is no authorizer, or the caller is a super user or a node */
     CALLER_ALLOWED_BY_DEFAULT, /* allow.everyone.if.no.acl.found */
     CALLER_DENIED_BY_DEFAULT,
 };
 
 struct caller {
-    struct bytes principal;   /* "User:alice"; null: it has not authenticated */
+    struct bytes principal;   /* such as "User:alice"; null if the caller has not authenticated */
     struct bytes listener;    /* name of the listener that the client connected to */
     struct env_address peer;  /* the client's address */
-    bool token_authenticated; /* it logged in with a delegation token */
-    bool is_node;             /* a node of this cluster on its own behalf: it has every right */
-    /* Set by request_enter(), which only ever makes it stricter. */
+    bool token_authenticated; /* the caller logged in with a delegation token */
+    bool is_node; /* the caller is a node of this cluster acting for itself, and has every right */
+    /* How ACLs apply to this caller. request_enter() sets the field, and never lowers it to a less strict value. */
     enum caller_checks checks;
 };
 

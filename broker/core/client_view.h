@@ -4,10 +4,10 @@
 #include "base/env.h"
 
 struct client_view {
-    struct bytes client_id, software; /* may be truncated; empty: not given */
+    struct bytes client_id, software; /* may be truncated; empty if the client sent none */
     struct bytes principal;           /* null until the client has logged in */
     struct bytes listener;            /* lives as long as the node */
     const struct env_address *peer;
-    int64_t connected_ms; /* for how long */
-    uint64_t bytes;       /* received and sent */
+    int64_t connected_ms; /* how long the connection has been open */
+    uint64_t bytes;       /* total bytes received and sent */
 };

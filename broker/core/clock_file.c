@@ -34,7 +34,7 @@ static struct bytes print(const int64_t values[FIELDS], int first, char text[LIN
     return (struct bytes){(const uint8_t *)text, len};
 }
 
-/* Printing the values again checks the names and the CRC. */
+/* Parses a line of the file. The field names and the CRC are checked by printing the values again and comparing the two lines. */
 static bool parse(struct bytes line, int first, int64_t values[FIELDS])
 {
     char again[LINE_BYTES_MAX];
@@ -130,7 +130,8 @@ enum err clock_file_open(struct core *core_0)
     TRY(e == ERR_NOT_FOUND || e == ERR_MALFORMED ? OK : e);
 
     uint64_t now_us = env_now_us(n->env);
-    if (e != ERR_NOT_FOUND) { /* a corrupt file reads as 1970, which makes now a clock step */
+    if (e !=
+        ERR_NOT_FOUND) { /* a corrupt file yields time 0 (1970), so the current time is treated as a clock step */
         expiry_clock_resume(&f->at_start, now_us, values[ACCEPTED]);
         f->at_start.logs = true;
     }

@@ -17,7 +17,9 @@ struct clock_file {
     struct expiry_clock at_start;
     struct expiry_upgrade upgrade;
     struct timer timer;
-    struct core_job job; /* while `saving`: writes accepted_ms, sets err */
+    /* Runs while `saving` is set: writes accepted_ms to the file and stores the result in `err`. */
+    struct core_job job;
+
     bool saving;
     int64_t accepted_ms;
     enum err err;

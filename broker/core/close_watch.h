@@ -10,13 +10,13 @@ struct core;
 
 /* A zeroed watch is inactive. */
 struct close_watch {
-    /* The connection has ended. The watch is cancelled already, so this may free it. */
+    /* Called when the connection has closed. The watch is already cancelled, so the callback may free it. */
     void (*closed)(struct core *c, struct close_watch *w);
     struct list *watches; /* the connection's list; NULL while inactive */
     struct list_link link;
 };
 
-/* `watches` is request.close_watches of a request that is not abandoned. */
+/* Activates the watch. Pass request.close_watches as `watches`. The request must not have been abandoned. */
 static inline void close_watch_add(struct list *watches, struct close_watch *w)
 {
     w->watches = watches;

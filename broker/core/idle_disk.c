@@ -31,7 +31,8 @@ static void appends_counted(struct core_collect *t)
         d->written_after_us = d->counted_us;
     }
     d->counted_us = now_us;
-    /* The last append happened between two counts. "Idle" uses the later one and "busy" the earlier one, so both are certain. */
+    /* The last append happened at an unknown time between two counts. The test for an idle disk uses the later time, and the test for
+     * a busy disk uses the earlier time, so neither test is ever true by mistake. */
     store_compaction_hurry(t->home->store, now_us - d->written_us >= IDLE_US);
     store_disk_busy_set(t->home->store, now_us - d->written_after_us <= BUSY_US);
 }

@@ -1,5 +1,5 @@
-/* broker/core/idle_disk.h: compaction and reads of a backlog may take the whole disk while no core of the node appends to
- * a log. */
+/* broker/core/idle_disk.h: detects when no core of the node is appending to a log. While that is so, compaction and reads of old
+ * records may use the disk's full bandwidth. */
 #pragma once
 
 #include "broker/core/collect.h"
@@ -8,11 +8,13 @@
 struct idle_disk {
     struct core_collect collect;
     bool under_way;
-    uint64_t appends, appends_before; /* sum over all stores: in this count, in the previous one */
-    uint64_t looked_us;               /* when the last count began */
-    uint64_t counted_us;              /* when the last count ended */
-    uint64_t written_after_us;        /* the last append happened after this time... */
-    uint64_t written_us;              /* ...and before this time */
+    /* Total appends of all stores, in the current count and in the previous count. */
+    uint64_t appends, appends_before;
+
+    uint64_t looked_us;        /* when the last count began */
+    uint64_t counted_us;       /* when the last count ended */
+    uint64_t written_after_us; /* the last append happened after this time... */
+    uint64_t written_us;       /* ...and before this time */
 };
 
 /* Counts the appends of all cores, unless it has just done so, and later tells the core's store whether the disk is idle. Call it

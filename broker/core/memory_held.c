@@ -9,7 +9,7 @@
 #include "broker/core/node.h"
 #include "storage/store.h"
 
-/* queued.max.request.bytes never reduces a core's budget below this. A request above the budget is served by itself. */
+/* queued.max.request.bytes never reduces a core's request budget below this. A request larger than the budget is served alone. */
 enum { REQUEST_BYTES_MIN = 1 << 20 };
 
 size_t memory_held(const struct core *c)

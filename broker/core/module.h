@@ -19,7 +19,7 @@ struct core_handoff {
 };
 
 struct core_module {
-    /* Startup; may block, for example to open logs. The core has its store and the first image, but no event loop runs yet. */
+    /* Called at startup, and may block, for example to open logs. The core has its store and the first image, but no event loop yet. */
     enum err (*open)(struct core *c);
 
     /* Called in every event loop iteration: turn() before the appends are committed, turn_end() after other cores were woken.
@@ -39,7 +39,8 @@ struct core_module {
     /* Shutdown phase 1, handover: the node still serves clients while other nodes take over its leaderships. Polled in every
      * iteration until all modules return true, for at most NODE_RETIRE_US. */
     bool (*handover_done)(struct core *c);
-    /* Shutdown phase 2, drain: the last iterations in which clients are served. Polled likewise, once all cores ended phase 1. */
+    /* Shutdown phase 2, drain: the last iterations in which clients are served. Begins when all cores have finished phase 1. Polled in
+     * every iteration, like handover_done(). */
     bool (*drain_done)(struct core *c);
 
     /* Shutdown phase 3, stop: stop_accepting() closes the listeners on core 0. Then stop() completes the waiting requests on every

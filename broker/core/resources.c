@@ -10,8 +10,10 @@
 
 enum {
     PROC_FILE_BYTES = 4096,
-    USER_TIME_FIELD = 12, /* counted from the one after the command; system time is the next */
-    MS_PER_TICK = 10,     /* USER_HZ is 100 on every supported architecture */
+    /* Index of the user time, counted from the field after the command; system time follows it. */
+    USER_TIME_FIELD = 12,
+
+    MS_PER_TICK = 10, /* USER_HZ is 100 on every supported architecture */
     KB = 1024,
     DECIMAL = 10,
 };
@@ -103,7 +105,7 @@ static void waited_too_long(struct timer *t)
 void resources_measure(struct core *zero, struct resources_wait *w)
 {
     struct core_resources *r = &zero->resources;
-    struct env_lane *lane = zero->node->read_lane; /* NULL: the node stores nothing */
+    struct env_lane *lane = zero->node->read_lane; /* NULL on a node that stores no data */
 
     ASSERT_ON_CORE(zero);
     w->core = zero;

@@ -18,7 +18,8 @@ struct resources_wait {
     struct list_link link;
 };
 
-/* Set w->done first. It is called once, in a later event loop iteration, unless the wait is cancelled or the node stops. */
+/* Requests a measurement. Set w->done first. w->done is called once, in a later event loop iteration, unless the wait is cancelled or
+ * the node stops. */
 void resources_measure(struct core *zero, struct resources_wait *w);
 /* Safe to call on a wait that is not pending, or is zeroed. */
 void resources_cancel(struct resources_wait *w);

@@ -20,7 +20,7 @@ struct broker_feature {
     int16_t lowest, highest;
 };
 enum { BROKER_FEATURES_MAX = 3 };
-/* Fills `out` and returns the count. */
+/* Fills `out` with the features that the broker registers, and returns their number. */
 int32_t broker_features(const struct image_broker *b,
                         struct broker_feature out[BROKER_FEATURES_MAX]);
 /* Applies one registered feature to `b`. An unknown name is ignored. */

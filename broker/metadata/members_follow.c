@@ -33,7 +33,7 @@ struct wanted {
     bool voted[REPLICA_COUNT_MAX]; /* whether each member was a voter before this change */
     int count;
     int most; /* the maximum number of nodes */
-    int renewed; /* members that replace a lost replica; the old one remains until the change completes */
+    int renewed; /* number of members that replace a lost replica, which stays a member until the change completes */
     bool is_partial; /* some replacements have to wait for the next change */
 };
 
@@ -184,7 +184,8 @@ static int choose(const struct core *c, struct wanted *w, int missing, bool vote
     return missing;
 }
 
-/* Selects the configured voters. One that is down is promoted only when it returns, since waiting would block other changes. */
+/* Selects the configured voters. A configured voter that is down is promoted only when it returns, because waiting for it to catch up
+ * would block other membership changes. */
 static void choose_named(const struct core *c, struct wanted *w)
 {
     int voters = 0;
@@ -244,7 +245,8 @@ static bool may_take_over(const struct core *c, int32_t node)
            (has_list(c->node) ? is_named(c->node, node) : may_vote(c, node));
 }
 
-/* With fewer than three voters, one of them drained, makes an undrained node the only voter; see DRAINED above. */
+/* If there are fewer than three voters and one of them is drained, makes an undrained node the only voter. Otherwise the quorum would
+ * be lost when the drained node stops. */
 static void relieve_drained(const struct core *c, struct wanted *w)
 {
     int voters = 0, drained = 0, successor = -1;
@@ -385,7 +387,8 @@ bool members_leadership_transferred(struct core *c)
     return m == NULL || replica_retire(&m->replica);
 }
 
-/* A node whose replacement waits may have registered already, and then sends no further join request. */
+/* A node whose replica replacement was postponed may have registered meanwhile. It then sends no further join request, so the
+ * replacement has to be started from here. */
 void members_log_moved(struct core *core_0)
 {
     struct replica_member now[REPLICA_COUNT_MAX];

@@ -15,10 +15,10 @@
  * receives the log, because a change of controller discards pending requests. */
 void members_request_join(struct core *core_0, uint64_t id);
 
-/* The metadata log or its membership has changed. Starts the replacements that did not fit into the previous change. */
+/* Call when the metadata log or its membership has changed. Starts the replica replacements that the previous change had no room for. */
 void members_log_moved(struct core *core_0);
 
-/* A node has come up or gone down. */
+/* Call when a node has come up or gone down. */
 void members_peer_changed(struct core *c);
 
 /* Returns false if `node` is not a member and there are already NODE_COUNT_MAX members, according to the local log. */

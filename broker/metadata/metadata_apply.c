@@ -110,7 +110,7 @@ static void *grown(struct arena *a, const void *old, int32_t len, int32_t room, 
     return at;
 }
 
-/* Makes the topic the open one; false when there is no such topic. */
+/* Makes this the topic whose records are being buffered (struct open_topic). Returns false if there is no such topic. */
 static bool open_topic(struct metadata_applier *a, struct uuid id)
 {
     struct open_topic *now = &a->now;
@@ -459,7 +459,8 @@ static const struct metadata_kind {
     const struct message_info *record;
     enum feature_level level; /* the lowest level at which it may be written */
     enum err (*apply)(struct metadata_applier *a, const void *record);
-    void (*snapshot)(struct snapshot_output *out); /* NULL: another row writes its effect */
+    void (*snapshot)(
+        struct snapshot_output *out); /* NULL if another row's function writes this state */
 } kinds[] = {
     {&feature_level_record_message, FEATURE_LEVEL_0, apply_feature, metadata_state_features},
     {&register_broker_record_message, FEATURE_LEVEL_0, apply_broker, metadata_state_brokers},
@@ -527,8 +528,9 @@ enum err metadata_apply(struct metadata_applier *a, const struct message_info *m
         a->err = kind->apply(a, record);
     }
     if (a->err == ERR_CORRUPT && image_edit_failed(a->edit)) {
-        a->err =
-            fail(ERR_NOMEM, "no memory for metadata"); /* not corruption: an earlier put failed */
+        a->err = fail(
+            ERR_NOMEM,
+            "no memory for metadata"); /* the record is not corrupt: an earlier image edit ran out of memory */
     }
     return a->err;
 }

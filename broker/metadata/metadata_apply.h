@@ -20,15 +20,16 @@ void metadata_applier_free(struct metadata_applier *a); /* NULL is allowed */
 
 /* Returns NULL for an unknown record type. */
 const struct message_info *metadata_record_type(uint32_t key);
-/* Does the cluster's feature level allow writing a record of this type? */
+/* True if the cluster's feature level allows writing a record of this type. */
 bool metadata_record_is_allowed(const struct metadata_applier *a, const struct message_info *m);
-/* ERR_CORRUPT: the record contradicts earlier ones. ERR_UNSUPPORTED: it sets a feature level that this build does not support. */
+/* Applies one record. Returns ERR_CORRUPT if it contradicts earlier records, and ERR_UNSUPPORTED if it sets a feature level that this
+ * build does not support. */
 enum err metadata_apply(struct metadata_applier *a, const struct message_info *m,
                         const void *record);
 /* Moves all buffered changes into the image. Afterwards the arena may be reset. */
 void metadata_apply_flush(struct metadata_applier *a);
 
-/* The returned edit does not include unflushed changes. */
+/* Returns the image edit that is being built. It lacks the changes made since the last metadata_apply_flush(). */
 struct image_edit *metadata_applier_edit(struct metadata_applier *a);
 int64_t metadata_applier_next_producer_id(const struct metadata_applier *a);
 /* Produces the final image. No more records can be applied afterwards. */

@@ -12,7 +12,8 @@
 
 enum {
     METADATA_FRAME_VERSION = 1,
-    METADATA_BATCH_BYTES_MAX = 8 << 20, /* the records of one batch; the same limit as Kafka's */
+    METADATA_BATCH_BYTES_MAX =
+        8 << 20, /* size limit for the records of one batch, the same as Kafka's */
 };
 
 /* The filled records point into the arguments, which are not copied. */

@@ -17,7 +17,7 @@
 
 enum { READ_BYTES = 1 << 20, RETRY_US = 1000 * 1000 };
 
-/* Also updates the draft, unless changes are pending. */
+/* Also makes `image` the draft on which the next change is decided, unless uncommitted changes are pending. */
 void metadata_take_image(struct metadata *m, const struct image *image)
 {
     image_unref(m->durable);
@@ -28,7 +28,7 @@ void metadata_take_image(struct metadata *m, const struct image *image)
     }
 }
 
-/* Returns the controller id for the image. Without a known leader it keeps the previous id, unless that is this node's. */
+/* Returns the controller id to put in the image. If no leader is known, the previous id is kept, unless it is this node's own id. */
 static int32_t controller(const struct metadata *m)
 {
     int32_t named = image_controller_id(m->durable), leader = m->replica.role.leader;

@@ -7,13 +7,13 @@
 #include "broker/metadata/metadata_snapshot.h"
 #include "broker/replica/replica.h"
 
-enum { NO_CONTROLLER = -1 }; /* unknown; clients and nodes retry */
+enum { NO_CONTROLLER = -1 }; /* the controller is not known, so clients and nodes retry */
 
 /* A batch that was appended but is not yet durable, and the state after it. */
 struct pending {
     struct list_link link;
     int64_t end_offset;
-    size_t bytes; /* of the batch */
+    size_t bytes; /* size of the batch */
     const struct image *image;
     int64_t next_producer_id;
 };
@@ -68,10 +68,12 @@ struct metadata {
     struct {
         struct metadata_change change;
         struct timer timer;
-        int32_t logged_limit; /* the node last logged as preventing a higher level */
+        int32_t
+            logged_limit; /* id of the node that the log last named as preventing a higher level */
         bool under_way;
-        bool unlogged; /* single node: the image's level is not yet in the log */
-    } level;           /* metadata_level.c */
+        bool
+            unlogged; /* on a single node: the image has a level that is not yet in the metadata log */
+    } level;          /* metadata_level.c */
 };
 
 #define METADATA_LOST_ADVICE                                                                       \
@@ -82,7 +84,7 @@ struct metadata {
 
 /* Publishes m->durable to all cores, if it has changed. */
 void metadata_deliver(struct metadata *m);
-/* Adds what no record contains: the cluster id and, unless it is registered, this node. */
+/* Adds to `edit` what no metadata record contains: the cluster id, and this node if it is not registered. */
 void metadata_put_own(const struct metadata *m, struct image_edit *edit, struct bytes cluster_id);
 
 /* ---- metadata_follow.c ---- */

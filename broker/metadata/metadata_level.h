@@ -13,7 +13,7 @@
 
 struct metadata;
 
-/* Startup, with the replayed metadata in `edit`. ERR_USAGE: weir.feature.level.max is below the level of the data. */
+/* Call at startup, with the replayed metadata in `edit`. Returns ERR_USAGE if weir.feature.level.max is below the data's level. */
 enum err metadata_level_open(struct metadata *m, struct image_edit *edit);
 /* Call when the image or the log's members change. Raises the level if possible; does nothing unless this node is the controller. */
 void metadata_level_review(struct metadata *m);

@@ -13,8 +13,10 @@ uint32_t metadata_nonce(struct uuid directory);
 /* Returns this node's replica id. */
 uint64_t metadata_replica_id(const struct core *core_0);
 
-/* Gets the members of the newest configuration in the local log, committed or not. Returns the count: 0 if never in a cluster. */
+/* Fills `out` with the members of the newest Raft configuration in the local log, committed or not. Returns their number, which is 0
+ * if this node was never in a cluster. */
 int metadata_members(const struct core *core_0, uint64_t out[REPLICA_COUNT_MAX]);
 
-/* Bootstraps a new cluster with these members, the first of which is this node. Does nothing if already done. ERR_NOMEM. */
+/* Bootstraps a new cluster with these members, the first of which is this node. Does nothing if the cluster is already bootstrapped.
+ * Can fail with ERR_NOMEM. */
 enum err metadata_bootstrap(struct core *core_0, const uint64_t *members, int count);

@@ -26,7 +26,9 @@ struct metadata_survey {
         *image; /* includes records not known to be committed; the caller must unref it */
     int64_t next_producer_id;
     int64_t committed_offset;
-    uint32_t last_term, highest_term; /* the last record's term; the highest term seen */
+    /* The term of the last record, and the highest term that this node has seen. */
+    uint32_t last_term, highest_term;
 };
-/* Blocks. ERR_USAGE: the node was never in a cluster. ERR_CORRUPT: its metadata is damaged. */
+/* Reads what a quorum rebuild from this node would keep. Blocks. Returns ERR_USAGE if the node was never in a cluster, and ERR_CORRUPT
+ * if its metadata is damaged. */
 enum err metadata_survey(struct metadata *m, struct metadata_survey *out);

@@ -9,6 +9,6 @@
 
 #include "broker/core/core.h"
 
-/* ERR_CORRUPT: no other node is known. ERR_NOMEM. */
+/* Starts the repair. Returns ERR_CORRUPT if no other node is known to repair from. Can also fail with ERR_NOMEM. */
 enum err metadata_repair_open(struct core *c);
 void metadata_repair_stop(struct core *c);

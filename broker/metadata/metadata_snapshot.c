@@ -28,7 +28,7 @@ struct metadata_snapshots {
     uint64_t last_bytes;  /* its size */
     uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
     bool held;
-    bool needs_repair; /* metadata_snapshots_need_repair() */
+    bool needs_repair; /* returned by metadata_snapshots_need_repair() */
     /* The snapshot being written. now.image is NULL if there is none. */
     struct core_job job;
     struct metadata_snapshot now;
@@ -66,7 +66,7 @@ static void write_one(struct env_job *job)
     }
 }
 
-/* Advances the log start only to the previous snapshot, which remains as a fallback. */
+/* Runs when the snapshot is written. The log start advances only to the previous snapshot, which is kept as a fallback. */
 static void written(struct core *c, struct core_job *job)
 {
     struct metadata_snapshots *s = CONTAINER_OF(job, struct metadata_snapshots, job);
@@ -162,7 +162,7 @@ static enum err replay_log(void *context, struct bytes batch)
     struct batch_header header;
 
     if (batch_header_read(batch, &header) == OK && batch_next_offset(&header) > r->end) {
-        return OK; /* not known to be committed */
+        return OK; /* skip a batch that is not known to be committed */
     }
     r->snapshots->grown_bytes += batch.len;
     return metadata_writer_replay(r->writer, batch);

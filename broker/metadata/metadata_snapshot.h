@@ -18,15 +18,17 @@ struct plog;
 struct metadata_log {
     struct plog *log;
     int64_t end; /* all records before this offset are committed */
-    bool alone;  /* unreplicated; otherwise a fetched snapshot may be ahead of the log */
+    /* The log is unreplicated; only a replicated log can have a fetched snapshot that is ahead of it. */
+    bool alone;
 };
 
-/* Blocks. At startup, begins the writer and replays the newest valid snapshot and the log after it. ERR_CORRUPT: the metadata is
- * incomplete and cannot be repaired. */
+/* At startup, initializes `w` and replays the newest valid snapshot and the log after it into `w`. Blocks. Returns ERR_CORRUPT if the
+ * metadata is incomplete and cannot be repaired. */
 enum err metadata_snapshots_open(struct core *core_0, const struct metadata_log *from,
                                  struct metadata_writer *w, struct metadata_snapshots **out);
 
-/* True if startup found damage that other nodes can repair. The writer then has only the earlier records; no snapshot is taken. */
+/* True if startup found damage that other nodes can repair. In that case only the records before the damage were replayed, and no
+ * snapshots are taken. */
 bool metadata_snapshots_need_repair(const struct metadata_snapshots *s);
 
 /* Returns the end offset of the newest snapshot, or 0 if there is none. */
@@ -39,13 +41,13 @@ void metadata_snapshots_fetched(struct metadata_snapshots *s, struct metadata_sn
 /* Runs a job on the helper thread that owns the snapshot files. Returns false during shutdown. */
 bool metadata_snapshots_submit(struct metadata_snapshots *s, struct core_job *job);
 
-/* Reports `bytes` more of durable log, up to image_version(durable). Starts a snapshot if one is due. */
+/* Call when the durable log has grown by `bytes` and now ends at image_version(durable). Starts a snapshot if one is due. */
 void metadata_snapshots_grown(struct metadata_snapshots *s, uint64_t bytes,
                               const struct image *durable, int64_t next_producer_id);
 
 /* Call after all cores have stopped. Waits for a snapshot in progress, and prevents new ones. */
 void metadata_snapshots_stop(struct metadata_snapshots *s);
-/* NULL is allowed. The log may already be closed. */
+/* Frees `s`, which may be NULL. The metadata log may already be closed. */
 void metadata_snapshots_close(struct metadata_snapshots *s);
 
 /* Returns the metadata log's segment size, which is kept small because only whole segments can be deleted. */

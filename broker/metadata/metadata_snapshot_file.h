@@ -24,7 +24,7 @@ struct metadata_snapshot {
     int64_t now_ms;
 };
 
-/* Sets *bytes to the file size. After an error, the snapshot is either absent or complete. */
+/* Writes a snapshot file, and sets *bytes to its size. After an error, the snapshot is either absent or complete. */
 enum err metadata_snapshot_write(struct env *env, const char *data_dir,
                                  const struct metadata_snapshot *s, uint64_t *bytes);
 
@@ -39,7 +39,8 @@ enum err metadata_snapshot_read(struct env *env, const char *data_dir,
 
 enum { SNAPSHOT_PIECE_BYTES = 128 << 10 };
 
-/* Appends up to SNAPSHOT_PIECE_BYTES from file position `at` to `out`, and sets *size to the file size. ERR_NOT_FOUND. */
+/* Appends up to SNAPSHOT_PIECE_BYTES from file position `at` to `out`, and sets *size to the file size. Returns ERR_NOT_FOUND if the
+ * snapshot does not exist. */
 enum err metadata_snapshot_read_chunk(struct env *env, const char *data_dir,
                                       struct metadata_snapshot_id id, uint64_t at, struct buf *out,
                                       uint64_t *size);
@@ -57,7 +58,8 @@ enum err metadata_snapshot_install(struct env *env, const char *data_dir,
 enum err metadata_snapshot_find(struct env *env, const char *data_dir, int64_t below,
                                 struct metadata_snapshot_id *out);
 
-/* Finds the newest snapshot of `epoch` or later (end_offset 0 if none). If one exists, durably deletes those of earlier epochs. */
+/* Finds the newest snapshot of `epoch` or later. If there is one, durably deletes all snapshots of earlier epochs. If there is none,
+ * sets out->end_offset to 0. */
 enum err metadata_snapshot_supersede(struct env *env, const char *data_dir, int32_t epoch,
                                      struct metadata_snapshot_id *out);
 

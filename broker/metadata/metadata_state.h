@@ -17,7 +17,7 @@ struct snapshot_output {
 };
 
 void metadata_state_features(struct snapshot_output *out);
-/* Only registered brokers: a single node is known from its settings. */
+/* Writes only the brokers that are registered. A single node does not register: its entry comes from its settings. */
 void metadata_state_brokers(struct snapshot_output *out);
 /* The settings of brokers and groups. */
 void metadata_state_configs(struct snapshot_output *out);

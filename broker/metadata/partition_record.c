@@ -17,7 +17,7 @@ enum { ID_BYTES = 8, NO_LEADER_CHANGE = -2 };
 static struct int32_array replicas_of(const struct image_partition *p)
 {
     return (struct int32_array){(int32_t *)(uintptr_t)p->replicas,
-                                p->replica_count}; /* never written through */
+                                p->replica_count}; /* the record only reads this array */
 }
 
 static bool joins(const struct image_membership *m)
@@ -35,7 +35,7 @@ static bool is_part(const struct image_membership *m)
     return m->joins || m->unfinished;
 }
 
-/* Returns the node ids of the replicas for which `are` returns `so`. */
+/* Returns the node ids of the replicas for which the predicate `are` returns the value `so`. */
 static struct int32_array replicas_that(const struct image_partition *p,
                                         bool (*are)(const struct image_membership *m), bool so,
                                         struct arena *arena)

@@ -10,7 +10,7 @@
 
 void partition_to_record(struct partition_record *r, struct uuid topic_id, int32_t partition,
                          const struct image_partition *p, struct arena *arena);
-/* ERR_CORRUPT: the record's fields are inconsistent. */
+/* Fills `out` from the record. Returns ERR_CORRUPT if the record's fields are inconsistent. */
 enum err partition_from_record(const struct partition_record *r, struct arena *arena,
                                struct image_partition *out);
 

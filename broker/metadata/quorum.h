@@ -17,5 +17,5 @@ struct quorum_query {
     struct core *from;
 };
 
-/* Any core. q->done must be set, and is never called from within this function. */
+/* Starts the query from any core. Set q->done first. It is never called from within this function. */
 void quorum_query_submit(struct core *from, struct quorum_query *q);

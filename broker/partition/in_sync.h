@@ -9,7 +9,8 @@
 
 #include "broker/partition/partition.h"
 
-/* min.insync.replicas, capped by the number of replicas; during a reassignment by the smaller of the old and new number. */
+/* Returns min.insync.replicas, capped by the number of replicas. During a reassignment the cap is the smaller of the old and the new
+ * number of replicas. */
 int in_sync_minimum(const struct image_topic *topic, int32_t partition);
 /* True if at least in_sync_minimum() replicas are in sync. */
 bool in_sync_enough(const struct partition *p);

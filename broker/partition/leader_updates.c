@@ -109,7 +109,7 @@ static void refresh(struct timer *t)
     struct leader_updates *n = CONTAINER_OF(t, struct leader_updates, refresh);
 
     if (n->changed.len ==
-        0) { /* otherwise the previous rows are still waiting for a full channel */
+        0) { /* if the buffer is not empty, earlier rows are still waiting for room in the peer channel */
         add_all(&n->changed, n->core);
     }
     core_timer(n->core, t, REFRESH_US);
@@ -239,7 +239,7 @@ void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
         announce_all_to(on, node);
         return;
     }
-    /* Update the ISRs now. By the next periodic check the node may be back with an empty disk. */
+    /* Update the ISRs at once, because the failed node could be back with an empty disk before the next periodic check. */
     map_for_each(&on->partitions, link)
     {
         (void)in_sync_check(CONTAINER_OF(link, struct partition, link));
@@ -261,7 +261,8 @@ static bool apply_row(const struct image *image, const struct row *r)
     return true;
 }
 
-/* Applies to every epoch, because a restarted replica may not know its last one. If it leads again, that row arrives after this one. */
+/* Applies a row in which `node` says that it does not lead the partition. The row's epoch is ignored, because a restarted replica may
+ * not know its last epoch. If the node becomes leader again, its new announcement arrives after this row. */
 static void apply_missing(const struct image *image, const struct row *r, int32_t node)
 {
     const struct image_topic *topic = image_topic_by_id(image, r->topic);

@@ -196,7 +196,8 @@ static void relieve_fenced(struct timer *t)
 
 void leadership_image_changed(struct core *c, const struct image *old)
 {
-    uint64_t delay_us = FENCED_LOOK_US; /* a broker that is starting is unfenced by then */
+    /* Long enough for a broker that is starting up to be unfenced. */
+    uint64_t delay_us = FENCED_LOOK_US;
 
     if (c->peers == NULL || old == NULL) {
         return;

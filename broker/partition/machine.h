@@ -17,7 +17,7 @@
 struct machine_kind {
     struct bytes topic;
     enum plog_role role;
-    /* Creates an empty state. ERR_NOMEM. */
+    /* Creates an empty state. Can fail with ERR_NOMEM. */
     enum err (*create)(struct machine *m, void **state);
     /* Replays one uncompressed batch, in log order. The batch stays valid until load_end(), which is called after every few batches.
      * After ERR_CORRUPT or ERR_NOMEM the state is discarded. load_end() is optional. */
@@ -25,13 +25,13 @@ struct machine_kind {
     enum err (*load_end)(void *state);
     /* Called when the replay has reached the end of the log. */
     void (*loaded)(void *state, int64_t end_offset);
-    /* Everything below end_offset is committed, with the guarantees of acks=all. */
+    /* Called when everything below end_offset is committed, with the guarantees of acks=all. */
     void (*committed)(void *state, int64_t end_offset);
-    /* A write failed, and all uncommitted appends are lost. */
+    /* Called when a write has failed. All uncommitted appends are lost. */
     void (*lost)(void *state);
-    /* Optional. A transaction marker in this partition is committed. */
+    /* Optional. Called when a transaction marker in this partition is committed. */
     void (*ended)(void *state, const struct batch_end_transaction *end);
-    /* Optional. The core has a new metadata image. */
+    /* Optional. Called when the core has a new metadata image. */
     void (*image_changed)(void *state, const struct image *old);
     /* Optional. Called when DeleteRecords discards the corrupt log of `p`. Appends the records that must survive, and sets *start to the
      * new log start offset. An error refuses the request. */
@@ -40,15 +40,15 @@ struct machine_kind {
     void (*destroy)(void *state);
 };
 
-/* Loading starts in the core's next event loop iteration. ERR_NOMEM. */
+/* Creates the machine of partition `p`. It starts loading in the core's next event loop iteration. Can fail with ERR_NOMEM. */
 enum err machine_new(struct partition *p, const struct machine_kind *kind, struct machine **out);
-/* NULL is allowed. */
+/* Frees the machine. `m` may be NULL. */
 void machine_free(struct machine *m);
 /* Called by partition.c when the log has advanced or, if `e` is an error, when uncommitted records were lost. */
 void machine_log_moved(struct machine *m, enum err e);
-/* Called by broker/partition/marker.c. */
+/* Called by broker/partition/marker.c when a transaction marker in the machine's partition is committed. */
 void machine_transaction_ended(struct machine *m, const struct batch_end_transaction *end);
-/* Only the leader has a state. Destroys the current state, and starts loading if this replica is now the leader. */
+/* Call after a role change. Destroys the current state. Only a leader has a state, so loading starts if this replica now leads. */
 void machine_role_changed(struct machine *m);
 
 /* ---- called by the state ---- */
@@ -89,8 +89,9 @@ void machines_stop(struct core *core);
 /* Call after partitions_close(). Frees the machines that still had a message queued. */
 void machines_close(struct core *core);
 
-/* Handles DeleteRecords up to *start, which may be raised. INVALID_TOPIC_EXCEPTION unless the kind allows it. The caller must set the
- * log start offset before it returns to the event loop; the state is then reloaded from there. */
+/* Handles a DeleteRecords request up to offset *start, and may raise *start. Returns INVALID_TOPIC_EXCEPTION if the machine's kind does
+ * not allow it. On success the caller must set the log start offset before it returns to the event loop. The state is then reloaded
+ * from that offset. */
 enum kafka_error machine_discard(struct machine *m, int64_t *start);
 /* The partition that the machine belongs to. */
 struct partition *machine_owner(const struct machine *m);

@@ -104,7 +104,8 @@ static uint64_t retain_some(struct core *c, struct core_chore *chore)
         }
         delete_old(CONTAINER_OF(link, struct partition, retention_link));
     }
-    /* A round can trigger a checkpoint of every log. Pause, so that producers' flushes do not queue up after thousands of them. */
+    /* Retention can trigger a checkpoint of every log. The round pauses while many flushes are waiting, so that the flushes for
+     * producers do not queue up behind thousands of checkpoints. */
     return store_flushes_waiting(c->store) >= PARTITIONS_PER_RUN ? FLUSHING_US : 0;
 }
 

@@ -14,20 +14,22 @@
 #include "broker/partition/partition.h"
 #include "protocol/batch_builder.h"
 
-/* Must stay valid until done(), which is called exactly once, unless the node shuts down first. */
+/* A request to write one marker. The struct must stay valid until done() is called. That happens exactly once, unless the node shuts
+ * down first. */
 struct marker {
     struct partition_op op; /* the caller sets topic_id and partition */
     struct batch_end_transaction end;
     void (*done)(struct marker *m); /* on the core that submitted it */
     void *context;
-    bool only_at; /* write the marker only if `stand` is still current */
+    bool only_at; /* write the marker only if `stand` is still the producer's current fence */
     struct producer_fence stand;
-    /* The transaction ran in the epoch before end.producer_epoch. A transaction that is open in the new epoch is the next one, which
-     * began after this marker was committed. Then nothing is written, and the result is KAFKA_NONE with next_is_open. */
+    /* Set if the marker bumps the producer epoch, so the transaction ran in the epoch before end.producer_epoch. If a transaction is
+     * already open in the new epoch, it is the producer's next one, which began after this marker was committed. In that case nothing
+     * is written, the result is KAFKA_NONE, and next_is_open is set. */
     bool bumped;
 
     enum kafka_error error;
-    /* Set with INVALID_PRODUCER_EPOCH if the producer has no open transaction here, so that no marker is needed. */
+    /* Set together with the error INVALID_PRODUCER_EPOCH if the producer has no open transaction here, so that no marker is needed. */
     bool unneeded;
     bool next_is_open;
 

@@ -9,7 +9,8 @@
 #include "broker/partition/marker.h"
 #include "broker/peers/peers.h"
 
-/* Must stay valid until done(), which is called exactly once, possibly inside marker_call_start(), unless the node shuts down first. */
+/* A request to write one marker. The struct must stay valid until done() is called. That happens exactly once, unless the node shuts
+ * down first, and may happen inside marker_call_start(). */
 struct marker_call {
     struct marker
         marker; /* the caller sets op.topic_id, op.partition and end; `error` is the result */
@@ -20,7 +21,7 @@ struct marker_call {
     struct peer_call call;
 };
 
-/* `leader` is the node id of the partition's leader, as far as this node knows. */
+/* Sends the marker to node `leader`, which is the partition's leader as far as this node knows. */
 void marker_call_start(struct core *c, int32_t leader, struct marker_call *m);
 
 /* Handles a marker request on the leader's node. Registered in the peer handler table of broker/node_life.c. */

@@ -134,7 +134,9 @@ int64_t observers_retained_from(struct partition *p)
             from = MIN(from, own);
         }
     }
-    return missing != 0 ? 0 : from; /* there was no memory for that observer */
+    return missing != 0
+               ? 0
+               : from; /* a required observer could not be allocated, so retention keeps everything */
 }
 
 void observers_start_may_move(struct partition *p, bool is_after)

@@ -10,7 +10,8 @@
 struct partition;
 struct partition_observer;
 
-/* Knowledge that retention depends on. If a topic's settings need it and no observer has it, retention.ms deletes nothing. */
+/* Information that retention needs from an observer. If a topic's settings require such information and no observer provides it,
+ * retention.ms deletes nothing. */
 enum observer_knowledge { OBSERVER_KNOWS_DUE_TIMES = 1 };
 
 /* Each hook may be NULL. A hook may add and remove any observers, including its own. */
@@ -27,14 +28,15 @@ struct partition_hooks {
     /* Called before a producer's batch is appended, unless it is a duplicate. An error refuses the batch. *message goes to the producer,
      * and is copied at once. */
     enum kafka_error (*admit)(struct partition_observer *o, const char **message);
-    /* Called before a leadership transfer to replica `to`, or to any replica if `to` is 0. Returning true postpones it. If `to` is 0 the
-     * caller retries; otherwise the observer starts the transfer itself within a second. Must not change the observers. */
+    /* Called before a leadership transfer to replica `to`, or to any replica if `to` is 0. Returns true to postpone the transfer. If
+     * `to` is 0, the caller retries later. Otherwise the observer must start the transfer itself within a second. This hook must not add
+     * or remove observers. */
     bool (*holds_transfer)(struct partition_observer *o, uint64_t to);
     /* Called before and after retention or DeleteRecords may advance the local log start. Must not change the observers. */
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
-    unsigned knows; /* enum observer_knowledge */
+    unsigned knows; /* bit set of enum observer_knowledge: what this observer provides */
 };
 
 /* Embedded in the observing module's struct. */
@@ -47,7 +49,7 @@ struct partition_observer {
 /* Adds an observer. The partition must not be deleted. */
 void partition_observe(struct partition *p, struct partition_observer *o,
                        const struct partition_hooks *hooks);
-/* Does nothing if it was removed already. */
+/* Removes an observer. Does nothing if it was already removed. */
 void partition_unobserve(struct partition *p, struct partition_observer *o);
 /* Returns the observer with these hooks, or NULL. */
 struct partition_observer *partition_observer(const struct partition *p,

@@ -50,8 +50,9 @@ static const struct produce_response_partition *read_response(struct request *rq
     return &rs->responses.at[0].partition_responses.at[0];
 }
 
-/* False for errors that must not reach the client. The leader may not know the topic id yet, and old clients do not know that error.
- * A sequence gap is fatal for the producer, and forwarding may have caused it by reordering batches. */
+/* Returns false for the leader's errors that must not be passed on to the client. One is an unknown topic id: the leader may not have
+ * the topic yet, and old clients do not know that error code. Another is a sequence gap: it is fatal for the producer, and forwarding may
+ * have caused it by reordering batches. */
 static bool is_final(enum kafka_error error)
 {
     return error != KAFKA_UNKNOWN_TOPIC_ID && error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;

@@ -18,7 +18,8 @@ struct produce_forward {
     const struct produce_request *in;
     const struct image_topic *topic;
     const struct produce_request_partition *part;
-    /* Called asynchronously. The leader's response is valid only during the call. If it is NULL, send `error` to the client. */
+    /* Called asynchronously with the leader's response, which is valid only during the call. If `answer` is NULL, the callback must send
+     * `error` to the client. */
     void (*done)(struct produce_forward *p, const struct produce_response_partition *answer,
                  enum kafka_error error);
     /* Private to produce_forward.c. */

@@ -26,7 +26,7 @@
 #include "broker/partition/takeover_watch.h"
 
 enum {
-    ROWS_MAX = 1000, /* per request */
+    ROWS_MAX = 1000, /* partitions per request */
     ARENA_BYTES = 1 << 20,
     SOON_US = 10 * 1000, /* a short delay, to batch partitions that finish together */
     AGAIN_US = 500 * 1000,
@@ -68,7 +68,8 @@ static void epoch_received(struct reassigning *r, const struct reassignment_comp
     }
 }
 
-/* The request has ended. Only epochs are taken from the response; a completed reassignment shows up in the image. */
+/* Called when the request to the controller has ended. Only the partition epochs are read from the response. This node learns from a
+ * later image that a reassignment is complete. */
 static void ended(struct reassigning *r, bool has_answer)
 {
     for (int32_t i = 0; has_answer && i < r->own.row_count; i++) {
@@ -175,7 +176,7 @@ static void report(struct timer *t)
     }
 }
 
-/* NULL: out of memory. */
+/* Returns the core's reassignment state, and allocates it on first use. Returns NULL if out of memory. */
 static struct reassigning *reassigning_of(struct core *c)
 {
     if (c->reassigning == NULL) {
@@ -278,7 +279,8 @@ static bool change(struct partition *p, const struct replica_member *wanted, int
     return e == OK && are_members(&p->replica, wanted, count);
 }
 
-/* Returns the first wanted replica that may lead, or 0 if all are corrupt and an intact replica is among those that leave. */
+/* Returns the first wanted replica that may become leader. Returns 0 if all wanted replicas are corrupt while a replica that is being
+ * removed is intact. */
 static uint64_t first_eligible(const struct partition *p, const struct replica_member *wanted,
                                int count)
 {
@@ -403,7 +405,7 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
 
     if (successor == 0) {
         warn_about_wait(p);
-        return; /* the corrupt replicas need the intact one for their repair */
+        return; /* keep the intact replica, because the corrupt replicas are repaired from it */
     }
     if (!are_members(&p->replica, wanted, count) && !is_up_to_date(p)) {
         return;

@@ -24,14 +24,16 @@
 
 enum {
     LOOK_US = 100 * 1000,
-    ABSENT_US = 300 * 1000,       /* delay before a takeover if the other voter is offline */
-    SILENT_US = 3 * 1000 * 1000,  /* delay if the other voter's node is alive */
-    FOLLOWER_US = 700 * 1000,     /* added for the replica that did not lead */
-    CORRUPT_US = 1500 * 1000,     /* added for a corrupt replica, so that an intact one is first */
+    ABSENT_US = 300 * 1000,      /* delay before a takeover if the other voter is offline */
+    SILENT_US = 3 * 1000 * 1000, /* delay if the other voter's node is alive */
+    FOLLOWER_US = 700 * 1000,    /* extra delay for the replica that was not the leader */
+    /* Extra delay for a corrupt replica, so that an intact replica asks first. */
+    CORRUPT_US = 1500 * 1000,
+
     UNCLEAN_US = 5 * 1000 * 1000, /* time without a leader before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
     RESPONSE_US = 3 * 1000 * 1000,
-    ROWS_MAX = 1000, /* per request */
+    ROWS_MAX = 1000, /* partitions per request */
     ARENA_BYTES = 1 << 20,
 };
 

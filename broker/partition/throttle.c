@@ -34,7 +34,7 @@ struct bucket {
 struct follower {
     int32_t node;
     struct bucket bucket;
-    int leader_count; /* brokers that copy to this node and share its rate */
+    int leader_count; /* number of brokers that copy data to this follower and share its rate */
     uint64_t counted_us;
 };
 
@@ -218,7 +218,7 @@ static void charge(struct throttle_state *s, const struct replica_throttle *r)
     }
 }
 
-/* Grants at most one second's worth, so that low rates give an even flow. Returns false if the read has to wait. */
+/* Grants a read at most one second's worth of the rate, so that low rates give an even flow. Returns false if the read has to wait. */
 static bool grant(struct throttle_state *s, struct replica_throttle *r)
 {
     struct bucket *buckets[2];
@@ -289,7 +289,7 @@ static void arrives(struct core *zero, struct message *m)
     struct replica_throttle *r = CONTAINER_OF(m, struct replica_throttle, message);
     struct throttle_state *s = state_of(zero);
 
-    if (s == NULL) { /* without memory nothing is throttled */
+    if (s == NULL) { /* out of memory: let the read proceed unthrottled */
         release(zero, r);
         return;
     }

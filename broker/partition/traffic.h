@@ -16,7 +16,7 @@ void traffic_add(struct traffic *sum, const struct traffic *more);
 
 /* Saves the counts of a replica that leaves this node while its topic remains. If memory runs out, they are lost. */
 void traffic_keep(const struct partition *p);
-/* The counts of the topic's departed replicas; NULL: there are none. */
+/* Returns the saved counts of the topic's replicas that have left this core, or NULL if there are none. */
 const struct traffic *traffic_kept(const struct core *c, const struct uuid *topic_id);
 void traffic_forget(struct core *c, const struct uuid *topic_id);
 void traffic_free(struct core *c);

@@ -78,7 +78,7 @@ static void ended(struct peer_link *l, const char *why)
     if (c->node->closing) {
         return; /* no more messages can be sent; peer_inbound_free_all() frees it */
     }
-    /* Declined offers are not logged: a controller declines them until it knows this broker. */
+    /* A declined connection offer (peer_offer.c) is not logged, because a controller declines them until it knows this broker. */
     if ((g->offer == NULL || g->id != 0) &&
         peer_log_limit_allows(&c->peers->log_limit, c->now_us, why)) {
         log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
@@ -180,8 +180,9 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
                        load);
 }
 
-/* Closes the node's stale connections: those for the same core and channel, and those of an earlier process. A connection that was
- * dialed by address only is exempt. It may coexist with one dialed by node id, and the two would keep closing each other. */
+/* Closes the stale connections from the node that opened `g`: those for the same core and channel, and those from an earlier process
+ * of that node. A connection that was dialed by address, without a node id, is exempt. It may coexist with a connection dialed by node
+ * id, and the two would otherwise keep closing each other. */
 static void end_earlier(const struct peers *p, const struct peer_inbound *g)
 {
     list_for_each (&p->inbound, link) {

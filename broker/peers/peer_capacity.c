@@ -7,10 +7,12 @@
 #include "broker/peers/peers_internal.h"
 
 enum {
-    BACKLOG_PART = 4, /* of a core's memory for requests */
+    BACKLOG_PART = 4, /* the backlog gets 1/BACKLOG_PART of a core's memory for requests */
     BACKLOG_BYTES_MIN = 2 << 20,
     WINDOW_BYTES_MIN = 128 << 10,
-    CONTROL_QUEUE_BYTES = 128 << 10, /* heartbeats wait for at most this much, and the socket */
+    CONTROL_QUEUE_BYTES =
+        128
+        << 10, /* a heartbeat waits behind at most this many queued bytes, plus the socket buffer */
 };
 
 static size_t backlog_bytes(size_t frame_bytes_max, size_t core_count)

@@ -52,7 +52,7 @@ bool peer_catch_up_wants(const struct peer_node *n, enum peer_channel channel)
 {
     const struct peers *p = n->peers;
 
-    /* The bulk channel comes second, because it ends whenever the control channel is replaced. */
+    /* The control channel is offered first, because the bulk connection is closed whenever the control connection is replaced. */
     return has_control_from(p, n->id) == (channel == PEER_BULK) &&
            p->core->node->peer_guard->may_control(p->core, n->id) && is_behind(p);
 }

@@ -29,9 +29,9 @@
 
 #include "broker/peers/peers_internal.h"
 
-/* Should this node offer a connection of this channel to `n`? */
+/* True if this node should offer node `n` a connection for this channel. */
 bool peer_catch_up_wants(const struct peer_node *n, enum peer_channel channel);
-/* Should this node take the offer `g` for this line? */
+/* True if this node should accept the offered connection `g`, and use it as its outbound connection `line`. */
 bool peer_catch_up_takes(const struct peer_line *line, const struct peer_inbound *g);
-/* `g` came from an offer of this node. Returns false if it is no longer needed and must be closed. */
+/* Returns false if `g`, a connection that this node offered, is no longer needed and must be closed. */
 bool peer_catch_up_continues(const struct peers *p, const struct peer_inbound *g);

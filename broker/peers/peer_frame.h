@@ -57,7 +57,7 @@ struct peer_item {
     struct bytes head, body;
 };
 
-/* Consumes the first item of `content`, which must not be empty. `out` points into the content. ERR_MALFORMED. */
+/* Consumes the first item of `content`, which must not be empty. `out` points into the content. Can fail with ERR_MALFORMED. */
 enum err peer_item_read(struct bytes *content, struct peer_item *out);
 /* Writes the fixed-size item header. Only the lengths of item->head and item->body are used. */
 void peer_item_write(uint8_t at[PEER_ITEM_HEAD_BYTES], const struct peer_item *item);

@@ -7,14 +7,14 @@
 #include "broker/peers/peer_link.h"
 
 struct peer_guard {
-    /* Starts TLS and SASL on a connected link. `at` is the address before any name lookup, and `failures` counts earlier attempts. Sets
-     * l->handshake and later calls peer_link_secured(), or leaves it NULL if that listener is PLAINTEXT. */
+    /* Starts TLS and SASL on a connected link. `at` is the address before any name lookup, and `failures` counts earlier attempts. On a
+     * PLAINTEXT listener, l->handshake stays NULL. Otherwise the function sets l->handshake, and later calls peer_link_secured(). */
     enum err (*secure)(struct peer_link *l, const struct env_endpoint *at, int failures);
     void (*cancel)(struct handshake *h);
     /* True if this caller is authorized to act as a node. */
     bool (*admits)(struct core *c, const struct caller *caller);
 
-    /* For peer_catch_up.h. */
+    /* The remaining callbacks are used by peer_catch_up.c. */
     /* Call on core 0. Returns a counter that grows whenever any core refuses a login or a node. */
     uint32_t (*refusals)(const struct core *c);
     /* Returns the metadata offset of the core's image, or 0 if it has none. */

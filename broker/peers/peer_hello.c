@@ -130,7 +130,7 @@ enum err peer_hello_read(struct bytes in, struct peer_hello *out)
     return read_fields(&r, out); /* trailing fields from newer versions are ignored */
 }
 
-/* The first hello is the dialing node's, the second the accepting node's. */
+/* Compares the cluster ids in the hellos of the dialing node and the accepting node. */
 static enum err check_cluster(const struct peer_hello *dialer, const struct peer_hello *acceptor)
 {
     struct bytes a = dialer->cluster_id, b = acceptor->cluster_id;
@@ -147,7 +147,7 @@ static enum err check_cluster(const struct peer_hello *dialer, const struct peer
     return OK;
 }
 
-/* A node without a cluster has no metadata, so it fits any quorum. */
+/* Compares the quorum terms (quorum_term.h). A node that is in no cluster has no metadata, so it is compatible with any quorum. */
 static enum err check_quorum(const struct peer_hello *a, const struct peer_hello *b)
 {
     if (a->quorum_term == b->quorum_term || a->cluster_id.len == 0 || b->cluster_id.len == 0) {

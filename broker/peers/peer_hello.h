@@ -54,8 +54,8 @@ struct peer_hello {
 
 /* Encodes the hello and returns its size. Strings that are too long are truncated. */
 size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hello *h);
-/* Decodes a hello. ERR_AGAIN: it is incomplete. ERR_MALFORMED: it is invalid or has trailing bytes. Strings are printable and point
- * into `in`. If the sender supports only newer versions, just the version fields are read. */
+/* Decodes a hello. Returns ERR_AGAIN if it is incomplete, and ERR_MALFORMED if it is invalid or has trailing bytes. The strings in
+ * `out` are printable and point into `in`. If the sender supports only newer versions, just the version fields are read. */
 enum err peer_hello_read(struct bytes in, struct peer_hello *out);
 
 /* Checks that two nodes are compatible. On ERR_USAGE, err_reason() has a message that suits the operators of both nodes.

@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 enum {
-    SLICES = 64, /* per send call */
+    SLICES = 64, /* buffers per send call */
     SENDS_PER_TURN = 4,
     LOAD_BYTES_PER_EVENT = 512 << 10,
 };

@@ -18,8 +18,10 @@ struct peer_load;
 
 /* Callbacks, run on the link's core. A callback may close the link, but its memory stays valid until the event loop iteration ends. */
 struct peer_link_user {
-    void (*connected)(struct peer_link *l); /* must call peer_link_secure() */
-    void (*secured)(struct peer_link *l);   /* sends the hello and calls peer_link_greet() */
+    void (*connected)(
+        struct peer_link *l); /* the socket is connected; must call peer_link_secure() */
+    void (*secured)(struct peer_link *
+                        l); /* TLS and SASL are done; sends the hello and calls peer_link_greet() */
     void (*greeted)(struct peer_link *l, const struct peer_hello *theirs);
     /* Receives a frame's unvalidated items, and takes ownership of `load`, the buffer that holds them. If `load` is NULL, they are valid
      * only during the call. Returns false if they are malformed. */
@@ -74,8 +76,9 @@ struct peer_link {
     int silent;                     /* consecutive ticks without input */
     struct peer_output out;
     size_t frame_bytes_max; /* the largest frame that the other node accepts; 0 until known */
-    uint32_t
-        feature_level; /* the highest that the other node supports; valid while the link is open */
+    /* Highest feature level that the other node supports; valid while the link is open. */
+    uint32_t feature_level;
+
     struct peer_input {
         uint32_t sequence;
         uint8_t head[PEER_FRAME_HEAD_BYTES];
@@ -107,8 +110,8 @@ void peer_link_leave(struct peer_link *l);
 /* Closes the link and calls user->ended. Does nothing if it is closed already. */
 void peer_link_end(struct peer_link *l, const char *why);
 
-/* Queues a message, to be sent at the end of the event loop iteration or once the link is open. Errors are as for peer_output_put();
- * ERR_LIMIT also if the message is larger than the other node accepts. */
+/* Queues a message, to be sent at the end of the event loop iteration or once the link is open. Returns the errors of
+ * peer_output_put(), or ERR_LIMIT if the message is larger than the other node accepts. */
 enum err peer_link_put(struct peer_link *l, const struct peer_draft *d);
 void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind);
 /* Sends as much queued output as the socket accepts. */
@@ -117,6 +120,6 @@ void peer_link_flush(struct peer_link *l);
 /* Updates and returns l->silent. A link whose reading is paused is not considered silent. */
 int peer_link_tick(struct peer_link *l);
 
-/* Allocates a frame buffer and charges it to peers->load_bytes. NULL: out of memory. */
+/* Allocates a frame buffer and charges it to peers->load_bytes. Returns NULL if out of memory. */
 struct peer_load *peer_load_new(struct core *c, size_t size);
 void peer_load_free(struct core *c, struct peer_load *load);

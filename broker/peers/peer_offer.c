@@ -20,10 +20,11 @@ struct peer_offer {
     int32_t node;
     uint16_t core,
         core_count; /* the controller's core that this offer is for, and its core count */
-    bool is_taken;  /* it has become an inbound connection that is still open */
+    bool is_taken;  /* the offer has become an inbound connection that is still open */
     bool catches_up;
-    uint32_t refusals;  /* peer_guard.refusals() at the last catch-up offer */
-    int wait, failures; /* backoff in ticks; failures since the last long-lived connection */
+    uint32_t refusals; /* peer_guard.refusals() at the last catch-up offer */
+    /* Ticks until the next attempt, and failures since the last long-lived connection. */
+    int wait, failures;
 };
 
 /* ---- the broker's side ---- */
@@ -79,7 +80,8 @@ static void secured(struct peer_link *l)
 
 static void ended(struct peer_link *l, const char *why)
 {
-    (void)why; /* the node's own connection has the same problem, and logs it */
+    (void)
+        why; /* this node's ordinary connection to that node fails in the same way, and logs the reason */
     back_off(offer_of(l));
 }
 

@@ -61,8 +61,9 @@ static void add(struct peer_out_frame *s, struct bytes b)
     }
 }
 
-/* A group that sends large appends also sends its heartbeats on the bulk channel. If an overloaded leader lost them there, its
- * followers would start elections. So messages without a body have some room beyond the limit. */
+/* Returns true if the queue accepts the message. Messages without a body get some room beyond the limit. The reason is that a Raft group
+ * that sends large appends also sends its heartbeats on the bulk channel. If an overloaded leader dropped those heartbeats, its
+ * followers would start elections. */
 static bool admit(struct peer_output *o, const struct peer_draft *d, size_t bytes)
 {
     enum { EXCESS_PART = 8 };

@@ -40,9 +40,9 @@ struct peer_draft {
 
 /* The message's encoded size. */
 size_t peer_draft_bytes(const struct peer_draft *d);
-/* Queues a message. ERR_LIMIT if the queue is full, or ERR_NOMEM; the queue is then unchanged. */
+/* Queues a message. Returns ERR_LIMIT if the queue is full, or ERR_NOMEM. After an error the queue is unchanged. */
 enum err peer_output_put(struct peer_output *o, const struct peer_draft *d);
-/* Queues a PEER_FRAME_BEAT or PEER_FRAME_ECHO, even if the queue is full. ERR_NOMEM. */
+/* Queues a PEER_FRAME_BEAT or PEER_FRAME_ECHO, even if the queue is full. Can fail with ERR_NOMEM. */
 enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind);
 /* Fills `slices` with the next bytes to send, and returns the number of slices. */
 int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max);

@@ -411,7 +411,8 @@ static void report_liveness(struct core *c, struct peer_node *n)
     }
 }
 
-/* Reports one liveness change, and returns false if there is none. Only one, because a callback may remove any node from the list. */
+/* Reports one change of a node's liveness to the handlers, and returns false if there is none. It stops after one change because a
+ * handler may remove any node from the list. */
 static bool report_one_change(struct peers *p)
 {
     list_for_each (&p->nodes, link) {

@@ -57,28 +57,32 @@ enum peer_kind {
 };
 
 enum {
-    PEER_NODE_COUNT_MAX = 128,              /* nodes that one core can know */
-    PEER_CONTROL_MESSAGE_BYTES_MAX = 60000, /* head and body of one message on PEER_CONTROL */
-    PEER_CALL_COUNT_MAX = 1024,             /* pending calls per core */
+    PEER_NODE_COUNT_MAX = 128, /* maximum number of nodes that one core can know */
+    /* Size limit for head plus body of a message on PEER_CONTROL. */
+    PEER_CONTROL_MESSAGE_BYTES_MAX = 60000,
+
+    PEER_CALL_COUNT_MAX = 1024, /* pending calls per core */
     PEER_SOCKETS =
         32, /* sockets reserved per core: two channels in each direction for eight nodes */
 
-    /* A node id for peers_know(): this node omits its cluster id at that address, so a node of any cluster responds there. */
+    /* A placeholder node id for peers_know(). This node leaves its cluster id out of the hello that it sends to that address, so a node
+     * of any cluster responds. */
     PEER_WITHOUT_CLUSTER = -1000,
 
     PEER_BEAT_US = 100 * 1000,
     /* A node that misses this many heartbeats is considered dead. That allows failover within a second, and gives TCP time to
      * retransmit a lost packet twice (after 200 and 600 ms). */
     PEER_SILENT_BEATS = 7,
-    /* Two nodes consider each other alive at most this long after both of them and the network are healthy. */
+    /* Once two nodes and the network between them are healthy again, each considers the other alive within this time. */
     PEER_HEAL_US = 5 * 1000 * 1000,
 };
 
 struct peer_message {
     int32_t node;        /* the destination; on receipt, the sender */
     enum peer_kind kind; /* selects the handler on the receiving node */
-    struct uuid
-        group; /* topic id; the core that owns the partition receives the message, or core 0 if it is zero */
+    /* Topic id. The core that owns the partition receives the message; core 0 receives it if the id is zero. */
+    struct uuid group;
+
     int32_t partition;
     struct bytes head;        /* fields, encoded by the sender */
     const struct bytes *body; /* slices of the payload that follows `head` */
@@ -106,15 +110,17 @@ struct peer_refusal {
     const struct env_endpoint *
         dialled; /* the address dialed; NULL for an inbound connection, or if another node was expected there */
 };
-/* Sets the callback for incompatible hellos on this core. Call after peers_join(). The callback must not call into this header. */
+/* Sets the callback that is told about incompatible hellos on this core. Call after peers_join(). The callback must not call any
+ * function of this header. */
 void peers_on_refusal(struct core *c,
                       void (*refused)(struct core *c, const struct peer_refusal *r));
 
-/* Enables messaging, or changes this node's identity, which reopens all connections. Call on every core.
- * ERR_NOMEM; ERR_USAGE if the cluster id is too long or not printable. */
+/* Enables messaging, or changes this node's identity, which reopens all connections. Call on every core. Returns ERR_USAGE if the
+ * cluster id is too long or not printable, or ERR_NOMEM. */
 enum err peers_join(struct core *c, const struct peer_cluster *cluster);
 
-/* The cluster has reached this feature level. Nodes that do not support it are disconnected, and refused from now on. On every core. */
+/* Call on every core when the cluster has reached this feature level. Nodes that do not support the level are disconnected, and are
+ * refused from now on. */
 void peers_require_level(struct core *c, uint32_t level);
 
 /* Returns the current identity, or false before peers_join(). The cluster id is valid until the next peers_join(). */
@@ -122,7 +128,7 @@ bool peers_cluster(const struct core *c, struct peer_cluster *out);
 
 /* Sets a node's address (its inter-broker listener), and keeps a connection to it. When the metadata changes, each core calls this for
  * the nodes that it needs. A negative id stands for an address whose node id is unknown, which only peers_call() can use.
- * ERR_NOMEM; ERR_LIMIT beyond PEER_NODE_COUNT_MAX; ERR_UNSUPPORTED before peers_join(). */
+ * Returns ERR_LIMIT if the core already knows PEER_NODE_COUNT_MAX nodes, ERR_UNSUPPORTED before peers_join(), or ERR_NOMEM. */
 enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at);
 /* Sets a known node's second address, used for all messages that may contain records. The metadata log and liveness use the first.
  * NULL removes it. Errors are as for peers_know(). */
@@ -133,7 +139,7 @@ void peers_forget(struct core *c, int32_t node);
 bool peers_knows(const struct core *c, int32_t node);
 /* Fills `out` with all ids that were passed to peers_know(), and returns their number. */
 uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX]);
-/* Another node is alive from its first heartbeat echo on. This node is always alive. */
+/* True if the node is alive. Another node counts as alive from its first heartbeat echo on. This node itself is always alive. */
 bool peers_is_alive(const struct core *c, int32_t node);
 /* The last time (core->now_us) at which this core saw a node die, or 0. */
 uint64_t peers_lost_us(const struct core *c);
@@ -150,7 +156,7 @@ struct peer_capacity {
     size_t window_bytes; /* this core's share of that node's peers_backlog_bytes_max() */
     bool is_congested;   /* a send queue is long: records must wait, or they delay heartbeats */
 };
-/* False if the node is not alive. */
+/* Fills `out` with how much this core may send to the node. Returns false if the node is not alive. */
 bool peers_capacity(const struct core *c, int32_t node, struct peer_capacity *out);
 /* The memory that this core may use for received records that it cannot store yet. Other nodes derive it from the hello. */
 size_t peers_backlog_bytes_max(const struct core *c);
@@ -172,9 +178,12 @@ struct peer_handler {
 
 /* A pending call, embedded in the caller's struct. */
 struct peer_call {
-    /* Called once, never inside peers_call(). With OK, the response is valid only during the call. ERR_NOT_FOUND, ERR_LIMIT, ERR_NOMEM:
-     * the request was not sent (ERR_LIMIT also if the response could not be). ERR_UNSUPPORTED: the node has no handler for it.
-     * ERR_CLOSED (connection lost) and ERR_AGAIN (timeout): the request may or may not have been executed. */
+    /* Called once, never inside peers_call(). `e` is one of:
+     *   OK                        `response` is valid, but only during the callback
+     *   ERR_NOT_FOUND, ERR_NOMEM  the request was not sent
+     *   ERR_LIMIT                 the request was not sent, or the other node could not send the response
+     *   ERR_UNSUPPORTED           the other node has no handler for this kind of request
+     *   ERR_CLOSED, ERR_AGAIN     the connection was lost or the call timed out; the request may or may not have been executed */
     void (*done)(struct core *on, struct peer_call *call, enum err e, struct bytes response);
     /* Private to peer_call.c. */
     struct list_link link;

@@ -162,10 +162,10 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id,
 enum err peer_line_want(struct peer_line *line);
 void peer_node_tick(struct peer_node *n);
 void peer_node_end(struct peer_node *n, const char *why);
-/* The node has connected to this one, so it is up: cancels the reconnect backoff. */
+/* Cancels the reconnect backoff for `n`. Call it when that node has connected to this node, which shows that it is up. */
 void peer_node_seen(struct peer_node *n);
 
-/* Continues on a connection that the other node has offered, in place of any that the line has. */
+/* Makes a connection that the other node has offered the line's connection, and closes the one that the line had. */
 void peer_line_take_offer(struct peer_line *line, const struct transport *t);
 
 /* Called when the lookup of the node's host name has finished. */
@@ -173,7 +173,7 @@ void peer_node_named(struct peer_node *n);
 
 /* peer_name.c */
 bool peer_is_name(const char *host);
-/* Starts a lookup, which ends with a call to peer_node_named(). ERR_NOMEM. */
+/* Starts a lookup of the node's host name, which ends with a call to peer_node_named(). Can fail with ERR_NOMEM. */
 enum err peer_name_look_up(struct peer_node *n);
 /* Blocks until the running lookups have finished. */
 void peer_names_free(struct peers *p);
@@ -183,15 +183,15 @@ void peer_offers_make(const struct peer_node *n);
 void peer_offers_tick(struct peers *p);
 /* The node id that the offer was made to. */
 int32_t peer_offer_node(const struct peer_offer *o);
-/* Called when the inbound connection that the offer became has closed. */
+/* Called when the inbound connection that resulted from this offer has closed. */
 void peer_offer_returned(struct peer_offer *o);
 void peer_offers_close(struct peers *p);
 void peer_offers_free(struct peers *p);
-/* True if that node will offer the connections that this one needs, so that there is no need to dial it. */
+/* True if node `n` will offer the connections that this node needs, so that this node need not dial it. */
 bool peer_awaits_offer(const struct peer_node *n);
 
 /* peer_accept.c */
-/* Takes over the transport and waits for the hello. NULL: out of memory. */
+/* Takes over the transport and waits for the hello. Returns NULL if out of memory. */
 struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
                                       const struct caller *caller);
 void peer_inbound_tick(struct peer_inbound *g);

@@ -46,7 +46,7 @@ static void run_callbacks(struct core *on, struct message *m)
     if (moved) {
         g->config.moved(g->config.context, e);
     }
-    raft_group_confirmed_deliver(g); /* last: the group may be gone afterwards */
+    raft_group_confirmed_deliver(g); /* must come last, because a callback may free the group */
 }
 
 void raft_group_notify(struct raft_group *g)
@@ -121,7 +121,8 @@ void raft_group_commit_moved(struct raft_group *g)
 
 static void timer_fired(struct timer *t);
 
-/* The Raft core campaigns only on RAFT_IN_TIME. A corrupt replica gets that event late, so that an intact one wins. */
+/* Returns when the Raft core next needs a RAFT_IN_TIME event. It starts elections only on that event, so a corrupt replica gets a later
+ * deadline, which lets an intact replica win. */
 static uint64_t deadline_ms(const struct raft_group *g)
 {
     uint64_t due_ms = raft_deadline(g->raft);
@@ -130,7 +131,8 @@ static uint64_t deadline_ms(const struct raft_group *g)
     return is_election && raft_group_yields(g, true) ? due_ms + YIELD_MS : due_ms;
 }
 
-/* A timer that is set too early is left alone and rearmed when it fires. That is cheaper than moving it for every message. */
+/* Sets the group's timer for the Raft core's deadline. If the deadline has moved to a later time, the timer is left alone and set
+ * again when it fires. That is cheaper than moving the timer for every message. */
 void raft_group_follow_deadline(struct raft_group *g)
 {
     uint64_t due_ms = deadline_ms(g);
@@ -201,7 +203,8 @@ static void step_once(struct raft_group *g, struct raft_in *in)
         }
         raft_group_execute(g, &out);
     }
-    raft_group_read_end(&g->hot); /* it would keep its chunk in memory until the next append */
+    raft_group_read_end(
+        &g->hot); /* otherwise the read would keep its chunk in memory until the next append */
     raft_group_window_update(g);
 }
 
@@ -299,7 +302,7 @@ static void drop_reads(struct raft_group *g)
         struct raft_group_read *r = CONTAINER_OF(link, struct raft_group_read, link);
 
         r->group = NULL; /* a throttled read is freed when the throttle releases it */
-        /* An open one is cancelled: a closing store would never call done(). */
+        /* A read that has started is cancelled, because a closing store would never call its done(). */
         if (raft_group_window_release(r) || r->open) {
             raft_group_read_end(r);
             mem_free(r);
@@ -339,14 +342,16 @@ void raft_group_begin_later(struct raft_group *g)
     }
 }
 
-/* An append or its response does not by itself end quiescence: it was in flight, or its sender has not quiesced yet. */
+/* True if the event is an append or a response to one. Such a message does not by itself end quiescence: it was already in flight, or
+ * its sender has not quiesced yet. */
 static bool is_about_appends(const struct raft_in *in)
 {
     return in->kind == RAFT_IN_RECV &&
            (in->recv.message->kind == RAFT_APPEND || in->recv.message->kind == RAFT_APPEND_REPLY);
 }
 
-/* A leader that loses a follower has nothing to tell the others, and stays quiesced if they are a majority. */
+/* True if a quiesced replica may stay quiesced after this event. For example, a leader that loses one follower has nothing to tell the
+ * other followers, and stays quiesced if the remaining voters are a majority. */
 static bool may_quiesce_again(const struct raft_group *g, const struct raft_in *in)
 {
     return is_about_appends(in) || (in->kind == RAFT_IN_PEER && !in->peer.alive && g->serving);

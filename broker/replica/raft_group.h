@@ -47,11 +47,11 @@ struct raft_group_config {
     void *context;
 };
 
-/* ERR_NOMEM. ERR_CORRUPT: the saved term and vote are invalid or belong to another replica. */
+/* Creates the group. Returns ERR_CORRUPT if the saved term and vote are invalid or belong to another replica, or ERR_NOMEM. */
 enum err raft_group_new(const struct raft_group_config *config, struct raft_group **out);
-/* As replica_found(). */
+/* Sets the initial members of a new group that was created without them. See replica_found() in replica.h. */
 enum err raft_group_found(struct raft_group *g, const uint64_t *members, int count);
-/* NULL is allowed. Does not free the log. */
+/* Frees the group, but not its log. `g` may be NULL. */
 void raft_group_free(struct raft_group *g);
 
 struct raft_group_role {
@@ -61,29 +61,29 @@ struct raft_group_role {
     bool wants_new_id;
 };
 struct raft_group_role raft_group_role(const struct raft_group *g);
-/* Only on a leader. See replica_sync() in replica.h. */
+/* Fills `out` with the in-sync replicas. Call it only on a leader. See replica_sync() in replica.h. */
 void raft_group_in_sync(const struct raft_group *g, const struct replica_lag *lag,
                         struct replica_sync *out);
-/* See replica_confirm() in replica.h. */
+/* Checks with a majority that this replica is still the leader. See replica_confirm() in replica.h. */
 void raft_group_confirm(struct raft_group *g, struct replica_confirmation *c);
 void raft_group_confirm_cancel(struct raft_group *g, struct replica_confirmation *c);
-/* All below this offset is committed and on the disks of at least `copies` voters; 0 unless this replica serves. While the
- * result is below raft_group_committed(), moved() is also called when only a follower's disk makes progress. */
+/* Returns the offset below which all records are committed and on the disks of at least `copies` voters. Returns 0 unless this replica
+ * is the serving leader. While the result is below raft_group_committed(), progress of a follower's disk also triggers moved(). */
 int64_t raft_group_copied_end(struct raft_group *g, int copies);
 /* The high watermark: all records below this offset are committed. */
 int64_t raft_group_committed(const struct raft_group *g);
 
-/* ERR_NOT_LEADER; else as plog_append(). On error nothing happened. */
+/* Appends batches on the leader. Returns ERR_NOT_LEADER or an error of plog_append(). On error nothing was appended. */
 enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out);
-/* Replicates a new log start offset, which must not exceed the high watermark. Errors as raft_group_append(). */
+/* Replicates a new log start offset, which must not exceed the high watermark. Returns the same errors as raft_group_append(). */
 enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *mark);
-/* Is that log start committed, and applied on this replica? `mark` comes from raft_group_start_set(). */
+/* True once the new log start `offset` is committed and applied on this replica. `mark` comes from raft_group_start_set(). */
 bool raft_group_start_holds(const struct raft_group *g, int64_t offset, uint64_t mark);
 /* Call after retention has moved the log start. A leader replicates the new start to its followers. */
 void raft_group_start_replicate(struct raft_group *g);
-/* From the log's on_durable(). */
+/* Call from the log's on_durable() callback. */
 void raft_group_log_moved(struct raft_group *g, enum err e);
-/* From the log's on_damage(). */
+/* Call from the log's on_damage() callback. */
 void raft_group_log_damaged(struct raft_group *g, enum err e);
 
 /* Membership and leadership changes: see replica_change(), replica_members() and replica_transfer_leadership(). */

@@ -57,7 +57,8 @@ static void await_room(struct raft_group *g)
     }
 }
 
-/* Takes as many appends as fit, so that small ones share a journal group and a place in the queue. */
+/* Called when the log has room. Processes as many waiting appends as fit, so that small appends share one journal write and need only
+ * one wait in the room queue. */
 static void room_found(struct room_waiter *w)
 {
     struct raft_group *g = CONTAINER_OF(w, struct raft_group, room_waiter);
@@ -65,7 +66,9 @@ static void room_found(struct room_waiter *w)
 
     ASSERT(a != NULL);
     do {
-        list_remove(&g->backlog, &a->link); /* first, because the step may drop the backlog */
+        list_remove(
+            &g->backlog,
+            &a->link); /* remove it before the Raft step, which may drop the whole backlog */
         raft_group_take_waiting(g, &a->message, &a->note, (struct bytes){a->entries, a->len});
         waiting_free(g->core, a);
         a = waiting_of(list_first(&g->backlog));
@@ -122,7 +125,8 @@ bool raft_group_backlog_takes(struct raft_group *g, struct raft_message *m,
         return true;
     }
     if (has_entries || a->prev.index > plog_bound_last(g->log).index) {
-        /* As if it had been sent before the backlog. The response then leaves the backlog in flight. */
+        /* Turn the message into a heartbeat that seems to have been sent before the first waiting append. After the response, the
+         * leader then still treats the waiting appends as in flight. */
         a->prev = first->message.append.prev;
         a->sequence = first->message.append.sequence - 1;
         a->sent_bytes = 0;

@@ -42,8 +42,9 @@ enum {
         .window_messages = RAFT_GROUP_WINDOW_MESSAGES, .commit_at_once = (at_once) \
     }
 
-/* Sending each new commit index at once doubles the messages of a lightly loaded partition. So it waits for the next append or
- * heartbeat, unless followers act on it: they apply the metadata log, and with a replica selector they serve consumers. */
+/* Returns the Raft options for this group. Sending each new commit index at once would double the messages of a lightly loaded
+ * partition, so the index normally waits for the next append or heartbeat. It is sent at once if followers act on it: for the metadata
+ * log, which they apply, and with a replica selector, where they serve consumers. */
 static const struct raft_options *options_of(const struct raft_group *g)
 {
     static const struct raft_options prompt = OPTIONS(true), lazy = OPTIONS(false);
@@ -67,7 +68,7 @@ static uint32_t configurations_of(const struct raft_group *g, struct raft_config
     return (uint32_t)count;
 }
 
-/* Are all entries, the term and the vote durable, and can the log take further writes? */
+/* True if all entries, the term and the vote are durable, and the log can take further writes. */
 static bool is_settled(const struct raft_group *g)
 {
     return (plog_takes_internal_entries(g->log) || (g->damaged && plog_end_is_hidden(g->log))) &&
@@ -75,7 +76,8 @@ static bool is_settled(const struct raft_group *g)
            plog_is_durable(g->log, g->note_ticket);
 }
 
-/* Initial member capacity of the Raft core. It always suffices for a partition; make_room() in raft_group.c grows it for others. */
+/* Returns how many members the Raft core initially has room for. That is always enough for a partition. For the metadata log,
+ * make_room() in raft_group.c adds room when needed. */
 static uint32_t room_of(const struct raft_configuration known[2])
 {
     return MIN(MAX(known[0].count + known[1].count, PARTITION_REPLICA_COUNT_MAX), RAFT_MEMBER_MAX);
@@ -208,8 +210,8 @@ static enum err name_members(struct raft_group *g, int32_t term)
     return plog_append_internal(g->log, &entry, &at);
 }
 
-/* Initializes a log for Raft. A log without a saved term was never replicated; one without members may already have voted.
- * Terms continue after the leader epochs that clients have seen. */
+/* Initializes a log for Raft. A log without a saved term was never replicated. A log that has a saved term but no members may already
+ * have voted. Raft terms continue after the leader epochs that clients have seen. */
 static enum err become_replica(struct raft_group *g)
 {
     int32_t newest = MAX(plog_bound_last(g->log).term, g->config.epoch);
@@ -231,8 +233,8 @@ static bool lacks_first(const struct raft_group *g)
 
 /* ---- lost data ---- */
 
-/* Can the others get a leader without this replica, by a majority or by a takeover? Then it may discard its data and copy it
- * from that leader. */
+/* True if the other replicas can get a leader without this replica, by a majority or by a takeover. This replica may then discard its
+ * data and copy the log from that leader. */
 static bool others_suffice(const struct raft_group *g)
 {
     struct raft_configuration known[2] = {0};
@@ -268,7 +270,8 @@ static bool lacks_entries(const struct raft_group *g)
     return plog_end_is_hidden(g->log) || (g->lives == 0 && plog_end_was_lost(g->log));
 }
 
-/* Saves the `damaged` flag. It must be durable before the log takes entries again, because they hide that its end was lost. */
+/* Saves the `damaged` flag. The flag must be durable before the log accepts entries again, because new entries would hide that the
+ * end of the log was lost. */
 static enum err note_damage(struct raft_group *g)
 {
     bool before = g->damaged;
@@ -279,8 +282,9 @@ static enum err note_damage(struct raft_group *g)
     return e;
 }
 
-/* A term is saved before any of its entries is appended. So a higher term in the log is a flipped bit: the checksum of a batch
- * does not cover its leader epoch. */
+/* True if the log's last entry has a higher term than the saved one, and the other replicas can get a leader without this one. A term
+ * is saved before any of its entries is appended, so a higher term means corruption. The batch checksum cannot detect that, because
+ * it does not cover the leader epoch. */
 static bool ends_in_unknown_term(const struct raft_group *g)
 {
     return plog_bound_last(g->log).term > (int32_t)g->term && others_suffice(g);
@@ -302,7 +306,8 @@ static enum err give_up_unknown_term(struct raft_group *g)
 
 /* ---- starting ---- */
 
-/* A failure that is retried can last until the broker restarts. A fatal one is not retried, so it is always logged. */
+/* Logs why the replica could not start. A retried failure can last until the broker restarts, so its message is rate-limited. A fatal
+ * failure is not retried, so it is always logged. */
 static void log_failure(struct raft_group *g, enum err e)
 {
     if (g->fatal || g->core->now_us >= g->log_failure_us) {
@@ -324,7 +329,7 @@ void raft_group_begin(struct raft_group *g)
         return;
     }
     if (lacks_note(g)) {
-        g->fatal = true; /* it could vote twice in one term */
+        g->fatal = true; /* without its saved vote, the replica could vote twice in one term */
         g->forgot = plog_is_known(g->log) && others_suffice(g);
         e = fail(ERR_CORRUPT, "the replica's term and vote are missing from the disk");
     } else if (g->lives == 0 && plog_file_was_lost(g->log) && others_suffice(g)) {

@@ -18,7 +18,7 @@
 enum {
     TRANSFER_MS =
         500, /* timeout for committing pending appends, and again for the transfer itself */
-    TRANSFER_TRY_MS = 100, /* timeout for one target, if any follower will do */
+    TRANSFER_TRY_MS = 100, /* timeout for each target when any follower may become the leader */
     DISK_LOOK_US = 500 * 1000,
 };
 
@@ -99,7 +99,8 @@ void raft_group_change_ended(struct raft_group *g, enum raft_reason reason)
     raft_group_notify_moved(g, OK);
 }
 
-/* A full replica must not become the second of two voters: nothing could be committed until the next takeover. */
+/* True if the change would make a replica with a full disk the second of two voters. That must not happen, because nothing could be
+ * committed until the next takeover. */
 static bool target_pairs_with_full_disk(const struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -120,8 +121,9 @@ static bool target_pairs_with_full_disk(const struct raft_group *g)
     return false;
 }
 
-/* The Raft core waits for new voters to catch up, but not for old ones that stay. If too many of those are away, the joint
- * configuration could neither be committed nor elect a leader, and a lost disk among them could never be replaced.
+/* True if too few voters of the target membership are responding to form a majority. The Raft core waits for new voters to catch up,
+ * but not for existing voters that stay. If too many existing voters are down, the joint configuration could neither be committed nor
+ * elect a leader, and a lost disk among them could never be replaced.
  * A voter that has just failed still seems to keep up, so each must also answer a message sent after the change was requested. */
 static bool target_lacks_majority(const struct raft_group *g)
 {
@@ -236,7 +238,8 @@ void raft_group_transfer_leadership(struct raft_group *g, uint64_t to)
     }
 }
 
-/* A leader serves when an entry of its term is committed. Until then it may need this replica for a majority. */
+/* True if another replica is the leader and serves requests. A new leader serves only once an entry of its term is committed, and until
+ * then it may need this replica for a majority. */
 static bool other_serves(const struct raft_group *g)
 {
     return g->leader != 0 && plog_term_at(g->log, g->commit) == (int32_t)g->term;
@@ -326,7 +329,7 @@ void raft_groups_disk_refuses(struct core *c)
 void raft_group_change_continue(struct raft_group *g)
 {
     if (g->changing || g->fetched != NULL) {
-        return; /* called from a step that this function started, or from one that sends fetched entries */
+        return; /* do not reenter from a step that this function started, or from a step that sends fetched entries */
     }
     g->changing = true;
     if (g->transfer_to != 0) {

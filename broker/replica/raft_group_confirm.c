@@ -48,7 +48,7 @@ void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads)
 
 void raft_group_confirmed_deliver(struct raft_group *g)
 {
-    /* Counts first, so that `g` is not read after the last callback, which may free the group. */
+    /* Read the list's length first, so that `g` is not accessed after the last callback, which may free the group. */
     for (size_t left = g->confirmed.len; left > 0; left--) {
         struct list_link *link = list_take_first(&g->confirmed);
 

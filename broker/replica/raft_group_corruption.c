@@ -34,7 +34,7 @@ struct raft_group_corruption {
 
 static void tick(struct timer *t);
 
-/* NULL: out of memory, or the metadata log. */
+/* Returns the group's corruption state, allocating it on first use. Returns NULL for the metadata log, or if out of memory. */
 static struct raft_group_corruption *state_of(struct raft_group *g)
 {
     if (g->corruption == NULL && !g->config.persists_commit) {
@@ -47,7 +47,7 @@ static struct raft_group_corruption *state_of(struct raft_group *g)
     return g->corruption;
 }
 
-/* A lost notice is repeated, or expires. */
+/* Sends a notice to a node. Send errors are ignored, because notices are repeated and old ones expire. */
 static void send_notice(const struct raft_group *g, int32_t node, struct raft_wire_notice notice)
 {
     uint8_t head[RAFT_WIRE_NOTICE_BYTES];
@@ -93,7 +93,8 @@ static void notify_members(const struct raft_group *g, enum raft_notice_kind kin
     }
 }
 
-/* The jitter keeps requests for a rebuild from always meeting an older leader's attempts to transfer leadership. */
+/* Runs periodically while this replica is corrupt. The interval has random jitter, so that this replica's rebuild requests do not
+ * always coincide with the leadership transfers of a leader that runs an older version. */
 static void tick(struct timer *t)
 {
     struct raft_group_corruption *c = CONTAINER_OF(t, struct raft_group_corruption, timer);
@@ -103,7 +104,7 @@ static void tick(struct timer *t)
 
     c->is_own = offset >= 0;
     notify_members(g, c->is_own ? RAFT_NOTICE_CORRUPT : RAFT_NOTICE_INTACT);
-    /* A replica that has not started may have lost its vote, and must not write a new one. */
+    /* Save only while Raft runs. A replica that has not started may have lost its vote, and must not save a new term and vote. */
     if (g->raft != NULL && offset != raft_group_saved_corrupt_offset(g)) {
         (void)raft_group_save_hard_state(g, &ticket); /* on failure the next tick retries */
     }

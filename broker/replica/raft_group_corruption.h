@@ -12,7 +12,7 @@
 
 /* ---- this replica ---- */
 
-/* At startup: marks the segment as corrupt that was known to be corrupt before the restart. */
+/* Call at startup. If a segment was known to be corrupt before the restart, marks it as corrupt again. */
 void raft_group_corruption_open(struct raft_group *g);
 /* Call when corruption may have been found or repaired. May be called inside a step. */
 void raft_group_corruption_changed(struct raft_group *g);
@@ -20,22 +20,24 @@ void raft_group_corruption_changed(struct raft_group *g);
 void raft_group_corruption_greet(struct raft_group *g, int32_t node);
 void raft_group_corruption_close(struct raft_group *g);
 
-/* True: this replica is corrupt, and another voter is not known to be. With `if_alive`, that voter's node must be alive. */
+/* True if this replica should leave leadership to another voter: this replica is corrupt, and the other voter is not known to be
+ * corrupt. With `if_alive`, only voters whose node is alive are considered. */
 bool raft_group_yields(const struct raft_group *g, bool if_alive);
-/* Call when the leader on `node` transfers leadership to this replica. True: the replica must not campaign. */
+/* Call when the leader on `node` transfers leadership to this replica. Returns true if this replica declines and must not campaign. */
 bool raft_group_declines_leadership(struct raft_group *g, int32_t node);
 
 /* ---- any member ---- */
 
 bool raft_group_is_corrupt(const struct raft_group *g, uint64_t replica_id);
-/* Marks the replica on this node as corrupt because it requested a repair or rebuild. Older versions send no notices. */
+/* Marks the replica on `node` as corrupt because it has requested a repair or rebuild. This covers older versions, which send no
+ * corruption notices. */
 void raft_group_corruption_infer(struct raft_group *g, int32_t node);
 
 /* ---- the leader ---- */
 
-/* Is a follower intact, in sync and able to take records? */
+/* True if some follower is intact, in sync and able to accept records. */
 bool raft_group_has_intact_follower(const struct raft_group *g);
-/* Call it before a transfer. If the target is corrupt and no other follower can lead, it is told not to decline. */
+/* Call before a leadership transfer to `to`. If that replica is corrupt and no other follower can lead, tells it not to decline. */
 void raft_group_corruption_insist(struct raft_group *g, uint64_t to);
 
 /* Handler of PEER_REBUILD messages that are not requests. */

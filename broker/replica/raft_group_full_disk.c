@@ -25,9 +25,12 @@ enum { TYPE_REPORT = 1, TYPE_ADVICE = 2 };
 enum {
     ADVICE_BYTES = 22,
     REPORT_EVERY_US = 200 * 1000,
-    VALID_US = 1000 * 1000, /* how long a report or an advice is valid */
-    STUCK_US =
-        5 * 1000 * 1000, /* time without progress of any follower until a new leader steps down */
+    VALID_US =
+        1000 *
+        1000, /* how long a follower's full-disk report or the leader's reply to it stays valid */
+    /* A new leader steps down if no follower makes progress for this long. */
+    STUCK_US = 5 * 1000 * 1000,
+
     SILENT_US = 3 * 1000 * 1000, /* time for a few elections */
 };
 
@@ -49,7 +52,7 @@ struct raft_group_full_disks {
     uint64_t matched_index;
 };
 
-/* NULL: out of memory. */
+/* Returns the group's full-disk state, allocating it on first use. Returns NULL if out of memory. */
 static struct raft_group_full_disks *state_of(struct raft_group *g)
 {
     if (g->full_disks == NULL) {
@@ -58,7 +61,7 @@ static struct raft_group_full_disks *state_of(struct raft_group *g)
     return g->full_disks;
 }
 
-/* A lost message is repeated with the next report. */
+/* Sends a full-disk report or a reply to one. Send errors are ignored, because the follower repeats its report. */
 static void send_to(const struct raft_group *g, int32_t node, struct bytes head)
 {
     (void)peers_send(g->core, PEER_CONTROL,
@@ -100,8 +103,8 @@ static bool has_records(struct bytes entries)
     return false;
 }
 
-/* A "busy" response carries no match index, and the commit index is not taken from a refused append. So if either would advance,
- * the append is processed as a heartbeat. The leader sends its entries again. */
+/* Turns a refused append into a heartbeat if that would advance the match index or the commit index. A "busy" response would advance
+ * neither: it carries no match index, and the commit index of a refused append is ignored. The leader sends the entries again. */
 static bool take_as_heartbeat(struct raft_group *g, struct raft_message *m, struct raft_in *in)
 {
     struct raft_group_full_disks *f = g->full_disks;
@@ -153,7 +156,8 @@ static void take_advice(struct raft_group *g, int32_t node, struct wire_reader *
     g->full_disks->needed_until_us = needed ? g->core->now_us + VALID_US : 0;
     start = MIN(start, MIN(raft_group_committed(g), plog_written_end(g->log)));
     if (start > plog_start(g->log) && !g->config.persists_commit) {
-        (void)plog_start_set(g->log, start, &ticket); /* on failure the next advice retries */
+        (void)plog_start_set(g->log, start,
+                             &ticket); /* on failure, retried with the leader's next reply */
     }
 }
 
@@ -171,13 +175,14 @@ bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id)
     return false;
 }
 
-/* The voters other than the leader. */
+/* Counts of the voters other than the leader, by their disk space. */
 struct census {
-    int majority;              /* size of a majority of all voters */
-    int full;                  /* have reported a full disk */
-    int with_space;            /* alive and not full */
-    int full_and_ahead;        /* alive, full, and with a match index above the given one */
-    uint64_t best, best_match; /* of those with space, the one with the longest log; 0: none */
+    int majority;       /* size of a majority of all voters */
+    int full;           /* voters that have reported a full disk */
+    int with_space;     /* voters that are alive and not full */
+    int full_and_ahead; /* voters that are alive, full, and have a match index above the given index */
+    /* Id and match index of the voter with space that has the longest log; 0 if none. */
+    uint64_t best, best_match;
 };
 
 static struct census count_followers(const struct raft_group *g, uint64_t index)
@@ -244,7 +249,8 @@ static void note_full(struct raft_group_full_disks *f, int32_t node, uint64_t no
     *slot = (struct full_peer){node, now_us + VALID_US};
 }
 
-/* Of several full followers those with the longest logs are needed: they have the least to copy. */
+/* Replies to a full follower's report, and tells it whether the leader needs it to copy records. If several followers are full, those
+ * with the longest logs are chosen, because they have the least to copy. */
 static void advise(const struct raft_group *g, const struct raft_peer_view *p)
 {
     uint8_t head[ADVICE_BYTES];

@@ -9,14 +9,14 @@
 
 /* Call for every Raft message from `node`, even while Raft is stopped. If the local disk is full, reports that to the node. */
 void raft_group_report_full_disk(struct raft_group *g, int32_t node);
-/* Call before a follower processes the append in g->body. Returns true if the follower must respond "busy". It may instead remove
- * the entries from the message and return false. */
+/* Call before a follower processes the append in g->body. Returns true if the follower must respond "busy" because its disk is full.
+ * The function may instead turn the append into a heartbeat by removing its entries, and then returns false. */
 bool raft_group_refuses_append(struct raft_group *g, struct raft_message *m, struct raft_in *in);
-/* Has this other replica reported a full disk within the last second? */
+/* True if the given replica has reported a full disk within the last second. */
 bool raft_group_peer_is_full(const struct raft_group *g, uint64_t replica_id);
-/* Are so many followers full that the leader could not commit more records? */
+/* True if so many followers have a full disk that the leader could not commit more records. */
 bool raft_group_lacks_space(const struct raft_group *g);
-/* The leader's log takes no records: transfers leadership if another replica could commit them. */
+/* Call when the leader's log refuses records. Transfers leadership if another replica could commit records as the leader. */
 void raft_group_leave_disk(struct raft_group *g);
 
 /* Handler of PEER_DISK_FULL. */

@@ -25,7 +25,8 @@ enum {
     RAFT_GROUP_SNAPSHOT_BYTES_MAX = 64 << 20,
 };
 
-/* The Raft core's `ticket` is durable when the log is durable up to `index` and the store's ticket `written` is durable. */
+/* Maps a ticket of the Raft core to storage. `ticket` is durable once the log is durable up to `index` and the store's ticket `written`
+ * is durable. */
 struct raft_group_ticket {
     uint64_t ticket, index, written;
 };
@@ -41,32 +42,34 @@ struct raft_group_held_message {
 
 /* Bytes that count against the window of a node (raft_group_window.c). */
 struct raft_charge {
-    struct raft_window *window; /* NULL: none */
+    struct raft_window *window; /* NULL if nothing is charged */
     size_t bytes;
 };
 
 /* Entries read for a follower. */
 struct raft_group_read {
     struct plog_read read;
-    struct raft_group *group; /* NULL: the group has stopped meanwhile */
+    struct raft_group *group; /* NULL if the group has stopped since the read began */
     struct list_link link;    /* in group->pending_reads or group->reading */
     uint64_t to, after;
-    uint32_t bytes_max; /* 0: the follower needs a snapshot */
+    uint32_t bytes_max; /* 0 means that the follower needs a snapshot instead of entries */
     bool open;          /* `read` is initialized and not released yet */
     bool is_throttled;  /* the read is for a new replica and subject to the throttle */
     struct core *on;
     struct replica_throttle throttle;
     struct list_link
         throttled_link; /* in core->raft_groups_throttled while it waits for the throttle */
-    struct list_link window_link; /* in charge.window while it waits for that */
+    /* In the queue of charge.window while the read waits for room there. */
+    struct list_link window_link;
+
     struct raft_charge charge;
 };
 
 /* raft_group_clock.c */
 struct raft_group_clock {
-    uint64_t us, real_us; /* the replica's time at the last update, and the real time then */
-    uint8_t slowdown;     /* 1: real time */
-    uint8_t announced;    /* the leader's slowdown; 0: none */
+    uint64_t us, real_us; /* the replica's clock and the real clock at the last update */
+    uint8_t slowdown;     /* factor by which the clock runs slower; 1 is real time */
+    uint8_t announced;    /* the slowdown that the leader announced; 0 if none */
     bool runs;
 };
 
@@ -76,17 +79,20 @@ struct raft_group {
     struct plog *log;
     struct map_link link; /* core->groups */
     struct list_link gone_link;
-    struct raft *raft; /* NULL: stopped, until the log is ready */
+    struct raft *raft; /* NULL while Raft is stopped and waits for the log to be ready */
     struct timer
         timer; /* fires at the Raft deadline; while `raft` is NULL, at the next attempt to start */
     uint32_t lives;          /* how often Raft was started in this process */
-    uint64_t log_failure_us; /* a failed start is not logged again before then */
+    uint64_t log_failure_us; /* no further startup failure is logged before this time */
     struct raft_group_clock clock;
 
-    struct raft_configuration
-        *first;       /* initial members of a new group; NULL: they come from the log or a leader */
-    bool first_given; /* `first` was appended to the log; a failed write loses it again */
-    uint64_t cut_at;  /* index of a truncation that needs a disk read first; 0: none */
+    /* Initial members of a new group; NULL if they come from the log or from a leader. */
+    struct raft_configuration *first;
+
+    /* `first` has been appended to the log, though a failed write may still lose it. */
+    bool first_given;
+
+    uint64_t cut_at;      /* index of a truncation that needs a disk read first; 0: none */
     uint64_t note_ticket; /* store ticket that must be durable before Raft starts */
     uint64_t vote;
     uint32_t term;
@@ -97,7 +103,7 @@ struct raft_group {
     bool serving;
     bool
         must_replicate_start; /* a new leader must replicate its log start, which may have moved while the log was unreplicated */
-    /* First replica of a new partition: when it campaigns again, and the backoff after that; 0: no more retries. */
+    /* For the first replica of a new partition: when it campaigns again, and the backoff after that. Both are 0 once it stops retrying. */
     uint64_t campaign_at_ms;
     uint32_t campaign_pause_ms;
 
@@ -119,7 +125,7 @@ struct raft_group {
         uint64_t since_us, commit;
     } stall;
 
-    /* State of the current step. `broken`: an action failed, so Raft stops when the step ends. */
+    /* `stepping` is set during a Raft step. `broken` is set if one of the step's actions failed, and Raft then stops after the step. */
     bool stepping, broken;
     struct bytes body; /* body of the received message: entries, or a snapshot's producer state */
     uint64_t body_prev;
@@ -131,8 +137,9 @@ struct raft_group {
     bool
         note_due; /* the last saved term and vote may be lost: save them again before Raft restarts */
     bool fatal;
-    bool
-        forgot; /* it lost its term and vote, or a segment, and the others are a majority without it */
+    /* The replica lost its term and vote, or a segment, and the others are a majority without it. */
+    bool forgot;
+
     bool wants_new_id; /* `forgot` is set, and the others have a leader */
     bool
         damaged; /* the disk lost part of the log: the replica must not vote until it has caught up */
@@ -146,8 +153,9 @@ struct raft_group {
     struct list outbox; /* struct raft_group_held_message, oldest first */
     /* Quiescing (raft_group_quiesce.c). */
     bool is_quiesced;
-    uint64_t idle_index,
-        idle_from_ms;        /* on a leader: its last index, and since when that is unchanged */
+    /* On a leader: its last log index, and the time since which that index has not changed. */
+    uint64_t idle_index, idle_from_ms;
+
     uint32_t quiesced_peers; /* a bit for each peer that has quiesced, in raft_peer_get() order */
     uint64_t left_leader;    /* the leader when this replica last stopped; 0: none */
     /* Repair of corrupt data (raft_group_repair.c). */
@@ -166,17 +174,20 @@ struct raft_group {
     struct raft_charge charges[PARTITION_REPLICA_COUNT_MAX];
     uint32_t charge_count;
     uint32_t newest_bytes; /* size of the last append to the log; 0: an internal entry */
-    uint64_t newest_after; /* the index that it follows */
+    uint64_t newest_after; /* the log index just before that append */
     struct list backlog;
     struct room_waiter room_waiter;
     bool awaits_copies; /* raft_group_copied_end() was below the committed end */
 
-    /* struct replica_confirmation: waiting for Raft's result; waiting for their callback */
+    /* Lists of struct replica_confirmation. Those in `confirming` wait for Raft's result, and those in `confirmed` for their callback. */
     struct list confirming, confirmed;
     uint64_t barrier; /* ticket of the latest confirmation */
 
-    struct raft_group_full_disks *full_disks; /* NULL: no disk of the group was full */
-    struct raft_group_corruption *corruption; /* NULL: no member was corrupt */
+    /* NULL until a disk of the group is full for the first time. */
+    struct raft_group_full_disks *full_disks;
+
+    /* NULL until a member is corrupt for the first time. */
+    struct raft_group_corruption *corruption;
 
     struct message notification; /* runs the owner's deferred callbacks */
     bool notification_queued, notify_moved, notify_role, freed;
@@ -194,20 +205,20 @@ uint64_t raft_group_committed_index(const struct raft_group *g);
 void raft_group_follow_deadline(struct raft_group *g);
 
 /* raft_group_clock.c */
-/* The replica's own time. It never runs faster than the core's. */
+/* Returns the time on the replica's own clock, which never runs faster than the core's clock. */
 uint64_t raft_group_now_ms(const struct raft_group *g);
 /* Adapts the clock to the core's load. Call it before the Raft core is given the time. */
 void raft_group_clock_advance(struct raft_group *g);
-/* Start and stop also maintain core->raft_groups_awake. */
+/* Start and stop the replica's clock. Both also update the count in core->raft_groups_awake. */
 void raft_group_clock_start(struct raft_group *g);
 void raft_group_clock_stop(struct raft_group *g);
-/* In a leader's step: returns the slowdown for an append, and uses it from now on. */
+/* Call during a leader's step. Returns the clock slowdown to announce in an append. The leader uses that slowdown from now on. */
 uint8_t raft_group_clock_announce(struct raft_group *g);
 /* The real delay until the replica's clock reaches due_ms. A timer with this delay may fire early. */
 uint64_t raft_group_clock_wait_us(const struct raft_group *g, uint64_t due_ms);
 
 /* raft_group_in_sync.c */
-/* Has this follower had the leader's whole log within the last two seconds? */
+/* True if this follower has had the leader's whole log within the last two seconds. */
 bool raft_group_peer_keeps_up(const struct raft_group *g, const struct raft_peer_view *p);
 
 /* raft_group_change.c */
@@ -219,11 +230,12 @@ void raft_group_transfer_leadership_ended(struct raft_group *g, enum raft_reason
 void raft_group_change_forget(struct raft_group *g);
 
 /* replica_takeover.c */
-/* Gives the takeover order to the Raft core. Call outside a step. True: a takeover has begun. */
+/* Passes the controller's takeover order to the Raft core. Call it outside a step. Returns true if a takeover has begun. */
 bool raft_group_orders_apply(struct raft_group *g);
-/* Was the sender replaced by a forced recovery? */
+/* True if a forced recovery has replaced the replica `sender`, whose messages must then be dropped. */
 bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender);
-/* True: this leader of two replicas, or of the metadata log, must step down because its disk writes do not finish. */
+/* Returns true if this leader must step down because its disk writes do not finish. This applies only to a group of two replicas and
+ * to the metadata log. */
 bool raft_group_disk_hangs(struct raft_group *g);
 /* Calls the watcher's stalled() if the group is stalled. */
 void raft_group_stall_look(struct raft_group *g);
@@ -241,38 +253,39 @@ void raft_group_begin_later(struct raft_group *g);
 
 /* raft_group_take.c */
 uint64_t raft_group_hash(const struct plog_key *key);
-/* NULL: this core has no such group. */
+/* Returns the group with this key, or NULL if this core has none. */
 struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key);
 /* Processes an append from the backlog. */
 void raft_group_take_waiting(struct raft_group *g, struct raft_message *message,
                              const struct raft_wire_note *note, struct bytes entries);
 
 /* raft_group_backlog.c */
-/* True: the append was copied, and is processed when the log has room. False: process it now; it may have become a heartbeat. */
+/* Returns true if the append was copied to the backlog, to be processed when the log has room. Returns false if the caller must process
+ * it now. In that case the function may have turned the append into a heartbeat. */
 bool raft_group_backlog_takes(struct raft_group *g, struct raft_message *m,
                               const struct raft_wire_note *note, struct bytes *entries);
 void raft_group_backlog_drop(struct raft_group *g);
 
 /* raft_group_window.c */
-/* Allocates core->raft_windows if it is NULL. ERR_NOMEM. */
+/* Allocates core->raft_windows if it is NULL. Can fail with ERR_NOMEM. */
 enum err raft_windows_open(struct core *c);
-/* Starts the waiting reads that fit now. Returns true if there was one. */
+/* Starts the waiting reads that now fit into their node's window. Returns true if it started any. */
 bool raft_windows_turn_end(struct core *c);
-/* Charges what the group has in flight now. Call whenever that may have changed. */
+/* Charges the bytes that the group has in flight to the windows of its followers' nodes. Call whenever they may have changed. */
 void raft_group_window_update(struct raft_group *g);
-/* May every follower that needs the entries after index `after` be sent them now? May lower *bytes_max. */
+/* True if the entries after index `after` may be sent now to every follower that needs them. May lower *bytes_max. */
 bool raft_group_window_admits(const struct raft_group *g, uint64_t after, uint32_t *bytes_max);
 /* Starts a read for a follower, now or when its node's window has room. */
 void raft_group_window_read(struct raft_group *g, struct raft_group_read *r);
-/* Call when a read ends or is dropped. Returns true if it had not started. */
+/* Call when a read for a follower ends or is dropped. Returns true if the read was still waiting to start. */
 bool raft_group_window_release(struct raft_group_read *r);
 
 /* raft_group_quiesce.c */
 /* Wakes a quiesced replica and restarts its clock. */
 void raft_group_quiesce_end(struct raft_group *g);
-/* The same outside a step: also sets the timer. */
+/* Like raft_group_quiesce_end(), but for use outside a Raft step. It also sets the group's timer. */
 void raft_group_quiesce_wake(struct raft_group *g);
-/* After an event that changed nothing: quiesces again if that is still allowed. True: it did. */
+/* Call after an event that changed nothing. Quiesces the replica again if that is still allowed, and then returns true. */
 bool raft_group_quiesce_again(struct raft_group *g);
 /* Call when a quiesced follower was woken by an event that its leader may not have seen. */
 void raft_group_quiesce_wake_leader(struct raft_group *g);
@@ -280,21 +293,23 @@ void raft_group_quiesce_wake_leader(struct raft_group *g);
 void raft_group_quiesce_look(struct raft_group *g);
 /* Call before Raft stops: wakes the peers that depend on this replica. */
 void raft_group_quiesce_leave(struct raft_group *g);
-/* The replica is stopped, and this node has connected. It may have missed raft_group_quiesce_leave(). */
+/* Call when `node` connects while this replica is stopped. Repeats the message of raft_group_quiesce_leave(), which that node may
+ * have missed. */
 void raft_group_quiesce_repeat_leave(struct raft_group *g, int32_t node);
-/* The invariants of quiescing, which hold at the end of every turn. Returns the one that is violated, or NULL. */
+/* Checks the invariants of quiescing, which hold at the end of every event loop iteration. Returns the text of a violated invariant,
+ * or NULL. */
 const char *raft_group_quiesce_check(const struct raft_group *g);
 
 /* raft_group_repair.c */
 void raft_group_repair_stop(struct raft_group *g);
 
 /* raft_group_throttle.c */
-/* True: the read is throttled, and starts when the throttle releases it. */
+/* Returns true if the read is throttled. It then starts when the throttle releases it. */
 bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r);
-/* After a read: settles the difference between the granted bytes and those really read. */
+/* Call after a throttled read. Tells the throttle the difference between the bytes it granted and the bytes actually read. */
 void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_read *r,
                                 uint32_t bytes);
-/* Are the entries after index `after` the next ones for a throttled new replica? */
+/* True if a throttled new replica needs the entries after index `after` next. */
 bool raft_group_throttle_is_at(const struct raft_group *g, uint64_t after);
 /* Starts a read for a follower at once. */
 void raft_group_read_start(struct raft_group *g, struct raft_group_read *r);
@@ -306,7 +321,7 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 void raft_group_read_begin(struct raft_group *g, struct raft_group_read *r, uint64_t after,
                            uint32_t bytes_max);
 void raft_group_read_end(struct raft_group_read *r);
-/* Does the append begin at an entry that this log has? If not, Raft rejects it and writes nothing. */
+/* True if this log has the entry that precedes the append. Otherwise Raft rejects the append and writes nothing. */
 bool raft_group_follows_log(const struct raft_group *g, const struct raft_message_append *a);
 /* Iterates over a run of entries and computes the Raft index and term of each. */
 struct raft_group_walk {
@@ -322,8 +337,8 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out);
 /* Sends the held messages whose ticket is durable. */
 void raft_group_outbox_open(struct raft_group *g, uint64_t ticket);
 void raft_group_outbox_drop(struct raft_group *g);
-/* Saves term, vote and commit index in the log's note. They are durable with the store ticket in *ticket. */
+/* Saves the term, vote and commit index in the log's note. They are durable once the store ticket returned in *ticket is durable. */
 enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket);
 enum err raft_group_load_hard_state(struct raft_group *g);
-/* The plog_corrupt_offset() that was saved with the term and vote; negative: none. */
+/* Returns the plog_corrupt_offset() that was saved with the term and vote, or a negative number if there is none. */
 int64_t raft_group_saved_corrupt_offset(const struct raft_group *g);

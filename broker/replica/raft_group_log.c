@@ -76,7 +76,7 @@ void raft_group_read_begin(struct raft_group *g, struct raft_group_read *r, uint
     r->open = true;
 }
 
-/* Adds one entry to the span. False: the span has no room for another term. */
+/* Adds one entry to the span. Returns false if the entry begins a new term and the span has no room for another term. */
 static bool span_add(struct raft_span *s, struct raft_bound at, uint32_t bytes)
 {
     if (s->run_count == 0 || s->runs[s->run_count - 1].term != at.term) {
@@ -94,7 +94,7 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 {
     const struct plog *log = r->read.log;
     struct raft_group_walk w = {.delta = (int64_t)r->after - plog_offset_at(log, r->after)};
-    /* A message has one append time, so it ends where the segment does. */
+    /* A message carries one append time for all its entries, so it must not extend past the end of the segment. */
     int64_t segment_end = plog_stamp_at(log, (int64_t)r->after - w.delta).end;
     int configurations = 0;
 
@@ -119,8 +119,8 @@ enum raft_read raft_group_span(struct raft_group_read *r, struct raft_span *out)
 static enum raft_read after(const void *context, uint64_t prev, uint32_t bytes_max,
                             struct raft_span *out)
 {
-    struct raft_group *g =
-        (struct raft_group *)(uintptr_t)context; /* not const: the read is kept in g->hot */
+    struct raft_group *g = (struct raft_group *)(uintptr_t)
+        context; /* const is cast away because the read is cached in g->hot */
 
     if (g->broken) {
         return RAFT_READ_COLD; /* an action of this step failed, so nothing more is read or sent */

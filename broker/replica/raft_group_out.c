@@ -16,7 +16,9 @@
 
 enum {
     NOTE_VERSION = 1,
-    NOTE_VERSION_DAMAGED = 2, /* the same fields; an older build rejects it, so it cannot vote */
+    /* Same fields as version 1; an older build rejects it and so cannot vote. */
+    NOTE_VERSION_DAMAGED = 2,
+
     NOTE_BYTES = 29,
     NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
     CHOKES = 32,
@@ -240,7 +242,8 @@ void raft_group_outbox_open(struct raft_group *g, uint64_t ticket)
     }
 }
 
-/* Holds a message until `ticket` is durable. One with entries is dropped: that happens only before its term is durable. */
+/* Holds a message until `ticket` is durable. A message with entries is dropped instead. Such a message has to wait only while its term
+ * is not yet durable. */
 static void keep(struct raft_group *g, const struct peer_message *m, uint64_t ticket)
 {
     struct raft_group_held_message *l = mem_zalloc(1, sizeof(*l) + m->head.len);
@@ -282,9 +285,9 @@ static int entries_of(struct raft_group *g, const struct raft_message_append *a,
     return count;
 }
 
-/* Heartbeats on the bulk channel wait for the entries before them, possibly for longer than an election timeout. So each gets a
- * copy on the control channel. The copy follows what the follower is known to have, and repeats the number of an answered append.
- * The follower cannot reject it, and the response leaves the entries in flight. */
+/* Sends a copy of a heartbeat on the control channel. On the bulk channel a heartbeat waits behind earlier entries, possibly for longer
+ * than an election timeout. The copy refers to an index that the follower is known to have, and repeats the sequence number of an
+ * answered append. So the follower cannot reject it, and after the response the leader still treats the entries as in flight. */
 static void send_control_copy(struct raft_group *g, const struct raft_message *heartbeat,
                               const struct raft_peer_view *p)
 {
@@ -303,7 +306,8 @@ static void send_control_copy(struct raft_group *g, const struct raft_message *h
     (void)peers_send(g->core, PEER_CONTROL, &m);
 }
 
-/* A large append moves a follower to the bulk channel. It stays there while entries are in flight, so that none is overtaken. */
+/* Chooses the channel for a message. A large append switches the follower to the bulk channel. The follower stays there while entries
+ * are in flight, so that a later append cannot overtake an earlier one. */
 static enum peer_channel channel_of(struct raft_group *g, const struct raft_message *m)
 {
     struct raft_peer_view p;
@@ -338,8 +342,8 @@ static uint32_t choke_of(const struct raft_message *m)
     return 1U << (uint32_t)replica_node(m->to) % CHOKES;
 }
 
-/* After an append was dropped on a full queue, the follower would reject each later one and restart replication every time. So
- * no entries are sent to it until the Raft core probes its position with an empty message. */
+/* Sends a message. Once an append has been dropped because the queue was full, the follower would reject each later append and restart
+ * replication every time. So no more entries are sent to that follower until the Raft core probes its position with an empty append. */
 static void send_now(struct raft_group *g, const struct raft_message *message,
                      enum peer_channel channel, const struct peer_message *m)
 {
@@ -401,7 +405,8 @@ static void role(struct raft_group *g, const struct raft_out *out)
     raft_group_notify_role(g);
 }
 
-/* The replica has caught up with all it may have acknowledged. If saving that fails, it catches up again after a restart. */
+/* Called when a damaged replica has caught up with everything that it may have acknowledged. If saving that fact fails, the replica
+ * has to catch up again after a restart. */
 static void unfenced(struct raft_group *g)
 {
     uint64_t written;
@@ -426,7 +431,7 @@ static void queue_read(struct raft_group *g, uint64_t to, uint64_t after, uint32
     list_add_last(&g->pending_reads, &r->link);
 }
 
-/* Drops an action after an earlier one of the step has failed. Writes still need their ticket. */
+/* Drops an action because an earlier action of the same step has failed. A dropped write must still be given its ticket. */
 static void ignore(struct raft_group *g, const struct raft_out *out)
 {
     if (out->kind == RAFT_OUT_HARD_STATE || out->kind == RAFT_OUT_APPEND ||

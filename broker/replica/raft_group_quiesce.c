@@ -83,7 +83,7 @@ static bool has_work(const struct raft_group *g, const struct raft_view *v)
            !list_empty(&g->confirming);
 }
 
-/* May the leader quiesce? *all gets a bit for each member that must quiesce with it. */
+/* True if the leader may quiesce. Sets a bit in *all for each member that must quiesce with it. */
 static bool leader_may(const struct raft_group *g, const struct raft_view *v, uint32_t *all)
 {
     struct raft_peer_view p;
@@ -250,12 +250,13 @@ void raft_group_quiesce_look(struct raft_group *g)
             send_to(g, replica_node(p.replica_id), QUIESCE_REQUEST, &v);
         }
     }
-    if (all == 0) { /* the only voter, and no other member is alive */
+    if (all == 0) { /* this replica is the only voter, and no other member is alive */
         quiesce(g, AGAIN_US);
     }
 }
 
-/* Otherwise quiesced followers would wait for a silent leader, and a quiesced leader would count a silent follower as in sync. */
+/* Wakes the peers before this replica stops. Otherwise quiesced followers would wait for a silent leader, and a quiesced leader would
+ * count a silent follower as in sync. */
 void raft_group_quiesce_leave(struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -299,7 +300,7 @@ static void on_quiesce_ack(struct raft_group *g, const struct raft_view *v, int3
     }
 }
 
-/* The follower on this node has stopped replicating. It is out of sync until it responds again. */
+/* Called when the follower on `node` has stopped replicating. That follower counts as out of sync until it responds again. */
 static void follower_left(struct raft_group *g, int32_t node)
 {
     struct raft_peer_view p;

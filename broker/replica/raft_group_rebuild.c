@@ -41,8 +41,9 @@ void raft_group_rebuild_note_repaired(struct raft_group *g)
     g->rebuild.unfit_first_us = g->rebuild.unfit_last_us = 0;
 }
 
-/* A replica that cannot read its log to truncate it restarts after every append, and so never knows a current leader. The last
- * one will do, because only the leader of this replica's term consents. 0: none. */
+/* Returns the current or the last known leader, or 0 if there is none or it is this replica. A replica that cannot read its log to
+ * truncate it restarts after every append, and so never knows a current leader. Asking the last leader is safe, because only the leader
+ * of this replica's term consents to a rebuild. */
 static uint64_t last_leader(const struct raft_group *g)
 {
     uint64_t id = g->leader != 0 ? g->leader : g->left_leader;
@@ -92,7 +93,8 @@ static void request_rebuild(struct raft_group *g)
                RESPONSE_TIMEOUT_US);
 }
 
-/* Picks a live voter at random, so that consumers get past corruption that is at a different offset on each replica. 0: none. */
+/* Picks another live voter, or returns 0 if there is none. The choice is random, so that consumers make progress even if every replica
+ * is corrupt at a different offset. */
 static uint64_t any_other_voter(const struct raft_group *g)
 {
     struct raft_peer_view p;
@@ -155,7 +157,8 @@ static bool others_are_in_sync(const struct raft_group *g, uint64_t without)
         }
         remaining++;
     }
-    return remaining * 2 > voters || g->orders.enabled; /* one of two continues by takeover */
+    return remaining * 2 > voters ||
+           g->orders.enabled; /* with two voters, the remaining one continues by takeover */
 }
 
 static bool may_rebuild(const struct raft_group *g, uint64_t replica_id)

@@ -8,7 +8,7 @@
 
 #include "broker/replica/raft_group.h"
 
-/* Part of struct raft_group. Times are the core's; 0: never. */
+/* Part of struct raft_group. Times are values of core->now_us, and 0 means never. */
 struct raft_group_rebuild {
     uint64_t unfit_first_us,
         unfit_last_us; /* first and last time since the last repair that a peer's data was unusable */
@@ -24,8 +24,9 @@ struct raft_group_rebuild {
 void raft_group_rebuild_note_unfit(struct raft_group *g);
 /* Records that the corruption is gone. */
 void raft_group_rebuild_note_repaired(struct raft_group *g);
-/* Call it repeatedly while the replica is corrupt. If peers' data did not fit, a leader gives up leadership and a follower asks for
- * a rebuild. True: a rebuild is due or may be soon, so the next round of repair requests should not wait long. */
+/* Call repeatedly while the replica is corrupt. If the repair data from its peers did not fit, a leader gives up leadership and a
+ * follower requests a rebuild. Returns true if a rebuild is due or may be due soon. The caller should then start the next round of
+ * repair requests early. */
 bool raft_group_rebuild_consider(struct raft_group *g);
 /* Cancels a pending request. Call it before the group is freed. */
 void raft_group_rebuild_stop(struct raft_group *g);

@@ -19,7 +19,7 @@
 enum {
     RESPONSE_TIMEOUT_US = 10 * 1000 * 1000,
     AGAIN_US = 30 * 1000 * 1000,
-    AGAIN_SOON_US = 3 * 1000 * 1000, /* while a rebuild is considered */
+    AGAIN_SOON_US = 3 * 1000 * 1000, /* shorter pause between rounds while a rebuild may be due */
     GIVEN_BYTES = 256 << 10,         /* no further read once a response has this size */
     GIVEN_BYTES_MAX = 16 << 20,
 };
@@ -43,7 +43,8 @@ static void on_response(struct core *on, struct peer_call *call, enum err e, str
 
     (void)on;
     g->repairing = false;
-    /* The peer has deleted what lies before the log start, but new replicas are sent all of the first segment. */
+    /* If the corrupt range lies before the log start, the peer may have deleted it. The range still matters, because a new replica is
+     * sent the whole first segment. So an empty response counts towards a rebuild. */
     if (e == OK && response.len == 0 && plog_damage(g->log, &index) &&
         plog_offset_at(g->log, index) < plog_start(g->log)) {
         raft_group_rebuild_note_unfit(g);
@@ -55,8 +56,8 @@ static void on_response(struct core *on, struct peer_call *call, enum err e, str
     }
 }
 
-/* Picks the next live member, in the configuration's order. A node that is repairing its metadata log may not know the members,
- * so it tries every known peer. False: all have been tried. */
+/* Picks the next live member to request a repair from, in the configuration's order. A node that is repairing its metadata log may not
+ * know the members, so it tries every known peer. Returns false when all have been tried. */
 static bool next_peer(struct raft_group *g, int32_t *node)
 {
     int32_t known[PEER_NODE_COUNT_MAX];
@@ -151,7 +152,7 @@ static void repair_read_free(struct repair_read *v)
     mem_free(v);
 }
 
-/* Adds the entries of a finished read to the response. False: the response is complete. */
+/* Adds the entries of a finished read to the response. Returns false if the response is complete. */
 static bool take_entries(struct repair_read *v)
 {
     struct raft_group_walk w = {.delta = (int64_t)v->after - plog_offset_at(v->read.log, v->after)};
@@ -178,7 +179,8 @@ static void give(struct repair_read *v)
 
 static void read_done(struct plog_read *read);
 
-/* Reads until the response is complete. The requester must also see the entry after its corrupt range, so one chunk may not do. */
+/* Reads until the response is complete. One chunk may not be enough, because the requester also needs the entry after its corrupt
+ * range. */
 static void read_on(struct repair_read *v)
 {
     do {

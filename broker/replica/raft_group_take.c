@@ -147,8 +147,8 @@ struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key
     return link == NULL ? NULL : CONTAINER_OF(link, struct raft_group, link);
 }
 
-/* After startup, thousands of replicas take a while to start, and a leader repeats a lost message only with its next heartbeat.
- * So a replica that receives a message starts at once. */
+/* Starts a replica at once when it receives a message. After startup it takes a while until thousands of replicas have started, and the
+ * leader would repeat a dropped message only with its next heartbeat. */
 static void begin_if_overdue(struct raft_group *g)
 {
     if (g->raft == NULL && timer_pending(&g->timer) && g->timer.due_us < g->core->now_us) {

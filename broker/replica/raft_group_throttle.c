@@ -17,7 +17,8 @@ void raft_group_throttle_set(struct raft_group *g, bool throttled)
     g->config.throttled = throttled;
 }
 
-/* Were these entries in the log before the new replicas were added? The newest configuration is the one that added them. */
+/* True if the entries after index `after` were in the log before the new replicas were added. The newest configuration entry is the
+ * one that added those replicas. */
 static bool is_old(const struct raft_group *g, uint64_t after)
 {
     struct plog_entry_note newest[2];
@@ -97,7 +98,7 @@ bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r)
 void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_read *r,
                                 uint32_t bytes)
 {
-    /* A read without a group, so that go() only frees it. */
+    /* The settlement travels in a dummy read that has no group, so its go() callback only frees it. */
     struct raft_group_read *note = r->is_throttled ? mem_zalloc(1, sizeof(*note)) : NULL;
 
     if (note == NULL) {

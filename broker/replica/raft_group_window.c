@@ -39,7 +39,7 @@ enum err raft_windows_open(struct core *c)
     return c->raft_windows == NULL ? fail(ERR_NOMEM, "no memory for replication") : OK;
 }
 
-/* NULL: the table is full. The node is then not limited. */
+/* Returns the window for the replica's node. Returns NULL if the table of windows is full, and that node is then not limited. */
 static struct raft_window *window_of(const struct raft_group *g, uint64_t replica_id)
 {
     struct raft_windows *all = g->core->raft_windows;
@@ -102,13 +102,13 @@ void raft_group_window_update(struct raft_group *g)
 
 /* ---- admission ---- */
 
-/* Two appends fit into a window, unless a single batch is larger. */
+/* Limits the size of an append so that two appends fit into a window. A single batch may still be larger. */
 static uint32_t append_bytes_max(const struct peer_capacity *c, uint32_t bytes_max)
 {
     return (uint32_t)MIN((size_t)bytes_max, (c->window_bytes - c->window_bytes / SMALL_PART) / 2);
 }
 
-/* The size of the entries after `after` is known only if they are the newest. */
+/* Estimates the size of an append of the entries after index `after`. The exact size is known only for the newest entries. */
 static uint32_t expected_bytes(const struct raft_group *g, uint64_t after, uint32_t bytes_max)
 {
     return after == g->newest_after ? g->newest_bytes : bytes_max;
@@ -121,7 +121,7 @@ static bool fits(const struct raft_window *w, const struct peer_capacity *c, siz
             w->charged + bytes <= c->window_bytes - c->window_bytes / SMALL_PART);
 }
 
-/* May the entries after `after` go to this follower now? Lowers *bytes_max to what one append to it may hold. */
+/* True if the entries after index `after` may be sent to this follower now. Lowers *bytes_max to the size limit of one append. */
 static bool admits(const struct raft_group *g, const struct raft_peer_view *p, uint64_t after,
                    uint32_t *bytes_max)
 {
@@ -161,13 +161,14 @@ static void start(struct raft_group *g, struct raft_group_read *r, struct raft_w
     raft_group_read_start(g, r);
 }
 
-/* After a rejection the Raft core requests a new read and no longer awaits the old one. The new one takes its place. */
+/* Queues a read until the window has room. If an older read for the same follower is waiting, the new read takes its place: after a
+ * rejected append, the Raft core requests a new read and no longer waits for the old one. */
 static void wait_in(struct raft_window *w, struct raft_group *g, struct raft_group_read *r)
 {
     list_for_each (&g->reading, link) {
         struct raft_group_read *old = CONTAINER_OF(link, struct raft_group_read, link);
 
-        /* A throttled read may be a late one, and must settle its grant. */
+        /* A throttled read never replaces another: it may itself be the outdated one, and it must settle its grant with the throttle. */
         if (old->to == r->to && list_linked(&old->window_link) && !r->is_throttled) {
             old->after = r->after;
             mem_free(r);

@@ -190,7 +190,7 @@ static void take_append(struct wire_reader *r, struct raft_message_append *a, in
     *delta = wire_i64(r);
 }
 
-/* The number of bytes after an append says which of the two fields follow. */
+/* Reads the optional fields at the end of an append. The number of remaining bytes tells which of the two fields are present. */
 static void take_optional(struct wire_reader *r, struct raft_wire_note *note)
 {
     if (wire_left(r) > 1 && (note->append_ms = wire_i64(r)) <= 0) {

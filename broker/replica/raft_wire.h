@@ -39,10 +39,10 @@ struct raft_wire_notice {
 enum { RAFT_WIRE_NOTICE_BYTES = 9 };
 
 void raft_wire_write_notice(const struct raft_wire_notice *n, uint8_t at[RAFT_WIRE_NOTICE_BYTES]);
-/* Ignores bytes after the known fields. ERR_MALFORMED also for an unknown kind. */
+/* Decodes a notice, ignoring bytes after the known fields. Returns ERR_MALFORMED for invalid input, including an unknown kind. */
 enum err raft_wire_read_notice(struct bytes from, struct raft_wire_notice *out);
 
 /* Encodes a configuration as the payload of an INTERNAL_CONFIGURATION entry. Returns the length. */
 size_t raft_wire_write_configuration(const struct raft_configuration *c, uint8_t *at);
-/* ERR_MALFORMED also if raft_configuration_valid() rejects the configuration. */
+/* Decodes a configuration. Returns ERR_MALFORMED if the bytes are invalid or raft_configuration_valid() rejects the result. */
 enum err raft_wire_read_configuration(struct bytes from, struct raft_configuration *out);

@@ -152,7 +152,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                                       .member_count = config->member_count,
                                       .node_count = config->node_count};
     enum err e = replica_join(r, &group);
-    /* Not config->epoch: it may exceed every Raft term, and updates about the leader would then be ignored as stale. */
+    /* Start at epoch 0, not config->epoch. That value may exceed every Raft term, and leader updates would then be ignored as stale. */
     r->role = (struct replica_role){-1, 0, false};
     if (e != OK) {
         replica_close(r);

@@ -22,7 +22,7 @@ struct raft_configuration;
 
 struct replica_member {
     uint64_t id;      /* broker/replica/replica_id.h */
-    bool voter;       /* false: a learner, which copies the log but is not part of the quorum */
+    bool voter;       /* false for a learner, which copies the log but is not part of the quorum */
     uint8_t priority; /* replicas with the highest priority campaign first */
 };
 
@@ -42,11 +42,11 @@ struct replica_sync {
 
 bool replica_sync_has(const struct replica_sync *s, uint64_t replica_id);
 
-/* A request to read data for a new replica, or the settlement of such a read. */
+/* Either a request to the throttle to read data for a new replica, or a settlement, which reports how much such a read really used. */
 struct replica_throttle {
     int32_t node; /* node id of the new replica */
-    /* Request: the most it would read; the throttle lowers this to what it grants, at least 1.
-     * Settlement: the bytes read minus the bytes granted. */
+    /* In a request, the most bytes that the replica would read. The throttle lowers this to what it grants, which is at least 1.
+     * In a settlement, the bytes read minus the bytes granted. */
     int64_t bytes;
     bool is_settlement; /* a copy of the granted request; go() only releases it */
     bool is_old;        /* the data was in the log before the replica was added */
@@ -56,55 +56,57 @@ struct replica_throttle {
     struct message message;
     struct list_link link;
     int core;
-    bool by_leader,
-        by_follower; /* which throttled rates apply; neither: the rate for old records */
+    /* Whether Kafka's leader and follower throttles apply; if neither does, weir.fill.rate applies. */
+    bool by_leader, by_follower;
 };
 
-/* What a producer's acknowledgement requires. All zero: the defaults. */
+/* What must hold before a batch is acknowledged to a producer. A zeroed struct gives the defaults. */
 struct replica_acks {
     bool relaxed; /* unreplicated only: acks=all does not wait for the sync */
     int copies;   /* acks=all waits for this many disks, and always for a majority */
-    int64_t
-        flush_messages; /* fewer than this many acknowledged records are unsynced; 0: no limit */
+    /* The number of acknowledged but unsynced records stays below this; 0 means no limit. */
+    int64_t flush_messages;
 };
 
-/* How long a leader acknowledges acks=1 ahead of the commit point: one election timeout. */
+/* The leader's lease: how long after a committed append it may acknowledge acks=1 without waiting for a commit. One election timeout. */
 enum { REPLICA_LEASE_US = 450 * 1000 };
 
 /* How far a replica may lag and still be in sync. */
 struct replica_lag {
-    uint64_t ms;         /* it had all of the leader's log at most this long ago */
-    int64_t durable_end; /* and its disk has everything below this offset */
+    uint64_t ms; /* the replica must have had the leader's whole log at most this long ago */
+    int64_t durable_end; /* the replica's disk must have all records below this offset */
 };
 
 struct replica_config {
     struct plog_key key;
-    struct bytes topic; /* copied */
+    struct bytes topic; /* the topic name, which is copied */
     struct plog_settings settings;
     enum plog_role role;
     int32_t epoch; /* leader epoch of an unreplicated log */
-    bool
-        is_new; /* the log has no files here, so opening needs no I/O. False: opening blocks, startup only */
-    /* This replica's id (replica_id.h), and the initial members of a new log, of which the first is the first leader. If `id` is the
-     * only member, the log is unreplicated. If it is not a member, the replica was added later and waits for a leader. A membership
-     * stored in the log overrides both. */
+    /* The log has no files here yet, so opening needs no I/O. Opening any other log blocks, and is only for startup. */
+    bool is_new;
+    /* This replica's id (replica_id.h), and the initial members of a new log. The first member is the first leader. If `id` is the only
+     * member, the log is unreplicated. If `id` is not among the members, this replica was added later and waits for a leader. A
+     * membership that is stored in the log takes precedence over `members`. */
     uint64_t id;
     const uint64_t *members;
     int member_count;
-    int node_count; /* replicas according to the metadata; used if the log has lost its membership */
-    bool has_others; /* if `members` is empty: wait for a leader or for replica_found() */
+    int node_count; /* number of replicas according to the metadata; used if the log has lost its membership */
+    /* With no `members`: the log is replicated, and waits for a leader or for replica_found(). */
+    bool has_others;
+
     bool
         persists_commit; /* replica_committed() never goes back after a restart (see raft_group.h) */
     /* Called when the committed, durable or acknowledged offset moved. With an error, uncommitted appends were lost. Never called
      * inside an append, or during shutdown. */
     void (*moved)(void *context, enum err e);
-    /* May the log be discarded and restarted at `log_start`, from a snapshot of the leader on `node`? False: not yet; the leader
-     * retries. NULL: always allowed. */
+    /* Returns true if the log may be discarded and restarted at `log_start`, from a snapshot of the leader on `node`. If it returns
+     * false, the leader retries later. If the callback is NULL, this is always allowed. */
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     /* Called when `role` has changed, under the same rules as moved(). Never for an unreplicated log. */
     void (*role_changed)(void *context);
-    /* Called before old records are read for a new replica; after replica_throttle_set(), for all records. True: the read waits for
-     * p->go(). False: it starts at once. NULL: no throttle. */
+    /* Called before old records are read for a new replica, or before any records after replica_throttle_set(). Returns true if the
+     * read must wait for p->go(), and false if it may start at once. If the callback is NULL, nothing is throttled. */
     bool (*throttle)(void *context, struct replica_throttle *p);
     void *context;
 };
@@ -113,7 +115,7 @@ struct replica_config {
 struct replica {
     struct core *core;
     struct plog *log;
-    struct raft_group *group; /* NULL: unreplicated */
+    struct raft_group *group; /* NULL if the log is unreplicated */
     struct replica_role role;
     struct plog_key key;
     uint64_t id;
@@ -131,41 +133,42 @@ struct replica {
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     bool (*throttle)(void *context, struct replica_throttle *p);
     bool throttled;
-    bool
-        wants_new_id; /* it lost its term and vote, and the others have a leader; role_changed() reports it */
+    /* The replica lost its term and vote, and the others have a leader; reported through role_changed(). */
+    bool wants_new_id;
+
     bool retires, hands_over, has_transferred_leadership; /* state of replica_retire() */
     void *context;
 };
 
-/* Does it run Raft with other replicas? False: its own log decides. */
+/* True if the log is replicated with Raft. Otherwise the local disk alone decides what is committed. */
 static inline bool replica_is_replicated(const struct replica *r)
 {
     return r->group != NULL;
 }
 
-/* Errors as plog_new() and plog_open(). r->log is NULL after an error. */
+/* Opens the replica and its log. Returns the errors of plog_new() and plog_open(). r->log is NULL after an error. */
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config);
 /* Stops the replica and closes its log. Allowed after a failed replica_open(), and more than once. */
 void replica_close(struct replica *r);
 /* Like replica_close(), and also deletes the log's files. */
 void replica_delete(struct replica *r);
 
-/* Sets the initial members of a new group that was opened without them. The first one is the first leader. It is enough to call
- * this on one replica: the others get the members from it. Does nothing if the log already has members. ERR_NOMEM. */
+/* Sets the initial members of a new group that was opened without them. The first member is the first leader. It is enough to call
+ * this on one replica, which sends the members to the others. Does nothing if the log already has members. Can fail with ERR_NOMEM. */
 enum err replica_found(struct replica *r, const uint64_t *members, int count);
 
-/* Appends complete, validated batches. ERR_NOT_LEADER; other errors as plog_append(). On error nothing was appended. */
+/* Appends complete, validated batches. Returns ERR_NOT_LEADER or an error of plog_append(). On error nothing was appended. */
 enum err replica_append(struct replica *r, struct bytes batches, struct plog_appended *out);
-/* Moves the log start to `offset` on all replicas. It must not exceed replica_committed(). ERR_NOT_LEADER; other errors as
- * plog_start_set() and plog_append(). */
+/* Moves the log start to `offset` on all replicas. The offset must not exceed replica_committed(). Returns ERR_NOT_LEADER, or an error
+ * of plog_start_set() or plog_append(). */
 enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark);
-/* Will that log start survive a crash and a failover? `mark` comes from replica_start_set(). */
+/* True once the new log start `offset` will survive a crash and a failover. `mark` comes from replica_start_set(). */
 bool replica_start_holds(const struct replica *r, int64_t offset, uint64_t mark);
 /* Call after plog_retain(). A leader replicates its new log start to the followers. */
 void replica_retained(struct replica *r);
 /* For acks=1: requests a moved() call as soon as the appends so far are written to the kernel, before the fsync. */
 void replica_write_soon(struct replica *r);
-/* False: an append of so many bytes would fail now. */
+/* Returns false if an append of this many bytes would fail now. */
 bool replica_has_room(const struct replica *r, size_t bytes);
 
 /* A check with a majority that this replica is still the leader. It may have been replaced without knowing. */
@@ -177,32 +180,36 @@ struct replica_confirmation {
     uint64_t ticket;
     bool leads, has_result;
 };
-/* Only if replica_is_replicated(). The replica must stay open until done() or replica_confirm_cancel(). */
+/* Starts the check. Call it only if replica_is_replicated(). The replica must stay open until done() or replica_confirm_cancel(). */
 void replica_confirm(struct replica *r, struct replica_confirmation *c);
-/* done() will not be called. Does nothing if `c` is zeroed or already done. */
+/* Cancels the check, so that done() is not called. Does nothing if `c` is zeroed or the check has finished. */
 void replica_confirm_cancel(struct replica *r, struct replica_confirmation *c);
-/* Only on a leader. */
+/* Fills `out` with the replicas that are in sync according to `lag`. Call it only on a leader. */
 void replica_sync(const struct replica *r, struct replica_lag lag, struct replica_sync *out);
-/* Starts a change to these members. Include this replica if it is to stay. New members copy the log first, and become voters when
- * they have caught up. Old members are removed last; a leader that is removed steps down. moved() is called after each step, and
- * replica_members() shows the progress. The same target again is ignored; a different one replaces the change in progress. The
- * target is lost with leadership, so call this again on the next leader. ERR_NOT_LEADER; ERR_USAGE: no voter, or a duplicate;
- * ERR_LIMIT: more than REPLICA_COUNT_MAX, including those being removed; ERR_NOMEM. */
+/* Starts changing the membership to `wanted`. Include this replica if it is to stay. New members copy the log first, and become voters
+ * when they have caught up. Old members are removed last, and a leader that is removed steps down. moved() is called after each step,
+ * and replica_members() shows the progress.
+ *
+ * A second call with the same members is ignored, and a call with different members replaces the change in progress. A leader that
+ * loses leadership forgets the change, so call this again on the next leader.
+ *
+ * Returns ERR_USAGE if `wanted` has no voter or a duplicate, and ERR_LIMIT if there would be more than REPLICA_COUNT_MAX members,
+ * counting those being removed. Can also fail with ERR_NOT_LEADER or ERR_NOMEM. */
 enum err replica_change(struct replica *r, const struct replica_member *wanted, int count);
-/* Returns the number of members in the log, including those being removed; `out` needs room for REPLICA_COUNT_MAX. 0: no leader
- * has sent them yet. *settled: this replica knows of no change in progress. */
+/* Fills `out` with the members recorded in the log, including those being removed. `out` needs room for REPLICA_COUNT_MAX. Returns
+ * their number, or 0 if no leader has sent them yet. Sets *settled to true if this replica knows of no change in progress. */
 int replica_members(const struct replica *r, struct replica_member *out, bool *settled);
-/* For a leader: may this member be given leadership? Not if it is known to be corrupt while an intact replica can lead. The
- * leader counts as such a replica, unless `leader_must_go`. */
+/* Call on a leader. Returns true if member `id` may be given leadership. A member that is known to be corrupt is not eligible while an
+ * intact replica can lead. The current leader counts as such a replica, unless `leader_must_go` is set. */
 bool replica_is_eligible(const struct replica *r, uint64_t id, bool leader_must_go);
-/* Transfers leadership to this member, or with 0 to the live voter with the longest log. New appends get ERR_NOT_LEADER, and
- * pending ones are committed first. If that takes longer than an election, the replica stays leader. */
+/* Transfers leadership to member `to`, or to the live voter with the longest log if `to` is 0. New appends get ERR_NOT_LEADER, and
+ * pending ones are committed first. If that takes longer than an election, this replica stays the leader. */
 void replica_transfer_leadership(struct replica *r, uint64_t to);
-/* For a controlled shutdown: call it in every turn of the event loop until it returns true. A leader transfers leadership and waits
- * until the next one serves. If leadership comes back it is kept, because all nodes may be shutting down. Also false while no
- * leader is known, because the others may need this replica's vote. */
+/* Gives up leadership for a controlled shutdown. Call it in every event loop iteration until it returns true. A leader transfers
+ * leadership and waits until the next leader serves. If leadership comes back, the replica keeps it, because all nodes may be shutting
+ * down. The function also returns false while no leader is known, because the others may need this replica's vote. */
 bool replica_retire(struct replica *r);
-/* True: config.throttle() is called for all records from now on, not only for old ones. */
+/* While `throttled` is set, config.throttle() is called for all records that are read for a new replica, not only for old ones. */
 void replica_throttle_set(struct replica *r, bool throttled);
 /* True from the start of a leadership transfer until another replica serves or the transfer fails. */
 bool replica_is_handing_over(const struct replica *r);
@@ -213,6 +220,6 @@ bool replica_leadership_is_pending(const struct replica *r);
 int64_t replica_committed(const struct replica *r);
 /* Records below this offset are committed and fsynced, whatever `acks` is. For coordinators, transaction markers and metadata. */
 int64_t replica_promised(const struct replica *r);
-/* Records below this offset may be acknowledged to a producer with acks=1 or acks=-1 (all). For acks=1 it falls back to the
- * committed end when the lease runs out. moved() is called when it rises. */
+/* Returns the offset below which records may be acknowledged to a producer with this `acks` value: 1, or -1 for all. For acks=1 the
+ * result falls back to the committed offset when the leader's lease (REPLICA_LEASE_US) runs out. moved() is called when it rises. */
 int64_t replica_acknowledged(const struct replica *r, int16_t acks);

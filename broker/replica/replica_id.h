@@ -10,14 +10,14 @@
 #include "base/base.h"
 
 enum {
-    REPLICA_COUNT_MAX = 63, /* replicas of one log */
+    REPLICA_COUNT_MAX = 63, /* maximum number of replicas of one log */
     NODE_COUNT_MAX =
         60, /* every node has a replica of the metadata log, and a few may be replacing theirs */
     PARTITION_REPLICA_COUNT_MAX =
         15, /* replicas of one partition, including those being added or removed */
 };
 
-/* The result is never 0. */
+/* Combines a node id and a nonce into a replica id, which is never 0. */
 static inline uint64_t replica_id_make(int32_t node, uint32_t nonce)
 {
     return ((uint64_t)(uint32_t)node + 1) << 32 | nonce;

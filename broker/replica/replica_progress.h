@@ -10,9 +10,9 @@ struct replica_progress {
     uint64_t id; /* replica_id.h */
     bool voter;  /* it is a voter, or was one before the membership change in progress */
     int64_t end; /* its log end offset; -1: not known yet */
-    /* Wall-clock times of its last response, and of when it was last caught up; -1: not under this leader. */
+    /* Wall-clock times of the replica's last response, and of when it was last caught up. -1 if that has not happened under this leader. */
     int64_t last_response_ms, caught_up_ms;
 };
 
-/* Returns the number of replicas in `out`; 0: this replica is not the leader. Call it on the replica's core. */
+/* Fills `out` and returns the number of replicas, or 0 if this replica is not the leader. Call it on the replica's core. */
 int replica_progress(const struct replica *r, struct replica_progress out[REPLICA_COUNT_MAX]);

@@ -12,5 +12,5 @@ uint32_t replica_highest_term(const struct replica *r);
 /* Empties the log and removes its members; a leader of `term` or later refills it. The reset is atomic across a crash. Errors as
  * plog_reset(). */
 enum err replica_restart_empty(struct replica *r, uint32_t term);
-/* The same, but the log begins at `offset` in `term`, with this replica as its only member. */
+/* Like replica_restart_empty(), but the new log begins at `offset` in `term`, with this replica as its only member. */
 enum err replica_restart_as_only_voter(struct replica *r, uint32_t term, int64_t offset);

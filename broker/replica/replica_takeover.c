@@ -64,7 +64,7 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
 
 /* ---- stalls ---- */
 
-/* Fills in what depends on the other voter. Only for an essential replica. */
+/* Fills in the fields of `out` that depend on the other voter. Call it only for a replica that is part of every majority. */
 static void look_at_voters(const struct raft_group *g, const struct raft_view *v,
                            struct replica_stall *out)
 {

@@ -10,11 +10,11 @@
 #include "broker/replica/replica.h"
 #include "raft/raft.h"
 
-/* Both get replica.context. They are called inside Raft steps and must not call the replica. */
+/* Callbacks to the replica's owner, which receive replica.context. They run inside Raft steps and must not call replica functions. */
 struct replica_watcher {
     /* The replica has no leader, or is a leader that cannot commit. The owner should call replica_stall() soon. */
     void (*stalled)(void *context);
-    /* Do the metadata list this replica id for the partition? */
+    /* Returns true if the metadata lists this replica id for the partition. */
     bool (*is_assigned)(void *context, uint64_t replica_id);
 };
 
@@ -28,25 +28,27 @@ struct replica_orders {
     uint32_t forced_term;
 };
 
-/* Carries out an order now, or as soon as the replica has started. Idempotent: call it with each change of the metadata
- * or the role. True: a takeover has begun with this call. */
+/* Carries out the controller's takeover order now, or as soon as the replica has started. The function is idempotent, so call it after
+ * each change of the metadata or the role. Returns true if this call has begun a takeover. */
 bool replica_orders_follow(struct replica *r, const struct replica_orders *orders);
 
 struct replica_stall {
     uint64_t lasted_us;
     bool has_leader; /* this replica leads, and cannot commit */
-    bool led_last;   /* it leads, or was the last to lead */
-    bool
-        may_take_over; /* it has every committed entry, its disk works, and there is another voter */
+    bool led_last;   /* this replica is the leader, or was the last leader */
+    /* This replica has every committed entry, its disk works, and there is another voter. */
+    bool may_take_over;
+
     bool
         voter_is_absent; /* another voter's node is not alive, or that replica is no longer assigned */
-    bool yields;         /* it is corrupt, and the other voter is not known to be */
-    bool disk_lags;      /* it leads, and the other voter has more on disk */
+    bool yields;    /* this replica is corrupt, and the other voter is not known to be corrupt */
+    bool disk_lags; /* this replica leads, and the other voter has more entries on disk */
     uint32_t term;
     uint32_t log_term; /* term of its last durable entry */
 };
 
-/* False: the group has a leader that commits, as far as this replica knows, or Raft is stopped on this replica. */
+/* Returns true and fills `out` if the group is stalled. Returns false if Raft is stopped on this replica, or if, as far as this replica
+ * knows, the group has a leader that can commit. */
 bool replica_stall(struct replica *r, struct replica_stall *out);
 
 /* The values are sent to other nodes and must not change. */
@@ -66,9 +68,9 @@ struct replica_state {
     uint32_t term;
     struct raft_bound last;
     int64_t end_offset;
-    bool is_essential; /* raft_view.essential */
+    bool is_essential; /* the replica is part of every majority (raft_view.essential) */
     bool is_corrupt;   /* it has unreadable records, in a log that may be complete */
-    /* The voter sets of its newest configuration, and the outgoing one of a joint configuration. */
+    /* The two voter sets of the replica's newest configuration. The second is the outgoing set during a joint configuration. */
     uint8_t voter_count[2];
     uint64_t voters[2][PARTITION_REPLICA_COUNT_MAX];
 };
@@ -79,5 +81,5 @@ enum { REPLICA_STATE_BYTES_MAX = 37 + 2 * PARTITION_REPLICA_COUNT_MAX * sizeof(u
 
 /* Returns the number of bytes written. */
 size_t replica_state_write(const struct replica_state *s, uint8_t out[REPLICA_STATE_BYTES_MAX]);
-/* Decodes a peer's bytes. ERR_MALFORMED: *out is an unreachable replica. */
+/* Decodes a state that another node has sent. On ERR_MALFORMED, *out describes an unreachable replica. */
 enum err replica_state_read(struct bytes in, struct replica_state *out);

@@ -17,13 +17,13 @@ struct room_waiter {
     struct list_link link;
     const struct plog *log;
     size_t bytes;
-    /* The log has room for `bytes`, or has failed. The waiter has left the queue, and may join it again. */
+    /* Called when the log has room for `bytes`, or has failed. The waiter has already left the queue, and may join it again. */
     void (*ready)(struct room_waiter *w);
 };
 
-/* Adds a waiter whose other fields are set. One that is waiting already keeps its place. */
+/* Adds a waiter to the queue. Set its `log`, `bytes` and `ready` first. A waiter that is already in the queue keeps its place. */
 void room_queue_join(struct core *c, struct room_waiter *w);
-/* Does nothing if it is not waiting. */
+/* Removes a waiter from the queue. Does nothing if it is not waiting. */
 void room_queue_leave(struct core *c, struct room_waiter *w);
 
 /* Calls the waiters that have room now. Returns true if there was one. */

@@ -81,7 +81,7 @@ void clean_deinit(struct cleaning *c)
 
 /* -- records -- */
 
-/* Returns the batch's records, decompressed. ERR_LIMIT: they are too large. */
+/* Sets *out to the batch's records, decompressed. Returns ERR_LIMIT if they are too large. */
 static enum err unpack(struct cleaning *c, const struct batch *b, struct bytes *out)
 {
     int codec = batch_codec(&b->header);
@@ -186,7 +186,7 @@ static enum err open_source(struct cleaning *c)
     return OK;
 }
 
-/* The next batch of the source. ERR_NOT_FOUND: it was the last, and the source is closed. */
+/* Reads the next batch of the source segment. At the end of the segment, closes it and returns ERR_NOT_FOUND. */
 static enum err next_batch(struct cleaning *c, struct batch *b)
 {
     if (!c->scanning) {
@@ -216,7 +216,7 @@ static void map_ends(struct cleaning *c, int64_t at)
     c->at = 0;
 }
 
-/* Doubles the map and starts over. The first batch alone has more keys than fit, so the pass could make no progress. */
+/* Doubles the key map and starts over. Needed when the first batch alone has more keys than fit, so that the pass could not progress. */
 static enum err grow(struct cleaning *c)
 {
     bool starved = c->map.starved;
@@ -399,8 +399,9 @@ static bool is_remembered(const struct cleaning *c, const struct batch_header *h
 
 /* -- which records stay -- */
 
-/* When the tombstones of a batch may go. The horizon is set again if it is later than a new one would be, or if it is no
- * wall-clock time: formats 2 and 3 used the age counter of whichever node compacted the batch. */
+/* Returns the batch's delete horizon: the time after which its tombstones may be removed. *set tells whether the batch already stores
+ * that value. A stored horizon is replaced if it is later than a new one would be, or if it is not a wall-clock time. Formats 2 and 3
+ * stored the age counter of whichever node compacted the batch. */
 static int64_t horizon_of(const struct cleaning *c, const struct batch_header *h, bool *set)
 {
     int64_t latest = c->now.latest_ms + MIN(c->delete_retention_ms, INT64_MAX - c->now.latest_ms);
@@ -545,7 +546,7 @@ static enum err emit_rest(struct cleaning *c, const struct batch *b, const struc
     return emitted(c, &h);
 }
 
-/* Keeps a batch unchanged. It may hold values that later tombstones delete, so those must be kept too. */
+/* Keeps a batch unchanged. It may hold values that later tombstones delete, so the rest of the pass keeps all tombstones too. */
 static enum err keep_old(struct cleaning *c, const struct batch *b)
 {
     c->keeps_old = true;
@@ -585,7 +586,8 @@ static enum err clean_records(struct cleaning *c, const struct batch *b)
     return e == ERR_LIMIT ? keep_old(c, b) : e;
 }
 
-/* Transaction markers expire like tombstones. One that producer state refers to is kept, because it carries the epoch. */
+/* Compacts a control batch. Transaction markers expire like tombstones. A marker that producer state refers to is kept, because it
+ * carries the producer's epoch. */
 static enum err clean_control(struct cleaning *c, const struct batch *b)
 {
     const struct batch_header *h = &b->header;

@@ -34,7 +34,7 @@ enum clean_next { CLEAN_MORE, CLEAN_REPLACED, CLEAN_DONE };
 struct cleaning {
     struct env *env;
     char dir[ENV_PATH_BYTES];
-    struct clean_source *sources; /* consecutive segments; owned */
+    struct clean_source *sources; /* consecutive segments; this struct owns the array */
     uint32_t count;
     int64_t dirty_from;     /* below this offset each key appears only once */
     int64_t limit;          /* the record just before this offset is always kept */
@@ -46,12 +46,13 @@ struct cleaning {
     size_t
         piece_bytes; /* size of a step, read or write, in whole blocks; may change between steps */
     uint64_t secret[2];
-    struct buf
-        remembered; /* sorted int64_t last offsets of batches that producer state needs, even if emptied */
+    /* Sorted int64_t last offsets of the batches that producer state refers to. They are kept even if emptied. */
+    struct buf remembered;
+
     struct clean_transactions transactions;
     bool trims; /* set by clean_trim() */
 
-    uint64_t step_bytes; /* read and written by the last step */
+    uint64_t step_bytes; /* bytes that the last step read and wrote */
     struct clean_group group;
     int64_t
         clean_to; /* below this offset each key will appear only once; valid from the first CLEAN_REPLACED */
@@ -70,9 +71,9 @@ struct cleaning {
     struct buf plain, records, rebased;
     struct compression *compression;
     struct {
-        int64_t base, next; /* equal: there is no hole */
+        int64_t base, next; /* equal if there is no hole */
         int32_t epoch;
-    } hole; /* offsets that lost all records, not written yet */
+    } hole; /* a range of offsets that lost all records, and whose empty batch is not written yet */
 };
 
 void clean_init(struct cleaning *c);
@@ -80,5 +81,5 @@ void clean_init(struct cleaning *c);
 void clean_trim(struct cleaning *c, int64_t offset);
 /* Blocks. Closes the files, and removes an unfinished output file. */
 void clean_deinit(struct cleaning *c);
-/* Blocks. After an error nothing may be called but clean_deinit(). */
+/* Does the next few milliseconds of the pass, and sets *next. Blocks. After an error, only clean_deinit() may be called. */
 enum err clean_step(struct cleaning *c, enum clean_next *next);

@@ -24,9 +24,9 @@ struct clean_transactions {
 
 void clean_transactions_init(struct clean_transactions *x);
 void clean_transactions_deinit(struct clean_transactions *x);
-/* Do the records of this batch belong to an aborted transaction? */
+/* True if the records of this batch belong to an aborted transaction. */
 bool clean_is_aborted(const struct clean_transactions *x, const struct batch_header *h);
-/* Records that a batch was kept, even if emptied. ERR_NOMEM. */
+/* Records that a batch was kept, even if it was emptied. Can fail with ERR_NOMEM. */
 enum err clean_kept(struct clean_transactions *x, const struct batch_header *h);
-/* Call once for each transaction marker. *needed: it must be kept, whatever its delete horizon. ERR_NOMEM. */
+/* Call once for each transaction marker. Sets *needed if the marker must be kept whatever its delete horizon. Can fail with ERR_NOMEM. */
 enum err clean_marker(struct clean_transactions *x, const struct batch_header *h, bool *needed);

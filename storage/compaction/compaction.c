@@ -186,7 +186,8 @@ static void finish(struct compaction *x)
 
 /* -- the swap -- */
 
-/* Shifts the positions of all segments before `next`, so that they end where it begins. A bypass goal among them is dropped. */
+/* Shifts the byte positions of all segments before `next`, so that they end where `next` begins. If the goal of a journal bypass round
+ * (storage/bypass.c) lies in those segments, it is dropped. */
 static void shift_positions(struct plog *l, const struct segment *next)
 {
     uint64_t at = next->at;
@@ -305,7 +306,7 @@ static void lend(struct store *s, const struct compaction *x)
     store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
 }
 
-/* After an error, has the scrubber verify the source segment, so that corruption is located and repaired. */
+/* After an error, asks the scrubber to verify the source segment, so that any corruption is located and repaired. */
 static void suspect_source(const struct compaction *x)
 {
     const struct cleaning *c = &x->cleaning;

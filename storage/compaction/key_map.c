@@ -49,7 +49,7 @@ static void sip_word(struct sip *s, uint64_t word)
     s->v0 ^= word;
 }
 
-/* Little-endian, up to eight bytes. */
+/* Reads up to eight bytes as a little-endian number. */
 static inline uint64_t load(const uint8_t *at, size_t len)
 {
     uint64_t word = 0;
@@ -124,7 +124,7 @@ static struct key_slot *find(const struct key_part *p, uint64_t hash, uint64_t r
     return slot;
 }
 
-/* False: out of memory, and the part is unchanged. */
+/* Rehashes the part into `slots` slots. Returns false if out of memory, and leaves the part unchanged. */
 static bool resize(struct key_map *m, struct key_part *p, size_t slots)
 {
     struct key_part old = *p;

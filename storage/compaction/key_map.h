@@ -12,8 +12,8 @@
 
 struct key_slot {
     uint64_t hash;
-    uint64_t
-        rest; /* upper 24 bits: more of the hash; lower 40: offset - base + 1. 0: the slot is free */
+    /* The upper 24 bits hold more of the hash, and the lower 40 hold offset - base + 1. 0 marks a free slot. */
+    uint64_t rest;
 };
 
 /* The hash of a key. Valid only for the map that computed it. */
@@ -42,19 +42,20 @@ struct key_map {
 
 /* The most memory that a map for this many keys takes. */
 size_t key_map_bytes(uint64_t keys);
-/* Makes room for `keys` keys, or as many as fit into bytes_max. `marks` takes up to a sixteenth more. ERR_NOMEM. */
+/* Makes room for `keys` keys, or as many as fit into bytes_max. The `marks` bitmap takes up to a sixteenth more memory. Can fail with
+ * ERR_NOMEM. */
 enum err key_map_init(struct key_map *m, uint64_t keys, size_t bytes_max, const uint64_t secret[2]);
 void key_map_deinit(struct key_map *m);
 
 struct key_place key_map_place(const struct key_map *m, struct bytes key);
 /* Prefetches the key's slot into the CPU cache. Several prefetches in a row overlap. */
 void key_map_fetch(const struct key_map *m, const struct key_place *p);
-/* Sets the key's offset, which must exceed all earlier ones. False: the key is new and the map is full, or the offset is 2^40 or
- * more past the first. */
+/* Sets the key's offset, which must exceed all earlier offsets. Returns false if the key is new and the map is full, or if the offset
+ * is 2^40 or more past the first offset. */
 bool key_map_put(struct key_map *m, const struct key_place *p, int64_t offset);
-/* The key's latest offset; -1: it is not in the map. */
+/* Returns the key's latest offset, or -1 if the key is not in the map. */
 int64_t key_map_get(const struct key_map *m, const struct key_place *p);
-/* Is this offset in the range that key_map_is_outdated() covers? */
+/* True if this offset is in the range that key_map_is_outdated() covers. */
 bool key_map_has_mark(const struct key_map *m, int64_t offset);
-/* Was the key at this offset put again later? Much cheaper than key_map_get(). */
+/* True if the key of the record at this offset was put again with a later offset. Much cheaper than key_map_get(). */
 bool key_map_is_outdated(const struct key_map *m, int64_t offset);

@@ -10,7 +10,7 @@
 
 enum { BYTES_PER_DELAY = 1 << 20, DELAYS_MAX = 1 << 20, POLL_US = 200 * 1000 };
 
-/* When the first segment is to be rewritten; UINT64_MAX: it has nothing to erase, or cannot be written. */
+/* Returns when the first segment is to be rewritten, or UINT64_MAX if it has nothing to erase or cannot be written. */
 static uint64_t due_us_of(struct plog *l)
 {
     const struct store *s = l->store;

@@ -67,7 +67,7 @@ bool commit_will_retry(const struct store *s)
     return s->journal_err != OK && s->journal_errors.count < ERRORS_MAX;
 }
 
-/* Call it before journal_err is set. */
+/* Counts an I/O error of the journal towards ERRORS_MAX. Call it before journal_err is set. */
 static void count_io_error(struct store *s)
 {
     struct journal_errors *x = &s->journal_errors;
@@ -91,7 +91,8 @@ static void count_io_error(struct store *s)
 
 void store_journal_failed(struct store *s, enum err e)
 {
-    /* After a failed retry the owners already know, and have appended nothing since. But those of a kept group still wait for it. */
+    /* If a retry has failed, the logs' owners already know of the failure and have appended nothing since. The exception is a group
+     * that was already reported as written: its owners are still waiting for the result. */
     bool known = s->trying && !s->told_written;
 
     s->trying = s->journal_errors.switching = false;
@@ -219,7 +220,7 @@ static void journal_done(struct store *s, struct store_job *j)
     }
 }
 
-/* Moves the logs of the open group to the in-flight list. True: one of them wants a callback before the fsync. */
+/* Moves the logs of the open group to the in-flight list. Returns true if one of them wants a callback before the fsync. */
 static bool move_logs_in_flight(struct store *s)
 {
     bool wanted = false;

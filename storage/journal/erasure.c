@@ -166,7 +166,7 @@ void erasure_run(struct store *s)
         e->trimmed_us = trimmed_erase_due(s);
     }
     if (e->poll_us != 0 && s->now_us >= e->poll_us) {
-        trash_journals(s); /* again, if a removal failed */
+        trash_journals(s); /* retries any removal that failed */
         e->poll_us = journal_is_draining(j) || !list_empty(&j->gone) ? s->now_us + RETRY_US : 0;
     }
     /* While old files cannot be removed, new ones would only fill the disk. */

@@ -13,25 +13,27 @@
 #include "storage/plog.h"
 
 struct erasure {
-    uint64_t due_us;     /* when the next round starts; 0: nothing was deleted since the last one */
-    uint64_t poll_us;    /* next check whether the retired files are gone; 0: they are */
-    uint64_t trimmed_us; /* next call of trimmed_erase_due(); 0: never */
-    bool retire_wanted;  /* retire all journal files as soon as the open group is empty */
-    bool busy;           /* a job is cleaning corrupt journal files and quarantine files */
+    uint64_t due_us; /* when the next round starts; 0 if nothing was deleted since the last round */
+    /* When to check next whether the retired journal files are gone; 0 once they are. */
+    uint64_t poll_us;
+
+    uint64_t trimmed_us;     /* next call of trimmed_erase_due(); 0: never */
+    bool retire_wanted;      /* retire all journal files as soon as the open group is empty */
+    bool busy;               /* a job is cleaning corrupt journal files and quarantine files */
     struct buf deleted_keys; /* struct plog_key of failed logs that were deleted */
 };
 
 void erasure_init(struct store *s);
 void erasure_deinit(struct erasure *e);
 
-/* Records were deleted: schedules a round, unless one is scheduled. */
+/* Call when records were deleted. Schedules a round of erasure, unless one is already scheduled. */
 void erasure_schedule(struct store *s);
-/* The same for a log that is deleted as a whole. */
+/* Like erasure_schedule(), for a log that is deleted as a whole. */
 void erasure_log_deleted(const struct plog *l);
 /* Replaces all journal files now, to give their space back. */
 void erasure_release_journal(struct store *s);
 
-/* Once per turn, after commit_start(). */
+/* Call once per event loop iteration, after commit_start(). */
 void erasure_run(struct store *s);
-/* When erasure_run() has something to do; UINT64_MAX for never. */
+/* Returns when erasure_run() next has work, or UINT64_MAX for never. */
 uint64_t erasure_deadline_us(const struct store *s);

@@ -105,7 +105,7 @@ enum err recovery_want(struct store_recovery *r, const struct plog_key *key)
 
 /* -- reading journals -- */
 
-/* "<incarnation>-<core>-<n>.journal" */
+/* Parses a file name of the form "<incarnation>-<core>-<n>.journal". */
 static bool parse_name(const char *name, uint64_t *incarnation)
 {
     const char *dash = strchr(name, '-');
@@ -199,7 +199,7 @@ static enum err take_group(struct journal_scan *c, const struct journal_group *g
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* Reads the whole group at c->position. ERR_CORRUPT: no valid group begins there. */
+/* Reads the whole group at c->position. Returns ERR_CORRUPT if no valid group begins there. */
 static enum err read_group(struct journal_scan *c, struct journal_group *out)
 {
     size_t want = JOURNAL_BLOCK_BYTES, got;
@@ -227,7 +227,8 @@ static bool is_of_use(const struct journal_scan *c, const struct journal_group *
            g->sequence >= c->expected;
 }
 
-/* Takes every valid group of the file's current generation. One after an invalid group proves that the latter was acknowledged. */
+/* Collects every valid group of the file's current generation. A valid group after an invalid one proves that the invalid group had been
+ * acknowledged, so it is corruption and not a torn write. */
 static enum err scan_groups(struct journal_scan *c)
 {
     struct journal_group g;
@@ -334,8 +335,8 @@ enum err recovery_add_file(struct store_recovery *r, const char *name,
     return OK;
 }
 
-/* The newest groups may exist only in the page cache, and be evicted between two reads. The second read then finds older data,
- * perhaps a valid group of an earlier generation, so the scan is repeated. */
+/* Reads the last valid group of a file. The newest groups may exist only in the page cache, and be evicted between two reads. The second
+ * read then finds older data, perhaps a valid group of an earlier generation. In that case the scan is repeated. */
 static enum err read_last_group(struct journal_scan *c, struct journal_group *out)
 {
     const uint64_t first = c->expected;

@@ -51,7 +51,8 @@ static enum err write_copy(void *context, int file)
     return env_write(c->env, file, slices, COUNT_OF(slices), 0);
 }
 
-/* The copy is registered before it is written, so that what a failure leaves behind is removed with the other journals. */
+/* Copies the group to a new journal file. The file is registered before it is written, so that after a failure it is removed with the
+ * other journal files. */
 static enum err copy_group(struct store_recovery *r, const struct recovered_file *of,
                            const struct journal_group *g)
 {

@@ -55,7 +55,7 @@ enum err quarantine_order_file(struct quarantine_order *o, const struct journal 
     char path[ENV_PATH_BYTES];
 
     if (f->durable == 0) {
-        return OK; /* it may still have the header and the entries of its previous use */
+        return OK; /* skip the file: it may still have the header and the entries of its previous use */
     }
     TRY(buf_add(&o->ends, (struct bytes){(const uint8_t *)&f->durable, sizeof(f->durable)}));
     journal_path(j, f->number, path);
@@ -228,7 +228,7 @@ bool quarantine_has_name(const char *name)
     return dash != NULL && (strtoul(dash + 1, NULL, DECIMAL) & CORE_ASIDE) != 0;
 }
 
-/* `r` has scanned one quarantine file. */
+/* Rewrites the one quarantine file that `r` has scanned, without the entries of the logs in `keys`. */
 static enum err write_without(struct store_recovery *r, const struct plog_key *keys,
                               size_t key_count)
 {

@@ -20,26 +20,26 @@ struct quarantine_order {
     struct buf
         ends; /* a uint64_t end position for each file; later groups have failed or are in flight */
     uint64_t incarnation;
-    uint32_t core, number; /* name the new file; each number is used only once */
-    uint64_t bytes_max;    /* a larger file fails with ERR_IO */
+    uint32_t core, number; /* parts of the new file's name; each number is used only once */
+    uint64_t bytes_max;    /* the copy fails with ERR_IO if the file would be larger */
     uint64_t bytes;        /* out: size of the new file */
 };
 
 void quarantine_order_init(struct quarantine_order *o, const char *journal_dir);
 void quarantine_order_deinit(struct quarantine_order *o);
-/* These add a log to copy, and a journal file to read. ERR_NOMEM. */
+/* The first function adds a log to copy, and the second adds a journal file to read. Both can fail with ERR_NOMEM. */
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key);
 enum err quarantine_order_file(struct quarantine_order *o, const struct journal *j,
                                const struct journal_file *f);
 
 /* Blocks. Reads the listed files, and copies the entries of the listed logs. */
 enum err quarantine_copy(struct env *env, struct quarantine_order *o);
-/* Blocks. The same from journals that are already scanned: copies the entries of every log that is marked `failed`. */
+/* Like quarantine_copy(), for journals that are already scanned. Copies the entries of every log that is marked `failed`. Blocks. */
 enum err quarantine_write(struct store_recovery *r, struct quarantine_order *o);
 
-/* Is this journal file a quarantine file, by its name? */
+/* True if this is the name of a quarantine file. */
 bool quarantine_has_name(const char *name);
-/* Blocks. Replaces a quarantine file with one that lacks the entries of these logs, or removes it if no others are left. After a crash
- * there is the old file or the new one. */
+/* Replaces a quarantine file with one that lacks the entries of these logs, or removes the file if no other entries are left. A crash
+ * leaves either the old file or the new one. Blocks. */
 enum err quarantine_drop_logs(struct env *env, const char *journal_dir, const char *name,
                               const struct plog_key *keys, size_t key_count);

@@ -30,13 +30,14 @@ struct sync_set {
 void sync_set_init(struct sync_set *y);
 void sync_set_deinit(struct sync_set *y);
 
-/* Adds a file. `dir`: the log's directory, if the file is new in it; NULL: its directory entry is already durable. `dir_is_new`:
- * also sync the two parent directories. ERR_NOMEM: the set is unchanged. */
+/* Adds a file. If the file is new, pass its log's directory as `dir`, which is then synced too. Pass NULL if the directory entry is
+ * already durable. With `dir_is_new`, the two parent directories are also synced. On ERR_NOMEM the set is unchanged. */
 enum err sync_set_add(struct sync_set *y, int file, void *owner, const char *dir, bool dir_is_new);
 
 /* Syncs everything, and sets the result of each file. */
 void sync_set_run(struct sync_set *y, struct env *env);
-/* The same for logs that take no appends, at startup or shutdown. Faster for many files, but syncs the whole file system. */
+/* Like sync_set_run(), for startup and shutdown, when no log takes appends. It is faster for many files, but syncs the whole file
+ * system. */
 void sync_set_run_offline(struct sync_set *y, struct env *env);
 
 /* Empties the set. The caller closes the descriptors. */

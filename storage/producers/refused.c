@@ -41,7 +41,7 @@ static void remove_entry(struct refused *r, struct refused_batch *one)
     }
 }
 
-/* False: there is no memory. */
+/* Makes room for one more entry. Returns false if out of memory. */
 static bool make_room(struct refused *r)
 {
     if (r->count == REFUSED_MAX) {

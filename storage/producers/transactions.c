@@ -44,7 +44,7 @@ struct transaction {
 struct transactions {
     struct map by_id;
     struct list open, ended;
-    int64_t open_after; /* the value of the last ended transaction that was forgotten */
+    int64_t open_after; /* `open_after` of the last ended transaction that was forgotten */
     int64_t noted_end;
     struct buf aborted; /* struct aborted_transaction */
     uint64_t seed;
@@ -71,7 +71,7 @@ static struct transaction *at(struct list_link *link)
     return CONTAINER_OF(link, struct transaction, link);
 }
 
-/* NULL: there is none. */
+/* Returns the first transaction of the list, or NULL if the list is empty. */
 static struct transaction *first_of(const struct list *l)
 {
     return list_empty(l) ? NULL : at(list_first(l));

@@ -21,7 +21,7 @@ struct transactions;
 
 enum { TRANSACTIONS_REMEMBERED_MAX = 1 << 20 };
 
-/* seed: a random hash seed, because clients choose the producer ids. ERR_NOMEM. */
+/* Creates an empty state. `seed` is a hash seed, and must be random because clients choose the producer ids. Can fail with ERR_NOMEM. */
 enum err transactions_new(uint64_t seed, struct transactions **out);
 void transactions_free(struct transactions *t);
 void transactions_clear(struct transactions *t);
@@ -29,12 +29,13 @@ size_t transactions_bytes(const struct transactions *t);
 /* True if there is no state to save in a snapshot. */
 bool transactions_is_empty(const struct transactions *t);
 
-/* Records a transactional batch, whose header has its final offset. Batches that are already known are skipped. ERR_NOMEM:
- * nothing changed. */
+/* Records a transactional batch, whose header has its final offset. A batch that is already known is skipped. On ERR_NOMEM the state is
+ * unchanged. */
 enum err transactions_add(struct transactions *t, const struct batch_header *header);
-/* A leader checks this before it appends a transaction's first batch. Followers and recovery accept whatever the log has. */
+/* False if the log has reached TRANSACTIONS_REMEMBERED_MAX. A leader checks this before it appends a transaction's first batch.
+ * Followers and recovery accept whatever the log has. */
 bool transactions_may_begin(const struct transactions *t);
-/* Records the marker that ends the producer's open transaction. Does nothing if none is open. ERR_NOMEM: nothing changed. */
+/* Records the marker that ends the producer's open transaction. Does nothing if none is open. On ERR_NOMEM the state is unchanged. */
 enum err transactions_end(struct transactions *t, const struct batch_header *marker, bool commit);
 /* Undoes everything from offset `end` on, which is a batch boundary. The result is exact if transactions_forget_ended() never got
  * a higher offset. Cannot fail. */
@@ -56,17 +57,18 @@ int64_t transactions_stable_end(const struct transactions *t, int64_t committed)
  * replicas have on disk may still be rolled back here if a write fails, and are then copied again. */
 void transactions_forget_ended(struct transactions *t, int64_t end);
 
-/* Appends a struct aborted_transaction for each aborted transaction that may have records in from..end, in marker order.
- * ERR_LIMIT, ERR_NOMEM. */
+/* Appends to `out` a struct aborted_transaction for each aborted transaction that may have records in from..end, in marker order.
+ * Can fail with ERR_LIMIT or ERR_NOMEM. */
 enum err transactions_aborted(const struct transactions *t, int64_t from, int64_t end,
                               struct buf *out);
 /* Limits a read of from..end to about `count` aborted transactions. Returns `end`, or an earlier offset just after a marker. */
 int64_t transactions_read_end(const struct transactions *t, int64_t from, int64_t end,
                               size_t count);
-/* Forgets the aborted transactions that have no records left. `markers`: their sorted int64_t offsets; others may be included. */
+/* Forgets the aborted transactions that have no records left. `markers` is a sorted int64_t array of their marker offsets. Offsets of
+ * other markers may be included. */
 void transactions_forget_aborted(struct transactions *t, struct bytes markers);
 
-/* Serializes the state (the format is in transactions.c). ERR_NOMEM, ERR_LIMIT. */
+/* Serializes the state, in the format that transactions.c describes. Can fail with ERR_NOMEM or ERR_LIMIT. */
 enum err transactions_write(const struct transactions *t, struct buf *out);
 /* Restores the state into an empty `t`, and must consume all of `in`. After ERR_CORRUPT or ERR_NOMEM, call transactions_clear(). */
 enum err transactions_read(struct transactions *t, struct bytes in);

@@ -22,8 +22,8 @@ struct deferred_log {
     struct map_link link;
     struct list_link queue_link;
     struct plog_key key;
-    struct plog *placeholder; /* NULL: its owner has freed it */
-    struct plog *opened;      /* until the owner takes it */
+    struct plog *placeholder; /* NULL if its owner has freed it */
+    struct plog *opened;      /* the opened log, until the owner takes it */
     bool is_unopened;
 };
 
@@ -31,15 +31,17 @@ struct attempt {
     struct plog *placeholder; /* in use by the job; the helper reads only its key, topic and role */
     struct plog_settings settings;
     struct plog *opened; /* in the scratch store */
-    enum err err;        /* ERR_NOSPACE: try again */
+    enum err err;        /* after ERR_NOSPACE the log is tried again */
     char why[160];
 };
 
 struct deferred_job {
     struct store_job job;
     struct store scratch;
-    bool reports;       /* the job records that this store has no deferred logs left */
-    bool journals_left; /* out: the old journal files still exist; with job.err they will stay */
+    bool reports; /* the job records that this store has no deferred logs left */
+    /* result: the old journal files still exist; if job.err is set, they will stay. */
+    bool journals_left;
+
     int count;
     struct attempt attempts[JOB_LOGS_MAX];
 };
@@ -129,7 +131,8 @@ enum err deferred_take(struct store *s, const struct plog_config *config, struct
         return ERR_NOT_FOUND;
     }
     ASSERT(one->placeholder == NULL);
-    if (one->opened == NULL) { /* an empty log must not take the place of its files */
+    if (one->opened ==
+        NULL) { /* return a failed log, because a new empty log must not replace the existing files */
         TRY(plog_make_blind(s, config, out));
         plog_fail(*out, "the partition was closed after its log had been opened");
         return OK;
@@ -274,7 +277,7 @@ static void move_log(struct plog *l, struct store *to)
     }
 }
 
-/* True: the log is no longer deferred. */
+/* Applies the result of an attempt to open a log. Returns true if the log is no longer deferred. */
 static bool take_result(struct store *s, struct attempt *a)
 {
     struct plog *l = a->placeholder;

@@ -25,16 +25,17 @@ void deferred_init(struct deferred *d);
 /* Call it after the store has detached its logs. */
 void deferred_deinit(struct deferred *d);
 
-/* Defers a log. `l` is an empty placeholder (plog_make_blind()) until the real log is opened. ERR_NOMEM. */
+/* Defers opening a log. `l` is an empty placeholder (plog_make_blind()) until the real log is opened. Can fail with ERR_NOMEM. */
 enum err deferred_add(struct plog *l);
 /* Call when startup ends without removing the old journal files. */
 void deferred_begin(struct store *s, const char *why);
-/* For plog_new(): returns the opened log that replaces a placeholder. ERR_NOT_FOUND: the key was never deferred. ERR_NOMEM. */
+/* Called by plog_new(). Sets *out to the opened log that replaces a placeholder. Returns ERR_NOT_FOUND if the log was never deferred.
+ * Can also fail with ERR_NOMEM. */
 enum err deferred_take(struct store *s, const struct plog_config *config, struct plog **out);
 /* plog_free() calls this for every log, deferred or not. */
 void deferred_forget(struct plog *l);
 
 /* Call once per turn of the event loop. */
 void deferred_run(struct store *s);
-/* When deferred_run() has something to do; UINT64_MAX for never. */
+/* Returns when deferred_run() next has work, or UINT64_MAX for never. */
 uint64_t deferred_deadline_us(const struct store *s);

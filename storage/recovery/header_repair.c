@@ -7,7 +7,7 @@
  */
 #include "storage/storage_internal.h"
 
-/* The configuration in force at this index. NULL: there was none, or it is forgotten. */
+/* Returns the Raft configuration in force at this index, or NULL if there was none or it is forgotten. */
 static const struct raft_entry *configuration_at(const struct plog *l, uint64_t index)
 {
     const struct raft_entry *found = NULL;

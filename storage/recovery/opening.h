@@ -39,7 +39,7 @@ static inline const struct segment_name *opening_name(const struct opening *o, s
     return (const struct segment_name *)(const void *)o->names.at + i;
 }
 
-/* Does the checkpoint end at or before this position of this segment? */
+/* True if the checkpoint ends at or before `position` in the segment with base offset `base`. */
 static inline bool opening_is_within(const struct checkpoint *c, int64_t base, uint64_t position)
 {
     const struct segment_summary *last =
@@ -50,14 +50,15 @@ static inline bool opening_is_within(const struct checkpoint *c, int64_t base, u
 }
 
 /* recovery.c */
-/* Blocks. For a log with journal entries: queues a checkpoint that durably replaces the old one before the journals are removed. If
- * that fails, the log fails. ERR_NOMEM. */
+/* Queues a new checkpoint for a log that has journal entries. It durably replaces the old checkpoint before the journals are removed. If
+ * that fails, the log fails. Blocks. Can fail with ERR_NOMEM. */
 enum err recovery_checkpoint(const struct opening *o, struct bytes content);
 
 /* opening_scan.c */
 /* Logs and counts corruption. The bytes are kept. */
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what);
-/* Adds the next batch to `g`, the last segment so far. ERR_CORRUPT: the batch does not continue the log. ERR_NOMEM. */
+/* Adds the next batch to `g`, which is the last segment so far. Returns ERR_CORRUPT if the batch does not continue the log, or
+ * ERR_NOMEM. */
 enum err opening_take(struct opening *o, struct segment *g, const struct batch *b);
 /* Blocks. Scans and verifies the files from the checkpoint to their end. */
 enum err opening_scan(struct opening *o);

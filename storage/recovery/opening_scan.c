@@ -106,8 +106,8 @@ static bool below_floor(const struct opening *o, int64_t base, uint64_t position
            (base == o->floor.base && position < o->floor.position);
 }
 
-/* Without a journal entry to resume at, tries the length in the corrupt batch's header. True: a valid batch begins there. Only for
- * a data batch of the current epoch, whose loss hides no state. */
+/* Looks for a place to resume after a corrupt batch when no journal entry gives one. Returns true if the length in the corrupt batch's
+ * header leads to a valid batch. This is tried only for a data batch of the current epoch, because skipping it hides no state. */
 static bool is_followed(const struct opening *o, const struct segment *g,
                         struct recovered_entry *out)
 {
@@ -162,7 +162,7 @@ static bool repair_header(struct opening *o, struct segment *g, uint64_t size)
     return e == OK;
 }
 
-/* Handles a missing or invalid batch at the scan position. *resumes: the scan can continue in this segment. */
+/* Handles a missing or invalid batch at the scan position. Sets *resumes if the scan can continue in this segment. */
 static enum err bad_batch(struct opening *o, struct segment *g, struct segment_scan *c,
                           int64_t next_base, bool *resumes)
 {
@@ -176,7 +176,7 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
 
     *resumes = false;
     if (o->entries !=
-        NULL) { /* the replay may just have written it, and the kernel may have lost that write */
+        NULL) { /* the replay may just have written this batch, and the kernel may have lost that write */
         TRY(recovery_proved(o->recovery, o->entries));
     }
     if (next_base < 0 && !cleaned && !below_floor(o, g->summary.base_offset, position)) {
@@ -207,8 +207,8 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     return OK;
 }
 
-/* The newest journal entry of a segment has the time of its last client append. Without one, or if entries may be missing, the
- * records count as appended now: they stay longer, never shorter. */
+/* Returns the time of a segment's last client append, from its newest journal entry. If there is no entry, or entries may be missing, the
+ * records count as appended now. Retention then keeps them too long rather than too briefly. */
 static int64_t journaled_append_ms(const struct opening *o, int64_t base)
 {
     if (o->entries == NULL || o->recovery->damaged_count > 0) {

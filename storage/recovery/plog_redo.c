@@ -31,7 +31,7 @@ struct redo {
     bool exact; /* the journals record where the log ends */
 };
 
-/* Is `b` a compacted file that replaces `a`? */
+/* True if `b` is a compacted file that replaces `a`. */
 static bool is_replaced_by(const struct segment_name *a, const struct segment_name *b)
 {
     if (b->end == 0 || a->base < b->base || a->base >= b->end) {
@@ -154,7 +154,8 @@ static uint64_t reach(const struct redo *o, const struct recovered_entry *e)
     return most;
 }
 
-/* Truncates the file at the entry before it is rewritten. Not if it has bytes that no entry covers, as after a corrupt journal. */
+/* Truncates the file at the entry's position before that part is rewritten (see EXT4 above). Unless the journals record where the log
+ * ends, the file is left alone if it has later bytes that no entry covers, as happens after a corrupt journal. */
 static enum err cut_first(struct redo *o, const struct recovered_entry *e)
 {
     uint64_t size;
@@ -217,8 +218,8 @@ static enum err remove_later(struct redo *o, int64_t than)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* The truncated file is synced like a written one. A segment that is truncated to position 0 is created empty, because its name
- * shows where the previous one must end. */
+/* Replays a truncation. The truncated file is synced like a written one. A segment that is truncated to position 0 is created empty,
+ * because its name shows where the previous segment must end. */
 static enum err redo_cut(struct redo *o, const struct recovered_entry *e)
 {
     char path[ENV_PATH_BYTES];
@@ -271,8 +272,8 @@ static bool is_before(const struct recovered_entry *a, const struct recovered_en
            (a->segment_base == b->segment_base && a->position < b->position);
 }
 
-/* Does the SYNCED entry describe the log after this truncation or reset? It may instead refer to a position from before a
- * truncation that lies after that position. */
+/* True if the later SYNCED entry describes the log as it was after `cut`. That always holds for a reset. For a truncation it holds only
+ * if the synced position is not before the truncation point; otherwise the entry may refer to the log before the truncation. */
 static bool is_cut_covered(const struct recovered_entry *cut, const struct recovered_entry *synced)
 {
     return cut->kind == JOURNAL_RESET || (cut->kind == JOURNAL_TRUNCATE && !is_before(synced, cut));

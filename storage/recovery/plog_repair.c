@@ -28,13 +28,14 @@ struct repairing {
     uint64_t limit_index; /* Raft index at `limit`; 0: unknown */
     int64_t delta;        /* internal entries before `entries` */
     struct segment_header_anew header;
-    bool header_rebuilt;  /* the segment header was rewritten */
-    struct bytes entries; /* the peer's copy, owned; null: the job only locates the corruption */
+    bool header_rebuilt; /* the segment header was rewritten */
+    /* The peer's copy, owned by the job; null if the job only locates the corruption. */
+    struct bytes entries;
 };
 
 /* ---- on a helper ---- */
 
-/* One bad sector fails a whole large read. So this reads batch by batch, to advance to the unreadable one. */
+/* Advances the scan to the first unreadable batch. It reads batch by batch, because one bad sector fails a whole large read. */
 static void pass_readable(struct repairing *m, struct segment_scan *scan)
 {
     uint8_t header[BATCH_HEADER_BYTES];
@@ -63,7 +64,7 @@ static bool is_suspect(const struct repairing *m, uint64_t begin)
            (m->place.offset <= m->target || m->place.position - begin < READ_BYTES_MAX);
 }
 
-/* OK: m->place is the first bad batch. ERR_NOT_FOUND: there is none. */
+/* Searches for corruption. Returns OK with m->place set to the first bad batch, or ERR_NOT_FOUND if there is none. */
 static enum err look_for_damage(struct repairing *m)
 {
     struct segment_scan scan;
@@ -88,7 +89,7 @@ static enum err look_for_damage(struct repairing *m)
     return e == ERR_NOMEM ? e : m->place.exact ? OK : ERR_NOT_FOUND;
 }
 
-/* Is this batch at this position of the file? Comparing the headers suffices, because they contain the checksum. */
+/* True if the file has this batch at this position. Comparing the headers is enough, because they contain the checksum. */
 static bool has_batch_at(const struct repairing *m, int file, uint64_t position,
                          const struct batch *b)
 {
@@ -99,7 +100,7 @@ static bool has_batch_at(const struct repairing *m, int file, uint64_t position,
            got == sizeof(header) && memcmp(header, b->bytes.at, sizeof(header)) == 0;
 }
 
-/* Does a batch with this offset begin at this position? */
+/* True if a batch with this offset begins at this position of the file. */
 static bool has_offset_at(const struct repairing *m, int file, uint64_t position, int64_t offset)
 {
     uint8_t header[BATCH_HEADER_BYTES];
@@ -116,7 +117,7 @@ static struct bytes header_before(const struct repairing *m)
     return m->place.position == 0 ? header_believed(&m->header) : BYTES_NULL;
 }
 
-/* The longest prefix of the entries that ends where the file continues correctly. Null: none does. */
+/* Returns the longest prefix of the entries after which the file continues correctly, or null bytes if there is none. */
 static struct bytes part_that_fits(const struct repairing *m, int file, struct bytes entries,
                                    int64_t delta)
 {
@@ -145,7 +146,8 @@ static struct bytes part_that_fits(const struct repairing *m, int file, struct b
     return fits == 0 ? BYTES_NULL : (struct bytes){entries.at, fits};
 }
 
-/* Internal entries at the corrupt offset may precede the corruption and be intact. So this retries without each leading one. */
+/* Chooses which of the peer's entries to write. Internal entries at the corrupt offset may lie before the corruption and be intact. So if
+ * the entries do not fit, the leading internal entries are dropped one at a time, and the rest is tried again. */
 static struct bytes choose(const struct repairing *m, int file)
 {
     struct bytes rest = m->entries, found = part_that_fits(m, file, rest, m->delta);
@@ -293,7 +295,7 @@ static enum err repair_start(struct plog *l, struct segment *g, const struct dam
     return OK;
 }
 
-/* NULL: the segment was deleted or replaced. A later read finds any remaining corruption. */
+/* Returns the segment with the known corruption, or NULL if it was deleted or replaced. A later read finds any remaining corruption. */
 static struct segment *damaged_segment(const struct plog *l)
 {
     struct segment *g = plog_segment_of(l, l->met.segment.base);
@@ -311,7 +313,7 @@ void plog_damage_met(struct plog *l, struct segment *g, const struct damage_plac
     if (l->met.busy || (l->on_damage == NULL && (from->exact || from->position > 0))) {
         return;
     }
-    /* Readers retry, and each retry would restart the repair before all peers were tried. */
+    /* Ignore corruption that was just located. Readers retry, and each retry would restart the repair before all peers were tried. */
     if (l->met.known && damaged_segment(l) == g && from->position <= l->met.place.position &&
         target >= l->met.place.offset && l->store->now_us < l->met.known_us + RETRY_US) {
         return;

@@ -32,14 +32,15 @@ struct portion {
 /* The extra file descriptors that each running job needs for its poller. */
 enum { PORTION_DESCRIPTORS_BESIDE = 2 };
 
-/* NULL: no memory. */
+/* Returns an empty portion, or NULL if out of memory. */
 struct portion *portion_new(struct env *env);
 /* Blocks. Waits for the job, and closes the files. NULL is allowed. */
 void portion_free(struct portion *p);
 
-/* `dir` is the log's directory, which is synced too. Takes the descriptor (-1: none), and closes it after ERR_NOMEM. */
+/* Adds a file to sync, and the log's directory `dir`. Takes ownership of the descriptor, and closes it on ERR_NOMEM. Pass -1 to sync only
+ * the directory. */
 enum err portion_add_file(struct portion *p, int file, void *owner, const char *dir);
-/* Copies the content. ERR_NOMEM. */
+/* Adds a checkpoint to write into the log's directory `dir`. The content is copied. Can fail with ERR_NOMEM. */
 enum err portion_add_checkpoint(struct portion *p, struct bytes content, void *owner,
                                 const char *dir);
 

@@ -18,8 +18,8 @@
 
 /* Flags in the core number of special journal files. Such a file is renamed into place only after it is synced. */
 enum {
-    CORE_ASIDE = 1 << 16, /* quarantine.c */
-    CORE_LAST = 1 << 17,  /* last_group.c */
+    CORE_ASIDE = 1 << 16, /* a file with the entries of failed logs (quarantine.c) */
+    CORE_LAST = 1 << 17,  /* a copy of a journal's last group (last_group.c) */
 };
 
 struct recovered_entry {
@@ -66,7 +66,7 @@ struct store_recovery {
     struct recovered_file *files; /* in replay order */
     uint32_t file_count, file_cap;
     struct map logs;       /* struct recovered_log of every key in the journals */
-    struct map known;      /* the same struct for every log that was opened */
+    struct map known;      /* struct recovered_log of every log that was opened */
     bool only_wanted_logs; /* ignore the entries of logs that are not already in `logs` */
     struct store *stores[STORE_GROUP_MAX];
     int store_count;
@@ -80,50 +80,55 @@ struct store_recovery {
         *syncing;       /* replayed files: the batch being collected, and the one being synced */
     size_t spare_files; /* extra descriptors from store_recover_lend_files() */
     bool lacks_room;    /* the disk may be too full to replay all logs (redo_room.c) */
-    uint32_t quarantine_core,
-        quarantine_number; /* name the quarantine file for failed logs; number 0: it is already written */
+    /* Parts of the name of the quarantine file for failed logs; the number is 0 once it is written. */
+    uint32_t quarantine_core, quarantine_number;
 
     /* For a startup that ended with the journal files still in place (deferred.c). */
     bool is_late;
     uint32_t stores_waiting; /* stores that may still need those files */
-    enum err
-        removal; /* result of removing them. ERR_NOSPACE: still to be done; ERR_IO: failed permanently */
+    /* Result of removing the old journal files: ERR_NOSPACE if that is still to be done, ERR_IO if it failed for good. */
+    enum err removal;
+
     char full_why[160];
 };
 
 /* Blocks. Scans all journals of the data directory. */
 enum err recovery_scan(struct store_recovery *r);
-/* Blocks. Scans one more file, up to position `end`. ERR_IO: a group before that is corrupt. */
+/* Scans one more journal file, up to position `end`. Returns ERR_IO if a group before `end` is corrupt. Blocks. */
 enum err recovery_scan_file(struct store_recovery *r, const char *name, uint64_t end);
-/* Registers a file to be removed with the others. It is scanned only if the caller sets (*out)->generation. ERR_NOMEM. */
+/* Registers a file to be removed with the other journal files. It is scanned only if the caller sets (*out)->generation. Can fail with
+ * ERR_NOMEM. */
 enum err recovery_add_file(struct store_recovery *r, const char *name,
                            const struct journal_file_header *h, struct recovered_file **out);
-/* Blocks. Reads the last valid group of a file. *out points into `bytes`, which the caller frees. ERR_NOT_FOUND: there is none. */
+/* Reads the last valid group of a file, or returns ERR_NOT_FOUND if there is none. *out points into `bytes`, which the caller frees.
+ * Blocks. */
 enum err recovery_last_group(const struct store_recovery *r, uint32_t file, struct buf *bytes,
                              struct journal_group *out);
-/* Marks a log as failed, and restricts later scans to the logs marked this way. ERR_NOMEM. */
+/* Marks a log as failed, and restricts later scans to the logs marked this way. Can fail with ERR_NOMEM. */
 enum err recovery_want(struct store_recovery *r, const struct plog_key *key);
 void recovery_maps_free(struct store_recovery *r);
 
-/* NULL: no journal has entries for this log. */
+/* Returns the log's journal entries, or NULL if no journal has any. */
 struct recovered_log *recovery_log(const struct store_recovery *r, const struct plog_key *key);
-/* Records that this log was opened, so that its directory is not removed as a stray. ERR_NOMEM. */
+/* Records that this log was opened, so that its directory is not removed as an orphan. Can fail with ERR_NOMEM. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
 /* Blocks. Appends the directory of every log that was not opened, each with a NUL. */
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
-/* Parses the name of a log's directory into its key. False: the name has another form. */
+/* Parses the name of a log's directory into its key. Returns false if the name has another form. */
 bool recovery_parse_dir(const char *name, struct plog_key *key);
 /* Call when a log is freed during startup. Does nothing if `r` is NULL. */
 void recovery_forget(struct store_recovery *r, const struct plog *l);
-/* Blocks. Appends the payload of one of the log's entries. ERR_NOT_FOUND: it never reached the disk; the entry and the later ones in its
- * file have been turned into a TRUNCATE (a NOTE into a no-op). ERR_CORRUPT: corruption, which has been logged. */
+/* Appends the payload of one of the log's entries to `out`. Blocks. Returns ERR_CORRUPT after logging corruption. Returns ERR_NOT_FOUND if
+ * the payload never reached the disk. In that case a NOTE entry has been turned into a no-op. Any other entry, together with the later
+ * entries in its file, has been turned into a TRUNCATE. */
 enum err recovery_payload(struct store_recovery *r, struct recovered_log *log, size_t entry,
                           struct buf *out);
 /* Drops the first `count` entries of the log. */
 void recovery_skip(struct recovered_log *log, size_t count);
 
-/* raft_state.c: Blocks. Restores the newest note from the checkpoint and the journal entries (NULL: none). ERR_IO, ERR_NOMEM. */
+/* Restores the newest note from the checkpoint and from the journal entries in `from`, which may be NULL. Blocks. Can fail with ERR_IO or
+ * ERR_NOMEM. Defined in raft_state.c. */
 enum err raft_recover_note(struct plog *l, const struct checkpoint *c, struct recovered_log *from);
 
 /* last_group.c: Blocks. Syncs the last group of writes in each journal. If that fails, a power failure can still lose them.

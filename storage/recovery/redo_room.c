@@ -133,7 +133,7 @@ static bool needs_checkpoint(const struct recovered_log *log)
     return false;
 }
 
-/* Checkpoints that wait in the portions are not on the disk yet. */
+/* Checks that the disk has room for `need`, and also for the checkpoints that are queued (portion.h) but not written yet. */
 static enum err check_with_checkpoints(const struct store_recovery *r, uint32_t cores,
                                        struct room need)
 {
@@ -142,7 +142,7 @@ static enum err check_with_checkpoints(const struct store_recovery *r, uint32_t 
     return room_check(r->env, r->data_dir, cores, need);
 }
 
-/* A log whose files do not grow may use the floor: its new checkpoint replaces the old one. */
+/* A log whose files do not grow may use the space that is kept free (the floor in room.h), because its new checkpoint replaces the old. */
 enum err recovery_room_for(const struct plog *l, struct recovered_log *log, const char *dir)
 {
     struct store_recovery *r = l->store->recovery;
@@ -164,7 +164,8 @@ enum err recovery_room_for(const struct plog *l, struct recovered_log *log, cons
 
 /* -- all logs -- */
 
-/* No log is open yet, so all directories are listed as strays. A log whose directory is not found keeps its estimate. */
+/* Measures the disk space that each log's replay needs. No log is open yet, so recovery_find_strays() lists all log directories. A log
+ * whose directory is not found keeps its estimate. */
 static void measure_all(struct store_recovery *r)
 {
     struct plog_key key;

@@ -22,7 +22,7 @@ static void cut_last_name(char *path)
     *slash = '\0';
 }
 
-/* From <data>/topics/<topic>/<log> to <data>/<folder>/<topic>/<log>. */
+/* Moves <data>/topics/<topic>/<log> to <data>/<folder>/<topic>/<log>. */
 static enum err move(const struct store_recovery *r, const char *from, const char *folder)
 {
     const char *topic_and_log = from + strlen(r->data_dir) + strlen("/topics/");
@@ -46,7 +46,7 @@ static enum err move(const struct store_recovery *r, const char *from, const cha
     (void)snprintf(parent, sizeof(parent), "%s", from);
     cut_last_name(parent);
     TRY(env_sync_dir(r->env, parent));
-    (void)env_rmdir(r->env, parent); /* if that was the topic's last log */
+    (void)env_rmdir(r->env, parent); /* succeeds only if that was the topic's last log */
     return OK;
 }
 

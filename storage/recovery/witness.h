@@ -12,7 +12,8 @@
 /* Call only after the directory and a checkpoint in it are durable. The witness is not synced and errors are ignored, because the
  * next startup creates it again. */
 void witness_make(struct env *env, const char *dir);
-/* For a log without files. A witness that is found is synced, because no later startup could create it again. */
+/* True if the log has a witness. Call it for a log that has no files. A witness that is found is synced, because no later startup could
+ * create it again. */
 bool witness_is_there(struct env *env, const char *dir);
 /* Errors are ignored. A leftover witness is harmless, because no later replica has the same directory. */
 void witness_remove(struct env *env, const char *dir);
