@@ -1,7 +1,7 @@
-/* broker/calls/broker_call.c: the calling side: encode, send, decode.
+/* broker/calls/broker_call.c: the calling side of a broker call. It encodes and sends the request, and decodes the response.
  *
- * TIMER    One timer per call. It ends a call that failed inside broker_call_start(), delays a retry, or bounds a local call.
- *          A remote call is bounded by peers_call().
+ * TIMER    Each call has one timer, with three uses. It reports a failure from inside broker_call_start(), it delays a retry, and it
+ *          times out a call to this node. peers_call() times out a call to another node.
  */
 #include "broker/calls/broker_call.h"
 
@@ -185,7 +185,8 @@ static void send_call(struct broker_call *call)
     } else if (node < 0 && call->node == BROKER_CALL_ANY) {
         retry(call);
     } else {
-        send_remote(call, node); /* the controller's core 0 is reached this way even on this node */
+        send_remote(call,
+                    node); /* also reaches the controller's core 0 if this node is the controller */
     }
 }
 

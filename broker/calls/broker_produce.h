@@ -25,12 +25,12 @@ struct broker_produce {
     const struct caller *caller; /* NULL: CALLER_NODE */
     struct bytes topic;
     uint32_t partition; /* taken modulo the topic's partition count */
-    struct bytes batch; /* as protocol/batch_builder.h makes it */
+    struct bytes batch; /* in the format of protocol/batch_builder.h */
     const struct broker_produce_topic
-        *create;         /* NULL: a missing topic is UNKNOWN_TOPIC_OR_PARTITION at once */
+        *create; /* if NULL, a missing topic fails at once with UNKNOWN_TOPIC_OR_PARTITION */
     uint64_t timeout_us; /* 0: BROKER_CALL_US */
-    /* Called once, never inside broker_produce_start(). It may free or restart the write. KAFKA_NONE: the batch is committed at
-     * base_offset. Otherwise the error of Produce or CreateTopics; after the timeout, the last retriable one. */
+    /* Called once, never inside broker_produce_start(). It may free or restart the write. If `error` is KAFKA_NONE, the batch is
+     * committed at base_offset. Any other value comes from Produce or CreateTopics. After a timeout it is the last retriable error. */
     void (*done)(struct broker_produce *p, enum kafka_error error);
     int64_t base_offset;
 
@@ -47,5 +47,6 @@ struct broker_produce {
 };
 
 void broker_produce_start(struct core *c, struct broker_produce *p);
-/* done() will not be called, though the batch may still be written. Does nothing to a write that is zeroed or has ended. */
+/* Cancels the write, so that done() is not called. The batch may still be written. Does nothing if the write is zeroed or has
+ * ended. */
 void broker_produce_cancel(struct broker_produce *p);

@@ -1,8 +1,8 @@
-/* broker/calls/served_call.c: a request without a connection, made by this node or another.
+/* broker/calls/served_call.c: serves a request that comes from this node or another node instead of from a client connection.
  *
  * WHY      A local call is copied and decoded like a remote one. The handler then owns all the memory that it uses, so the caller
- *          can give up at any time.
- * OWNER    The core that serves; core->broker_calls lists its requests.
+ *          can cancel the call at any time.
+ * OWNER    The core that serves the request. core->broker_calls lists the requests that the core is serving.
  */
 #include "broker/calls/served_call.h"
 
@@ -57,7 +57,7 @@ static void put_records(struct wire_writer *w, struct bytes field, const struct 
     }
 }
 
-/* Writes the response that is in `plain`, with the records in its gaps. */
+/* Writes the response. `plain` is the encoded response without its records, and `gaps` says where the records belong. */
 static void put_with_records(struct wire_writer *w, struct bytes plain,
                              const struct message_gaps *gaps, const struct reply_range *range)
 {
@@ -71,7 +71,7 @@ static void put_with_records(struct wire_writer *w, struct bytes plain,
     wire_put_bytes(w, bytes_slice(plain, from, plain.len));
 }
 
-/* Null: out of memory. */
+/* Encodes the reply to the call. Returns null if out of memory. */
 static struct bytes encode_answer(struct served_call *s)
 {
     const struct message_info *m = s->row->api->response;

@@ -1,9 +1,10 @@
 /* broker/calls/served_call.h: the serving side of broker/calls/broker_call.h, and the wire format between the two sides.
  *
- * FORMAT   The head of a call: u8 call_flags, i16 API key, i16 version, the caller. Its body is the Kafka request without a header.
- *          The reply: u8 status, then for CALL_ANSWERED u32 throttle milliseconds (only with CALL_OF_CLIENT) and the Kafka response
- *          without a header.
- * OLDER    Nodes without NodeStats use PEER_STATS instead. Its request is empty. Its reply is the JSON, or empty after an error.
+ * FORMAT   A call has a head and a body. The head is u8 call_flags, i16 API key, i16 version, and the caller. The body is the Kafka
+ *          request without a header. The reply starts with a u8 status. If the status is CALL_ANSWERED, the Kafka response follows,
+ *          without a header. With CALL_OF_CLIENT, a u32 throttle time in milliseconds comes before that response.
+ * OLDER    Older nodes lack the NodeStats API and use the peer message PEER_STATS instead. The PEER_STATS request is empty. Its reply
+ *          holds the statistics as JSON, or is empty after an error.
  */
 #pragma once
 
@@ -16,7 +17,8 @@ enum call_status {
     CALL_NOT_CONTROLLER = 1,
     CALL_BUSY = 2,
     CALL_UNSUPPORTED = 3,
-    CALL_REFUSED = 4, /* malformed, or the handler would close a client's connection */
+    CALL_REFUSED =
+        4, /* the request is malformed, or the handler would have disconnected a client for it */
 };
 
 /* Copies call->head and call->body, and serves the request asynchronously on this core. The callback runs once, unless the call is

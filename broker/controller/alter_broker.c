@@ -1,9 +1,9 @@
-/* broker/controller/alter_broker.c: which broker settings may be changed at run time.
+/* broker/controller/alter_broker.c: decides which broker settings may be changed at run time.
  *
  * KAFKA    Kafka accepts unknown names and per-listener keys ("listener.name.NAME.KEY"), because plug-ins have their own settings.
  *          Weir stores and reports them too. Tools compare Kafka's error messages, so the three entries of rules[] use its wording.
  * WEIR     A setting that Weir reads only at startup is rejected, because its new value would be reported without being in effect.
- * LIMITS   At most OTHERS_MAX unknown names.
+ * LIMITS   At most OTHERS_MAX settings with unknown names are accepted.
  */
 #include "broker/controller/alter_config.h"
 

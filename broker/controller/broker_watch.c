@@ -1,8 +1,10 @@
 /* broker/controller/broker_watch.c: compares the registered brokers with the live ones whenever either set changes.
  *
- * WHY      A full comparison needs no history, so it also works for a new controller or after a failed change. Brokers are few.
- * FAREWELL The message names the process, so it does not affect the node's next process. Every node stores it, because the controller
- *          may be about to change, especially if it is the node that stops.
+ * WHY      A full comparison needs no history, so it also works for a new controller or after a failed change. It is cheap, because
+ *          a cluster has few brokers.
+ * FAREWELL A node sends a farewell message when it shuts down cleanly. The message identifies the process, so it does not apply to
+ *          the node after a restart. Every node stores the message, because any of them may soon be the controller. That is most
+ *          likely when the controller itself shuts down.
  * OWNER    Core 0.
  */
 #include "broker/controller/broker_watch.h"
@@ -30,7 +32,7 @@ struct broker_watch {
     struct farewell {
         int32_t node;
         struct uuid incarnation;
-    } farewells[PEER_NODE_COUNT_MAX]; /* the latest one from each node */
+    } farewells[PEER_NODE_COUNT_MAX]; /* the latest farewell message from each node */
 };
 
 static uint64_t session_us(const struct core *c)
@@ -80,14 +82,14 @@ static bool has_left(const struct broker_watch *w, const struct image_broker *b)
     return at < w->farewell_count && uuid_equal(w->farewells[at].incarnation, b->incarnation);
 }
 
-/* Must the broker be fenced or unfenced now? If that is due later, lowers *wait_us to the remaining time. */
+/* Returns true if the broker must be fenced or unfenced now. If the change is due later, lowers *wait_us to the remaining time. */
 static bool is_due(struct broker_watch *w, const struct image_broker *b, uint64_t *wait_us)
 {
     bool alive = peers_is_alive(w->core, b->id);
     uint64_t session = session_us(w->core);
 
     if (b->epoch < 0) {
-        return false; /* it has not registered */
+        return false; /* the broker has not registered */
     }
     if (has_left(w, b) || (w->is_leaving && b->id == w->core->node->broker_id)) {
         is_back(w, b->id);

@@ -117,7 +117,7 @@ static void answered(struct core *on, struct peer_call *c, enum err e, struct by
     }
 }
 
-/* Another node that is alive, starting at a random one so that retries try them all; -1: there is none. */
+/* Returns the id of another live node, or -1 if there is none. The search starts at a random node, so that retries try all nodes. */
 static int32_t pick_relay(const struct core *c)
 {
     int32_t count = image_broker_count(c->image);

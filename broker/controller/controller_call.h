@@ -18,31 +18,33 @@ enum {
     CONTROLLER_RETRY_US = 100 * 1000,
 };
 
-/* The first byte of the controller's response; the frame follows. If the request had a head, the i64 version of the
- * controller's metadata follows the frame. Older builds neither request nor send it. */
+/* The controller's reply starts with one of these values as a byte, followed by the Kafka response frame. If the request had a head
+ * (see below), the reply ends with the i64 version of the controller's metadata. Older builds neither request nor send the version. */
 enum controller_status {
     CONTROLLER_ANSWERED = 0,
     CONTROLLER_ELSEWHERE = 1, /* the node is not the controller, or is overloaded: retry */
     CONTROLLER_REFUSED = 2,   /* the request cannot be served: do not retry */
 };
 
-/* The head of a request identifies the caller. Older builds send "v" or nothing, and ignore what follows it. */
-#define CONTROLLER_NODE_HEAD   BYTES("vn") /* the sending node itself */
+/* A head is sent along with the request frame and identifies the caller. Older builds send "v" or no head, and ignore any bytes after
+ * the "v". */
+#define CONTROLLER_NODE_HEAD   BYTES("vn") /* the caller is the sending node itself */
 #define CONTROLLER_CALLER_HEAD BYTES("vc") /* followed by caller_write() */
-/* The sending node itself; the receiver should relay the request to the controller. Older builds return CONTROLLER_ELSEWHERE. */
+/* With this head, the caller is the sending node itself, and the receiver should relay the request to the controller. Older builds do
+ * not relay, and return CONTROLLER_ELSEWHERE. */
 #define CONTROLLER_RELAY_HEAD BYTES("r")
 
-/* Embed it in the object that waits for the response. */
+/* One request to the controller. Embed it in the object that waits for the response. */
 struct controller_call {
     struct bytes frame; /* the request without its size field; must stay valid until done() */
-    struct bytes head;  /* controller_head() for a client's request; null for the node's own */
+    struct bytes head;  /* from controller_head(), or null if the request is the node's own */
     /* Called once, never from inside controller_call_start(). `answer` is the response frame with its size, valid only during the
      * call. It is null if the request was refused or timed out. */
     void (*done)(struct controller_call *call, struct bytes answer);
     bool
         may_relay; /* InitProducerId only: relay through another node while the controller is unreachable */
     int64_t
-        version; /* set before done(): the metadata version that includes the change; 0: unknown */
+        version; /* the metadata version that includes the change, or 0 if unknown; set before done() */
     /* The remaining fields are private to controller_call.c. */
     struct core *core;
     struct peer_call call;
@@ -52,9 +54,10 @@ struct controller_call {
 
 /* Encodes a request frame in the newest version. Returns null if the arena is exhausted. */
 struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request);
-/* The head of a request that is forwarded for this caller. Null: the arena is exhausted. */
+/* Returns the head for a request that is forwarded on behalf of `caller`, or null if the arena is exhausted. */
 struct bytes controller_head(struct arena *arena, const struct caller *caller);
-/* Decodes the caller from a head; its strings point into the head. Returns false, with CALLER_UNKNOWN, if the head names none. */
+/* Decodes the caller from a head. The strings in *out point into the head. If the head names no caller, sets *out to CALLER_UNKNOWN
+ * and returns false. */
 bool controller_head_read(struct bytes head, struct caller *out);
 /* Decodes the response to a controller_frame() request, copying its strings. Returns false if it is missing or malformed. */
 bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer, void *response);
@@ -62,7 +65,7 @@ bool controller_answer(struct arena *arena, int16_t api_key, struct bytes answer
 /* Is this a cluster node that, according to this core's image, is not the controller? */
 bool controller_is_elsewhere(const struct core *c);
 
-/* Another node is the controller, and this core reaches it. */
+/* Returns true if another node is the controller and this core can reach that node. */
 bool controller_is_reachable(const struct core *c);
 
 void controller_call_start(struct core *c, struct controller_call *call);

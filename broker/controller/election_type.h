@@ -1,7 +1,7 @@
 /* broker/controller/election_type.h: values of election_type in ElectLeaders.
  *
- * Weir's own are types and not tagged fields, because a server that does not know them must refuse the request. It would
- * ignore a tagged field and hold a real election.
+ * Weir's extensions are additional election types instead of tagged fields, because a server that does not know them must reject the
+ * request. Such a server would ignore a tagged field and hold a real election.
  */
 #pragma once
 

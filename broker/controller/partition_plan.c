@@ -1,6 +1,7 @@
 /* broker/controller/partition_plan.c: assigns brokers to new partitions, automatically or from a manual assignment.
  *
- * MANUAL   Each partition's brokers must be registered and distinct, and one must be alive. All partitions need the same number.
+ * MANUAL   Each partition's brokers must be registered and distinct, and at least one of them must be alive. All partitions must have
+ *          the same number of replicas.
  * FENCED   A topic can be created while one of its brokers is down; that broker gets its replica when it returns. So the replication
  *          factor is checked against all registered brokers, and the first live replica becomes the leader.
  */
@@ -17,7 +18,7 @@ static bool refuse_partitions(struct topic_plan *plan, enum kafka_error error, s
     return false;
 }
 
-/* Returns the first live broker of the row, or -1. */
+/* Returns the first live broker in `row`, which lists the replicas of one partition. Returns -1 if none is alive. */
 static int32_t leader_among(const struct image *image, const struct int32_array *row)
 {
     for (int32_t i = 0; i < row->len; i++) {

@@ -1,7 +1,7 @@
 /* broker/controller/placement.c: greedy placement, one replica at a time.
  *
- * WHY      Round robin stays balanced only while nothing is deleted, added or reassigned. Choosing by current load always does. It
- *          costs O(brokers * replicas) per partition.
+ * WHY      Round robin stays balanced only while nothing is deleted, added or reassigned. This file chooses brokers by their current
+ *          load, which stays balanced in those cases too. It costs O(brokers * replicas) per partition.
  * OWNER    Core 0, inside a metadata decide() callback. Memory comes from the arena.
  */
 #include "broker/controller/placement.h"
@@ -14,7 +14,7 @@ struct candidate {
     bool live;
     bool taken; /* already has a replica of the current partition */
     int32_t here,
-        here_first; /* its replicas of this topic, and how many of them are preferred leaders */
+        here_first; /* the broker's replicas of this topic, and how many of them are preferred leaders */
     int32_t everywhere, everywhere_first;
 };
 
@@ -27,7 +27,7 @@ struct placement {
         spare; /* replicas of the current partition that may still go to brokers that are down */
 };
 
-/* Returns the index of the rack. Brokers without broker.rack all share one. */
+/* Returns the index of the rack. All brokers without broker.rack count as one rack. */
 static int32_t rack_of(struct placement *p, const struct image *image, struct bytes rack)
 {
     for (int32_t i = 0; i < p->count; i++) {

@@ -18,7 +18,8 @@ struct placement;
 /* `topic` is NULL for a new topic. Returns NULL if the arena is exhausted. Check placement_live_count() before placing. */
 struct placement *placement_new(const struct image *image, const struct image_topic *topic,
                                 struct arena *arena);
-/* Return the number of brokers that are registered and not cordoned, and how many of those are alive. */
+/* placement_count() counts the brokers that are registered and not cordoned. placement_live_count() counts the live ones among
+ * them. */
 int32_t placement_count(const struct placement *p);
 int32_t placement_live_count(const struct placement *p);
 /* Chooses `count` brokers for the next partition; the first is the preferred leader. `count` must not exceed placement_count(),

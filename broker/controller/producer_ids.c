@@ -1,5 +1,7 @@
-/* broker/controller/producer_ids.c: on the controller, allocates the id as a metadata change. Other nodes send it an InitProducerId
- * without a transactional id, even if the producer is transactional.
+/* broker/controller/producer_ids.c: allocates one producer id.
+ *
+ * The controller allocates the id as a metadata change. Any other node sends the controller an InitProducerId request. That request
+ * has no transactional id, even if the producer is transactional.
  */
 #include "broker/controller/producer_ids.h"
 

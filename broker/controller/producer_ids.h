@@ -9,11 +9,11 @@
 #include "broker/core/request.h"
 #include "broker/metadata/metadata.h"
 
-/* Allocate it in the request's arena. The request is held until done() has run. */
+/* The allocation of one producer id. Put this struct in the request's arena. The request stays alive until done() has run. */
 struct producer_id_allocation {
     struct request *rq;
     void (*done)(struct producer_id_allocation *w); /* called on the request's core */
-    int64_t id;                                     /* the result; -1: no id is available now */
+    int64_t id; /* the result, or -1 if no id is available now */
     /* Private to producer_ids.c. */
     struct metadata_change change;
     struct controller_call call;

@@ -1,7 +1,7 @@
-/* broker/controller/queue_topics.c: settings of queue topics, and the cleanup policy of internal topics.
+/* broker/controller/queue_topics.c: validates the settings of queue topics, and the cleanup policy of internal topics.
  *
- * A node below feature level 1 knows no weir.queue setting: as a leader it would not apply it, and as the controller it would refuse
- * every later change to the topic.
+ * A node below feature level 1 does not know the weir.queue settings. As a partition leader, such a node would not apply them. As the
+ * controller, it would reject every later change to the topic.
  */
 #include "broker/controller/queue_topics.h"
 

@@ -1,8 +1,9 @@
 /* broker/controller/readiness.c: derives readiness from what core 0 already knows.
  *
- * QUORUM   The image keeps naming the last controller while there is none, and a follower keeps naming a leader that has stepped
- *          down. So the voters that answer heartbeats are counted.
- * OWNER    Core 0. A probe that arrives on another core makes one round trip.
+ * QUORUM   To decide whether there is a quorum, the node counts the voters that answer its heartbeats. A known controller proves
+ *          nothing: the image names the last controller until a new one is elected, and a follower still names a leader that has
+ *          stepped down.
+ * OWNER    Core 0. A probe that arrives on another core makes one round trip to core 0.
  */
 #include "broker/controller/readiness.h"
 
@@ -51,7 +52,8 @@ static void count_partition(const struct core *zero, const struct image_topic *t
     while (own < p->replica_count && p->replicas[own] != zero->node->broker_id) {
         own++;
     }
-    /* Ignore a replica that a reassignment adds or removes. One that both joins and leaves replaces a lost disk, and is counted. */
+    /* Ignore a replica that a reassignment adds or removes. A replica that is marked as both joining and leaving is the replacement
+     * for a replica on a lost disk, and is counted. */
     if (own >= MIN(p->replica_count, PARTITION_REPLICA_COUNT_MAX) ||
         image_replica_joins(p, own) != image_replica_leaves(p, own)) {
         return;
@@ -112,7 +114,7 @@ enum readiness_state readiness_of(struct core *zero)
 
 /* ---- probes over the Kafka protocol ---- */
 
-/* Lives in the request's arena. */
+/* A readiness probe in progress. It is allocated in the request's arena. */
 struct probe {
     struct message message;
     struct request *rq;

@@ -1,9 +1,9 @@
 /* broker/controller/reassignment.c: computes which replicas join and leave, from the current and the target replicas.
  *
- * ORDER    The target replicas come first, in the requested order, followed by those that leave.
- * OVERLAP  A new target may arrive while a reassignment is in progress. Only the leader knows how far that has come, and it may be
- *          finished. So a replica that was joining and is no longer wanted must leave like any other, and one that was leaving may
- *          have to join again.
+ * ORDER    The new replica list has the target replicas first, in the requested order, followed by the replicas that leave.
+ * OVERLAP  A new target may arrive while a reassignment is in progress. Only the partition leader knows the progress of that
+ *          reassignment, which may even have finished. So a replica that was joining and is no longer wanted must leave like any
+ *          other replica. A replica that was leaving and is wanted again may have to rejoin.
  * IDS      A new replica gets a random replica id, because its node may have had another replica before (broker/replica/replica_id.h).
  */
 #include "broker/controller/reassignment.h"

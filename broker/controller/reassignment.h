@@ -20,7 +20,7 @@ struct reassignment {
 enum kafka_error reassignment_put(struct metadata *m, const struct reassignment *r,
                                   struct arena *arena, struct bytes *message);
 
-/* Is the replica being added, or removed, by a reassignment? A replica that replaces a lost disk is neither. */
+/* These return true if a reassignment is adding, or removing, replica `at`. Both are false for a replica that replaces a lost disk. */
 static inline bool reassignment_adds(const struct image_partition *p, int32_t at)
 {
     return image_replica_joins(p, at) && !image_replica_leaves(p, at);

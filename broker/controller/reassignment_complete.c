@@ -1,7 +1,7 @@
 /* broker/controller/reassignment_complete.c: writes finished membership changes to the metadata log.
  *
- * EPOCH    The leader epoch is incremented, as in Kafka. From then on, a replica that has no log knows that it is not one of the
- *          partition's initial replicas (broker/partition/partition.c).
+ * EPOCH    The controller increments the leader epoch, as Kafka does. A replica that starts without a log can tell from the higher
+ *          epoch that it is not one of the partition's initial replicas (broker/partition/partition.c).
  */
 #include "broker/controller/reassignment_complete.h"
 

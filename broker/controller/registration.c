@@ -1,10 +1,12 @@
 /* broker/controller/registration.c: sends this node's registration, and processes registrations on the controller.
  *
  * WHEN     The image shows whether this process is registered. So each new image is checked, and no periodic renewal is needed.
- * LEVEL    A node of feature level 0 drops the feature level from the registrations that it records or puts into a snapshot. So while
- *          the cluster is below this node's level, the registration is repeated to each new controller.
- * LOST     A replica on a lost disk may have voted and acknowledged entries. An empty replica with the same id could contradict that,
- *          so it gets a new id and joins as a new member. A partition's only replica has no such conflict: it keeps its id, empty.
+ * LEVEL    A registration includes the node's feature level. A node of feature level 0 drops that field when it records a
+ *          registration or writes a snapshot. So while the cluster's level is below this node's, this node registers again with
+ *          each new controller.
+ * LOST     A replica on a lost disk may have voted and acknowledged entries. An empty replica with the same id could contradict those
+ *          votes and acknowledgements, so it gets a new id and joins as a new member. If the lost replica was the partition's only
+ *          one, no such conflict is possible. That replica keeps its id and starts empty.
  * FAILURE  A rejected registration is retried, quickly at first and then every RETRY_US. The reason is logged.
  * OWNER    Core 0.
  */
@@ -129,7 +131,8 @@ struct registering {
     struct timer retry;
     bool under_way;
     int failures; /* since the last successful registration */
-    /* The current request's controller, and the last one that accepted a registration, each identified by its broker epoch. */
+    /* The controller that received the current request, and the last controller that accepted a registration. Each is identified by
+     * its broker epoch. */
     int64_t pending_controller, accepted_controller;
     struct image_endpoint endpoints[OWN_ENDPOINTS_MAX];
 };
@@ -200,7 +203,8 @@ static void retry_fired(struct timer *t)
     look(CONTAINER_OF(t, struct registering, retry));
 }
 
-/* Handles the result; `why` is NULL on success. The timer also runs after a success, in case the image does not show it yet. */
+/* Handles the result of a registration. `why` is the error, or NULL on success. The retry timer starts even after a success, in case
+ * the image does not show the registration yet. */
 static void ended(struct registering *r, const char *why)
 {
     r->under_way = false;
@@ -282,7 +286,7 @@ static bool is_level_registered(const struct registering *r, const struct peer_c
            r->accepted_controller == controller_epoch(image);
 }
 
-/* Registers this process unless that is done or under way. */
+/* Registers this process, unless it is already registered or a registration is in progress. */
 static void look(struct registering *r)
 {
     struct core *c = r->core;

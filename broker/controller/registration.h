@@ -18,7 +18,7 @@ struct registration {
     struct image_broker broker; /* the controller sets broker.epoch as the result */
     enum kafka_error error;
 };
-/* Call it on any core of the controller node. */
+/* Submits the registration as a metadata change. Call it on any core of the controller node. */
 void registration_submit(struct core *from, struct registration *r);
 /* Replaces the broker's lost replica of this partition with one that has a new replica id. Call it inside decide(). */
 void registration_renew_replica(struct metadata *m, const struct image_topic *topic,
@@ -30,8 +30,8 @@ void registration_renew_replica(struct metadata *m, const struct image_topic *to
 bool registration_is_known(const struct core *c);
 /* Is this process registered and not fenced? Any core. */
 bool registration_is_active(const struct core *c);
-/* Any core: true until a node of a cluster has the metadata up to its own registration. It may lack what was changed while it was
- * down. False on a single node. */
+/* Returns true while a cluster node has not yet applied the metadata up to its own registration. Until then, the image may lack
+ * changes that were made while the node was down. Always false on a single node. May be called on any core. */
 bool registration_is_awaited(const struct core *c);
 void registration_image_changed(struct core *c, const struct image *old);
 void registration_free(struct core *c);

@@ -17,13 +17,13 @@ static bool is_more_complete(const struct replica_state *a, const struct replica
                                         : a->last.index > b->last.index;
 }
 
-/* Completeness comes first: a shorter log loses acknowledged records for certain. */
+/* Compares the completeness of the logs first, because choosing a shorter log is certain to lose acknowledged records. */
 static bool is_better_survivor(const struct replica_state *a, const struct replica_state *b)
 {
     return is_more_complete(a, b) || (!is_more_complete(b, a) && b->is_corrupt && !a->is_corrupt);
 }
 
-/* Would a majority of one of the candidate's voter sets vote for it? */
+/* Returns true if a majority of the candidate's voter set number `set` would vote for the candidate. */
 static bool has_majority(const struct replica_state *candidate, size_t set,
                          const struct replica_state *const states[], int32_t count)
 {

@@ -1,7 +1,7 @@
-/* broker/controller/survey.h: asks the replicas of partitions for their state, and finds out which partitions need a forced
- * recovery (takeover.h) and from which replica. A survey changes nothing.
+/* broker/controller/survey.h: a survey queries the state of each replica of some partitions. The result says which partitions need a
+ * forced recovery (takeover.h), and which replica to recover from. A survey changes nothing.
  *
- * OWNER  The core that starts it. It must have peers.
+ * OWNER  The core that starts the survey. The node must be part of a cluster, so that the core has peers.
  */
 #pragma once
 
@@ -14,7 +14,7 @@ enum { SURVEY_WINDOW = 8 }; /* partitions that are queried at the same time */
 enum survey_outcome {
     SURVEY_HAS_LEADER,
     SURVEY_ELECTS,      /* the replicas that responded can elect a leader without data loss */
-    SURVEY_NEEDS_FORCE, /* only a forced recovery from `survivor` helps */
+    SURVEY_NEEDS_FORCE, /* the partition can get a leader only by a forced recovery from `survivor` */
     SURVEY_NO_SURVIVOR, /* no usable replica answered */
 };
 
@@ -25,18 +25,19 @@ struct survey_replica {
 };
 
 struct survey_row {
-    const struct image_topic *topic; /* its image must outlive the survey */
+    const struct image_topic *topic; /* the image that holds the topic must outlive the survey */
     int32_t partition;
     struct survey_replica *replicas; /* room for each replica, in the image's order */
     /* The result. */
     enum survey_outcome outcome;
-    int32_t survivor; /* position among the replicas; -1: none */
+    int32_t survivor; /* index of the replica to recover from, or -1 */
     uint32_t term_seen;
 };
 
-/* Embed it in the object that waits for the result. About 50 KiB. */
+/* One survey, about 50 KiB in size. Embed it in the object that waits for the result. */
 struct survey {
-    struct survey_row *rows; /* partitions with at most PARTITION_REPLICA_COUNT_MAX replicas */
+    struct survey_row
+        *rows; /* each partition may have at most PARTITION_REPLICA_COUNT_MAX replicas */
     int32_t row_count;
     void (*done)(struct survey *s); /* called once, never from inside survey_start() */
     /* Private. */

@@ -1,8 +1,8 @@
 /* broker/controller/takeover.c: decides takeovers and writes them to the metadata log.
  *
- * EPOCHS   Replicas that cannot be reached may have held elections of which the survivor knows nothing, and clients ignore a
- *          leader whose epoch is lower than one they have seen. A forced recovery therefore skips FORCED_TERM_GAP terms. The
- *          safety of the log does not depend on the gap.
+ * EPOCHS   Unreachable replicas may have held elections that the surviving replica never saw. Clients ignore a leader whose epoch is
+ *          lower than an epoch that they have already seen. A forced recovery therefore skips FORCED_TERM_GAP terms. The safety of
+ *          the log does not depend on the gap.
  */
 #include "broker/controller/takeover.h"
 

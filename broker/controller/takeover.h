@@ -1,29 +1,32 @@
-/* broker/controller/takeover.h: the controller lets one replica of a partition lead without a majority.
+/* broker/controller/takeover.h: in a takeover, the controller lets one replica of a partition lead without a majority.
  *
- * The metadata of a partition name at most one replica and a term (struct image_takeover). That replica becomes leader in that
- * term as the only voter (raft/takeover.c), and the others become voters again by an ordinary membership change
- * (broker/partition/reassignment_apply.h). The mechanism has two uses.
+ * The controller grants a takeover by writing a replica and a term into the partition's metadata (struct image_takeover). A partition
+ * has at most one such grant. The replica becomes leader in that term as the only voter (raft/takeover.c). The other replicas become
+ * voters again by an ordinary membership change (broker/partition/reassignment_apply.h). The mechanism has two uses.
  *
- * TWO REPLICAS   When one of two voters is away, the other asks for a takeover. Nothing that was committed is lost:
- *   1. The replica takes over only while it is essential: by the newest configuration in its log it belongs to every majority.
- *      No entry is committed, no leader elected and no configuration left behind without it, so its log has every committed
- *      entry. The old majorities and the new one, the replica alone, all contain it, so they intersect as Raft requires. A
- *      leader that was left out commits nothing and passes no read barrier.
- *   2. That reasoning fails only for a replica that has missed another replica's takeover. The controller therefore grants a
- *      takeover only to the holder of the last grant, or to a replica whose durable log has an entry of that grant's term or
- *      a later one. The term of each grant is higher than that of the one before.
- *   3. If the last grant was used, such a log contains the takeover's configuration, because that is the first entry of the
- *      term. The replica then knows that it was left out, and is not essential before it has caught up and is a voter again.
- *   4. If the last grant was not used, such an entry comes from an elected leader. The holder of the grant was either needed
- *      for that election, so its term has reached the grant's, or it is not essential. It uses a grant in neither case.
- *   So a grant expires by itself. Nothing has to be revoked, and late requests, old images, restarts and controller failovers
- *   cannot produce two holders. No step depends on a clock. A replica that has lost part of its log is fenced and not essential;
- *   one that has lost its disk has another replica id.
+ * TWO REPLICAS   When one of two voters is unreachable, the other requests a takeover. No committed entry is lost, for these reasons:
+ *   1. The replica takes over only while it is essential. Essential means that it belongs to every majority of the newest
+ *      configuration in its log. Without this replica, no entry can be committed, no leader can be elected and the configuration
+ *      cannot be replaced. So its log has every committed entry. The old majorities and the new majority (the replica alone) all
+ *      contain the replica, so they intersect as Raft requires. A leader that the takeover excluded can neither commit an entry nor
+ *      pass a read barrier.
+ *   2. Step 1 fails only for a replica that has missed another replica's takeover. The controller therefore grants a takeover
+ *      only to the holder of the last grant, or to a replica whose durable log has an entry of that grant's term or a later
+ *      term. Each grant has a higher term than the previous grant.
+ *   3. If the last grant was used, a log with such an entry contains the takeover's configuration, which is the first entry of the
+ *      term. The replica then knows that it was excluded. It is not essential until it has caught up and is a voter again.
+ *   4. If the last grant was not used, such an entry comes from an elected leader. Either that election needed the vote of the
+ *      grant's holder, whose term has then reached the grant's term, or the holder is not essential. In both cases the holder does
+ *      not use the grant.
+ *   So a grant expires by itself and never has to be revoked. Late requests, old images, restarts and controller failovers
+ *   cannot produce two holders. No step depends on a clock. A replica that has lost part of its log is fenced and not essential.
+ *   A replica that has lost its disk has another replica id.
  *
- * FORCED RECOVERY   When a majority is lost, the controller picks the most complete replica that answers (survey.h), on an
- *   operator's request or because unclean.leader.election.enable is set. Entries that only the others had are lost. The same
- *   metadata record gives every other replica a new id: a node that comes back deletes its old log and copies the survivor's,
- *   and until then its messages are dropped. The term jumps ahead, so clients see a higher leader epoch and truncate.
+ * FORCED RECOVERY   When a majority is lost, the controller picks the most complete replica that responds (survey.h), called the
+ *   survivor. It does so on an operator's request, or because unclean.leader.election.enable is set. Entries that only the other
+ *   replicas had are lost. The same metadata record gives every other replica a new id. A node that comes back therefore deletes
+ *   its old log and copies the survivor's, and until then its messages are dropped. The term jumps ahead, so clients see a higher
+ *   leader epoch and truncate.
  *
  * OWNER  Core 0, inside decide(), except where stated. Callers check the feature level.
  */
@@ -35,24 +38,25 @@
 struct takeover_request {
     uint64_t replica_id;
     int32_t term;
-    int32_t log_term; /* term of its last durable entry */
+    int32_t log_term; /* term of the replica's last durable entry */
 };
 
-/* Any core. Is this the id of one of the partition's replicas? */
+/* Returns true if one of the partition's replicas has this id. May be called on any core. */
 bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id);
 
-/* Any core. May this replica get a takeover without loss, provided that it is essential? */
+/* Returns true if the requesting replica can take over without data loss, provided that it is essential. May be called on any core. */
 bool takeover_is_allowed(const struct image_partition *p, const struct takeover_request *r);
 
-/* Any core. Has the node of one of the replicas been away since the metadata quorum was rebuilt? Its replica may hold a grant that
- * the recovered metadata lacks, so no takeover is safe. A forced recovery is still possible. */
+/* Returns true if a node with a replica of the partition has not returned since the metadata quorum was rebuilt. That replica may hold
+ * a grant that the recovered metadata lacks, so no takeover is safe. A forced recovery is still possible. May be called on any
+ * core. */
 bool takeover_awaits_node(const struct image *image, const struct image_partition *p);
 
-/* Records the grant if it is allowed and the replica has no usable grant yet. The replica learns of it from the image. */
+/* Records a grant if the takeover is allowed and the replica has no usable grant yet. The replica finds the grant in the image. */
 void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
                     const struct takeover_request *r);
 
 /* Records a forced recovery from the replica at position `survivor`. `term_seen` is the highest term that any replica has
- * reported. False: the terms are used up, and nothing was recorded. */
+ * reported. Returns false, and records nothing, if the new term would be too large. */
 bool takeover_force(struct metadata *m, const struct image_topic *topic, int32_t partition,
                     int32_t survivor, uint32_t term_seen);

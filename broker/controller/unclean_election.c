@@ -1,7 +1,8 @@
 /* broker/controller/unclean_election.c: surveys the replicas, records the forced recovery, and waits for the new leaders.
  *
- * STALE    A survey describes the replicas of the request's image. The recovery is recorded only if the partition has not changed
- *          since, and only from the survivor that the operator has confirmed, if the request names one.
+ * STALE    The survey uses the request's metadata image, which may be outdated when the survey ends. So the recovery is recorded only
+ *          if the partition has not changed since that image. If the request names the survivor that the operator has confirmed,
+ *          the recovery is recorded only if the survey chose the same replica.
  */
 #include "broker/controller/unclean_election.h"
 
@@ -12,7 +13,7 @@
 
 enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
 
-/* One per partition, at the same index as its row in the survey. */
+/* The state of one partition in the election. It has the same index as the partition's row in the survey. */
 struct unclean_row {
     struct elect_leaders_response_partition *out;
     int32_t confirmed; /* node that must be the survivor; -1: any */

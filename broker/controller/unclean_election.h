@@ -10,8 +10,9 @@
 #include "broker/core/request.h"
 #include "schema/elect_leaders.h"
 
-/* `out` lists the partitions and receives their results. done() is called once, possibly from inside this call, but not if the arena
- * is exhausted or the node is torn down. Holds the request meanwhile, and uses its `sent` and `handler_state`. */
+/* Runs the election. `out` lists the partitions and receives their results. done() is called once, possibly before this function
+ * returns. It is not called if the arena is exhausted or the node is torn down. The election keeps the request alive until it ends,
+ * and uses rq->sent and rq->handler_state. */
 void unclean_election(struct request *rq, const struct elect_leaders_request *in,
                       struct elect_leaders_response *out,
                       void (*done)(const struct elect_leaders_request *in,

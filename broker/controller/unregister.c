@@ -28,7 +28,7 @@ static void decide(struct metadata *m, struct metadata_change *change)
             u, KAFKA_INVALID_REQUEST,
             arena_format(arena, "Node %d is also a broker: unregister it as a broker.", u->node));
     } else {
-        /* A later node with this id starts without the cordon. */
+        /* Remove the cordon setting, so that a later node with the same id does not start out cordoned. */
         metadata_put_config(m, RESOURCE_BROKER, arena_format(arena, "%d", u->node),
                             &(struct image_config){CORDON_SETTING, BYTES_NULL});
         metadata_remove_broker(m, b);

@@ -6,15 +6,15 @@
 #include "broker/core/request.h"
 #include "broker/metadata/metadata.h"
 
-/* Embedded in the request's arena. */
+/* A request to unregister a node. Allocate it in the request's arena. */
 struct unregistration {
     struct metadata_change change;
     struct request *rq;
     int32_t node;
-    bool controller;         /* true: the node must be a dedicated controller; false: any node */
-    enum kafka_error *error; /* point to the fields of the response */
+    bool controller;         /* if set, the node must be a dedicated controller */
+    enum kafka_error *error; /* `error` and `message` point to fields of the response */
     struct bytes *message;
 };
 
-/* Call it on any core of the controller node. Holds the request until the change is committed or has failed. */
+/* Unregisters the node. Call it on any core of the controller node. The request stays alive until the change commits or fails. */
 void unregister(struct unregistration *u);

@@ -8,16 +8,16 @@
 #include "broker/core/request.h"
 #include "broker/metadata/quorum.h"
 
-/* Embedded in the request's arena. */
+/* An AddRaftVoter or RemoveRaftVoter request in progress. Allocate it in the request's arena. */
 struct voter_change {
     struct request *rq;      /* held until the response is filled in */
     struct bytes cluster_id; /* null: the cluster id is not checked */
     int32_t node;
     bool joins;              /* true: add the voter; false: remove it */
-    enum kafka_error *error; /* point to the fields of the response */
+    enum kafka_error *error; /* `error` and `message` point to fields of the response */
     struct bytes *message;
     struct quorum_query query;
 };
 
-/* Call it on the controller. Always sets an error other than KAFKA_NONE. */
+/* Fills in the response, always with an error other than KAFKA_NONE. Call it on the controller. */
 void voter_change_answer(struct voter_change *v);

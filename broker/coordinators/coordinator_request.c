@@ -2,12 +2,13 @@
  *
  * WHY      A key hashes to a partition of the internal topic, and that partition belongs to a core. Only one core at a time may
  *          use the request's arena, so several keys are served sequentially.
- * TRIPS    Keys are sorted by partition; equal keys keep their order. One round trip to a partition's core serves its keys until
- *          one has to wait, and confirms leadership once for all of them.
+ * TRIPS    Keys are sorted by partition, and equal keys keep their order. One round trip to a partition's core serves that
+ *          partition's keys until a key has to wait. Leadership is confirmed once for all keys of the trip.
  * DEPTH    A coordinator may respond synchronously. To avoid recursion, loops advance to the next key (`running`) and to the
  *          next trip (`submitting`, `returned`).
- * DEPOSED  A response that waits for its records is safe, because a deposed leader cannot commit them. For a response without
- *          records, a quorum confirms the leadership first (`confirms`).
+ * DEPOSED  A coordinator that has lost leadership must not respond with stale state. A response that waits for its records to commit
+ *          is safe, because a deposed leader cannot commit them. For a response without records, a quorum confirms the leadership
+ *          first (`confirms`).
  * IN SYNC  An operation cannot be undone, so min.insync.replicas is checked before operations that write. Records that a
  *          coordinator writes on its own (for expired members, for example) skip the check, but still need a majority.
  * FAILURE  If the topic does not exist, or the partition is not on this node, the error is NOT_COORDINATOR. The client then sends
@@ -213,7 +214,8 @@ void coordinator_request_check_topic(struct coordinator_request *r, enum acl_ope
                                  ? access_topic_id(r->rq, topic.id, operation, &found)
                                  : access_topic(r->rq, topic.name, operation, &found);
 
-    /* An unknown topic id stays an error: the coordinator's image may already have that topic, which would bypass authorization. */
+    /* An unknown topic id is kept as an error. The coordinator's image may be newer and know the topic, and the coordinator would then
+     * use the topic without authorization. */
     if (error == KAFKA_NONE || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         return;
     }

@@ -4,9 +4,9 @@
  *     r->key_of = key_of;  r->refuse = refuse;
  *     coordinator_request_start(r);                             the response is sent when all keys are served
  *
- * A key is a group id or a transactional id. A request with several keys (r->count; call.at is the current one) goes to one
- * coordinator at a time, because they all use the request's arena. Only equal keys are served in request order.
- * Call these functions on the request's core.
+ * A key is a group id or a transactional id. A request has r->count keys, and call.at is the index of the current key. The request
+ * visits one coordinator at a time, because all coordinators use the request's arena. Equal keys are served in the order of the
+ * request, but different keys may be reordered. Call these functions on the request's core.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ struct coordinator_key {
     bool needs_confirmation;
 };
 
-/* Allocated in the request's arena. */
+/* A request on its way to one or more coordinators. It is allocated in the request's arena. */
 struct coordinator_request {
     /* Set by the coordinator type: its internal topic, and the function that serves r->call on the partition's core. */
     struct bytes topic;
@@ -33,8 +33,8 @@ struct coordinator_request {
     struct bytes (*key_of)(const struct coordinator_request *r); /* the key at call.at */
     /* Sets the response for the key at c->at to just this error. May be called on any core. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
-    /* Authorizes the key at call.at, on the request's core; an error rejects the key. Called only for callers that ACLs apply to.
-     * NULL if the request was authorized before it reached the handler. */
+    /* Authorizes the key at call.at, on the request's core. If it returns an error, the key is rejected. It is called only if ACLs
+     * apply to the caller. Leave it NULL if the request was authorized before it reached the handler. */
     enum kafka_error (*authorize)(struct coordinator_request *r);
     void (*done)(struct coordinator_request *r); /* called when all keys are served; may be NULL */
     void *context;
@@ -42,7 +42,7 @@ struct coordinator_request {
     enum kafka_error refusal; /* if set, every key fails with this error */
     /* If set, a response that wrote no records is sent only after a quorum confirms that this coordinator is still the leader. */
     bool confirms;
-    /* If set, fails with COORDINATOR_NOT_AVAILABLE while fewer than min.insync.replicas replicas are in sync. */
+    /* If set, the request fails with COORDINATOR_NOT_AVAILABLE while fewer than min.insync.replicas replicas are in sync. */
     bool writes;
 
     /* Read-only for handlers. */
@@ -54,10 +54,10 @@ struct coordinator_request {
     struct partition_op op;
     struct replica_confirmation confirmation;
     struct coordinator_key *keys,
-        only_key; /* the keys not rejected up front, sorted by partition */
+        only_key; /* the keys to serve, sorted by partition; excludes keys rejected at the start */
     int32_t key_count;
     int32_t next,
-        trip_first; /* indexes into `keys`: the first unserved key; the first key of this trip */
+        trip_first; /* indexes in `keys` of the first unserved key and of this round trip's first key */
     bool submitting, returned, running;
 };
 

@@ -12,7 +12,8 @@ extern const struct machine_kind group_machine;
 /* Creates a request for a group's coordinator. Returns NULL if the request's arena is exhausted. */
 struct coordinator_request *group_request_new(struct request *rq, const void *in, void *out,
                                               group_operation *operation);
-/* For coordinator_request.refusal: UNSUPPORTED_VERSION if group.coordinator.rebalance.protocols lacks "consumer". */
+/* Returns the value for coordinator_request.refusal. It is UNSUPPORTED_VERSION if group.coordinator.rebalance.protocols does not list
+ * "consumer". */
 enum kafka_error group_consumer_protocol_refusal(const struct request *rq);
 
 /* Serves a call, now or later. Rejects it while the coordinator is loading. */

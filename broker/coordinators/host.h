@@ -6,5 +6,6 @@
 
 /* Returns the host for a machine's coordinator. It is valid as long as the machine. */
 struct coordinator_host coordinator_host_of(struct machine *m);
-/* Returns the state that serves the call. If the machine is not active, refuses and answers the call, and returns NULL. */
+/* Returns the coordinator's state, with which to serve the call. If the state machine is not active, responds to the call with an
+ * error and returns NULL. */
 void *coordinator_state_for(const struct machine *m, struct coordinator_call *call);

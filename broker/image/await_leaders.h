@@ -27,7 +27,8 @@ struct leaders_wanted {
     void *context;
 };
 
-/* Takes over one hold on the request and releases it when the wait ends. Uses rq->handler_state until `then` is called. */
+/* Waits for the leaders. The caller passes in one of its references (holds) to the request, which is released when the wait ends.
+ * Uses rq->handler_state until `then` is called. */
 void await_leaders(struct request *rq, const struct leaders_wanted *wanted);
 /* Returns how much longer a response may wait for partitions created by the core's newest image, or 0. */
 int32_t await_leaders_ms_left(const struct core *c);

@@ -12,7 +12,7 @@ struct broker_load {
     int32_t first; /* partitions for which it is the preferred leader */
 };
 
-/* Sorted by broker id. A broker without replicas may be absent. A NULL pointer is the empty table. */
+/* The table of counts, sorted by broker id. A broker without replicas may be absent. A NULL pointer is the empty table. */
 struct broker_loads {
     int32_t count, room;
     struct broker_load at[];
@@ -23,7 +23,7 @@ struct broker_load broker_load_of(const struct broker_loads *l, int32_t broker);
 
 /* ---- for broker/image/image.c ---- */
 
-/* These two return false if out of memory, and leave the counts in *l unchanged. */
+/* If out of memory, broker_loads_copy() and broker_loads_add() return false and leave the counts in *l unchanged. */
 bool broker_loads_copy(const struct broker_loads *from, struct broker_loads **l);
 bool broker_loads_add(struct broker_loads **l, const struct image_topic *topic);
 void broker_loads_subtract(struct broker_loads *l, const struct image_topic *topic);

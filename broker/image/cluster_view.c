@@ -38,7 +38,8 @@ static bool is_silent(const struct core *c, int32_t broker)
     return c->peers != NULL && !peers_is_alive(c, broker) && peers_knows(c, broker);
 }
 
-/* One unreachable node may be just a broken link; if it is down, the controller fences it. With more, there may be no controller. */
+/* Returns true if more than one node is unreachable, so that there may be no controller. A single unreachable node may be just a
+ * broken link, and if the node is really down, the controller fences it. */
 static bool sees_outage(const struct core *c, const struct image *image)
 {
     int32_t count = image_broker_count(image), silent = 0;
@@ -145,7 +146,7 @@ struct replicas_view replicas_view(const struct broker_states *states, struct ar
     out.in_sync.len = out.offline.len = 0;
     int32_t leader = leader_of(topic, partition).broker;
     bool is_led =
-        leader >= 0 && !state_of(states, leader).lost; /* if so, trust the leader's report */
+        leader >= 0 && !state_of(states, leader).lost; /* if the leader is up, trust its report */
 
     for (int32_t i = 0; i < all.len; i++) {
         struct broker_state s = state_of(states, all.at[i]);

@@ -30,12 +30,14 @@ struct replicas_view {
     struct int32_array in_sync; /* members on live brokers that do not lag behind the leader */
     struct int32_array offline; /* on brokers that are down or lack the client's listener */
 };
-/* The arrays are read-only, as they may point into the image. With `states` NULL, all brokers are assumed healthy. */
+/* Returns the partition's replica lists. The arrays are read-only, because they may point into the image. If `states` is NULL, all
+ * brokers are assumed to be healthy. */
 struct replicas_view replicas_view(const struct broker_states *states, struct arena *arena,
                                    const struct image_topic *topic, int32_t partition);
 
-/* Like leader_of(), but reports broker -1 if this core reaches neither the leader nor a majority of the replicas, and more than one
- * node is unreachable. In such an outage there may be no controller to fence the dead leader. */
+/* Like leader_of(), but reports no leader (broker -1) during an outage. An outage means that more than one node is unreachable, and
+ * that this core reaches neither the leader nor a majority of the replicas. There may then be no controller to fence the dead
+ * leader. */
 struct leader leader_view(const struct core *c, const struct image *image,
                           const struct image_topic *topic, int32_t partition);
 

@@ -1,7 +1,7 @@
-/* broker/image/cordon.h: brokers that get no new replicas (KIP-1066).
+/* broker/image/cordon.h: a cordoned broker gets no new replicas (KIP-1066).
  *
- * A broker is cordoned while its setting cordoned.log.dirs is not empty; it has only one directory. `weir cluster drain` sets it.
- * Assignments that name the broker explicitly are still accepted. Any core.
+ * A Weir broker has only one log directory, so any non-empty value of cordoned.log.dirs cordons the whole broker. `weir cluster drain`
+ * sets that value. Assignments that name the broker explicitly are still accepted. These functions may be called on any core.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 #define CORDON_SETTING BYTES("cordoned.log.dirs")
 
-/* Uses the dynamic setting if there is one, otherwise the broker's static setting. False for an unknown broker. */
+/* Returns true if the broker is cordoned, and false if it is not or is unknown. A dynamic setting overrides the static setting. */
 bool cordon_is_set(const struct image *image, int32_t broker);
 /* Counts the brokers that may get new replicas, alive or not. */
 int32_t cordon_open_count(const struct image *image);

@@ -1,8 +1,8 @@
 /* broker/image/features.h: the cluster's versioned features (KIP-584).
  *
- * A feature is advertised only if its API is served; features irrelevant to clients are omitted. Each is at its highest level
- * unless an operator lowers it, and some support only that level. metadata.version is the Kafka release that the cluster
- * emulates; admin tools read the cluster's version from it.
+ * A feature is advertised only if Weir serves its API. Features that do not matter to clients are omitted. Each feature is at its
+ * highest level unless an operator lowers it, and some features support only that level. metadata.version is the Kafka release that
+ * the cluster emulates. Admin tools read the cluster's version from it.
  */
 #pragma once
 
@@ -12,7 +12,8 @@
  * (KIP-890). */
 #define TRANSACTION_VERSION BYTES("transaction.version")
 
-/* The name of enum feature_level in records, registrations and ApiVersions. The controller raises it automatically. */
+/* The name under which Weir's own feature level (enum feature_level) appears in records, registrations and ApiVersions. The controller
+ * raises the level automatically. */
 #define WEIR_FEATURE_LEVEL BYTES("weir.feature.level")
 
 struct config;
@@ -28,7 +29,7 @@ struct feature {
 const struct feature *feature_next(int *at);
 /* Returns NULL for an unknown feature. */
 const struct feature *feature_find(struct bytes name);
-/* The highest enum feature_level that this node accepts: that of its build, unless weir.feature.level.max is lower. */
+/* Returns the highest enum feature_level that this node accepts. This is the level of its build, capped by weir.feature.level.max. */
 int16_t feature_level_supported(const struct config *config);
 /* Returns the feature's current level, or its initial level if `image` is NULL. */
 int16_t feature_level(const struct feature *f, const struct image *image);

@@ -1,7 +1,7 @@
 /* broker/image/image_records.c: sets of decoded metadata records that images share.
  *
- * FORMAT   A record is one block: its struct, followed by the arrays and strings that it points to. The schema's tables drive
- *          the copy, so a new set needs only a row in `sets`.
+ * FORMAT   A record is one allocation: its struct, followed by the arrays and strings that it points to. The record is copied by
+ *          generic code that reads the schema's tables, so a new set needs only a row in `sets`.
  * INDEX    Two cores may build the index of a set at the same time. The first to finish publishes it, and the other frees its own.
  */
 #include "broker/image/image_records.h"
@@ -260,7 +260,7 @@ static void records_end(struct image_block *b)
     mem_free(atomic_load(&r->index));
 }
 
-/* Replaces *r by a version with the same records that has no index and no other holder. */
+/* Replaces *r with a new version that has the same records, but has no index and is not shared. */
 static bool next_version(struct image_records **r)
 {
     struct image_records *next = mem_alloc(sizeof(*next));

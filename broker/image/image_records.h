@@ -1,5 +1,5 @@
-/* broker/image/image_records.h: metadata that the image keeps as the records that were written: ACLs, SCRAM credentials,
- * delegation tokens, client quotas, and audit records that wait for their topic.
+/* broker/image/image_records.h: metadata that the image stores in the form of its original metadata records. These are ACLs, SCRAM
+ * credentials, delegation tokens, client quotas, and audit records that are not in the audit topic yet.
  *
  * Each set holds one type of record, ordered by its key fields. A record replaces the one with the same key. Records are
  * written with metadata_put_record() (broker/metadata/metadata.h).
@@ -24,19 +24,20 @@ enum image_record_set {
 const struct message_info *image_record_type(enum image_record_set set);
 int32_t image_record_count(const struct image *i, enum image_record_set set);
 const void *image_record_at(const struct image *i, enum image_record_set set, int32_t at);
-/* `probe` is a record of the set's type; only its key fields are read. NULL: there is no such record. */
+/* Returns the record with the same key as `probe`, or NULL. `probe` is a record of the set's type, and only its key fields are
+ * read. */
 const void *image_record_find(const struct image *i, enum image_record_set set, const void *probe);
 /* Position of the first record that is not less than `probe`. To iterate over a prefix, such as all credentials of one
  * user, leave the later key fields zero and call image_record_at() from here on. */
 int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
                                  const void *probe);
 
-/* Builds an index of a set, as one block from base/mem.h that may point into the records. It must depend on nothing but that
- * set. NULL: out of memory. */
+/* Builds an index of a record set. The index is one allocation from base/mem.h, and may point into the records. It must depend on
+ * nothing but that set. Returns NULL if out of memory. */
 typedef void *image_index_builder(const struct image *i);
-/* The index that `build` made of this set; a set must always be used with the same builder. The first caller builds it. All
- * cores and all later images share it until the set changes, and a call then costs one atomic load. NULL: the set is empty,
- * or there is no memory (a later call tries again). */
+/* Returns the index of this set, which the first caller creates with `build`. A set must always be used with the same builder. All
+ * cores and all later images share the index until the set changes, so a later call costs one atomic load. Returns NULL if the set
+ * is empty or if out of memory. After a failure, the next call tries again. */
 const void *image_record_index(const struct image *i, enum image_record_set set,
                                image_index_builder *build);
 
@@ -48,6 +49,6 @@ struct image_records;
 struct image_records *image_records_of(const struct image *i, enum image_record_set set);
 struct image_records *image_records_ref(struct image_records *r);
 void image_records_unref(struct image_records *r);
-/* Both leave other holders of *r unchanged. The record is copied. False: out of memory. */
+/* These add or remove a record without affecting others that share *r. The record is copied. They return false if out of memory. */
 bool image_records_put(struct image_records **r, enum image_record_set set, const void *record);
 bool image_records_remove(struct image_records **r, enum image_record_set set, const void *probe);

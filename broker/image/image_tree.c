@@ -385,7 +385,7 @@ static const void *entry(const struct cursor *c)
     return c->depth == 0 ? NULL : c->node[c->depth - 1]->at[c->at[c->depth - 1]];
 }
 
-/* The height of the current entry: 0 for a block, and at the end. */
+/* Returns the height of the cursor's current entry. Returns 0 if the entry is a block, or if the cursor is at the end. */
 static int height(const struct cursor *c)
 {
     return c->depth == 0 ? 0 : c->node[c->depth - 1]->height;

@@ -44,9 +44,10 @@ int32_t image_tree_lower_bound(const struct image_tree *t, const struct image_or
 struct image_block *image_tree_find(const struct image_tree *t, const struct image_order *order,
                                     const void *key);
 
-/* Inserts `b`, or replaces the block with its key, and takes a reference. False if out of memory; the contents are then unchanged. */
+/* Inserts `b`, or replaces the block that has the same key. The tree takes a reference to `b`. If out of memory, returns false and
+ * leaves the contents unchanged. */
 bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b);
-/* Does nothing if the key is absent. False if out of memory; the contents are then unchanged. */
+/* Removes the block with this key, if there is one. If out of memory, returns false and leaves the contents unchanged. */
 bool image_tree_remove(struct image_tree **t, const struct image_order *order, const void *key);
 
 /* Calls fn, in key order, for each key whose block differs between the trees. The block is NULL for a tree that lacks the key. */

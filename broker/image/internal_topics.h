@@ -22,13 +22,15 @@ enum internal_writers {
 
 struct internal_topic {
     struct bytes name;
-    /* The broker settings that it is created with. It gets more replicas as brokers join: broker/controller/internal_growth.h.
-     * CONFIG_KEY_COUNT as `partitions`: its writer creates it. As `min_isr`: it has the same default as other topics. */
+    /* The broker settings from which the topic is created. The topic gets more replicas as brokers join
+     * (broker/controller/internal_growth.h). CONFIG_KEY_COUNT means that there is no such setting. If `partitions` has that value, the
+     * module that writes the topic also creates it. If `min_isr` has that value, the topic has the same default as other topics. */
     enum config_key partitions, replicas, segment_bytes, min_isr;
     bool raises_min_isr; /* min.insync.replicas is raised to `min_isr` after replicas were added */
     enum internal_writers writers;
-    bool allows_delete_records; /* its machine decides: broker/partition/machine.h */
-    /* The messages that refuse a change. Null: the change is allowed. */
+    bool
+        allows_delete_records; /* the topic's state machine decides each request (broker/partition/machine.h) */
+    /* The error messages for three kinds of change. A null message means that the change is allowed. */
     struct bytes no_deletion, no_more_partitions, no_other_policy;
     /* If set, the topic may be deleted despite `no_deletion` while this broker setting is "false". */
     const enum config_key *enabled_by;
@@ -37,7 +39,7 @@ struct internal_topic {
 enum { INTERNAL_TOPIC_COUNT = 4 };
 extern const struct internal_topic internal_topics[INTERNAL_TOPIC_COUNT];
 
-/* The row with this name, or NULL. For a topic that exists, use internal_topic_of(). */
+/* Returns the table row for this topic name, or NULL. For a topic that exists, use internal_topic_of(). */
 const struct internal_topic *internal_topic_named(struct bytes name);
 /* The topic's row, or NULL if it is a client's topic. */
 const struct internal_topic *internal_topic_of(const struct image_topic *topic);

@@ -12,23 +12,26 @@ struct leader {
     int32_t broker, epoch; /* -1 if unknown */
 };
 
-/* Any core. Also returns {-1, -1} if the partition does not exist or `topic` is NULL. */
+/* Returns the partition's leader. Returns {-1, -1} if the leader is unknown, the partition does not exist, or `topic` is NULL. May be
+ * called on any core. */
 struct leader leader_of(const struct image_topic *topic, int32_t partition);
-/* Any core. Records a new leader. Ignored if a later epoch is already known. */
+/* Records a new leader, unless a later epoch is already known. May be called on any core. */
 void leader_update_known(const struct image_topic *topic, int32_t partition, struct leader now);
-/* Any core. Clears the leader if it is was.broker, in was.epoch or earlier. Only that broker's own report may clear it: a new
- * epoch without a leader proves nothing, because an isolated replica may have started that epoch by itself. */
+/* Clears the leader if it is was.broker and its epoch is at most was.epoch. Call this only when that broker itself reports that it has
+ * stepped down. A new epoch without a leader proves nothing, because an isolated replica may have started that epoch by itself. May
+ * be called on any core. */
 void leader_stepped_down(const struct image_topic *topic, int32_t partition, struct leader was);
 
-/* Any core. The replicas that lag behind the leader, as reported by the newest leader. Bit n is replica n of the
- * image_partition. */
+/* Returns a bit mask of the replicas that lag behind the leader, as reported by the newest leader. Bit n is replica n of the
+ * image_partition. May be called on any core. */
 uint32_t replicas_behind(const struct image_topic *topic, int32_t partition);
 void replicas_behind_update(const struct image_topic *topic, int32_t partition, int32_t epoch,
                             uint32_t behind);
 
 /* ---- for broker/image/image.c ---- */
 
-/* Returns a new reference to a table for `count` partitions that shares the entries of `old` (may be NULL). NULL if out of memory. */
+/* Returns a new reference to a table for `count` partitions, or NULL if out of memory. The table shares the entries of `old`, which
+ * may be NULL. */
 struct leaders *leaders_grown(struct leaders *old, int32_t count);
-/* NULL is allowed. */
+/* Drops a reference. `l` may be NULL. */
 void leaders_unref(struct leaders *l);

@@ -13,10 +13,12 @@
 
 #include "broker/image/config_view.h"
 
-/* Returns null if there is no value and no default. The text lives as long as the view. `mechanism` may be null. */
+/* Returns the setting's value for the listener, or null if it has no value and no default. The text lives as long as the view `v`.
+ * `mechanism` may be null. */
 struct bytes listener_setting(const struct config_view *v, struct bytes listener,
                               struct bytes mechanism, enum config_key key);
 
-/* Looks up only the most specific name (the first form above, or the second if `mechanism` is null). Null if not set. */
+/* Looks up only the most specific name, and returns null if it is not set. That name is the first form in the list above, or the
+ * second form if `mechanism` is null. */
 struct bytes listener_own_setting(const struct config_view *v, struct bytes listener,
                                   struct bytes mechanism, enum config_key key);

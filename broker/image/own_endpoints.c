@@ -12,7 +12,8 @@
 
 #include "broker/config/config.h"
 
-/* Addresses are ranked by shared prefix bits. These special ranks are above a full match (128) or below a host name (-1). */
+/* An address normally ranks by the number of prefix bits that match, from 0 to 128, and a host name ranks -1. These special ranks lie
+ * below or above that range. */
 enum nearness { NEAR_OURS = -3, NEAR_PUBLISHED = -2, NEAR_REACHED = 129, NEAR_OUTSIDE = 130 };
 
 #define PUBLISHED_HOST BYTES("localhost")
@@ -61,8 +62,8 @@ int own_endpoints(const struct node *n, bool for_others,
             n->options.network->count > 0) {
             count += add_addresses(n, &at, &out[count]);
         } else {
-            /* With no address, the machine is reachable only as localhost. Client listeners keep the empty host: clients
-             * may have connected through an address that is now gone. */
+            /* A machine without an address is reachable only as localhost. Client listeners still keep the empty host, because
+             * clients may have connected through an address that the machine no longer has. */
             bool is_lone = for_others && at.host.len == 0 && i >= n->endpoints.count;
             at.host = is_lone ? PUBLISHED_HOST : at.host;
             out[count++] = at;

@@ -13,8 +13,8 @@
 
 enum { OWN_ENDPOINTS_MAX = LISTENER_COUNT_MAX * NETWORK_ADDRESSES_MAX + 1 };
 
-/* Fills `out` and returns the count. The strings belong to the node. With `for_others`, an empty host is replaced by the machine's
- * addresses, if it has any. */
+/* Fills `out` with this node's advertised endpoints, and returns their count. The strings belong to the node. If `for_others` is set,
+ * an empty host is replaced by the machine's addresses, if the machine has any. */
 int own_endpoints(const struct node *n, bool for_others,
                   struct image_endpoint out[OWN_ENDPOINTS_MAX]);
 
@@ -22,8 +22,8 @@ int own_endpoints(const struct node *n, bool for_others,
 const struct image_endpoint *endpoint_for_client(const struct request *rq,
                                                  const struct image_broker *b);
 
-/* Returns the address at which this node should connect to `b`. It is an address of `listener`, or of b's first listener if that is
- * null or missing. Of several, the one on the closest network is preferred, and this node's own address comes last.
- * NULL if `b` has no explicit host and port. */
+/* Returns the address at which this node should connect to broker `b`, or NULL if `b` has no explicit host and port. The address
+ * belongs to `listener`. If `listener` is null or `b` lacks it, b's first listener is used. Among several addresses, the one on the
+ * closest network is preferred. An address that this node has itself is the last choice. */
 const struct image_endpoint *endpoint_for_node(const struct node *n, const struct image_broker *b,
                                                struct bytes listener);

@@ -2,9 +2,9 @@
  *
  * WHY      Connections are opened before they are needed, because leaders and followers use them to detect failures quickly.
  * MOVES    A node may restart at another address, which it then registers. Configured voters are always reached at their
- *          configured address, which may be a listener that clients do not know.
- * RECORDS  If that controller listener has no TLS and the inter-broker listener has, records use a second connection to the latter,
- *          because Kafka would encrypt them too.
+ *          configured address, which may be a controller listener that clients do not know.
+ * RECORDS  If the inter-broker listener has TLS and the controller listener does not, records are replicated over a second connection,
+ *          to the inter-broker listener. Kafka would encrypt the records in that setup too.
  */
 #include "broker/image/peer_addresses.h"
 
@@ -16,8 +16,8 @@
 #include "broker/image/own_endpoints.h"
 #include "broker/peers/peers.h"
 
-/* Returns b's address on inter.broker.listener.name, or else on its first listener. NULL if it has no explicit host and
- * port. */
+/* Returns the address of broker `b` on inter.broker.listener.name, or else on its first listener. Returns NULL if `b` has no explicit
+ * host and port. */
 static const struct image_endpoint *neighbour_endpoint(const struct core *c,
                                                        const struct image_broker *b)
 {

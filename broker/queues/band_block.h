@@ -1,6 +1,8 @@
 /* broker/queues/band_block.h: a block of the band index: priorities and due times of up to BAND_BLOCK_RECORDS consecutive offsets.
  *
- * A block's summary stays in memory. Its detail is read from disk when a reader needs it. No I/O; not thread-safe.
+ * A band is the set of records with one priority (bands.h). A block has two parts. Its summary has counts per band, and stays in
+ * memory. Its detail has an entry per record, and is read from disk when a reader needs it. This code does no I/O and is not
+ * thread-safe.
  */
 #pragma once
 
@@ -16,9 +18,10 @@ enum {
 };
 
 struct band_summary {
-    int64_t after; /* end of the previous block; there are no records from there to `first` */
+    int64_t
+        after; /* end of the previous block; the log has no records between `after` and `first` */
     int64_t first, end;
-    int64_t due_min, due_max; /* 0: no record has a due time */
+    int64_t due_min, due_max; /* both are 0 if no record has a due time */
     uint16_t records[BAND_COUNT];
     uint16_t timed[BAND_COUNT]; /* how many of `records` have a due time */
 };
@@ -33,7 +36,7 @@ static inline bool band_key_less(struct band_key a, struct band_key b)
     return a.due_ms != b.due_ms ? a.due_ms < b.due_ms : a.offset < b.offset;
 }
 
-/* A `weir-id` that was not a duplicate. */
+/* The hash and timestamp of a `weir-id` header value that was not a duplicate. */
 struct band_id {
     uint64_t hash[2];
     int64_t timestamp_ms;
@@ -42,9 +45,9 @@ struct band_id {
 struct band_detail {
     int64_t first;
     uint32_t count, timed_count, capacity;
-    uint64_t *entries; /* by offset: due time << 8 | band */
-    uint16_t *order;   /* indexes of the entries with a due time, by band and key */
-    struct buf ids;    /* struct band_id, by offset */
+    uint64_t *entries; /* one per offset, holding due time << 8 | band */
+    uint16_t *order; /* indexes of the entries that have a due time, sorted by band and band_key */
+    struct buf ids;  /* struct band_id, by offset */
 };
 
 static inline int band_at(const struct band_detail *d, int64_t offset)
@@ -52,7 +55,7 @@ static inline int band_at(const struct band_detail *d, int64_t offset)
     return (int)(d->entries[offset - d->first] & 0xff);
 }
 
-/* The due time is 0 if the record has none. */
+/* Returns the sort key of the record at `offset`. The key's due time is 0 if the record has none. */
 static inline struct band_key band_key_at(const struct band_detail *d, int64_t offset)
 {
     return (struct band_key){(int64_t)(d->entries[offset - d->first] >> 8), offset};
@@ -64,19 +67,19 @@ static inline int64_t band_ordered(const struct band_detail *d, uint32_t place)
     return d->first + d->order[place];
 }
 
-/* Allocates an empty detail. NULL: out of memory. */
+/* Allocates an empty detail. Returns NULL if out of memory. */
 struct band_detail *band_detail_new(int64_t first);
-/* NULL is allowed. */
+/* `d` may be NULL. */
 void band_detail_free(struct band_detail *d);
-/* Adds the record at s->end to a block that is not full. ERR_NOMEM: nothing was added. */
+/* Adds the record at offset s->end to the block, which must not be full. If it returns ERR_NOMEM, nothing was added. */
 enum err band_block_add(struct band_summary *s, struct band_detail *d, int band, int64_t due_ms);
 /* Binary search: the first index of `order` that does not sort before this band and key. */
 uint32_t band_detail_search(const struct band_detail *d, int band, struct band_key key);
 
-/* Appends the stored form. ERR_LIMIT, ERR_NOMEM. */
+/* Appends the block's on-disk form to `out`. May return ERR_LIMIT or ERR_NOMEM. */
 enum err band_block_encode(const struct band_summary *s, const struct band_detail *d,
                            struct buf *out);
 /* Reads a block's size from its first BAND_BLOCK_HEAD_BYTES. Returns 0 if the size is invalid. */
 size_t band_block_size(const uint8_t *head);
-/* `in` is exactly one block. ERR_CORRUPT, ERR_NOMEM. */
+/* Decodes `in`, which must be exactly one block. May return ERR_CORRUPT or ERR_NOMEM. */
 enum err band_block_decode(struct bytes in, struct band_summary *s, struct band_detail **out);

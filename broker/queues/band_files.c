@@ -17,7 +17,7 @@ static void path_of(const char *dir, int64_t file, char out[ENV_PATH_BYTES])
     (void)snprintf(out, ENV_PATH_BYTES, "%.900s/%020" PRId64 SUFFIX, dir, file);
 }
 
-/* The next file in a directory listing; -1: none is left. */
+/* Returns the offset in the name of the next index file in a directory listing, or -1 if no index file is left. */
 static int64_t next_file(const struct buf *names, size_t *at)
 {
     while (*at < names->len) {
@@ -136,7 +136,7 @@ static enum err keep_block(struct band_files *files, const struct band_block *b)
     return OK;
 }
 
-/* *place ends up at the first block that was not kept. */
+/* Loads the blocks of one file. On return, *place is the position of the first block that was not kept. */
 static enum err load_blocks(struct env *env, int file, struct band_place *place,
                             struct band_files *files)
 {
@@ -160,7 +160,7 @@ static enum err load_blocks(struct env *env, int file, struct band_place *place,
     }
 }
 
-/* If the file is damaged, truncates it there and sets *damaged. */
+/* Loads one index file. If the file is damaged, truncates it at the damage and sets *damaged. */
 static enum err load_file(struct env *env, const char *dir, int64_t name, struct band_files *files,
                           bool *damaged)
 {

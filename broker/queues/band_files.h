@@ -15,8 +15,8 @@ struct band_place {
 
 struct band_block {
     struct band_summary summary;
-    struct band_place place;    /* zeroes: not written yet */
-    struct band_detail *detail; /* NULL: only on disk */
+    struct band_place place;    /* all zero until the block is written */
+    struct band_detail *detail; /* NULL if the detail is only on disk */
 };
 
 /* The index of the records from `log_start` to `log_end`, as loaded from the files. */
@@ -27,13 +27,16 @@ struct band_files {
     struct band_ids ids;
 };
 
-/* Fills `blocks` and `ids`, and removes everything after the first block that is damaged, missing or past the log's end. */
+/* Loads files->blocks and files->ids. Loading stops at the first block that is damaged, missing or past the end of the log, and the
+ * rest of the index is removed from disk. */
 enum err band_files_load(struct env *env, const char *dir, struct band_files *files);
-/* ERR_NOT_FOUND: the directory does not exist yet. ERR_NOSPACE, ERR_IO. */
+/* Writes an encoded block at `place`. Returns ERR_NOT_FOUND if the directory does not exist yet. May also return ERR_NOSPACE or
+ * ERR_IO. */
 enum err band_files_write(struct env *env, const char *dir, struct band_place place,
                           struct bytes block);
-/* ERR_CORRUPT: the block is damaged or its file is missing. ERR_NOMEM, ERR_LIMIT, ERR_IO. */
+/* Reads the block at `place`. Returns ERR_CORRUPT if the block is damaged or its file is missing. May also return ERR_NOMEM, ERR_LIMIT
+ * or ERR_IO. */
 enum err band_files_read(struct env *env, const char *dir, struct band_place place,
                          struct band_block *out);
-/* Removes the files whose name is below `offset`. */
+/* Removes each index file whose name is an offset below `offset`. */
 enum err band_files_remove(struct env *env, const char *dir, int64_t offset);

@@ -1,6 +1,6 @@
 /* broker/queues/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
  *
- * Forgetting an id too soon lets a duplicate through and loses nothing, so no function fails.
+ * No function here fails. If memory runs out, ids are forgotten early. That may let a duplicate through, but never loses a record.
  */
 #include "broker/queues/band_ids.h"
 
@@ -27,7 +27,7 @@ static bool is_same(const struct band_id *a, const struct band_id *b)
     return a->hash[0] == b->hash[0] && a->hash[1] == b->hash[1];
 }
 
-/* The link that points to the newest id of this value; it holds 0 if there is none. */
+/* Returns the hash chain link that points to the newest entry for this id. The link holds 0 if the id is not in the table. */
 static uint32_t *find(const struct band_ids *ids, const struct band_id *id)
 {
     uint32_t *link = bucket_of(ids, id);

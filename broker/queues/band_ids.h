@@ -9,15 +9,17 @@
 
 struct band_ids {
     struct band_id *ring;
-    uint32_t *older;   /* hash chains: ring index + 1 of the next id in the bucket; 0: none */
-    uint32_t *buckets; /* ring index + 1 of the first id in each bucket; 0: none */
+    uint32_t *
+        older; /* hash chains: for each id, the ring index + 1 of the next id in its bucket, or 0 */
+    uint32_t
+        *buckets; /* for each bucket, the ring index + 1 of its first id, or 0 if it is empty */
     uint32_t first, count, capacity;
 };
 
 struct band_id_rules {
     int64_t window_ms; /* weir.queue.dedup.ms */
     int32_t count_max; /* weir.queue.dedup.max */
-    int64_t now_ms;    /* caps timestamps, so that a future one cannot evict other ids */
+    int64_t now_ms; /* caps timestamps, so that a timestamp in the future cannot evict other ids */
 };
 
 struct band_id band_id_of(struct bytes id, int64_t timestamp_ms);

@@ -1,11 +1,11 @@
 /* broker/queues/band_index.c: reads the log into the band table, and moves blocks between memory and disk.
  *
- * WORK     A background chore indexes READ_BYTES of the log per event loop iteration. At most one helper task loads, writes or
- *          removes files, and at most one reads a block.
- * MEMORY   About 100 bytes per block. Details are kept for the open block, for up to UNSAVED_MAX blocks that are not written
- *          yet, and for the CACHED_MAX most recently used blocks. That cache is emptied after IDLE_US without use.
- * FAILURE  Errors are retried after RETRY_US; meanwhile readers get what is already indexed. A damaged block triggers a reload, which
- *          drops that block and all later ones.
+ * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration. File I/O runs on helper threads. At
+ *          most one task at a time loads, writes or removes files, and at most one other task reads a block.
+ * MEMORY   Each block takes about 100 bytes. Per-record details are kept for the open block, for up to UNSAVED_MAX blocks that are not
+ *          written yet, and for the CACHED_MAX most recently used blocks. That cache is emptied after IDLE_US without use.
+ * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed. A damaged block triggers a reload,
+ *          which drops that block and all later ones.
  */
 #include "broker/queues/band_index.h"
 
@@ -31,12 +31,13 @@ enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_READ };
 struct task {
     struct plog_task task;
     enum task_kind kind;
-    struct band_index *index; /* NULL: the index was freed or no longer needs the result */
-    struct band_files files;  /* LOAD */
-    struct band_block block;  /* READ: the result */
+    struct band_index *index; /* NULL if the index was freed or no longer needs the result */
+    struct band_files files;  /* used by a LOAD task */
+    struct band_block block;  /* the result of a READ task */
     struct band_place place;
-    int64_t offset;   /* READ, WRITE: the block's first offset; REMOVE: first file to keep */
-    struct buf bytes; /* WRITE */
+    int64_t
+        offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
+    struct buf bytes; /* the encoded block of a WRITE task */
 };
 
 struct band_index {
@@ -47,13 +48,13 @@ struct band_index {
     struct list listeners;
     bool needs_wake; /* the listeners are to be woken */
     bool is_loaded, has_load_failed, is_stuck, is_used;
-    enum err scan_err; /* of the last read of the log */
+    enum err scan_err; /* the result of the last read of the log */
     uint64_t generation, warned_us;
     struct band_table table;
     int64_t promised; /* band_index_promised() */
 
     size_t saved;           /* number of the table's blocks that are in files */
-    struct band_place next; /* where to write the next block; position 0: a new file */
+    struct band_place next; /* where to write the next block; position 0 starts a new file */
     int64_t removed_below;
     struct task *file_task, *read_task;
     int64_t cached[CACHED_MAX]; /* first offsets of blocks, most recently used first */
@@ -72,7 +73,7 @@ static struct band_index *index_of(const struct partition *p)
     return o == NULL ? NULL : CONTAINER_OF(o, struct band_index, observer);
 }
 
-/* The block that starts at `first`; NULL if it was dropped. */
+/* Returns the block that starts at offset `first`, or NULL if that block was dropped. */
 static struct band_block *block_at(const struct band_index *x, int64_t first)
 {
     size_t i = band_table_find(&x->table, first);
@@ -173,7 +174,7 @@ static void read_drop(struct band_index *x)
     }
 }
 
-/* A running file task is not cancelled; the next load waits for it. */
+/* Drops the index from memory. A running file task is not cancelled, and the next load waits for that task. */
 static void unload(struct band_index *x)
 {
     if (x->read_task != NULL) {
@@ -387,7 +388,8 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
         TRY(compression_new(&p->core->compression));
     }
     while (batch_next(&rest, &b) == OK) {
-        /* A block must not span segments: retention deletes whole segments, and a block's due times decide when. */
+        /* A block must not span segments. Retention deletes whole segments, and uses the due times of a segment's blocks to decide
+         * when. */
         if (t->last_is_open && b.header.base_offset >= segment_end) {
             int64_t first = band_table_at(t, band_table_count(t) - 1)->summary.first;
 
@@ -467,7 +469,8 @@ static void follow_log_start(struct band_index *x)
 {
     int64_t start = plog_start(x->partition->log);
 
-    if (start < x->table.from) { /* the log was replaced by a leader's, which begins earlier */
+    if (start <
+        x->table.from) { /* the log was replaced by the leader's log, which begins earlier */
         unload(x);
         return;
     }
@@ -483,7 +486,7 @@ static void follow_log_start(struct band_index *x)
     }
 }
 
-/* Rotates the listeners, so that they take turns at the single read task. */
+/* Wakes the listeners. Their order rotates, so that they take turns at using the single read task. */
 static void wake_listeners(struct band_index *x)
 {
     x->needs_wake = false;

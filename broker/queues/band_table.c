@@ -1,14 +1,18 @@
 /* broker/queues/band_table.c: sorts the records of batches into bands.
  *
- * These are indexed as ordinary records of priority 0: a record with an invalid header from before the topic became a queue, a
- * batch that cannot be decompressed, and an offset that is missing from its batch. So the index never hides a record.
+ * The index never hides a record, so three odd cases are indexed as ordinary records of priority 0:
+ * - a record with an invalid header, written before the topic became a queue,
+ * - the records of a batch that cannot be decompressed,
+ * - an offset that is missing from its batch.
  */
 #include "broker/queues/band_table.h"
 
 #include "base/limits.h"
 #include "base/mem.h"
 
-enum { OPEN_BYTES_MAX = 32 << 20 }; /* a restart reads the records of the open block again */
+enum {
+    OPEN_BYTES_MAX = 32 << 20
+}; /* limits how much of the log a restart must read again for the open block */
 
 void band_table_init(struct band_table *t, struct band_files *files)
 {
@@ -126,7 +130,7 @@ static enum err fill_to(struct band_table *t, int64_t end, int band)
     return OK;
 }
 
-/* Records of transactions are exempt from de-duplication: an aborted one would suppress its retry. */
+/* Transactional records are exempt from de-duplication, because an aborted record would otherwise suppress its own retry. */
 static enum err add_record(struct band_table *t, const struct batch_header *h,
                            const struct record *record, const struct band_id_rules *rules)
 {

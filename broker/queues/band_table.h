@@ -11,7 +11,7 @@
 struct band_table {
     struct buf blocks; /* struct band_block, by offset */
     bool last_is_open;
-    int64_t from, end;  /* every record between them is in a block */
+    int64_t from, end;  /* every record between these two offsets is in a block */
     int64_t sealed_end; /* end of the last sealed block, even if it was dropped */
     size_t open_bytes;  /* total size of the batches in the open block */
     struct band_ids ids;
@@ -26,7 +26,7 @@ static inline size_t band_table_count(const struct band_table *t)
     return t->blocks.len / sizeof(struct band_block);
 }
 
-/* Valid until the table changes. */
+/* Returns block number `i`. The pointer is valid until the table changes. */
 static inline struct band_block *band_table_at(const struct band_table *t, size_t i)
 {
     return (struct band_block *)(void *)t->blocks.at + i;
@@ -35,7 +35,8 @@ static inline struct band_block *band_table_at(const struct band_table *t, size_
 /* The index of the first block that ends after `offset`; band_table_count() if there is none. */
 size_t band_table_find(const struct band_table *t, int64_t offset);
 
-/* Adds the records of the batch from t->end on. ERR_NOMEM: some are left; add the batch again. */
+/* Adds the batch's records, starting at offset t->end. After ERR_NOMEM some records are missing, and the caller must add the same
+ * batch again. */
 enum err band_table_add(struct band_table *t, const struct batch *b,
                         const struct band_id_rules *rules, struct compression *compression);
 void band_table_seal(struct band_table *t);

@@ -1,10 +1,10 @@
-/* broker/queues/bands.c: moves a reader's position over the band index.
+/* broker/queues/bands.c: moves a reader's position over the band index. bands.h explains the offset cursor and the time cursor.
  *
  * INVARIANT  The position alone determines which records were yielded: see band_is_pending(). The rest of the reader is derived
  *            from it, and is rebuilt when the index is reloaded.
- * CLOCK SKEW The time cursor moves only to due times that the clock has reached. If the clock is earlier than the cursor (a previous
- *            leader's clock was ahead), a new record that is due before the cursor cannot be skipped. The band then waits for that
- *            record, but at most BANDS_SKEW_MS_MAX.
+ * CLOCK SKEW The time cursor moves only to due times that the clock has reached. If a previous leader's clock was ahead, this node's
+ *            clock may be earlier than the cursor. A new record that is due before the cursor cannot be skipped, even if it is not
+ *            due yet by this clock. The band then waits for that record, but at most BANDS_SKEW_MS_MAX.
  */
 #include "broker/queues/bands_internal.h"
 
@@ -36,7 +36,7 @@ int band_timed(const struct bands_reader *r, int band, const struct band_summary
     return r->position.order == BANDS_PRIORITY ? s->timed[band] : 0;
 }
 
-/* The index must have every block that a band has passed, or their skipped records would be lost. */
+/* Returns true if the index has every block that a band has passed. Without those blocks, their skipped records would be lost. */
 static bool covers_position(const struct bands_reader *r, const struct band_table *t)
 {
     for (int i = 0; i < BANDS_MAX; i++) {
@@ -107,7 +107,8 @@ static void fresh_run(const struct band_peek *k, const struct band_detail *d, in
         .offset = k->at->offset, .count = offset - k->at->offset, .priority = k->band};
 }
 
-/* If it returns ERR_NOT_FOUND with the band's offset below `end`, the band is waiting for the clock. */
+/* Looks for the next run in a block's detail. If it returns ERR_NOT_FOUND while the band's offset is still below `end`, the band is
+ * waiting for the clock (see CLOCK SKEW). */
 static enum err peek_detail(const struct band_peek *k, const struct band_detail *d, int64_t end)
 {
     for (; k->at->offset < end; k->at->offset++) {
@@ -179,7 +180,8 @@ static enum err peek_fresh(const struct band_peek *k)
 
 /* ---- public functions ---- */
 
-/* Waits for the index, because a record that is not indexed yet may have a higher priority. New appends do not extend the wait. */
+/* Returns true once the index has caught up with the log. The reader waits for that, because a record that is not indexed yet may have
+ * a higher priority. New appends do not extend the wait. */
 static bool has_caught_up(struct bands_reader *r, const struct band_table *t, int64_t end)
 {
     int64_t goal = MIN(end, band_index_goal(r->index));

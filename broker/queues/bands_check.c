@@ -45,7 +45,8 @@ static const char *check_table(const struct partition *p, const struct band_tabl
     if (end > t->end) {
         return "a block ends after the index";
     }
-    /* Only the open block is checked: sealed ones may come from files, before a restarted replica knows its commit offset. */
+    /* Only the open block is checked. Sealed blocks may have been loaded from files before a restarted replica knows its commit
+     * offset. */
     return t->last_is_open && end > MAX(promised, plog_start(p->log))
                ? "the index has records that are not committed"
                : NULL;

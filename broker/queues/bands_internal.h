@@ -8,7 +8,8 @@ enum { BANDS_DUE_RUN_MAX = 128, BANDS_RUN_MAX = 512, BANDS_SKEW_MS_MAX = 60 * 10
 
 enum { PREVIEW_KEYS_MAX = 24 };
 
-/* A cache of a block's earliest-due skipped records, from when its detail was last read. Some may have been yielded since. */
+/* A preview caches the skipped records of a block that are due first. It is made when the block's detail is read, so some of its
+ * records may have been yielded since. */
 struct preview {
     int count;
     bool has_more;
@@ -18,9 +19,9 @@ struct preview {
 
 /* The records of one block that a band has skipped and not yet yielded. */
 struct skipped {
-    int64_t block;           /* the block's first offset */
-    struct band_key next;    /* a lower bound of the records' keys */
-    int32_t count;           /* an upper bound while next.due_ms is 0 (not counted yet) */
+    int64_t block;        /* the block's first offset */
+    struct band_key next; /* a lower bound of the records' keys */
+    int32_t count; /* only an upper bound while next.due_ms is 0, which means not counted yet */
     struct preview *preview; /* owned; may be NULL */
 };
 
@@ -32,19 +33,20 @@ struct band_state {
 struct bands_reader {
     struct partition *partition;
     struct bands_position position;
-    bool is_merging;   /* its position has priorities, but it yields in offset order */
+    bool is_merging; /* the position still has priorities, but the reader yields in offset order */
     int64_t queue_end; /* the log end when a switch to BANDS_PLAIN was first tried, or 0 */
     void (*wake)(void *context);
     void *context;
 
-    struct band_index *index; /* NULL: plain */
+    struct band_index *index; /* NULL for a BANDS_PLAIN reader */
     struct band_listener listener;
     uint64_t generation; /* the index generation for which `bands` was built; 0: not built */
     struct band_state bands[BANDS_MAX];
     bool has_uncounted;    /* some `skipped` entries may not be counted exactly yet */
     int64_t awaited_end;   /* the index must reach this offset before the next run; 0: none */
-    uint64_t caught_up_us; /* when it last reached it */
-    int64_t run_block, run_due_ms[BANDS_DUE_RUN_MAX]; /* the last run that became due */
+    uint64_t caught_up_us; /* when the index last reached awaited_end */
+    int64_t run_block,
+        run_due_ms[BANDS_DUE_RUN_MAX]; /* block and due times of the last run that became due */
 };
 
 /* The arguments of one peek into one band. */
@@ -98,30 +100,33 @@ static inline bool band_holds(const struct bands_reader *r, int band, int priori
 /* How many records of the block are in the band, and how many of these the reader treats as delayed. */
 int band_records(const struct bands_reader *r, int band, const struct band_summary *s);
 int band_timed(const struct bands_reader *r, int band, const struct band_summary *s);
-/* The index's table, with r->bands built for it. NULL: not ready; wake() is called later. */
+/* Returns the index's table, and builds r->bands for it if needed. Returns NULL if the index is not ready; wake() is then called
+ * later. */
 const struct band_table *bands_table(struct bands_reader *r);
-/* Moves the reader to another position. ERR_NOMEM: nothing has changed. */
+/* Moves the reader to another position. If it returns ERR_NOMEM, the reader is unchanged. */
 enum err bands_adopt(struct bands_reader *r, const struct bands_position *position);
 
 /* ---- bands_skipped.c ---- */
 
-/* Blocks are added in ascending order. ERR_NOMEM. */
+/* Appends a block to the band's list of skipped records. Blocks must be added in ascending order. May return ERR_NOMEM. */
 enum err skipped_add(struct band_state *l, struct skipped more);
 /* Removes all blocks and frees their previews. */
 void skipped_clear(struct band_state *l);
-/* Derives r->bands[band] from the position and the summaries. ERR_NOMEM. */
+/* Builds r->bands[band] from the reader's position and the block summaries. May return ERR_NOMEM. */
 enum err skipped_build(struct bands_reader *r, const struct band_table *t, int band);
-/* The next skipped records that are due. The errors of bands_peek(). After ERR_NOT_FOUND a pass may be waiting for the clock. */
+/* Finds the next run of skipped records that are now due. It returns the same errors as bands_peek(). ERR_NOT_FOUND can also mean that
+ * a pass is waiting for the clock. */
 enum err skipped_peek(const struct band_peek *k);
 void skipped_take(struct bands_reader *r, const struct bands_run *run, int64_t count);
-/* Counts the skipped records of blocks whose count is unknown. Blocks on disk are read one at a time; each wake() continues. */
+/* Counts the skipped records of blocks whose count is unknown. Blocks on disk are read one at a time, and counting continues at each
+ * wake(). */
 void bands_count_skipped(struct bands_reader *r);
-/* NULL: the block was dropped. */
+/* Returns the index block that `s` refers to, or NULL if that block was dropped. */
 const struct band_block *bands_block_of(const struct band_table *t, const struct skipped *s);
 
 /* ---- bands_reorder.c ---- */
 
-/* bands_peek() for a reader that is merging its bands. ERR_NOT_FOUND also if the merge has just finished. */
+/* Implements bands_peek() for a reader that is merging its bands. It also returns ERR_NOT_FOUND when the merge has just finished. */
 enum err bands_merge_peek(struct bands_reader *r, const struct band_table *t, int64_t end,
                           struct bands_run *out);
 void bands_merge_take(struct bands_reader *r, int64_t next);

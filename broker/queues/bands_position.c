@@ -1,8 +1,9 @@
 /* broker/queues/bands_position.c: the stored form of a reader's position.
  *
- * FORMAT   The order (1 byte), then zig-zag varints. One band: its offset. Priorities: the floor, then for each band the three
- *          numbers of struct band_position, each as the difference to the band before. Idle bands take three bytes.
- *          While a band makes a pass, the order is ORDER_WITH_PASSES, and each band has pass_ms and pass_offset after those.
+ * FORMAT   The first byte is the order, and the rest are zig-zag varints. An order with one band stores only that band's offset.
+ *          BANDS_PRIORITY stores the floor, and then offset, due_ms and due_offset for each band. Each of these three is stored as the
+ *          difference from the previous band, so an idle band takes three bytes. While any band makes a pass, the first byte is
+ *          ORDER_WITH_PASSES, and each band also stores pass_ms and pass_offset after its three numbers.
  */
 #include "broker/queues/bands.h"
 

@@ -4,12 +4,13 @@
  * records from the others. Otherwise the reader merges its bands: it yields their remaining records in offset order, ignoring
  * priorities and due times, by raising the floor. The position keeps its priorities until the floor has passed every band.
  *
- * A plain reader ignores due times, so a reader becomes plain only when no record ahead of it is scheduled either. A reader in offset
- * order also waits for those that it has passed, because they may still be waiting for their key.
+ * A plain reader ignores due times, so a reader becomes plain only when no record ahead of it is scheduled for later. A reader in
+ * offset order must also have no scheduled records behind it, because those records may still be waiting for their key.
  */
 #include "broker/queues/bands_internal.h"
 
-/* Uses only the block summaries, so it may return true although the band has no record in the range itself. */
+/* Returns true if the band may have records between `from` and `end`. It reads only block summaries, so false positives are
+ * possible. */
 static bool may_have_records(const struct band_table *t, int band, int64_t from, int64_t end)
 {
     for (size_t i = band_table_find(t, from);
@@ -21,7 +22,8 @@ static bool may_have_records(const struct band_table *t, int band, int64_t from,
     return false;
 }
 
-/* The offset that separates the yielded records from all others. -1: there is none, or the index is not ready. */
+/* Returns the offset that separates the yielded records from all others. Returns -1 if no offset does, or if the index is not
+ * ready. */
 static int64_t dividing_offset(struct bands_reader *r)
 {
     if (r->position.order != BANDS_PRIORITY) {
@@ -44,7 +46,8 @@ static int64_t dividing_offset(struct bands_reader *r)
     return lowest;
 }
 
-/* Any record that is not indexed yet may be scheduled. New appends do not extend the wait for the index. */
+/* Returns true if a record may still be scheduled for later. It checks from offset `from` on, or all blocks for BANDS_IN_ORDER. A
+ * record that is not indexed yet may be scheduled too, but new appends do not extend the wait for the index. */
 static bool may_have_scheduled(struct bands_reader *r, int64_t from)
 {
     const struct band_table *t = bands_table(r);
@@ -129,7 +132,7 @@ static bool is_pending(const struct bands_reader *r, const struct band_detail *d
     return band != BAND_NONE && band_is_pending(&r->position.bands[band], band_key_at(d, offset));
 }
 
-/* ERR_NOT_FOUND: this block has no record left to yield below `end`. */
+/* Finds the next run of the merge in one block. Returns ERR_NOT_FOUND if the block has no record left to yield below `end`. */
 static enum err merge_block(struct bands_reader *r, const struct band_block *b, int64_t end,
                             struct bands_run *out)
 {

@@ -1,18 +1,21 @@
 /* broker/queues/bands_skipped.c: the delayed records that a band has skipped, and the order in which they are yielded.
  *
- * BOUNDS   For each block with skipped records the band keeps a lower bound of their keys. It reads a block only when that
- *          bound is due, so records that are due next week cost 40 bytes per block and no I/O.
- * PASSES   Records are yielded by due time while the due ones lie in a few blocks. With more, that order would read a block of the
- *          index and a batch of the log for every record. The band then makes a pass: it yields all that are due at that moment in
- *          offset order, which reads each block and batch once. The further a group falls behind, the less a record costs.
- * PREVIEWS A group that keeps up finds only one due record in a block. So reading a block also caches its next few records, in
- *          about 250 bytes, and the block is not read again until the last of these is due.
+ * BOUNDS   For each index block with skipped records, the band keeps a lower bound of their due times and offsets. The band reads a
+ *          block only when that bound is due, so records that are due next week cost 40 bytes per block and no I/O.
+ * PASSES   While the due records lie in only a few blocks, they are yielded by due time. If they lie in more blocks, that order would
+ *          read an index block and a log batch for every record. The band then makes a pass: it yields all records that are due at
+ *          that moment in offset order, which reads each block and batch once. The further a group falls behind, the less a record
+ *          costs.
+ * PREVIEWS A group that keeps up finds only one due record in a block. So reading a block also caches its next few records in a
+ *          preview of about 250 bytes. The block is not read again until the last record of the preview is due.
  */
 #include "broker/queues/bands_internal.h"
 
 #include "base/mem.h"
 
-enum { DUE_BLOCKS_MAX = 4 }; /* more due blocks start a pass; half of the index's cache size */
+enum {
+    DUE_BLOCKS_MAX = 4
+}; /* a pass starts if more blocks than this are due; half the index's cache size */
 
 const struct band_block *bands_block_of(const struct band_table *t, const struct skipped *s)
 {
@@ -141,7 +144,8 @@ static struct band_key preview_key(const struct skipped *s, int i)
     return (struct band_key){s->preview->due_ms[i], s->block + s->preview->at[i]};
 }
 
-/* Is the block's detail on disk only, and does the preview have all its skipped records that are due before `end_ms`? */
+/* Returns true if the preview can be used instead of reading the block. That requires that the block's detail is only on disk, and
+ * that the preview has all skipped records of the block that are due before `end_ms`. */
 static bool preview_suffices(const struct band_peek *k, const struct band_block *b,
                              const struct skipped *s, int64_t end_ms)
 {
@@ -154,7 +158,7 @@ static bool preview_suffices(const struct band_peek *k, const struct band_block 
                             band_is_pending(k->at, preview_key(s, p->count - 1)));
 }
 
-/* Updates `s` to its exact next record. Requires preview_suffices(). */
+/* Sets s->next to the block's exact next record, using the preview. preview_suffices() must be true. */
 static void inspect_preview(const struct band_peek *k, struct skipped *s)
 {
     for (int i = 0; i < s->preview->count; i++) {
@@ -257,7 +261,7 @@ static bool needs_pass(const struct band_peek *k)
     return due_blocks > DUE_BLOCKS_MAX;
 }
 
-/* ERR_NOT_FOUND also if it has begun a pass. */
+/* Finds the skipped records with the earliest due time. Returns ERR_NOT_FOUND if none is due, and also if it has started a pass. */
 static enum err peek_earliest(const struct band_peek *k)
 {
     struct band_state *l = k->state;
@@ -360,7 +364,7 @@ static bool pass_record(const struct band_peek *k, const struct band_block *b,
     return pass_yield(k, s->block, first, first < end ? 1 : 0);
 }
 
-/* ERR_NOT_FOUND: the pass has moved past the block, and `s` is exact. */
+/* Continues the pass in one block. If it returns ERR_NOT_FOUND, the pass has moved past the block, and the values in `s` are exact. */
 static enum err pass_block(const struct band_peek *k, struct skipped *s)
 {
     const struct band_block *b = bands_block_of(k->table, s);
@@ -387,7 +391,7 @@ static enum err pass_block(const struct band_peek *k, struct skipped *s)
     return ERR_NOT_FOUND;
 }
 
-/* ERR_NOT_FOUND: the pass has ended. */
+/* Finds the next run of the current pass. Returns ERR_NOT_FOUND if the pass has ended. */
 static enum err peek_pass(const struct band_peek *k)
 {
     struct band_state *l = k->state;
@@ -422,7 +426,7 @@ static enum err peek_pass(const struct band_peek *k)
 
 enum err skipped_peek(const struct band_peek *k)
 {
-    /* A finished pass leaves nothing due before pass_ms, so this loop starts at most one more. */
+    /* A finished pass leaves no record that is due before pass_ms, so this loop starts at most one new pass. */
     for (;;) {
         int64_t early_ms = k->at->pass_ms - 1 - k->now_ms;
 

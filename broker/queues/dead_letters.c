@@ -1,7 +1,7 @@
 /* broker/queues/dead_letters.c: builds one batch of dead letters at a time and produces it.
  *
- * The batch is produced as the group's owner, so the leader of the target checks the owner's Write once more. As in Kafka, the
- * target must also have the dead-letter prefix and errors.deadletterqueue.group.enable.
+ * The batch is produced as the group's owner, so the leader of the dead-letter partition checks the owner's Write permission again.
+ * As in Kafka, the dead-letter topic must have the configured name prefix and the setting errors.deadletterqueue.group.enable.
  */
 #include "broker/queues/dead_letters.h"
 
@@ -41,10 +41,11 @@ struct dead_letter_write {
     struct buf headers, batch; /* the batch is empty until the letters are complete */
     struct buf owner_text;     /* empty: the group has no owner */
     struct caller owner;
-    bool has_expired; /* one of its records has expired */
+    bool has_expired; /* the batch has a letter for an expired record */
     size_t bytes_max;
-    enum codec codec;             /* for a letter that fits only compressed */
-    size_t packed_bytes_max;      /* its limit before compression; 0: the topic is uncompressed */
+    enum codec codec; /* for a letter that fits only compressed */
+    size_t
+        packed_bytes_max; /* that letter's size limit before compression, or 0 if the topic is uncompressed */
     int64_t offsets[LETTERS_MAX]; /* source offsets of the letters in the batch */
     uint8_t topic[TOPIC_BYTES_MAX];
 };
@@ -96,7 +97,7 @@ static void back_off(struct share_partition *sp, const char *why)
     d->failed_total++;
 }
 
-/* `why` must be a string literal, because it is kept. */
+/* Schedules a retry. `why` must be a string literal, because the pointer is stored. */
 static void retry_later(struct share_partition *sp, const char *why)
 {
     sp->dead_letters.problem = why;
@@ -161,7 +162,8 @@ bool dead_letters_are_compacted(const struct share_partition *sp)
 
 /* ---- letters ---- */
 
-/* Uses the topic's codec if it has one: the topic would recompress any other, and might then reject the batch forever. */
+/* Takes the size limits and the codec from the dead-letter topic. If the topic has its own codec, letters must use it. The topic would
+ * recompress a batch with any other codec, and might then reject that batch on every retry. */
 static void take_limits(struct dead_letter_write *w, const struct image_topic *target)
 {
     w->bytes_max = NEW_TOPIC_BYTES_MAX;
@@ -207,11 +209,11 @@ static enum err copy_headers(struct dead_letter_write *w, struct record *letter,
     return OK;
 }
 
-/* `original` is NULL if the letter is not to contain a copy of the record. */
+/* Builds the dead letter for one record. `original` is NULL if the letter should not contain a copy of the record. */
 static enum err compose(struct dead_letter_write *w, const struct share_span *span, int64_t offset,
                         const struct record *original, struct record *letter)
 {
-    /* Tools compare the first two with Kafka's texts. */
+    /* The first two messages must match Kafka's, because tools compare them. */
     static const char *const messages[] = {
         [SHARE_CAUSE_REJECTED] = "Offset rejected by client.",
         [SHARE_CAUSE_EXHAUSTED] = "Offset delivery count exceeded the threshold.",
@@ -238,7 +240,7 @@ static enum err compose(struct dead_letter_write *w, const struct share_span *sp
     return OK;
 }
 
-/* ERR_NOT_FOUND: retention or compaction has removed the record. */
+/* Reads the dead record from the log. Returns ERR_NOT_FOUND if retention or compaction has removed it. */
 static enum err read_original(struct share_reader *reader, int64_t offset, struct share_record *out)
 {
     int64_t next = 0;
@@ -256,7 +258,7 @@ static bool fits(const struct dead_letter_write *w, const struct record *letter)
     return batch_builder_size(&w->letters) + record_size(letter) + RECORD_OVERHEAD_BYTES <= max;
 }
 
-/* Builds a compressed batch of this one letter. ERR_LIMIT: it is still too large. After an error the batch is empty. */
+/* Builds a compressed batch with only this letter. Returns ERR_LIMIT if it is still too large. After any error the batch is empty. */
 static enum err pack_alone(struct dead_letter_write *w, const struct record *letter)
 {
     struct core *c = w->sp->partition->core;
@@ -283,7 +285,7 @@ static enum err pack_alone(struct dead_letter_write *w, const struct record *let
     return e;
 }
 
-/* ERR_LIMIT: the batch is full. */
+/* Adds the dead letter for one record to the batch. Returns ERR_LIMIT if the batch is full. */
 static enum err add_letter(struct dead_letter_write *w, const struct share_span *span,
                            int64_t offset)
 {
@@ -293,7 +295,8 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     enum err e = sp->settings.dead_letter_copy ? read_original(&w->reader, offset, &original)
                                                : ERR_NOT_FOUND;
 
-    /* Without another replica, corruption is permanent and must not block the other letters. */
+    /* A corrupt record cannot be repaired without another replica. It is then treated as gone, so that it does not block other
+     * letters. */
     bool is_gone =
         e == ERR_NOT_FOUND || (e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica));
 
@@ -317,7 +320,8 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
     return batch_builder_add_record(&w->letters, sp->partition->core->wall_ms, &letter);
 }
 
-/* Returns NULL until the span's dead state is committed: after a failover the record could still be accepted. */
+/* Returns `span` if its dead state is committed, or else NULL. Before that commit, a failover could still let a consumer accept the
+ * record. */
 static struct share_span *if_committed(const struct share_spans *s, struct share_span *span)
 {
     return span != NULL && span->by_state.major <= s->committed ? span : NULL;
@@ -354,7 +358,7 @@ static void finish_records(struct share_spans *s, const int64_t *offsets, int32_
     for (int32_t i = 0; i < count && !s->failed;) {
         struct share_span *span = share_spans_from(s, offsets[i]);
 
-        /* Only this file changes dead spans, and it takes each from its beginning. */
+        /* Only this file changes dead spans, and it always finishes a span's records starting with the first. */
         ASSERT(span != NULL && span->state == SHARE_RECORD_DEAD && span_first(span) == offsets[i]);
         ASSERT(if_committed(s, span) != NULL);
         if (share_spans_cut(s, span, offsets[i] + (count - i) - 1)) {
@@ -387,7 +391,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
     share_partition_changed(sp);
 }
 
-/* Dead letters of expired records need the most permissions. */
+/* Returns the cause for which to authorize the batch. Dead letters of expired records need the most permissions. */
 static enum share_cause cause_to_check(const struct dead_letter_write *w)
 {
     return w->has_expired ? SHARE_CAUSE_EXPIRED : SHARE_CAUSE_REJECTED;
@@ -448,7 +452,7 @@ static struct dead_letter_write *write_new(struct share_partition *sp)
     return w;
 }
 
-/* Discards dead records, because the group no longer has a dead-letter topic. It handles a limited number per commit. */
+/* Discards dead records, because the group no longer has a dead-letter topic. Only a limited number is discarded per commit. */
 static void discard(struct share_partition *sp)
 {
     struct share_span *span;

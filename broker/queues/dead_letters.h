@@ -12,7 +12,7 @@
 struct share_partition;
 struct dead_letter_write;
 
-/* Part of a share_partition; all zero at first. */
+/* The dead-letter state of one share_partition. It starts out zeroed. */
 struct dead_letters {
     struct dead_letter_write *write; /* NULL: no write is in progress */
     struct timer retry;
@@ -24,12 +24,12 @@ struct dead_letters {
 
 /* Starts a write if there are dead records and none is in progress. Call share_partition_refresh() first. */
 void dead_letters_write(struct share_partition *sp);
-/* Call it after a metadata change: cancels a write that is no longer allowed, before it is retried. */
+/* Cancels a write that is no longer allowed, before that write is retried. Call it after a metadata change. */
 void dead_letters_recheck(struct share_partition *sp);
 void dead_letters_close(struct share_partition *sp);
 
-/* Why pending dead letters cannot be written: the missing permission, and any other cause as a string literal or NULL.
- * Call share_partition_refresh() first. */
+/* These report why pending dead letters cannot be written. dead_letters_denial() returns the missing permission.
+ * dead_letters_problem() returns any other cause as a string literal, or NULL. Call share_partition_refresh() first. */
 enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
 /* Is the group's dead-letter topic compacted? It then keeps only the last dead letter of each key. */

@@ -4,8 +4,9 @@
  *              partition sends few, large writes.
  * STEPS        All callbacks and sends happen in step(), which runs as a separate message. So the changes made in one callback
  *              are sent together, and callbacks never nest.
- * STALE        The store rejects a leader whose epoch is lower than the stored one. Usually that leader is deposed and does not know
- *              it yet. But a forced recovery may lower the epoch, so the leader may retry once a majority has confirmed it.
+ * STALE        The store rejects a leader whose epoch is lower than the stored epoch. Usually that leader is deposed and does not know
+ *              it yet. But a forced recovery may lower the epoch. So a rejected leader may retry once a majority has confirmed that
+ *              it is still the leader.
  * LIFETIME     A closed map is freed once its step message has run and its request to another core has returned.
  */
 #include "broker/queues/durable_map.h"
@@ -33,7 +34,7 @@ enum phase { OPENING, CONFIRMING, READING, LOADED, FAILED, ENDED };
 struct durable_map {
     struct list_link link; /* core->queue_states */
     struct core *core;
-    struct partition *partition; /* NULL: closed */
+    struct partition *partition; /* NULL once the map is closed */
     struct partition_observer observer;
     const struct durable_map_user *user;
     void *context;
@@ -41,7 +42,8 @@ struct durable_map {
     struct message step;
     bool step_queued;
 
-    /* The request: its fields, and its bytes with the changes. `request.len` is 0 if there is none. */
+    /* The current request. `head` has its decoded fields, and `request` has its encoded bytes, including the changes. `request.len` is
+     * 0 if there is no current request. */
     struct durable_map_request head;
     struct buf request, response;
     enum { UNSENT, AT_CORE, AT_NODE, RESPONDED } progress;
@@ -129,7 +131,8 @@ static void op_run(struct partition_op *op, struct partition *p)
     struct durable_map *s = CONTAINER_OF(op, struct durable_map, op);
 
     if (p != NULL) {
-        /* Release the partition now. The store responds before it is closed, except at shutdown, when the reference would leak. */
+        /* Release the reference to the partition now. The store normally responds before the partition is closed. At shutdown it does
+         * not respond, and a reference that waited for the response would leak. */
         op->at = NULL;
         partition_leave(p);
     }

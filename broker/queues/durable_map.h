@@ -6,11 +6,11 @@
  *     durable_map_open() -> entry() for every key -> loaded() -> put, remove, drop ... committed() ... -> durable_map_close()
  *                                                                                      lost() ----------> durable_map_close()
  *
- * FENCED    Opening the map starts a session and fences all earlier ones: none of their changes is committed afterwards. So entry()
- *           reports every change that an earlier leader saw committed, and perhaps later ones.
+ * FENCED    Opening the map starts a session and fences all earlier sessions, which can then commit no more changes. So entry()
+ *           reports every change that an earlier leader saw committed, and perhaps later changes too.
  * ATOMIC    Changes are committed in order. All changes made within one callback of the event loop are committed atomically.
- * DURABLE   Committed means synced, on a majority if there are replicas, regardless of weir.durability. A change is also not
- *           written before the records that were readable when it was made are synced, so the map is never ahead of the log.
+ * DURABLE   Committed means synced, on a majority if there are replicas, regardless of weir.durability. The map is never ahead of the
+ *           partition's log: a change is written only after all records that were readable at the time of the change are synced.
  * WAITING   While the state topic is missing, has no leader or cannot write, loading and commits wait and are retried. The caller
  *           must time out its own requests.
  * OWNER     The partition's core. No callback is called from inside these functions, and a callback may close the map.
@@ -32,9 +32,9 @@ struct durable_map_user {
     /* Reports one committed entry. A group's entries arrive together, in any key order. The bytes are borrowed. Returning an error
      * aborts the load and leads to lost(). */
     enum err (*entry)(void *context, struct bytes group, uint64_t key, struct bytes value);
-    /* All entries were reported, and changes may be made. `valid_end` is INT64_MAX unless the log has lost records since the
-     * last change (forced recovery, disk damage). Then everything stored about offsets from `valid_end` on is invalid, and the
-     * caller must correct it with its first changes. */
+    /* Called when all entries have been reported. From now on the caller may make changes. `valid_end` is normally INT64_MAX. It is
+     * lower if the log has lost records since the last change, through a forced recovery or disk damage. Everything stored about
+     * offsets from `valid_end` on is then invalid, and the caller must correct it with its first changes. */
     void (*loaded)(void *context, int64_t valid_end);
     /* All changes up to this mark are committed. */
     void (*committed)(void *context, uint64_t mark);
@@ -43,15 +43,16 @@ struct durable_map_user {
     void (*lost)(void *context);
 };
 
-/* Starts loading. The replica must be the serving leader; close the map when it stops serving or its epoch changes. The caller
- * must check FEATURE_LEVEL_1. One map per partition. ERR_NOMEM. */
+/* Opens the map and starts loading it. A partition has at most one open map. The replica must be the serving leader, and the caller
+ * must close the map when the replica stops serving or its epoch changes. The caller must check FEATURE_LEVEL_1. May return
+ * ERR_NOMEM. */
 enum err durable_map_open(struct partition *p, const struct durable_map_user *user, void *context,
                           struct durable_map **out);
-/* No callback runs afterwards. Uncommitted changes may or may not be stored. NULL is allowed. */
+/* Closes the map. No callback runs afterwards. Uncommitted changes may or may not be stored. `s` may be NULL. */
 void durable_map_close(struct durable_map *s);
 
-/* Only after loaded(). These copy their arguments and cannot fail: lost() is called if memory runs out. The changes are sent
- * later in this event loop iteration, or as soon as the previous ones are committed. */
+/* Call these only after loaded(). They copy their arguments and return no error. If memory runs out, lost() is called. The changes are
+ * sent later in this event loop iteration, or as soon as the previous changes are committed. */
 void durable_map_put(struct durable_map *s, struct bytes group, uint64_t key, struct bytes value);
 void durable_map_remove(struct durable_map *s, struct bytes group, uint64_t key);
 /* Removes all keys of the group, at a cost that does not depend on their number. */

@@ -1,7 +1,7 @@
 /* broker/queues/durable_map_discard.c: writes the markers that record lost state.
  *
- * They go into a new segment before the log start moves there. So a crash in between leaves the log corrupt, but never empty
- * without them.
+ * The markers are written to a new segment first, and the log start moves to that segment afterwards. So a crash in between leaves
+ * the log corrupt, but never leaves it empty and without markers.
  */
 #include "broker/queues/durable_map_discard.h"
 
@@ -17,7 +17,7 @@ enum { MARKS_BYTES_MAX = 32 << 20 };
 struct marks {
     struct core *core;
     const struct durable_map_table
-        *table; /* markers that it already has are skipped; NULL: all state is discarded */
+        *table; /* its existing markers are not written again; NULL if all state is discarded */
     struct batch_builder builder;
     struct buf record, batch;
 };

@@ -2,11 +2,12 @@
  *
  * WRITING  Each request becomes one batch, so it is atomic. Its records go into the table while the batch is built. If the batch
  *          then cannot be appended, the table is ahead of the log and is reloaded.
- * FENCING  OPEN stores a new random session id and responds after its commit. Every earlier write is committed by then, and
- *          no later one of the old session is accepted. So READ returns committed state only.
+ * FENCING  OPEN stores a new random session id, and responds when that record is committed. Every earlier write is committed by
+ *          then, and later writes of the old session are rejected. So READ returns committed state only.
  * RETRIES  The sequence number is stored with each write, so a delayed duplicate is not applied again, even after a failover.
- * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. A missing
- *          topic is treated as deleted only in an image that is newer than its creation, because this node's image may lag.
+ * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. This node's
+ *          metadata image may lag. So a topic that is missing from the image counts as deleted only if the image is newer than the
+ *          topic's creation.
  */
 #include "broker/queues/durable_map_store.h"
 
@@ -273,7 +274,8 @@ static void serve_open(struct durable_map_store *s, const struct durable_map_req
         s, reply, &(struct durable_map_response){.session = session.id, .log = session.log});
 }
 
-/* *g is the current group of that name, or NULL if it has no entries. It is updated. */
+/* Emits the records for one change. *g is the current group with this name, or NULL if the group has no entries. The function keeps *g
+ * up to date. */
 static enum err emit_change(struct durable_map_store *s, const struct stored_partition *p,
                             struct bytes name, struct stored_group **g,
                             const struct durable_map_change *change)
@@ -335,7 +337,7 @@ static void serve_write(struct durable_map_store *s, struct stored_partition *p,
     }
 }
 
-/* Adds the entries from `link` on. Sets *next if the page became full. */
+/* Adds the group's entries to the page, starting at `link`. If the page becomes full, sets *next to the cursor for the next page. */
 static enum err page_add(const struct stored_group *g, const struct map_link *link,
                          struct buf *page, struct durable_map_page_mark *next)
 {
@@ -355,7 +357,7 @@ static enum err page_add(const struct stored_group *g, const struct map_link *li
     return OK;
 }
 
-/* ERR_NOT_FOUND: `after` is not an entry of the partition. */
+/* Fills a page with the entries that follow `after`. Returns ERR_NOT_FOUND if `after` is not an entry of the partition. */
 static enum err page_fill(const struct durable_map_store *s, const struct stored_partition *p,
                           struct durable_map_page_mark after, struct buf *page)
 {
@@ -385,7 +387,8 @@ static enum err page_fill(const struct durable_map_store *s, const struct stored
     return OK;
 }
 
-/* Paging relies on hash map order, which is stable only until the table is reloaded or the entries change. Hence `readable`. */
+/* Serves one page of a READ. Paging relies on the order of the hash map, which changes when the table is reloaded or the entries
+ * change. So a READ is served only while p->readable is set. */
 static void serve_read(struct durable_map_store *s, const struct stored_partition *p,
                        const struct durable_map_request *rq, struct durable_map_reply reply)
 {

@@ -16,10 +16,11 @@ struct durable_map_reply {
     void *context;
 };
 
-/* Handles a request (durable_map_wire.h), which is not used after the call. `p` is NULL if the partition is not on this core. */
+/* Serves a request (durable_map_wire.h). The bytes need to be valid only during this call. `p` is NULL if the partition is not on this
+ * core. */
 void durable_map_store_serve(struct core *on, struct partition *p, struct bytes request,
                              struct durable_map_reply reply);
-/* The same for a PEER_DURABLE_MAP request from another node. */
+/* Like durable_map_store_serve(), for a PEER_DURABLE_MAP request from another node. */
 void durable_map_store_serve_peer(struct core *on, const struct peer_message *m,
                                   struct peer_request *q);
 

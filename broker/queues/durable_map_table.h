@@ -5,8 +5,9 @@
  *     GROUP      topic id (16), partition (4), name  version (2), group id (8)
  *     ENTRY      group id (8), key (8)               opaque bytes
  *
- * A null value is a tombstone. Entries name their group by a random id, so one tombstone drops a group at once. Its entries are
- * orphans from then on, and get their own tombstones later. The types are not Kafka's; records of other types are skipped.
+ * The numbers are sizes in bytes. A null value is a tombstone. Entries refer to their group by a random id, so a single tombstone
+ * drops a whole group. The group's entries are then orphans, and get their own tombstones later. These record types are Weir's own.
+ * Records of other types are skipped.
  *
  * Only durable_map_table_apply() changes the table, both while the log is loaded and while it is written. No I/O; not thread-safe.
  */
@@ -29,14 +30,14 @@ struct stored_partition {
     struct uuid topic_id;
     int32_t partition;
     struct durable_map_session session;
-    bool readable;      /* in memory only: opened since the load, and not written since */
+    bool readable;      /* set by OPEN, and cleared by a write or a reload; not stored */
     struct list groups; /* struct stored_group */
 };
 
 struct stored_group {
     struct map_link by_id, by_name;
     struct list_link link;              /* in its partition's `groups`, or the table's `orphans` */
-    struct stored_partition *partition; /* NULL: dropped */
+    struct stored_partition *partition; /* NULL if the group was dropped */
     uint64_t id;
     struct map entries;
     struct bytes name;
@@ -84,10 +85,10 @@ struct durable_map_record {
     struct bytes bytes; /* the group's name, or the entry's value */
 };
 
-/* Replaces the content of `memory`, into which *key and *value point. ERR_LIMIT, ERR_NOMEM. */
+/* Encodes a record, replacing the content of `memory`. *key and *value point into `memory`. May return ERR_LIMIT or ERR_NOMEM. */
 enum err durable_map_record_encode(const struct durable_map_record *in, struct buf *memory,
                                    struct bytes *key, struct bytes *value);
-/* ERR_NOT_FOUND: the record has an unknown type. ERR_CORRUPT. */
+/* Decodes a record. Returns ERR_NOT_FOUND if its type is unknown, or ERR_CORRUPT if it is malformed. */
 enum err durable_map_record_decode(struct bytes key, struct bytes value,
                                    struct durable_map_record *out);
 

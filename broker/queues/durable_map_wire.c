@@ -163,7 +163,7 @@ enum err durable_map_response_parse(struct bytes in, struct durable_map_response
     return take_changes(&r, &out->changes);
 }
 
-/* Stored data depends on this choice, so it must never change. Topic ids are random. */
+/* This mapping must never change, because stored state is located by it. Topic ids are random, so they spread the state evenly. */
 int32_t durable_map_store_of(struct uuid topic_id, int32_t partition, int32_t count)
 {
     uint32_t sum = (uint32_t)partition;

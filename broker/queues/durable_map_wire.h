@@ -17,11 +17,11 @@
 
 /* The end of the partition's log when the map was last changed. */
 struct durable_map_log_mark {
-    int32_t epoch; /* the leader epoch of its last batch; -1: none */
+    int32_t epoch; /* the leader epoch of the log's last batch, or -1 if there is none */
     int64_t end;
 };
 
-/* A paging cursor: the last entry of the previous page. Zeroes: the beginning. */
+/* A paging cursor, which identifies the last entry of the previous page. A zeroed cursor selects the first page. */
 struct durable_map_page_mark {
     uint64_t group_id, key;
 };
@@ -32,14 +32,14 @@ struct durable_map_request {
     enum durable_map_request_kind kind;
     struct uuid topic_id;
     int32_t partition;
-    uint64_t session; /* READ, WRITE: the id from the OPEN response */
-    /* OPEN. It is refused if the stored epoch is higher than `leader_epoch`. */
+    uint64_t session; /* for READ and WRITE: the id from the OPEN response */
+    /* The fields of OPEN. The store rejects an OPEN if the stored epoch is higher than `leader_epoch`. */
     int32_t leader_epoch;
-    int32_t replaces_epoch; /* a higher stored epoch to accept anyway; -1: none */
+    int32_t replaces_epoch; /* a higher stored epoch that this OPEN may replace anyway, or -1 */
     int64_t image_version;  /* a metadata version in which the topic was already created */
-    struct durable_map_page_mark after; /* READ */
-    /* WRITE */
-    uint64_t sequence; /* from 1 in each session; a retry is not applied again */
+    struct durable_map_page_mark after; /* for READ: where the page starts */
+    /* The fields of WRITE. */
+    uint64_t sequence; /* starts at 1 in each session, so that a retry is not applied twice */
     struct durable_map_log_mark log;
     struct bytes changes;
 };
@@ -47,7 +47,7 @@ struct durable_map_request {
 enum durable_map_status {
     DURABLE_MAP_OK = 0,
     DURABLE_MAP_RETRY =
-        1, /* not the leader, loading or unable to write; a write may have been stored */
+        1, /* the store is not the leader, is loading, or cannot write; a write may still be stored */
     DURABLE_MAP_FENCED = 2, /* the session is no longer valid */
     DURABLE_MAP_STALE = 3,  /* OPEN: a leader with a higher epoch has opened the state */
 };
@@ -57,8 +57,9 @@ struct durable_map_response {
     uint64_t session;
     int32_t leader_epoch; /* the stored epoch */
     struct durable_map_log_mark log;
-    struct durable_map_page_mark next; /* READ; zeroes: this page is the last */
-    struct bytes changes;              /* READ: GROUP and PUT only */
+    struct durable_map_page_mark
+        next;             /* for READ: cursor for the next page; zeroed on the last page */
+    struct bytes changes; /* for READ: the page, as GROUP and PUT changes only */
 };
 
 enum { DURABLE_MAP_REQUEST_HEAD_BYTES = 81, DURABLE_MAP_RESPONSE_HEAD_BYTES = 41 };
@@ -68,7 +69,7 @@ void durable_map_request_put(const struct durable_map_request *in,
                              uint8_t head[DURABLE_MAP_REQUEST_HEAD_BYTES]);
 void durable_map_response_put(const struct durable_map_response *in,
                               uint8_t head[DURABLE_MAP_RESPONSE_HEAD_BYTES]);
-/* These also validate the changes, which point into `in`. ERR_MALFORMED. */
+/* These parse a message and validate its changes. out->changes points into `in`. They may return ERR_MALFORMED. */
 enum err durable_map_request_parse(struct bytes in, struct durable_map_request *out);
 enum err durable_map_response_parse(struct bytes in, struct durable_map_response *out);
 
@@ -85,9 +86,9 @@ struct durable_map_change {
     struct bytes bytes; /* name or value, at most UINT16_MAX bytes */
 };
 
-/* ERR_LIMIT, ERR_NOMEM: nothing was added. */
+/* Appends the encoded change to `out`. If it returns ERR_LIMIT or ERR_NOMEM, nothing was added. */
 enum err durable_map_change_add(struct buf *out, const struct durable_map_change *change);
-/* Takes the first change off `rest`. ERR_NOT_FOUND: none is left. ERR_MALFORMED. */
+/* Decodes the first change of *rest, and advances *rest past it. Returns ERR_NOT_FOUND if no change is left, or ERR_MALFORMED. */
 enum err durable_map_change_next(struct bytes *rest, struct durable_map_change *out);
 
 /* Which of the `count` partitions of __share_group_state stores the state of this partition. */

@@ -39,7 +39,7 @@ static struct page *page_after(const struct offset_set *set, const struct page *
     return page_of(ordered_above(&set->pages, p->node.major));
 }
 
-/* NULL: out of memory. */
+/* Finds or creates the page for this offset. Returns NULL if out of memory. */
 static struct page *page_get(struct offset_set *set, int64_t offset)
 {
     struct page *p = page_from(set, offset);
@@ -100,7 +100,7 @@ bool offset_set_add(struct offset_set *set, int64_t offset)
     return p != NULL;
 }
 
-/* `at` and `end` are relative to the page. */
+/* Clears the bits from `at` up to `end`. Both are relative to the start of the page. */
 static void clear_bits(struct offset_set *set, struct page *p, int64_t at, int64_t end)
 {
     while (at < end) {

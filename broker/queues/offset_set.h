@@ -1,7 +1,7 @@
 /* broker/queues/offset_set.h: a set of offsets as a sparse bitmap, which is stored page by page. No I/O; not thread-safe.
  *
- * A page covers OFFSET_PAGE_OFFSETS offsets, and exists only while it has a member or an unsaved change. A zeroed set is empty, and
- * needs `memory` before anything is added.
+ * A page covers OFFSET_PAGE_OFFSETS offsets, and exists only while it has a member or an unsaved change. A zeroed set is empty. The
+ * caller must set its `memory` field before adding anything.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ struct offset_set {
 
 void offset_set_deinit(struct offset_set *set);
 
-/* False: out of memory. */
+/* Adds the offset. Returns false if out of memory. */
 bool offset_set_add(struct offset_set *set, int64_t offset);
 /* Removes the members from `first` up to, but not including, `end`. Returns how many there were. */
 int64_t offset_set_remove(struct offset_set *set, int64_t first, int64_t end);
@@ -32,5 +32,5 @@ int64_t offset_set_next(const struct offset_set *set, int64_t from);
 void offset_set_save(struct offset_set *set,
                      void (*store)(const void *context, int64_t page, struct bytes value),
                      const void *context);
-/* Adds a stored page. ERR_CORRUPT, ERR_NOMEM. */
+/* Adds a page that offset_set_save() stored. May return ERR_CORRUPT or ERR_NOMEM. */
 enum err offset_set_load(struct offset_set *set, int64_t page, struct bytes value);

@@ -1,6 +1,6 @@
-/* broker/queues/ordered_set.c: a treap.
+/* broker/queues/ordered_set.c: implements the ordered set as a treap.
  *
- * A node's heap priority is a hash of its numbers. So it takes no memory, and the shape of the tree is deterministic.
+ * A node's heap priority is a hash of its sort key. So the priority takes no memory, and the shape of the tree is deterministic.
  */
 #include "broker/queues/ordered_set.h"
 

@@ -8,7 +8,8 @@
 
 struct ordered_node {
     struct ordered_node *left, *right;
-    int64_t major, minor; /* unique in the set, and unchanged while the node is in it */
+    int64_t major,
+        minor; /* the sort key; must be unique, and must not change while the node is in the set */
 };
 
 struct ordered_set {
@@ -21,6 +22,6 @@ void ordered_remove(struct ordered_set *set, struct ordered_node *node);
 /* These return NULL if there is no such node. */
 struct ordered_node *ordered_first(const struct ordered_set *set);
 struct ordered_node *ordered_next(const struct ordered_set *set, const struct ordered_node *node);
-/* The last node whose major number is at most `major`, and the first whose major number is above it. */
+/* ordered_floor() returns the last node whose major number is at most `major`. ordered_above() returns the node after that one. */
 struct ordered_node *ordered_floor(const struct ordered_set *set, int64_t major);
 struct ordered_node *ordered_above(const struct ordered_set *set, int64_t major);

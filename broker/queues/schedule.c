@@ -1,9 +1,11 @@
-/* broker/queues/schedule.c: pages of entries in offset order, and the passes over them.
+/* broker/queues/schedule.c: pages of entries in offset order, and the passes that scan those pages for due entries.
  *
- * ORDER    When an entry is due, schedule_holds.h gives the time until which earlier records of its key hold it back, and it wakes
- *          again then. So a key's entries are released at ascending times. A pass releases in offset order for one fixed time, and
- *          incoming entries are released only at its end. So no entry overtakes an earlier one of its key.
- * COST     A pass reads only the pages with entries that wake. The further the group lags, the more such entries each page has.
+ * ORDER    When an entry is due, schedule_holds.h gives the time until which earlier records of its key hold it back. The entry is
+ *          examined again at that time. So a key's entries are released at ascending times. A pass releases entries in offset order,
+ *          using one fixed time, and newly added entries are released only at the end of the pass. So no entry overtakes an earlier
+ *          entry of its key.
+ * COST     A pass reads only the pages that have entries whose wake time has come. The further the group lags, the more such entries
+ *          each page has.
  * SPACE    A pass also merges neighbouring pages that fit into one. So pages stay about half full or more.
  */
 #include "broker/queues/schedule.h"
@@ -11,12 +13,13 @@
 #include "base/hash_map.h"
 
 enum {
-    RELEASED_MAX = 4096, /* released records not yet taken; a step may exceed it */
+    RELEASED_MAX =
+        4096, /* limit on released records that are not taken yet; a step may exceed it */
     RUN_MAX = 512,
     BUFFER_BYTES_MAX = 1 << 30,
 };
 
-#define HELD (UINT64_C(1) << 63) /* flag in key_hash: due_ms is the end of the hold */
+#define HELD (UINT64_C(1) << 63) /* key_hash flag: entry is held back until due_ms */
 
 static const struct schedule_summary no_entries = {.wake_min = INT64_MAX};
 
@@ -203,7 +206,7 @@ static bool fit_together(const struct schedule_summary *a, const struct schedule
     return a->count > 0 && b->count > 0 && a->count + b->count <= SCHEDULE_PAGE_ENTRIES;
 }
 
-/* Moves the entries of the earlier page to the front of the later one. No entry lies between them. */
+/* Moves the entries of the earlier page to the front of the later page. There must be no entry between the two pages. */
 static enum err merge(struct schedule_step *step, struct schedule_summary *earlier,
                       struct schedule_summary *later)
 {

@@ -18,14 +18,15 @@ enum {
     SCHEDULE_KEY_FILTER_BYTES = 8 << 10,
 };
 
-/* The in-memory summary of a page. An entry wakes at its due time or, if earlier records of its key hold it back, at theirs. */
+/* The in-memory summary of a page. An entry's wake time is when it is next examined. That is the entry's own due time, or the due time
+ * of the earlier records of its key if they hold the entry back. */
 struct schedule_summary {
     int64_t wake_min, wake_max;
     uint32_t slot;
     uint16_t count, held; /* a page without entries has no slot */
 };
 
-/* Belongs to the helper thread during a step. */
+/* The input and results of one step. The helper thread owns this struct while the step runs. */
 struct schedule_step {
     struct schedule_file file;
     struct schedule_holds holds;
@@ -37,15 +38,15 @@ struct schedule_step {
     } scans[SCHEDULE_SCANS_MAX];
     size_t scan_count, scanned;
     size_t page_count, pass_end;
-    bool may_release_incoming; /* once all planned pages are scanned */
+    bool may_release_incoming; /* new entries may be released once all planned pages are scanned */
     struct schedule_summary last_page;
-    struct buf new_pages; /* these replace the last page; empty: it is unchanged */
+    struct buf new_pages; /* these replace the last page; if empty, the last page is unchanged */
     struct buf released;
 };
 
 struct schedule {
     int64_t count;       /* records that were added and not taken */
-    struct buf incoming; /* struct schedule_entry: for the next step */
+    struct buf incoming; /* struct schedule_entry: new entries for the next step */
     struct buf pages;    /* struct schedule_summary, by offset */
     struct buf released; /* int64_t: offsets */
     size_t taken;        /* how many offsets of `released` were taken */
@@ -54,7 +55,7 @@ struct schedule {
     size_t pass_at;
     int64_t now_ms;
     int64_t
-        wake_ms; /* earliest wake time, ignoring pages the pass has yet to reach; or INT64_MAX */
+        wake_ms; /* earliest wake time, or INT64_MAX; ignores pages that the pass has not reached */
     uint8_t key_filter[SCHEDULE_KEY_FILTER_BYTES];
     struct schedule_step step;
 };
@@ -65,14 +66,15 @@ void schedule_deinit(struct schedule *s);
 /* The bytes of memory that depend on the number of records. Do not call it during a step. */
 size_t schedule_memory(const struct schedule *s);
 
-/* ERR_NOMEM. */
+/* Adds a record to the schedule. May return ERR_NOMEM. */
 enum err schedule_add(struct schedule *s, struct schedule_entry entry);
-/* If false, the caller should finish its current run and add no more until the next step has begun. */
+/* Returns false if many added records wait for a step. The caller should then finish its current run of records, and add no more until
+ * the next step has begun. */
 bool schedule_has_room(const struct schedule *s);
-/* False: no record with this key was ever added. */
+/* Returns false only if no record with this key was ever added. A result of true may be a false positive. */
 bool schedule_may_have_key(const struct schedule *s, uint64_t key_hash);
 
-/* Returns the length of the next run of released records with consecutive offsets, and sets *offset to its first. */
+/* Returns the length of the next run of released records with consecutive offsets, and sets *offset to the run's first offset. */
 int64_t schedule_peek(const struct schedule *s, int64_t *offset);
 void schedule_take(struct schedule *s, int64_t count);
 /* Are there records that may be due and that no step has examined yet? */
@@ -80,14 +82,16 @@ bool schedule_has_work(const struct schedule *s, int64_t now_ms);
 
 /* Prepares the next step. Returns false if there is nothing to do until records are added or taken, or until s->wake_ms. */
 bool schedule_plan(struct schedule *s, int64_t now_ms);
-/* Blocks. Returns the errors of schedule_file.h; after an error no further step may be planned. */
+/* Runs the planned step, blocking on disk I/O. Returns the errors of schedule_file.h. After an error no further step may be
+ * planned. */
 enum err schedule_work(struct schedule_step *step);
-/* Call it after schedule_work() has succeeded. After ERR_NOMEM no further step may be planned. */
+/* Applies the step's results. Call it after schedule_work() has succeeded. After ERR_NOMEM no further step may be planned. */
 enum err schedule_finish(struct schedule *s);
 
-/* The sum is exact. The split is an estimate while schedule_has_work(). */
+/* The number of records in each state. The total is exact, but the individual counts are estimates while schedule_has_work() is
+ * true. */
 struct schedule_counts {
     int64_t ready, held, scheduled;
 };
-/* Takes time linear in the number of pages. */
+/* Counts the records by state, in time linear in the number of pages. */
 struct schedule_counts schedule_count(const struct schedule *s, int64_t now_ms);

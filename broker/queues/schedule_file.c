@@ -1,4 +1,4 @@
-/* broker/queues/schedule_file.c: a list of free slots over an array and a file.
+/* broker/queues/schedule_file.c: stores pages in numbered slots, first in an array and then in a file. Free slots are kept in a list.
  *
  * Pages are written as they are in memory, because only this process reads them. The checksum covers the slot's number too.
  */
@@ -61,7 +61,7 @@ static uint64_t position_of(const struct schedule_file *f, uint32_t slot)
     return (uint64_t)(slot - f->memory_slots) * PAGE_BYTES;
 }
 
-/* The list has room for every slot, so that freeing cannot fail. */
+/* Allocates a slot. The free list always has room for every slot, so that freeing a slot cannot fail. */
 static enum err take_slot(struct schedule_file *f, uint32_t *slot)
 {
     if (f->free_slots.len > 0) {

@@ -14,7 +14,7 @@ struct schedule_entry {
     int64_t offset, due_ms;
 };
 
-/* Fills 4 KiB. */
+/* One page of entries, exactly 4 KiB in size. */
 struct schedule_page {
     uint64_t checksum, count;
     struct schedule_entry entries[SCHEDULE_PAGE_ENTRIES];
@@ -23,7 +23,7 @@ struct schedule_page {
 struct schedule_file {
     struct env *env;
     char path[ENV_PATH_BYTES]; /* the file's name until it is unlinked */
-    int file;                  /* -1: none yet */
+    int file;                  /* -1 until the file is created */
     uint32_t slot_count, memory_slots;
     struct buf free_slots; /* uint32_t */
     struct schedule_page **memory;
@@ -39,9 +39,9 @@ void schedule_file_close(struct schedule_file *f);
 /* The bytes of the pages in memory. */
 size_t schedule_file_memory(const struct schedule_file *f);
 
-/* Blocks. Stores the page in a free slot. ERR_NOMEM, ERR_NOSPACE, ERR_IO, ERR_LIMIT. */
+/* Stores the page in a free slot, and sets *slot. Blocks on disk I/O. May return ERR_NOMEM, ERR_NOSPACE, ERR_IO or ERR_LIMIT. */
 enum err schedule_file_add(struct schedule_file *f, struct schedule_page *page, uint32_t *slot);
-/* Blocks. The errors of schedule_file_add(), and ERR_CORRUPT. */
+/* Reads the page in a slot. Blocks on disk I/O. May return ERR_CORRUPT, or any error of schedule_file_add(). */
 enum err schedule_file_read(struct schedule_file *f, uint32_t slot, struct schedule_page *out);
-/* The next page that is added gets this slot. */
+/* Frees the slot. The next page that is added reuses it. */
 void schedule_file_free(struct schedule_file *f, uint32_t slot);

@@ -1,8 +1,10 @@
 /* broker/queues/schedule_holds.c: sorted runs that are merged as they grow.
  *
- * RUNS     Each run has at least twice the pages of the next newer one, so there are few, and an entry is rewritten a few times.
- * PRUNING  A run omits entries that cannot affect a lookup: those that are due, and those that are due no later than an earlier
- *          one of their key. So a key's entries ascend in due time too, and a lookup needs only the last one before its offset.
+ * RUNS     Each run has at least twice as many pages as the next newer run. So there are few runs, and an entry is rewritten only a
+ *          few times.
+ * PRUNING  A run omits entries that cannot affect a lookup. These are entries that are already due, and entries that are due no later
+ *          than an earlier entry of their key. So the remaining entries of a key ascend in due time as well as in offset, and a lookup
+ *          needs only the last entry before its own offset.
  * FILTERS  A small Bloom filter for each page saves most reads for keys that the page does not have.
  */
 #include "broker/queues/schedule_holds.h"
@@ -36,7 +38,7 @@ static bool is_before(uint64_t key_hash, int64_t offset, const struct schedule_e
     return key_hash != e->key_hash ? key_hash < e->key_hash : offset < e->offset;
 }
 
-/* A key has two bits in a filter, `which` 0 and 1. */
+/* Returns the position of one of the key's two bits in a Bloom filter. `which` is 0 or 1. */
 static uint32_t filter_bit(uint64_t key_hash, int which)
 {
     return (uint32_t)(map_hash_u64(key_hash, 0) >> (32 * which)) % FILTER_BITS;
@@ -106,7 +108,7 @@ static enum err write_entry(struct writer *w, const struct schedule_entry *e)
 
 /* One input of a merge: a run, whose pages are freed as they are read, or a sorted array. */
 struct source {
-    const struct schedule_run *run; /* NULL: an array */
+    const struct schedule_run *run; /* NULL if the source is an array */
     size_t next_fence;
     const struct schedule_entry *at, *end;
     struct schedule_page page;
@@ -233,7 +235,7 @@ enum err schedule_holds_add(struct schedule_holds *h, struct schedule_file *f,
 
 /* ---- finding ---- */
 
-/* The page that has the run's last entry before `e`, if that entry may have the same key; else NULL. */
+/* Returns the fence of the page that holds the run's last entry before `e`. Returns NULL if that entry cannot have the key of `e`. */
 static const struct fence *fence_for(const struct schedule_run *run, const struct schedule_entry *e)
 {
     size_t low = 0, high = fence_count(run);

@@ -2,7 +2,8 @@
  *
  * The delayed records are kept in a schedule_file, as a few runs that are sorted by key and offset, as in an LSM tree. Adding uses
  * sequential I/O. A lookup reads at most one page per run. About a third of a byte per record stays in memory.
- * A zeroed struct is empty. Not thread-safe; adding and finding block. After an error it can only be freed.
+ * A zeroed struct is empty. The functions are not thread-safe, and adding and finding block on disk I/O. After an error, the only
+ * valid call is schedule_holds_deinit().
  */
 #pragma once
 
@@ -21,13 +22,13 @@ struct schedule_holds {
 };
 
 void schedule_holds_deinit(struct schedule_holds *h);
-/* In bytes. */
+/* Returns the bytes of memory in use. */
 size_t schedule_holds_memory(const struct schedule_holds *h);
 
-/* Adds the entries that have a key and are due after `now_ms`, which must never decrease. Their offsets must be higher than all
- * earlier ones. The errors of schedule_file.h. */
+/* Adds the entries that have a key and are due after `now_ms`. `now_ms` must never decrease between calls, and the offsets must be
+ * higher than all offsets added before. Returns the errors of schedule_file.h. */
 enum err schedule_holds_add(struct schedule_holds *h, struct schedule_file *f,
                             const struct schedule_entry *entries, size_t count, int64_t now_ms);
-/* The latest due time of the records with this entry's key and a lower offset, or `now_ms` if that is later. */
+/* Sets *out_ms to the latest due time among the earlier records of this entry's key, or to `now_ms` if that is later. */
 enum err schedule_holds_find(const struct schedule_holds *h, struct schedule_file *f,
                              const struct schedule_entry *entry, int64_t now_ms, int64_t *out_ms);

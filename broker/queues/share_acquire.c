@@ -1,8 +1,8 @@
-/* broker/queues/share_acquire.c: one walk over the next offsets of a share group, batch by batch.
+/* broker/queues/share_acquire.c: walks over the next offsets of a share group, batch by batch, for one fetch or one sweep.
  *
- * The offsets come from a source: an available span, the schedule or the bands. Consecutive offsets with the same share_decision form
- * a piece, which is then locked, finished or made to wait. A batch whose records need no decision is not decoded at all. The walk has
- * a work budget, so that a filter that matches nothing does not block the core.
+ * The offsets come from one of three sources: an available span, the schedule or the bands. Consecutive offsets with the same
+ * share_decision form a piece. Each piece is then locked, finished or made to wait. A batch whose records need no decision is not
+ * decoded at all. The walk has a work budget, so that a filter that matches nothing does not block the core.
  */
 #include "broker/queues/share_acquire.h"
 
@@ -23,7 +23,7 @@ enum {
 struct walk {
     struct share_partition *sp;
     struct share_spans *state;
-    struct share_part *part; /* NULL: a sweep */
+    struct share_part *part; /* NULL during a sweep */
     struct share_holder holder;
     int64_t now_ms; /* wall clock */
     bool needs_decisions, is_strict, is_over;
@@ -32,7 +32,7 @@ struct walk {
     struct share_read_failure failure; /* the first failed read */
     bool is_waiting;                   /* a disk read is pending, and may still fail */
 
-    /* The source: a span, or else a run. */
+    /* The current source of offsets. It is `span`, or `run` if `span` is NULL. */
     struct share_span *span;
     struct bands_run run;
     bool is_released;    /* the run comes from the schedule */
@@ -41,9 +41,11 @@ struct walk {
     /* The reply so far. */
     int64_t last_offset;
     int priority;
-    int16_t isolated_count;   /* delivery count of the records that isolate() chose, or 0 */
-    struct share_span *fresh; /* the newest lock, if it has new records and can be extended */
-    struct share_range ranges[BATCH_RANGES_MAX]; /* acquired in the reader's batch */
+    int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
+    struct share_span
+        *fresh; /* the newest locked span, if it has new records and can be extended */
+    struct share_range
+        ranges[BATCH_RANGES_MAX]; /* the ranges acquired in the reader's current batch */
     size_t range_count;
 };
 
@@ -124,7 +126,7 @@ static void add_to_reply(struct walk *w, struct share_range range, int16_t deliv
 
 /* ---- pieces ---- */
 
-/* Removes the offsets up to `last` from the source, and returns them as a span. NULL: out of memory. */
+/* Removes the offsets up to `last` from the source, and returns them as a span. Returns NULL if out of memory. */
 static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_hash)
 {
     struct share_span *span = w->span;
@@ -283,9 +285,9 @@ static enum err walk_records(struct walk *w, int64_t end)
     return OK;
 }
 
-/* Kafka lets members acquire transaction markers and acknowledge them as gaps, and applications see those offsets in their commit
- * callbacks. A group that uses none of the additional features gets the same, but only once per marker. When no member is polling,
- * the sweep skips the markers, so that they do not count as lag. */
+/* Returns true if the group delivers transaction markers. Kafka lets members acquire markers and acknowledge them as gaps, and
+ * applications see those offsets in their commit callbacks. A group that uses none of Weir's queue features behaves the same way, but
+ * delivers each marker only once. When no member is polling, the sweep skips the markers, so that they do not count as lag. */
 static bool hands_out_markers(const struct share_partition *sp)
 {
     return !share_decision_is_needed(sp) && sp->fetched_us != 0 &&
@@ -330,8 +332,9 @@ static enum err walk_batch(struct walk *w)
 
 /* ---- sources ---- */
 
-/* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered apart from others, in
- * portions that halve with each attempt, and singly in the last one. Returns false if the span must wait for another response. */
+/* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered separately from
+ * others. The number per response halves with each attempt, and in the last attempt each record is delivered alone. Returns false if
+ * the span must wait for another response. */
 static bool isolate(struct walk *w, const struct share_span *span)
 {
     int limit = w->sp->settings.delivery_limit, threshold = MAX(2, (limit + 1) / 2);
@@ -362,7 +365,8 @@ static void take(struct walk *w, int64_t count)
     w->sp->taken += count;
 }
 
-/* Outside a pass, delayed records become due in any offset order. This turns them into spans, which are delivered in offset order. */
+/* Turns delayed records that became due into spans, which are delivered in offset order. This is needed because, outside a pass
+ * (bands.h), the bands yield such records in any offset order. */
 static bool collect_due(struct walk *w, const struct share_span *next)
 {
     int64_t available = w->state->records[SHARE_RECORD_AVAILABLE];
@@ -379,7 +383,7 @@ static bool collect_due(struct walk *w, const struct share_span *next)
     return true;
 }
 
-/* Chooses the next source and consumes one batch of it. ERR_NOT_FOUND: nothing more can be added to the response. */
+/* Chooses the next source and consumes one batch of it. Returns ERR_NOT_FOUND if nothing more can be added to the response. */
 static enum err step(struct walk *w)
 {
     struct share_span *span = share_spans_next(w->state, SHARE_RECORD_AVAILABLE);
@@ -422,7 +426,7 @@ static enum err note_result(struct walk *w, enum err e)
     return e;
 }
 
-/* OK: it stopped at a limit or used up its work budget. ERR_AGAIN: it waits for the disk. */
+/* Runs the walk. Returns OK if it stopped at a limit or used up its work budget, and ERR_AGAIN if it is waiting for the disk. */
 static enum err walk(struct walk *w)
 {
     struct share_partition *sp = w->sp;

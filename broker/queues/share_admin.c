@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define CONSUMER_UNKNOWN "unknown" /* parsed as an owner, this text has no permissions */
+#define CONSUMER_UNKNOWN "unknown" /* as a principal, this text has no permissions */
 
 static void finish(struct share_waiter *w, enum kafka_error error)
 {
@@ -73,8 +73,9 @@ static void describe(struct share_partition *sp, struct share_admin *a)
     }
 }
 
-/* Describes a group whose state may have been lost. Its lag is what its first fetch will find. It gets no start offset, because one
- * would be taken as proof that a user with Read has attached the group to the partition. */
+/* Describes a group whose state may have been lost. The reported lag is the number of records that the group's first fetch will find.
+ * No start offset is reported, because a start offset would be taken as proof that a user with Read permission has attached the group
+ * to the partition. */
 static void describe_lost(const struct partition *p, struct share_admin *a)
 {
     int64_t lag = partition_high_watermark(p) - plog_start(p->log);

@@ -17,7 +17,7 @@
 enum share_admin_action {
     /* Creates the state, or replaces it if `state_epoch` is higher than the stored one. An equal epoch changes nothing. */
     SHARE_ADMIN_INITIALIZE,
-    /* Succeeds also if there is no state. A `state_epoch` of -1 is not checked. */
+    /* Deletes the state, and succeeds even if there is none. If `state_epoch` is -1, the epoch is not checked. */
     SHARE_ADMIN_DELETE,
     SHARE_ADMIN_DESCRIBE,
     /* Like DESCRIBE, and also lists the records that are in flight or waiting. */
@@ -30,28 +30,30 @@ struct share_inflight {
     int64_t first_offset, last_offset;
     enum share_record_state state;
     int16_t delivery_count;
-    int64_t remaining_ms;                      /* until the lock or the wait ends; otherwise 0 */
-    char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* the lock's holder; otherwise empty */
+    int64_t remaining_ms; /* time until the lock or the wait ends, or 0 if there is neither */
+    char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* the member that holds the lock, or empty */
 };
 
 /* Record counts. Offsets without a deliverable record, such as transaction markers, are included until the group reaches them. */
 struct share_depth {
     int64_t ready, locked, waiting, scheduled, dead_letters_pending;
     int64_t
-        oldest_ready_age_ms; /* 0: no record is ready, or its time is not known yet; -1: not measured */
+        oldest_ready_age_ms; /* 0 if no record is ready or its time is not known yet; -1 if not measured */
 };
 
 struct share_summary {
     bool exists;
     int32_t state_epoch, leader_epoch;
-    int64_t start_offset; /* lowest unfinished offset; -1: the first fetch will choose it */
-    int64_t lag;          /* unfinished records that are due; -1: not known */
+    int64_t
+        start_offset; /* lowest unfinished offset, or -1 if the first fetch will choose the start */
+    int64_t lag;      /* unfinished records that are due; -1: not known */
     struct share_depth depth;
 };
 
 enum { SHARE_ADVICE_BYTES = 640, SHARE_OWNER_BYTES = 256 };
 
-/* The texts are truncated if they are too long, and are empty if they do not apply. */
+/* Why the group is stopped, if it is, and whose permissions it uses. A text is truncated if too long, and empty if it does not
+ * apply. */
 struct share_status {
     enum queue_stop stop;
     char advice[SHARE_ADVICE_BYTES];
@@ -59,29 +61,30 @@ struct share_status {
     char consumer[SHARE_OWNER_BYTES]; /* as stored (broker/queues/share_rights.h) */
 };
 
-/* The caller zeroes it, sets the fields up to `done`, and keeps it and `group` alive until done(). */
+/* One admin operation. The caller zeroes the struct and sets the fields up to `done`. The struct and `group` must stay valid until
+ * done() is called. */
 struct share_admin {
     struct uuid topic_id;
     int32_t partition;
     struct bytes group;
     enum share_admin_action action;
     int32_t state_epoch;
-    int64_t begun_ms; /* DELETE: when it began; see broker/queues/share_fence.h */
-    /* INITIALIZE: where delivery starts; -1: share.auto.offset.reset decides at the first fetch. LIST: the lowest
-     * offset to list. */
+    int64_t begun_ms; /* for DELETE: when the deletion began (broker/queues/share_fence.h) */
+    /* For INITIALIZE, the offset at which delivery starts, or -1 to let share.auto.offset.reset decide at the first fetch. For LIST,
+     * the lowest offset to list. */
     int64_t start_offset;
-    enum queue_reset reset;          /* INITIALIZE */
-    struct bytes consumer;           /* INITIALIZE: broker/queues/share_rights.h; may be null */
+    enum queue_reset reset; /* for INITIALIZE */
+    struct bytes consumer;  /* for INITIALIZE (broker/queues/share_rights.h); may be null */
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
     int32_t inflight_max;
-    void (*done)(
-        struct share_admin *a); /* on the calling core, possibly inside share_admin_start() */
+    void (*done)(struct share_admin
+                     *a); /* called on the calling core, possibly inside share_admin_start() */
 
     enum kafka_error error;
-    struct share_summary summary; /* after the action */
+    struct share_summary summary; /* the state after the action */
     struct share_status status;
     int32_t inflight_count;
-    bool has_more; /* LIST: the array was too short */
+    bool has_more; /* for LIST: `inflight` was too short for all records */
 
     /* Private to share_admin.c. */
     struct partition_op op;

@@ -5,14 +5,15 @@
 
 /* May the group deliver records or sweep now? */
 bool share_may_work(const struct share_partition *sp);
-/* If false, the group is at a limit and gets only records that already have a span. */
+/* Returns false if the group is at a limit. It then gets only records that already have a span, such as retries. */
 bool share_may_take_new(const struct share_partition *sp);
 int64_t share_free_locks(const struct share_partition *sp);
 
-/* Finds the next records without a span, within the limits: from the schedule (*is_released), or from the bands. Released records
- * have priority 0, and come before other records of that priority. The errors of bands_peek(). */
+/* Finds the next records that have no span yet, within the group's limits. They come from the bands or from the schedule, and
+ * *is_released is set if they come from the schedule. Records from the schedule have priority 0, and come before other records of that
+ * priority. Returns the errors of bands_peek(). */
 enum err share_peek(struct share_partition *sp, struct bands_run *run, bool *is_released);
-/* Might share_acquire() find something now? It reads no records. */
+/* Returns true if share_acquire() might find a record now. This check reads no records. */
 bool share_can_acquire(struct share_partition *sp);
 
 /* The limit that keeps a group from getting records that are, or may be, ready. */
@@ -23,8 +24,9 @@ enum share_limit {
     SHARE_LIMIT_MEMORY,       /* the memory that the core has for share groups */
     SHARE_LIMIT_UNSAVED,      /* too many changes await __share_group_state; normal if brief */
     SHARE_LIMIT_INDEX_BEHIND, /* the band index or the schedule is being built; normal after a restart */
-    SHARE_LIMIT_INDEX_FAILED, /* building it fails on a read or write; the broker's log says why */
+    SHARE_LIMIT_INDEX_FAILED, /* building the index or schedule fails with an I/O error, which is logged */
 };
 
-/* Returns NONE also if a limit is reached but blocks no record. It reads no records, and costs as much as bands_backlog(). */
+/* Returns the limit that blocks the group. Returns SHARE_LIMIT_NONE if no limit is reached, or if the limit blocks no record. It reads
+ * no records, and costs as much as bands_backlog(). */
 enum share_limit share_limit_reached(struct share_partition *sp);

@@ -34,7 +34,7 @@ static const char *check_span(const struct share_spans *s, const struct share_sp
                : NULL;
 }
 
-/* *keyed is the number of spans that block a key; -1 if there are too many spans. */
+/* Checks the spans. Sets *keyed to the number of spans that block a key, or to -1 if there are too many spans to check. */
 static const char *check_spans(const struct share_spans *s, int64_t reached, int64_t *keyed)
 {
     int64_t records[SHARE_RECORD_STATE_COUNT] = {0}, delayed = 0, after = 0;

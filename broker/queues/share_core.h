@@ -17,7 +17,7 @@ struct share_mark {
 
 /* A batch whose records were read recently (broker/queues/share_reader.h). */
 struct share_open_batch {
-    const void *log; /* identifies the log, never dereferenced; NULL: unused entry */
+    const void *log; /* identifies the log and is never dereferenced; NULL in an unused entry */
     int64_t base_offset;
     uint32_t crc;
     uint64_t used;
@@ -43,20 +43,20 @@ struct share_core {
     struct timer idle_timer;
 };
 
-/* NULL if out of memory, or if the node is shutting down. */
+/* Returns the core's share_core, creating it on first use. Returns NULL if out of memory, or if the node is shutting down. */
 struct share_core *share_core_get(struct core *c);
-/* All leaders must have been freed. */
+/* Frees the core's share_core. All of its share_leaders must have been freed first. */
 void share_core_free(struct core *c);
 
-/* mailbox_send(), unless the node is shutting down. */
+/* Like mailbox_send(), but does nothing if the node is shutting down. */
 void share_post(struct core *c, int to, struct message *m);
 
-/* Groups that already have many unfinished records get no new ones while this is true. */
+/* Returns true if the core's memory for share groups is used up. Groups with many unfinished records then get no new records. */
 bool share_core_is_full(const struct share_core *sc);
 
-/* An empty buffer for the records of a reply. Reusing them avoids mapping fresh pages for each large reply. */
+/* Returns an empty buffer for the records of a reply. Buffers are reused, to avoid mapping fresh pages for each large reply. */
 struct buf share_buffer_take(struct core *c);
-/* Takes ownership of the buffer's memory. A zeroed buffer is allowed. */
+/* Gives a buffer back for reuse, and takes ownership of its memory. The buffer may be a zeroed one. */
 void share_buffer_give(struct core *c, struct buf *buffer);
 
 /* Returns the cache entry of this batch. On a miss, it clears and reassigns the least recently used entry. */

@@ -1,7 +1,7 @@
 /* broker/queues/share_decision.c: applies the filter, per-key ordering, the time to live and the delay, in that order.
  *
- * A deferred record is found again by its key and the filter alone (broker/queues/share_keys.h). So a record that must wait for
- * its key is deferred even if it has expired; otherwise it would expire a second time.
+ * A record that must wait for its key is deferred even if it has expired. The later search for deferred records looks only at the key
+ * and the filter (broker/queues/share_keys.h). It would find an expired record again, and the record would expire a second time.
  */
 #include "broker/queues/share_decision.h"
 
@@ -11,7 +11,7 @@ enum { PARSE_WEIGHT = 16, BYTE_PAIRS_PER_WORK = 1024 };
 
 bool share_decision_uses_keys(const struct share_partition *sp)
 {
-    /* Deferred records are known by a range of offsets, so the bands must yield offsets in order. */
+    /* A key remembers its deferred records only as a range of offsets, so the bands must yield offsets in order. */
     return (sp->settings.key_order || sp->state.keys.unmarked > 0) && bands_ascend(sp->bands);
 }
 

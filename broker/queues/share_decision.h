@@ -15,21 +15,24 @@ enum share_action {
 
 struct share_decision {
     enum share_action action;
-    uint64_t key_hash;  /* 0: it is not ordered by key */
-    int64_t ready_ms;   /* its timestamp or due time, whichever is later; negative: unknown */
-    int64_t due_ms;     /* 0: it has none */
-    int64_t expires_ms; /* INT64_MAX: never */
+    uint64_t key_hash;  /* 0 if the record is not ordered by key */
+    int64_t ready_ms;   /* the later of the record's timestamp and due time; negative if unknown */
+    int64_t due_ms;     /* 0 if the record has no due time */
+    int64_t expires_ms; /* INT64_MAX if the record never expires */
 };
 
-/* If false, all records are delivered, so none has to be decoded. */
+/* Returns false if the group delivers every record, so that no record has to be decoded. */
 bool share_decision_is_needed(const struct share_partition *sp);
 /* Do new records wait for earlier ones with the same key? */
 bool share_decision_uses_keys(const struct share_partition *sp);
-/* Do the queue headers apply? With per-key ordering they still do after weir.queue was turned off, while any record is scheduled. */
+/* Returns true if the `weir-` headers of records apply. With per-key ordering, they still apply after weir.queue is turned off, for as
+ * long as any record is scheduled. */
 bool share_decision_uses_headers(const struct share_partition *sp);
-/* The cost of a decision in share_reader.work. A long filter over long headers costs much more than reading the record. */
+/* Returns the cost of a decision, in the units of share_reader.work. A long filter over long headers costs much more than reading the
+ * record. */
 int64_t share_decision_work(const struct share_partition *sp, const struct share_record *record);
-/* `span` is the available span that has the record; NULL for a record that the bands yield. */
+/* Decides what to do with the record. `span` is the available span that contains the record, or NULL if the record comes from the
+ * bands. */
 struct share_decision share_decision_of(const struct share_partition *sp,
                                         const struct share_record *record,
                                         const struct share_span *span, int64_t now_ms);

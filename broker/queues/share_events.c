@@ -1,6 +1,6 @@
 /* broker/queues/share_events.c: attaches a share_leader to a partition, and passes the partition's and the core's events to it.
  *
- * A partition gets one with the first share request, or at once if its topic is a queue. Other partitions pay nothing.
+ * A partition gets a share_leader with the first share request, or at once if its topic is a queue. Other partitions have no overhead.
  */
 #include "broker/queues/share_events.h"
 
@@ -215,7 +215,7 @@ static const struct partition_hooks hooks = {.moved = moved,
                                              .retained_from = retained_from,
                                              .holds_transfer = holds_transfer};
 
-/* NULL: out of memory. */
+/* Creates a share_leader for the partition. Returns NULL if out of memory. */
 static struct share_leader *attach(struct partition *p)
 {
     struct share_leader *l = leader_of_observer(partition_observer(p, &hooks));

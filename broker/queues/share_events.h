@@ -10,9 +10,9 @@ struct share_leader; /* broker/queues/share_leader.h */
 
 /* Finds or creates the partition's share_leader, and starts loading. `p` may be NULL. Errors as in broker/queues/share_admin.h. */
 enum kafka_error share_leader_get(struct partition *p, struct share_leader **out);
-/* NULL if the partition has none. `p` may be NULL. */
+/* Returns the partition's share_leader, or NULL if it has none. `p` may be NULL. */
 struct share_leader *share_leader_of(const struct partition *p);
-/* NULL unless its state is loaded. `p` may be NULL. */
+/* Returns the partition's share_leader if its state is loaded, or else NULL. `p` may be NULL. */
 struct share_leader *share_leader_active(const struct partition *p);
 
 /* ---- hooks of a core (broker/core/module.h) ---- */

@@ -1,23 +1,26 @@
 /* broker/queues/share_fence.h: keeps a delayed delete request from removing share state that was created after it.
  *
- * A fetch does not know the group's epoch, so the state that it creates has epoch 0. But a group gets a deleted topic back only
- * after some attempt of the deletion has succeeded here. So the partition remembers the newest deletion, as a fence for new state.
+ * A fetch does not know the group's epoch, so the state that it creates has epoch 0, which cannot stop a delayed deletion. However, a
+ * group can use a topic again only after some attempt to delete its state has succeeded on this partition. So the partition remembers
+ * the newest deletion, and new state uses that deletion as its fence.
  *
- * Epochs restart when a group is deleted and recreated, so a deletion also carries its start time, by its coordinator's clock. It is
- * stale only if neither its epoch nor its time is above the fence. If a wrong clock makes it look stale, the coordinator raises the
- * group's epoch past the fence and the client's retry succeeds. Storing fences needs FEATURE_LEVEL_2. Runs on the partition's core.
+ * Epochs restart when a group is deleted and recreated, so a deletion also carries its start time, by its coordinator's clock. A
+ * deletion is stale only if neither its epoch nor its time is above the fence. If a wrong clock makes it look stale, the coordinator
+ * raises the group's epoch past the fence and the client's retry succeeds. Storing fences needs FEATURE_LEVEL_2. Runs on the
+ * partition's core.
  */
 #pragma once
 
 #include "broker/queues/durable_map.h"
 #include "broker/queues/share_format.h"
 
-/* The map keys of a group's fence and of the partition's newest deletion. The group name of the latter is only a placeholder. */
+/* Keys in the durable map. SHARE_ENTRY_FENCE holds a group's fence. SHARE_ENTRY_DELETION holds the partition's newest deletion, which
+ * belongs to no group and is stored under the placeholder name SHARE_DELETION_GROUP. */
 #define SHARE_ENTRY_FENCE    (SHARE_ENTRY_HEAD + 2)
 #define SHARE_ENTRY_DELETION (SHARE_ENTRY_HEAD + 3)
 #define SHARE_DELETION_GROUP BYTES("weir-deletion")
 
-/* A deletion, or the highest values of several. */
+/* The epoch and start time of one deletion, or the highest epoch and time of several deletions. */
 struct share_fence {
     int32_t epoch;
     int64_t begun_ms; /* wall clock; 0: no fence */
@@ -29,5 +32,5 @@ void share_fence_raise(struct share_fence *fence, struct share_fence deletion);
 /* Stores nothing if there is no fence, or if the partition's cluster is below FEATURE_LEVEL_2. */
 void share_fence_save(struct share_fence fence, const struct partition *p,
                       struct durable_map *stored, struct bytes group, uint64_t key);
-/* An invalid value gives no fence. */
+/* Decodes a stored fence. If the value is invalid, the result is an empty fence. */
 struct share_fence share_fence_load(struct bytes value);

@@ -6,11 +6,12 @@
  *            length and bytes of the history
  *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
  *
- * The pages of postponed records are those of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while has_scheduled
- * is set, and holds 2 with has_delayed, otherwise 1. Without it, a new leader need not read the postponed records.
+ * Postponed records are stored as bitmap pages, in the format of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while
+ * has_scheduled is set. Its value is 2 if has_delayed is set, and otherwise 1. If that entry is absent, a new leader need not read the
+ * postponed records.
  *
- * Most spans are acknowledged within a save or two. The newest ones are therefore part of the head, so that a busy group rewrites
- * one entry instead of adding and removing one for each fetch.
+ * Most spans are acknowledged within a save or two. The newest spans are therefore part of the head, so that a busy group rewrites
+ * one entry instead of adding and removing an entry for each fetch.
  */
 #include "broker/queues/share_format.h"
 
@@ -22,7 +23,8 @@
 enum {
     VERSION = 0,
     NUMBER_BYTES_MAX = 10,
-    SPAN_BYTES_MAX = 7 * NUMBER_BYTES_MAX, /* with its first offset, without its history */
+    SPAN_BYTES_MAX =
+        7 * NUMBER_BYTES_MAX, /* includes the span's first offset, but not its history */
     HEAD_BYTES_MAX =
         3 * NUMBER_BYTES_MAX + SHARE_POSITION_BYTES_MAX + SHARE_HEAD_SPANS_MAX * SPAN_BYTES_MAX,
     FLAG_CAUSE = 4,
@@ -175,7 +177,7 @@ struct input {
     bool is_bad;
 };
 
-/* Returns `min` once the input is bad. */
+/* Reads the next number, which must lie between `min` and `max`. Once the input is found invalid, every call returns `min`. */
 static int64_t take(struct input *in, int64_t min, int64_t max)
 {
     int64_t number = 0;
@@ -259,7 +261,8 @@ static void load_key(struct share_spans *s, struct input *in, uint64_t hash)
 
     if (key != NULL) {
         key->is_marked = is_marked;
-        key->is_trimmed = true; /* not stored; an earlier leader may have passed deleted records */
+        key->is_trimmed =
+            true; /* the flag is not stored, so assume that an earlier leader passed deleted records */
         key->scan_from = first;
         key->last = last;
         key->has_entry = true;

@@ -6,7 +6,8 @@
 
 #include "broker/queues/share_spans.h"
 
-/* Map keys. Keys below these are the first offsets of spans. SCHEDULED and POSTPONED need FEATURE_LEVEL_2. */
+/* Keys in the durable map. Any lower key is the first offset of a stored span. SHARE_ENTRY_SCHEDULED and SHARE_ENTRY_POSTPONED need
+ * FEATURE_LEVEL_2. */
 #define SHARE_ENTRY_SCHEDULED ((UINT64_C(1) << 62) + 1)
 #define SHARE_ENTRY_POSTPONED ((UINT64_C(1) << 62) + 2) /* plus the number of a page */
 #define SHARE_ENTRY_KEYS      (UINT64_C(2) << 62)       /* plus the hash of a record key */
@@ -14,7 +15,7 @@
 
 enum { SHARE_POSITION_BYTES_MAX = 512, SHARE_HEAD_SPANS_MAX = 128 };
 
-/* The limit of share_format_pending(). A save has a limited size, so at this limit optional work waits for the next save. */
+/* The size of a save is limited. So when share_format_pending() reaches this number, optional work waits for the next save. */
 enum { SHARE_PENDING_MAX = 4096 };
 
 /* The fields of the head entry, which every save writes. */
@@ -29,7 +30,8 @@ struct share_output {
     void *context;
 };
 
-/* Writes the head and all changes since the last save, which must be stored atomically. Returns the save's generation. */
+/* Writes the head and all changes since the last save to `out`. The caller must store them atomically. Returns the save's
+ * generation. */
 int64_t share_format_save(struct share_spans *s, const struct share_head *head,
                           const struct share_output *out);
 /* About how many entries the next save will write. */
@@ -37,8 +39,8 @@ size_t share_format_pending(const struct share_spans *s);
 /* Makes the next save remove this entry. */
 void share_format_remove(struct share_spans *s, uint64_t key);
 
-/* Loads one entry into a new state, in any order. For SHARE_ENTRY_HEAD it fills *head with views into `value`. ERR_CORRUPT,
- * ERR_NOMEM: discard the state. */
+/* Loads one stored entry into a new state. Entries may come in any order. For SHARE_ENTRY_HEAD it fills *head, which then points into
+ * `value`. After ERR_CORRUPT or ERR_NOMEM the caller must discard the state. */
 enum err share_format_load(struct share_spans *s, uint64_t key, struct bytes value,
                            struct share_head *head);
 /* Call it once all entries are loaded. */

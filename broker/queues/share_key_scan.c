@@ -9,12 +9,13 @@
 
 struct scan {
     struct share_partition *sp;
-    int64_t from, at; /* all records between them were seen */
+    int64_t from, at; /* the search has seen all records between these offsets */
     int64_t work_max;
     bool has_enough;
 };
 
-/* The hash of the record's key if the record may be deferred; else 0. A postponed record is filtered later, on delivery. */
+/* Returns the hash of the record's key if the record may be deferred, or else 0. The group's filter is not applied to a postponed
+ * record here, but when the record is delivered. */
 static uint64_t deferring_key(const struct share_partition *sp, const struct share_record *record)
 {
     if (record->record.key.at != NULL && offset_set_has(&sp->state.postponed, record->offset)) {

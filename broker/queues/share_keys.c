@@ -1,7 +1,8 @@
 /* broker/queues/share_keys.c: the keys that have unfinished records.
  *
- * A key has a span, is freed, or is starved; proceed() gives a freed or starved key its next span. The next record waits for the
- * commit of the previous one, because after a failover the previous record would otherwise be redelivered after it.
+ * A key is in one of three states. It has a span, or it is freed (its span was just finished), or it is starved (its next record must
+ * be searched in the log). proceed() gives a freed or starved key its next span. The next record waits until the completion of the
+ * previous record is committed. Otherwise a failover could redeliver the previous record after the next one.
  */
 #include "broker/queues/share_keys.h"
 
@@ -150,7 +151,7 @@ void share_key_free(struct share_spans *s, struct share_key *key)
     list_add_last(&s->keys.freed, &key->freed);
 }
 
-/* The key has no more records. Counts `count` deferred records that were not found as removed from the log. */
+/* Called when the key has no more records in the log. The `count` deferred records that were not found are counted as removed. */
 static void count_unfound(struct share_spans *s, const struct share_key *key, int64_t count)
 {
     if (key->is_trimmed && !key->is_marked && s->log_start > 0 && count > 0) {

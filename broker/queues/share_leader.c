@@ -185,7 +185,7 @@ void share_leader_unload(struct share_leader *l)
     share_parts_wake(c, &l->parked);
 }
 
-/* The pause keeps a failure that repeats from using up the core. */
+/* The pause before the reload keeps a repeating failure from using all of the core's CPU time. */
 void share_leader_reload(struct share_leader *l, const char *why)
 {
     const struct partition *p = l->partition;
@@ -259,7 +259,8 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
 
 static void committed(void *context, uint64_t mark);
 
-/* Groups that do not fit into this save wait for the next one, and then so do all waiters. */
+/* Saves the groups that have changed. Groups that do not fit into this save wait for the next save. In that case all waiters wait for
+ * the next save too. */
 static void save(struct share_leader *l)
 {
     ASSERT(l->phase == SHARE_LEADER_ACTIVE && !l->is_saving && list_empty(&l->await_commit));

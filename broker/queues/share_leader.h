@@ -5,9 +5,9 @@
  * Returning to IDLE discards everything that is not stored, as a failover does. Every failure is handled this way.
  * Partitions of queue topics are loaded without a request, because their limits must apply even while no consumer runs.
  *
- * One save is in flight at a time, and later changes go into the next one (group commit). A commit costs more than the requests it
- * serves. So for a millisecond or two after a commit, the next save is delayed until it has as many waiters as there were at that
- * commit. A single member is never delayed. Everything runs on the partition's core.
+ * One save is in flight at a time, and later changes go into the next save (group commit). A commit costs more than the requests it
+ * serves, so it should serve many. After a commit, the next save therefore waits until as many requests wait for it as waited at that
+ * commit, but for at most a millisecond or two. A single member is never delayed. Everything runs on the partition's core.
  */
 #pragma once
 
@@ -42,9 +42,9 @@ struct share_leader {
     struct timer gather_timer;
     struct timer timer;
     uint64_t loaded_us;
-    struct share_fence newest_deletion; /* over all groups */
-    bool has_lost_state;       /* see durable_map_discard.h: new groups start at the log start */
-    uint64_t load_after_us;    /* earliest time to reload after a failure */
+    struct share_fence newest_deletion; /* the newest deletion of any group on this partition */
+    bool has_lost_state;    /* if set, new groups start at the log start (durable_map_discard.h) */
+    uint64_t load_after_us; /* earliest time to reload after a failure */
     uint64_t waiting_since_us; /* when the pending load or commit began; 0: none */
 
     /* Before a leadership transfer, delivery stops and locks are drained. */
@@ -55,9 +55,10 @@ struct share_leader {
     char refusal[320]; /* the message for a producer at the depth limit */
 };
 
-/* Finds a group and calls share_partition_refresh() on it. NULL: the group has no state here. */
+/* Finds a group and calls share_partition_refresh() on it. Returns NULL if the group has no state on this partition. */
 struct share_partition *share_leader_find(struct share_leader *l, struct bytes group);
-/* New state without a start offset, which replaces the group's old state. NULL: out of memory, or too many groups. */
+/* Creates state for the group, without a start offset, and replaces any old state. Returns NULL if out of memory, or if the partition
+ * has too many groups. */
 struct share_partition *share_leader_create(struct share_leader *l, struct bytes group,
                                             int32_t state_epoch);
 /* Deletes a group's state. If `sp` is NULL, the deletion is still recorded as a fence. */
@@ -65,8 +66,9 @@ void share_leader_delete(struct share_leader *l, struct share_partition *sp,
                          struct share_fence deletion);
 
 void share_leader_save_soon(struct share_leader *l, struct share_partition *sp);
-/* Calls w->done() asynchronously: once the state is loaded or, if it already is, once all changes that requested a save
- * are committed. After NOT_LEADER_OR_FOLLOWER or REQUEST_TIMED_OUT, those changes may or may not be stored. */
+/* Calls w->done() asynchronously. If the state is not loaded yet, w->done() is called once it is. Otherwise w->done() is called once
+ * all changes that requested a save are committed. If the error is NOT_LEADER_OR_FOLLOWER or REQUEST_TIMED_OUT, those changes may or
+ * may not be stored. */
 void share_leader_await(struct share_leader *l, struct share_waiter *w);
 
 /* Starts loading, unless the state is loaded or this replica is not the serving leader. */

@@ -4,17 +4,17 @@
 #include "broker/queues/share_admin.h"
 
 struct share_metrics {
-    struct bytes group, topic; /* valid during the call */
+    struct bytes group, topic; /* valid only during the callback */
     int32_t partition;
     enum queue_stop stop;
-    bool has_values; /* false: only `stop` is known, and `group` may be empty */
+    bool has_values; /* if false, only `stop` is valid, and `group` may be empty */
     struct share_depth depth;
     /* Counters since this node loaded the state. */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
     uint64_t dead_letter_failures;
 };
 
-/* "accepted" for SHARE_ACCEPTED: the value of a metric's label. */
+/* Returns the outcome's name as used in a metric label, such as "accepted" for SHARE_ACCEPTED. */
 const char *share_outcome_name(enum share_outcome outcome);
 
 /* Calls fn for each share group of the partition, if this node leads it and has loaded its state. If the state is unavailable,

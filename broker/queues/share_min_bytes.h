@@ -3,6 +3,7 @@
 
 #include "broker/queues/share_partition.h"
 
-/* As in Kafka, it adds up all batches from the next record on, whether or not the group would deliver them. The result is capped at
- * `enough`, which is also returned if the records would have to be read from disk. Requires share_can_acquire(). */
+/* Returns how many bytes are ready for a fetch, capped at `enough`. As in Kafka, it adds up all batches from the next record on,
+ * whether or not the group would deliver them. It also returns `enough` if the records would have to be read from disk.
+ * share_can_acquire() must be true. */
 size_t share_ready_bytes(struct share_partition *sp, size_t enough);

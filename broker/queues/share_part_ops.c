@@ -1,8 +1,8 @@
 /* broker/queues/share_part_ops.c: acknowledgements and fetches on the partition's core.
  *
- * A deposed leader that does not know it yet must not deliver a record that its successor has seen accepted. So records are sent
- * only after a majority has confirmed the leadership. If the same call also acknowledges records, their commit is proof enough,
- * because a successor fences the stored state before it accepts anything.
+ * A leader may have been deposed without knowing it. It must not deliver a record that a consumer has already accepted at the new
+ * leader. So records are sent only after a majority has confirmed the leadership. If the same call also acknowledges records, the
+ * commit of those acknowledgements is proof enough, because a new leader fences the stored state before it accepts anything.
  */
 #include "broker/queues/share_part_ops.h"
 

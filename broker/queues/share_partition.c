@@ -1,9 +1,9 @@
 /* broker/queues/share_partition.c: the settings, the timer and the waiting fetches of a share group on a partition.
  *
- * WAKING   New records wake one fetch. After that fetch has retried, the next is woken if records are left. So one record costs one
- *          acquire operation however many members wait.
- * TIMER    One timer serves the next lock expiry, the next due time and the next sweep. It is never postponed, because firing
- *          early costs less than moving it for every fetch.
+ * WAKING   New records wake only one waiting fetch. After that fetch has retried, the next fetch is woken if records are left. So one
+ *          record costs one acquire operation however many members wait.
+ * TIMER    One timer serves the next lock expiry, the next due time and the next sweep. The timer is never moved to a later time,
+ *          because firing early costs less than moving it for every fetch.
  */
 #include "broker/queues/share_partition.h"
 
@@ -19,7 +19,8 @@ enum {
     SWEEP_US = US_PER_S,
     WALL_WAIT_MS_MAX = 60 * 1000, /* limits a wait, because the wall clock may jump */
     TIMEOUTS_PER_TURN = 512,
-    SAVE_PENDING_MIN = 512, /* this many unsaved entries trigger a save without a waiter */
+    SAVE_PENDING_MIN =
+        512, /* this many unsaved entries trigger a save even if no request waits for one */
     BACKLOG_US = 10 * US_PER_MS,
 };
 
@@ -78,7 +79,7 @@ static void follow_order(struct share_partition *sp)
         s->wants_save = true;
         share_partition_wake_later(sp);
     }
-    /* Compaction would remove postponed records and leave their bits. */
+    /* Records of a compacted topic are not postponed, because compaction would remove the records but leave their bits set. */
     s->may_postpone = s->postponed.count > 0 || ((p->settings.cleanup & CLEANUP_COMPACT) == 0 &&
                                                  p->core->feature_level >= FEATURE_LEVEL_2);
     if (s->keys.blocked > 0 && !share_decision_uses_keys(sp)) {
@@ -314,7 +315,7 @@ void share_partition_free(struct share_partition *sp)
 
 /* ---- lag and depth ---- */
 
-/* Unfinished records that the bands have yielded and that are due. */
+/* Counts the records that the bands have yielded and that are due but not finished. */
 static int64_t unfinished(const struct share_spans *s)
 {
     int64_t records = s->keys.deferred - s->delayed;

@@ -21,7 +21,7 @@ struct share_schedule;
 
 /* A record that the group needs and cannot read. */
 struct share_read_failure {
-    enum err err; /* OK: there is none */
+    enum err err; /* OK if no read has failed */
     int64_t offset;
 };
 
@@ -33,14 +33,15 @@ struct share_partition {
     struct list_link saving;   /* leader->saving */
     int64_t saving_generation; /* the generation being saved, while in leader->saving */
     bool replaces_stored;      /* the next save first deletes the old stored state */
-    bool has_skipped; /* the bands have passed records since the last save; the sweep saves that */
+    bool
+        has_skipped; /* the bands have skipped records since the last save; the next sweep saves the position */
     int32_t state_epoch;
     struct share_fence fence; /* the leader's newest deletion when this state was created */
     bool is_fence_unsaved;
 
     struct share_settings settings;
     uint64_t image_number;        /* the image from which `settings` were resolved */
-    struct record_filter *filter; /* NULL: none */
+    struct record_filter *filter; /* NULL if the group has no filter */
     struct buf filter_text;
 
     struct share_spans state;
@@ -48,15 +49,16 @@ struct share_partition {
     int64_t start_generation;    /* nothing is delivered before this save is committed */
     struct share_search *search; /* a pending lookup of the start offset; share_start.c */
     struct bands_reader
-        *scan_bands;          /* while a search for the next record of a key waits for the index */
-    bool scan_is_interrupted; /* that search waits for the index or the disk */
-    struct share_schedule *schedule; /* NULL: none is needed; share_schedule.c */
+        *scan_bands; /* set while the search for a key's next record waits for the index */
+    bool
+        scan_is_interrupted; /* the search for a key's next record waits for the index or the disk */
+    struct share_schedule *schedule; /* NULL if the group needs no schedule (share_schedule.c) */
     uint64_t schedule_warned_us;
     struct share_reader reader;
     struct share_read_failure read_failure; /* from the last fetch or sweep */
     struct dead_letters dead_letters;
     struct share_rights rights;
-    bool is_corrupt;   /* its stored state is invalid: it delivers and saves nothing */
+    bool is_corrupt;   /* the stored state is invalid, so the group delivers and saves nothing */
     int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;
 
@@ -65,12 +67,13 @@ struct share_partition {
     bool has_woken;      /* a parked fetch was woken and has not retried yet */
 
     struct timer timer;
-    int64_t next_due_ms; /* wall clock: a delayed record becomes ready; INT64_MAX: none */
+    int64_t next_due_ms; /* wall-clock time when the next delayed record is due, or INT64_MAX */
     /* A sweep looks at the next records without a fetch (broker/queues/share_acquire.h). */
     uint64_t sweep_us;         /* time of the next sweep; 0: none is planned */
     bool sweep_is_interrupted; /* the last sweep is waiting for the disk */
     int64_t head_expires_ms;   /* when the next record expires (wall clock), or INT64_MAX */
-    int64_t oldest_ready_ms;   /* since when a record is ready (wall clock); 0: unknown */
+    int64_t
+        oldest_ready_ms; /* wall-clock time when the oldest ready record became ready; 0 if unknown */
 
     /* The backlog as last measured, for the depth limit. */
     int64_t backlog_base, taken;
@@ -85,20 +88,21 @@ static inline struct bytes share_partition_group(const struct share_partition *s
     return (struct bytes){sp->group, sp->group_len};
 }
 
-/* The new group has no start offset, and is in none of the leader's lists. NULL: out of memory. */
+/* Creates a group that has no start offset and is in none of the leader's lists. Returns NULL if out of memory. */
 struct share_partition *share_partition_new(struct share_leader *leader, struct bytes group);
-/* Also wakes the waiting fetches. */
+/* Frees the group, and wakes its waiting fetches. */
 void share_partition_free(struct share_partition *sp);
 /* Opens the bands at a new or stored position. Sets state.failed if memory is short. */
 void share_partition_open(struct share_partition *sp, const struct bands_position *position);
-/* Opens sp->scan_bands, which yield the same records again from this offset on. ERR_NOMEM. */
+/* Opens sp->scan_bands, a second reader that yields the group's records again, starting at `offset`. May return ERR_NOMEM. */
 enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
 
 /* Applies any change of the settings or of the log start offset. */
 void share_partition_refresh(struct share_partition *sp);
 /* Requests a save, wakes a fetch, writes dead letters and sets the timer, each only if needed. */
 void share_partition_changed(struct share_partition *sp);
-/* Call it when a disk read, the index or the schedule has made progress. It is a complete operation, from refresh to changed. */
+/* Continues the group's work after a disk read, the index or the schedule has made progress. It calls share_partition_refresh() and
+ * share_partition_changed() itself. */
 void share_partition_resume(struct share_partition *sp);
 /* Schedules a sweep, because the next ready record may have changed. */
 void share_partition_plan_sweep(struct share_partition *sp);
@@ -114,9 +118,11 @@ enum bands_order share_partition_order(const struct share_partition *sp);
 bool share_partition_is_started(const struct share_partition *sp);
 
 void share_partition_describe(struct share_partition *sp, struct share_summary *out);
-/* Is the lag at least `limit`, including records that are not committed yet? Cheap enough for every produced batch. */
+/* Returns true if the group's lag is at least `limit`, counting records that are not committed yet. It is cheap enough to call for
+ * every produced batch. */
 bool share_partition_is_deeper(struct share_partition *sp, int64_t limit);
 
-/* The first parks a fetch in a list. The second wakes all fetches of a list, so that they try to acquire again. */
+/* share_part_park() adds a fetch to a list of waiting fetches. share_parts_wake() wakes all fetches of such a list, so that they try
+ * to acquire records again. */
 void share_part_park(struct list *parked, struct share_part *part);
 void share_parts_wake(struct core *c, struct list *parked);

@@ -1,7 +1,8 @@
-/* broker/queues/share_reader.c: batches from the log's cache, and records from the core's open batches.
+/* broker/queues/share_reader.c: reads batches from the log's cache, and records from the core's cache of open batches.
  *
- * An open batch keeps its decompressed records and two saved positions: where the current reader began, and its last seek. So taking
- * the records of a large batch one fetch at a time decompresses it once and does not walk it from the start each time.
+ * An open batch keeps its decompressed records and two saved positions: where the current reader began, and where it last sought. So
+ * when many fetches each take a few records of a large batch, the batch is decompressed once, and is not walked from its start each
+ * time.
  */
 #include "broker/queues/share_reader.h"
 
@@ -43,7 +44,8 @@ static void read_done(struct plog_read *read)
     struct share_reader *r = CONTAINER_OF(read, struct share_reader, read);
 
     hold(r);
-    /* Compaction may forget an aborted transaction while its records are held here, so they are read again from the cache. */
+    /* In a compacted topic, the result of the read is dropped, and the records are read again from the log's cache. If they were held
+     * here, compaction could meanwhile forget that their transaction was aborted. */
     if (read->err == OK && (r->partition->settings.cleanup & CLEANUP_COMPACT) != 0) {
         forget(r);
     }
@@ -87,7 +89,8 @@ static enum err read_from(struct share_reader *r, int64_t offset)
                                  .done = read_done};
     r->work += BATCH_WORK;
     if (r->bytes_max == READ_BYTES_MAX) {
-        idle_disk_look(r->partition->core); /* a backlog yields to producers */
+        idle_disk_look(
+            r->partition->core); /* reads of a backlog have lower priority than producers */
     }
     if (!plog_read_start(&r->read)) {
         r->read_state = SHARE_READ_PENDING;
@@ -97,7 +100,7 @@ static enum err read_from(struct share_reader *r, int64_t offset)
     return OK;
 }
 
-/* Moves to the first held batch that ends after `offset`. False: there is none. */
+/* Moves to the first batch in the reader's memory that ends after `offset`. Returns false if there is none. */
 static bool skip_to(struct share_reader *r, int64_t offset)
 {
     while (!r->has_batch || batch_next_offset(&r->batch.header) <= offset) {
@@ -257,7 +260,8 @@ enum err share_reader_next(struct share_reader *r, struct share_record *out)
 
 /* ---- copies ---- */
 
-/* Writes the records of the ranges to at[*len] and on. False: they are unreadable, or no smaller than the whole batch. */
+/* Copies the records of `range` to at + *len, and advances *len. Returns false if the records are unreadable, or if the copy would be
+ * no smaller than the whole batch. */
 static bool copy_records(struct share_reader *r, struct share_range range, uint8_t *at, size_t *len)
 {
     struct share_record record;

@@ -18,13 +18,14 @@ struct share_reader {
     void (*wake)(struct share_reader *r); /* called when a disk read has ended */
     struct batch batch;                   /* the current batch */
     int64_t offset;                       /* as passed to the last share_reader_batch() */
-    int64_t work; /* CPU cost: grows per batch, record and KiB read; the caller may reset it */
+    int64_t
+        work; /* measures CPU cost; grows per batch, record and KiB read; the caller may reset it */
 
     /* Private. */
     struct plog_read read;
     enum { SHARE_READ_NONE, SHARE_READ_PENDING, SHARE_READ_HELD } read_state;
     int range;
-    struct bytes rest; /* the bytes of that range after the current batch */
+    struct bytes rest; /* the bytes that follow the current batch in read range number `range` */
     int64_t from;      /* the lowest offset that can be served without a new read */
     size_t bytes_max;
     bool has_batch;
@@ -48,21 +49,24 @@ void share_reader_init(struct share_reader *r, struct partition *p,
                        void (*wake)(struct share_reader *r));
 /* Releases the log's memory. A pending disk read continues. */
 void share_reader_release(struct share_reader *r);
-/* Also cancels a pending disk read, so wake() is not called any more. */
+/* Like share_reader_release(), but also cancels a pending disk read, so that wake() is not called any more. */
 void share_reader_close(struct share_reader *r);
 
-/* Makes r->batch the batch that contains `offset`, which must be below the high watermark.
- * ERR_NOT_FOUND: retention or compaction has removed the offsets from there up to *next. ERR_AGAIN: wake() is called later.
- * ERR_CORRUPT, ERR_IO, ERR_NOMEM, ERR_LIMIT. */
+/* Sets r->batch to the batch that contains `offset`, which must be below the high watermark.
+ * Returns ERR_NOT_FOUND if retention or compaction has removed the offsets from `offset` up to *next.
+ * Returns ERR_AGAIN if it must wait for the disk, and wake() is called later.
+ * May also return ERR_CORRUPT, ERR_IO, ERR_NOMEM or ERR_LIMIT. */
 enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *next);
-/* False for transaction markers, and with `read_committed` for aborted batches. ERR_NOMEM. */
+/* Sets *out to false if the current batch is a transaction marker, or if it is aborted and `read_committed` is set. May return
+ * ERR_NOMEM. */
 enum err share_reader_is_deliverable(const struct share_reader *r, bool read_committed, bool *out);
-/* Positions the reader at the first record at or after `offset`. ERR_CORRUPT, ERR_NOMEM. */
+/* Positions the reader at the first record at or after `offset`. May return ERR_CORRUPT or ERR_NOMEM. */
 enum err share_reader_seek(struct share_reader *r, int64_t offset);
-/* ERR_NOT_FOUND after the batch's last record. ERR_CORRUPT. */
+/* Reads the next record of the current batch. Returns ERR_NOT_FOUND after the last record. May also return ERR_CORRUPT. */
 enum err share_reader_next(struct share_reader *r, struct share_record *out);
 
-/* Appends the current batch to `out`, which has room for it. If the ascending ranges have less than half of its records, only
- * those are written, uncompressed, unless that would be larger. */
+/* Appends the current batch to `out`, which must have room for it. `ranges` lists the wanted records in ascending order. If they are
+ * fewer than half of the batch's records, only they are written, uncompressed, unless the result would be larger than the whole
+ * batch. */
 void share_reader_copy(struct share_reader *r, const struct share_range *ranges, size_t count,
                        struct buf *out);

@@ -1,8 +1,8 @@
-/* broker/queues/share_removal.c: holds retention back for retries, and counts the records that it deletes.
+/* broker/queues/share_removal.c: holds retention back for retries, and counts the records that retention deletes.
  *
  * With priorities or due times, the position does not say which deleted offsets were unfinished, and the index forgets them. So
- * the backlog is measured before and after the log start moves. Without that, as after a failover, all offsets from the slowest
- * band on are counted, which may include finished records of a higher priority.
+ * the backlog is measured before and after the log start moves. After a failover, for example, there is no such measurement. All
+ * deleted offsets from the slowest band's position on are then counted, which may include finished records of a higher priority.
  */
 #include "broker/queues/share_removal.h"
 
@@ -22,7 +22,8 @@ static bool has_workers(const struct share_partition *sp)
     return sp->partition->core->now_us - MAX(sp->fetched_us, sp->leader->loaded_us) < ABSENT_US;
 }
 
-/* Does this span block retention? A first attempt does not: a group slower than its producers would otherwise disable retention. */
+/* Returns true if this span blocks retention. A span in its first attempt does not, because a group that is slower than its producers
+ * would then disable retention. */
 static bool holds(const struct share_partition *sp, const struct share_span *span)
 {
     if (span->state == SHARE_RECORD_AVAILABLE) {

@@ -1,9 +1,10 @@
 /* broker/queues/share_removal.h: what retention and DeleteRecords do to the unfinished records of a share group.
  *
- * HOLD   retention.ms does not delete a record between its first failed attempt and its finish. If no worker fetches and the record
- *        is past its retention time, it becomes a dead letter, so that an abandoned group does not pin the log forever.
- * COUNT  Every unfinished record that is deleted is counted as SHARE_REMOVED. One that was delivered also gets a dead letter, without
- *        a copy (share_spans_drop()). The log start is saved with the position, so a new leader counts what was deleted since.
+ * HOLD   Once a record has had a failed attempt, retention.ms does not delete it until it is finished. If the record is past its
+ *        retention time and no worker fetches, it becomes a dead letter. So an abandoned group does not hold the log forever.
+ * COUNT  Every unfinished record that is deleted is counted as SHARE_REMOVED. If the record had been delivered, it also gets a dead
+ *        letter, without a copy of its content (share_spans_drop()). The log start is saved with the group's position, so a new leader
+ *        can count the records that were deleted since the last save.
  *
  * Runs on the partition's core.
  */
@@ -20,7 +21,7 @@ struct share_removal {
     int64_t end, taken; /* the high watermark and share_partition.taken at that time */
 };
 
-/* retention.ms must delete nothing from this offset on. INT64_MAX: no restriction. */
+/* Returns the lowest offset that retention.ms must keep for this group, or INT64_MAX if it need not keep any. */
 int64_t share_removal_held_from(const struct share_partition *sp);
 /* Call these just before and just after this node may move the log start. Each refreshes the group itself. */
 void share_removal_begin(struct share_partition *sp);

@@ -75,7 +75,7 @@ void share_rights_fetched(struct share_partition *sp, const struct caller *calle
     if (caller != NULL && (r->consumer.len == 0 || !current(sp)->consumer_reads)) {
         consumer_written(sp, owner_write(consumer_cleared(r), caller));
         r->is_consumer_unsaved = true;
-        /* A fetch is authorized when it arrives, so one that has waited may have lost Read since. */
+        /* Check Read again. The fetch was authorized when it arrived, and its user may have lost Read while it waited. */
         if (current(sp)->consumer_reads) {
             sp->state.wants_save = true;
             share_partition_plan_sweep(sp);
@@ -148,7 +148,7 @@ static bool is_outsider(const struct share_partition *sp, const struct acl_index
            !reads_from_some_host(sp, index, acl->principal);
 }
 
-/* A principal that may use the group and read its dead letters, but not this topic. Null: there is none. */
+/* Returns a principal that may use the group and read its dead letters, but may not read this topic. Returns null if there is none. */
 static struct bytes find_outsider(const struct share_partition *sp)
 {
     const struct acl_index *index = acl_index_of(sp->partition->core->image);

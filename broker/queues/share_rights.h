@@ -1,13 +1,17 @@
 /* broker/queues/share_rights.h: authorizes what a share group does on a partition without a request (broker/security/owner.h).
  *
- * OWNER     The user who last changed the group's settings. Dead letters need its Read on the partition's topic and its Write on
- *           the dead-letter topic. The group's time to live and filter need its Read, unless a worker is fetching anyway.
- * CONSUMER  The user who attached the group to this partition, by a fetch or by setting its offsets. Records expire or are filtered
- *           without a fetch only while that user has Read; otherwise a user who once had Read could leave a topic attached to the
- *           group of a more powerful owner. If the consumer has lost Read, the next user to fetch replaces it.
- * NO OWNER  Settings from before feature level 2. Rejected and exhausted records are copied unchecked, because a worker with Read
- *           has received them. Expired records are not copied while a user of the group could read the copies but not the topic.
- * NO CONSUMER  State from before feature level 2, which a mere subscription could create. The same rules apply until its next fetch.
+ * OWNER     The owner is the user who last changed the group's settings. To write dead letters, the owner needs Read on the
+ *           partition's topic and Write on the dead-letter topic. To apply the group's time to live and filter, the owner needs Read,
+ *           unless a worker is fetching anyway.
+ * CONSUMER  The consumer is the user who attached the group to this partition, by a fetch or by setting its offsets. Records expire or
+ *           are filtered without a fetch only while the consumer has Read. Otherwise a user who once had Read could leave a topic
+ *           attached to the group of a more powerful owner. If the consumer has lost Read, the next user to fetch becomes the
+ *           consumer.
+ * NO OWNER  Settings from before feature level 2 have no owner. Rejected and exhausted records are then copied to dead letters without
+ *           a check, because a worker with Read has received them. Expired records are not copied while a user of the group could read
+ *           the copies but not the topic.
+ * NO CONSUMER  State from before feature level 2 has no consumer, and a mere subscription could create such state. The NO OWNER rules
+ *           apply to it until the next fetch.
  *
  * Results are cached until the next metadata image. Runs on the partition's core, after share_partition_refresh().
  */
@@ -26,7 +30,7 @@ struct share_rights {
     struct buf consumer; /* encoded by owner_write(); empty: unknown */
     bool is_consumer_unsaved;
     /* Private to share_rights.c. */
-    uint64_t image_number; /* 1 + the image for which the fields below are cached */
+    uint64_t image_number; /* 1 + the number of the image for which the fields below are cached */
     bool owner_reads, consumer_reads, knows_outsider;
     struct bytes outsider; /* a user who can read the dead letters but not the topic, or null */
 };
@@ -43,19 +47,21 @@ enum share_denial {
 
 void share_rights_deinit(struct share_rights *r);
 
-/* Call it for each fetch; it may make `caller` (NULL: a broker) the consumer. Sets state.failed if memory runs out. */
+/* Call it for each fetch. It may make `caller` the group's consumer. A NULL `caller` is a broker. Sets state.failed if memory runs
+ * out. */
 void share_rights_fetched(struct share_partition *sp, const struct caller *caller);
 /* Sets the consumer of a state that was just created or is being loaded. An empty text changes nothing. */
 void share_rights_set_consumer(struct share_partition *sp, struct bytes text);
 
-/* May records expire and be filtered now, without a fetch? */
+/* Returns SHARE_ALLOWED if records may now expire and be filtered without a fetch, or else the reason why not. */
 enum share_denial share_rights_of_sweep(struct share_partition *sp);
-/* May the dead letter of a record that died of this cause be written now? */
+/* Returns SHARE_ALLOWED if a dead letter with this cause may be written now, or else the reason why not. */
 enum share_denial share_rights_of_letter(struct share_partition *sp, enum share_cause cause);
 /* Does the group lack an owner although its settings and this cluster need one? */
 bool share_rights_lack_owner(const struct share_partition *sp);
 
-/* Names the user, the missing permission and the remedy, in at most `size` bytes with the NUL. SHARE_ALLOWED: how to set an owner. */
+/* Writes a message to `out` that names the user, the missing permission and the remedy. It has at most `size` bytes, including the
+ * NUL. For SHARE_ALLOWED, the message explains how to set an owner. */
 void share_rights_explain(struct share_partition *sp, enum share_denial denial, char *out,
                           size_t size);
 /* Records a denial of the owner or the consumer in the audit log. */

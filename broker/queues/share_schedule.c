@@ -1,7 +1,7 @@
 /* broker/queues/share_schedule.c: feeds a schedule from the log, and runs its steps on a helper thread.
  *
- * After a failed step the records that are already released can still be taken. A new schedule is built after RETRY_US. It
- * keeps more in memory, so that a queue of moderate size can be drained on a full disk.
+ * After a failed step, the records that are already released can still be taken. A new schedule is built after RETRY_US. The new
+ * schedule keeps more pages in memory, so that a queue of moderate size can be drained even if the disk is full.
  */
 #include "broker/queues/share_schedule.h"
 
@@ -22,11 +22,12 @@ enum {
 
 struct share_schedule {
     struct plog_task task;
-    struct share_partition *group; /* NULL: discarded */
+    struct share_partition *group; /* NULL once the group has discarded this schedule */
     struct schedule schedule;
-    int64_t read_from; /* the next postponed offset to read in; INT64_MAX: fully built */
+    int64_t
+        read_from; /* the next postponed offset to read, or INT64_MAX once the schedule is built */
     bool uses_keys, uses_delays, is_running;
-    size_t counted_bytes; /* its share of share_core.memory */
+    size_t counted_bytes; /* the bytes that this schedule has added to share_core.memory */
     uint64_t retry_us;    /* when to rebuild after a failed step; 0: no failure */
 };
 
@@ -189,7 +190,8 @@ void share_schedule_refresh(struct share_partition *sp)
         s->has_scheduled = false;
     }
     s->schedule_is_outdated = false;
-    /* A key's search misses records that the group would now skip. Once no key is blocked, the schedule finishes those. */
+    /* The search for a key's next record misses postponed records that the group would now skip. Once no key is blocked, any
+     * remaining postponed records go to the schedule, which finishes them. */
     s->has_scheduled = s->postponed.count > 0 && (s->has_scheduled || s->keys.blocked == 0);
     s->has_delayed = s->has_delayed && s->has_scheduled;
     if (s->has_scheduled && sp->schedule == NULL) {
@@ -264,7 +266,7 @@ bool share_schedule_can_rebuild(const struct share_partition *sp)
            schedule_has_room(&x->schedule);
 }
 
-/* ERR_NOT_FOUND: compaction has removed the record. */
+/* Fills the entry from its record in the log. Returns ERR_NOT_FOUND if compaction has removed the record. */
 static enum err read_entry(struct share_partition *sp, struct schedule_entry *entry)
 {
     struct share_record record;
@@ -301,7 +303,8 @@ enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max)
         enum err e = read_entry(sp, &entry);
 
         if (e == ERR_NOT_FOUND) {
-            /* Finish the record here, not in the schedule: a key may still list its offset, and it must not be in both. */
+            /* Finish the record here instead of adding it to the schedule. A key may still list the offset, and an offset must not be
+             * in both. */
             (void)offset_set_remove(&sp->state.postponed, entry.offset, entry.offset + 1);
             sp->has_skipped = true;
         } else if (e != OK) {

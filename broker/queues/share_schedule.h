@@ -1,8 +1,8 @@
 /* broker/queues/share_schedule.h: the delayed records of a group with per-key ordering. Runs on the partition's core.
  *
- * A delayed record, and every later record of its key, is postponed: the stored state has one bit for it (share_spans.h), and a
- * schedule (schedule.h) releases it when it is due. The schedule is derived data. It is rebuilt from the bits and the
- * log after a change of leader or any failure, and new records wait for that.
+ * A delayed record, and every later record of its key, is postponed. The stored state has one bit for each postponed record
+ * (share_spans.h), and a schedule (schedule.h) releases the record when it is due. The schedule is derived data. It is rebuilt from
+ * the bits and the log after a change of leader or any failure. New records are not delivered until the rebuild is finished.
  */
 #pragma once
 
@@ -19,22 +19,25 @@ bool share_schedule_wants(const struct share_partition *sp, const struct share_d
                           int64_t now_ms);
 /* Postpones the record. Sets state.failed if memory runs out. */
 void share_schedule_add(struct share_partition *sp, int64_t offset, const struct share_decision *v);
-/* If false, take nothing from the bands until share_partition_resume() is called. */
+/* Returns false if the schedule can take no more records now. The caller must then take nothing from the bands until
+ * share_partition_resume() is called. */
 bool share_schedule_has_room(const struct share_partition *sp);
 
-/* Finds the next released records. ERR_AGAIN: none yet, but pending work may release some. ERR_NOT_FOUND: none is due. */
+/* Finds the next released records. Returns ERR_AGAIN if there are none yet but pending work may release some, and ERR_NOT_FOUND if no
+ * record is due. */
 enum err share_schedule_peek(const struct share_partition *sp, struct bands_run *out);
 void share_schedule_take(struct share_partition *sp, int64_t count);
 
 /* Can share_schedule_rebuild() make progress now? */
 bool share_schedule_can_rebuild(const struct share_partition *sp);
-/* Reads postponed records into a new schedule until sp->reader.work has reached `work_max`. The errors of share_reader_batch(). */
+/* Reads postponed records into a new schedule until sp->reader.work has reached `work_max`. Returns the errors of
+ * share_reader_batch(). */
 enum err share_schedule_rebuild(struct share_partition *sp, int64_t work_max);
 
-/* BANDS_INDEX_BEHIND while the schedule is being rebuilt; BANDS_INDEX_FAILED after a failed step. */
+/* Returns BANDS_INDEX_BEHIND while the schedule is being rebuilt, and BANDS_INDEX_FAILED after a failed step. */
 enum bands_index_state share_schedule_state(const struct share_partition *sp);
 
-/* Until the schedule is built, the records that it lacks count as ready. */
+/* Counts of the postponed records. While the schedule is being rebuilt, records that are not in it yet count as ready. */
 struct share_scheduled {
     int64_t ready, waiting, scheduled;
 };

@@ -28,7 +28,7 @@ struct share_settings {
     struct bytes filter;    /* weir.share.filter (protocol/record_filter.h); empty: none */
 
     struct bytes
-        owner; /* who changed the settings last (broker/security/owner.h); empty: unknown */
+        owner; /* the user who last changed the settings, or empty (broker/security/owner.h) */
 };
 
 /* Resolves the effective values. Texts point into the image or the configuration. Any core may call it. */

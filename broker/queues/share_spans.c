@@ -309,7 +309,7 @@ void share_spans_drop(struct share_spans *s, struct share_span *span)
 
 /* ---- failed attempts ---- */
 
-/* Only a dead letter with a copy of the record shows the history. */
+/* Adds a failed attempt to the span's history. The history appears only in dead letters that contain a copy of the record. */
 static void add_history(struct share_spans *s, struct share_span *span, int64_t wall_ms,
                         const char *outcome)
 {
@@ -515,7 +515,9 @@ static void apply_ack(struct share_spans *s, struct bytes member, const struct s
                                              (span = share_spans_from(s, offset)) != NULL &&
                                              span_first(span) <= ack->last_offset;) {
         if (span->member == NULL || !is_member(&span->member->link, &member)) {
-            offset = span->last + 1; /* not held by the member, so it is below the start offset */
+            offset =
+                span->last +
+                1; /* the member does not hold this span, so it must be below the start offset */
         } else if (span_first(span) < offset) {
             (void)share_spans_cut(s, span, offset - 1);
         } else {

@@ -33,14 +33,15 @@ enum share_ack_type {
     SHARE_ACK_RENEW,
 };
 
-/* The caller has validated these: ascending, not overlapping, known types, and one type or one per offset. */
+/* The acknowledgement of a range of offsets. `types` has one type for the whole range, or one per offset. The caller must have checked
+ * that the types are known, and that the ranges ascend and do not overlap. */
 struct share_ack {
     int64_t first_offset, last_offset;
     const int8_t *types; /* enum share_ack_type */
     int32_t type_count;
 };
 
-/* These numbers are stored. */
+/* The numeric values are stored on disk, so they must not change. */
 enum share_record_state {
     SHARE_RECORD_AVAILABLE, /* can be acquired */
     SHARE_RECORD_LOCKED,
@@ -49,7 +50,7 @@ enum share_record_state {
 };
 enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_DEAD + 1 };
 
-/* Why a record is dead. These numbers are stored. */
+/* Why a record is dead. The numeric values are stored on disk, so they must not change. */
 enum share_cause { SHARE_CAUSE_REJECTED, SHARE_CAUSE_EXHAUSTED, SHARE_CAUSE_EXPIRED };
 
 /* What can happen to a record; counted for the metrics. */
@@ -70,7 +71,8 @@ enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
 enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
 
-/* Locks run on the monotonic clock. Waits are stored, so they run on the wall clock. */
+/* The current time on both clocks. Locks expire by the monotonic clock. Waits use the wall clock, because their deadlines are
+ * stored. */
 struct share_time {
     int64_t monotonic_ms, wall_ms;
 };
@@ -94,14 +96,16 @@ struct share_key; /* broker/queues/share_keys.h */
 
 struct share_span {
     struct ordered_node by_offset; /* `major` is the first offset */
-    /* `major` is the sort key: minus the priority (AVAILABLE), the deadline (LOCKED, WAITING), or the save generation (DEAD). */
+    /* The node in the set of the span's state. Its sort key `major` is the negated priority for AVAILABLE, the deadline for LOCKED and
+     * WAITING, and the save generation for DEAD. */
     struct ordered_node by_state;
     struct list_link unsaved;
     int64_t last;
-    struct share_member *member; /* while it is locked */
-    struct share_key *key;       /* the key that it blocks; then it is a single record */
-    char *history;               /* its failed attempts as text; NULL: none */
-    int32_t first_size;          /* size of the span when its records were first delivered */
+    struct share_member *member; /* the holder of the lock, while the span is locked */
+    struct share_key
+        *key;           /* the key that this span blocks, if any; such a span has a single record */
+    char *history;      /* the span's failed attempts as text, or NULL */
+    int32_t first_size; /* size of the span when its records were first delivered */
     int16_t delivery_count;
     uint8_t state; /* enum share_record_state */
     uint8_t cause; /* enum share_cause */
@@ -114,9 +118,10 @@ struct share_keys {
     struct list freed;          /* keys whose record is finished, but not committed yet */
     struct ordered_set starved; /* keys whose next record must be searched in the log */
     struct list unsaved;
-    int64_t blocked, deferred; /* keys with deferred records, and the number of those records */
-    int64_t unmarked;          /* blocked keys whose records have no bit in `postponed` */
-    uint64_t scan;             /* number of the current search */
+    int64_t blocked,
+        deferred;     /* number of keys with deferred records, and number of those records */
+    int64_t unmarked; /* blocked keys whose records have no bit in `postponed` */
+    uint64_t scan;    /* number of the current search */
 };
 
 struct share_spans {
@@ -129,16 +134,17 @@ struct share_spans {
     struct map members;
     struct share_keys keys;
     struct offset_set postponed;
-    bool may_postpone;       /* set by share_partition.c; needs FEATURE_LEVEL_2 */
-    bool has_scheduled;      /* some postponed records may belong in the schedule */
-    bool has_delayed;        /* some have a delay, which applies even if weir.queue is turned off */
-    int8_t stored_scheduled; /* those two flags as last saved by share_format.c */
+    bool may_postpone;  /* set by share_partition.c; needs FEATURE_LEVEL_2 */
+    bool has_scheduled; /* some postponed records may belong in the schedule */
+    bool
+        has_delayed; /* some postponed records have a delay, which applies even without weir.queue */
+    int8_t stored_scheduled;   /* has_scheduled and has_delayed, as last saved by share_format.c */
     bool schedule_is_outdated; /* the scheduled records changed; share_schedule.c clears it */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
 
     struct list unsaved;     /* spans that have changed or have no entry */
     struct buf removed;      /* uint64_t: map keys that the next save removes */
-    int64_t log_start;       /* as given to share_spans_trim() */
+    int64_t log_start;       /* the last value passed to share_spans_trim() */
     int64_t generation;      /* the number of the next save, from 1 */
     int64_t committed;       /* the last generation that is durable */
     bool wants_save, failed; /* acquiring records does not set wants_save */
@@ -166,17 +172,17 @@ void share_spans_deinit(struct share_spans *s);
 struct share_span *share_spans_from(const struct share_spans *s, int64_t offset);
 /* The first span in this state: the next to be delivered, to time out, to become available, or to get a dead letter. */
 struct share_span *share_spans_next(const struct share_spans *s, enum share_record_state state);
-/* The one after `span` in that order. */
+/* Returns the span that follows `span` in the order of share_spans_next(). */
 struct share_span *share_spans_after(const struct share_spans *s, const struct share_span *span);
 /* The lowest offset that is unfinished here; INT64_MAX if there is none. */
 int64_t share_spans_lowest(const struct share_spans *s);
 
 /* ---- changes made by the leader ---- */
 
-/* Adds an available span, which must overlap no other. NULL: out of memory. */
+/* Adds an available span, which must not overlap another span. Returns NULL if out of memory. */
 struct share_span *share_spans_add(struct share_spans *s, int64_t first, int64_t last,
                                    int priority);
-/* Splits the span after `last`, if it extends beyond that offset. False: out of memory. */
+/* Splits the span after offset `last`, if it extends beyond that offset. Returns false if out of memory. */
 bool share_spans_cut(struct share_spans *s, struct share_span *span, int64_t last);
 /* Changes the span's state and releases its lock. `order` becomes by_state.major. It requests no save and counts no outcome. */
 void share_spans_move(struct share_spans *s, struct share_span *span, enum share_record_state state,
@@ -184,13 +190,14 @@ void share_spans_move(struct share_spans *s, struct share_span *span, enum share
 /* Locks an available span and counts the delivery. */
 void share_spans_lock(struct share_spans *s, struct share_span *span,
                       const struct share_holder *holder);
-/* Extends a span that was just added and locked up to `last`. */
+/* Extends a span so that it ends at `last`. The span must have just been added and locked. */
 void share_spans_extend(struct share_spans *s, struct share_span *span, int64_t last);
 /* Makes an available span wait until this wall-clock time. */
 void share_spans_delay(struct share_spans *s, struct share_span *span, int64_t due_ms);
 /* Makes the span dead, or finishes it if the group has no dead-letter topic. */
 void share_spans_give_up(struct share_spans *s, struct share_span *span, enum share_cause cause);
-/* For a span that was deleted from the log: makes it dead if it was delivered and there is a dead-letter topic, else finishes it. */
+/* Handles a span whose records were deleted from the log. The span becomes dead if it was delivered and the group has a dead-letter
+ * topic. Otherwise it is finished. */
 void share_spans_drop(struct share_spans *s, struct share_span *span);
 /* Frees the span. */
 void share_spans_finish(struct share_spans *s, struct share_span *span);
@@ -211,7 +218,7 @@ struct share_acks {
     const struct share_ack *at;
     int32_t count;
     int64_t
-        start_offset; /* offsets below it that the member does not hold are ignored, as in Kafka */
+        start_offset; /* as in Kafka, lower offsets are ignored unless the member holds their lock */
 };
 
 /* Applies all acknowledgements or none. After INVALID_RECORD_STATE, *message is a string literal with the reason. */

@@ -11,7 +11,7 @@ struct share_search {
     struct plog_find find;
     struct list_link link;
     struct partition *partition;
-    struct share_partition *group; /* NULL: the group was freed */
+    struct share_partition *group; /* NULL if the group was freed during the search */
 };
 
 struct share_start share_start_after(struct share_partition *old, int64_t offset,

@@ -8,17 +8,18 @@ struct share_start {
     int64_t scheduled_from, offset;
 };
 
-/* Where a group starts after a reset to `offset`. `old` is its state before the reset; NULL: it had none. */
+/* Returns where a group starts after a reset to `offset`. `old` is the group's state before the reset, or NULL if it had none. */
 struct share_start share_start_after(struct share_partition *old, int64_t offset,
                                      enum queue_reset reset);
-/* Sets the start offset. Nothing is delivered before it is committed. */
+/* Sets the start offset. No record is delivered until that change is committed. */
 void share_start_at(struct share_partition *sp, struct share_start start);
-/* Chooses the start offset by share.auto.offset.reset. by_duration may finish later, and then wakes the waiting fetches. Does
- * nothing if the group has a start offset or is searching for one. The errors of plog_find_start(). */
+/* Chooses the start offset by share.auto.offset.reset. With by_duration, the search for the offset may finish later, and then wakes
+ * the waiting fetches. Does nothing if the group has a start offset or is searching for one. Returns the errors of
+ * plog_find_start(). */
 enum err share_start(struct share_partition *sp);
 /* Detaches a pending search from a group that is about to be freed. */
 void share_start_cancel(struct share_partition *sp);
-/* At shutdown, after all cores have stopped: the first releases the partitions of pending searches. The second frees the searches,
- * once storage is closed. */
+/* Call these at shutdown, after all cores have stopped. share_searches_close() releases the partitions of pending searches.
+ * share_searches_free() frees the searches, and must be called after storage is closed. */
 void share_searches_close(struct share_core *sc);
 void share_searches_free(struct share_core *sc);

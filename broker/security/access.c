@@ -1,6 +1,6 @@
-/* broker/security/access.c: the checks that handlers make.
+/* broker/security/access.c: the authorization checks that handlers make.
  *
- * They add to broker/security/authorizer.c what belongs to a request: Kafka's error codes, and the audit record of a denial.
+ * broker/security/authorizer.c makes the decision. This file adds Kafka's error codes, and the audit record of a denial.
  */
 #include "broker/security/access.h"
 
@@ -25,7 +25,7 @@ void access_denied(const struct request *rq, enum acl_operation operation, enum 
 
 bool access_any(const struct request *rq, enum acl_operation operation, enum acl_resource type)
 {
-    /* Only the wildcard and the default apply to the empty name. */
+    /* Check the empty name first. Only wildcard ACLs and the default for resources without ACLs can apply to it. */
     if (access_visible(rq, operation, type, BYTES(""))) {
         return true;
     }

@@ -8,7 +8,7 @@
 #include "broker/core/request.h"
 #include "broker/security/authorizer.h"
 
-/* Checks access without auditing a denial. For filtering results and trying alternative permissions. */
+/* Checks access without auditing a denial. Use it to filter results, or to try one of several alternative permissions. */
 static inline bool access_visible(const struct request *rq, enum acl_operation operation,
                                   enum acl_resource type, struct bytes name)
 {
@@ -44,20 +44,21 @@ static inline bool access_whole_cluster(const struct request *rq, enum acl_opera
 
 /* May the caller do this to at least one resource of the type? A denial is not audited. */
 bool access_any(const struct request *rq, enum acl_operation operation, enum acl_resource type);
-/* Checks access to the settings of a topic or group; other types need access to the cluster. `config_type` is as in DescribeConfigs. */
+/* Checks access to the settings of a resource. `config_type` is the resource type of DescribeConfigs. Types other than topic and group
+ * need the permission on the cluster. */
 enum kafka_error access_config(const struct request *rq, enum acl_operation operation,
                                int8_t config_type, struct bytes name);
 
-/* Looks a topic up for an operation; *out is NULL after an error. TOPIC_AUTHORIZATION_FAILED whether or not the topic exists, then
- * UNKNOWN_TOPIC_OR_PARTITION. */
+/* Authorizes an operation on a topic, and looks the topic up. If access is denied, returns TOPIC_AUTHORIZATION_FAILED whether or not
+ * the topic exists. Otherwise returns UNKNOWN_TOPIC_OR_PARTITION if it does not exist. *out is NULL after an error. */
 enum kafka_error access_topic(const struct request *rq, struct bytes name,
                               enum acl_operation operation, const struct image_topic **out);
 /* Like access_topic(), by topic id. UNKNOWN_TOPIC_ID takes precedence over TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic_id(const struct request *rq, struct uuid id,
                                  enum acl_operation operation, const struct image_topic **out);
 
-/* These look up a topic without a check, for a handler that checks access itself. NULL if it does not exist. Handlers may not call
- * image_topic_by_name() and image_topic_by_id(), so that every lookup shows whether it is authorized. */
+/* These look up a topic without an access check, for a handler that checks access itself. They return NULL if the topic does not
+ * exist. Handlers must not call image_topic_by_name() or image_topic_by_id(), so that the code shows how each lookup is authorized. */
 static inline const struct image_topic *access_checked_topic(const struct image *image,
                                                              struct bytes name)
 {
@@ -70,7 +71,7 @@ static inline const struct image_topic *access_checked_topic_id(const struct ima
     return image == NULL ? NULL : image_topic_by_id(image, id);
 }
 
-/* The value of an authorized_operations field. */
+/* Returns the bit mask for a response's authorized_operations field: what the caller may do to this resource. */
 int32_t access_operations(const struct request *rq, enum acl_resource type, struct bytes name);
 /* The authorized_operations of the cluster; 0 unless the caller may describe it. */
 int32_t access_cluster_operations(const struct request *rq);

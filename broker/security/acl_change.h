@@ -8,7 +8,7 @@ enum {
     ACL_COUNT_MAX = 200000,  /* ACLs per cluster; limited because every change rebuilds the index */
 };
 
-/* An error for every element of the request. */
+/* An error that applies to every element of the request. */
 struct acl_refusal {
     enum kafka_error error; /* KAFKA_NONE if the request may proceed */
     struct bytes message;

@@ -1,8 +1,9 @@
 /* broker/security/acl_index.c: sorted ACLs, and a radix tree over their resource names.
  *
- * A check walks the name down the tree once. The nodes that it passes are the prefixes of the name that have ACLs, and the last one may
- * be the name itself. Each node refers to a run of the sorted rules. Within a run, a binary search over hashes finds the principal's
- * rules. So a check does not get slower with the ACLs of other resources, and only logarithmically with those of other principals.
+ * A check walks down the tree once, following the resource name. The nodes on the way are the prefixes of the name that have ACLs, and
+ * the last node may be the name itself. Each node refers to a run of the sorted rules. Within a run, a binary search over hashes finds
+ * the principal's rules. So the ACLs of other resources do not slow a check down, and the ACLs of other principals do so only
+ * logarithmically.
  */
 #include "broker/security/acl_index.h"
 
@@ -29,11 +30,11 @@ struct run {
 };
 
 struct tree_node {
-    const uint8_t *name; /* all names in this subtree start with the first `len` bytes of this */
+    const uint8_t *name; /* all names in this subtree start with the first `len` bytes of `name` */
     uint32_t len;
     int32_t first_child, child_count;
-    struct run literal, prefixed; /* the rules with exactly that name */
-    struct run below;             /* those rules, and the rules of all descendants */
+    struct run literal, prefixed; /* the rules whose resource name equals the node's name */
+    struct run below;             /* the node's own rules and the rules of all its descendants */
 };
 
 struct acl_index {
@@ -109,7 +110,7 @@ static int32_t bound(const struct acl_index *index, const struct rule *probe, en
     return low;
 }
 
-/* The rules that equal `acl` up to that depth. */
+/* Returns the run of rules that equal `acl` in the fields that `depth` selects. */
 static struct run find_run(const struct acl_index *index,
                            const struct access_control_entry_record *acl, enum depth depth)
 {
@@ -322,7 +323,8 @@ static const struct tree_node *child_of(const struct acl_index *index, const str
     return found == NULL ? NULL : &index->nodes[found - index->labels];
 }
 
-/* Applies the wildcard and every prefix of the name; with `literal`, also the name itself. */
+/* Applies the wildcard rules and the prefixed rules that match the name. If `literal` is set, also applies the name's literal
+ * rules. */
 static void apply_patterns(struct check *c, enum acl_resource type, struct bytes name, bool literal)
 {
     const struct tree_node *node = c->index->types[type].root;

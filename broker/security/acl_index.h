@@ -11,7 +11,7 @@
 
 struct acl_index;
 
-/* NULL: out of memory. */
+/* Returns the image's ACL index, or NULL if out of memory. */
 const struct acl_index *acl_index_of(const struct image *image);
 
 /* The combined effect of the ACLs for one caller and one resource. */
@@ -22,11 +22,12 @@ struct acl_decision {
 
 struct acl_decision acl_index_check(const struct acl_index *index, const struct caller *caller,
                                     enum acl_resource type, struct bytes name);
-/* Does an ALLOW give the caller this operation on some resource of the type that no DENY covers? Costs O(ACLs of the type). */
+/* Returns true if an ALLOW rule gives the caller this operation on at least one resource of the type that no DENY rule covers. The
+ * cost is linear in the number of ACLs of that type. */
 bool acl_index_allows_any(const struct acl_index *index, const struct caller *caller,
                           enum acl_operation operation, enum acl_resource type);
 
-/* Orders ACLs by everything but their ids, with those of one resource pattern together. */
+/* Compares two ACLs by all fields except their ids. ACLs with the same resource pattern sort next to each other. */
 int acl_compare(const struct access_control_entry_record *a,
                 const struct access_control_entry_record *b);
 
@@ -48,5 +49,5 @@ struct acl_cursor {
 bool acl_filter_is_valid(const struct access_control_entry_record *filter);
 struct acl_cursor acl_cursor_of(const struct acl_index *index,
                                 const struct access_control_entry_record *filter);
-/* The position of the next match; -1: there is none. */
+/* Returns the position of the next matching ACL, or -1 if there is none. */
 int32_t acl_cursor_next(struct acl_cursor *cursor);

@@ -1,9 +1,11 @@
 /* broker/security/audit.c: one core's queue of audit records.
  *
- * FLOW     Event -> `queue` -> after at most LINGER_US one batch in `batch` -> audit_writer.h. One batch is in flight at a time, and
- *          is retried until it is written, so a record may appear twice but the order of a core's records is kept.
- *          If the record of a change does not fit, the queue is moved as a batch to the end of `backlog`, which is written first.
- * STARTUP  The startup record creates the topic only if it reports a gap. Otherwise it waits until the topic exists.
+ * FLOW     An event is added to `queue`. After at most LINGER_US the queue becomes one batch in `batch`, which audit_writer.h writes.
+ *          One batch is in flight at a time, and is retried until it is written. So a record may appear twice, but the order of a
+ *          core's records is kept. If the record of a change does not fit into the queue, the queue is moved to the end of `backlog`
+ *          as a batch. The backlog is written before the queue.
+ * STARTUP  The startup record creates the audit topic only if the record reports a gap in the trail. Otherwise the record waits until
+ *          the topic exists.
  */
 #include "broker/security/audit.h"
 
@@ -39,7 +41,7 @@ struct audit {
     struct audit_json json; /* the record being built */
     struct batch_builder queue;
     struct buf backlog; /* whole batches */
-    struct buf batch;   /* not empty: being written, or waiting for a retry */
+    struct buf batch;   /* the batch that is being written or awaits a retry; otherwise empty */
     int32_t batch_records;
     struct audit_writer writer;
     bool producing;
@@ -48,7 +50,7 @@ struct audit {
     struct seen seen[AUDIT_KIND_COUNT][AUDIT_DISTINCT_MAX];
     int seen_count[AUDIT_KIND_COUNT];
     uint64_t dropped;        /* events dropped since the last overflow record */
-    uint64_t dropped_logged; /* how many of those were logged already */
+    uint64_t dropped_logged; /* how many of the `dropped` events were logged already */
     uint64_t shutdown_us;    /* when shutdown began; 0 before that */
 
     /* Core 0 only. */
@@ -179,8 +181,8 @@ static struct audit_json *record_begin(struct audit *a, const char *event)
     return &a->json;
 }
 
-/* Queues the record, or returns false if there is no room. An urgent one may use the reserved half of the queue and the backlog,
- * and is written without delay. */
+/* Queues the record, or returns false if there is no room. An urgent record may also use the reserved half of the queue and the
+ * backlog, and is written without delay. */
 static bool record_queue(struct audit *a, bool urgent)
 {
     const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,

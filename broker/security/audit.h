@@ -1,14 +1,14 @@
 /* broker/security/audit.h: the audit trail: who logged in, who was refused, and who changed what.
  *
- * Events become JSON records in the audit topic (broker/security/audit_topic.h). Each core queues its own and writes them in the
- * background, so a request never waits for the trail. A crash loses the queued events, which the next "startup" record reports
- * (audit_run.h). Events that do not fit are counted, logged, and reported in an "overflow" record. Most administrative changes are
- * recorded through the metadata log instead, which loses nothing: audit_change.h.
+ * Events become JSON records in the audit topic (broker/security/audit_topic.h). Each core queues its own events and writes them in
+ * the background, so a request never waits for the trail. A crash loses the queued events, and the next "startup" record reports that
+ * gap (audit_run.h). Events that do not fit in the queue are counted, logged, and reported in an "overflow" record. Most
+ * administrative changes are recorded through the metadata log instead, which loses nothing (audit_change.h).
  *
- * ENABLED  If weir.audit.enable is true. With auto: if this node has an authorizer or a listener that authenticates, or once the
- *          topic exists, so that a controller without security settings also takes part.
- * REPEATS  The first of several equal events is written at once. Those that follow within AUDIT_WINDOW_US become one more record
- *          with their count.
+ * ENABLED  The trail is on if weir.audit.enable is true. With the value auto, it is on if this node has an authorizer or a listener
+ *          that authenticates. It is also on once the audit topic exists, so that a controller without security settings takes part.
+ * REPEATS  The first of several equal events is written at once. The repeats within AUDIT_WINDOW_US become one more record, which has
+ *          their count.
  */
 #pragma once
 
@@ -18,13 +18,16 @@ struct dispatch_row;
 
 enum {
     AUDIT_WINDOW_US = 10 * 1000 * 1000,
-    /* Distinct denials, and distinct failed logins, that a core records per window. It keeps unauthenticated clients from filling the disk. */
+    /* A core records at most this many distinct denials per window, and as many distinct failed logins. The limit keeps
+     * unauthenticated clients from filling the disk. */
     AUDIT_DISTINCT_MAX = 256,
-    AUDIT_QUEUE_BYTES = 1 << 20,    /* per core; half of it is reserved for changes */
-    AUDIT_BACKLOG_BYTES = 32 << 20, /* per core: changes that did not fit into the queue */
+    AUDIT_QUEUE_BYTES = 1 << 20, /* per core; half of it is reserved for changes */
+    AUDIT_BACKLOG_BYTES =
+        32 << 20, /* per core; holds the records of changes that did not fit into the queue */
     AUDIT_SMALL_REQUEST_BYTES =
-        4 << 10,           /* a request up to this size always fits in the audit trail */
-    AUDIT_PARTS_MAX = 128, /* records per change; the request's text needs at most half of them */
+        4 << 10, /* a request up to this size always fits in the audit trail */
+    AUDIT_PARTS_MAX =
+        128, /* most records for one change; the request's text needs at most half of them */
 };
 
 enum audit_kind {
@@ -34,7 +37,8 @@ enum audit_kind {
     AUDIT_KIND_COUNT,
 };
 
-/* Everything is borrowed for the call only, and may be any bytes. Fields that do not apply stay null. Never pass a secret. */
+/* One event for the trail. The fields are borrowed only for the call, and may hold arbitrary bytes. Leave fields that do not apply
+ * null. Never pass a secret. */
 struct audit_event {
     enum audit_kind kind;
     struct bytes principal; /* "User:alice"; for a failed login the name that was claimed, if any */
@@ -53,20 +57,20 @@ struct audit_event {
 void audit_record(struct core *c, const struct audit_event *event);
 /* True for a client's administrative request on a node with an audit trail. */
 bool audit_covers(const struct request *rq);
-/* True if this request should enable the audit trail. A dedicated controller may have no security settings, and then only the caller
- * shows that the cluster has them. Storing the request's audit record enables the trail. */
+/* Returns true if this request should turn the audit trail on. A dedicated controller may have no security settings. Only the
+ * request's caller then shows that the cluster uses security. Storing the request's audit record turns the trail on. */
 bool audit_starts_with(const struct request *rq);
-/* Call before a handler runs. Returns false if this administrative request is too large to be audited in full; it must not be served
- * then. Otherwise a client could hide a change by padding its request. */
+/* Returns false if this administrative request is too large to be audited in full. Such a request must not be served, because a client
+ * could otherwise hide a change by padding its request. Call it before the handler runs. */
 bool audit_admits(const struct request *rq, const struct dispatch_row *row);
-/* Call it when a handler has finished. Records the request if it is an administrative one that may have changed something, unless its record
- * is stored already. */
+/* Records an administrative request that may have changed something, unless its audit record is already stored in the metadata. Call
+ * it when the handler has finished. */
 void audit_request(const struct request *rq, const struct dispatch_row *row);
 
 /* ---- for broker/node_life.c ---- */
 
 enum err audit_open(struct core *c);
 void audit_image_changed(struct core *c, const struct image *old);
-/* For shutdown. Returns false while it is worth waiting for queued records to be written. */
+/* Tells shutdown whether it may proceed. Returns false while it should still wait for queued records to be written. */
 bool audit_is_flushed(struct core *c);
 void audit_free(struct core *c);

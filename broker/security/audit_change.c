@@ -1,4 +1,4 @@
-/* broker/security/audit_change.c: wraps a handler's metadata change in one that adds the audit record.
+/* broker/security/audit_change.c: wraps a handler's metadata change in another change that also adds the audit record.
  *
  * A stored record's key, `sequence`, is its offset in the metadata log.
  */
@@ -15,7 +15,7 @@
         "a user with Alter on the cluster can still make small changes for a while.")
 #define LARGE_MESSAGE BYTES("The change and its audit record are too large. Send smaller requests.")
 
-/* In the request's arena. */
+/* The wrapper around the handler's change. It is allocated in the request's arena. */
 struct audited_change {
     struct metadata_change change;
     struct metadata_change *inner;

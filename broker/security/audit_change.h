@@ -1,13 +1,14 @@
 /* broker/security/audit_change.h: stores the audit record of a metadata change together with that change.
  *
- * Both are one batch of the metadata log, so neither exists without the other, whichever node fails and whether or not the audit
- * topic has a leader. The record stays in the image and in snapshots (RECORDS_AUDIT) until audit_copy.h has copied it to the topic.
+ * The change and its audit record are one batch of the metadata log. So neither exists without the other, even if a node fails or the
+ * audit topic has no leader. The record stays in the image and in snapshots (RECORDS_AUDIT) until audit_copy.h has copied it to the
+ * topic.
  *
- * LIMITS   If uncopied records pile up, changes are refused with POLICY_VIOLATION, at three thresholds. The highest leaves room for an
- *          administrator to repair the cluster after other users are blocked. Elections, reassignments and changes to the set of
- *          nodes do not use this path, and are never refused.
- * FALLBACK Below FEATURE_LEVEL_2 nothing is stored, and the record goes through the core's queue (audit.h). So does the record of a
- *          request that changed no metadata or whose outcome is unknown.
+ * LIMITS   If uncopied records pile up, changes are refused with POLICY_VIOLATION, at the three thresholds below. The highest
+ *          threshold lets an administrator repair the cluster after other users are blocked. Elections, reassignments and changes to
+ *          the set of nodes do not use this path, and are never refused.
+ * FALLBACK Below FEATURE_LEVEL_2 nothing is stored in the metadata, and the record goes through the core's queue (audit.h). The queue
+ *          is also used for a request that changed no metadata, or whose outcome is unknown.
  */
 #pragma once
 
@@ -21,6 +22,6 @@ enum {
     AUDIT_STORED_BYTES_FOR_ADMINS = 16 << 20, /* callers with Alter on the cluster */
 };
 
-/* Like metadata_submit(), for a change that a request makes. When decide() returns, rq->out must hold the response for a successful
- * commit. The caller holds the request until done(). */
+/* Like metadata_submit(), for a change that a request makes. When decide() returns, rq->out must hold the response that will be sent
+ * if the commit succeeds. The caller must keep the request alive until done(). */
 void audit_change_submit(struct request *rq, struct metadata_change *change);

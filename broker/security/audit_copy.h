@@ -1,9 +1,9 @@
 /* broker/security/audit_copy.h: the controller copies the audit records that are stored in the metadata to the audit topic.
  *
- * A record is removed from the metadata only after the topic has committed it. A controller that fails in between leaves it for the
- * next one, so a record can be copied twice; both copies have the same id.
+ * A record is removed from the metadata only after the topic has committed it. If the controller fails in between, the next controller
+ * copies the record again. Both copies then have the same id.
  *
- * OWNER  Core 0. It is part of that core's audit trail (audit.c).
+ * OWNER  Core 0. The state is part of that core's audit trail (audit.c).
  */
 #pragma once
 
@@ -23,7 +23,7 @@ struct audit_copy {
 };
 
 void audit_copy_init(struct audit_copy *p, struct core *zero);
-/* Call it at startup and for every new image. */
+/* Checks whether there are records to copy. Call it at startup and for every new image. */
 void audit_copy_review(struct audit_copy *p);
 /* Call at shutdown, when no core runs. */
 void audit_copy_deinit(struct audit_copy *p);

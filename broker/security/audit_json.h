@@ -1,7 +1,7 @@
 /* broker/security/audit_json.h: the JSON text of audit records.
  *
- * The text is valid UTF-8 and valid JSON whatever a client sent. Functions append members that
- * begin with a comma, so the caller starts with audit_json_begin() and adds the closing brace.
+ * The text is valid UTF-8 and valid JSON, whatever a client sent. The caller starts a record with audit_json_begin(). The other
+ * functions append JSON members, each with a leading comma. The caller adds the closing brace.
  */
 #pragma once
 
@@ -13,8 +13,9 @@ enum {
     AUDIT_MESSAGE_TEXT_BYTES_MAX = 40 << 10,
     AUDIT_PART_BYTES =
         128 << 10, /* a large change is split: a new record begins after this many bytes */
-    AUDIT_RECORD_BYTES_MAX = 896 << 10, /* a part, and the strings around its elements */
-    AUDIT_REQUEST_BYTES_MAX = 8 << 20,  /* limit for the JSON text of one request */
+    AUDIT_RECORD_BYTES_MAX =
+        896 << 10,                     /* room for one part, plus the strings around its elements */
+    AUDIT_REQUEST_BYTES_MAX = 8 << 20, /* limit for the JSON text of one request */
     AUDIT_NESTING_MAX = 8,
 };
 
@@ -54,17 +55,17 @@ void audit_json_text(struct audit_json *j, const char *name, struct bytes text);
 /* Adds the fields of the event, except its kind. */
 void audit_json_event(struct audit_json *j, const struct audit_event *event);
 
-/* Adds "request" and "response", with Kafka's field names. It omits binary fields, which hold keys and salted passwords; error messages,
- * which may quote a value; and the values of password settings and unknown settings.
- * Writes the part that begins at *at, and advances *at. Returns true if another part follows. A part has the same structure as the
- * whole, without the array elements of other parts. */
+/* Adds the members "request" and "response", with Kafka's field names. It omits binary fields, which hold keys and salted passwords.
+ * It also omits error messages, which may quote a value, and the values of password settings and unknown settings.
+ * A large request is split into parts. This function writes the part that begins at *at, advances *at, and returns true if another
+ * part follows. A part has the same structure as the whole, without the array elements of other parts. */
 bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
                          struct audit_position *at);
-/* `c` is the calling core, which need not be the request's. */
+/* Returns an iterator over the audit records of the request. `c` is the calling core, which need not be the request's core. */
 struct audit_parts audit_parts_of(const struct core *c, const struct request *rq);
-/* Replaces the text with the next whole record. False: there is none left. */
+/* Replaces the text with the next complete record. Returns false if no record is left. */
 bool audit_json_next_part(struct audit_json *j, struct audit_parts *parts);
-/* True if the request's JSON text is within the limits, so that nothing would be truncated. False also if memory runs out. */
+/* Returns true if the request's JSON text is within the limits, so that nothing would be truncated. Returns false if out of memory. */
 bool audit_json_fits(const struct request *rq, const struct api_info *api);
 /* True if the request was a dry run, or every part of it was definitely refused. */
 bool audit_changed_nothing(const struct request *rq, const struct api_info *api);

@@ -1,6 +1,6 @@
 /* broker/security/audit_run.c: reads and writes audit.state. Any content other than a number means an unclean shutdown.
  *
- * Journal files show an unclean shutdown too, but a run that appended nothing leaves none.
+ * Leftover journal files also show an unclean shutdown, but they are not enough: a run that appended nothing leaves no journal files.
  */
 #include "broker/security/audit_run.h"
 

@@ -1,7 +1,8 @@
-/* broker/security/audit_run.h: remembers how the node's last run ended, so that the next startup record can mark a gap.
+/* broker/security/audit_run.h: remembers how the node's last run ended, so that the next startup record can mark a gap in the trail.
  *
- * The file audit.state in the data directory holds "running" from startup on. A clean shutdown replaces that with the number of
- * events that were not written. Both functions block, and only log a failure: a full disk must not keep a node from starting.
+ * At startup, the node writes "running" to the file audit.state in the data directory. A clean shutdown replaces that text with the
+ * number of events that were not written. Both functions block. They only log a failure, because a full disk must not keep a node from
+ * starting.
  */
 #pragma once
 

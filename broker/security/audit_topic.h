@@ -12,8 +12,8 @@
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
 
-/* The only caller that may create the topic and write to it. Other writes of a node, such as dead letters, have targets that clients
- * choose. */
+/* The only caller that may create the audit topic and write to it. A node's other writes, such as dead letters, must not have that
+ * right, because clients choose their target topics. */
 #define CALLER_AUDIT           ((struct caller){.principal = BYTES("Node:audit"), .is_node = true})
 #define AUDIT_RESERVED_MESSAGE BYTES("This topic name is reserved for the audit trail.")
 
@@ -22,10 +22,11 @@ struct request;
 bool caller_is_audit(const struct caller *caller);
 /* True if this node's settings or the request's caller show that the cluster uses security. */
 bool audit_topic_is_secured(const struct request *rq);
-/* True if the caller may not create a topic with this name: the audit topic's, or one that differs only in '.' and '_'. Names are
- * reserved only in a cluster with security, and not against CALLER_AUDIT. */
+/* Returns true if the name is reserved, so that the caller may not create a topic with it. Reserved are the audit topic's name and
+ * names that differ from it only in '.' and '_'. Nothing is reserved in a cluster without security, or if the caller is
+ * CALLER_AUDIT. */
 bool audit_topic_reserves(const struct request *rq, struct bytes name);
-/* Null if the audit topic's settings may change from `old` to `next`; otherwise why not. */
+/* Returns null if the audit topic's settings may change from `old` to `next`. Otherwise returns the reason why they may not. */
 struct bytes audit_topic_check_configs(const struct config *config, struct own_configs old,
                                        struct own_configs next, struct arena *arena);
 

@@ -7,17 +7,17 @@
 
 #include "broker/security/audit_topic.h"
 
-/* Starts zeroed, with `core` and `done` set. */
+/* To initialize a writer, zero it and set `core` and `done`. */
 struct audit_writer {
     struct core *core;
-    /* Once per attempt, possibly inside audit_writer_start(). After a failure the batch may be in the topic or not. */
+    /* Called once per attempt, possibly inside audit_writer_start(). After a failure, the batch may or may not be in the topic. */
     void (*done)(struct audit_writer *w, bool is_written);
 
     /* Private from here on. */
     struct caller caller;
     struct audit_topic_plan plan;
     struct broker_produce produce;
-    uint64_t warn_us; /* when a failure is logged next; 0: the last write succeeded */
+    uint64_t warn_us; /* when to log the next failure; 0 if the last write succeeded */
 };
 
 /* The batch must stay valid until done() or audit_writer_cancel(). */

@@ -15,8 +15,9 @@ bool access_is_enabled(const struct config *config);
 /* Sets caller->checks from the settings. request_enter() does that for every request. */
 void access_classify(const struct config *config, struct caller *caller);
 
-/* Checks one operation, on any core. The caller must have passed access_classify(); a NULL caller is always allowed. Without an image,
- * only CALLER_UNCHECKED callers are allowed. A denial is not audited. */
+/* Returns true if `caller` may perform the operation. access_classify() must have been called on `caller` first. A NULL caller is
+ * always allowed. If `image` is NULL, only CALLER_UNCHECKED callers are allowed. A denial is not audited. May be called on any
+ * core. */
 bool caller_allowed(const struct caller *caller, const struct image *image,
                     enum acl_operation operation, enum acl_resource type, struct bytes name);
 /* Like caller_allowed(), but returns the bit set of all allowed operations. */

@@ -1,8 +1,11 @@
-/* broker/security/credential_maintenance.c: both tasks recompute their work from the image after every attempt.
+/* broker/security/credential_maintenance.c: stores initial SCRAM users and deletes expired delegation tokens.
  *
- * USERS   Initial users are sent in a request, because a dedicated controller does not have the brokers' settings.
- * TOKENS  Every controller runs the timer, and only the active one writes. A login checks a token's expiry itself, so deleting
- *         late is harmless. Deletion uses the lower bound from store_now(), so that a briefly wrong clock deletes nothing.
+ * Both tasks recompute their work from the image after every attempt.
+ *
+ * USERS   A broker sends its initial users to the controller in a request, because a dedicated controller does not have the brokers'
+ *         settings.
+ * TOKENS  Every controller runs the timer, but only the active controller writes. A login checks a token's expiry itself, so deleting
+ *         late is harmless. Deletion uses the lower bound of the time from store_now(), so that a briefly wrong clock deletes nothing.
  */
 #include "broker/security/credential_maintenance.h"
 

@@ -6,7 +6,7 @@
 
 #include "broker/core/node.h"
 
-/* For sasl_start(). The state is freed with node->sasl. */
+/* Creates the state of both tasks. sasl_start() calls it, and the state is freed with node->sasl. */
 enum err credential_maintenance_new(struct node *n);
 
 /* Hooks of broker/core/module.h. */

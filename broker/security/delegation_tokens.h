@@ -1,8 +1,8 @@
-/* broker/security/delegation_tokens.h: short-lived credentials that let a job act as their owner (KIP-48).
+/* broker/security/delegation_tokens.h: short-lived credentials that let a job act as the token's owner (KIP-48).
  *
- * The metadata stores a token's id, owner and times. Its HMAC, the password, is derived from the id and
- * delegation.token.secret.key whenever it is needed. Kafka's HMAC is opaque; Weir's starts with the token's id, so that a renewal
- * finds the token without trying them all.
+ * The metadata stores a token's id, owner and times. The token's password is an HMAC, which is derived from the id and
+ * delegation.token.secret.key whenever it is needed. In Kafka the HMAC is opaque. In Weir it starts with the token's id, so that a
+ * renewal can find the token without trying all tokens.
  */
 #pragma once
 
@@ -16,14 +16,14 @@ struct principal {
     struct bytes type, name;
 };
 
-/* "User:ann" is split at the first colon. */
+/* Splits a principal such as "User:ann" into its type and name, at the first colon. */
 struct principal principal_split(struct bytes text);
 
 bool delegation_tokens_enabled(const struct config *config);
 /* Returns the error that bars this caller from all token APIs, or KAFKA_NONE. */
 enum kafka_error delegation_tokens_refusal(const struct request *rq);
 
-/* NULL if there is none. `image` may be NULL. */
+/* Returns the token with this id, or NULL if there is none. `image` may be NULL. */
 const struct delegation_token_record *delegation_token_find(const struct image *image,
                                                             struct bytes id);
 enum err delegation_token_hmac(const struct config *config, struct bytes id, struct arena *a,
@@ -43,5 +43,5 @@ struct token_expiry_change {
     int64_t *expiry_ms;
 };
 
-/* Holds the request until *error and *expiry_ms are set. */
+/* Renews or expires a token. The request stays alive until *change.error and *change.expiry_ms are set. */
 void delegation_token_change_expiry(struct request *rq, struct token_expiry_change change);

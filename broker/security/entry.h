@@ -9,10 +9,11 @@
 
 struct dispatch_row;
 
-/* Classifies the caller, checks the access that the API's schema lists under "entry", and runs the handler. If that access is
- * denied, the response carries the error and the handler does not run. The request is decoded, and the calling code holds it. */
+/* Classifies the caller, checks the permissions that the API's schema lists under "entry", and runs the handler. If a permission is
+ * denied, the response carries the error and the handler does not run. The request must already be decoded, and the calling code must
+ * hold a reference to it. */
 void request_enter(struct request *rq, const struct dispatch_row *row);
 
-/* The struct call_checks of broker/calls/broker_call.h. */
+/* These implement the two hooks of struct call_checks (broker/calls/broker_call.h). */
 void request_enter_call(struct request *rq, const struct dispatch_row *row, bool is_of_client);
 void request_finish_call(struct request *rq, const struct dispatch_row *row, bool is_of_client);

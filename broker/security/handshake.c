@@ -2,10 +2,10 @@
  *
  *     WAITING (for the socket) -> QUEUED (for a job slot) -> RUNNING (a job) -> WAITING ... -> OVER
  *
- * ORDER   Handshakes in progress go before new ones, so that a connection storm finishes some instead of starting all. Connections to
- *         other nodes use a separate lane and are never queued.
- * MEMORY  TLS state is created by the first step, so a connection that sends nothing costs only this struct. The struct is freed
- *         by a timer, because an event of the same poll may still point to it.
+ * ORDER   Handshakes in progress go before new ones. In a connection storm, some handshakes then finish, instead of all starting and
+ *         none finishing. Connections to other nodes use separate helper threads and are never queued.
+ * MEMORY  TLS state is created by the first step, so a connection that sends nothing costs only its struct handshake. That struct is
+ *         freed by a timer, because another event from the same poll may still point to it.
  */
 #include "broker/security/handshake.h"
 

@@ -13,7 +13,7 @@ enum { NAME_BYTES_MAX = 1024, COMPONENTS_MAX = 2 };
 
 struct rule {
     struct rule *next;
-    int64_t components; /* 0: DEFAULT */
+    int64_t components; /* 0 for the rule DEFAULT */
     struct bytes format, replacement;
     pcre2_code *match, *pattern; /* may be NULL */
     bool replaces_all, to_lower, to_upper;
@@ -127,7 +127,8 @@ static enum err expand_format(const struct rule *r, const struct bytes *parts, s
     return OK;
 }
 
-/* ERR_NOT_FOUND: the rule does not apply. `to` has NAME_BYTES_MAX bytes. */
+/* Applies the rule to `base`, and writes the result to `to`, which has room for NAME_BYTES_MAX bytes. Returns ERR_NOT_FOUND if the
+ * rule does not apply. */
 static enum err rewrite(const struct rule *r, struct bytes base, uint8_t *to, size_t *len)
 {
     pcre2_match_data *data = pcre2_match_data_create(1, NULL);

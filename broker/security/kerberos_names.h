@@ -9,15 +9,17 @@
 
 #include "base/arena.h"
 
-/* Immutable, so any thread may use it. */
+/* The parsed rules. They are immutable, so any thread may use them. */
 struct kerberos_names;
 
-/* Parses the comma-separated `rules`. The result is allocated in the arena and borrows both strings. Free it even after ERR_USAGE. */
+/* Parses the comma-separated `rules`. The result is allocated in the arena, and points into `rules` and `default_realm`. The caller
+ * must call kerberos_names_free() even after ERR_USAGE. */
 enum err kerberos_names_new(struct arena *a, struct bytes rules, struct bytes default_realm,
                             struct kerberos_names **out);
-/* NULL is allowed. */
+/* `names` may be NULL. */
 void kerberos_names_free(struct kerberos_names *names);
 
-/* ERR_USAGE: no rule applies, or the result still contains '/' or '@'. ERR_NOMEM. */
+/* Maps the principal to a user name. Returns ERR_USAGE if no rule applies, or if the result still contains '/' or '@'. May also return
+ * ERR_NOMEM. */
 enum err kerberos_names_map(const struct kerberos_names *names, struct bytes principal,
                             struct arena *a, struct bytes *out);

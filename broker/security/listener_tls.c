@@ -38,7 +38,7 @@ bool listener_tls_reloads(enum config_key key)
 enum err listener_tls_settings(const struct config_view *v, struct bytes listener,
                                struct tls_settings *out)
 {
-    /* KIP-684: a SASL_SSL listener ignores ssl.client.auth without its prefix. */
+    /* As in KIP-684, a SASL_SSL listener uses ssl.client.auth only if it is set with the listener's prefix. */
     struct bytes auth = listener_protocol(v->config, listener) == SECURITY_SASL_SSL
                             ? listener_own_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH)
                             : listener_setting(v, listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH);

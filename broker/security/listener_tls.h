@@ -4,12 +4,13 @@
 #include "base/tls.h"
 #include "broker/image/config_view.h"
 
-/* Reads the listener's settings. The strings in `out` live as long as the view. ERR_USAGE: ssl.client.auth is invalid. */
+/* Reads the listener's TLS settings. The strings in `out` live as long as the view `v`. Returns ERR_USAGE if ssl.client.auth is
+ * invalid. */
 enum err listener_tls_settings(const struct config_view *v, struct bytes listener,
                                struct tls_settings *out);
-/* True if the TLS reload applies a change of this setting, when it is made with a listener prefix. */
+/* Returns true if this setting can be changed at run time under a listener prefix, because the TLS reload applies it. */
 bool listener_tls_reloads(enum config_key key);
-/* True if the static settings would admit clients that the dynamic ones reject: those without a certificate, with one from any public
- * CA, or with a revoked one. */
+/* Returns true if the static settings would admit clients that the dynamic settings reject. Such a client has no certificate, a
+ * certificate from an arbitrary public CA, or a revoked certificate. */
 bool listener_tls_admits_more(const struct config_view *fixed, const struct config_view *dynamic,
                               struct bytes listener);

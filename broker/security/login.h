@@ -1,16 +1,16 @@
-/* broker/security/login.h: who is at the other end of a client connection, and what it may send now.
+/* broker/security/login.h: the authentication state of a client connection: who the client is, and which requests it may send now.
  *
  *     PLAINTEXT        DONE as User:ANONYMOUS
  *     SSL              TLS handshake -> DONE as the certificate's subject, or as User:ANONYMOUS without a certificate
  *     SASL_*           (TLS handshake) -> AWAITED -> SaslHandshake -> UNDER_WAY -> SaslAuthenticate ... -> DONE or FAILED
  *     again (KIP-368)  DONE -> SaslHandshake -> UNDER_WAY -> ...
  *
- * The connection owns the struct and enforces the states: it passes only ApiVersions and the two SASL requests before DONE, one at
- * a time, and closes the connection on any other. The SASL handlers find the struct in rq->login and report progress with the
- * functions below. rq->login becomes NULL when the connection ends, so a handler that has waited must look again.
+ * The connection owns the struct and enforces the states. Before DONE it accepts only ApiVersions and the two SASL requests, one at a
+ * time. Any other request closes the connection. The SASL handlers find the struct in rq->login and report progress with the functions
+ * below. rq->login becomes NULL when the connection ends, so a handler must check it again after any wait.
  *
- * After a SaslHandshake of version 0 the client sends bare tokens. The connection presents them to the handler as SaslAuthenticate
- * requests of version 0.
+ * After a SaslHandshake of version 0, the client sends SASL tokens without Kafka framing. The connection presents them to the handler
+ * as SaslAuthenticate requests of version 0.
  *
  * OWNER  The connection's core.
  */
@@ -27,22 +27,23 @@ struct login {
     enum login_state state;
     struct buf principal; /* for example "User:alice"; empty if not authenticated or anonymous */
     bool by_token;        /* authenticated with a delegation token */
-    bool bare_tokens;    /* SaslHandshake had version 0, so tokens are sent without Kafka framing */
-    bool never_waits;    /* a throttled login (login_throttle.h) ends the connection at once */
-    uint64_t expires_us; /* on the core's clock; 0: never */
+    bool bare_tokens; /* SaslHandshake had version 0, so tokens are sent without Kafka framing */
+    bool never_waits; /* if set, a throttled login (login_throttle.h) ends the connection at once */
+    uint64_t expires_us; /* when the session expires, on the core's clock; 0 for never */
     /* Private to the SASL handlers. session_free() is called when the connection ends, if session is not NULL. */
     void *session;
     void (*session_free)(void *session);
 };
 
-/* "User:ANONYMOUS" if there is none. Valid until the login changes. */
+/* Returns the authenticated principal, or "User:ANONYMOUS" if there is none. The text is valid until the login changes. */
 struct bytes login_principal(const struct login *l);
 
 /* Call when a SaslHandshake of this version is accepted. */
 void login_begin(struct login *l, int16_t handshake_version);
 
-/* Authentication is complete. The principal, with its type, is copied. From expires_us on the connection is closed at its next
- * request, unless that request starts a new authentication. ERR_LIMIT, ERR_NOMEM: the login has failed instead. */
+/* Records a successful authentication. `principal` includes its type, and is copied. After expires_us, the next request closes the
+ * connection, unless that request starts a new authentication. If this returns ERR_LIMIT or ERR_NOMEM, the login has failed
+ * instead. */
 enum err login_succeed(struct login *l, struct bytes principal, bool by_token, uint64_t expires_us);
 
 /* Authentication has failed. The connection holds the handler's response back for connection.failed.authentication.delay.ms, sends

@@ -1,6 +1,7 @@
 /* broker/security/login_throttle.c: each limit is a token bucket that failures are charged to.
  *
- * A success is remembered as a debt of one day in a second table, so it expires without a timer.
+ * A successful login is remembered in a second table of buckets, as a debt of one day (quota_buckets.h). The entry then expires
+ * without a timer.
  */
 #include "broker/security/login_throttle.h"
 
@@ -25,7 +26,7 @@ enum limit_kind { OF_USER, OF_ADDRESS, QUOTA_OF_ADDRESS, QUOTA_OF_NODE, LIMIT_KI
 
 struct limit {
     uint64_t key;
-    uint64_t cost_ns; /* of a failure; 0: there is no such limit */
+    uint64_t cost_ns; /* the cost of one failure; 0 if this limit does not apply */
     uint64_t burst_ns;
 };
 
@@ -64,7 +65,7 @@ static struct limit limit_of_quota(const struct core *c, uint64_t key, double pe
                           quota_connection_burst_ns(c->config)};
 }
 
-/* False: out of memory. */
+/* Fills *out with the limits that apply to this attempt. Returns false if out of memory. */
 static bool limits_of(struct core *c, const struct login_attempt *a, struct limits *out)
 {
     *out = (struct limits){.failures = quota_buckets_table(c, BUCKETS_OF_FAILED_LOGINS),
@@ -128,7 +129,7 @@ void login_throttle_failed(struct core *c, const struct login_attempt *a)
     struct limits all;
 
     if (!limits_of(c, a, &all)) {
-        return; /* safe: no login is checked until there is memory */
+        return; /* not counting is safe, because no login is checked while memory is short */
     }
     for (const struct limit *l = all.of; l < all.of + LIMIT_KIND_COUNT; l++) {
         (void)quota_bucket_charge(all.failures, l->key, all.now_ns, l->cost_ns,

@@ -8,13 +8,15 @@
  *     address                    LOGIN_ADDRESS_FACTOR times as many        passwords, except of users that have logged in from it
  *     address                    its connection_creation_rate quota        all mechanisms
  *
- * SHARED   Many clients can have one address. One with a wrong password uses up only the limit of its user name. One that tries
- *          many names delays only users that have not logged in from that address in the last day.
- * NODES    A name that a node may log in with is not delayed by the failures of other names; the quota applies to it separately.
- *          Listeners that are reserved for nodes have their own limits.
+ * SHARED   Many clients can share one address. A client with a wrong password uses up only the limit of its user name. A client that
+ *          tries many names delays only the users that have not logged in from that address in the last day.
+ * NODES    A user name that a node may log in with is not delayed by the failures of other names, and the quota applies to that name
+ *          separately. Listeners that are reserved for nodes have their own limits.
  * IPV6     All addresses of one /64 network share their limits.
- * RACES    Cores that check at the same moment may each allow one more guess. All are counted, and the next ones wait longer.
- * MEMORY   Two fixed tables (quota_buckets.h). When they are full, the entries with the fewest failures are evicted.
+ * RACES    Cores that check at the same moment may each allow one more guess. All those guesses are counted, so later logins wait
+ *          longer.
+ * MEMORY   The state is in two fixed-size tables (quota_buckets.h). When they are full, the entries with the fewest failures are
+ *          evicted.
  * OWNER    Any core.
  */
 #pragma once
@@ -23,7 +25,7 @@
 
 enum { LOGIN_FAILURE_BURST = 20, LOGIN_ADDRESS_FACTOR = 4 };
 
-/* Borrowed for the call. */
+/* One login attempt. The fields need to be valid only during the call that receives them. */
 struct login_attempt {
     const struct env_address *peer;
     struct bytes listener;
@@ -31,7 +33,8 @@ struct login_attempt {
         user; /* the claimed user name; null for OAuth and Kerberos, whose credentials cannot be guessed */
 };
 
-/* Returns the microseconds to wait before calling this again, or 0 if the credentials may be checked now. Never 0 if out of memory. */
+/* Returns 0 if the credentials may be checked now, or else the microseconds to wait before calling this again. If out of memory, it
+ * always returns a wait. */
 uint64_t login_throttle_wait_us(struct core *c, const struct login_attempt *a);
 void login_throttle_failed(struct core *c, const struct login_attempt *a);
 void login_throttle_succeeded(struct core *c, const struct login_attempt *a);

@@ -1,7 +1,8 @@
 /* broker/security/node_certificate.h: checks that the other nodes would still accept this node after its certificate is replaced.
  *
- * Connections between nodes are long-lived, so a wrong certificate would show only when some node restarts. The other nodes' settings are
- * not known here. The check assumes that they equal this node's, and demands only what the current certificate satisfies.
+ * Connections between nodes are long-lived, so a wrong certificate would be noticed only when some node restarts. This node does not
+ * know the other nodes' settings, so the check assumes that they equal its own. The new certificate has to pass only those checks that
+ * the current certificate passes.
  */
 #pragma once
 
@@ -16,7 +17,9 @@ struct node_certificate_change {
     struct tls_pair current, next;
 };
 
-/* Blocks; runs on any thread. ERR_USAGE if other nodes would reject the certificate, with advice in err_reason(). ERR_NOMEM. */
+/* Returns ERR_USAGE if other nodes would reject the new certificate, with advice in err_reason(). May also return ERR_NOMEM. It
+ * blocks, and may run on any thread. */
 enum err node_certificate_check(const struct node_certificate_change *change);
-/* The check for a listener that no node dials, where clients verify only the host name. ssl.allow.san.changes turns it off. */
+/* Like node_certificate_check(), for a listener that only clients connect to. Clients verify only the host name. The setting
+ * ssl.allow.san.changes turns this check off. */
 enum err node_certificate_check_for_clients(const struct node_certificate_change *change);

@@ -1,12 +1,14 @@
 /* broker/security/node_tls.c: loads and reloads TLS contexts.
  *
- * RELOAD   timer -> job: hash each listener's settings and files, and load those that differ -> round: every core takes the new
- *          contexts -> timer. Only one of the three is active at a time, so `loaded` needs no lock.
+ * RELOAD   A reload cycles through three phases. A timer starts a job. The job hashes each listener's settings and files, and loads
+ *          those that have changed. Then a round (a broadcast) gives every core the new contexts, and the timer starts again. Only one
+ *          phase is active at a time, so `loaded` needs no lock.
  * FILES    Content is compared, not modification times, because Kubernetes and most certificate managers swap symbolic links.
- * FAILURE  Rejected content is logged once, and the old contexts stay. It is tried again every RETRY_CHECKS checks, because a
- *          certificate may become valid later, or its principal may get an ACL. Until then node_tls_problem() reports it.
- * STARTUP  An expired certificate is only a warning at startup. If dynamic settings cannot be used, the static ones are, because
- *          the dynamic ones can only be corrected while the node runs. Startup fails instead if that would admit more clients.
+ * FAILURE  Rejected content is logged once, and the old contexts stay in use. The content is tried again every RETRY_CHECKS checks,
+ *          because a certificate may become valid later, or its principal may get an ACL. Until then node_tls_problem() reports it.
+ * STARTUP  An expired certificate is only a warning at startup. If the dynamic settings cannot be used, the node falls back to the
+ *          static settings, because dynamic settings can only be corrected while the node runs. Startup fails instead if the static
+ *          settings would admit more clients.
  */
 #include "broker/security/node_tls.h"
 
@@ -60,7 +62,7 @@ struct node_tls {
     struct list validations[CORE_COUNT_MAX];
 
     struct timer timer; /* not pending while a job or a round is under way */
-    bool check_again;   /* settings changed meanwhile */
+    bool check_again;   /* the settings changed while a job or a round was under way */
     struct core_broadcast round;
     /* These belong to the helper thread while the job runs. */
     struct core_job job;
@@ -129,7 +131,7 @@ static struct tls_pair pair_ref(struct tls_pair p)
                              p.client == NULL ? NULL : tls_context_ref(p.client)};
 }
 
-/* Takes over the references of `next`. */
+/* Replaces *p with `next`, and takes ownership of the references in `next`. */
 static void pair_replace(struct tls_pair *p, struct tls_pair next)
 {
     tls_context_unref(p->server);
@@ -142,7 +144,7 @@ static struct tls_context *own_context(struct tls_pair p)
     return p.server != NULL ? p.server : p.client;
 }
 
-/* The caller releases *out, also after an error. */
+/* Loads the contexts of one listener. The caller must release *out, even after an error. */
 static enum err load(struct env *env, const struct entry *entry, const struct tls_settings *s,
                      struct tls_pair *out)
 {
@@ -175,7 +177,7 @@ static enum err check_own_trust(struct env *env, struct tls_pair p)
     return OK;
 }
 
-/* Loads change->next, which the caller releases, also after an error. */
+/* Loads change->next. The caller must release it, even after an error. */
 static enum err load_replacement(const struct entry *entry, bool is_clustered,
                                  struct node_certificate_change *change)
 {
@@ -439,7 +441,8 @@ static enum err open_entry(struct node_tls *t, int i)
     struct config_view fixed = config_view_of(config, NULL);
     struct entry *entry = &t->entries[i];
 
-    if (load_first(t, &v, i) != OK) { /* the first check logs what is wrong with dynamic settings */
+    if (load_first(t, &v, i) !=
+        OK) { /* the first reload check will log what is wrong with the dynamic settings */
         if (listener_tls_admits_more(&fixed, &v, entry->name)) {
             return fail(
                 ERR_USAGE,

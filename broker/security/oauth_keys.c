@@ -25,7 +25,8 @@ struct source {
 struct cache {
     struct oauth_keys *keys;
     struct jwks *set;
-    _Atomic(struct jwks *) offered; /* newer than `set`; the thread that swaps it out owns it */
+    _Atomic(struct jwks *)
+        offered; /* a key set newer than `set`; the thread that swaps it out becomes its owner */
     uint64_t due_us;
     bool failing, reading;
     struct list waiters;

@@ -2,7 +2,8 @@
  *
  * KAFKA    Kafka verifies signatures only if its validator class is configured, and otherwise ignores the JWKS URL.
  * STRIMZI  Strimzi's library takes its settings as oauth.* options of the JAAS entry, usually next to a placeholder for unsigned
- *          tokens. The options that Weir has a setting for are honoured, those that reject tokens are refused, and the rest is logged.
+ *          tokens. Weir honours each option for which it has an equivalent setting. An unsupported option that would reject tokens is
+ *          a configuration error. All other options are only logged.
  */
 #include "broker/security/oauth_settings.h"
 
@@ -92,7 +93,8 @@ static const struct jaas_option *first_option(const struct sasl_offer *offer)
     return offer->module == NULL ? NULL : offer->module->options;
 }
 
-/* Is the option meant for a validator of signed tokens? publicKeyPath is that of Confluent's token service. */
+/* Returns true if the JAAS option is meant for a validator of signed tokens. The option publicKeyPath is from Confluent's token
+ * service. */
 static bool is_validator_option(struct bytes name)
 {
     return bytes_starts_with(name, BYTES("oauth.")) ||

@@ -7,8 +7,9 @@
 
 #include "broker/security/sasl_internal.h"
 
-/* The listener's JWKS URL, from a setting at any level or else from an option of `module`, which may be NULL. Empty: none. */
+/* Returns the listener's JWKS URL, or an empty text if it has none. The URL comes from a setting at any level, or else from an option
+ * of the JAAS entry `module`, which may be NULL. */
 struct bytes oauth_jwks_url(const struct sasl_scope *scope, const struct jaas_module *module);
 
-/* Sets offer->rules. ERR_USAGE: a setting is missing, or asks for a check that would not be made. */
+/* Fills in offer->rules. Returns ERR_USAGE if a setting is missing, or if a setting asks for a check that Weir would not make. */
 enum err oauth_settings_read(struct sasl_offer *offer);

@@ -40,7 +40,8 @@ struct bytes owner_text(struct arena *arena, const struct caller *caller)
     return text;
 }
 
-/* Takes the text up to the next blank off `rest`. Without a blank, both become empty. */
+/* Returns the text before the next space, and advances *rest past the space. If there is no space, the result and *rest are both
+ * empty. */
 static struct bytes take_word(struct bytes *rest)
 {
     ptrdiff_t end = bytes_find(*rest, ' ');

@@ -18,7 +18,8 @@
 /* The key under which a resource's owner is stored among its settings. Clients can neither set nor read it as a setting. */
 #define OWNER_SETTING BYTES("weir.owner")
 
-/* The stored form of a caller: "client HOST PRINCIPAL" or "node - PRINCIPAL". Null: the arena is exhausted. */
+/* Returns the stored form of a caller, which is "client HOST PRINCIPAL" or "node - PRINCIPAL". Returns null if the arena is
+ * exhausted. */
 struct bytes owner_text(struct arena *arena, const struct caller *caller);
 /* Like owner_text(), but replaces the content of `out`. After ERR_NOMEM or ERR_LIMIT, `out` is empty. */
 enum err owner_write(struct buf *out, const struct caller *caller);

@@ -21,14 +21,15 @@ enum { CREDENTIALS_BYTES_MAX = 8 << 20 };
 
 /* How this node logs in to one listener of other nodes. */
 struct route {
-    struct bytes listener; /* empty: this node's settings name none */
+    struct bytes listener; /* empty if this node's settings name no such listener */
     enum security_protocol protocol;
     struct sasl_credentials credentials;
     struct bytes problem; /* why there are no credentials, or null */
     bool is_super_user;   /* this node's principal on that listener was a super user at startup */
 };
 
-/* Reports a refusal to core 0, and returns to its own core. Refusals in the meantime go unreported, but a refused node retries. */
+/* A message that reports a refused login to core 0, and then returns to its own core. Refusals that happen while the message is away
+ * are not reported. That is harmless, because a refused node retries. */
 struct refusal_note {
     struct message message;
     int home;
@@ -194,7 +195,8 @@ void peer_login_note_refusal(struct core *c)
     }
 }
 
-/* A node registers its data directory only after it has caught up. */
+/* Returns true if this node has not caught up with the metadata yet. The test relies on the fact that a node registers its data
+ * directory only after it has caught up. */
 static bool lacks_metadata(const struct core *c)
 {
     const struct node *n = c->node;
@@ -205,7 +207,7 @@ static bool lacks_metadata(const struct core *c)
            (b == NULL || b->epoch < 0 || !uuid_equal(b->directory, n->directory_id));
 }
 
-/* See EMPTY in the header. */
+/* Returns true if this node must ignore allow.everyone.if.no.acl.found on this listener now. See EMPTY in peer_login.h. */
 static bool distrusts_default(const struct core *c, struct bytes listener)
 {
     const struct peer_login *p = login_of(c);

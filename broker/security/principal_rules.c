@@ -20,7 +20,7 @@ enum {
 };
 
 struct rule {
-    pcre2_code *pattern; /* NULL: DEFAULT */
+    pcre2_code *pattern; /* NULL for the rule DEFAULT */
     struct bytes replacement;
     uint8_t letter_case; /* 'L', 'U', or anything else */
 };
@@ -38,7 +38,8 @@ static struct bytes after(struct bytes text, size_t count)
     return bytes_slice(text, count, text.len);
 }
 
-/* Takes everything before the first slash that is not escaped, and the slash. */
+/* Sets *field to the text before the first unescaped slash, and advances *text past that slash. Returns false if there is no such
+ * slash. */
 static bool take_field(struct bytes *text, struct bytes *field)
 {
     size_t i = 0;
@@ -52,7 +53,7 @@ static bool take_field(struct bytes *text, struct bytes *field)
     return found;
 }
 
-/* Takes everything before the next comma, and the comma. */
+/* Returns the trimmed text before the next comma, and advances *text past the comma. */
 static struct bytes take_rest(struct bytes *text)
 {
     ptrdiff_t comma = bytes_find(*text, ',');
@@ -148,7 +149,7 @@ struct match {
     struct bytes subject;
 };
 
-/* ERR_NOT_FOUND: no match. */
+/* Searches for the rule's pattern from position `from` on. Returns ERR_NOT_FOUND if there is no match. */
 static enum err find(const struct match *m, size_t from, uint32_t options)
 {
     int result = pcre2_match(m->rule->pattern, m->subject.at, m->subject.len, from, options,
@@ -165,7 +166,8 @@ static bool is_digit_at(struct bytes text, size_t i)
     return i < text.len && text.at[i] >= '0' && text.at[i] <= '9';
 }
 
-/* `text` follows a '$'. Takes the reference to a group and returns its number, or -1 if the pattern has no such group. */
+/* Parses the group reference at the start of *text, which follows a '$', and advances *text past it. Returns the group's number, or -1
+ * if the pattern has no such group. */
 static int take_group(const struct match *m, struct bytes *text)
 {
     int groups = (int)pcre2_get_ovector_count(m->data), group = -1;
@@ -241,7 +243,7 @@ static void change_case(struct buf *text, size_t from, uint8_t letter_case)
     }
 }
 
-/* ERR_NOT_FOUND: the rule does not match. */
+/* Applies one rule to the subject. Returns ERR_NOT_FOUND if the rule does not match. */
 static enum err apply_rule(struct match *m, struct buf *out)
 {
     size_t from = out->len;

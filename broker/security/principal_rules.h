@@ -11,11 +11,13 @@
 
 struct principal_rules;
 
-/* The text must outlive the rules. ERR_USAGE: the reason names the rule. ERR_NOMEM. */
+/* Parses the rules. `text` must outlive them. Returns ERR_USAGE for an invalid rule, which err_reason() names. May also return
+ * ERR_NOMEM. */
 enum err principal_rules_new(struct bytes text, struct principal_rules **out);
-/* NULL is allowed. */
+/* `r` may be NULL. */
 void principal_rules_free(struct principal_rules *r);
 
-/* Appends "User:NAME". ERR_USAGE: no rule matches, or matching takes too long. ERR_LIMIT, ERR_NOMEM. */
+/* Maps the subject to a principal, and appends "User:NAME" to `out`. Returns ERR_USAGE if no rule matches, or if matching takes too
+ * long. May also return ERR_LIMIT or ERR_NOMEM. */
 enum err principal_rules_apply(const struct principal_rules *r, struct bytes subject,
                                struct buf *out);

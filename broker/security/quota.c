@@ -1,9 +1,9 @@
-/* broker/security/quota.c: turns requests into charges, and debts into throttle times.
+/* broker/security/quota.c: charges requests to token buckets, and computes throttle times from the buckets' debt (quota_buckets.h).
  *
- * BURST    Kafka averages over quota.window.num windows, which lets an idle client use all but one of them at once. The token
- *          buckets get the same burst. A request over the quota is throttled by the debt beyond the burst.
- * TIME     The request quota counts the measured time of the handler, plus an estimate for what cannot be attributed to one
- *          request: system calls and copying, which are batched and partly on other cores.
+ * BURST    Kafka averages over quota.window.num windows, which lets an idle client use the quota of all but one window at once. The
+ *          token buckets allow the same burst. A request over the quota is throttled for as long as the debt exceeds the burst.
+ * TIME     The request quota counts the measured time of the handler, plus an estimate for system calls and copying. Those cannot be
+ *          measured per request, because they are batched and run partly on other cores.
  * CHANGES  The rate is part of a bucket's key, so a changed quota starts without debt.
  */
 #include "broker/security/quota.h"
@@ -83,7 +83,8 @@ static struct account account_of(struct core *c, const struct request *rq, enum 
     return account_new(c, kind, quota_of_client(rq->image, kind, user, rq->client_id));
 }
 
-/* Returns the throttle time in milliseconds, rounded up. An amount of 0 only reads it. */
+/* Charges `amount` to the bucket, and returns the throttle time in milliseconds, rounded up. An amount of 0 only reads the throttle
+ * time. */
 static uint32_t charge(const struct account *a, double amount)
 {
     if (a->buckets == NULL) {
@@ -119,7 +120,8 @@ static void report_throttle(const struct request *rq, const struct dispatch_row 
     }
 }
 
-/* The records of a lag probe of the HTTP API, which has no connection, never reach the user. */
+/* Returns true if the fetch quota applies to this request. The HTTP API's lag probes, which have no connection, are exempt, because
+ * their records never reach the user. */
 static bool is_byte_limited_fetch(const struct request *rq)
 {
     return rq->api_key == API_SHARE_FETCH ||
@@ -189,8 +191,8 @@ static uint32_t charge_bytes(struct request *rq, const struct dispatch_row *row)
     return ms;
 }
 
-/* Charges the request quota. Exempt are ApiVersions, which precedes the login, and the login and inter-node APIs, which have no
- * throttle time. */
+/* Charges the request quota. ApiVersions is exempt, because it precedes the login. The login and inter-node APIs are exempt, because
+ * their responses have no throttle time. */
 static uint32_t charge_time(struct request *rq, const struct dispatch_row *row)
 {
     if (rq->api_key == API_API_VERSIONS || row->throttle_offset < 0 || rq->no_reply) {

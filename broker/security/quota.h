@@ -19,7 +19,8 @@ uint64_t quota_request_begins(struct request *rq);
 void quota_request_handled(struct request *rq, uint64_t began_us);
 /* When the response is complete: charges bytes and time, and sets rq->throttle_ms and the response's throttle_time_ms. */
 void quota_request_ends(struct request *rq, const struct dispatch_row *row);
-/* Applies the throttle time in the controller's response to a forwarded request to the local connection. The frame includes its size. */
+/* Throttles the client's connection after a forwarded request, by the throttle time in the controller's response. `answer` is the
+ * response frame, including its size. */
 void quota_request_forwarded(struct request *rq, struct bytes answer);
 
 /* ---- elsewhere ---- */
@@ -27,14 +28,17 @@ void quota_request_forwarded(struct request *rq, struct bytes answer);
 #define QUOTA_MUTATION_MESSAGE \
     BYTES("The controller_mutation_rate quota is exceeded. Retry after the throttle time.")
 
-/* Inside a metadata decision for CreateTopics, CreatePartitions or DeleteTopics: charges for one topic's partitions. False: refuse
- * this topic with THROTTLING_QUOTA_EXCEEDED. Request versions without that error are only throttled. */
+/* Charges controller_mutation_rate for the partitions of one topic. Call it inside decide() for CreateTopics, CreatePartitions or
+ * DeleteTopics. Returns false if the topic must be refused with THROTTLING_QUOTA_EXCEEDED. Request versions that lack that error are
+ * only throttled. */
 bool quota_admits_mutation(struct core *controller, struct request *rq, int32_t partitions);
 
-/* Charges the same quota, on this broker, for a topic that a Metadata request would auto-create. False: do not create it now. */
+/* Charges controller_mutation_rate, on this broker, for a topic that a Metadata request would auto-create. Returns false if the topic
+ * must not be created now. */
 bool quota_admits_auto_creation(struct request *rq);
 
-/* The burst allowance of a connection_creation_rate quota, as nanoseconds' worth of the rate. */
+/* Returns the burst that a connection_creation_rate quota allows, as a time: the burst is the connections allowed in that many
+ * nanoseconds. */
 uint64_t quota_connection_burst_ns(const struct config *config);
-/* Counts a new connection. False: its address is over its connection_creation_rate. */
+/* Counts a new connection. Returns false if the peer's address is over its connection_creation_rate. */
 bool quota_admits_connection(struct core *c, const struct env_address *peer);

@@ -24,7 +24,7 @@ enum bucket_table {
     BUCKET_TABLE_COUNT,
 };
 
-/* One of the node's tables. NULL: out of memory; the next call tries again. */
+/* Returns one of the node's tables, or NULL if out of memory. After a failure, the next call tries again. */
 struct quota_buckets *quota_buckets_table(struct core *c, enum bucket_table which);
 
 static inline struct quota_buckets *quota_buckets_of(struct core *c)

@@ -92,7 +92,7 @@ static int address_compare(const void *a, const void *b)
     return memcmp(&x->address, &y->address, sizeof(x->address));
 }
 
-/* Of two spellings of one address, the lower quota comes first and applies. */
+/* Sorts by address, then by rate. If one address is configured in two spellings, the lower quota therefore comes first and applies. */
 static int address_and_rate_compare(const void *a, const void *b)
 {
     const struct address_quota *x = a, *y = b;

@@ -17,7 +17,7 @@ enum quota_kind {
     QUOTA_FETCH,
     QUOTA_REQUEST,
     QUOTA_MUTATION,
-    QUOTA_CONNECTION, /* the only one for QUOTA_IP */
+    QUOTA_CONNECTION, /* the only kind that applies to a QUOTA_IP entity */
     QUOTA_KIND_COUNT,
 };
 
@@ -25,10 +25,10 @@ enum quota_kind {
 enum quota_kind quota_kind_find(struct bytes key);
 /* Returns the maximum for a kind whose values must be whole numbers, or 0 if any finite number is allowed. */
 double quota_whole_max(enum quota_kind kind);
-/* An IPv4 or IPv6 address, or "localhost" for both loopback addresses. */
+/* Returns true for an IPv4 or IPv6 address, and for "localhost", which stands for both loopback addresses. */
 bool quota_address_is_valid(struct bytes name);
 
-/* False means that no lookup below can find anything. `image` may be NULL. */
+/* Returns true if any quota is configured. If not, no lookup below can find anything. `image` may be NULL. */
 static inline bool quotas_exist(const struct image *image)
 {
     return image != NULL && image_records_of(image, RECORDS_QUOTA) != NULL &&
@@ -37,12 +37,13 @@ static inline bool quotas_exist(const struct image *image)
 
 struct quota_match {
     double rate; /* 0: there is no quota */
-    /* Clients share one quota if they agree in those of these names that are not null. */
+    /* These names identify the bucket. Clients share one quota if they have the same values in the fields that are not null. */
     struct bytes user, client_id;
 };
 
-/* The first of Kafka's eight levels that sets this kind: (user, client), (user, default), (user), (default, client),
- * (default, default), (default user), (client), (default client). `user` has no "User:" prefix. */
+/* Returns the client's quota of this kind. It comes from the first of Kafka's eight levels that sets the kind: (user, client),
+ * (user, default), (user), (default, client), (default, default), (default user), (client), (default client). `user` has no "User:"
+ * prefix. */
 struct quota_match quota_of_client(const struct image *image, enum quota_kind kind,
                                    struct bytes user, struct bytes client_id);
 /* Connections per second from this address; 0: no quota. */

@@ -11,12 +11,12 @@ struct sasl_dialog {
     struct buf response; /* including its size prefix */
 };
 
-/* The credentials must outlive the dialog. ERR_NOMEM. */
+/* Initializes the dialog. The credentials must outlive it. May return ERR_NOMEM. */
 enum err sasl_dialog_init(struct sasl_dialog *d, struct env *env,
                           const struct sasl_credentials *credentials, const char *host);
 /* Safe on a zeroed dialog. */
 void sasl_dialog_deinit(struct sasl_dialog *d);
 
-/* May block. OK: logged in. ERR_AGAIN: call again when the socket is ready for *waits_for. Otherwise an error of the transport or of
- * sasl_client_step(). */
+/* Advances the login, and may block. Returns OK when the login has succeeded. Returns ERR_AGAIN if it must be called again when the
+ * socket is ready for *waits_for. Any other error comes from the transport or from sasl_client_step(). */
 enum err sasl_dialog_step(struct sasl_dialog *d, struct transport *t, enum env_interest *waits_for);

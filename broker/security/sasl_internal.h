@@ -21,10 +21,10 @@ struct sasl_offer {
     struct sasl_scope scope;
     const struct jaas_module *module; /* the mechanism's JAAS entry; may be NULL */
     int64_t session_ms;               /* connections.max.reauth.ms */
-    struct jwt_rules rules;           /* OAUTHBEARER */
-    struct oauth_keys *keys;          /* OAUTHBEARER, unless it is unsecured */
-    struct kerberos_identity service; /* GSSAPI */
-    struct kerberos_names *names;     /* GSSAPI */
+    struct jwt_rules rules;           /* for OAUTHBEARER */
+    struct oauth_keys *keys;          /* for OAUTHBEARER; NULL if tokens are unsigned */
+    struct kerberos_identity service; /* for GSSAPI */
+    struct kerberos_names *names;     /* for GSSAPI */
 };
 
 struct sasl_listener {
@@ -37,13 +37,15 @@ struct sasl_server {
     struct arena arena; /* used only at startup */
     struct sasl_listener listeners[LISTENER_COUNT_MAX];
     int listener_count;
-    const struct initial_user *initial_users;      /* scram_users.c */
-    uint8_t decoy_secret[SASL_DECOY_SECRET_BYTES]; /* scram_users.c */
-    struct env_lane *login_lane;                /* helper threads for Kerberos and key derivation */
-    struct env_lane *keys_lane;                 /* one helper thread for oauth_keys.c */
-    struct list waiting[CORE_COUNT_MAX];        /* each core's sessions that are in a step */
-    size_t throttled[CORE_COUNT_MAX];           /* how many of those login_throttle.h is delaying */
-    struct credential_maintenance *maintenance; /* core 0 */
+    const struct initial_user *initial_users; /* managed by scram_users.c */
+    uint8_t decoy_secret
+        [SASL_DECOY_SECRET_BYTES];       /* used by scram_users.c to make salts for unknown users */
+    struct env_lane *login_lane;         /* helper threads for Kerberos and key derivation */
+    struct env_lane *keys_lane;          /* one helper thread for oauth_keys.c */
+    struct list waiting[CORE_COUNT_MAX]; /* each core's sessions that are in a step */
+    size_t throttled
+        [CORE_COUNT_MAX]; /* per core, how many of its `waiting` sessions login_throttle.h delays */
+    struct credential_maintenance *maintenance; /* used only on core 0 */
 };
 
 /* One connection's authentication. A step receives a token and ends, at once or later, with exactly one call of
@@ -51,13 +53,13 @@ struct sasl_server {
 struct sasl_session {
     struct core *core;
     const struct sasl_offer *offer;
-    struct arena arena; /* of the current exchange */
+    struct arena arena; /* memory of the current authentication exchange */
     int round;          /* tokens received before this one */
     bool is_repeated;   /* this is a re-authentication */
     bool changes_mechanism;
     bool failure_reported;
     bool
-        began_behind; /* the node's metadata was stale at the first token, when SCRAM looks up the credential */
+        began_behind; /* metadata was stale at the first token, when SCRAM looks up the credential */
 
     /* The mechanism sets these. */
     struct bytes user;  /* without "User:"; until the login succeeds, only what the client claims */
@@ -71,8 +73,8 @@ struct sasl_session {
     struct list_link waiting_link;
     bool closed; /* the connection has ended */
 
-    /* login_throttle.h */
-    bool is_counted;           /* it has passed the throttle, so its outcome is reported there */
+    /* State for login_throttle.h. */
+    bool is_counted; /* the login has passed the throttle, so its outcome is reported to it */
     struct bytes claimed_user; /* points into the token or the arena */
     struct timer throttle_timer;
     uint64_t throttled_until_us; /* when the throttled login is aborted; 0 if it is not throttled */
@@ -84,8 +86,9 @@ struct sasl_session {
     char job_cause[SASL_CAUSE_BYTES];
 
     struct scram_exchange scram;
-    struct bytes token_password; /* SCRAM with a delegation token */
-    const char *decoy_cause;     /* SCRAM: why the login will fail, whatever the proof */
+    struct bytes token_password; /* the password, for SCRAM with a delegation token */
+    const char
+        *decoy_cause; /* for SCRAM: if set, the login fails with this cause, whatever the proof */
     struct gssapi_exchange gssapi;
     struct oauth_wait {
         struct list_link link;
@@ -98,17 +101,19 @@ struct sasl_session {
 
 /* Sends a challenge and awaits the next token. */
 void sasl_session_continue(struct sasl_session *s, struct bytes reply);
-/* `reply` is null if the mechanism has nothing more to send. */
+/* Ends the login successfully. `reply` is the last token for the client, or null if the mechanism has nothing more to send. */
 void sasl_session_succeed(struct sasl_session *s, struct bytes reply);
-/* The client gets `message`, or a general one if it is null. Only the log and the audit trail get `cause`. */
+/* Rejects the login. The client gets `message`, or a generic message if that is null. `cause` goes only to the log and the audit
+ * trail. */
 void sasl_session_reject(struct sasl_session *s, struct bytes message, const char *cause);
-/* For a server-side failure. Closes the connection, which makes clients retry. `why` must be a string literal. */
+/* Ends the login after a server-side failure by closing the connection, which makes clients retry. `why` must be a string literal. */
 void sasl_session_abort(struct sasl_session *s, const char *why);
 /* Aborts after ERR_NOMEM, and rejects after any other error. */
 void sasl_session_fail(struct sasl_session *s, enum err e);
 /* Records a failure that the client will learn about only in a later step. */
 void sasl_session_report_failure(struct sasl_session *s, const char *cause);
-/* False: too many steps of this core are waiting already, and this one has been aborted. */
+/* Returns true if the current step may wait. If too many steps on this core are waiting already, it aborts the login and returns
+ * false. */
 bool sasl_session_may_wait(struct sasl_session *s);
 /* Runs work() on the login lane, where it may use only the session and its offer. resume() then runs on the core. */
 void sasl_session_offload(struct sasl_session *s, enum err (*work)(struct sasl_session *s),
@@ -126,6 +131,7 @@ void sasl_oauth_step(struct sasl_session *s);
 enum err sasl_kerberos_configure(struct sasl_server *server, struct sasl_offer *offer);
 void sasl_kerberos_step(struct sasl_session *s);
 
-/* OK if the class setting is empty or is one of the NULL-terminated `known`, which are relative to Kafka's security package. */
+/* Returns OK if the setting `key`, which names a Java class, is empty or names a class in `known`. `known` is a NULL-terminated list
+ * of class names relative to Kafka's security package. */
 enum err sasl_check_class(const struct sasl_offer *offer, enum config_key key,
                           const char *const *known);

@@ -22,7 +22,8 @@ static void keys_ready(struct oauth_wait *w)
     sasl_oauth_step(CONTAINER_OF(w, struct sasl_session, keys_wait));
 }
 
-/* Each login waits at most once. After true, the caller must not touch the session. */
+/* Makes the login wait for a refresh of the keys, at most once per login. If it returns true, the caller must not touch the session
+ * again. */
 static bool wait_for_keys(struct sasl_session *s)
 {
     if (s->keys_wait.waited) {

@@ -37,7 +37,8 @@ enum err sasl_check_class(const struct sasl_offer *offer, enum config_key key,
                         config_info(key)->name, BYTES_ARG(name));
 }
 
-/* True if the JAAS section has modules only for other mechanisms. Kafka starts in that case, and fails every login with this one. */
+/* Returns true if the JAAS section has modules only for other mechanisms. Kafka starts in that case, but fails every login with the
+ * offer's mechanism. */
 static bool lacks_module(const struct sasl_offer *offer, const struct jaas_module *jaas)
 {
     const struct sasl_scope *scope = &offer->scope;
@@ -48,7 +49,8 @@ static bool lacks_module(const struct sasl_offer *offer, const struct jaas_modul
            sasl_setting(scope, CONFIG_SASL_SERVER_CALLBACK_HANDLER_CLASS).len == 0;
 }
 
-/* A node without a token endpoint makes unsigned tokens. Other nodes have the same listener, and would reject them. */
+/* Checks that other nodes would accept this node's own OAuth tokens. A node without a token endpoint makes unsigned tokens. The other
+ * nodes have the same listener settings, so they would reject those tokens if this listener verifies signatures. */
 static enum err check_own_tokens(const struct sasl_offer *offer)
 {
     const struct sasl_scope *scope = &offer->scope;

@@ -10,5 +10,5 @@
 enum err sasl_start(struct node *n);
 /* Waits for the jobs on the SASL lanes. Call when no core runs. */
 void sasl_stop(struct node *n);
-/* After sasl_stop() and core_deinit(). */
+/* Frees the node's SASL state. Call it after sasl_stop() and core_deinit(). */
 void sasl_free(struct node *n);

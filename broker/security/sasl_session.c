@@ -1,9 +1,9 @@
-/* broker/security/sasl_session.c: one connection's authentication, apart from the mechanisms themselves.
+/* broker/security/sasl_session.c: the part of a connection's authentication that is common to all mechanisms.
  *
  * LIFETIME The connection owns its session. If the connection closes during a step, the session is freed when that step ends.
  * REAUTH   A session that can expire may authenticate again (KIP-368), with the same mechanism and as the same user.
- * THROTTLE A step that would check credentials must first pass login_throttle.h, and waits for at most THROTTLE_US. Then the connection
- *          is closed without a response, which makes clients retry.
+ * THROTTLE A step that would check credentials must first pass login_throttle.h. If the step is still throttled after THROTTLE_US, the
+ *          connection is closed without a response, which makes clients retry.
  */
 #include "broker/security/sasl_session.h"
 
@@ -22,9 +22,9 @@ enum {
     TOKEN_BYTES_MAX = 96 << 10,
     LOGGED_NAME_BYTES_MAX = 128,
     WAITING_MAX = 256,
-    THROTTLED_MAX = 1024, /* per core */
+    THROTTLED_MAX = 1024, /* most throttled logins per core */
     THROTTLE_US = 5 * 1000 * 1000,
-    THROTTLE_POLL_US = 250 * 1000, /* so that a shutdown need not wait */
+    THROTTLE_POLL_US = 250 * 1000, /* short, so that a shutdown need not wait long */
     THROTTLE_JITTER_US = 2000,     /* so that the same login is not always first */
 };
 #define SESSION_MS_MAX (INT64_C(1) << 40) /* 34 years; clients convert it to nanoseconds */
@@ -76,7 +76,7 @@ static struct login_attempt attempt_of(const struct sasl_session *s)
     return (struct login_attempt){&s->rq->caller.peer, s->rq->caller.listener, s->claimed_user};
 }
 
-/* NULL once the connection has ended. */
+/* Returns the login state of the session's connection, or NULL once the connection has ended. */
 static struct login *login_of(const struct sasl_session *s)
 {
     return s->closed ? NULL : s->rq->login;
@@ -189,7 +189,7 @@ void sasl_session_fail(struct sasl_session *s, enum err e)
     }
 }
 
-/* The shorter of the configured limit and the time that the credential has left; 0: no limit. */
+/* Returns the shorter of the configured session limit and the credential's remaining lifetime, or 0 if there is no limit. */
 static int64_t session_lifetime_ms(const struct sasl_session *s)
 {
     int64_t ms = s->offer->session_ms;
@@ -361,7 +361,7 @@ static void step_begin(struct sasl_session *s)
 
 /* ---- requests ---- */
 
-/* NULL unless the request came from a client of a SASL listener. */
+/* Returns the SASL listener on which the request arrived, or NULL if it did not come from a client of a SASL listener. */
 static const struct sasl_listener *listener_of(const struct request *rq)
 {
     const struct sasl_server *server = rq->core->node->sasl;
@@ -390,7 +390,7 @@ static void exchange_begin(struct request *rq, const struct sasl_offer *offer)
         login->session = s;
         login->session_free = connection_ended;
     }
-    s->core = rq->core; /* the connection may have moved since its last login */
+    s->core = rq->core; /* the connection may have moved to another core since its last login */
     s->is_repeated = login->state == LOGIN_DONE;
     s->changes_mechanism = s->offer != offer;
     login_begin(login, rq->version);

@@ -12,7 +12,8 @@
 
 void sasl_session_handshake(struct request *rq, const struct sasl_handshake_request *in,
                             struct sasl_handshake_response *out);
-/* May hold the request. `is_behind` means that the node may still lack stored users and tokens. A SCRAM login that begins then and fails
- * gets no error response, because clients treat that as final. It is counted and logged as a failure, and its connection is closed. */
+/* Serves SaslAuthenticate, and may respond asynchronously. `is_behind` means that the node's metadata may still lack stored users and
+ * tokens. If a SCRAM login begins in that state and fails, it gets no error response, because clients treat an error as final. It is
+ * counted and logged as a failure, and its connection is closed. */
 void sasl_session_authenticate(struct request *rq, const struct sasl_authenticate_request *in,
                                struct sasl_authenticate_response *out, bool is_behind);

@@ -13,7 +13,7 @@ struct sasl_scope {
     enum sasl_mechanism mechanism;
 };
 
-/* The most specific value, trimmed. Null if there is none. */
+/* Returns the most specific value of the setting, without surrounding whitespace. Returns null if there is none. */
 struct bytes sasl_setting(const struct sasl_scope *scope, enum config_key key);
 /* Like sasl_setting(), as a number. A missing or negative value gives 0. */
 enum err sasl_setting_number(const struct sasl_scope *scope, enum config_key key, int64_t *out);
@@ -25,7 +25,7 @@ bool sasl_setting_flag(const struct sasl_scope *scope, enum config_key key);
  *     sasl.jaas.config without a mechanism, which Kafka ignores */
 enum err sasl_jaas(const struct sasl_scope *scope, struct arena *a, const struct jaas_module **out);
 
-/* The mechanism with which this node logs in to other nodes. SASL_MECHANISM_COUNT if the setting names none. */
+/* Returns the mechanism with which this node logs in to other nodes, or SASL_MECHANISM_COUNT if the setting names no mechanism. */
 enum sasl_mechanism sasl_node_mechanism(const struct config *config, bool to_controller);
 /* Reads this node's credentials for that listener of other nodes. Blocks. It does not need sasl_start(). */
 enum err sasl_node_credentials(const struct node *n, struct bytes listener, bool to_controller,

@@ -217,8 +217,8 @@ static void put_marker(struct metadata *m, struct bytes name, enum sasl_mechanis
     metadata_put_record(m, &user_scram_credential_record_message, &marker);
 }
 
-/* The marker of the empty name holds the secret for decoy salts. It is random, because a salt that was derived from a user's key
- * would let anybody test guesses of that user's password without logging in. */
+/* Returns the record with the secret for decoy salts, which is the marker for the empty user name. The secret is random. A salt that
+ * was derived from a user's key would let anybody test guesses of that user's password without logging in. */
 static const struct user_scram_credential_record *shared_secret(const struct image *image)
 {
     return scram_user_stored(image, BYTES(""), (int8_t)-scram_type(SASL_SCRAM_SHA_256));

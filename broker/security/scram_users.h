@@ -1,12 +1,12 @@
 /* broker/security/scram_users.h: where SCRAM credentials come from.
  *
- * Credentials live in the metadata. Weir has no format step that could put the first ones there, so a node also knows initial
- * users: those of weir.sasl.scram.initial.users, and the one that the node itself logs in with. It accepts them from its settings
- * until the metadata has them, which covers the time before the cluster has formed. It asks the controller to store them
- * (credential_maintenance.h), and they become ordinary users.
+ * Credentials are stored in the metadata. Weir has no format step that could put the first credentials there, so a node also has
+ * initial users. These are the users in weir.sasl.scram.initial.users, and the user that the node itself logs in with. The node
+ * accepts them from its settings until the metadata has them, which covers the time before the cluster has formed. The node asks the
+ * controller to store them (credential_maintenance.h), and they then become ordinary users.
  *
- * Each initial credential is stored only once, so that a deleted user does not come back at the next start. A marker remembers
- * that: a credential record with the same name and the negated mechanism number, which no login or API can reach.
+ * Each initial credential is stored only once, so that a deleted user does not come back at the next startup. A marker records that it
+ * was stored. The marker is a credential record with the same name and the negated mechanism number, which no login or API can reach.
  */
 #pragma once
 
@@ -20,14 +20,15 @@ enum { SCRAM_NAME_BYTES_MAX = 1024, SCRAM_SALT_BYTES_MAX = 1024 };
 
 bool scram_user_name_is_valid(struct bytes name);
 
-/* Reads weir.sasl.scram.initial.users. Blocks; for startup. ERR_USAGE. */
+/* Reads weir.sasl.scram.initial.users at startup. It blocks, and returns ERR_USAGE if the setting is invalid. */
 enum err scram_users_start(struct node *n);
 /* Adds the JAAS entry's user as an initial user, if nodes log in with this listener and mechanism. Blocks; for startup. */
 enum err scram_users_add_node(const struct sasl_scope *scope, const struct jaas_module *module);
 
-/* This function and the next set x->credential for x->username and x->mechanism. `image` may be NULL. */
+/* Sets x->credential to the credential for x->username and x->mechanism. Returns false if there is none. `image` may be NULL. */
 bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x);
-/* A credential that no password matches. Its salt is the same at every attempt and on every node, like a real one. */
+/* Sets x->credential to a decoy that no password matches, for x->username and x->mechanism. Like a real salt, the decoy's salt is the
+ * same at every attempt and on every node. `image` may be NULL. */
 enum err scram_users_decoy(const struct node *n, const struct image *image,
                            struct scram_exchange *x);
 
@@ -47,7 +48,7 @@ static inline bool scram_record_is_marker(const struct user_scram_credential_rec
     return r->mechanism < 0;
 }
 
-/* The initial credentials of this node that the controller has not seen yet. With `out` NULL it only counts them; otherwise `out`
- * must have room for that many. */
+/* Writes this node's initial credentials that the controller has not seen yet to `out`, and returns their number. If `out` is NULL, it
+ * only counts them. Otherwise `out` must have room for that many. */
 int32_t scram_users_unstored(const struct node *n, const struct image *image,
                              struct alter_user_scram_credentials_request_upsertion *out);

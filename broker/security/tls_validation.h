@@ -7,13 +7,13 @@
 /* The limit for concurrent validations on one core. */
 enum { TLS_VALIDATIONS_MAX = 16 };
 
-/* `reason` starts with the listener, and is valid during the call. */
+/* Receives the result of a validation. `reason` starts with the listener's name, and is valid only during the call. */
 typedef void tls_validated(void *owner, enum err e, const char *reason);
 
-/* `puts`, the changed settings, are copied; a null value removes a setting. `done` is called once on this core, unless the node stops
- * first, and never inside this call. ERR_LIMIT, ERR_NOMEM. */
+/* Starts a validation. `puts` lists the changed settings and is copied. A null value removes a setting. `done` is called once on this
+ * core, never inside this call, and not at all if the node stops first. May return ERR_LIMIT or ERR_NOMEM. */
 enum err tls_validation_start(struct core *c, struct own_configs puts, tls_validated *done,
                               void *owner);
 
-/* For node_tls_free(), when the lanes have ended and their jobs are dropped. */
+/* Frees the core's validations. node_tls_free() calls it after the helper threads have ended and their jobs were dropped. */
 void tls_validations_free(struct core *c);

@@ -1,12 +1,12 @@
 /* broker/coordinators/groups/group_load.c: rebuilds the groups by replaying a partition of __consumer_offsets.
  *
  * WHY      A group may have committed millions of times since the last compaction, and only the newest commit of each partition
- *          matters. So the records of one chunk of the log are buffered, and commits that are superseded within the chunk (most
- *          of them) are never decoded.
- * SAFETY   Compaction could drop the same records at any time, so skipping them cannot change the result. A commit followed by a
- *          tombstone is kept: it created the group, which outlives its offsets. The remaining records are applied in log order.
- *          Records other than commits are rare and are all applied.
- * MEMORY   One struct loaded_record per record of a chunk, and one hash slot per commit key.
+ *          matters. So the records of one chunk of the log are buffered. Most commits are superseded within their chunk, and those
+ *          commits are never decoded.
+ * SAFETY   Compaction could drop the same records at any time, so skipping them cannot change the result. A commit that is followed
+ *          by a tombstone is not skipped, because the commit may have created the group, and the group outlives its offsets. The
+ *          remaining records are applied in log order. Records other than commits are rare and are all applied.
+ * MEMORY   The buffer has one struct loaded_record per record of a chunk, and one hash slot per commit key.
  */
 #include "base/mem.h"
 #include "broker/coordinators/groups/groups_internal.h"

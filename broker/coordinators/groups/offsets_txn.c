@@ -10,7 +10,11 @@
 #include "schema/offset_commit.h"
 #include "schema/txn_offset_commit.h"
 
-enum { IDS_FROM = 6, AS_NAMES = 9, AS_IDS = 10 }; /* AS_*: the equivalent OffsetCommit versions */
+enum {
+    IDS_FROM = 6,
+    AS_NAMES = 9,
+    AS_IDS = 10
+}; /* AS_NAMES and AS_IDS are the OffsetCommit versions to convert to */
 
 static void request_of(const struct txn_offset_commit_request *in, struct arena *a,
                        struct offset_commit_request *out)

@@ -12,5 +12,5 @@
 /* True if this record type is one of the ShareGroup* records. */
 bool share_is_record(int16_t kind);
 enum err share_apply(struct groups *g, const struct group_record *r);
-/* Returns false if no partition holds state of this share group, so that it can be deleted at once. */
+/* Returns true if some partition may hold state of this share group. A group without such state can be deleted at once. */
 bool share_has_topics(const struct groups *g, const struct group *group);

@@ -1,14 +1,14 @@
 /* broker/coordinators/groups/share_assignor.c: the "simple" assignor of share groups.
  *
- * Each topic is divided among its subscribers. Every subscriber gets at least one partition, and every partition gets the same
- * number of members, which is the smallest that makes this possible. Members keep their partitions where they can: a member
- * learns of a change only with its next heartbeat, so a partition that moves may go unread until then.
+ * Each topic is divided among its subscribers. Every partition of the topic gets the same number of members. That number is the
+ * smallest that gives every subscriber at least one partition. Members keep their partitions where they can. A member learns of a
+ * change only with its next heartbeat, so a partition that moves may go unread until then.
  */
 #include "broker/coordinators/groups/share_internal.h"
 
 struct candidate {
     struct share_group_member *member;
-    struct share_assignment target; /* being built */
+    struct share_assignment target; /* the member's new target assignment, while it is built */
     int32_t next_old;               /* index in member->target at which to look first */
     /* State for the topic that is being assigned. */
     struct int32_array old, *partitions;
@@ -38,7 +38,8 @@ static struct int32_array old_partitions(struct candidate *c, struct uuid topic)
     return (struct int32_array){0};
 }
 
-/* Sets each member's quota. The remainder goes first to members that already have more, then round-robin from *turn. */
+/* Sets each member's quota, the number of partitions that it gets. If they do not divide evenly, the extra partitions go first to
+ * members that already have more than the even share, and then round-robin starting at *turn. */
 static void set_quotas(const struct division *d, int32_t *turn)
 {
     int32_t places = d->partition_count * d->readers_max;
@@ -93,7 +94,8 @@ static void keep_old(const struct division *d, struct candidate *c)
     }
 }
 
-/* Assigns the remaining places. A partition gets too few members only if every member below its quota already has it. */
+/* Gives more members to the partitions that still have too few. A partition stays short only if every member that is below its quota
+ * already has that partition. */
 static void fill(const struct division *d)
 {
     int32_t first = 0; /* all earlier subscribers are at their quota */

@@ -1,7 +1,7 @@
-/* broker/coordinators/groups/share_heartbeat.c: ShareGroupHeartbeat: members join, stay and leave.
+/* broker/coordinators/groups/share_heartbeat.c: ShareGroupHeartbeat, with which members join, stay in and leave a share group.
  *
- * The first heartbeat usually brings the assignment. If one is still to come, the response has a short heartbeat interval, so that
- * the member does not wait a whole interval for it.
+ * The response to the first heartbeat usually contains the member's assignment. If the assignment is not ready yet, the response
+ * sets a short heartbeat interval, so that the member does not wait a whole interval for its partitions.
  */
 #include "base/log.h"
 #include "broker/coordinators/groups/share_internal.h"
@@ -192,7 +192,8 @@ static bool update_member(struct beat *b)
     return is_new;
 }
 
-/* Computes the target if it is due. Returns the milliseconds until a newer target is expected, or -1 if none is. */
+/* Computes the target assignment if it is due. Returns the milliseconds until a newer target is expected, or -1 if none is
+ * expected. */
 static int64_t update_target(const struct beat *b)
 {
     struct share_group *sg = b->group->share;

@@ -16,12 +16,12 @@ struct share_assignment {
     int32_t len;
 };
 
-/* Owns its strings and arrays; each array is one allocation. */
+/* A member of a share group. It owns its strings and arrays. Each array is one allocation. */
 struct share_group_member {
     struct list_link link;
     struct group *group;
     struct bytes id, rack, client_id,
-        client_host;            /* client_id is null until the member's own record is applied */
+        client_host; /* client_id is null until the member's metadata record is applied */
     struct string_array topics; /* the subscription, sorted */
     int32_t epoch, previous_epoch;
     struct share_assignment target, assigned;
@@ -46,7 +46,8 @@ struct share_group {
         members; /* struct share_group_member; at most group.share.max.size, so a search walks the list */
     int32_t epoch, target_epoch;
     int64_t metadata_hash;
-    int64_t target_ms; /* wall-clock time of the last assignment; 0: the next one need not wait */
+    int64_t
+        target_ms; /* wall-clock time of the last assignment, or 0 if the next may start at once */
     struct share_topics topics; /* owned, including the names */
 
     /* In memory only. */
@@ -55,10 +56,10 @@ struct share_group {
         needs_work; /* a subscribed topic has partitions that need initializing before they are assigned */
     uint64_t work_token; /* identifies the share_work in progress; 0 if none */
     uint64_t
-        work_until_us; /* deadline of that work; without a token, the earliest time to plan new work */
+        work_until_us; /* deadline of the work in progress, or else the earliest time to plan new work */
     bool work_holds_assignment;
     uint64_t probed_layout,
-        probe_retry_us; /* share_probes.c: the layout hash at the last probe; when to retry it, or 0 */
+        probe_retry_us; /* layout hash at the last probe, and time of the next retry or 0 (share_probes.c) */
 };
 
 /* ---- share.c ---- */
@@ -95,7 +96,7 @@ void share_put_target(struct groups *g, struct share_group_member *m,
 void share_put_target_epoch(struct groups *g, struct group *group, int64_t target_ms);
 void share_put_assigned(struct groups *g, struct share_group_member *m, int32_t epoch,
                         struct share_assignment assigned);
-/* `topics` may be in any order, and may point into the group's current topics. */
+/* Writes the group's list of topics. `topics` may be in any order, and may point into the group's current list. */
 void share_put_topics(struct groups *g, struct group *group, struct share_topics topics);
 void share_put_tombstones(struct groups *g, struct group *group);
 
@@ -112,8 +113,8 @@ void share_session_start(struct groups *g, struct share_group_member *m);
 struct share_topics share_topics_assignable(struct groups *g, const struct group *group);
 /* Records the subscribed topics that are new to the group. Returns the hash of the assignable topics. */
 int64_t share_topics_refresh(struct groups *g, struct group *group);
-/* Plans the initialization or deletion of partition state that a subscribed topic needs before it can be fully assigned, unless
- * other work is running or failed recently. `call` is the member's heartbeat. */
+/* Plans the work that a subscribed topic needs before it can be fully assigned: initializing or deleting the state of its partitions.
+ * Does nothing while other work is running or has failed recently. `call` is the member's heartbeat. */
 void share_topics_prepare(struct groups *g, const struct share_group_member *member,
                           const struct coordinator_call *call);
 /* Removes deleted topics from the group. */

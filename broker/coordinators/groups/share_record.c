@@ -1,7 +1,7 @@
 /* broker/coordinators/groups/share_record.c: writes and applies the records of share groups, in Kafka's formats.
  *
- * Compaction keeps only the last record of each key, so replay may see them in any order. A value creates the group and the
- * member that it names; a tombstone for something that does not exist is ignored.
+ * Compaction keeps only the last record of each key, so a replay may see a group's records in any order. A record with a value
+ * therefore creates the group and the member that it names, if they are missing. A tombstone for a missing group or member is ignored.
  */
 #include <stdlib.h>
 
@@ -149,7 +149,7 @@ void share_put_tombstones(struct groups *g, struct group *group)
 
 /* ---- applying ---- */
 
-/* *out is NULL if there is no such share group and `create` is false. */
+/* Sets *out to the share group with this id. If there is none, creates the group if `create` is set, and else sets *out to NULL. */
 static enum err group_of_record(struct groups *g, struct bytes id, bool create, struct group **out)
 {
     struct group *group = group_find(g, id);
@@ -159,7 +159,8 @@ static enum err group_of_record(struct groups *g, struct bytes id, bool create, 
         return ERR_NOMEM;
     }
     if (create && group->share == NULL) {
-        group_drop_type(g, group); /* old, since deleted offsets may have created a classic group */
+        group_drop_type(
+            g, group); /* offsets replayed earlier may have created a classic group with this id */
         TRY(share_new(g, group));
     }
     *out = group != NULL && group->share != NULL ? group : NULL;
@@ -179,7 +180,7 @@ static enum err member_of_record(struct groups *g, struct bytes group_id, struct
     return OK;
 }
 
-/* The new value may point into the old one. */
+/* Replaces *text with a copy of `value`, which may point into the old *text. */
 static void text_replace(struct groups *g, struct bytes *text, struct bytes value)
 {
     struct bytes copy = group_copy(g, value);

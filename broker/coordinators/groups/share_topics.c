@@ -1,6 +1,6 @@
 /* broker/coordinators/groups/share_topics.c: tracks the topics whose partitions hold state of a share group.
  *
- * A subscribed topic is recorded and assigned in the same operation; its partitions create their state at the first fetch.
+ * A newly subscribed topic is recorded and assigned in the same operation. Its partitions create their state at the first fetch.
  * Partitions that are added later are first initialized to offset 0, because share.auto.offset.reset would skip the records
  * written to them in the meantime. A topic is marked as deleting before its state is deleted, and removed afterwards.
  */
@@ -34,7 +34,7 @@ static struct string_array subscribed_names(struct groups *g, const struct group
     return names;
 }
 
-/* Copies the group's topics to scratch memory, with room for `more`. `at` is NULL if out of memory. */
+/* Copies the group's topics to scratch memory, with room for `more` topics. The result's `at` is NULL if out of memory. */
 static struct share_topics topics_draft(struct groups *g, const struct group *group, int32_t more)
 {
     struct share_topics own = group->share->topics;
@@ -67,7 +67,7 @@ struct share_topics share_topics_assignable(struct groups *g, const struct group
     return topics;
 }
 
-/* Racks are left out, because the assignor ignores them. */
+/* Returns the metadata hash of the topics. Racks are left out, because the assignor ignores them. */
 static int64_t hash_of(struct groups *g, struct share_topics topics)
 {
     int64_t *hashes = ARENA_ARRAY(&g->base.scratch, int64_t, topics.len);
@@ -200,8 +200,9 @@ static bool list_partitions(const struct groups *g, const struct group *group,
     return work->items != NULL;
 }
 
-/* Keeps only the items that the member could also fetch, and returns their number. A heartbeat needs only Describe, but state on a
- * partition can expire records into dead letters, and can block producers and retention. */
+/* Keeps only the work items whose topics the member is allowed to fetch, and returns their number. A heartbeat needs only the Describe
+ * permission. That is not enough to create state on a partition, because the state can expire records into dead letters, and can
+ * block producers and retention. */
 static int32_t keep_readable(const struct groups *g, const struct share_group_member *member,
                              const struct caller *caller, struct share_work *work)
 {
@@ -276,7 +277,7 @@ static void record_reset_topics(struct groups *g, struct group *group,
     share_put_topics(g, group, draft);
 }
 
-/* The new group epoch is the state epoch, so a partition ignores an earlier reset that arrives late. */
+/* The new group epoch serves as the state epoch of the reset. A partition can then ignore an earlier reset that arrives late. */
 void group_share_reset(struct groups *g, struct coordinator_call *c)
 {
     struct share_work *work = c->share_work;
@@ -374,7 +375,7 @@ void group_share_grow(struct groups *g, struct coordinator_call *c)
 
 /* ---- recording the outcome ---- */
 
-enum { FORGOTTEN = -1 }; /* as a draft's partition_count: remove the topic */
+enum { FORGOTTEN = -1 }; /* this partition_count in a draft list means that the topic is removed */
 
 /* Updates the topics whose partitions all succeeded. Returns false if any topic failed. */
 static bool record_outcome(struct groups *g, struct group *group, const struct share_work *work)
@@ -410,8 +411,9 @@ static bool record_outcome(struct groups *g, struct group *group, const struct s
     return is_complete;
 }
 
-/* Handles a deletion that a partition fenced with a higher epoch. The group has not changed since the deletion began, so that state
- * belongs to an earlier group that was deleted or lost its records. Raises the group epoch to match, so that a retry succeeds. */
+/* Handles a deletion that a partition rejected because its state has a higher epoch. The group has not changed since the deletion
+ * began, so that state belongs to an earlier group that was deleted or lost its records. This function raises the group epoch to
+ * match, so that a retry succeeds. */
 static void pass_stale_epoch(struct groups *g, struct group *group, struct share_work *work)
 {
     if (work->fenced_by > group->share->epoch && work->fenced_by < INT32_MAX / 2) {

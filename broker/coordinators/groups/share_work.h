@@ -1,14 +1,14 @@
 /* broker/coordinators/groups/share_work.h: work that a share group needs from the leaders of its partitions.
  *
- * The coordinator knows the group's topics, but the partition leaders store its progress, and a coordinator does no I/O. So a
- * request that involves both has three steps (broker/coordinators/share/share_job.h):
+ * The coordinator knows the group's topics, but the partition leaders store the group's progress, and a coordinator does no I/O. So a
+ * request that involves both the coordinator and the leaders has three steps (broker/coordinators/share/share_job.h):
  *
  *   1. an operation of the coordinator plans the work,
  *   2. the request sends the work to the leaders,
  *   3. group_share_finish() records the outcome.
  *
- * A group has at most one change between steps 1 and 3. If step 3 does not come within SHARE_WORK_US, the next change may start.
- * Step 2 is idempotent.
+ * At most one change of a group is between steps 1 and 3 at a time. If step 3 does not happen within SHARE_WORK_US, the next change
+ * may start. Step 2 is idempotent.
  */
 #pragma once
 
@@ -26,21 +26,21 @@ enum share_work_kind {
 
 struct read_share_group_state_summary_response_partition;
 
-/* One partition. The items of a topic are adjacent. */
+/* The work for one partition. The items of one topic are adjacent in the array. */
 struct share_work_item {
     struct uuid topic_id;
     struct bytes topic_name; /* for the response; may be null */
     int32_t partition;
     int64_t start_offset; /* for GROW and RESET */
     struct bytes
-        consumer;  /* for GROW and RESET (broker/queues/share_rights.h); null means the caller */
-    bool is_added; /* DESCRIBE: the partition is newer than the group's record of its topic */
+        consumer; /* for GROW and RESET: the consumer (broker/queues/share_rights.h), or null for the caller */
+    bool is_added; /* for DESCRIBE: the partition was added after the group recorded its topic */
     /* An item that has an error before step 2 is skipped. */
     enum kafka_error error;
     const struct read_share_group_state_summary_response_partition *summary; /* from DESCRIBE */
 };
 
-/* Passed to an operation as coordinator_call.share_work. */
+/* The work for one group. A coordinator operation receives it as coordinator_call.share_work. */
 struct share_work {
     struct arena *arena; /* for the items and the message */
     struct bytes group;
@@ -49,9 +49,9 @@ struct share_work {
     int32_t count;
     int32_t state_epoch; /* a partition with a higher state epoch ignores the reset or deletion */
     int8_t scheduled;    /* RESET only: enum queue_reset */
-    int32_t fenced_by;   /* result of DELETE: the highest state epoch that rejected it, or 0 */
-    bool deletes_group;  /* delete the group itself once DELETE has succeeded */
-    uint64_t token;      /* identifies the change in step 3; 0: there is no step 3 */
+    int32_t fenced_by; /* result of DELETE: the highest state epoch that caused a rejection, or 0 */
+    bool deletes_group;     /* delete the group itself once DELETE has succeeded */
+    uint64_t token;         /* identifies the change in step 3; is 0 if step 3 is not needed */
     enum kafka_error error; /* for the whole group */
     struct bytes message;   /* may be null */
 };
@@ -70,7 +70,8 @@ void group_share_partitions(struct groups *g, struct coordinator_call *c);
  * COORDINATOR_LOAD_IN_PROGRESS if another change is in progress. */
 void group_share_grow(struct groups *g, struct coordinator_call *c);
 
-/* Step 3. Fails with COORDINATOR_LOAD_IN_PROGRESS if another change has started, or the coordinator has changed. */
+/* Step 3: records the outcome of the work. Fails with COORDINATOR_LOAD_IN_PROGRESS if another change has started, or if the
+ * coordinator has changed. */
 void group_share_finish(struct groups *g, struct coordinator_call *c);
 
 /* ---- for broker/coordinators/share/share_monitor.h; called outside of operations ---- */

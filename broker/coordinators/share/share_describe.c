@@ -1,12 +1,13 @@
 /* broker/coordinators/share/share_describe.c: runs up to three jobs: describe, initialize the added partitions, describe again.
  *
- * The second and third are needed only once after partitions were added.
+ * The second and third jobs run only for the first description after partitions were added.
  */
 #include "broker/coordinators/share/share_describe.h"
 
 #include "schema/read_share_group_state_summary.h"
 
-/* Retry interval and limit while another change of the group runs, such as a heartbeat that initializes the same partitions. */
+/* While another change of the group is running, the initialization is retried every BUSY_PAUSE_US, for up to BUSY_US. That change
+ * may be a heartbeat that initializes the same partitions. */
 enum { BUSY_PAUSE_US = 100 * 1000, BUSY_US = 5 * 1000 * 1000 };
 
 struct description {

@@ -1,7 +1,8 @@
 /* broker/coordinators/share/share_job.c: runs the three steps of a request about a share group (share_work.h).
  *
- * Step 2 runs in rounds. A round sends one request to each leader, including this node, with the node's own permissions; the handler
- * has already authorized the client. Each item is a separate topic entry in that request, so results and items have the same order.
+ * Step 2 runs in rounds. A round sends one request to each leader, including this node. The requests use the node's own permissions,
+ * because the handler has already authorized the client. Each item is a separate topic entry in its request, so results and items have
+ * the same order.
  */
 #include "broker/coordinators/share/share_job.h"
 
@@ -228,7 +229,7 @@ static void round_due(struct timer *t)
     round_start(CONTAINER_OF(t, struct share_job, timer));
 }
 
-/* False if most of its replicas are on fenced nodes. */
+/* Returns false if the item's partition cannot elect a leader, because most of its replicas are on fenced nodes. */
 static bool may_get_leader(const struct image *image, const struct share_work_item *item)
 {
     const struct image_topic *topic = image_topic_by_id(image, item->topic_id);
@@ -252,7 +253,7 @@ static void round_end(struct share_job *job)
     bool is_open = false;
 
     for (int32_t i = 0; i < job->work.count; i++) {
-        /* A description does not wait for an offline partition: a list of groups would wait once for each group. */
+        /* A DESCRIBE job does not wait for an offline partition, because a request for many groups would wait once per group. */
         is_open =
             is_open || (job->is_open[i] && (job->work.kind != SHARE_WORK_DESCRIBE ||
                                             may_get_leader(rq->core->image, &job->work.items[i])));
@@ -277,7 +278,7 @@ static void leader_answered(struct broker_call *call, enum err e)
         enum kafka_error error = result_of(c, i);
 
         if (error == KAFKA_NONE || error == KAFKA_FENCED_STATE_EPOCH) {
-            /* For GROW, fenced means that an operator has already reset the added partition, which is as good as success. */
+            /* If GROW is fenced, an operator has already reset the added partition. That counts as success. */
             job->work.items[c->items[i]].error =
                 job->work.kind == SHARE_WORK_GROW ? KAFKA_NONE : error;
             job->is_open[c->items[i]] = false;

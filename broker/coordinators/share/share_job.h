@@ -18,7 +18,7 @@ struct share_job {
         work; /* an item whose leader could not be reached ends with COORDINATOR_NOT_AVAILABLE */
     /* The caller may change these before share_job_start(). */
     uint64_t retry_us;   /* how long to keep trying partitions that have failed */
-    int32_t records_max; /* DESCRIBE: weir_records_max */
+    int32_t records_max; /* for DESCRIBE: sent to the leaders as weir_records_max */
     bool writes;         /* as in struct coordinator_request */
     void (*done)(struct share_job *job);
     void *context;
@@ -31,17 +31,19 @@ struct share_job {
     /* Private to share_job.c. */
     struct leader_call *calls;
     int32_t call_count, calls_in_flight;
-    bool *is_open; /* per item: no final result yet */
+    bool *is_open; /* for each item: true until the item has its final result */
     uint64_t until_us;
     int64_t begun_ms; /* wall clock */
     struct timer timer;
     struct message message;
 };
 
-/* Returns NULL if the arena is exhausted. done() is called once, never synchronously; the request is held until it returns. */
+/* Creates a job, or returns NULL if the arena is exhausted. done() is called once, never synchronously. The request stays alive until
+ * done() returns. */
 struct share_job *share_job_new(struct request *rq, struct bytes group,
                                 void (*done)(struct share_job *job));
-/* `plan` is step 1, and gets the request and its response as call->in and call->out. Pass NULL if job->work is ready for step 2. */
+/* Starts the job. `plan` is the coordinator operation for step 1. It gets the request as call->in and the response as call->out. Pass
+ * NULL to skip step 1 if job->work is already planned. */
 void share_job_start(struct share_job *job, group_operation *plan);
 
 /* The coordinator_request.done callback of DeleteGroups. Deletes the share groups for which group_delete() returned

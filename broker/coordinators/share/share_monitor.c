@@ -1,6 +1,7 @@
-/* broker/coordinators/share/share_monitor.c: runs a few probes at a time. Leader changes raise no event here, so a timer polls.
+/* broker/coordinators/share/share_monitor.c: scans the share groups on a timer, and runs a few probes at a time.
  *
- * A scan takes one step per partition of the coordinator's share groups, and sends nothing unless a partition has changed.
+ * The monitor polls because it gets no event when a leader changes. A scan visits each partition of the coordinator's share groups
+ * once, and sends nothing unless a partition has changed.
  */
 #include "broker/coordinators/share/share_monitor.h"
 

@@ -1,7 +1,7 @@
 /* broker/coordinators/share/share_session.c: the share sessions of one core.
  *
- * When its connection closes, a session leaves the map at once. Its fetches are ended first and its locks released afterwards,
- * or a waiting fetch would acquire the released records for a client that has gone.
+ * When a connection closes, its session is removed from the map at once. The session's fetches are ended first, and its locks are
+ * released afterwards. Otherwise a waiting fetch would acquire the released records for a client that has disconnected.
  */
 #include "broker/coordinators/share/share_session.h"
 
@@ -142,7 +142,7 @@ static void release_due(struct timer *t)
     }
     struct share_part *parts = s->count == 0 ? NULL : mem_zalloc((size_t)s->count, sizeof(*parts));
     if (parts == NULL) {
-        session_free(s); /* without memory, the locks are left to expire */
+        session_free(s); /* out of memory: the locks are left to expire */
         return;
     }
     for (int32_t i = 0; i < s->count; i++) {

@@ -16,7 +16,7 @@ struct share_partition_id {
     int32_t partition;
 };
 
-/* For qsort() and bsearch(), also on structs that start with an id. */
+/* Compares two partition ids for qsort() and bsearch(). It also works on structs whose first field is a share_partition_id. */
 int share_partition_compare(const void *a, const void *b);
 
 struct share_session {
@@ -37,7 +37,7 @@ struct share_session {
     struct share_call release;
 };
 
-/* Links a session to a running call that may acquire records. Zeroed, it belongs to no session. */
+/* Links a session to a running call that may acquire records. A zeroed struct belongs to no session. */
 struct share_session_fetch {
     struct share_call *call;
     struct share_session *session;
@@ -46,7 +46,8 @@ struct share_session_fetch {
 
 /* Returns NULL if the session is not on this core. */
 struct share_session *share_session_find(struct core *c, struct bytes group, struct bytes member);
-/* Opens a session with no partitions, at epoch 1. The core must have none for this member. Returns NULL if out of memory. */
+/* Opens a session with no partitions, at epoch 1. The member must not have a session on this core yet. Returns NULL if out of
+ * memory. */
 struct share_session *share_session_open(struct core *c, struct bytes group, struct bytes member,
                                          struct list *close_watches);
 /* Frees the session without releasing the member's locks. Its fetches stop waiting. */
@@ -58,7 +59,8 @@ int32_t share_session_lock_ms(struct share_session *s, const struct image *image
 /* Returns the number of open sessions on this core. */
 size_t share_session_count(const struct core *c);
 
-/* Registers a fetch. If the connection closes, the call stops waiting, and the locks are released only after share_session_leave(). */
+/* Registers a running fetch with the session. If the connection closes, the fetch stops waiting. The member's locks are then released
+ * only after the fetch has called share_session_leave(). */
 void share_session_enter(struct share_session *s, struct share_session_fetch *fetch,
                          struct share_call *call);
 /* Unregisters a fetch. Does nothing if it belongs to no session. */

@@ -10,8 +10,9 @@
 typedef void share_state_api_answer(struct request *rq, const struct share_admin *result,
                                     void *out);
 
-/* `params` is copied, and its `done` is ignored. The request is held until answer() is called. The errors are those of
- * share_admin.h, but NOT_COORDINATOR if another node is the leader. `refusal` is the result of share_state_api_refusal(). */
+/* Serves one partition of the request. `params` is copied, and its `done` is ignored. The request stays alive until answer() is
+ * called. The errors are the same as in share_admin.h, except that the error is NOT_COORDINATOR if another node leads the partition.
+ * `refusal` is the result of share_state_api_refusal(). */
 void share_state_api_run(struct request *rq, const struct share_admin *params,
                          enum kafka_error refusal, share_state_api_answer *answer, void *out);
 

@@ -109,7 +109,7 @@ static void marker_done(struct marker_call *call)
         log_warn("transaction marker refused: this coordinator was replaced",
                  "transactional_id=%.*s topic=%.*s partition=%d",
                  BYTES_ARG(w->of->transactional_id), BYTES_ARG(part->topic), marker->op.partition);
-        part->in_flight = true; /* so that it is never retried */
+        part->in_flight = true; /* left set, so that this marker is never retried */
     } else if (marker->error != KAFKA_NONE) {
         due_in(w, RETRY_US);
     } else if (w->left == 0 && !w->sending) {

@@ -7,8 +7,9 @@
 #include "broker/coordinators/transactions/txns.h"
 #include "broker/core/core.h"
 
-/* `done` is called once, never synchronously, when every partition has the marker, unless marker_sender_forget() is called first.
- * Until then the sender owns m->context. The markers carry `coordinator_epoch`. */
+/* The parameters of marker_sender_start(). The markers carry `coordinator_epoch`. `done` is called once, never synchronously, when
+ * every partition has its marker. It is not called after marker_sender_forget(). Until `done` or marker_sender_forget() is called,
+ * the sender owns the `context` field of the txn_marking. */
 struct marker_sender_order {
     int32_t coordinator_epoch;
     void (*done)(void *context, struct txn_marking *m);

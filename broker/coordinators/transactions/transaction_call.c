@@ -2,11 +2,11 @@
  *
  * FORMAT   Request: a 2-byte version, then the Kafka request. Response: the 4-byte coordinator epoch, then the Kafka response in the
  *          same version. An empty response means that the request could not be parsed.
- * LATE     A request that arrives after its sender timed out is harmless. A verify-only request changes nothing, and a producer whose
- *          partitions are added this way has a higher epoch in its next transaction.
- * DEPOSED  A coordinator that does not know that it was replaced lacks the partitions added since. "Not in the transaction" is fatal
- *          to producers, so a quorum confirms the leadership before a partition error is returned.
- * OWNER    The sender's side runs on the caller's core, the receiver's on the core of the coordinator's partition.
+ * LATE     A request that arrives after its sender timed out is harmless. A verify-only request changes nothing. A late request that
+ *          adds partitions cannot affect the next transaction, because the producer has a higher epoch in that transaction.
+ * DEPOSED  A coordinator may have been replaced without knowing it. It then lacks the partitions that were added since. The error
+ *          "not in the transaction" is fatal to producers, so a quorum confirms the leadership before a partition error is returned.
+ * OWNER    The sending side runs on the caller's core. The receiving side runs on the core of the coordinator's partition.
  */
 #include "broker/coordinators/transactions/transaction_call.h"
 
@@ -36,7 +36,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
 void transaction_call_start(struct core *c, const struct transaction_place *to,
                             struct transaction_call *t)
 {
-    /* Null if the arena is exhausted. The peer then rejects the request, and the client's connection is closed here. */
+    /* `body` is null if the arena is exhausted. The peer then rejects the request, and this node closes the client's connection. */
     struct bytes body = add_partitions_to_txn_request_bytes(t->arena, t->in, t->version);
     uint8_t version[sizeof(uint16_t)];
 

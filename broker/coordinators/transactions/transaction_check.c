@@ -1,13 +1,14 @@
-/* broker/coordinators/transactions/transaction_check.c: reads the producer's state on each partition, then sends the coordinator one
- * AddPartitionsToTxn for those where the transaction is not open yet, as a Kafka broker would.
+/* broker/coordinators/transactions/transaction_check.c: reads the producer's state on each partition. Then it sends the coordinator
+ * one AddPartitionsToTxn for the partitions where the transaction is not open yet, as a Kafka broker would.
  *
- * RACE     The coordinator may be on any node, and responds about the transaction that is open there at that time. The append checks
- *          that it is still the same transaction when the batch reaches the log (struct producer_fence).
- * DEPOSED  A coordinator that does not know that it was replaced may still have a transaction that its successor has ended. A
- *          partition with the successor's marker knows the newer coordinator epoch, and the old coordinator's success is ignored.
- * RETRY    With transaction version 2 the first batch often arrives before the previous transaction's marker. The coordinator
- *          responds after that marker, which has changed the fence. So the partitions are read again after the response, and if a
- *          fence has changed the request is repeated, up to QUERIES_MAX requests in all. The client sees no retry.
+ * RACE     The coordinator may be on any node. Its response describes the transaction that was open when it responded, which may end
+ *          before the batch reaches the log. So the append checks that the transaction is still the same (struct producer_fence).
+ * DEPOSED  A coordinator that was replaced without knowing it may still list a transaction that its successor has ended. A partition
+ *          that has the successor's marker knows the newer coordinator epoch, so a success from the old coordinator is ignored.
+ * RETRY    With transaction version 2, the first batch often arrives before the previous transaction's marker. The coordinator
+ *          responds only after that marker is written, and the marker changes the producer fence. So the partitions are read again
+ *          after the response. If a fence has changed, the request is repeated, up to QUERIES_MAX requests in all. The client sees
+ *          no retry.
  * ERRORS   Transient errors become NOT_ENOUGH_REPLICAS, which producers retry. A partition that is not in the transaction gets
  *          TRANSACTION_ABORTABLE, or INVALID_TXN_STATE for clients that do not know that error.
  */
@@ -53,7 +54,7 @@ static void finish(struct transaction_checks *all)
     }
 }
 
-/* True for transient errors. The last two occur when the coordinator's node does not have a new topic's metadata yet. */
+/* Returns true for transient errors. The last two in the list occur when the coordinator's node does not know a new topic yet. */
 static bool is_transient(enum kafka_error error)
 {
     return error == KAFKA_CONCURRENT_TRANSACTIONS || error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||

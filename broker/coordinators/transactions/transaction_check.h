@@ -23,10 +23,10 @@ struct transaction_check {
     int16_t producer_epoch;
 
     enum kafka_error
-        error; /* the result, as a Produce error. A leader change is left for the append to report */
+        error; /* the result, as a Produce error; leader changes are reported by the append instead */
     /* Private to transaction_check.c, except for the producer fence in `look`, which must be passed to the append. */
     struct transaction_look look;
-    bool queries;                        /* it is part of the current request to the coordinator */
+    bool queries; /* this partition is in the current request to the coordinator */
     struct producer_fence queried_fence; /* the partition's producer fence before that request */
     struct transaction_check *next;
 };
@@ -42,8 +42,8 @@ struct transaction_checks {
     /* Private to transaction_check.c. */
     struct transaction_check *first, *last;
     int32_t count, in_flight;
-    int32_t queries;       /* requests to the coordinator so far */
-    bool ready;            /* finished, but may still wait for the client's earlier requests */
+    int32_t queries; /* requests to the coordinator so far */
+    bool ready; /* the checks are finished, but may still wait for the client's earlier requests */
     struct list_link link; /* core->transaction_checks */
     struct transaction_call call;
 };

@@ -2,8 +2,9 @@
  * connects it to marker_sender.c.
  *
  * EPOCH    The coordinator epoch in markers is this partition's leader epoch, which increases with every failover.
- * DEPOSED  A coordinator that does not know that it was replaced may still have the previous transaction, in the same producer epoch.
- *          It would report a partition as already added, and write nothing. So a quorum confirms every response that wrote nothing.
+ * DEPOSED  A coordinator that was replaced without knowing it may still hold the producer's previous transaction, in the same producer
+ *          epoch. It would report a partition as already added, and write no record. So if an operation wrote no record, a quorum
+ *          must confirm the leadership before the response is sent.
  * OWNER    The partition's core.
  */
 #include "broker/coordinators/transactions/transaction_machine.h"

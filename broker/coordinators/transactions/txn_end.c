@@ -1,19 +1,22 @@
 /* broker/coordinators/transactions/txn_end.c: ends transactions: EndTxn, timeouts, and markers.
  *
- * FLOW     EndTxn -> PREPARE_* is durable -> the response, and markers to all partitions -> COMPLETE_*
- *          A timeout, or a new producer with the same transactional id, takes the same path with an abort and an epoch bump.
+ * FLOW     EndTxn writes a PREPARE_* record. When that record is durable, the coordinator responds and sends markers to all
+ *          partitions. When the markers are written, it writes a COMPLETE_* record. A timeout, or a new producer with the same
+ *          transactional id, takes the same path with an abort and an epoch bump.
  * TIMEOUT  As in Kafka, a timeout is recorded like an abort that a version 2 producer requested. The producer recovers with an
  *          abort, which looks like a retry, or with InitProducerId. A commit fails with INVALID_TXN_STATE.
- * ROTATION No producer is given TXN_EPOCH_MAX. A timer has no fresh producer id, so after a timeout in the last epoch, the
- *          producer's recovery request rotates the id.
- * EPOCHS   With transaction version 2 (KIP-890), every commit or abort bumps the producer epoch, and the markers carry the new one.
+ * ROTATION No producer is given the epoch TXN_EPOCH_MAX; it gets a fresh producer id instead. The timeout handler has no fresh id
+ *          available. So after a timeout in the last epoch, the id is replaced only by the producer's recovery request.
+ * EPOCHS   With transaction version 2 (KIP-890), every commit or abort bumps the producer epoch, and the markers carry the new epoch.
  *          So a late request of an ended transaction cannot join the next one. A retry is recognized by its previous epoch.
- * LINGER   With version 2, the COMPLETE_* record is briefly held back for the next transaction, whose first batch can then be
- *          appended without waiting for the coordinator's log (txn_partitions.c). If a coordinator resends the markers and finds
- *          that next transaction open, its records were lost. It then adopts it, with all partitions of the previous one.
- * REORDER  Java's sender thread checks for unsent batches before it takes the lock on its requests. If it is preempted in between,
- *          a commit overtakes the transaction's first batch. INVALID_TXN_STATE is fatal for the producer, so the first such commit
- *          gets the retriable CONCURRENT_TRANSACTIONS. The client then sends the batch first. Kafka fails the producer.
+ * LINGER   With version 2, the COMPLETE_* record is briefly held back, to be written together with the start of the next transaction.
+ *          That transaction's first batch can then be appended without waiting for the coordinator's log (txn_partitions.c). If a
+ *          coordinator resends the markers and finds the next transaction open on a partition, the coordinator records of that
+ *          transaction were lost. The coordinator then adopts the transaction, and gives it all partitions of the previous one.
+ * REORDER  In the Java client, a commit can overtake the transaction's first batch. The sender thread checks for unsent batches before
+ *          it takes the lock on its requests, and may be preempted in between. Kafka responds with INVALID_TXN_STATE, which is fatal
+ *          for the producer. Weir responds to the first such commit with the retriable CONCURRENT_TRANSACTIONS, and the client then
+ *          sends the batch first.
  * EMPTY    A version 2 client may abort with no open transaction, because it cannot know whether its first request arrived.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
@@ -34,7 +37,7 @@ static void timed_out(struct coordinator *c, struct coordinator_timer *timer)
     txn_abort(txns_of(c), CONTAINER_OF(timer, struct txn, timeout), true);
 }
 
-/* Saturates, because older versions could leave a transaction open in TXN_EPOCH_MAX. */
+/* Increments the producer epoch, but not beyond TXN_EPOCH_MAX. Older versions could leave a transaction open in that epoch. */
 static void bump(struct transaction_log_value *v)
 {
     v->producer_epoch = (int16_t)MIN(v->producer_epoch + 1, (int)TXN_EPOCH_MAX);
@@ -62,7 +65,7 @@ void txn_changed(struct txns *t, struct txn *one)
     if (v->transaction_status != TXN_ONGOING) {
         coordinator_timer_stop(&t->base, &one->timeout);
     } else if (!coordinator_timer_runs(&one->timeout)) {
-        /* Capped at the transaction's timeout, in case the wall clock was set back. */
+        /* The remaining time is capped at the transaction's timeout, in case the wall clock was set back. */
         int64_t left_ms =
             v->transaction_start_timestamp_ms + v->transaction_timeout_ms - txns_wall_ms(t);
 
@@ -204,8 +207,8 @@ static enum kafka_error repeat(struct txns *t, struct txn *one, const struct end
     return KAFKA_NONE;
 }
 
-/* True if this repeats an EndTxn that was carried out: it has the epoch before the current one. That holds only if the last
- * commit or abort bumped the epoch; otherwise the current epoch belongs to another producer. */
+/* Returns true if the request is a retry of an EndTxn that was already carried out. A retry has the epoch before the current one. This
+ * test is valid only if the last commit or abort bumped the epoch. Otherwise the current epoch belongs to another producer. */
 static bool is_retry(const struct transaction_log_value *v, const struct ending *e)
 {
     bool rotated = e->producer_id == v->previous_producer_id &&
@@ -228,7 +231,7 @@ static enum kafka_error check(const struct txn *one, const struct ending *e, boo
         return KAFKA_INVALID_PRODUCER_ID_MAPPING;
     }
     if (e->producer_epoch == v->producer_epoch && !retry) {
-        return KAFKA_NONE; /* may be for the next transaction, while this one is still ending */
+        return KAFKA_NONE; /* the request may be for the next transaction, while this one is still ending */
     }
     return retry && v->transaction_status >= TXN_PREPARE_COMMIT ? KAFKA_NONE
                                                                 : KAFKA_PRODUCER_FENCED;

@@ -5,12 +5,14 @@
  * VERIFY   Before a leader appends an old client's batch, it verifies that the partition is in the transaction. Otherwise a late
  *          batch could open a transaction that never ends.
  * WAITING  A request that adds partitions while the previous transaction is ending waits for its markers (txn_wait.c).
- * COVERED  A version 2 producer usually writes to the same partitions again. If the previous transaction's Prepare record lists
- *          them and is still the last record, Complete and Ongoing are written as one batch, and the partition's leader gets its
- *          response before that is durable. This saves one of four sequential fsyncs. It is safe: if the batch is lost, the next
- *          coordinator resends the previous markers. At each partition that marker either finds the new transaction open, which is
- *          then adopted (txn_end.c), or it changes the producer's fence and coordinator epoch, which invalidates the early response.
- * UNKNOWN  If any topic or partition does not exist, none is added, and the others get OPERATION_NOT_ATTEMPTED.
+ * COVERED  A version 2 producer usually writes to the same partitions again. The new transaction is "covered" if the previous
+ *          transaction's Prepare record lists its partitions and is still the last record. The coordinator then writes the Complete
+ *          and Ongoing records as one batch, and responds to the partition's leader before that batch is durable. This saves one of
+ *          four sequential fsyncs.
+ *          The early response is safe. If the batch is lost, the next coordinator resends the previous transaction's markers. If a
+ *          marker finds the new transaction open on its partition, the coordinator adopts that transaction (txn_end.c). Otherwise
+ *          the marker changes the producer's fence and coordinator epoch on the partition, which invalidates the early response.
+ * UNKNOWN  If any topic or partition does not exist, no partition is added, and the others get OPERATION_NOT_ATTEMPTED.
  */
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/groups/group_partition.h"

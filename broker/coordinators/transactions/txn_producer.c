@@ -1,9 +1,10 @@
 /* broker/coordinators/transactions/txn_producer.c: InitProducerId of a transactional producer (KIP-98, KIP-360).
  *
- * FENCING  Each request bumps the epoch, which fences the previous producer. Its open transaction is aborted first; until that is
- *          done, the caller gets CONCURRENT_TRANSACTIONS and retries.
+ * FENCING  Each request bumps the epoch, which fences the previous producer. That producer's open transaction is aborted first. Until
+ *          the abort is complete, the caller gets CONCURRENT_TRANSACTIONS and retries.
  * RECOVERY A producer that recovers from an error sends its old producer id and epoch. It gets the next epoch only if no other
- *          producer has initialized since. If the epoch was already bumped for it (txn.last_epoch), it gets the current one.
+ *          producer has initialized since. If the epoch was already bumped for this producer (txn.last_epoch), it gets the current
+ *          epoch.
  * LATE     While a transaction is open, a request with another epoch is from a fenced producer, or is a delayed duplicate. It is
  *          rejected and changes nothing. Kafka aborts the open transaction in this case.
  * ROTATION When the epochs are exhausted, the transactional id gets a fresh producer id.

@@ -11,7 +11,8 @@
 
 enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
 
-/* Stores txn.last_epoch, which Kafka's record has no field for. Without it, an InitProducerId retried after a failover is fenced. */
+/* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
+ * InitProducerId after a failover would be fenced. */
 #define LAST_EPOCH_HEADER BYTES("weir.last.epoch")
 
 /* ---- open transactions ---- */
@@ -252,7 +253,7 @@ struct txn *txns_put(struct txns *t, struct bytes id, struct transaction_log_val
         coordinator_break(&t->base);
         return NULL;
     }
-    /* Apply before writing, because the record needs its subject, which apply() creates for a new id. */
+    /* Apply the record before writing it. Writing needs the id's coordinator_subject, which apply() creates if the id is new. */
     struct transaction_log_value now = txn_value(t, one);
     if (value->transaction_status == TXN_EMPTY) {
         now.transaction_partitions.len = -1;

@@ -28,9 +28,10 @@ struct txn_marking {
     int64_t producer_id;
     int16_t producer_epoch;
     bool commit;
-    /* The markers carry a bumped epoch. A partition with an open transaction in that epoch already has its marker. */
+    /* Set if the markers carry a bumped producer epoch. If a partition has an open transaction in that epoch, the producer has begun
+     * its next transaction there, so the partition already has this marker. */
     bool bumped;
-    bool next_is_open; /* set by the host if it finds such a partition */
+    bool next_is_open; /* set by the host if a partition has the next transaction open */
     const struct txn_topic *topics;
     int32_t topic_count;
     void *context; /* for the host's use; initially NULL */
@@ -44,9 +45,10 @@ struct txns_host {
     void (*forget)(void *context, struct txn_marking *m);
 };
 
-/* `host` is copied. `partition` is the partition of __transaction_state, for log lines. May return ERR_NOMEM. */
+/* Creates a coordinator. `host` is copied. `partition` is the partition of __transaction_state, for log lines. May return
+ * ERR_NOMEM. */
 enum err txns_new(const struct txns_host *host, int32_t partition, struct txns **out);
-/* Fails waiting requests with NOT_COORDINATOR. `t` may be NULL. */
+/* Frees the coordinator, and fails its waiting requests with NOT_COORDINATOR. `t` may be NULL. */
 void txns_free(struct txns *t);
 /* Drops all calls without responding. For node teardown, when the requests have already been freed. */
 void txns_forget_calls(struct txns *t);
@@ -81,16 +83,18 @@ struct txn_listing {
 void txns_list(const struct txns *t, void (*each)(void *context, const struct txn_listing *one),
                void *context);
 
-/* One operation per API; the call's `in` and `out` must be of that API. Those marked with * serve only the transaction at c->at. */
+/* There is one operation per API. The call's `in` and `out` must be the request and response of that API. The operations marked with
+ * an asterisk serve only the transaction at index c->at of the request. */
 txn_operation txn_init_producer; /* InitProducerId; out->producer_id must hold a fresh id */
 txn_operation
-    txn_add_partitions; /* AddPartitionsToTxn *: from version 4 on, out->results_by_transaction.at[at] */
-/* The same, sent by a partition's leader before it appends a batch. May respond before durability (txn_partitions.c, COVERED). */
+    txn_add_partitions; /* AddPartitionsToTxn *; from version 4 on, fills out->results_by_transaction.at[at] */
+/* Like txn_add_partitions, for the request that a partition's leader sends before it appends a batch. It may respond before its
+ * records are durable (see COVERED in txn_partitions.c). */
 txn_operation txn_add_for_batch; /* AddPartitionsToTxn * */
 txn_operation txn_add_offsets;   /* AddOffsetsToTxn */
 txn_operation txn_end; /* EndTxn; out->producer_id must hold a fresh id if txn_end_needs_id() */
 
-txn_operation txn_describe; /* DescribeTransactions *: out->transaction_states.at[at] */
+txn_operation txn_describe; /* DescribeTransactions *; fills out->transaction_states.at[at] */
 
 /* States are numbered from 0 to TXN_STATES - 1. The last two have names, but are never entered. */
 enum { TXN_STATES = 8 };

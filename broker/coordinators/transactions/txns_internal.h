@@ -25,7 +25,7 @@ enum {
     TXN_NO_EPOCH = -1,
     TXN_EPOCH_MAX = INT16_MAX,
     TXN_EPOCH_LAST =
-        TXN_EPOCH_MAX - 1, /* highest epoch given to a producer; one is reserved to fence it */
+        TXN_EPOCH_MAX - 1, /* highest epoch given to a producer; the next is reserved for fencing */
     TXN_BUMPS_EPOCH =
         2, /* from this client_transaction_version on, EndTxn bumps the epoch (KIP-890) */
 };
@@ -38,19 +38,22 @@ struct txn {
         value;                /* the current record; its partitions are stored in `topics` */
     struct txn_topic *topics; /* owned, one allocation with names and partitions; may be NULL */
     int32_t topic_count;
-    /* The producer's epoch before the last bump (by its own InitProducerId or EndTxn, or by a timeout), kept while the producer
-     * may not know the new one. The producer can recover with it. TXN_NO_EPOCH if no producer may recover. */
+    /* The producer's epoch before the last bump. The bump may come from the producer's own InitProducerId or EndTxn, or from a
+     * timeout. While the producer may not know the new epoch, it can recover with this one. The value is TXN_NO_EPOCH if no producer
+     * may recover. */
     int16_t last_epoch;
     int64_t idle_stamp_ms; /* time of the last change, by the expiry clock */
     struct coordinator_timer
-        timeout; /* the transaction timeout while Ongoing; the linger timer while `marked` */
+        timeout; /* times out an Ongoing transaction, or ends the TXN_LINGER_MS wait while `marked` */
     struct list_link open;    /* in txns->open until the transaction is complete */
     struct list_link decided; /* in txns->decided until the decision is durable */
     struct txn_marking marking;
     bool marks; /* the host is writing the markers in `marking` */
-    /* Prepared, and all markers are written. The Complete record is held back for TXN_LINGER_MS, or until the next request. */
+    /* Set if the transaction is prepared and all its markers are written. The Complete record is then held back for TXN_LINGER_MS, or
+     * until the next request. */
     bool marked;
-    /* Ongoing, and all its partitions are in the previous transaction's Prepare record, which directly precedes its records. */
+    /* Set if the transaction is Ongoing and the previous transaction's Prepare record lists all its partitions. That Prepare record
+     * must come directly before this transaction's records (see COVERED in txn_partitions.c). */
     bool covered;
     bool commit_deferred; /* a commit without an open transaction was told to retry (txn_end.c) */
     bool resuming;        /* txn_resume() is running */
@@ -74,7 +77,8 @@ static inline bool txn_is_prepared(const struct txn *one)
            one->value.transaction_status == TXN_PREPARE_ABORT;
 }
 
-/* True for the rotated producer id and epoch that EndTxn has returned, which take effect once the markers are written. */
+/* Returns true if these are the fresh producer id and epoch that EndTxn returned when the old id ran out of epochs. They take effect
+ * once the markers are written. */
 static inline bool txn_is_next_producer(const struct txn *one, int64_t producer_id, int16_t epoch)
 {
     return txn_is_prepared(one) && one->value.next_producer_id != -1 &&
@@ -109,7 +113,7 @@ int64_t txns_wall_ms(const struct txns *t);
 
 enum { TXN_LINGER_MS = 10 };
 
-/* Inside an operation: writes the Complete record if it was held back. `one` may be NULL; it is returned. */
+/* Writes the Complete record if it was held back. Call it inside an operation. Returns `one`, which may be NULL. */
 struct txn *txn_settle(struct txns *t, struct txn *one);
 /* True if the Complete record is held back, and the Prepare record may cover the next transaction (txn_partitions.c, COVERED). */
 bool txn_may_cover(const struct txns *t, const struct txn *one);
@@ -126,9 +130,9 @@ enum {
     TXN_WAITING_MAX = 64, /* calls per transactional id */
 };
 
-/* Queues a call behind a prepared transaction. If it returns true, `operation` runs again with this call when the markers are
- * written or the wait times out. If false, the call cannot wait, and the operation must end it. */
+/* Makes a call wait until the prepared transaction is complete. If this returns true, `operation` runs again with the call when the
+ * markers are written or the wait times out. If it returns false, the call cannot wait, and the operation must end the call. */
 bool txn_wait(struct txns *t, struct txn *one, struct coordinator_call *c,
               txn_operation *operation);
-/* Inside an operation: runs the waiting calls in their order. None of them waits again. */
+/* Runs the waiting calls in arrival order. None of them waits again. Call it inside an operation. */
 void txn_resume(struct txns *t, struct txn *one);
