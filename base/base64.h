@@ -3,9 +3,9 @@
 
 #include "base/arena.h"
 
-/* The standard alphabet, with padding. BYTES_NULL if the arena is exhausted. */
+/* Encodes with the standard alphabet and padding. Returns BYTES_NULL if the arena is exhausted. */
 struct bytes base64_encode(struct arena *a, struct bytes b);
-/* ERR_MALFORMED, ERR_NOMEM. */
+/* Fails with ERR_MALFORMED if the text is not base64, or with ERR_NOMEM. */
 enum err base64_decode(struct arena *a, struct bytes text, struct bytes *out);
 
 /* The URL-safe alphabet, without padding, as JSON Web Tokens use it. Decoding also accepts padding. */

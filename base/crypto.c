@@ -19,7 +19,7 @@ enum { COORDINATE_BYTES_MAX = 66, RSA_EXPONENT_BYTES_MAX = 8 };
 
 struct crypto_key {
     EVP_PKEY *key;
-    const struct curve *curve; /* NULL: RSA */
+    const struct curve *curve; /* NULL for an RSA key */
 };
 
 static const struct curve {
@@ -108,7 +108,7 @@ void crypto_random(struct env *env, uint8_t *to, size_t len)
 
 /* ---- public keys ---- */
 
-/* Frees the builder. NULL on any failure. */
+/* Creates a key from the parameters in `builder`, and frees the builder. Returns NULL on any failure. */
 static EVP_PKEY *key_from(const char *type, OSSL_PARAM_BLD *builder, bool filled)
 {
     OSSL_PARAM *params = filled ? OSSL_PARAM_BLD_to_param(builder) : NULL;
@@ -162,7 +162,7 @@ enum err crypto_key_rsa(struct bytes modulus, struct bytes exponent, struct cryp
     return key_wrap(key, NULL, out);
 }
 
-/* Some providers drop the leading zeros of a coordinate. */
+/* Creates an elliptic-curve key. Short coordinates are accepted, because some identity providers drop their leading zeros. */
 static EVP_PKEY *point_key(const struct curve *curve, struct bytes x, struct bytes y)
 {
     uint8_t point[1 + 2 * COORDINATE_BYTES_MAX] = {POINT_CONVERSION_UNCOMPRESSED};
@@ -227,7 +227,7 @@ static bool verify(EVP_PKEY *key, enum crypto_scheme scheme, enum crypto_hash ha
     return valid;
 }
 
-/* OpenSSL expects the two numbers in DER. */
+/* Converts the signature's r and s to DER, which OpenSSL expects, and verifies it. */
 static bool verify_ecdsa(const struct crypto_key *key, struct bytes data, struct bytes signature)
 {
     size_t size = key->curve->coordinate_bytes;

@@ -43,15 +43,17 @@ struct crypto_key;
 enum crypto_scheme { CRYPTO_RSA_PKCS1, CRYPTO_RSA_PSS, CRYPTO_ECDSA, CRYPTO_EDDSA };
 enum { CRYPTO_RSA_BITS_MIN = 2048, CRYPTO_RSA_BITS_MAX = 8192 };
 
-/* The numbers are big-endian. ERR_MALFORMED: they do not form a key, or its size is out of bounds. */
+/* Creates an RSA key from big-endian numbers. Fails with ERR_MALFORMED if they are not a valid key, or if the key size is out of
+ * bounds. */
 enum err crypto_key_rsa(struct bytes modulus, struct bytes exponent, struct crypto_key **out);
 /* `curve` is P-256, P-384 or P-521 with both coordinates, or Ed25519 or Ed448 with only x. */
 enum err crypto_key_curve(struct bytes curve, struct bytes x, struct bytes y,
                           struct crypto_key **out);
-/* NULL is allowed. */
+/* `key` may be NULL. */
 void crypto_key_free(struct crypto_key *key);
 
-/* False also if the key is not of the scheme's type. An ECDSA signature is r followed by s, and its curve must be the one that
- * RFC 7518 pairs with the hash. EdDSA ignores `hash`. */
+/* Returns true if the signature is valid. Returns false if it is not, or if the key type does not match the scheme.
+ * An ECDSA signature is r followed by s, and the key's curve must be the one that RFC 7518 pairs with the hash.
+ * EdDSA ignores `hash`. */
 bool crypto_verify(const struct crypto_key *key, enum crypto_scheme scheme, enum crypto_hash hash,
                    struct bytes data, struct bytes signature);

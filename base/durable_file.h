@@ -3,7 +3,8 @@
 
 #include "base/env.h"
 
-/* Blocks. Step 1: creates `temporary` in place of any leftover, calls fill(), and syncs and closes the file. An error removes it. */
+/* Blocks. Step 1: creates the file `temporary`, replacing any old one, calls fill(), and syncs and closes the file.
+ * On an error the file is removed. */
 enum err durable_file_write(struct env *env, const char *temporary,
                             enum err (*fill)(void *context, int file), void *context);
 /* Blocks. Step 2: renames the file to `path`, and syncs `dir`, which holds both names. If the rename fails, the file is removed. */

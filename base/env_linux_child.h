@@ -11,11 +11,11 @@ struct env_child {
     int output;  /* pipe from its standard output; readable also after it has exited */
 };
 
-/* Runs this program with `arguments` (its name first, NULL last). Standard input is /dev/null; standard error is appended to
- * the file `log`. Call it before this process starts threads. ERR_IO, ERR_LIMIT. */
+/* Runs this program with `arguments` (its name first, NULL last). Standard input is /dev/null. Standard error is appended to
+ * the file `log`. Call it before this process starts threads. Fails with ERR_IO or ERR_LIMIT. */
 enum err env_linux_child_start(const char *const *arguments, const char *log,
                                struct env_child *out);
-/* Blocks. Reads up to `len` bytes of the child's output. *got is 0 once the child has exited. ERR_IO. */
+/* Blocks. Reads up to `len` bytes of the child's output. *got is 0 once the child has exited. Fails with ERR_IO. */
 enum err env_linux_child_read(const struct env_child *c, void *to, size_t len, size_t *got);
 /* Sends SIGTERM to the child. */
 void env_linux_child_stop(const struct env_child *c);

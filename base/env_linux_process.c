@@ -73,7 +73,7 @@ static enum err make_input(struct bytes content, int *out)
     return file >= 0 ? OK : fail_errno(errno, "create", "the input of a program");
 }
 
-/* If exec fails, errno goes to `report`. */
+/* Runs in the child. If exec fails, writes errno to the pipe `report`. */
 _Noreturn static void exec_program(const struct env_program *program, const char *path, int input,
                                    int report, pid_t parent)
 {
@@ -98,7 +98,7 @@ static int start_with(const struct env_program *program, const char *path, int i
         return errno;
     }
     (void)signal(SIGCHLD,
-                 SIG_DFL); /* if it was inherited as ignored, exit statuses would be lost */
+                 SIG_DFL); /* an inherited SIG_IGN would discard the children's exit statuses */
     *process = fork();
     if (*process == 0) {
         exec_program(program, path, input, report[1], parent);

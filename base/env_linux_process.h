@@ -1,14 +1,14 @@
 /* base/env_linux_process.h: runs another program, with given bytes as its standard input. No shell is involved.
  *
- * The process writes to this one's standard output and error. It leads a process group of its own, so Ctrl-C on a terminal does
- * not reach it. The kernel kills it if the thread that started it ends.
+ * The child inherits the parent's standard output and standard error. It has its own process group, so Ctrl-C on a terminal does
+ * not reach it. The kernel kills the child when the thread that started it ends.
  */
 #pragma once
 
 #include "base/bytes.h"
 
 struct env_program {
-    const char *const *arguments;   /* the first is looked up in PATH; NULL at the end */
+    const char *const *arguments;   /* NULL-terminated; arguments[0] is looked up in PATH */
     const char *const *environment; /* "NAME=VALUE"; NULL at the end */
     struct bytes input;
 };

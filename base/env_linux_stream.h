@@ -3,5 +3,5 @@
 
 #include "base/bytes.h"
 
-/* Blocks. Appends the whole file to `out`. ERR_LIMIT: it does not fit. Other errors as env_open(). */
+/* Blocks. Appends the whole file to `out`. Fails with ERR_LIMIT if the file does not fit, or with an error of env_open(). */
 enum err env_linux_read_stream(const char *path, struct buf *out);

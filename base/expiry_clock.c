@@ -83,7 +83,7 @@ int64_t expiry_clock_accepted_ms(const struct expiry_clock *c, uint64_t now_us)
 int64_t expiry_stamp_checked(struct expiry_time now, int64_t stamp_ms)
 {
     if (now.latest_ms < EXPIRY_STAMP_MIN_MS) {
-        return stamp_ms; /* this clock is not set, so it cannot correct another */
+        return stamp_ms; /* the local clock is not set, so it cannot validate the stamp */
     }
     bool future = now.steady && stamp_ms > now.latest_ms + EXPIRY_STEP_MS;
     return future || stamp_ms < EXPIRY_STAMP_MIN_MS ? now.latest_ms : stamp_ms;

@@ -97,7 +97,7 @@ struct step {
     struct origin origin;
     bool omits_credentials;
     struct buf
-        location; /* the next step's URL, with a final NUL; empty: this response is the last */
+        location; /* NUL-terminated URL of the redirect; empty if the response was no redirect */
     uint32_t elapsed_ms;
 };
 
@@ -248,7 +248,7 @@ static enum err explain(const struct http_client *client, CURLcode code)
         return fail(ERR_NOMEM, "no memory for an HTTP request");
     }
     if (code == CURLE_COULDNT_RESOLVE_PROXY || strstr(text, "Unsupported proxy") != NULL) {
-        /* libcurl's text may quote the proxy's URL with its password. */
+        /* Do not pass on libcurl's error text: it may quote the proxy's URL, including the password. */
         return fail(ERR_IO, "the proxy's URL is invalid, or its host name does not resolve");
     }
     if (code == CURLE_SSL_CACERT_BADFILE) {
@@ -317,7 +317,7 @@ static bool keeps_method(int status)
     return status == TEMPORARY_REDIRECT || status == PERMANENT_REDIRECT;
 }
 
-/* libcurl has its own copy of the step's URL by now, so that may be overwritten. */
+/* Stores the redirect's target in step->location. That may overwrite the current URL, which is safe because libcurl has copied it. */
 static enum err note_redirect(struct http_client *client, struct step *step, int status)
 {
     const char *location = NULL;

@@ -23,12 +23,12 @@ struct http_client_header {
 struct http_call {
     const char *url;
     struct bytes
-        body; /* BYTES_NULL: GET. Anything else: POST, with no Content-Type unless a header gives one. */
+        body; /* BYTES_NULL sends a GET. Any other body is POSTed, with no default Content-Type. */
     const struct http_client_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
     uint32_t timeout_ms;         /* for the whole request with its redirects; above 0 */
-    const char *ca_file;         /* trusted certificates as PEM; NULL: those of the system */
+    const char *ca_file; /* PEM file of trusted certificates; NULL uses the system's trust store */
 
     /* Follows up to HTTP_REDIRECTS_MAX redirects, but none from https to http. Once the scheme, host or port has changed, the
      * Authorization header is left out. A POST becomes a GET, except after the statuses 307 and 308. */
@@ -50,7 +50,7 @@ struct http_client_response {
 
 /* ERR_UNSUPPORTED, with advice in err_reason(), if libcurl is not installed or this build leaves it out. */
 enum err http_client_open(struct http_client **out);
-/* NULL is allowed. */
+/* `client` may be NULL. */
 void http_client_close(struct http_client *client);
 
 /* ERR_USAGE unless this is a well-formed http or https URL. */

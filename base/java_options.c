@@ -8,7 +8,7 @@
 
 enum { HTTP_PORT = 80, HTTPS_PORT = 443 };
 
-/* Java reaches these directly, unless http.nonProxyHosts is set to nothing. */
+/* Java bypasses the proxy for these hosts, unless http.nonProxyHosts is set to the empty string. */
 #define LOCAL_HOSTS BYTES("localhost|127.*|[::1]|0.0.0.0|[::0]")
 
 struct bytes java_property(struct bytes options, const char *name)

@@ -26,7 +26,7 @@ static size_t plain_bytes(struct bytes text, enum json_text_style style)
 
 static struct bytes escape(struct json_text_escaper *e, uint8_t c)
 {
-    /* A style uses the first so many of the short escapes. */
+    /* Each style uses only the first counts[style] of these two-character escapes. */
     static const char characters[] = "\"\\\n\t\r\b\f", letters[] = "\"\\ntrbf";
     static const size_t counts[] = {
         [JSON_TEXT_NUMERIC] = 2, [JSON_TEXT_USUAL] = 4, [JSON_TEXT_JACKSON] = 7};
@@ -78,8 +78,8 @@ enum err json_text_add_string(struct buf *out, struct bytes text)
     return json_text_add_styled(out, text, JSON_TEXT_USUAL);
 }
 
-/* Returns the precision used. A normal number keeps every decimal of up to DBL_DIG digits, and %g drops trailing zeros, so the
- * search can begin there. */
+/* Formats the value with as few digits as possible, and returns the precision used. The search can begin at DBL_DIG digits, because
+ * a normal (not subnormal) number preserves every decimal of that length, and %g drops trailing zeros. */
 static int format_shortest(char text[NUMBER_TEXT_BYTES], double value, bool is_float)
 {
     int digits = is_float ? FLT_DIG : DBL_DIG;

@@ -9,8 +9,8 @@
 
 /* How control characters are escaped. The styles differ only in notation. */
 enum json_text_style {
-    JSON_TEXT_USUAL,   /* \n and \t; the others and DEL as \u001f */
-    JSON_TEXT_NUMERIC, /* all of them and DEL as \u001f */
+    JSON_TEXT_USUAL,   /* \n and \t; other control characters and DEL in the form \u001f */
+    JSON_TEXT_NUMERIC, /* all control characters and DEL in the form \u001f */
     JSON_TEXT_JACKSON, /* as Java's Jackson: \b \f \n \r \t; the others as \u001F; DEL unescaped */
 };
 
@@ -22,7 +22,7 @@ enum err json_text_add_styled(struct buf *out, struct bytes text, enum json_text
  * become the strings "NaN", "Infinity" and "-Infinity". */
 enum err json_text_add_double(struct buf *out, double value);
 enum err json_text_add_float(struct buf *out, float value);
-/* The number of significant digits in that decimal. The value must be finite. */
+/* Returns the number of significant digits that json_text_add_double() would write. The value must be finite. */
 int json_text_double_digits(double value);
 
 /* Escapes a string piece by piece, for callers that truncate it or write it to a stream. They add the quotes. */
@@ -32,6 +32,7 @@ struct json_text_escaper {
     char escape[sizeof("\\u0000")];
 };
 
-/* Returns one escape sequence, or a run of characters that need none. A run ends with the character that reaches `run_bytes`.
- * `rest` must not be empty, and `run_bytes` not 0. The result is valid until the next call. */
+/* Returns the next piece: one escape sequence, or a run of characters that need no escaping. A run ends at the latest at the first
+ * character boundary at or after `run_bytes`. e->rest must not be empty, and `run_bytes` must not be 0. The result is valid until
+ * the next call. */
 struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes);

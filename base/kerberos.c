@@ -54,7 +54,7 @@ struct kerberos {
 #undef X
     gss_cred_id_t credentials;
     gss_ctx_id_t context;
-    gss_name_t peer; /* the service on a client, the client on a server */
+    gss_name_t peer; /* the service's name on a client, the client's name on a server */
     bool is_server, established;
 };
 

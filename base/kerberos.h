@@ -23,19 +23,19 @@ struct kerberos_identity {
 /* Makes the library read this file in place of /etc/krb5.conf. It sets KRB5_CONFIG, so call it first before threads start. */
 void kerberos_use_config(const char *path);
 
-/* The client's side, towards service/host. With a keytab, tickets are cached in memory and renewed when needed. */
+/* Opens a client context for the principal service/host. With a keytab, tickets are cached in memory and renewed when needed. */
 enum err kerberos_open_client(const struct kerberos_identity *identity, struct bytes service,
                               struct bytes host, struct kerberos **out);
-/* The server's side. Without a principal, it accepts tickets for every key in the keytab. */
+/* Opens a server context. If `identity` has no principal, the context accepts tickets for every key in the keytab. */
 enum err kerberos_open_server(const struct kerberos_identity *identity, struct kerberos **out);
-/* NULL is allowed. */
+/* `k` may be NULL. */
 void kerberos_close(struct kerberos *k);
 
 /* Consumes the other side's token and produces the next one, which may be empty. A client starts with an empty token. */
 enum err kerberos_step(struct kerberos *k, struct bytes token, struct arena *a, struct bytes *out);
 bool kerberos_established(const struct kerberos *k);
 
-/* Once established: adds or verifies integrity protection. */
+/* kerberos_wrap() signs a message, and kerberos_unwrap() verifies one. The context must be established. */
 enum err kerberos_wrap(struct kerberos *k, struct bytes message, struct arena *a,
                        struct bytes *out);
 enum err kerberos_unwrap(struct kerberos *k, struct bytes token, struct arena *a,
@@ -43,5 +43,5 @@ enum err kerberos_unwrap(struct kerberos *k, struct bytes token, struct arena *a
 /* On the server, once the context is established: the client's principal, such as "ann@EXAMPLE.COM". */
 enum err kerberos_client_name(struct kerberos *k, struct arena *a, struct bytes *out);
 
-/* Empty if the configuration has no default_realm. */
+/* Sets *out to the default_realm of the Kerberos configuration, or to "" if there is none. */
 enum err kerberos_default_realm(struct kerberos *k, struct arena *a, struct bytes *out);

@@ -15,5 +15,6 @@ struct network {
     char gateway[ENV_ADDRESS_BYTES]; /* the default gateway; "": none */
 };
 
-/* The length in bits of the common prefix, 0 to 128. -1: one is a host name, or their address families differ. */
+/* Returns the length in bits of the common prefix, 0 to 128. Returns -1 if `a` or `b` is a host name, or if their address families
+ * differ. */
 int address_shared_bits(struct bytes a, struct bytes b);

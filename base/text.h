@@ -10,7 +10,7 @@
 /* The length in bytes of the first UTF-8 character; 0 if it is invalid (truncated, overlong, a surrogate, too large).
  * `text` must not be empty. */
 size_t text_character(struct bytes text);
-/* Is it valid UTF-8 (RFC 3629)? */
+/* Returns true if the text is valid UTF-8 (RFC 3629). */
 bool text_is_utf8(struct bytes text);
 /* Appends a code point (below 0x110000, not a surrogate) as UTF-8. */
 enum err text_add_character(struct buf *to, uint32_t character);

@@ -75,7 +75,7 @@ static enum err parse_protocols(struct bytes list, struct versions *out)
                : fail(ERR_USAGE, "ssl.enabled.protocols must include TLSv1.2 or TLSv1.3");
 }
 
-/* OpenSSL's lists for the two versions, each with a final NUL. Suites that it does not have are skipped. */
+/* Translates Java's cipher suite names to OpenSSL's NUL-terminated lists for TLS 1.2 and 1.3. Skips suites that OpenSSL lacks. */
 static enum err translate_suites(struct bytes list, struct buf *v1_2, struct buf *v1_3)
 {
     char standard[SUITE_NAME_BYTES];
@@ -99,7 +99,7 @@ static enum err translate_suites(struct bytes list, struct buf *v1_2, struct buf
     return buf_add_u8(v1_3, 0);
 }
 
-/* Turns off a version for which the list has no suite. */
+/* Sets the cipher suites, and disables any TLS version for which `list` has no suite. */
 static enum err set_suites(SSL_CTX *ctx, struct bytes list, struct versions *v)
 {
     struct buf v1_2, v1_3;

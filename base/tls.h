@@ -15,14 +15,14 @@
 
 enum tls_client_auth { TLS_CLIENT_AUTH_NONE, TLS_CLIENT_AUTH_REQUESTED, TLS_CLIENT_AUTH_REQUIRED };
 
-/* Kafka's ssl.* settings. Null or empty: not set. The texts are needed only during the call. */
+/* Kafka's ssl.* settings. A null or empty field is not set. The strings must stay valid only during the call that takes them. */
 struct tls_settings {
     struct bytes keystore_location; /* PKCS12, or PEM with the certificate chain and the key */
     struct bytes keystore_password;
     struct bytes key_location;           /* PEM, if the key has a file of its own */
     struct bytes key, certificate_chain; /* PEM text, instead of a location */
     struct bytes key_password;
-    struct bytes truststore_location; /* PKCS12 or PEM. Without any trust store: the system's */
+    struct bytes truststore_location; /* PKCS12 or PEM. The default is the system's trust store. */
     struct bytes truststore_password;
     struct bytes truststore_certificates; /* PEM text, instead of a location */
     struct bytes crl_location;            /* revocation lists as PEM or DER; see REVOCATION */
@@ -37,18 +37,18 @@ enum { TLS_STORE_BYTES_MAX = 4 << 20 };
 
 struct tls_context;
 
-/* Blocks. A server needs a key and a certificate that match. */
+/* Blocks. Creates a server context. The settings must name a key and a matching certificate. */
 enum err tls_server_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
-/* Blocks. A client presents a certificate if it has one. */
+/* Blocks. Creates a client context. The client presents a certificate if the settings name one. */
 enum err tls_client_new(struct env *e, const struct tls_settings *s, struct tls_context **out);
 struct tls_context *tls_context_ref(struct tls_context *c);
-/* NULL is allowed. */
+/* `c` may be NULL. */
 void tls_context_unref(struct tls_context *c);
 
-/* Call it before `next` is used. Open connections of `old`, and of the contexts that `old` replaced, then fail at their next read
- * or write if the lists of `next` revoke their peer. ERR_NOMEM. */
+/* Declares that `next` replaces `old`. Call it before `next` is used. If the revocation lists of `next` revoke the peer of an open
+ * connection of `old` or of its predecessors, that connection fails at its next read or write. Fails with ERR_NOMEM. */
 enum err tls_context_replaces(struct tls_context *next, const struct tls_context *old);
-/* When the first of the revocation lists is due for renewal, by the wall clock; 0: never. */
+/* Returns the earliest nextUpdate time of the context's revocation lists, in ms since 1970, or 0 if none has one. */
 int64_t tls_context_crl_expiry_ms(const struct tls_context *c);
 
 /* Blocks. A hash of the settings and of the files that they name, to detect when a context must be reloaded. */
@@ -65,8 +65,10 @@ void tls_context_certificate(const struct tls_context *c, struct tls_certificate
 bool tls_context_keeps_names(const struct tls_context *old, const struct tls_context *next);
 /* Is the certificate valid for this host name or IP address? */
 bool tls_context_has_host(const struct tls_context *c, const char *host);
-/* Would a server with the same trust store and revocation lists accept this client's certificate? ERR_USAGE says why not. */
+/* Checks that a server with the same trust store and revocation lists would accept this client's certificate. If not, fails with
+ * ERR_USAGE and the reason. */
 enum err tls_context_trusts_itself(struct env *e, const struct tls_context *client);
 
-/* Performs a handshake between the two in memory, without checking the host name. ERR_USAGE: it fails, and the reason says why. */
+/* Runs a handshake between the two contexts in memory, without checking the host name. If the handshake fails, returns ERR_USAGE
+ * with the reason. */
 enum err tls_contexts_agree(struct env *e, struct tls_context *client, struct tls_context *server);

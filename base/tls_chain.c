@@ -8,7 +8,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
-enum { CHAIN_LENGTH_MAX = 10 }; /* Java accepts no more */
+enum { CHAIN_LENGTH_MAX = 10 }; /* Java rejects longer chains */
 
 enum validity { TOO_WEAK, EXPIRED, NOT_YET_VALID, VALID };
 
@@ -44,8 +44,9 @@ static bool is_root(X509 *x)
     return X509_self_signed(x, 0) == 1;
 }
 
-/* A cross certificate wins over the root with the same key: a peer that trusts that root needs neither. Otherwise the store's
- * order decides, except between renewals. */
+/* Returns true if `x` is a better issuer than `best`. Validity decides first. Next, a cross certificate beats the root with the same
+ * key, because a peer that trusts that root needs neither. Of two renewals, the later expiry wins. Otherwise the store's order
+ * decides. */
 static bool is_better(const struct chain *c, X509 *x, X509 *best)
 {
     if (best == NULL || validity_of(c, x) != validity_of(c, best)) {
@@ -78,7 +79,8 @@ static X509 *next_issuer(const struct chain *c, X509 *x)
     return best;
 }
 
-/* A weak certificate causes an error only if the first path needs it. A weak root is left out, because no peer needs a root. */
+/* Adds the issuers to the chain. A weak certificate causes an error only if the preferred path to a root needs it. A weak root is
+ * left out, because peers never need to be sent a root. */
 static void add_issuers(struct chain *c)
 {
     X509 *x;

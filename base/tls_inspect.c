@@ -33,7 +33,7 @@ void tls_context_certificate(const struct tls_context *c, struct tls_certificate
         return;
     }
     buf_init(&subject, sizeof(out->subject) - 1);
-    (void)tls_subject(x, &subject); /* a longer one is truncated */
+    (void)tls_subject(x, &subject); /* a subject that is too long is truncated */
     if (subject.len > 0) {
         memcpy(out->subject, subject.at, subject.len);
     }
@@ -69,7 +69,7 @@ bool tls_context_keeps_names(const struct tls_context *old, const struct tls_con
 bool tls_context_has_host(const struct tls_context *c, const char *host)
 {
     X509 *x = SSL_CTX_get0_certificate(c->native);
-    int by_address = x == NULL ? 0 : X509_check_ip_asc(x, host, 0); /* negative for a name */
+    int by_address = x == NULL ? 0 : X509_check_ip_asc(x, host, 0); /* < 0: not an IP */
     bool found = by_address < 0
                      ? X509_check_host(x, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1
                      : by_address == 1;

@@ -21,8 +21,8 @@ struct tls_context {
     _Atomic uint32_t references;
     SSL_CTX *native;
     bool any_host_name;
-    STACK_OF(X509_CRL) * lists;          /* for its handshakes; NULL: revocation is not checked */
-    struct tls_revocations *revocations; /* for its open connections */
+    STACK_OF(X509_CRL) * lists; /* revocation lists that handshakes check; NULL: no check */
+    struct tls_revocations *revocations; /* the newest lists, which open connections check */
     uint32_t generation;                 /* the generation of `revocations` that matches `lists` */
 };
 
@@ -34,7 +34,8 @@ int64_t tls_time_ms(const ASN1_TIME *time);
 
 /* ---- tls_store.c ---- */
 
-/* Starts zeroed. Each call adds to it; the first key is kept. */
+/* The key and certificates read so far. Must be zero-initialized. Each tls_store_add*() call adds to it. Only the first key
+ * is kept. */
 struct tls_store {
     EVP_PKEY *key;
     STACK_OF(X509) * certificates;
@@ -53,7 +54,7 @@ enum err tls_store_add_pem(struct tls_store *s, const struct tls_source *from, s
 /* Blocks. Adds the key and the certificates of a PEM or PKCS12 file. */
 enum err tls_store_add_file(struct env *e, struct tls_store *s, const struct tls_source *from,
                             struct bytes path);
-/* The same for the content of that file. */
+/* Like tls_store_add_file(), for a file whose content has already been read. */
 enum err tls_store_add(struct tls_store *s, const struct tls_source *from, struct bytes path,
                        struct bytes content);
 void tls_store_deinit(struct tls_store *s);
@@ -71,14 +72,15 @@ void tls_revocations_deinit(struct tls_context *c);
 /* Blocks. Makes the context's handshakes check the revocation lists in that file. `trusted` may be NULL. */
 enum err tls_crl_load(struct env *e, struct tls_context *c, struct bytes path,
                       const STACK_OF(X509) * trusted);
-/* Adds the lists of a PEM or DER file to the empty `lists`. ERR_USAGE: it has none, or one is damaged. */
+/* Adds the revocation lists of a PEM or DER file to `lists`, which must be empty. Fails with ERR_USAGE if the file has no list or a
+ * damaged one. */
 enum err tls_crl_parse(struct bytes content, STACK_OF(X509_CRL) * lists);
 /* X509_verify_cert() with the context's lists. */
 int tls_verify(const struct tls_context *c, X509_STORE_CTX *verification);
 /* A static text for a result of certificate verification. */
 const char *tls_verify_reason(long result);
-/* Has a context that replaced `c` revoked the peer of this established connection? *checked_generation starts as c->generation,
- * and makes the call cheap while nothing changes. True is returned only once. */
+/* Returns true, only once, if a context that replaced `c` has revoked the peer of this established connection.
+ * Initialize *checked_generation to c->generation. It keeps the call cheap while the revocation lists do not change. */
 bool tls_peer_is_revoked(const struct tls_context *c, const SSL *ssl, uint32_t *checked_generation);
 
 /* ---- tls_subject.c ---- */

@@ -1,10 +1,10 @@
 /* base/tls_revocation.c: certificate revocation lists, for handshakes and for connections that are open already.
  *
  * HANDSHAKE  OpenSSL checks the chain. The issuer of the peer's own certificate must have a list, so that a wrong file cannot go
- *            unnoticed. The authorities above it are checked if their issuers have one.
- * DATES      A list applies whatever its dates say. Otherwise a late renewal would cut off every client and every node.
- * OPEN       A context and those that replace it share one `struct tls_revocations` with the newest lists. A connection compares a
- *            generation number before each read and write, and takes the lock only after a change.
+ *            unnoticed. An intermediate CA certificate is checked only if its issuer has a list.
+ * DATES      A list applies even if it has expired. Otherwise a late renewal of the list would lock out every client and every node.
+ * OPEN       A context and its replacements share one `struct tls_revocations`, which has the newest lists. An open connection
+ *            compares a generation number before each read and write, and takes the lock only after a change.
  */
 #include "base/tls_internal.h"
 
@@ -22,7 +22,7 @@ struct tls_revocations {
 
 /* ---- loading ---- */
 
-/* Takes ownership. */
+/* Takes ownership of `list`. */
 static enum err add_list(STACK_OF(X509_CRL) * lists, X509_CRL *list)
 {
     if (list == NULL) {
@@ -37,7 +37,8 @@ static enum err add_list(STACK_OF(X509_CRL) * lists, X509_CRL *list)
     return OK;
 }
 
-/* Counts the blocks itself, because OpenSSL skips some kinds of damage, and a skipped list would admit its certificates. */
+/* Also counts the PEM blocks, because OpenSSL silently skips some damaged ones. The certificates on a skipped list would then be
+ * accepted. */
 static enum err parse_pem(struct bytes content, STACK_OF(X509_CRL) * lists)
 {
     struct bytes mark = BYTES("-----BEGIN X509 CRL-----");
@@ -70,7 +71,8 @@ enum err tls_crl_parse(struct bytes content, STACK_OF(X509_CRL) * lists)
     return OK;
 }
 
-/* Rejects at load time a list that would fail every handshake. If its issuer is not in the trust store, only handshakes verify it. */
+/* Verifies the list's signature at load time, because a bad list would fail every handshake. If the list's issuer is not in the
+ * trust store, the signature is verified only during handshakes. */
 static enum err check_signature(X509_CRL *list, const STACK_OF(X509) * trusted)
 {
     bool is_named = false;

@@ -32,11 +32,11 @@ struct stage {
 struct tls_session {
     SSL *ssl;
     struct tls_context *context;
-    uint32_t checked_generation; /* tls_peer_is_revoked() */
+    uint32_t checked_generation; /* for tls_peer_is_revoked() */
     BIO_METHOD *method;
     struct env *env;
     int socket;
-    enum err failed;    /* permanent */
+    enum err failed;    /* the session's error; once set, it is never cleared */
     const char *reason; /* static text for `failed` */
     bool input_ended;   /* the peer has closed its side, and may still receive */
 
@@ -44,7 +44,7 @@ struct tls_session {
     struct stage output; /* encrypted bytes that the socket has not taken */
 
     /* These two are valid only during a call. */
-    size_t read_bytes; /* size of a socket read; 0: only what OpenSSL requests, unbuffered */
+    size_t read_bytes; /* bytes per socket read; 0: unbuffered, only what OpenSSL requests */
     int reads_left;
 };
 
@@ -102,7 +102,7 @@ static bool read_socket(struct tls_session *s, uint8_t *to, size_t len, size_t *
     } else if (e != OK && e != ERR_AGAIN) {
         socket_failed(s, e);
     }
-    /* After a short read the socket is empty, so another one would be wasted. */
+    /* After a short read the socket is empty, so do not read it again in this call. */
     s->reads_left = e == OK && *got == len ? s->reads_left - 1 : 0;
     return e == OK;
 }
@@ -189,7 +189,7 @@ static bool is_disagreement(int reason)
            reason == SSL_R_UNSUPPORTED_PROTOCOL;
 }
 
-/* Records why an OpenSSL call did not succeed, unless it only waits for input. */
+/* Records the error of a failed OpenSSL call. Does nothing if the call only needs more input. */
 static void call_stopped(struct tls_session *s, int result)
 {
     int error = SSL_get_error(s->ssl, result);
@@ -231,7 +231,7 @@ static bool expect_host(SSL *ssl, const char *host, bool any_name)
         return any_name || X509_VERIFY_PARAM_set1_ip_asc(verify, host) == 1;
     }
     X509_VERIFY_PARAM_set_hostflags(verify, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    /* An empty name would turn the check off. */
+    /* Reject an empty host name: OpenSSL would skip the host name check. */
     return host[0] != 0 && SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)host) == 1 &&
            (any_name || X509_VERIFY_PARAM_set1_host(verify, host, 0) == 1);
 }

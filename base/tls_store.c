@@ -34,7 +34,7 @@ void tls_store_deinit(struct tls_store *s)
     *s = (struct tls_store){0};
 }
 
-/* Takes ownership. */
+/* Takes ownership of `x`. */
 static enum err add_certificate(struct tls_store *s, const struct tls_source *from, X509 *x)
 {
     if (x == NULL) {
@@ -131,7 +131,7 @@ static enum err wrap_body(struct bytes body, struct buf *out)
 
 static enum err wrap_block(struct bytes label, struct bytes body, struct buf *out)
 {
-    TRY(buf_reserve(out, out->max)); /* growing would leave copies of a key behind */
+    TRY(buf_reserve(out, out->max)); /* a realloc would leave key bytes in freed memory */
     TRY(buf_add_format(out, "-----BEGIN %.*s-----\n", BYTES_ARG(label)));
     TRY(wrap_body(body, out));
     return buf_add_format(out, "\n-----END %.*s-----\n", BYTES_ARG(label));
@@ -259,7 +259,7 @@ static enum err add_bag(struct tls_store *s, const struct tls_source *from,
                                            "openssl pkcs12 -legacy -in FILE");
 }
 
-/* The key or the initial vector, as in RFC 7292, appendix B. */
+/* Derives the key or the IV from the password (RFC 7292, appendix B). */
 static bool derive(const PBEPARAM *how, struct bytes password, int purpose, uint8_t *out, int len)
 {
     long rounds = ASN1_INTEGER_get(how->iter);
@@ -269,7 +269,7 @@ static bool derive(const PBEPARAM *how, struct bytes password, int purpose, uint
                                (int)rounds, len, out, EVP_sha1()) == 1;
 }
 
-/* Decrypts the safe in place. NULL if it uses another cipher or is damaged. */
+/* Decrypts an RC2-encrypted PKCS12 safe in place, and returns its bags. Returns NULL if it uses another cipher or is damaged. */
 static STACK_OF(PKCS12_SAFEBAG) * unpack_rc2(PKCS7 *safe, struct bytes password)
 {
     PKCS7_ENC_CONTENT *content = PKCS7_type_is_encrypted(safe) && safe->d.encrypted != NULL
@@ -294,7 +294,7 @@ static STACK_OF(PKCS12_SAFEBAG) * unpack_rc2(PKCS7 *safe, struct bytes password)
     ASN1_OCTET_STRING *text = content->enc_data;
     RC2_set_key(&key, RC2_KEY_BYTES, secret, RC2_KEY_BYTES * 8);
     RC2_cbc_encrypt(text->data, text->data, text->length, &key, vector, RC2_DECRYPT);
-    return ASN1_item_unpack(text, ASN1_ITEM_rptr(PKCS12_SAFEBAGS)); /* it stops at the padding */
+    return ASN1_item_unpack(text, ASN1_ITEM_rptr(PKCS12_SAFEBAGS)); /* ignores the padding */
 }
 
 static enum err add_safe(struct tls_store *s, const struct tls_source *from, PKCS7 *safe)

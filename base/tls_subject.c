@@ -58,7 +58,7 @@ static enum err add_escaped(struct buf *out, struct bytes text)
     return OK;
 }
 
-/* "#" and the DER encoding. */
+/* Appends "#" and the value's DER encoding in hex. */
 static enum err add_hexadecimal(struct buf *out, const ASN1_STRING *value)
 {
     uint8_t *der = NULL;

@@ -18,7 +18,7 @@
 
 #include "base/tls.h"
 
-/* The memory that a transport holds while it has unsent bytes, at most. */
+/* The most memory that a transport holds for unsent bytes. */
 enum { TRANSPORT_UNSENT_BYTES = 128 << 10 };
 
 struct tls_session;
@@ -34,15 +34,16 @@ void transport_open(struct env *e, int socket, struct transport *out);
 /* Closes the socket, which must not be registered with a poller. TLS first sends close_notify if the socket has room. */
 void transport_close(struct transport *t);
 
-/* Adds TLS before any byte has been transferred. For a client context, `host` is the name or address that the server's
- * certificate must have, and a name is also sent as SNI. It is NULL for a server. ERR_NOMEM. */
+/* Enables TLS. Call it before any byte is transferred. On a client, `host` is the name or address that the server's certificate must
+ * have, and a name is also sent as SNI. On a server, `host` is NULL. Fails with ERR_NOMEM. */
 enum err transport_secure(struct transport *t, struct tls_context *context, const char *host);
 /* Continues the handshake: OK when it is complete, or if there is no TLS. A call may take milliseconds of CPU time, so a broker
  * makes it on a helper thread. */
 enum err transport_handshake(struct transport *t);
 /* The event to wait for after ERR_AGAIN from transport_handshake(). */
 enum env_interest transport_waits_for(const struct transport *t);
-/* Appends the subject of the other side's verified certificate, as Java prints it (RFC 2253). ERR_NOT_FOUND: it sent none. */
+/* Appends the subject of the peer's verified certificate, as Java prints it (RFC 2253). Fails with ERR_NOT_FOUND if the peer sent
+ * no certificate. */
 enum err transport_peer_subject(const struct transport *t, struct buf *out);
 
 /* As env_receive(). */

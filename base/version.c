@@ -1,4 +1,4 @@
-/* base/version.c: the version without a commit, for test programs, which a new commit then does not link again.
+/* base/version.c: the default version string, without a commit id. Test programs use it, so that a new commit does not relink them.
  *
  * The `weir` program overrides this definition with the one that tools/version.cmake generates.
  */

@@ -1,7 +1,8 @@
 /* broker/memory_follow.c: recomputes the memory limits when memory_held() has changed.
  *
- * WHY      Partitions and groups live as long as users want, so they cannot wait for memory as requests do. Their memory is taken
- *          from the buffers. Once the buffers are at their minimum, new partitions and groups are rejected.
+ * WHY      A request can wait for memory, but partitions and groups cannot, because they exist until a user deletes them. So their
+ *          memory is subtracted from the limits for requests and log data. Once those limits are at their minimum, new partitions
+ *          and groups are rejected.
  * COST     The limits change only when the usage has changed by STEP_BYTES, so most calls cost a few additions.
  */
 #include "broker/memory_follow.h"

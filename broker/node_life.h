@@ -12,7 +12,7 @@
 
 #include "broker/core/node.h"
 
-/* Limit on restarts for metadata repair. A disk that needs more does not retain what is written to it. */
+/* The most restarts for metadata repair. If more are needed, the disk is losing what is written to it. */
 enum { NODE_REPAIRING_STARTS_MAX = 100 };
 
 /* Fails with ERR_NOMEM or ERR_USAGE. options->config and options->env must outlive the node. */
@@ -26,5 +26,5 @@ void node_stop_begin(struct node *n);
 bool node_stopped(const struct node *n);
 /* Blocks until the node has stopped. Calls node_stop_begin() if the caller has not. */
 enum err node_stop(struct node *n);
-/* NULL is allowed. */
+/* `n` may be NULL. */
 void node_free(struct node *n);

@@ -42,7 +42,7 @@ enum acl_permission { ACL_PERMISSION_ANY = 1, ACL_DENY, ACL_ALLOW, ACL_PERMISSIO
 
 /* The only name of the resource type ACL_CLUSTER. */
 #define ACL_CLUSTER_NAME BYTES("kafka-cluster")
-/* As a literal resource name or as a host, it matches every name or host. */
+/* An ACL whose literal resource name or host is "*" matches every name or every host. */
 #define ACL_WILDCARD           BYTES("*")
 #define ACL_WILDCARD_PRINCIPAL BYTES("User:*")
 
@@ -59,20 +59,22 @@ static inline uint32_t acl_bit(enum acl_operation operation)
 }
 /* The operations that exist for this type of resource. */
 uint32_t acl_operations_of(enum acl_resource resource);
-/* The operations that a rule for `operation` covers. Allowing one also allows the describe operation that it implies; denying
- * one denies only that one. */
+/* Returns the set of operations that an ACL for `operation` covers. An ALLOW also covers the describe operation that `operation`
+ * implies. A DENY does not. */
 uint32_t acl_operations_covered(enum acl_operation operation, enum acl_permission permission);
 
-/* Why this principal of an ACL or of super.users probably matches no client, as a literal. NULL if it looks right. */
+/* Returns a static string that says why this principal of an ACL or of super.users probably matches no client, or NULL if the
+ * principal looks right. */
 const char *acl_principal_flaw(struct bytes principal);
 
 /* An IP address, or a range in CIDR notation. */
 struct acl_network {
     uint8_t address[16];
-    uint8_t address_bytes; /* 4 or 16; 0: not an address, so it contains none and is in none */
+    uint8_t address_bytes; /* 4 or 16; 0 for an invalid address, which matches nothing */
     uint8_t prefix_bits;
 };
 
-/* "10.0.0.1", "10.0.0.0/8", "::1" or "fd00::/8". An IPv4-mapped address is read as IPv4. False: it is none of these. */
+/* Parses text such as "10.0.0.1", "10.0.0.0/8", "::1" or "fd00::/8". An IPv4-mapped address is read as IPv4. Returns false if the
+ * text is neither an address nor a range. */
 bool acl_network_parse(struct bytes text, struct acl_network *out);
 bool acl_network_contains(const struct acl_network *range, const struct acl_network *address);

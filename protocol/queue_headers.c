@@ -5,7 +5,7 @@
  */
 #include "protocol/queue_headers.h"
 
-/* The year 9999. Sums of two times stay far from overflow. */
+/* The end of the year 9999. With this limit, the sum of two times cannot overflow. */
 #define TIME_MS_MAX INT64_C(253402300799999)
 
 enum { NAME_BYTES_SHOWN = 60, GROUP_BYTES_MAX = 32767 };
@@ -15,7 +15,7 @@ enum kind { PRIORITY, DUE, DELAY, EXPIRES, ID, ONLY_GROUP, HISTORY, KIND_COUNT }
 static const struct rule {
     struct bytes name;
     bool is_number;
-    int64_t max; /* the largest number, or the longest text */
+    int64_t max; /* the largest value of a number, or the maximum length of a text */
 } rules[KIND_COUNT] = {
     [PRIORITY] = {BYTES(QUEUE_HEADER_PRIORITY), true, QUEUE_PRIORITY_MAX},
     [DUE] = {BYTES(QUEUE_HEADER_DUE), true, TIME_MS_MAX},

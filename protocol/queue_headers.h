@@ -33,7 +33,8 @@ struct queue_headers {
     struct bytes id, only_group; /* views into the record; empty: none */
 };
 
-/* `timestamp_ms` is the record's, or the batch's append time if it has one. ERR_MALFORMED: a `weir-` header is unknown, repeated
- * or invalid, and err_cause() names it. `out` then holds the valid ones, which is how a stored record is to be treated. */
+/* Parses the record's `weir-` headers. `timestamp_ms` is the batch's append time if it has one, else the record's timestamp.
+ * Fails with ERR_MALFORMED if a `weir-` header is unknown, repeated or invalid; err_cause() names the header. Even then `out` holds
+ * the valid headers, and callers use those for a record that is already stored. */
 enum err queue_headers_parse(const struct record *record, int64_t timestamp_ms,
                              struct queue_headers *out);

@@ -5,7 +5,7 @@
 #pragma once
 
 enum queue_reset {
-    QUEUE_RESET_DEFAULT, /* a reset to the end of the log drops them, and any other keeps them */
+    QUEUE_RESET_DEFAULT, /* DROP for a reset to the end of the log, KEEP for any other reset */
     QUEUE_RESET_KEEP,
     QUEUE_RESET_DROP,
 };

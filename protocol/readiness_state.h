@@ -22,5 +22,5 @@ enum readiness_state {
     READINESS_CATCHING_UP = 7,
 };
 
-/* One line for people, without a newline. Accepts any number. */
+/* Returns a one-line description of the state, without a newline. `state` may be any number. */
 const char *readiness_text(int state);

@@ -13,7 +13,7 @@ struct node {
     enum node_kind kind;
     bool negated;
     int left, right;     /* NODE_OR and NODE_AND */
-    struct bytes header; /* null: the key */
+    struct bytes header; /* the header to compare; null: compare the record's key */
     struct bytes text;
 };
 
@@ -230,7 +230,8 @@ void record_filter_free(struct record_filter *f)
 
 /* ---- evaluation ---- */
 
-/* The word that starts at `at`. The next one starts one byte after it; a position past the length means that none is left. */
+/* Returns the dot-separated word that starts at `at`. The next word starts one byte after its end. If `at` is greater than text.len,
+ * no word is left. */
 static struct bytes word_at(struct bytes text, size_t at)
 {
     struct bytes word = bytes_slice(text, at, text.len);
@@ -239,7 +240,7 @@ static struct bytes word_at(struct bytes text, size_t at)
     return dot < 0 ? word : bytes_slice(word, 0, (size_t)dot);
 }
 
-/* Only the last `#` is ever extended, so the cost is at most the product of the lengths. */
+/* On a mismatch, backtracks only to the most recent `#`, so the cost is at most the product of the two lengths. */
 static bool pattern_matches(struct bytes pattern, struct bytes text)
 {
     size_t in_pattern = pattern.len == 0 ? 1 : 0, in_text = text.len == 0 ? 1 : 0;

@@ -28,8 +28,8 @@ enum {
 
 struct record_filter;
 
-/* `text` is copied. ERR_USAGE: err_reason() says what is wrong and where. ERR_NOMEM. */
+/* Parses a filter, and copies `text`. Fails with ERR_NOMEM, or with ERR_USAGE; err_reason() then says what is wrong and where. */
 enum err record_filter_parse(struct bytes text, struct record_filter **out);
-/* NULL is allowed. */
+/* `f` may be NULL. */
 void record_filter_free(struct record_filter *f);
 bool record_filter_matches(const struct record_filter *f, const struct record *r);

@@ -1,6 +1,6 @@
-/* broker/clients/client_list.c: a client names its software in ApiVersions, and itself in every request.
+/* broker/clients/client_list.c: records the software name from ApiVersions, and the client id from the request header.
  *
- * Only the login and the first request after it are noted, so that serving the others costs one comparison.
+ * Only the login requests and the first request after the login are examined. Every later request costs one comparison.
  */
 #include "broker/clients/client_list.h"
 

@@ -1,4 +1,4 @@
-/* broker/clients/client_list.h: what a client has said about itself, and the list of a core's client connections.
+/* broker/clients/client_list.h: the client id and software name of each connection, and the list of a core's client connections.
  *
  * OWNER  The connection's core.
  */
@@ -9,11 +9,11 @@
 
 enum { CLIENT_ID_BYTES_KEPT = 96, CLIENT_SOFTWARE_BYTES_KEPT = 48 };
 
-/* Part of a connection, and zeroed at first. Longer texts are truncated. */
+/* Embedded in a connection, and zero-initialized. Strings that do not fit are truncated. */
 struct client_identity {
     char client_id[CLIENT_ID_BYTES_KEPT];
-    char software[CLIENT_SOFTWARE_BYTES_KEPT]; /* "librdkafka 2.3.0"; empty: not said */
-    bool is_complete;                          /* later requests need not be noted */
+    char software[CLIENT_SOFTWARE_BYTES_KEPT]; /* "librdkafka 2.3.0"; empty if not sent */
+    bool is_complete;                          /* later requests are not examined */
 };
 
 /* Takes the client id and the software from a decoded request. */

@@ -19,9 +19,9 @@
 #include "schema/apis.h"
 
 enum {
-    /* SaslAuthenticate v0 before its token: API key, version, correlation id, null client id, length. */
+    /* Size of a SaslAuthenticate v0 request up to its token: API key, version, correlation id, null client id, token length. */
     TOKEN_HEAD_BYTES = 14,
-    /* Its response before the error code: size and correlation id. */
+    /* Size of a response up to its error code: frame size and correlation id. */
     RESPONSE_HEAD_BYTES = 8,
 };
 

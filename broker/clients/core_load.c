@@ -1,6 +1,6 @@
 /* broker/clients/core_load.c: sums a core's busy time over windows.
  *
- * WHY      A sleeping core publishes nothing, so each figure carries its time and expires.
+ * WHY      A sleeping core cannot update its load. So the published value includes a timestamp, and an old value is read as 0.
  * OWNER    The measured core. `published` is one word, so that other cores read it without a lock.
  */
 #include "broker/clients/core_load.h"

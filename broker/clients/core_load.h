@@ -10,7 +10,7 @@ enum { CORE_LOAD_WINDOW_US = 100 * 1000 };
 /* A zeroed struct describes an idle core. */
 struct core_load {
     uint64_t window_from_us, busy_us;
-    _Atomic uint64_t published; /* the end of the last window, and its percentage */
+    _Atomic uint64_t published; /* the last window's end time and busy percentage, packed */
 };
 
 /* Records that the core worked from `from_us` to `to_us`; call it on that core. Returns true if a new window has begun. */

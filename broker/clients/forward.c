@@ -29,7 +29,8 @@ struct forwarded {
     uint64_t until_us;
 };
 
-/* Loggers belong to each node. The InitProducerId handler contacts the controller itself when it needs to. */
+/* Returns true if the request must not be forwarded. Logger changes are not, because each node has its own loggers.
+ * InitProducerId is not, because its handler contacts the controller itself when it needs to. */
 static bool is_served_here(const struct request *rq)
 {
     const struct incremental_alter_configs_request *in = rq->in;
@@ -37,7 +38,8 @@ static bool is_served_here(const struct request *rq)
     if (rq->api_key == API_INIT_PRODUCER_ID) {
         return true;
     }
-    /* An older controller would ignore the caller. No ACL can exist at that level, so the handler here denies the request. */
+    /* Below feature level 1 the controller may be an older build that ignores the caller's identity. No ACL can exist at that
+     * level, so the local handler can deny the request. */
     if (rq->caller.checks == CALLER_DENIED_BY_DEFAULT &&
         !image_allows(rq->image, FEATURE_LEVEL_1)) {
         return true;
@@ -126,7 +128,7 @@ bool forward_request(struct exchange *e, struct bytes frame)
     struct forwarded *f = ARENA_NEW(&e->arena, struct forwarded);
     struct bytes head = controller_head(&e->arena, &e->rq.caller);
     if (f == NULL || head.at == NULL) {
-        return false; /* the exhausted arena closes the connection */
+        return false; /* out of memory: the connection will be closed */
     }
     f->e = e;
     e->rq.handler_state = f;

@@ -63,7 +63,7 @@ static struct bytes encode(struct served *s)
     struct wire_writer w = wire_writer_of(at, total);
     wire_put_u8(&w, CONTROLLER_ANSWERED);
     frame_write_response(&w, api, version, s->rq.correlation_id, body);
-    /* These responses have no records. The sender passes on the controller's answer unread, so its errors are counted here. */
+    /* These responses have no records. The forwarding node does not decode the controller's response, so errors are counted here. */
     struct message_gaps gaps = {.on_error = s->row->for_controller ? request_count_error : NULL,
                                 .context = &s->rq};
     message_write_gaps(&w, api->response, version, s->rq.out, &gaps);
@@ -122,8 +122,8 @@ static bool decode(struct served *s, struct bytes frame, enum peer_kind kind)
     return message_read(&r, &s->arena, s->row->api->request, f.version, s->rq.in) == OK;
 }
 
-/* False: the request must be refused. Only older builds send no caller, and none of them runs once ACLs can exist. Until then, such a
- * request gets what the authorizer allows by default. */
+/* Reads the caller's identity from `head`. Returns false if the request must be refused. Only older builds omit the identity, and none
+ * of them runs once ACLs can exist (feature level 1). Before that, a request without an identity gets the authorizer's default. */
 static bool take_caller(struct served *s, struct bytes head)
 {
     return controller_head_read(arena_copy(&s->arena, head), &s->rq.caller) ||
@@ -181,7 +181,8 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
     request_release(&s->rq);
 }
 
-/* Can this node relay an InitProducerId for a sender that cannot reach the controller? Its handler contacts the controller itself. */
+/* Returns true if this node can relay an InitProducerId for a sender that cannot reach the controller. The InitProducerId handler
+ * contacts the controller itself. */
 static bool can_relay(const struct core *zero, const struct peer_message *m)
 {
     struct frame_request f;

@@ -1,5 +1,5 @@
-/* broker/clients/listener_limits.h: the connection limits in force: max.connections, max.connections.per.ip and its overrides,
- * max.connection.creation.rate, and the "listener.name.NAME." forms of the first and the last.
+/* broker/clients/listener_limits.h: the current connection limits: max.connections, max.connections.per.ip and its overrides, and
+ * max.connection.creation.rate. max.connections and the rate can also be set per listener, with the prefix "listener.name.NAME.".
  *
  * All of them can be changed at run time, so they are read again for every connection. A lower limit closes no open connection.
  */
@@ -10,10 +10,11 @@
 /* The value of `key` that is set for this listener alone; INT32_MAX if there is none. */
 int64_t listener_limit(const struct config_view *v, struct bytes listener, enum config_key key);
 
-/* Returns the connection limit for this address. `resolved` is the startup overrides, with host names resolved to addresses. */
+/* Returns the connection limit for this address. `resolved` is the value of max.connections.per.ip.overrides at startup, with its
+ * host names resolved to addresses. */
 int64_t address_limit(const struct config_view *v, struct bytes resolved, const char *address);
 
-/* Spaces out connections. It allows a burst of one second's worth. Starts zeroed. */
+/* A rate limiter for new connections. It allows a burst of one second's worth of connections. Must be zero-initialized. */
 struct accept_rate {
     uint64_t
         paid_until_us; /* when the connections so far would have been accepted at an even rate */

@@ -1,7 +1,7 @@
 /* broker/clients/tls_change.c: finds the listener settings in IncrementalAlterConfigs and AlterConfigs.
  *
- * A caller without AlterConfigs, and a change that is invalid for other reasons, pass unchecked: the handler rejects them. So nobody
- * learns anything about this node's files without the right to change its settings.
+ * If the caller lacks the AlterConfigs permission, or the change is invalid for another reason, no file is read and the handler
+ * rejects the request. So a user who may not change this node's settings learns nothing about its files.
  */
 #include "broker/clients/tls_change.h"
 
@@ -16,7 +16,7 @@
 #include "schema/apis.h"
 #include "schema/incremental_alter_configs.h"
 
-/* In the request's arena. */
+/* The state of one validation, allocated in the request's arena. */
 struct change {
     struct exchange *e;
     struct bytes frame;
@@ -223,7 +223,7 @@ bool tls_change_wait(struct exchange *e, struct bytes frame)
         rq->core->node->tls == NULL || rq->image == NULL || !may_alter(rq)) {
         return false;
     }
-    if (rq->handler_state != NULL) { /* it has been validated */
+    if (rq->handler_state != NULL) { /* second call, after validation */
         rq->handler_state = NULL;
         return false;
     }

@@ -98,7 +98,8 @@ static enum err one_directory(struct config *c, enum config_key key)
     return config_set(c, bytes_of(name), bytes_of(path), config_source(c, key));
 }
 
-/* Without KAFKA_LISTENERS, the apache/kafka image listens on the advertised ports. For plaintext, Weir keeps its default. */
+/* Derives `listeners` from KAFKA_ADVERTISED_LISTENERS if it is not set, as the apache/kafka image does. If all advertised listeners
+ * are plaintext, Weir keeps its default listener instead. */
 static enum err derive_listeners(struct config *c)
 {
     struct bytes text = config_text(c, CONFIG_ADVERTISED_LISTENERS);
@@ -126,8 +127,8 @@ static enum err derive_listeners(struct config *c)
     return e;
 }
 
-/* Kafka uses the listener that is named after security.inter.broker.protocol. Without security, and without a listener of that
- * name, Weir uses the first one. */
+/* Like Kafka, chooses the listener whose name is the value of security.inter.broker.protocol. If that protocol is PLAINTEXT and no
+ * listener has that name, Weir uses the first listener. */
 static enum err choose_inter_broker_listener(struct config *c)
 {
     struct bytes protocol = config_text(c, CONFIG_SECURITY_INTER_BROKER_PROTOCOL);

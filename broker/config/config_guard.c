@@ -58,7 +58,8 @@ const char *config_guard(enum config_key key, struct bytes value)
 
 /* ---- listeners ---- */
 
-/* Is this a broker that would serve the listener's clients through one of another name, and so of another protocol? */
+/* Returns true if this node is a broker and has no listener with this name. Clients that are meant for that listener would then be
+ * served by another listener, with another security protocol. */
 static bool lacks_listener(const struct config *c, struct bytes listener)
 {
     struct listener_config own[LISTENER_COUNT_MAX];
@@ -133,7 +134,7 @@ static enum err check_inter_broker_protocol(const struct config *c)
     return OK;
 }
 
-/* The controller listener is checked too: a broker does not open it, but connects to it. */
+/* Also checks the controller listener: a broker does not listen on it, but connects to controllers through it. */
 static enum err check_listeners(const struct config *c)
 {
     static const enum config_key keys[] = {CONFIG_LISTENERS, CONFIG_ADVERTISED_LISTENERS,
@@ -158,7 +159,7 @@ static enum err check_setting(const char *name, enum config_key key, struct byte
     return reason == NULL ? OK : fail(ERR_USAGE, "%s is not supported: %s", name, reason);
 }
 
-/* Kafka would replace "${provider:path}" with a value from elsewhere. */
+/* Rejects a config provider reference ("${provider:path}"), which Kafka would resolve and Weir cannot. */
 static enum err check_provider(const struct config *c, const char *name, struct bytes value)
 {
     struct bytes key = bytes_of(name);
@@ -174,7 +175,7 @@ static enum err check_provider(const struct config *c, const char *name, struct 
     return fail(ERR_USAGE, "%s: config.providers is not supported. Write the value itself", name);
 }
 
-/* Rejects other algorithms: they belong to Java security providers, whose trust rules Weir cannot apply. */
+/* Rejects non-standard trust manager algorithms. They belong to Java security providers, whose trust rules Weir cannot apply. */
 static enum err check_trust_manager(const struct config *c, const char *name, struct bytes value)
 {
     value = bytes_trim(value);

@@ -7,8 +7,8 @@
 
 #include "broker/config/config.h"
 
-/* Why this value of a broker setting must be rejected, and what to do instead. NULL if it is harmless. */
+/* Returns why this value of a broker setting must be rejected and what to do instead, or NULL if the value is acceptable. */
 const char *config_guard(enum config_key key, struct bytes value);
 
-/* Checks a whole configuration at startup. ERR_USAGE: the error text names the setting. */
+/* Checks a whole configuration at startup. Fails with ERR_USAGE and an error text that names the setting. */
 enum err config_guards_check(const struct config *c);

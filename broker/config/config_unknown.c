@@ -167,7 +167,7 @@ const char *config_warning(const struct config *c)
         config_text(c, CONFIG_WEIR_SEEDS).len > 0) {
         return NULL;
     }
-    /* The first broker of a cluster looks like a single one, so every broker gets the warning. */
+    /* Every broker warns, because the first broker of a ZooKeeper cluster cannot be told from a standalone broker. */
     return "zookeeper.connect is ignored, so this broker runs as A CLUSTER OF ITS OWN and shares "
            "no "
            "data with other brokers. To form one cluster, start every broker with an empty data "

@@ -13,7 +13,7 @@ enum { DIALED_COUNT = 2 };
 
 struct listener_names {
     struct bytes at[LISTENER_COUNT_MAX + DIALED_COUNT];
-    int opened, count; /* the opened ones come first */
+    int opened, count; /* names listened on come first; the rest are dialed */
 };
 
 static struct listener_names listener_names_of(const struct config *c)

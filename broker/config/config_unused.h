@@ -6,5 +6,5 @@
 
 #include "broker/config/config.h"
 
-/* Appends "NAME (why it has no effect)" for each, separated from what is there by "; ". ERR_LIMIT, ERR_NOMEM. */
+/* Appends "NAME (why it has no effect)" for each such setting, with "; " as the separator. Fails with ERR_LIMIT or ERR_NOMEM. */
 enum err config_unused_protections(const struct config *c, struct buf *to);

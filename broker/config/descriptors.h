@@ -16,5 +16,6 @@ struct descriptors {
     uint64_t lacking;   /* how far the limit is below the required minimum; 0 if it is enough */
 };
 
-/* `limit` is the process's descriptor limit (0: none, in simulation). `journal_bytes` is one core's journal size (0: default). */
+/* `limit` is the process's descriptor limit, or 0 for no limit, as in the simulator. `journal_bytes` is the size of one core's
+ * journal, or 0 for the default. */
 struct descriptors descriptors_share(uint64_t limit, int cores, uint64_t journal_bytes);

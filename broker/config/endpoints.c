@@ -47,7 +47,8 @@ static struct listener_config endpoint_of(struct bytes listener, const struct li
         .name = listener, .host = everywhere ? BYTES("") : at->host, .port = at->port};
 }
 
-/* By default a listener advertises its bind address. If two have the same name, clients get the address that they connected to. */
+/* By default a listener advertises its bind address. If two listeners have the same name, each advertises the address that the client
+ * connected to. */
 static void advertise_defaults(struct endpoints *e)
 {
     int count = e->count + e->count_controllers;
@@ -88,7 +89,8 @@ static enum err advertise_client_listeners(struct endpoints *e, const struct lis
     return OK;
 }
 
-/* Controller entries are optional. One without a matching listener is ignored, because brokers often share such a file. */
+/* Applies the advertised addresses of controller listeners, which are optional. An address without a matching listener is ignored,
+ * because brokers and controllers often share one configuration file. */
 static void advertise_controller_listeners(struct endpoints *e, const struct listener_config *at,
                                            int count)
 {

@@ -13,9 +13,10 @@
 
 struct endpoints {
     int count;             /* number of client listeners; 0 on a dedicated controller */
-    int count_controllers; /* number of controller listeners, which follow those in the arrays */
-    struct listener_config listeners[LISTENER_COUNT_MAX]; /* to open, in the order of the setting */
-    /* The advertised address of each listener. Host "": the address that the client connected to. Port 0: the bound port. */
+    int count_controllers; /* number of controller listeners; they follow the client listeners in both arrays */
+    struct listener_config listeners[LISTENER_COUNT_MAX]; /* bind addresses, in config order */
+    /* The advertised address of each listener. An empty host means the address that the client connected to. Port 0 means the
+     * port that was bound. */
     struct listener_config advertised[LISTENER_COUNT_MAX];
 };
 

@@ -11,15 +11,16 @@
 #include "base/env.h"
 #include "broker/config/config.h"
 
-/* Is this a *_FILENAME or *_CREDENTIALS variable, spelled as a setting ("ssl.keystore.filename")? They are stored as extras. */
+/* Returns true if `name` is a *_FILENAME or *_CREDENTIALS variable in the spelling of a setting, such as "ssl.keystore.filename".
+ * These variables are stored with the unknown settings (config_extra()). */
 bool image_variable_names_secret(struct bytes name);
 /* Blocks. Converts these variables to ssl.* settings, if a listener is secured. ERR_USAGE: a password file cannot be read. */
 enum err image_variables_resolve(struct env *env, struct config *c);
 
-/* Options that Weir does not read. They are kept as unknown settings, which broker/config/config_guard.c rejects where Kafka
- * would be safer with them. */
+/* Java options that Weir does not implement. They are stored as unknown settings, so that broker/config/config_guard.c can reject
+ * them if ignoring them would make Weir less secure than Kafka. */
 #define JAVA_CHECK_REVOCATION "com.sun.net.ssl.checkRevocation"
 #define JAVA_TRUST_STORE      "javax.net.ssl.trustStore"
 
-/* Takes the value of KAFKA_OPTS. Options that are not named here are ignored, except for those of base/java_options.h. */
+/* Reads the value of KAFKA_OPTS. It ignores all options except those named in this file and in base/java_options.h. */
 enum err image_variables_take_options(struct config *c, struct bytes options);

@@ -1,6 +1,6 @@
 /* broker/config/ip_overrides.c: parses and searches per-address connection limits.
  *
- * WHY      The list is searched as text. It is short, and then a value from the metadata needs no copy.
+ * WHY      Each lookup scans the list's text. The list is short, and this way a value from the metadata needs no parsed copy.
  */
 #include "broker/config/ip_overrides.h"
 
@@ -29,7 +29,7 @@ static bool parse(struct bytes element, struct override *out)
     return out->host.len > 0 && out->host.len < ENV_HOST_BYTES && out->count >= 0;
 }
 
-/* One IPv6 address has several spellings. */
+/* Comparing the text is not enough, because one IPv6 address has several spellings. */
 static bool same_address(struct bytes a, struct bytes b)
 {
     int bits = address_shared_bits(a, b);

@@ -10,8 +10,8 @@
 /* Is every element well formed? Host names are accepted only if `names_allowed`. */
 bool ip_overrides_valid(struct bytes list, bool names_allowed);
 
-/* Blocks. Appends the list to `out` with each host name replaced by its address. ERR_USAGE: a name does not resolve; the errors
- * of buf_add(). */
+/* Blocks. Appends the list to `out` with each host name replaced by its address. Fails with ERR_USAGE if a name does not resolve,
+ * or with an error of buf_add(). */
 enum err ip_overrides_resolve(struct env *env, struct bytes list, struct buf *out);
 
 /* The limit for an address, or -1 if the list has none. The last match wins; malformed elements and host names never match. */

@@ -98,7 +98,7 @@ struct bytes config_of_listener(const struct config *c, struct bytes listener,
     const struct config_extra *extra;
     struct bytes found = BYTES_NULL;
 
-    /* The last spelling wins: variables are read after the file. */
+    /* The last match wins, so that environment variables override the file. */
     for (int i = 0; (extra = config_extra(c, i)) != NULL; i++) {
         if (listener_setting_is(bytes_of(extra->name), listener, mechanism, key)) {
             found = bytes_trim(bytes_of(extra->value));

@@ -26,16 +26,18 @@ const char *security_protocol_name(enum security_protocol p);
 /* Looks up a protocol, ignoring case. Returns SECURITY_PROTOCOL_COUNT if there is none. */
 enum security_protocol security_protocol_find(struct bytes name);
 
-/* The entry of listener.security.protocol.map, else the protocol that the listener is named after. Null if there is neither. */
+/* Returns the listener's entry in listener.security.protocol.map. Without an entry, returns the protocol that has the listener's
+ * name, or null if there is no such protocol. */
 struct bytes listener_protocol_text(const struct config *c, struct bytes listener);
-/* The same for a configuration that has passed config_check(). PLAINTEXT for a listener without a protocol. */
+/* Like listener_protocol_text(), but returns the enum, and PLAINTEXT for a listener without a protocol. The configuration must have
+ * passed config_check(). */
 enum security_protocol listener_protocol(const struct config *c, struct bytes listener);
 
 /* Is `name` listener.name.LISTENER.KEY, or listener.name.LISTENER.MECHANISM.KEY if `mechanism` is not null? The spelling rules are
  * in broker/image/listener_settings.h. */
 bool listener_setting_is(struct bytes name, struct bytes listener, struct bytes mechanism,
                          enum config_key key);
-/* The value of that setting at startup. Null: not set. */
+/* Returns the startup value of listener.name.LISTENER[.MECHANISM].KEY, or null if it is not set. */
 struct bytes config_of_listener(const struct config *c, struct bytes listener,
                                 struct bytes mechanism, enum config_key key);
 

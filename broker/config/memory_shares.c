@@ -14,7 +14,7 @@ enum {
         10
         << 20, /* two journal groups (one filling, one being written), scratch buffers, disk reads */
     PARTS = 5,
-    STATE_BYTES_MIN = 2 << 20, /* per core: the minimum for partitions, and again for groups */
+    STATE_BYTES_MIN = 2 << 20, /* per core: partitions and groups each get at least this much */
 };
 
 static const uint64_t share_bytes_min = 4 << 20;

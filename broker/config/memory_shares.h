@@ -19,18 +19,18 @@ enum { MEMORY_PARTITION_BYTES = 4 << 10 };
 
 struct memory_shares {
     size_t
-        request_bytes; /* per core: for requests; responses may reference as many log bytes again */
+        request_bytes; /* per core: for requests; responses may reference the same amount of log data */
     size_t frame_bytes; /* largest single request: the request shares of all cores together */
     size_t log_bytes;   /* per core: cached log data */
     size_t
-        partition_bytes; /* per core: partitions, and the state that their logs keep besides the data */
+        partition_bytes; /* per core: for partitions and the state of their logs, without record data */
     size_t spare_bytes; /* per node: the part of the log share that exceeds its cap and is unused */
     size_t group_bytes; /* per core: groups */
     int64_t partition_count; /* per node: the most partitions that fit */
 };
 
-/* `log_bytes` is the configured log cache of all cores, reduced if it does not fit; 0: an equal share. `held_bytes` is the memory
- * that the partitions and groups of all cores use. */
+/* `log_bytes` is the configured log cache size of all cores together. It is reduced if it does not fit. If it is 0, the cache gets
+ * the same share as requests. `held_bytes` is the memory that the partitions and groups of all cores use. */
 struct memory_shares memory_shares_of(uint64_t process_bytes, uint64_t log_bytes, int cores,
                                       uint64_t held_bytes);
 

@@ -15,10 +15,10 @@ struct properties {
     int line; /* line on which the current setting begins, counted from 1 */
     int next_line;
     struct buf raw,
-        text; /* the current logical line: as written, and its key and value unescaped */
+        text; /* the current logical line; `raw` is as written, `text` is its unescaped key and value */
 };
 
-/* Borrows the text until properties_close(). ERR_USAGE: it is UTF-16 or UTF-32. */
+/* Borrows the text until properties_close(). Fails with ERR_USAGE if the text is UTF-16 or UTF-32. */
 enum err properties_open(struct properties *p, struct bytes text);
 /* Returns the next setting. Key and value are UTF-8 and valid until the next call. ERR_NOT_FOUND: end of file. ERR_USAGE: invalid
  * escape. ERR_LIMIT: the line exceeds PROPERTIES_LINE_BYTES_MAX. p->line has the position of an error. */

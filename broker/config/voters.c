@@ -1,6 +1,6 @@
 /* broker/config/voters.c: parses controller.quorum.voters.
  *
- * ORDER    The list is sorted by node id, so that all nodes choose the same founder and derive the same cluster id.
+ * ORDER    The list is sorted by node id, so that all nodes agree on which node founds the cluster, and derive the same cluster id.
  */
 #include "broker/config/voters.h"
 

@@ -22,7 +22,7 @@ struct voters {
     struct node_voter at[VOTER_COUNT_MAX]; /* sorted by node id */
 };
 
-/* Parses controller.quorum.voters. ERR_USAGE: it is malformed, too long, or has a duplicate id. */
+/* Parses controller.quorum.voters. Fails with ERR_USAGE if the list is malformed, is too long, or has a duplicate id. */
 enum err config_voters(const struct config *c, struct voters *out);
 
 /* Does the list contain a node other than `self`? */

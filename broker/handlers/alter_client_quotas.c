@@ -122,7 +122,7 @@ static struct bytes check_ops(struct arena *arena, const struct entity *entity,
     return wrong;
 }
 
-/* Refuses the entry, unless it is refused already. */
+/* Sets the entry's error, unless it already has one. */
 static void refuse_entry(struct alter_client_quotas_response_entry *out, enum kafka_error error,
                          struct bytes message)
 {
@@ -248,14 +248,14 @@ void handle_alter_client_quotas(struct request *rq, const struct alter_client_qu
     }
     if (!image_allows(
             rq->image,
-            FEATURE_LEVEL_1)) { /* also when an older controller has refused the request */
+            FEATURE_LEVEL_1)) { /* also reached if an older controller refused the request */
         refuse_entries(a, KAFKA_UNSUPPORTED_VERSION,
                        BYTES("Quotas cannot be changed: " FEATURE_LEVEL_ADVICE "."));
         return;
     }
     check_entries(a, names);
     if (!rq->arena
-             ->exhausted) { /* without memory an error message may be null, so an invalid entry could pass */
+             ->exhausted) { /* when out of memory, validation may have missed an invalid entry */
         request_hold(rq);
         audit_change_submit(rq, &a->change);
     }

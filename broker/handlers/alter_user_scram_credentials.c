@@ -1,8 +1,8 @@
 /* broker/handlers/alter_user_scram_credentials.c: AlterUserScramCredentials (KIP-554): sets and deletes SCRAM credentials.
  *
  * The client sends a salted password, so the broker never sees the password itself. Each user gets one result, and a user's
- * changes apply all or not at all. Kafka allows one change per user and request; Weir allows one per user and mechanism.
- * A node's own request carries its initial users, which never replace anything (broker/security/scram_users.h).
+ * changes are applied atomically. In one request, Kafka allows one change per user; Weir allows one per user and mechanism.
+ * Nodes also send this request to store their initial users, which never replace a credential (broker/security/scram_users.h).
  * Connections that have logged in already are not affected until they authenticate again.
  */
 #include "schema/alter_user_scram_credentials.h"
@@ -39,7 +39,7 @@ static int compare_changes(const void *left, const void *right)
     return order != 0 ? order : a->type - b->type;
 }
 
-/* A user's first error is kept. */
+/* Sets the error in the user's result, unless the result already has one. */
 static void refuse(const struct change *c, enum kafka_error error, const char *message)
 {
     if (c->result->error_code == KAFKA_NONE) {

@@ -1,7 +1,7 @@
 /* broker/handlers/delete_acls.c: DeleteAcls: removes every ACL that a filter matches, in one metadata change.
  *
- * An ACL that several filters match is listed under each of them. The change is confirmed with the voters even if nothing matches,
- * because a replaced controller must not report that an ACL is gone.
+ * An ACL that several filters match is listed under each of them. Even if nothing matches, the controller confirms its leadership with
+ * the voters before it responds. Otherwise a deposed controller with stale metadata could report that an ACL does not exist.
  */
 #include "schema/delete_acls.h"
 #include "broker/handlers/handler.h"

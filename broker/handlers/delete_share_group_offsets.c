@@ -13,7 +13,7 @@ static void set_error(struct delete_share_group_offsets_response_topic *out, enu
     out->error_message = error == KAFKA_NONE ? BYTES_NULL : bytes_of(kafka_error_info(error)->text);
 }
 
-/* The items are the partitions of the topics that have no error yet, in the same order. */
+/* Fills in the response. job->work.items has one item per partition of each topic without an error, in the response's topic order. */
 static void deleted(struct share_job *job)
 {
     struct delete_share_group_offsets_response *out = job->rq->out;
@@ -38,7 +38,7 @@ static void deleted(struct share_job *job)
     }
 }
 
-/* Returns the topics by their index in the response; NULL for one with an error. */
+/* Returns an array of topics, parallel to those of the response. The entry of a topic with an error is NULL. */
 static const struct image_topic **find_topics(struct request *rq,
                                               const struct delete_share_group_offsets_request *in,
                                               struct delete_share_group_offsets_response *out)

@@ -1,7 +1,8 @@
 /* broker/handlers/describe_permissions.c: DescribePermissions, one of Weir's own requests: what the caller may do with resources.
  *
- * Kafka's authorized_operations fields need Describe on a resource that exists, and each type has another request. This answer
- * depends only on the caller's ACLs, so it does not reveal whether a resource exists. Nothing is denied, so nothing is audited.
+ * Kafka's authorized_operations fields are not enough: they need Describe on an existing resource, and a different request for each
+ * resource type. This response depends only on the caller's ACLs, so it does not reveal whether a resource exists. The request is
+ * never denied, so it writes no audit event.
  */
 #include "schema/describe_permissions.h"
 #include "broker/handlers/handler.h"

@@ -85,7 +85,7 @@ static int32_t topic_len(const struct share_work *work, int32_t at)
     return end - at;
 }
 
-/* Topics that the client did not name are left out if it may not see them. */
+/* If the request names no topics, the topics that the client may not describe are left out. */
 static void write_topics(const struct share_job *job, bool are_named,
                          struct describe_share_group_offsets_response_topics *out)
 {

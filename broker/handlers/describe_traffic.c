@@ -1,8 +1,8 @@
-/* broker/handlers/describe_traffic.c: DescribeTraffic, one of Weir's own requests: this node's counters of some topics, and of one
- * share group on them.
+/* broker/handlers/describe_traffic.c: DescribeTraffic, one of Weir's own requests: this node's traffic counters for the requested
+ * topics, and for one share group on those topics.
  *
- * The request goes from core to core, and each adds the partitions that it owns. A share group's counters begin at 0 when this
- * node becomes the leader, and are gone when it loses the leadership.
+ * The request goes from core to core, and each core adds the counters of its partitions. A share group's counters begin at 0 when this
+ * node becomes the partition's leader, and are discarded when it loses the leadership.
  */
 #include "schema/describe_traffic.h"
 #include "broker/handlers/handler.h"
@@ -20,7 +20,7 @@ struct counting {
     const struct describe_traffic_request *in;
     struct describe_traffic_response *out;
     const struct image_topic **topics;
-    int32_t topic, partition; /* the next to count on this core */
+    int32_t topic, partition; /* the next partition to count on the current core */
 };
 
 /* `traffic` may be NULL. */

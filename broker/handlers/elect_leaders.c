@@ -203,7 +203,7 @@ static void name_those(struct request *rq, const struct elect_leaders_request *i
     }
 }
 
-/* The response names only partitions that the request named. */
+/* Responds to an unauthorized request. The response lists only the partitions that the request named. */
 static void deny_elections(struct request *rq, const struct elect_leaders_request *in,
                            struct elect_leaders_response *out)
 {

@@ -15,7 +15,7 @@ struct listing {
     struct core_collect collect;
     struct request *rq;
     struct list_clients_response *out;
-    int32_t room; /* of out->clients */
+    int32_t room; /* capacity of out->clients */
 };
 
 static bool make_room(struct listing *l)

@@ -98,7 +98,7 @@ static void checked(struct transaction_checks *all)
     }
     if (t->check.error != KAFKA_NONE) {
         if (r->rq->caller.checks != CALLER_UNCHECKED) {
-            (void)authorize(r); /* a denied topic keeps its own error */
+            (void)authorize(r); /* so that a denied topic gets the authorization error */
         }
         refuse_txn_offset_commit(&r->call, error_of(t->check.error));
         return;

@@ -32,7 +32,7 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
     }
     if (bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) &&
         u->max_version_level == 0) {
-        return BYTES_NULL; /* Kafka has it and Weir does not, so it is off already */
+        return BYTES_NULL; /* disables a Kafka feature that Weir lacks: nothing to do */
     }
     if (f == NULL) {
         return BYTES("the feature is not supported");

@@ -89,7 +89,8 @@ static bool may_read_records(const struct api_request_state *v)
 
 /* ---- the session resource ---- */
 
-/* The name includes port and node id: cookies are shared across ports, and containers may all use the same port. */
+/* The cookie's name includes the port, because browsers share cookies across ports. It also includes the node id, because nodes in
+ * containers may all use the same port. */
 static struct bytes cookie_name(const struct api_request_state *v)
 {
     return arena_format(&v->rq->arena, "weir_session_%u_%d", (unsigned)v->rq->local.port,
@@ -152,7 +153,7 @@ static void respond_session(struct api_request_state *v)
 
 /* ---- jobs ---- */
 
-/* On failure, responds with 429 and returns NULL. */
+/* Creates a job. On failure, responds with 429 and returns NULL. */
 static struct api_job *job_new(struct api_request_state *v, enum api_job_kind kind,
                                void (*done)(struct api_job *job))
 {
@@ -398,7 +399,7 @@ static void identify(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
     struct api_server *s = v->server;
-    /* If the broker requires no login, the header is meant for a proxy in front of it. */
+    /* If the broker requires no login, ignore the header: it is meant for a proxy in front of the broker. */
     struct bytes header =
         v->methods.is_required ? http_header(rq->message, "Authorization") : BYTES_NULL;
     struct bytes cookie = http_cookie(rq->message, cookie_name(v));

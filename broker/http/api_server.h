@@ -12,7 +12,7 @@
 struct api_server {
     struct api_jobs jobs;
     struct http_sessions cookies,
-        headers; /* separate, or cookie lookups would allow unthrottled password guessing */
+        headers; /* two tables, so that an unthrottled cookie lookup cannot test a password */
 };
 
 /* Blocks. api_server_free() is safe to call after an error. */

@@ -12,7 +12,7 @@
 
 enum { METRICS_CLIENTS_MAX = 16, HTTP_CLIENTS_MAX = 64, HTTP_URL_BYTES = ENV_HOST_BYTES + 32 };
 
-/* Blocks. Opens the configured listeners. ERR_USAGE: an address is malformed or cannot be bound; ERR_NOMEM.
+/* Blocks. Opens the configured listeners. Fails with ERR_USAGE if an address is malformed or cannot be bound, or with ERR_NOMEM.
  * http_listeners_free() is safe to call after an error. */
 enum err http_listeners_open(struct core *zero);
 /* Returns the console's URL for a local browser, or "" if there is no console. Constant once the cores are running. */

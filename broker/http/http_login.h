@@ -14,23 +14,24 @@ enum { HTTP_CREDENTIALS_BYTES_MAX = 32 << 10 };
 
 /* The authentication that this node's client listeners require and offer. */
 struct login_methods {
-    bool is_required; /* can be true with no method below available, e.g. with only Kerberos */
+    bool is_required; /* may be true although HTTP has no login method, e.g. with only Kerberos */
     bool password, token;
     bool stored_password; /* SCRAM is offered; its users are stored in the metadata */
 };
 
 struct login_methods http_login_methods(const struct node *n, bool is_local);
 
-/* Both parse either a username and password or a token into the arena. ERR_MALFORMED, ERR_NOMEM. */
+/* These two functions parse a username and password, or a token, into the arena. They fail with ERR_MALFORMED or ERR_NOMEM. */
 enum err http_credentials_from_header(struct arena *a, struct bytes authorization,
                                       struct sasl_credentials *out);
 enum err http_credentials_from_json(struct arena *a, struct bytes body,
                                     struct sasl_credentials *out);
 
-/* The listener that would check these credentials; http_login_methods() must offer their kind. */
+/* Returns the listener that would check these credentials. http_login_methods() must offer their kind (password or token). */
 struct bytes http_login_listener(const struct core *zero, const struct sasl_credentials *given,
                                  bool is_local);
-/* Sets up `job` to log in with these credentials; http_login_methods() must offer their kind. The result is in job->login. */
+/* Sets up `job` to log in with these credentials, whose kind must be one that http_login_methods() offers. The job stores its result
+ * in job->login. */
 void http_login_prepare(struct core *zero, struct api_job *job,
                         const struct sasl_credentials *given, bool is_local);
 

@@ -13,7 +13,7 @@ struct bytes http_host_name(const struct http_message *m);
 bool http_host_is_loopback(struct bytes name);
 /* True for an IP address or localhost. DNS rebinding cannot produce such a name. */
 bool http_host_is_address(struct bytes name);
-/* True if a page of another origin sent the request. With `allows_links`, following a link to this server is allowed. */
+/* Returns true if a page of another origin sent the request. With `allows_links`, returns false if the user just followed a link. */
 bool http_is_cross_site(const struct http_message *m, bool allows_links);
 /* True if the request arrived over loopback, has a loopback Host, and has no proxy headers. */
 bool http_is_local(const struct http_message *m, const struct env_address *peer);

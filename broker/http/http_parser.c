@@ -54,7 +54,7 @@ static int on_name(llhttp_t *h, const char *at, size_t len)
     struct http_parser *p = h->data;
 
     if (p->has_head) {
-        return 0; /* a trailer */
+        return 0; /* ignore trailer fields */
     }
     if (p->message.header_count == HTTP_HEADERS_MAX) {
         return refuse(p, HTTP_HEADERS_TOO_LARGE);

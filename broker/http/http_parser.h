@@ -51,7 +51,7 @@ struct http_parser;
 
 /* Returns NULL if out of memory. */
 struct http_parser *http_parser_new(size_t body_bytes_max);
-/* NULL is allowed. */
+/* `p` may be NULL. */
 void http_parser_free(struct http_parser *p);
 /* Discards the current request and frees its memory. */
 void http_parser_reset(struct http_parser *p);

@@ -43,7 +43,7 @@ struct http_connection {
     bool is_refused, is_last;
     struct bytes head, body; /* what is left to send */
     size_t sent_in_time;     /* bytes sent since the deadline was set */
-    struct bytes unparsed;   /* in `input` */
+    struct bytes unparsed;   /* the part of `input` that is not parsed yet */
     uint8_t input[INPUT_BYTES];
 };
 

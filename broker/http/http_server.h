@@ -36,9 +36,8 @@ struct http_request {
 
 struct http_response {
     enum http_status status;
-    const char *type; /* Content-Type; NULL: plain text */
-    const char
-        *headers; /* further lines, each ending with CRLF; never text from a request. May be NULL */
+    const char *type;    /* Content-Type; NULL: plain text */
+    const char *headers; /* extra CRLF-terminated lines, or NULL; never text from a request */
     const char *caching; /* Cache-Control; NULL: no-store */
     struct bytes body;   /* must stay valid until the request ends */
 };
@@ -67,5 +66,5 @@ struct http_server;
 enum err http_server_open(struct core *c, const struct http_server_options *options,
                           struct http_server **out);
 uint16_t http_server_port(const struct http_server *s);
-/* Ends all connections and frees the server. NULL is allowed. */
+/* Closes all connections and frees the server. `s` may be NULL. */
 void http_server_close(struct http_server *s);

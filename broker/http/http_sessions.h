@@ -1,7 +1,8 @@
 /* broker/http/http_sessions.h: the sessions of users who have logged in over HTTP.
  *
- * A session is looked up by a secret: a cookie's value, or a whole Authorization header, which is then not verified again for
- * a minute. Only a keyed hash of the secret is stored. Sessions exist only in the memory of one node.
+ * A session is looked up by a secret, which is either a cookie's value or a whole Authorization header. A header's session lasts one
+ * minute, during which the header is not verified again. Only a keyed hash of the secret is stored. Sessions exist only in the memory
+ * of one node.
  *
  * OWNER  Core 0.
  */
@@ -34,9 +35,10 @@ struct http_login {
     uint64_t stamp; /* http_login_stamp() from before the password was checked */
 };
 
-/* Copies the principal. At the limit, evicts the least recently used session. ERR_NOMEM. */
+/* Adds a session, with a copy of the principal. At the limit, evicts the least recently used session. Fails with ERR_NOMEM. */
 enum err http_session_add(struct http_sessions *s, struct bytes secret,
                           const struct http_login *login);
-/* Returns the principal, valid until the next call. Null: no such session, it has expired, or the password has changed. */
+/* Returns the session's principal, which is valid until the next call. Returns null if the session does not exist or has expired, or
+ * if the user's password has changed. */
 struct bytes http_session_find(struct http_sessions *s, struct bytes secret);
 void http_session_end(struct http_sessions *s, struct bytes secret);

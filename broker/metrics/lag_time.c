@@ -1,6 +1,6 @@
 /* broker/metrics/lag_time.c: finds the timestamp at an offset from the index, or from the batch headers.
  *
- * A read that needs the disk is released at once. It still fills the cache, so the next scrape gets the exact result.
+ * If a read needs the disk, the scrape does not wait for it. The read still fills the cache, so the next scrape gets the exact result.
  */
 #include "broker/metrics/lag_time.h"
 
@@ -101,6 +101,6 @@ int64_t lag_time_ms(const struct partition *p, int64_t committed, int *reads_lef
             return ms;
         }
     }
-    /* Some clients never commit past the marker that ends the last transaction. */
+    /* A single unread offset may be just the last transaction's marker, which some clients never commit past. */
     return unread == 1 ? LAG_TIME_UNKNOWN : least_ms;
 }

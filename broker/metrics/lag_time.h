@@ -13,5 +13,6 @@
 /* A read may load 256 KB into the cache, so the reads per scrape are limited. */
 enum { LAG_TIME_READS_MAX = 256, LAG_TIME_UNKNOWN = -1 };
 
-/* Returns the lag in milliseconds, or LAG_TIME_UNKNOWN. A log read decrements *reads_left; at 0, only the index is used. */
+/* Returns the lag in milliseconds, or LAG_TIME_UNKNOWN. Each log read decrements *reads_left. Once *reads_left is 0, only the index
+ * is used. */
 int64_t lag_time_ms(const struct partition *p, int64_t committed, int *reads_left);

@@ -22,7 +22,8 @@ struct node_summary {
     struct resources_wait wait;
 };
 
-/* `done` is called on core 0, never synchronously, unless the node shuts down first. `s` must stay valid until then. */
+/* Starts collecting. `done` is called later on core 0, never during this call. It is not called if the node shuts down first.
+ * `s` must stay valid until `done` is called or the node has stopped. */
 void node_summary_start(struct core *zero, struct node_summary *s,
                         void (*done)(struct node_summary *s));
 /* Call before freeing an unfinished summary, after all cores have stopped. Also safe on a finished or zeroed one. */

@@ -139,7 +139,7 @@ enum err sasl_credentials_read(enum sasl_mechanism mechanism, const struct jaas_
     if (mechanism == SASL_GSSAPI) {
         return read_kerberos(m, settings, out);
     }
-    if (m == NULL) { /* Java takes the name and password from either module */
+    if (m == NULL) { /* Java accepts a PLAIN entry for SCRAM, and vice versa */
         m = jaas_find(jaas,
                       sasl_login_module(mechanism == SASL_PLAIN ? SASL_SCRAM_SHA_256 : SASL_PLAIN));
     }

@@ -8,14 +8,14 @@
 struct sasl_credentials {
     enum sasl_mechanism mechanism;
 
-    /* PLAIN and SCRAM. With `delegation_token`, which needs SCRAM, they are the token's id and its HMAC in base64. */
+    /* For PLAIN and SCRAM. If `delegation_token` is set (SCRAM only), `username` is the token id and `password` its HMAC in base64. */
     struct bytes username, password;
     bool delegation_token;
 
     /* OAUTHBEARER uses `token` if it is set, else requests one from `token_url`, else makes an unsecured token from `options`. */
     struct bytes token;
     struct bytes
-        token_url; /* http(s): the client_credentials grant. file: a file that holds the token. */
+        token_url; /* an OAuth token endpoint (http or https), or a file: URL of a file with the token */
     struct bytes client_id, client_secret, scope;
     struct bytes ca_file; /* PEM, for https. Empty: the system's certificates. */
     bool url_encode;      /* percent-encode the id and the secret in the Authorization header */
@@ -37,5 +37,6 @@ struct sasl_lookup {
 enum err sasl_credentials_read(enum sasl_mechanism mechanism, const struct jaas_module *jaas,
                                struct sasl_lookup settings, struct sasl_credentials *out);
 
-/* The PEM file that an OAUTHBEARER entry's ssl.truststore.* options name, or null. ERR_USAGE: it is another kind of store. */
+/* Sets *out to the PEM file that the ssl.truststore.* options of an OAUTHBEARER entry name, or to null. Fails with ERR_USAGE if the
+ * options describe another kind of trust store. */
 enum err sasl_trust_file(const struct jaas_module *module, struct bytes *out);

@@ -6,15 +6,15 @@
 
 #include "base/kerberos.h"
 
-/* Set `kerberos` to an open context of the right side, and clear the rest. The caller closes it. */
+/* To begin, set `kerberos` to an open client or server context, and zero the other fields. The caller closes the context. */
 struct gssapi_exchange {
     struct kerberos *kerberos;
     bool layers_offered;      /* server only */
     bool complete;            /* the step's output, if any, is this side's last token */
-    struct bytes client_name; /* server, once complete; in the arena of the last step */
+    struct bytes client_name; /* set on the server when complete; in the last step's arena */
 };
 
-/* The first input is empty. */
+/* Pass an empty `token` in the first step. */
 enum err gssapi_client_step(struct gssapi_exchange *x, struct bytes token, struct arena *a,
                             struct bytes *out);
 /* `out` is null when the exchange is complete. */

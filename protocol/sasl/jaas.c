@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 
-enum token { TOKEN_END = 0, TOKEN_WORD = 'w', TOKEN_BAD = '!' }; /* or one of PUNCTUATION */
+enum token { TOKEN_END = 0, TOKEN_WORD = 'w', TOKEN_BAD = '!' }; /* or a PUNCTUATION character */
 #define PUNCTUATION "=;{}"
 
 struct parser {
@@ -150,7 +150,8 @@ static enum err syntax_error(const struct parser *p, const char *what)
                 p->token == TOKEN_BAD ? "a quoted value has no closing quote" : what);
 }
 
-/* Consumes the token. `word` may be NULL. */
+/* Consumes the next token if it is `token`, and stores its text in *word unless `word` is NULL. Fails with the message
+ * `otherwise` for any other token. */
 static enum err expect(struct parser *p, int token, struct bytes *word, const char *otherwise)
 {
     if (p->token != token) {

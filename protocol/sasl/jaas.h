@@ -21,7 +21,7 @@ struct jaas_module {
     const struct jaas_option *options;
 };
 
-/* The value of sasl.jaas.config: exactly one entry. */
+/* Parses the value of sasl.jaas.config, which must have exactly one entry. */
 enum err jaas_parse_line(struct arena *a, struct bytes text, const struct jaas_module **out);
 /* The entries of one section of a file, or NULL if it has no such section. The whole file is checked. */
 enum err jaas_parse_file(struct arena *a, struct bytes text, struct bytes section,
@@ -31,5 +31,5 @@ enum err jaas_parse_file(struct arena *a, struct bytes text, struct bytes sectio
 const struct jaas_module *jaas_find(const struct jaas_module *list, const char *class_name);
 /* Null if the option is absent or `module` is NULL. If the option appears twice, the later value is used. */
 struct bytes jaas_option(const struct jaas_module *module, const char *name);
-/* Is the option "true", in any case? */
+/* Returns true if the option's value is "true", ignoring case. */
 bool jaas_flag(const struct jaas_module *module, const char *name);

@@ -22,7 +22,7 @@ struct jwk {
 
 struct jwks {
     struct arena arena;
-    bool is_empty; /* it lists no key, not even an unusable one */
+    bool is_empty; /* the JSON lists no keys at all, not even unusable ones */
     int count;
     struct jwk keys[JWKS_KEYS_MAX];
 };
@@ -50,7 +50,7 @@ static struct bytes member(const json_t *object, const char *name)
     return text_of(json_object_get(object, name));
 }
 
-/* NULL unless the text is an object. */
+/* Parses a JSON object. Returns NULL if the text is anything else. */
 static json_t *load_object(struct bytes text)
 {
     json_t *value = text.len == 0

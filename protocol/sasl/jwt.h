@@ -8,14 +8,15 @@
 
 enum { JWKS_BYTES_MAX = 512 << 10, JWKS_KEYS_MAX = 128 };
 
-/* Immutable. */
+/* A parsed key set. It is immutable. */
 struct jwks;
 
-/* Skips keys that cannot verify signatures, which may leave none. ERR_MALFORMED: it is not a key set. ERR_LIMIT, ERR_NOMEM. */
+/* Parses a key set. Keys that cannot verify signatures are skipped, so the result may have no keys. Fails with ERR_MALFORMED if the
+ * JSON is not a key set, or with ERR_LIMIT or ERR_NOMEM. */
 enum err jwks_parse(struct bytes json, struct jwks **out);
-/* Can the set verify any token? ERR_NOT_FOUND: it is empty. ERR_MALFORMED: all its keys were skipped. */
+/* Returns OK if the set has a usable key, ERR_NOT_FOUND if it lists no keys, and ERR_MALFORMED if all its keys were skipped. */
 enum err jwks_check_usable(const struct jwks *keys);
-/* NULL is allowed. */
+/* `keys` may be NULL. */
 void jwks_free(struct jwks *keys);
 
 struct jwt_rules {
@@ -24,7 +25,7 @@ struct jwt_rules {
     struct bytes issuer;    /* empty: any */
     struct bytes audiences; /* separated by commas; empty: any */
     struct bytes subject_claim;
-    struct bytes scope_claim, required_scope; /* separated by spaces; empty: none */
+    struct bytes scope_claim, required_scope; /* scopes are space-separated; may be empty */
     int64_t clock_skew_ms;
 };
 
@@ -32,7 +33,7 @@ struct jwt_claims {
     struct arena *arena; /* set by the caller */
     struct bytes subject;
     int64_t expires_ms;
-    bool lacks_scope; /* the reason for ERR_USAGE */
+    bool lacks_scope; /* the token was rejected because it lacks a required scope */
 };
 
 /* `keys` may be NULL. err_reason() explains a failure.

@@ -15,7 +15,7 @@ enum sasl_mechanism {
 /* For error messages. */
 #define SASL_MECHANISM_NAMES "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
 
-/* "SCRAM-SHA-256". */
+/* Returns the mechanism's name, such as "SCRAM-SHA-256". */
 const char *sasl_mechanism_name(enum sasl_mechanism mechanism);
 /* Ignores case. SASL_MECHANISM_COUNT if there is no such mechanism. */
 enum sasl_mechanism sasl_mechanism_find(struct bytes name);
@@ -27,6 +27,6 @@ static inline bool sasl_is_scram(enum sasl_mechanism mechanism)
     return mechanism == SASL_SCRAM_SHA_256 || mechanism == SASL_SCRAM_SHA_512;
 }
 
-/* Removes the text up to the first `separator` from `rest` and returns it. `rest` becomes null once its last field is taken, and
- * then the result is null as well. */
+/* Returns the text before the first `separator`, and removes that field from *rest. After the last field *rest is null, and further
+ * calls return null. */
 struct bytes sasl_take_field(struct bytes *rest, uint8_t separator);

@@ -15,7 +15,7 @@
 #include "base/env.h"
 #include "protocol/sasl/credentials.h"
 
-/* Larger responses need not be read. */
+/* The caller may reject a response that is larger than this. */
 enum { SASL_RESPONSE_BYTES_MAX = 64 << 10 };
 
 struct sasl_client;
@@ -23,7 +23,7 @@ struct sasl_client;
 /* `credentials` must outlive the client. `host` is the server's name as it was dialed, which GSSAPI needs. ERR_NOMEM. */
 enum err sasl_client_new(struct env *env, const struct sasl_credentials *credentials,
                          struct bytes host, struct sasl_client **out);
-/* NULL is allowed. */
+/* `c` may be NULL. */
 void sasl_client_free(struct sasl_client *c);
 
 /* Blocks. `response` is the last response without its size, or BYTES_NULL at first. `request` gets the next frame with its size,
@@ -35,5 +35,6 @@ void sasl_client_free(struct sasl_client *c);
  *   ERR_IO           the token endpoint or the KDC could not be reached */
 enum err sasl_client_step(struct sasl_client *c, struct bytes response, struct bytes *request);
 
-/* After a login: the server closes the connection at the first request that arrives later than this. 0: no limit. */
+/* Returns the session lifetime after a successful login, or 0 if it is unlimited. The server closes the connection at the first
+ * request after the session has expired. */
 int64_t sasl_client_session_ms(const struct sasl_client *c);

@@ -283,7 +283,7 @@ enum err scram_server_first(struct scram_exchange *x, const struct scram_credent
 
     TRY(enough_memory(x->arena));
     x->credential = *credential;
-    x->credential.salt = BYTES_NULL; /* it was only borrowed */
+    x->credential.salt = BYTES_NULL; /* do not keep a pointer to the caller's salt */
     *out = x->server_first =
         arena_format(x->arena, "r=%.*s%.*s,s=%.*s,i=%" PRId32, BYTES_ARG(x->client_nonce),
                      BYTES_ARG(nonce), BYTES_ARG(salt), credential->iterations);
@@ -299,8 +299,8 @@ static bool nonce_matches(const struct scram_exchange *x, struct bytes nonce)
     return bytes_equal(nonce, x->nonce);
 }
 
-/* The attribute c repeats the header of the first message (RFC 5802, section 5.1). franz-go sends "n,," even if its header had an
- * authorization id. That means the same, because the id must be the user's own name. */
+/* The attribute "c" must repeat the GS2 header of the first message (RFC 5802, section 5.1). franz-go sends "n,," even if its header
+ * had an authorization id. This is accepted, because the id can only be the user's own name, so both headers mean the same. */
 static enum err check_channel_binding(struct scram_exchange *x, struct bytes value)
 {
     enum err e = base64_decode(x->arena, value, &value);
@@ -327,7 +327,7 @@ enum err scram_server_final(struct scram_exchange *x, struct bytes client_final,
         return fail(ERR_MALFORMED, "the client's final SCRAM message has the wrong nonce");
     }
     while (bytes_find(rest, ',') >= 0) {
-        (void)sasl_take_field(&rest, ','); /* extensions */
+        (void)sasl_take_field(&rest, ','); /* skip an extension */
     }
     size_t proof_field_len = rest.len;
     TRY(take_attribute(&rest, 'p', &value));

@@ -37,13 +37,14 @@ void scram_make_printable(uint8_t *at, size_t len);
 /* A new nonce or salt. BYTES_NULL if the arena is exhausted. */
 struct bytes scram_random(struct env *env, struct arena *a);
 
-/* These set stored_key and server_key. The second needs `salt` and `iterations`, and is as slow as crypto_pbkdf2(). */
+/* These two functions set c->stored_key and c->server_key. scram_keys_from_password() needs c->salt and c->iterations, and is as slow
+ * as crypto_pbkdf2(). */
 enum err scram_keys_from_salted(enum sasl_mechanism mechanism, struct bytes salted_password,
                                 struct scram_credential *c);
 enum err scram_keys_from_password(enum sasl_mechanism mechanism, struct bytes password,
                                   struct scram_credential *c);
 
-/* Set `mechanism` and `arena`, and clear the rest. */
+/* The state of one login. To begin, set `mechanism` and `arena`, and zero the other fields. */
 struct scram_exchange {
     enum sasl_mechanism mechanism;
     struct arena *arena;
@@ -55,19 +56,19 @@ struct scram_exchange {
     struct crypto_digest server_signature;
 };
 
-/* The client sets `username` and `delegation_token` first. */
+/* Builds the client-first message. The caller must have set x->username and x->delegation_token. */
 enum err scram_client_first(struct scram_exchange *x, struct bytes nonce, struct bytes *out);
-/* Derives the key, so it is slow. */
+/* Builds the client-final message. This is slow, because it derives the key from the password. */
 enum err scram_client_final(struct scram_exchange *x, struct bytes server_first,
                             struct bytes password, struct bytes *out);
-/* ERR_MALFORMED also if the server's signature is wrong. */
+/* Fails with ERR_MALFORMED if the message does not parse or the server's signature is wrong. */
 enum err scram_client_verify(struct scram_exchange *x, struct bytes server_final);
 
-/* ERR_USAGE: the client wants to act as another user. */
+/* Parses the client-first message. Fails with ERR_USAGE if the client asks to act as another user. */
 enum err scram_server_read_first(struct scram_exchange *x, struct bytes client_first);
 enum err scram_server_first(struct scram_exchange *x, const struct scram_credential *credential,
                             struct bytes nonce, struct bytes *out);
-/* ERR_USAGE: the password is wrong. */
+/* Verifies the client's proof and builds the server-final message. Fails with ERR_USAGE if the password is wrong. */
 enum err scram_server_final(struct scram_exchange *x, struct bytes client_final, struct bytes *out);
 
 /* Reads the header "n,[a=NAME]," that SCRAM and OAUTHBEARER share, and removes it from `message`. The name is empty if absent. */

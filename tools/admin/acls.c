@@ -1,6 +1,7 @@
 /* tools/admin/acls.c: the three ACL requests.
  *
- * Commands read all ACLs and select among them, and delete each one by an exact filter. So what is deleted is what the user confirmed.
+ * A delete command reads all ACLs, selects among them, and deletes each selected ACL with an exact filter. So the broker deletes
+ * exactly the ACLs that the user confirmed.
  */
 #include "tools/admin/acls.h"
 

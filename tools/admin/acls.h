@@ -1,6 +1,6 @@
 /* tools/admin/acls.h: reads, creates and deletes the cluster's ACLs.
  *
- * Functions that return an int print what is wrong and return the exit code. Memory is from the command's arena.
+ * Functions that return int print their errors and return an exit code. Results are allocated in the command's arena.
  */
 #pragma once
 
@@ -21,7 +21,7 @@ struct acl_entries {
 int acls_load(struct cli *c, struct acl_entries *out);
 /* Sorts by principal, resource, host, permission and operation, and removes duplicates. */
 void acls_sort(struct acl_entries *acls);
-/* Both leave in `acls` only the entries that succeeded, and return CLI_OK if all did. */
+/* These two functions remove the ACLs that failed from `acls`. They return CLI_OK if none failed. */
 int acls_create(struct cli *c, struct acl_entries *acls);
 int acls_delete(struct cli *c, struct acl_entries *acls);
 

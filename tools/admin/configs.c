@@ -131,7 +131,7 @@ static bool is_applied(const struct configs_target *t,
     return change->config_operation == CONFIGS_DELETE;
 }
 
-/* Whether the broker does not report a change yet. False if it does not respond, since waiting would not help. */
+/* Returns true if the broker still reports an old value. Returns false if the request fails, because waiting would not help. */
 static bool is_pending(struct cli *c, const struct configs_target *t,
                        const struct incremental_alter_configs_request_configs *changes)
 {

@@ -29,7 +29,7 @@ enum configs_source {
 struct configs_target {
     enum configs_resource resource;
     struct bytes name; /* CONFIGS_BROKER with "" is the cluster default */
-    int32_t broker;    /* where requests go; CLIENT_ANY_BROKER unless the target is one broker */
+    int32_t broker;    /* the broker to query; CLIENT_ANY_BROKER unless the target is a broker */
 };
 
 /* The settings (CONFIGS_BROKER) or log levels (CONFIGS_LOGGERS) of one broker. */
@@ -42,13 +42,14 @@ enum configs_source configs_own_source(const struct configs_target *t);
 /* Reads all settings of the target with their synonyms, sorted by name. */
 int configs_describe(struct cli *c, const struct configs_target *t,
                      struct describe_configs_response_configs *out);
-/* The same without printing or sorting. ERR_UNSUPPORTED: the broker refused. */
+/* Like configs_describe(), but does not sort, and prints no errors. Fails with ERR_UNSUPPORTED if the broker rejects the request. */
 enum err configs_read(struct cli *c, const struct configs_target *t,
                       struct describe_configs_response_configs *out);
-/* One setting, without printing. Its value is null if the target has no such setting. ERR_UNSUPPORTED: the broker refused. */
+/* Reads one setting, and prints no errors. out->value is null if the target has no such setting. Fails with ERR_UNSUPPORTED if the
+ * broker rejects the request. */
 enum err configs_find(struct cli *c, const struct configs_target *t, struct bytes name,
                       struct describe_configs_response_config *out);
-/* Has the broker validate the changes without applying them. */
+/* Asks the broker to validate the changes without applying them. */
 int configs_validate(struct cli *c, const struct configs_target *t,
                      struct incremental_alter_configs_request_configs changes);
 /* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new

@@ -1,14 +1,14 @@
 /* tools/admin/dead_letter_choice.c: reads the pending dead letters once, before anything is changed.
  *
- * The position in a dead-letter topic is one offset for each partition. To get past a chosen dead letter, the unchosen ones before
- * it must be appended again, which needs Write on that topic.
+ * Progress in a dead-letter topic is stored as one offset per partition. Moving that offset past a chosen dead letter would also skip
+ * the unchosen ones before it. So those must be appended again, which needs Write on the dead-letter topic.
  */
 #include "tools/admin/dead_letter_choice.h"
 
 #include "protocol/acl.h"
 #include "schema/metadata.h"
 
-enum { ALL_FOUND = -1 }; /* ends the reading; not an exit code */
+enum { ALL_FOUND = -1 }; /* returned by the visitor to stop reading; not an exit code */
 
 struct dead_letter_name {
     struct bytes text, topic;
@@ -18,8 +18,8 @@ struct dead_letter_name {
 
 struct search {
     struct dead_letter_choice *choice;
-    int64_t *ends;   /* by partition: just after the last chosen dead letter */
-    int64_t *passed; /* by partition: unchosen dead letters since then */
+    int64_t *ends;   /* per partition: the offset after the last chosen dead letter */
+    int64_t *passed; /* per partition: number of unchosen dead letters after that offset */
     int missing;
 };
 

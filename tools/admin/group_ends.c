@@ -219,7 +219,7 @@ static void take_end(const struct ends *e, struct group_offset *o, int64_t now_m
     const struct cluster_offset *q = &e->questions[o->place];
 
     o->leader = q->leader;
-    /* The metadata has this partition, so a leader that does not know it is only behind. */
+    /* The metadata lists this partition, so a leader that does not know it just has stale metadata. */
     o->error = q->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? KAFKA_LEADER_NOT_AVAILABLE
                : q->error != KAFKA_NONE                     ? q->error
                                                             : o->commit_error;

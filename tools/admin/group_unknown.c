@@ -1,7 +1,7 @@
 /* tools/admin/group_unknown.c: the messages about lag that could not be measured.
  *
- * One offline partition can affect thousands of groups, so their number is limited. A group's message gives the cause for its first
- * partition.
+ * One offline partition can affect thousands of groups, so at most GROUPS_NAMED_MAX groups are printed. A group's message gives the
+ * cause only for its first affected partition.
  */
 #include "tools/admin/group_unknown.h"
 

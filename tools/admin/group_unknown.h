@@ -1,12 +1,12 @@
-/* tools/admin/group_unknown.h: names the partitions whose lag could not be measured, on standard error.
+/* tools/admin/group_unknown.h: reports on standard error the partitions whose lag could not be measured.
  *
- * Each function prints one line for each of the first few groups concerned, and returns the number of those groups.
+ * Each function prints one line per affected group, for the first few groups only. It returns the number of affected groups.
  */
 #pragma once
 
 #include "tools/admin/group_view.h"
 
-/* The partitions for which group_is_unmeasured() holds. */
+/* Reports the partitions for which group_is_unmeasured() is true. */
 int group_report_unmeasured(struct cli *c, const struct group_view_group *groups, int32_t count);
-/* The partitions for which group_is_untimed() holds. */
+/* Reports the partitions for which group_is_untimed() is true. */
 int group_report_untimed(struct cli *c, const struct group_view_group *groups, int32_t count);

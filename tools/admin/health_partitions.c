@@ -1,6 +1,6 @@
 /* tools/admin/health_partitions.c: checks of leaders and in-sync replicas.
  *
- * WHY      The right advice depends on which replicas are on nodes that are up, so partitions are grouped by that.
+ * WHY      The right advice depends on which of a partition's replicas are on running nodes, so problems are grouped accordingly.
  */
 #include "tools/admin/health.h"
 

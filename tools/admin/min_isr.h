@@ -10,7 +10,7 @@ struct min_isr {
     int32_t next;
 };
 
-/* Reads min.insync.replicas with one request. With `behind`, reads it only for topics that have an out-of-sync replica. */
+/* Reads the topics' min.insync.replicas with one request. If `behind` is true, skips the topics whose replicas are all in sync. */
 struct min_isr min_isr_load(struct cli *c, const struct metadata_response_topics *topics,
                             bool behind);
 /* Topics must be looked up in the order given to min_isr_load(). Returns 1 for a skipped topic, or if the request failed. */

@@ -166,7 +166,7 @@ static int32_t leave_nodes(const struct plan_world *w, struct move *m)
     return stuck;
 }
 
-/* Of the replicas that share a rack, the one on the fullest node moves to a rack that has none. */
+/* If several replicas share a rack, moves the one on the most loaded node to a rack without a replica of this partition. */
 static bool spread_over_racks(const struct plan_world *w, struct move *m)
 {
     const struct plan_node *fullest = NULL;

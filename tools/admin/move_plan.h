@@ -37,8 +37,8 @@ struct plan_world {
     const struct plan_node *only; /* if not NULL, the only node that gets new replicas */
 };
 
-/* Moves all replicas off the nodes that cannot accept replicas. An internal topic loses a replica if too few nodes will remain; it
- * grows again when one joins. */
+/* Moves all replicas off the nodes that cannot accept replicas. If too few nodes will remain, an internal topic loses a replica.
+ * It gets the replica back when another node joins. */
 struct move_plan plan_drain(struct plan_world *w);
 /* First spreads each partition over as many racks as possible. Within that constraint, spreads replicas and then preferred leaders
  * evenly over the nodes, with as few moves as possible. */

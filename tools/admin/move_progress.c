@@ -105,7 +105,7 @@ static void take_sample(struct cli *c, const struct metadata_response *m, struct
     for (int32_t i = 0; i < m->brokers.len; i++) {
         query_log_dirs(c, m->brokers.at[i].node_id, p);
     }
-    for (int32_t i = 0; i < p->count; i++) { /* a copy with other segment bounds can be larger */
+    for (int32_t i = 0; i < p->count; i++) { /* a new replica can be larger than the leader's */
         p->at[i].copied = MIN(p->at[i].copied, p->at[i].all);
     }
 }

@@ -1,6 +1,6 @@
 /* tools/admin/move_throttle.c: sets and removes Kafka's four replication throttle settings.
  *
- * FORMAT   A topic is marked with "*", all its replicas. That slows down only the ones that are catching up.
+ * FORMAT   A topic's throttled replicas are set to "*", which means all. Brokers throttle only the replicas that are catching up.
  * LIMITS   A broker has one rate, so concurrent reassignments share the rate that was set last.
  */
 #include "tools/admin/move_throttle.h"

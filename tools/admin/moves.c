@@ -221,7 +221,7 @@ static struct bytes obstacle_of(struct cli *c, const struct metadata_response *m
 struct waiting {
     int32_t moving;
     int64_t polls;
-    uint64_t reported; /* hash of the obstacle that was printed last */
+    uint64_t reported; /* hash of the last printed reason for a stall */
 };
 
 /* Counts the unfinished moves and prints any new reason for a stall. If the request fails, all are considered unfinished. */
@@ -254,7 +254,8 @@ static void poll_moves(struct cli *c, const struct portion *p, struct waiting *w
     }
 }
 
-/* Whether the partition has its target replicas. A cancellation may reorder them, so it passes false for `in_order`. */
+/* Returns true if the partition has its target replicas. After a cancellation, pass false for `in_order`, because cancelling may
+ * reorder the replicas. */
 static bool has_arrived(const struct metadata_response *m, const struct move *move, bool in_order)
 {
     const struct metadata_response_partition *p = partition_of(m, move);

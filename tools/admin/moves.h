@@ -11,14 +11,14 @@ int moves_world(struct cli *c, const struct cluster_nodes *n, struct plan_world 
 /* Runs a plan under --throttle and prints a row for each move; with --dry-run only prints. Ctrl-C stops the waiting,
  * but the reassignments that have started continue. */
 int moves_run(struct cli *c, const struct move_plan *plan);
-/* Cancels the reassignments of the plan's partitions; `to` of each move is what the partition returns to. */
+/* Cancels the reassignments of the plan's partitions. Each move's `to` must list the replicas that the partition reverts to. */
 int moves_cancel(struct cli *c, const struct move_plan *plan);
 
 /* Lists the reassignments in progress. Fails like client_do(), or with ERR_AGAIN if the controller returns an error. */
 enum err moves_list(struct cli *c, struct list_partition_reassignments_response_topics *out);
 /* Like moves_list(), but returns an empty list on error. For display only. */
 struct list_partition_reassignments_response_topics moves_now(struct cli *c);
-/* NULL: the partition is not being reassigned. */
+/* Returns the partition's entry in `now`, or NULL if the partition is not being reassigned. */
 const struct list_partition_reassignments_response_partition *
 moves_find(const struct list_partition_reassignments_response_topics *now, struct bytes topic,
            int32_t partition);

@@ -14,7 +14,8 @@
 
 /* ---- other groups ---- */
 
-/* ListGroups silently leaves out the groups that a user without Describe on the cluster may not describe. */
+/* Returns true if the user has Describe on the cluster. Without that permission, ListGroups silently omits the groups that the user
+ * may not describe. */
 static bool may_see_all_groups(struct cli *c)
 {
     struct describe_cluster_request rq;

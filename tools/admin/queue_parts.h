@@ -1,4 +1,4 @@
-/* tools/admin/queue_parts.h: finds what a work queue consists of, and which of its topics something else still uses.
+/* tools/admin/queue_parts.h: finds the groups, topics and settings of a work queue, and which of its topics other groups still use.
  *
  * Results live in c->arena.
  */
@@ -14,13 +14,14 @@ struct queue_topic {
 };
 
 struct queue_parts {
-    /* Each is NULL if that group does not exist. Settings and the redrive group can outlive the group. */
+    /* Each is NULL if that group does not exist. The settings and the redrive group can exist after the queue's group is deleted. */
     const struct group_view_group *group, *redrive_group;
     struct incremental_alter_configs_request_configs settings; /* as delete operations */
     struct queue_topic *topics;                                /* only those that exist */
     int32_t topic_count;
 };
 
-/* A topic is kept if another group uses it, if that cannot be ruled out, or if it is not a queue topic. With `keeps_topics`
- * all are. Prints its errors and returns an exit code; a group of another type is an error. */
+/* Finds the parts of the queue whose share group is `group`. A topic is marked as kept if another group uses it or may use it, or if
+ * it is not a queue topic. With `keeps_topics`, all topics are kept. Prints its errors and returns an exit code. It is an error if
+ * `group` is not a share group. */
 int queue_parts_find(struct cli *c, struct bytes group, bool keeps_topics, struct queue_parts *out);

@@ -6,7 +6,7 @@
 
 #include "tools/admin/nodes.h"
 
-/* Bit positions of the criteria in a node's score. Each outweighs all lower ones, and any replica count. */
+/* Bit positions of the criteria in a node's score. A higher bit outweighs all lower bits, and the replica count in bits 0 to 31. */
 enum { RANK_NOT_PREFERRED = 32, RANK_RACK = 33, RANK_UNHEALTHY = 34 };
 
 static int64_t rank(bool holds, int bit)

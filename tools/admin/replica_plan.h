@@ -1,8 +1,11 @@
 /* tools/admin/replica_plan.h: chooses the nodes when a topic's replication factor changes.
  *
- * Existing replicas stay where they are. A new one goes to a rack that the partition does not use yet, and then to the node
- * with the fewest replicas. Removal prefers, in this order, a replica that is out of sync or on a down or cordoned node, that
- * shares a rack with another, that is not the preferred leader, and that is on the node with the most replicas.
+ * Existing replicas stay where they are. A new replica goes to a rack that the partition does not use yet, and within that to the node
+ * with the fewest replicas. The replica to remove is chosen by these criteria, most important first:
+ *   1. It is out of sync, or its node is down or cordoned.
+ *   2. It shares a rack with another replica.
+ *   3. It is not the preferred leader.
+ *   4. Its node has the most replicas.
  */
 #pragma once
 

@@ -26,8 +26,8 @@ enum err share_group_describe(struct cli *c, struct bytes group, int32_t records
                               struct describe_share_group_offsets_response_topics *out);
 bool share_group_has_topic(const struct describe_share_group_offsets_response_topics *topics,
                            struct bytes topic);
-/* Whether the group has a start offset in this topic of a describe result. A subscription alone, which needs only Describe, creates
- * none. If it returns false and sets *error, a partition failed and the result is unknown. */
+/* Returns true if the group has a start offset in this topic of a describe result. Subscribing to a topic, which needs only Describe,
+ * does not create a start offset. If it returns false and *error is not KAFKA_NONE, a partition failed and the answer is unknown. */
 bool share_group_has_started(const struct describe_share_group_offsets_response_topic *topic,
                              enum kafka_error *error);
 /* Sets *out to a partition's start offset in a describe result, or to -1. Returns the partition's error. */
@@ -35,19 +35,21 @@ enum kafka_error
 share_group_start(const struct describe_share_group_offsets_response_topics *topics,
                   struct bytes topic, int32_t partition, int64_t *out);
 
-/* A group's settings outlive it, as in Kafka. If the group has no topic yet, this warns on standard error about its existing
- * settings, except for those in `replaced`. */
+/* As in Kafka, a group's settings remain after the group is deleted, and a new group inherits them. If the group has no topic yet,
+ * this function warns on standard error about its existing settings, except for those in `replaced`. */
 void share_group_warn_inherited(struct cli *c, struct bytes group,
                                 struct incremental_alter_configs_request_configs replaced);
 
-/* Kafka starts a new group after the last record, which surprises someone who has just produced jobs. If the group has neither
- * offsets nor its own share.auto.offset.reset, this sets that to "earliest". It explains on standard error what will happen. */
+/* By default a new group starts after the last record, which surprises a user who has just produced jobs. So if the group has neither
+ * offsets nor its own share.auto.offset.reset, this function sets share.auto.offset.reset=earliest. It explains on standard error
+ * where the group will start. */
 int share_group_prefer_start(struct cli *c, struct bytes group,
                              const struct metadata_response_topic *topic);
 
 /* Sends AlterShareGroupOffsets for the moves with `to` >= 0, which creates the group if needed. Stores errors in the moves. */
 enum err share_plan_alter(struct cli *c, struct group_plan *p);
-/* Sends DeleteShareGroupOffsets, which removes whole topics, for those whose moves all have `to` < 0. Stores errors in the moves. */
+/* Sends DeleteShareGroupOffsets for each topic whose moves all have `to` < 0; that API can only delete whole topics. Stores errors in
+ * the moves. */
 enum err share_plan_delete(struct cli *c, struct group_plan *p);
 /* Finds the coordinator and applies the plan. Fails if any move does. */
 int share_plan_apply(struct cli *c, struct group_plan *p);

@@ -13,10 +13,10 @@ struct txn_place {
     int32_t partition, leader;
     int16_t producer_epoch;
     int32_t coordinator_epoch;
-    int64_t first_offset; /* of the open transaction here; -1 if it has no records here */
-    int64_t waiting;    /* offsets from there on, which read_committed consumers cannot read yet */
-    int64_t written_ms; /* timestamp of the producer's last write here; -1: unknown */
-    bool owned;         /* a coordinator lists this partition in the transaction */
+    int64_t first_offset; /* where the open transaction begins here; -1 if it has no records */
+    int64_t waiting;      /* offsets from first_offset on, which read_committed cannot read yet */
+    int64_t written_ms;   /* timestamp of the producer's last write here; -1: unknown */
+    bool owned;           /* a coordinator lists this partition in the transaction */
 };
 
 struct txn_places {
@@ -40,13 +40,14 @@ struct txn_view_one {
     int64_t since_ms;   /* start time; -1 if the transaction is not open */
     struct txn_place *places;
     int32_t place_count;
-    int64_t waiting; /* the sum over all its partitions */
+    int64_t waiting; /* the sum of `waiting` over all its partitions */
 };
 
 struct txn_view {
     struct txn_view_one *at; /* open transactions first, oldest first */
     int32_t count;
-    /* Number of brokers, partitions or ids that could not be queried. If a coordinator is among them, nothing is marked Forgotten. */
+    /* Number of brokers, partitions or ids that could not be queried. If any coordinator did not respond, no transaction gets the
+     * state TXN_FORGOTTEN. */
     int32_t unknown;
 };
 

@@ -3,6 +3,6 @@
 
 struct api_exchange;
 
-/* Handles one request. Blocks; any thread. Always sets the status; if out of memory the body stays empty. See
- * broker/http/api_exchange.h. */
+/* Blocks. Handles one request (broker/http/api_exchange.h). Any thread may call it. It always sets the response's status, but leaves
+ * the body empty if it runs out of memory. */
 void api_serve(struct api_exchange *x);

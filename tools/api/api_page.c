@@ -1,7 +1,7 @@
 /* tools/api/api_page.c: filters and sorts rows by scanning their text, without a JSON parser.
  *
- * The rows are our own output: no spaces between tokens, and a quote inside a string is always escaped. So "name": after a brace
- * or a comma can only be a member.
+ * The rows are Weir's own output, which has no spaces between tokens and always escapes a quote inside a string. So the text "name":
+ * after a brace or a comma is always a member name, never part of a string.
  */
 #include "tools/api/api_page.h"
 

@@ -80,7 +80,7 @@ enum err api_parameters_from_query(struct arena *a, struct bytes query, struct a
     return OK;
 }
 
-/* The JSON library needs a hundred times more memory for a small value than its text has. */
+/* Limits memory use: for a small value, the JSON library allocates about a hundred times the size of its text. */
 static bool has_too_many_values(struct bytes json)
 {
     bool in_string = false;

@@ -1,6 +1,7 @@
-/* tools/api/api_permissions.c: what the user may do with the cluster, with at least one topic, and with the resources named.
+/* tools/api/api_permissions.c: reports the operations that the user may perform on the cluster, on at least one topic, and on the
+ * resources that the request names.
  *
- * The console uses this to disable a button, and to name the right that it needs.
+ * The console uses this to disable a button, and to show which permission the button needs.
  */
 #include "tools/api/api_internal.h"
 

@@ -1,8 +1,9 @@
 /* tools/api/api_read.c: reads one page of a topic's records.
  *
- * CURSOR   "partition:offset,..." holds the next offset of each partition. The server keeps no state between requests.
- * UNTIL    The same form: the offset before which each partition ends. With it a client reads backwards, one range at a time.
- * TAIL     A waiting request polls the end offsets a few times a second. It parks no Fetch, so producers never wake it.
+ * CURSOR   The cursor, "partition:offset,...", holds the next offset of each partition. The server keeps no state between requests.
+ * UNTIL    `until` has the same form, and gives each partition's exclusive end offset. A client uses it to page backwards.
+ * TAIL     A request that waits for new records polls the end offsets a few times a second. It leaves no Fetch waiting in the broker,
+ *          so producers never have to wake it.
  * FAIRNESS Without a filter each partition gets a share of the page, so that a long partition does not hide the others.
  */
 #include "tools/api/api_internal.h"
@@ -24,7 +25,7 @@ enum {
     SCAN_US = 1000 * 1000,
     CLOCK_EVERY_RECORDS = 64,
     VALUE_BYTES_MAX = 256 << 10,
-    VALUE_PIECE_BYTES_MAX = 512 << 10, /* with value_offset */
+    VALUE_PIECE_BYTES_MAX = 512 << 10, /* the limit if the request has value_offset */
     PAGE_BYTES = 2 << 20,              /* the page ends with the record that exceeds this */
     SCRATCH_BYTES_MAX = 16 << 20,
 };
@@ -335,7 +336,7 @@ static int read_page(struct reading *g, const struct cli_position *from)
     return exit;
 }
 
-/* The member "held": the partitions in which an open transaction keeps a reader of committed records from the end. */
+/* Builds the response's "held" member: the partitions where an open transaction stops a read_committed reader before the end. */
 static struct bytes find_held(struct reading *g)
 {
     struct cluster_offset *stable = NULL, *ends = NULL;

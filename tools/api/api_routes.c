@@ -1,7 +1,7 @@
 /* tools/api/api_routes.c: every route of the HTTP API, with the command that it runs. broker/http/openapi.yaml describes them.
  *
- * A parameter can only become the option that is listed here, so none names a file, a profile or another cluster. Before adding a
- * route, check that its command follows the rules of struct cli_embedding.
+ * A request parameter maps only to the command-line option listed here, so a request cannot name a file, a profile or another cluster.
+ * Before adding a route, check that its command follows the rules of struct cli_embedding.
  */
 #include "tools/api/api_internal.h"
 

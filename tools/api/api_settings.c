@@ -6,7 +6,7 @@
 
 #include "tools/admin/configs.h"
 
-/* The cluster's settings have the descriptions of any broker's. */
+/* For cluster-wide settings any broker serves as the target, because the descriptions are the same. */
 static int find_target(struct cli *c, struct configs_target *out)
 {
     struct metadata_response m = {0};

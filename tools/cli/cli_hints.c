@@ -1,6 +1,6 @@
-/* tools/cli/cli_hints.c: what to type instead of the options of Kafka's scripts.
+/* tools/cli/cli_hints.c: suggests the `weir` equivalent when a user types an option of Kafka's scripts.
  *
- * They are hints and not aliases, because several of them differ in their defaults or their values.
+ * Those options are not accepted as aliases, because several of them differ from Weir's in their defaults or their values.
  */
 #include "tools/cli/cli_internal.h"
 

@@ -19,9 +19,9 @@ struct cli_page_range {
     int32_t first, count;
 };
 
-/* NULL on the command line, where every row is printed. */
+/* Returns the requested page, or NULL on the command line, where every row is printed. */
 struct cli_page *cli_page_of(const struct cli *c);
-/* Which of `total` matching, sorted rows to print. All if `page` is NULL. */
+/* Returns the range of rows to print, out of `total` matching, sorted rows. If `page` is NULL, the range is all rows. */
 struct cli_page_range cli_page_cut(struct cli_page *page, int32_t total);
 
 /* Substring search that ignores ASCII case. */

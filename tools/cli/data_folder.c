@@ -18,7 +18,7 @@ enum err create_folders(struct cli *c, struct bytes path)
     for (size_t i = 1; i < path.len; i++) {
         if (at[i] == '/') {
             at[i] = 0;
-            (void)env_mkdir(c->env, at); /* only the last one has to succeed */
+            (void)env_mkdir(c->env, at); /* only the final mkdir's error matters */
             at[i] = '/';
         }
     }

@@ -5,14 +5,14 @@
 
 /* Like mkdir -p. Errors as env_mkdir(). */
 enum err create_folders(struct cli *c, struct bytes path);
-/* The same for a data directory; prints the error and returns an exit code. */
+/* Like create_folders(), for a data directory. Prints any error and returns an exit code. */
 int make_folders(struct cli *c, struct bytes path);
-/* $XDG_DATA_HOME/weir/NAME or ~/.local/share/weir/NAME. BYTES_NULL: there is no home directory. */
+/* Returns $XDG_DATA_HOME/weir/NAME or ~/.local/share/weir/NAME, or BYTES_NULL if there is no home directory. */
 struct bytes home_folder(struct cli *c, const char *name);
 
 /* Reads a file into c->arena. Fails with ERR_LIMIT if it exceeds `bytes_max`, or with a file error such as ERR_NOT_FOUND. */
 enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
-/* The same for a file that the user names, which may be a pipe. */
+/* Like read_whole_file(), for a file that the user names, which may be a pipe. */
 enum err read_named_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
 /* Creates, writes and syncs a file, and removes it again if that fails. Fails with ERR_EXISTS or another file error. */
 enum err write_new_file(struct cli *c, struct bytes path, struct bytes content);

@@ -33,10 +33,10 @@ enum err profile_file_parse(struct arena *arena, struct bytes text, struct profi
 enum err profile_file_write(const struct profile_file *f, struct buf *out);
 
 bool profile_file_has(const struct profile_file *f, struct bytes profile);
-/* BYTES_NULL: not set. The empty profile name means the lines before the first section. */
+/* Returns the key's value, or BYTES_NULL if it is not set. An empty `profile` selects the lines before the first section. */
 struct bytes profile_file_get(const struct profile_file *f, struct bytes profile, struct bytes key);
 /* Creates the profile if necessary. The value must not contain a line break. ERR_NOMEM. */
 enum err profile_file_set(struct profile_file *f, struct bytes profile, struct bytes key,
                           struct bytes value);
-/* Removes one key, or with BYTES_NULL the whole profile. */
+/* Removes one key. If `key` is BYTES_NULL, removes the whole profile. */
 void profile_file_remove(struct profile_file *f, struct bytes profile, struct bytes key);

@@ -16,5 +16,5 @@ struct aborted_filter {
 
 /* For one partition of one response. Borrows the list and reorders it. */
 void aborted_filter_init(struct aborted_filter *f, struct fetch_response_aborted_transactions list);
-/* Call it for every batch, control batches included, in offset order. True: the batch's records were aborted. */
+/* Returns true if the batch belongs to an aborted transaction. Call it for every batch in offset order, including control batches. */
 bool aborted_filter_drops(struct aborted_filter *f, const struct batch_header *h);

@@ -1,7 +1,7 @@
 /* tools/client/channel.c: frames over a transport, and the reasons why a secured connection fails.
  *
- * A broker that is addressed in the wrong protocol just closes the connection or sends a few foreign bytes. The errors here
- * say which setting that points to.
+ * If the client uses the wrong security protocol, the broker just closes the connection or sends a few unexpected bytes. The error
+ * messages here name the setting that is probably wrong.
  */
 #include "tools/client/channel.h"
 

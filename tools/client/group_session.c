@@ -1,8 +1,8 @@
 /* tools/client/group_session.c: the requests of a classic consumer group member.
  *
  * OWNER    One thread. There is no heartbeat thread: a caller that blocks for SESSION_TIMEOUT_MS is dropped from the
- *          group, and learns it from ERR_AGAIN.
- * LIMITS   JOIN_ATTEMPTS_MAX rebalances in a row that do not complete.
+ *          group, and its next call fails with ERR_AGAIN.
+ * LIMITS   A join fails after JOIN_ATTEMPTS_MAX consecutive rebalances that do not complete.
  */
 #include "tools/client/group_session.h"
 
@@ -19,7 +19,7 @@ enum {
     ARENA_BYTES_MAX = 512 << 20,
     FIND_MANY_FIRST = 4,
     LEAVE_ONE_LAST = 2,
-    OFFSET_FETCH_STABLE = 7, /* also the last version with a single group per request */
+    OFFSET_FETCH_STABLE = 7, /* has require_stable; last version with one group per request */
     OFFSET_COMMIT_LAST = 9,  /* the last version with topic names */
 };
 

@@ -40,13 +40,14 @@ enum err group_session_offsets(struct group_session *s, struct arena *arena,
                                struct offset_fetch_response_topics *out);
 /* Offsets of deleted topics are dropped without an error. */
 enum err group_session_commit(struct group_session *s, struct offset_commit_request_topics offsets);
-/* Best effort: otherwise the group notices after the session timeout. */
+/* Leaves the group, and ignores errors. If the request fails, the coordinator removes the member after the session timeout. */
 void group_session_leave(struct group_session *s);
 
 /* The node id of a group's coordinator; the group need not exist. Retries until the client's timeout. */
 enum err group_coordinator(struct client *c, struct arena *arena, struct bytes group, int32_t *out);
-/* The same with one attempt. ERR_AGAIN: the coordinator is not available yet. */
+/* Like group_coordinator(), but does not retry. Fails with ERR_AGAIN if the coordinator is not available yet. */
 enum err group_coordinator_once(struct client *c, struct arena *arena, struct bytes group,
                                 int32_t *out);
-/* A hash of names, ids and partition counts, in any order. When it changes, the group needs a rebalance. */
+/* Returns a hash of the topics' names, ids and partition counts that does not depend on their order. When the hash changes, the group
+ * needs a rebalance. */
 uint64_t topics_layout(const struct metadata_response_topics *topics);

@@ -1,8 +1,8 @@
 /* tools/client/share_consumer.c: share sessions, ShareFetch and ShareAcknowledge.
  *
- * Acknowledgements never travel with a fetch, whose wait would delay their confirmation. A broker applies all
- * acknowledgements for a partition or none, so after INVALID_RECORD_STATE each is sent again by itself: one expired lock must
- * not undo the work of the others.
+ * Acknowledgements are never sent in a ShareFetch, because the fetch's wait would delay their result. A broker applies a partition's
+ * acknowledgements atomically, so one expired lock fails them all with INVALID_RECORD_STATE. Each acknowledgement is then sent again
+ * in a separate request, so that the others succeed.
  */
 #include "tools/client/share_consumer.h"
 
@@ -169,7 +169,7 @@ bool share_record_is_locked(const struct share_record *r)
 static void settle(struct share_consumer *c, struct share_record *r, enum kafka_error error)
 {
     if (r->ack == SHARE_ACK_RENEW) {
-        /* If the group does not allow renewals, the lock may still be good for the acknowledgement. */
+        /* Keep the record even if the group forbids renewals: the lock may last until the record is acknowledged. */
         r->due_us = next_renewal_us(c);
         r->broker = error == KAFKA_NOT_LEADER_OR_FOLLOWER ? -1 : r->broker;
         return;
@@ -562,7 +562,7 @@ void share_consumer_free(struct share_consumer *c)
     struct share_acknowledge_response rs;
 
     for (int32_t i = 0; i <= c->session_count && send_due(c) != OK; i++) {
-        /* A failure resets one session. The others still have acknowledgements to send. */
+        /* Ignore a failure: it resets only one session, and the other sessions still have acknowledgements to send. */
     }
     for (int32_t i = 0; i < c->session_count; i++) {
         struct share_session *s = &c->sessions[i];

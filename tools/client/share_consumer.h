@@ -33,7 +33,7 @@ struct share_record {
     int16_t delivery_count;
     /* Private. */
     struct list_link link;
-    int64_t last_offset; /* above data.offset only for a gap */
+    int64_t last_offset; /* equals data.offset, except for a range of offsets without records */
     int32_t broker;      /* the broker that holds the lock; -1: the lock is lost */
     enum share_ack ack;  /* the next acknowledgement to send */
     uint64_t due_us;     /* when to send it */
@@ -66,7 +66,7 @@ enum err share_consumer_maintain(struct share_consumer *c);
  * 4.2 may send more. Returns ERR_NOT_FOUND at once if no leader is available at the moment. */
 enum err share_consumer_fetch(struct share_consumer *c, int32_t records_max, int32_t wait_ms);
 
-/* Accepts, releases or rejects the record. The next share_consumer_maintain() sends that. */
+/* Accepts, releases or rejects the record. The next share_consumer_maintain() sends the acknowledgement. */
 void share_consumer_acknowledge(struct share_record *r, enum share_ack ack);
 
 /* False if the lock is known to be lost. */

@@ -1,6 +1,7 @@
 /* tools/client/share_records.c: merges the batches of a response with its acquired ranges.
  *
- * Both are in ascending order. Acknowledging a gap makes the broker archive its offsets, so no gap is reported after an error.
+ * Batches and ranges are both in ascending offset order. No gap is reported after an error: its offsets may have unread records, and
+ * the broker never again delivers offsets that are acknowledged as a gap.
  */
 #include "tools/client/share_records.h"
 
@@ -115,7 +116,7 @@ enum err share_records_read(const struct share_records_reader *reader,
         TRY(take_batch(&w, &b));
     }
     if (e == ERR_AGAIN) {
-        return OK; /* the last batch is cut off: if any of it was acquired, those locks expire */
+        return OK; /* truncated last batch: the locks of its acquired records will expire */
     }
     return e == OK || e == ERR_NOT_FOUND ? skip_to(&w, INT64_MAX) : e;
 }

@@ -1,7 +1,7 @@
 /* tools/client/share_records.h: finds the acquired records in one partition of a ShareFetch response.
  *
- * A response may hold records that were not acquired, and may acquire offsets that have no record (transaction markers,
- * compacted records). The first are skipped. The second are reported as gaps, which the consumer must acknowledge too.
+ * A response may contain records that were not acquired; they are skipped. It may also acquire offsets that have no record, such as
+ * transaction markers and compacted records. Those offsets are reported as gaps, which the consumer must acknowledge too.
  */
 #pragma once
 
@@ -18,6 +18,7 @@ struct share_records_reader {
     void *context;
 };
 
-/* ERR_CORRUPT: a batch fails its checksum. ERR_MALFORMED, ERR_LIMIT, ERR_NOMEM, or the error of a callback. */
+/* Calls the reader's callbacks for one partition. Fails with ERR_CORRUPT if a batch has a wrong checksum. Other errors are
+ * ERR_MALFORMED, ERR_LIMIT, ERR_NOMEM, and any error of a callback. */
 enum err share_records_read(const struct share_records_reader *reader,
                             const struct share_fetch_response_partition *partition);

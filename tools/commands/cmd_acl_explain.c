@@ -1,7 +1,7 @@
 /* tools/commands/cmd_acl_explain.c: `weir acl can` and `weir acl who` show the effective permissions.
  *
- * A row is a principal, a host and a resource pattern that some ACL names. Its operations are the union of all ACLs that cover the
- * whole row, with implied operations and minus denials. A narrower denial therefore appears as a row of its own.
+ * Each row has a principal, a host and a resource pattern that some ACL names. The row's operations are those that the ACLs covering
+ * the whole row allow or imply, minus those that they deny. A DENY that covers only part of a row appears as a separate row.
  * super.users and allow.everyone.if.no.acl.found are read from one broker, if the caller may describe its settings.
  */
 #include "tools/cli/cli_internal.h"

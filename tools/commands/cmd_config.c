@@ -1,7 +1,7 @@
 /* tools/commands/cmd_config.c: `weir config get`, `set` and `unset`. (`config check` is in cmd_broker.c.)
  *
- * FORMAT   Without a target option the commands work on the cluster default. For that, `get` shows what one broker would
- *          use without its own overrides, because the protocol reports only those cluster defaults that were changed.
+ * FORMAT   Without a target option the commands work on the cluster defaults. The protocol reports only the cluster defaults that
+ *          were changed, so `get` reads the settings of one broker and removes that broker's own overrides.
  * FAILURE  Brokers store any unknown broker setting without complaint, so likely mistakes are caught here.
  */
 #include "tools/cli/cli_internal.h"

@@ -59,7 +59,7 @@ static enum err query_readiness(struct cli *c, int *state)
     return OK;
 }
 
-/* Metadata does not identify the responding broker, so this requires every replica in the cluster to be in sync. */
+/* Infers readiness from metadata. The response does not say which broker sent it, so every replica in the cluster must be in sync. */
 static int infer_readiness(struct cli *c)
 {
     struct metadata_response m;

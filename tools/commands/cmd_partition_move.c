@@ -39,7 +39,7 @@ static int take_nodes(struct cli *c, struct int32_array *out)
     return CLI_OK;
 }
 
-/* Each partition starts at another node, so that leadership is spread. */
+/* Returns `nodes` rotated by `by` positions. Each partition gets a different rotation, which spreads the preferred leaders. */
 static struct int32_array rotated(struct arena *arena, const struct int32_array *nodes, int32_t by)
 {
     struct int32_array out = int32_array_new(arena, nodes->len);

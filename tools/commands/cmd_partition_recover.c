@@ -1,11 +1,12 @@
 /* tools/commands/cmd_partition_recover.c: `weir partition recover`: an unclean election, with a plan first.
  *
- * HOW      The controller makes the plan (ElectLeaders with Weir's plan type). The confirmed request names the survivor of each
- *          partition, so the controller refuses if another replica has become the best choice meanwhile.
+ * HOW      The controller makes the plan (ElectLeaders with Weir's plan type), and picks each partition's "survivor": the replica to
+ *          recover from. After the user confirms, the request names those survivors. The controller refuses it if another replica has
+ *          become the best choice meanwhile.
  * FORMAT   One row for each partition without a leader. STATUS is one of:
  *            planned       a forced recovery from SURVIVOR is needed
- *            recovered     it was carried out
- *            electing      the running replicas get a leader by themselves
+ *            recovered     the forced recovery was carried out
+ *            electing      the running replicas will elect a leader without help
  *            no survivor   no usable replica is running
  *            failed        the controller refused; standard error has the reason
  *          A table is printed before the confirmation. Other formats are printed once, at the end.

@@ -1,7 +1,7 @@
 /* tools/commands/cmd_quota.c: `weir quota list|set|unset`: the quotas of users, client ids and addresses.
  *
  * FORMAT   One row per entity and key. The default entity is shown as <default>, as Kafka's tools show it.
- * CHECKS   Keys and values are validated by the broker, so a newer one may know more of them.
+ * CHECKS   `set` leaves the validation of keys and values to the broker, because a newer broker may support more keys.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -192,7 +192,7 @@ static int send_change(struct cli *c, struct alter_client_quotas_request_entry *
     return CLI_OK;
 }
 
-/* The broker accepts the removal of any key, so a typing error would look like success. */
+/* Rejects unknown keys, because the broker accepts the removal of any key, and a typo would look like success. */
 static int parse_removal(struct cli *c, struct bytes key, struct alter_client_quotas_request_op *op)
 {
     static const char *const keys[] = {"producer_byte_rate", "consumer_byte_rate",

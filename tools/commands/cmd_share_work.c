@@ -46,7 +46,8 @@ struct environment {
     int32_t omitted;
 };
 
-/* A job gets neither the worker's secrets, nor the record of an outer job that has started this worker. */
+/* Returns true for variables that a job must not inherit: the worker's secrets, and the record variables of an outer job that started
+ * this worker. */
 static bool is_withheld(const char *variable)
 {
     static const char *const prefixes[] = {

@@ -62,7 +62,7 @@ static int match_regex(struct deletion *d, struct bytes text)
 {
     regex_t regex;
 
-    /* An empty one matches everything, and is usually a shell variable that is not set. */
+    /* Reject an empty regex. It matches every topic, and usually comes from an unset shell variable. */
     if (text.len == 0 ||
         regcomp(&regex, cli_cstr(d->cli->arena, text), REG_EXTENDED | REG_NOSUB) != 0) {
         return cli_fail(d->cli, CLI_USAGE, "-r '%.*s': not a regular expression", BYTES_ARG(text));

@@ -40,7 +40,8 @@ static int load(struct cli *c, struct txn_view *v)
     return exit;
 }
 
-/* The records that these places block; -1 if one of them may belong to a partition that did not respond. */
+/* Returns the number of records that a transaction blocks in these partitions. Returns -1 if the number is unknown, because one of the
+ * partitions may not have responded. */
 static int64_t blocked_by(const struct txn_view *v, const struct txn_place *places, int32_t count)
 {
     int64_t sum = 0;

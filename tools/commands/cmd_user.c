@@ -16,7 +16,8 @@ enum { SCRAM_COUNT = 2 };
 
 static const enum sasl_mechanism mechanisms[SCRAM_COUNT] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
 
-/* The iteration count of each mechanism; 0: the user has no such credential, or it is not selected. */
+/* A user, with the iteration count of each mechanism. A count is 0 if the user has no such credential, or if the mechanism is not
+ * selected. */
 struct user {
     struct bytes name;
     int32_t iterations[SCRAM_COUNT];
@@ -64,7 +65,7 @@ static int describe(struct cli *c, struct bytes name,
                : cli_fail_kafka(c, BYTES("list users"), rs->error_code, rs->error_message);
 }
 
-/* Loads the user's credentials. A missing user is not an error; it has none. */
+/* Loads the user's credentials. A user that does not exist is returned without credentials, and is not an error. */
 static int load(struct cli *c, struct bytes name, struct user *out)
 {
     struct describe_user_scram_credentials_response rs = {0};

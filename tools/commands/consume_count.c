@@ -1,7 +1,8 @@
 /* tools/commands/consume_count.c: finds the offset that lies N records before the end of a partition, or after its start.
  *
- * For -N it counts the records in the last N offsets. While they are too few, it counts a larger range before that one. If the last
- * range has too many, one more pass skips the surplus. All partitions take these steps together, and no record is kept in memory.
+ * For -N, the first pass counts the records in the last N offsets. If there are fewer than N, each further pass counts a larger range
+ * just before the previous range. If the last range has too many records, one more pass skips the surplus. Each pass covers all
+ * partitions, and no record is kept in memory.
  */
 #include "tools/commands/consume_internal.h"
 
@@ -10,10 +11,10 @@
 enum { SPAN_GROWTH = 4, SPAN_BASE_MAX = 1 << 30 };
 
 struct search {
-    int64_t low, high; /* the range of offsets of the next pass; empty: none */
+    int64_t low, high; /* the offset range that the next pass reads; empty when done */
     int64_t needed;    /* records that are still missing, counted backwards from `high` */
-    int64_t skip;      /* at least 0: the result is the record after this many, from `low` */
-    int64_t seen;      /* in this pass */
+    int64_t skip;      /* if >= 0, the result is found by skipping this many records from `low` */
+    int64_t seen;      /* records counted in this pass */
 };
 
 struct counting {
@@ -51,7 +52,7 @@ static int read_ranges(struct counting *n, struct consumer *reader)
                 settle(n, i, record.offset);
             }
         } else if (e == ERR_USAGE && r->error == KAFKA_OFFSET_OUT_OF_RANGE) {
-            /* Retention has overtaken the search. The source's reader will warn, and continue at the new start. */
+            /* Retention has deleted the range. The source's reader will warn, and continue at the new log start. */
             settle(n, (int32_t)(r->partition - n->ranges), r->partition->start);
         } else if (e == ERR_USAGE) {
             return cli_fail_kafka(k->cli,
@@ -72,7 +73,7 @@ static void advance(struct counting *n, int32_t i)
     int64_t start = n->ranges[i].start, span = MIN(s->high - s->low, SPAN_BASE_MAX);
 
     if (s->skip >= 0) {
-        settle(n, i, s->high); /* there were fewer records than that */
+        settle(n, i, s->high); /* the range had fewer records than were to be skipped */
     } else if (s->seen > s->needed) {
         s->skip = s->seen - s->needed;
     } else if (s->seen == s->needed || s->low == start) {

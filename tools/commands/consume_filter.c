@@ -1,6 +1,7 @@
 /* tools/commands/consume_filter.c: `weir consume -k KEY -H NAME=VALUE --grep REGEX`.
  *
- * The filters run here, so the broker still sends every record. A null key or value matches no filter on it.
+ * The filters run in the client, so the broker still sends every record. A null key never matches -k, and a null value never
+ * matches --grep.
  */
 #include "tools/commands/consume_internal.h"
 

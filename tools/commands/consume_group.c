@@ -133,7 +133,8 @@ static struct offset_commit_request_topics changed_offsets(struct consume *k)
     return topics;
 }
 
-/* ERR_IO: standard output failed, so nothing is committed. Others as group_session_commit(). */
+/* Flushes standard output and commits. If the flush fails, returns ERR_IO without committing. Other errors are those of
+ * group_session_commit(). */
 static enum err commit(struct consume *k)
 {
     if (fflush(stdout) != 0 || ferror(stdout)) {

@@ -18,7 +18,7 @@
 
 #include <regex.h>
 
-/* Partitions of one topic with their reader. Partitions that appear later get a source of their own. */
+/* A set of partitions of one topic, and the reader for them. Partitions that are added to the topic later get a new source. */
 struct consume_source {
     struct consume_source *next;
     struct bytes topic;
@@ -28,8 +28,8 @@ struct consume_source {
     int64_t *committed; /* parallel to `partitions`; -1: no committed offset */
     int32_t count;
     struct consumer *reader; /* NULL while no partition is left to read */
-    /* Parallel to `partitions`: it waits for a leader. Its `at` and `to` are then its committed offset, so it is neither read nor
-     * committed. */
+    /* Parallel to `partitions`: true while the partition is waiting for a leader. Its `at` and `to` then both equal its committed
+     * offset, so the partition is neither read nor committed. */
     bool *waits;
     int32_t waiting_count;
     uint64_t opened_us;
@@ -59,7 +59,7 @@ struct consume {
     /* Output. */
     struct arena record;
     int64_t count;      /* number of records printed */
-    int64_t read_count; /* the same, with those that the filter has dropped */
+    int64_t read_count; /* number of records read, including those that the filter dropped */
     bool explained_null;
 };
 
@@ -69,10 +69,10 @@ struct consume {
 bool consume_has_patterns(const struct consume *k);
 /* Current metadata of the selected topics, in k->scratch. With `strict`, topics named in full must exist. */
 int consume_topics(struct consume *k, bool strict, struct metadata_response_topics *out);
-/* Without a group: opens a source for each selected partition that has none, and finishes those of deleted topics.
- * After the `first` call, new partitions are read from their start. */
+/* For use without a group. Opens a source for the selected partitions that have none, and finishes the sources of deleted topics.
+ * Unless `first` is true, new partitions are read from their start. */
 int consume_update_sources(struct consume *k, bool first);
-/* Opens a source for these partitions. `committed` has the offset to start at for each, or -1 for --from. */
+/* Opens a source for these partitions. `committed` has each partition's starting offset, or -1 to start at --from. */
 int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
                         struct int32_array partitions, const int64_t *committed);
 /* Sets the bounds of all partitions of `s`, and where to start and stop in them. */
@@ -87,20 +87,21 @@ int consume_refused(struct consume *k, struct consume_source *s);
 
 /* ---- consume_count.c ---- */
 
-/* For a position -N or +N, sets offsets[i] for each partition of `s` where `wanted` is NULL or wanted[i] is negative. It reads the
- * records, because markers, aborted records and compaction leave offsets without one. */
+/* Converts a position -N or +N to offsets[i] for each partition of `s`. If `wanted` is not NULL, skips the partitions with
+ * wanted[i] >= 0. It has to read the records to count them, because markers, aborted records and compaction leave gaps in the
+ * offsets. */
 int consume_count_records(struct consume *k, const struct consume_source *s,
                           const struct cli_position *position, const int64_t *wanted,
                           int64_t *offsets);
 
 /* ---- consume_offline.c ---- */
 
-/* Starts reading those waiting partitions whose known leader responds. It does not retry. */
+/* Starts reading each waiting partition whose last known leader responds. It does not retry. */
 int consume_start_waiting(struct consume *k, struct consume_source *s);
-/* Called every second: tries again with current leaders, and warns once about partitions that keep waiting. */
+/* Called every second. Retries the waiting partitions with their current leaders, and warns once if some keep waiting. */
 int consume_retry_waiting(struct consume *k);
-/* Called when everything else has been read: waits a few seconds for leaders. Sets *found if a partition can be read now. Otherwise
- * it fails if any still waits. */
+/* Called when all other partitions have been read. Waits a few seconds for the waiting partitions to get leaders. Sets *found if one
+ * of them can be read now. Otherwise fails if any partition is still waiting. */
 int consume_finish_waiting(struct consume *k, bool *found);
 int32_t consume_waiting_count(const struct consume *k);
 
@@ -109,15 +110,15 @@ int32_t consume_waiting_count(const struct consume *k);
 /* Reads -k, -H and --grep. */
 int consume_filter_init(struct consume *k);
 void consume_filter_deinit(struct consume *k);
-/* Uses k->record, whose exhaustion the caller must check. */
+/* Allocates in the arena k->record. The caller must check whether that arena is exhausted. */
 bool consume_filter_matches(struct consume *k, const struct consumed *record);
 
 /* ---- consume_group.c ---- */
 
 /* Replaces all sources by the partitions that the group assigns. */
 int consume_group_join(struct consume *k);
-/* Commits and sends a heartbeat. Joins again if the group rebalances or, with `check_topics`, if topics have changed;
- * *rejoined says so. */
+/* Commits and sends a heartbeat. Rejoins the group if it is rebalancing, or if `check_topics` is true and the topics have changed.
+ * Sets *rejoined in both cases. */
 int consume_group_maintain(struct consume *k, bool check_topics, bool *rejoined);
 /* Commits and leaves, also after Ctrl-C. */
 int consume_group_leave(struct consume *k);

@@ -6,7 +6,7 @@
 
 #include "tools/admin/cluster.h"
 
-enum { REPORT_AFTER_US = 3000000 }; /* an election takes less */
+enum { REPORT_AFTER_US = 3000000 }; /* longer than a normal leader election */
 
 /* One query for each waiting partition, in k->scratch. NULL if out of memory. */
 static struct cluster_offset *queries_of(struct consume *k, const struct consume_source *s)
@@ -25,7 +25,7 @@ static struct cluster_offset *queries_of(struct consume *k, const struct consume
     return q;
 }
 
-/* consume_choose_offsets() deals with every other error. */
+/* Returns true if the error means that the partition must keep waiting for a leader. consume_choose_offsets() handles the others. */
 static bool lacks_leader(enum kafka_error e)
 {
     return e != KAFKA_NONE && e != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
@@ -35,7 +35,7 @@ static bool lacks_leader(enum kafka_error e)
 int consume_start_waiting(struct consume *k, struct consume_source *s)
 {
     struct cluster_offset *q = queries_of(k, s);
-    int32_t *places = ARENA_ARRAY(&k->scratch, int32_t, s->waiting_count); /* of `ready` in `s` */
+    int32_t *places = ARENA_ARRAY(&k->scratch, int32_t, s->waiting_count); /* indexes into `s` */
     struct consume_source ready = {
         .topic = s->topic,
         .topic_id = s->topic_id,

@@ -1,9 +1,9 @@
 /* tools/commands/consume_print.c: the output of `weir consume`.
  *
- * FORMAT   Without -o, one value per line. -o json, jsonl: objects (tools/records/record_json.h); csv: the same
- *          columns without headers; a pattern: tools/records/record_pattern.h.
- * NULL     JSON has null. The other formats print --null TEXT, which defaults to "<null>" on a terminal and to nothing
- *          elsewhere, so that a marker never ends up in the data of a pipeline.
+ * FORMAT   Without -o, prints one value per line. -o json and -o jsonl print objects (tools/records/record_json.h). -o csv prints the
+ *          same fields without the record headers. -o can also be a pattern (tools/records/record_pattern.h).
+ * NULL     JSON prints a null key or value as null. The other formats print --null TEXT. That defaults to "<null>" on a terminal
+ *          and to nothing elsewhere, so that the placeholder never ends up in the data of a pipeline.
  */
 #include "tools/commands/consume_internal.h"
 

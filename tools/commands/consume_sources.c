@@ -350,7 +350,7 @@ static bool was_deleted(const struct consume_source *s,
     return s->partitions[0].leader < 0;
 }
 
-/* Opens the partitions of the topic that are wanted and newer than its existing sources. */
+/* Opens a source for the topic's wanted partitions that were added after its existing sources were opened. */
 static int open_missing(struct consume *k, const struct metadata_response_topic *t,
                         const struct partition_list *wanted, bool first)
 {

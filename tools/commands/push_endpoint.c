@@ -1,6 +1,7 @@
 /* tools/commands/push_endpoint.c: the circuit breaker of `weir share push`.
  *
- * Requests that were in flight together fail together. Only a failure after the pause has ended makes the next pause longer.
+ * Concurrent requests usually fail together, and should count as one failure. So the pause grows only if a request fails after the
+ * previous pause has ended.
  */
 #include "tools/commands/push_endpoint.h"
 
@@ -59,7 +60,7 @@ enum share_outcome push_endpoint_classify(struct push_endpoint *p, const struct 
                                           uint64_t now_us)
 {
     if (!is_retriable(response->status)) {
-        /* A request from before the pause does not cancel a Retry-After. */
+        /* Keep resume_us: a request that was sent before the pause began must not cancel a Retry-After. */
         *p = (struct push_endpoint){.resume_us = p->resume_us};
         return response->status < HTTP_REDIRECT ? SHARE_ACCEPT : SHARE_REJECT;
     }

@@ -3,12 +3,12 @@
  * Status 2xx accepts the record. 408, 429, 5xx or no response releases it. Any other status rejects it.
  *
  * The endpoint is down when a request cannot be sent, when it returns 429, 502, 503 or 504, or when PUSH_FAILED_RECORDS different
- * records fail in a row. From then on failed records are postponed instead of released, so they use no delivery attempts. One
- * request at a time is sent, after a pause that doubles. The first result that meets none of the three
- * conditions ends that state.
+ * records fail in a row. While it is down, failed records are postponed instead of released, so they use no delivery attempts.
+ * Requests are then sent one at a time, and the pause between them doubles. The endpoint is up again after the first result that
+ * meets none of those three conditions.
  *
- * The postponed records may themselves cause the failures. So after each failed response one more record is tried, up to
- * PUSH_PROBES_MAX.
+ * The postponed records may themselves cause the failures. So after each failed response the worker also tries one new record, up to
+ * PUSH_PROBES_MAX records.
  */
 #pragma once
 

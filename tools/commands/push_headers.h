@@ -1,8 +1,8 @@
 /* tools/commands/push_headers.h: the HTTP headers that describe and sign one record. No I/O.
  *
- * Whatever a producer wrote appears only under the names Weir-Key and Weir-Header-*, and percent-encoded where it is not
- * printable ASCII. So a record cannot add a header, or replace one that the operator set. The one exception is a valid
- * content-type header, which is used if the operator gave none.
+ * The record's key and headers are sent only as Weir-Key and Weir-Header-*, with bytes other than printable ASCII percent-encoded.
+ * So a producer cannot inject an HTTP header, or replace one that the operator set. The one exception is a record's valid content-type
+ * header, which becomes the Content-Type if the operator gave none.
  *
  * The signature follows Standard Webhooks: HMAC-SHA256 of "<Webhook-Id>.<Webhook-Timestamp>.<body>".
  */

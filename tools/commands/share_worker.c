@@ -266,12 +266,12 @@ static struct share_limits limits_of(const struct worker *w)
     return w->stopping ? (struct share_limits){0} : limits;
 }
 
-/* Returns true if a fetch was sent. It has then already waited, so the caller need not. */
+/* Returns true if a fetch was sent. The fetch has then already waited, so the caller does not need to sleep. */
 static bool fetch(struct worker *w, struct share_limits limits)
 {
     int32_t held = held_count(w),
             count = MIN(limits.held - held, limits.running - w->running_count);
-    /* A job that ends during the fetch is acknowledged after it, so the wait is no longer than the newest job has run. */
+    /* A job that ends during a fetch is acknowledged only after the fetch. So wait no longer than the newest job has been running. */
     int32_t busy_ms = (int32_t)MIN((now_us(w) - w->started_us) / US_PER_MS, (uint64_t)WAIT_BUSY_MS);
     int32_t wait_ms = held > 0         ? busy_ms
                       : w->idle_ms < 0 ? WAIT_IDLE_MS

@@ -21,7 +21,7 @@ enum share_outcome {
 struct share_job {
     const struct share_record *record;
     int32_t slot;              /* below SHARE_SLOTS_MAX; unique among the running jobs */
-    char why[SHARE_WHY_BYTES]; /* finish() explains an outcome here; "": print nothing */
+    char why[SHARE_WHY_BYTES]; /* finish() may explain the outcome here; "" prints nothing */
 };
 
 struct share_limits {
@@ -29,7 +29,7 @@ struct share_limits {
     int32_t held;    /* maximum number of records held, running or not */
 };
 
-/* Only run() is called on a helper thread. */
+/* The callbacks of a worker command. run() is called on a helper thread, and all others on the main thread. */
 struct share_handler {
     /* An error from start() ends the command, and the record is released. */
     enum err (*start)(void *context, struct share_job *job);

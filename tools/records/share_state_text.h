@@ -3,5 +3,5 @@
 
 #include "tools/records/record_text.h"
 
-/* ERR_MALFORMED: it is not such a record, and *out is unchanged. ERR_NOMEM. */
+/* Fails with ERR_NOMEM, or with ERR_MALFORMED if `r` is not a share state record. After ERR_MALFORMED, *out is unchanged. */
 enum err share_state_text(struct arena *arena, const struct record *r, struct record_text *out);
