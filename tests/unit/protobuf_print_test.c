@@ -154,6 +154,11 @@ TEST(protobuf_stores_a_descriptor_as_text)
                                  SCHEMA_FORM_STORED),
                      cases[i][1]);
     }
+    /* Confluent's file option in two parts, which merge. */
+    CHECK_STR_EQ(
+        proto_print(arena, proto_parse(arena, "CgFmQgyCRAMaAXSCRAMKAWQ=", NULL),
+                    SCHEMA_FORM_STORED),
+        "\noption (confluent.file_meta) = {\n  doc: \"d\",\n  tags: [\n    \"t\"\n  ]\n};\n");
     /* The import "a" with a packed public index, in two lines and without padding. */
     CHECK_STR_EQ(
         proto_print(arena, proto_parse(arena, "CgJmZhoB\r\nYVIBAA\n", NULL), SCHEMA_FORM_STORED),

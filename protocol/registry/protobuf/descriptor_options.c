@@ -238,6 +238,23 @@ static struct protobuf_option *read_option(struct descriptor_reader *d,
                                                                                            : option;
 }
 
+/* The occurrences of a singular message merge. protoc 3 writes one for each assignment such as `(a).b = 1`. */
+static struct bytes merged_parts(struct descriptor_reader *d, struct bytes encoded, int32_t number)
+{
+    struct varint_reader r = protobuf_reader_of(encoded);
+    uint8_t *at = arena_alloc(d->arena, encoded.len);
+    struct protobuf_item item;
+    size_t len = 0;
+
+    while (at != NULL && protobuf_descriptor_next(d, &r, number, &item)) {
+        if (item.bytes.len > 0) {
+            memcpy(at + len, item.bytes.at, item.bytes.len);
+            len += item.bytes.len;
+        }
+    }
+    return (struct bytes){at, len};
+}
+
 /* A repeated field is one list inside a value, and several options at the top. */
 static struct protobuf_list read_members(struct descriptor_reader *d,
                                          const struct known_option *table, struct bytes encoded,
@@ -253,6 +270,10 @@ static struct protobuf_list read_members(struct descriptor_reader *d,
         struct protobuf_item item;
 
         while (protobuf_descriptor_next(d, &r, known->number, &item)) {
+            if (!is_repeated && known->kind == PROTOBUF_MESSAGE) {
+                item.bytes = merged_parts(d, encoded, known->number);
+                r.at = r.end;
+            }
             values.count = is_repeated ? values.count : 0;
             protobuf_list_add(d->arena, &values, read_option(d, known, &item));
         }
