@@ -236,11 +236,11 @@ def a_compacted_dead_letter_topic_is_reported(at, _):
     assert remedy in weir(at, "share", "create", "second", "second", "--dlq", "dlq.lossy", expect=REFUSED)[1]
     assert remedy in weir(at, "share", "status", "lossy")[1]
     assert remedy in weir(at, "dlq", "redrive", "lossy")[1]
-    for count in range(1, 4):
-        weir(at, "produce", "lossy", "job", "-k", "k")
+    for count, key in enumerate("akkk", 1):  # the first letter stays, so the log start cannot move past the lost ones
+        weir(at, "produce", "lossy", "job", "-k", key, "-p", "0")
         work(at, "lossy", "-n", "1", script="exit 65")
-        until(lambda: status(at, "lossy", "lag") == 0, f"dead letter {count}")
-    until(lambda: len(rows(at, "dlq", "show", "lossy")) < 3, "compaction")
+        until(lambda count=count: pending(at, "lossy") == count, f"dead letter {count}")
+    until(lambda: len(rows(at, "dlq", "show", "lossy")) < 4, "compaction")
     assert remedy in weir(at, "dlq", "list", "lossy")[1]
     assert "compacted dead-letter topic: 1 partition (lossy[0])" in weir(at, "cluster", "health", expect=CHECK)[0]
     assert "have no record" in weir(at, "dlq", "redrive", "lossy", expect=PARTLY)[1]
