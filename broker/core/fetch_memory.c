@@ -20,19 +20,34 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes)
     size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
 
     c->fetch_lent_max = MIN(share_bytes, cap);
+    c->fetch_memory.share_bytes = share_bytes;
 }
 
+/* The records in unsent responses, without the reservations. */
+static size_t held_bytes(const struct core *c)
+{
+    return c->fetch_lent - MIN(c->fetch_memory.reserved_bytes, c->fetch_lent);
+}
+
+static size_t with_margin(size_t bytes)
+{
+    return bytes + MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
+}
+
+/* Reads in progress may wait for a slow disk or a quorum. They stop other fetches only if the node's memory limit requires it. */
 static bool is_full(const struct core *c)
 {
+    const struct fetch_memory *m = &c->fetch_memory;
     size_t max = c->fetch_lent_max;
 
-    return max > 0 && c->fetch_lent + c->fetch_memory.allowance_count * FETCH_ALLOWANCE_BYTES >=
-                          max + MAX(max / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
+    return max > 0 && (held_bytes(c) >= with_margin(max) ||
+                       c->fetch_lent + m->allowance_count * FETCH_ALLOWANCE_BYTES >=
+                           with_margin(MAX(max, m->share_bytes)));
 }
 
 bool fetch_memory_is_exhausted(const struct core *c)
 {
-    return c->fetch_lent >= c->fetch_lent_max &&
+    return held_bytes(c) >= c->fetch_lent_max &&
            (is_full(c) || !list_empty(&c->fetch_memory.queue));
 }
 
@@ -150,6 +165,19 @@ void fetch_memory_release(struct core *c, struct fetch_claim *claim)
         c->fetch_memory.allowance_count--;
         wake_soon(c);
     }
+}
+
+void fetch_memory_reserve(struct core *c, size_t bytes)
+{
+    c->fetch_memory.reserved_bytes += bytes;
+    c->fetch_lent += bytes;
+}
+
+void fetch_memory_unreserve(struct core *c, size_t bytes)
+{
+    ASSERT(c->fetch_memory.reserved_bytes >= bytes);
+    c->fetch_memory.reserved_bytes -= bytes;
+    fetch_memory_return(c, bytes);
 }
 
 void fetch_memory_return(struct core *c, size_t bytes)

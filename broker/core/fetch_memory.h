@@ -6,6 +6,7 @@
  * - Above it, a fetch may still read FETCH_ALLOWANCE_BYTES, or one batch if that is larger. So a few stalled clients with large
  *   responses do not stop the others.
  * - At one and a half times the limit there are no more allowances. Fetches queue, and stalled connections are closed.
+ *   Reads in progress count toward that only if the limit is the core's whole share of the memory.
  *
  * A fetch leaves the queue after FETCH_MEMORY_WAIT_US and is answered without records. A stalled client sends no new request, so it
  * drops out. Any other client asks again and gets its old place back (fetch_claim.since_us).
@@ -25,7 +26,9 @@ enum { FETCH_ALLOWANCE_BYTES = 1 << 20, FETCH_MEMORY_WAIT_US = 1000 * 1000 };
 /* A core's state; initially zero. */
 struct fetch_memory {
     size_t allowance_count;
-    struct list queue; /* struct fetch_claim, ordered by since_us */
+    size_t reserved_bytes; /* the part of core->fetch_lent that is for reads in progress */
+    size_t share_bytes;    /* the core's share of the memory limit */
+    struct list queue;     /* struct fetch_claim, ordered by since_us */
     struct message wake;
     bool is_waking;
 };
@@ -55,8 +58,11 @@ void fetch_memory_wait(struct core *c, struct fetch_claim *claim,
 /* Gives up the allowance or the place in the queue, if the claim has either. */
 void fetch_memory_release(struct core *c, struct fetch_claim *claim);
 
-/* How many more bytes a fetch may read that has read or reserved `used_bytes`. The caller adds them to core->fetch_lent. */
+/* How many more bytes a fetch may read that has read or reserved `used_bytes`. */
 size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes);
+/* Counts bytes in core->fetch_lent while a read is in progress. Afterwards the caller adds what was really read. */
+void fetch_memory_reserve(struct core *c, size_t bytes);
+void fetch_memory_unreserve(struct core *c, size_t bytes);
 /* Subtracts from core->fetch_lent. Never calls resume() itself. */
 void fetch_memory_return(struct core *c, size_t bytes);
 

@@ -51,7 +51,7 @@ static void send_visit(struct fetch *f, struct fetch_part *part, bool first_whol
     part->first_whole = first_whole && f->claim.has_allowance;
     f->budget -= part->budget;
     f->reserved += part->budget;
-    f->rq->core->fetch_lent += part->budget; /* until it is back: many fetches may read at once */
+    fetch_memory_reserve(f->rq->core, part->budget); /* many fetches may read at once */
     f->visiting++;
     fetch_part_visit(f->rq->core, part);
 }
@@ -63,7 +63,7 @@ static void visited(struct fetch_part *part)
 
     f->visiting--;
     f->reserved -= part->budget;
-    fetch_memory_return(f->rq->core, part->budget);
+    fetch_memory_unreserve(f->rq->core, part->budget);
     f->budget += part->budget;
     f->budget -= MIN(bytes, f->budget);
     f->bytes += bytes;
@@ -221,7 +221,7 @@ static void decide(struct fetch *f)
     if (f->waiting > 0) {
         return; /* a message is on its way; woken() comes here again */
     }
-    if (!f->claim.has_allowance && !f->urgent && starved(f) != NULL) {
+    if (!f->claim.has_allowance && starved(f) != NULL) {
         f->state = FETCH_QUEUED;
         fetch_memory_wait(rq->core, &f->claim, memory_wait_ended);
         return;

@@ -128,7 +128,7 @@ static void acquire_done(struct partition_op *op)
         share_buffer_give(call->core, &part->record_bytes);
         buf_deinit(&part->acquired_ranges);
     }
-    fetch_memory_return(call->core, call->bytes_reserved);
+    fetch_memory_unreserve(call->core, call->bytes_reserved);
     call->bytes_reserved = 0;
     advance(call);
 }
@@ -180,7 +180,7 @@ static void acquire_next(struct share_call *call)
     call->next = (call->next + 1) % call->count;
     part->records_max = call->records_max - call->record_count;
     part->bytes_max = call->bytes_reserved = bytes_left(call);
-    call->core->fetch_lent += call->bytes_reserved;
+    fetch_memory_reserve(call->core, call->bytes_reserved);
     call->bytes_ready -= part->bytes_ready;
     part->bytes_ready = 0;
     part->bytes_min = bytes_missing(call);
@@ -317,7 +317,8 @@ void share_call_end(struct share_call *call)
 {
     timer_wheel_cancel(&call->core->timers, &call->timer);
     fetch_memory_release(call->core, &call->claim);
-    fetch_memory_return(call->core, call->bytes + call->bytes_reserved);
+    fetch_memory_unreserve(call->core, call->bytes_reserved);
+    fetch_memory_return(call->core, call->bytes);
     call->bytes = call->bytes_reserved = 0;
     for (int32_t i = 0; i < call->count; i++) {
         share_buffer_give(call->core, &call->parts[i].record_bytes);

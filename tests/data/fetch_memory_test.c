@@ -110,6 +110,43 @@ TEST(without_memory_a_fetch_reports_errors_at_once_and_ends_empty_after_a_second
     rig_end(rig);
 }
 
+TEST(an_error_in_one_partition_does_not_keep_the_others_out_of_the_queue)
+{
+    struct rig *rig = rig_with_backlog(arena);
+
+    rig->cores[0].fetch_lent = 2 * LIMIT_BYTES;
+
+    struct served *s =
+        rig_fetch(rig, 0, 12, rig_fetch_of(rig, "t", 2, (int64_t[]){BATCHES + 1, 0}));
+
+    rig_run(rig);
+    CHECK(!s->finished);
+    fetch_memory_return(&rig->cores[0], 2 * LIMIT_BYTES);
+    rig_run(rig);
+    CHECK_EQ(served_fetched(s, 0)->error_code, KAFKA_OFFSET_OUT_OF_RANGE);
+    CHECK(served_fetched(s, 1)->records.len > 0);
+    served_end(s);
+    rig_end(rig);
+}
+
+TEST(slow_reads_stop_other_fetches_only_at_the_memory_limit)
+{
+    struct rig *rig = rig_new(arena, 1);
+    struct core *c = &rig->cores[0];
+    struct fetch_claim claim = {0};
+
+    c->fetch_lent_max = LIMIT_BYTES;
+    c->fetch_memory.share_bytes = 4 * LIMIT_BYTES;
+    fetch_memory_reserve(c, 4 * LIMIT_BYTES);
+    CHECK(fetch_memory_take(c, &claim));
+    fetch_memory_release(c, &claim);
+    fetch_memory_reserve(c, 2 * LIMIT_BYTES);
+    CHECK(!fetch_memory_take(c, &claim));
+    CHECK(!fetch_memory_is_exhausted(c)); /* closing connections would free nothing */
+    fetch_memory_unreserve(c, 6 * LIMIT_BYTES);
+    rig_end(rig);
+}
+
 static void resumed(struct fetch_claim *claim)
 {
     CHECK(claim->has_allowance && claim->since_us == 0);
