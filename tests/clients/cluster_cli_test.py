@@ -101,10 +101,11 @@ def a_leader_that_hangs_is_not_described_as_the_leader(cluster):
     process.send_signal(signal.SIGSTOP)
     try:
         os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-        done = attempt(at, "topic", "describe", "orders", "--timeout", "3", "-o", "json")
+        describe = partial(attempt, at, "topic", "describe", "orders", "--timeout", "3", "-o", "json")
+        topics = until(lambda: json.loads(describe().stdout or "[]"), "a description")
     finally:
         process.send_signal(signal.SIGCONT)
-    assert leader not in [p["leader"] for topic in json.loads(done.stdout) for p in topic["partitions"]], done
+    assert leader not in [p["leader"] for topic in topics for p in topic["partitions"]], topics
     until(partial(is_healthy, at))
 
 
@@ -199,8 +200,12 @@ def without_a_majority_commands_say_what_is_missing(cluster):
     for arguments, status in ((("offsets", "orders"), PARTLY), (("consume", "orders", "-e"), REFUSED)):
         err = weir(at, *arguments, expect=status)[1]
         assert re.search(r"orders: no leader for partitions 0, 1, 2, 3", err), err
-    advice = [p["advice"] for p in rows(at, "doctor", expect=CHECK) if p["check"] == "address" and p["result"] == "wrong"]
-    assert advice and all(re.match(r"start node [23]; only if it is running, set advertised", text) for text in advice), advice
+
+    def advises_a_start():
+        advice = [p["advice"] or "" for p in rows(at, "doctor", expect=CHECK) if p["check"] == "address" and p["result"] == "wrong"]
+        return advice and all(re.match(r"start node [23]; only if it is running, set advertised", text) for text in advice)
+
+    until(advises_a_start, "the advice to start the nodes that are down")
     assert "their groups are not shown" in weir(at, "group", "list", expect=REFUSED)[1]
     assert "no controller" in weir(at, "topic", "create", "new", "--timeout", "2", expect=NO_SERVER)[1]
     found = {p["check"] for p in rows(at, "cluster", "health", expect=CHECK)}

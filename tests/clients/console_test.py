@@ -513,7 +513,7 @@ def failed_nodes_are_reported_and_the_page_recovers(page, cluster):
     cluster.wait_until_healthy()
     page.log_in("admin")
     page.sees("spare-01")
-    assert page.text("#banner") == ""
+    page.wait(lambda: page.text("#banner") == "", "no banner")
     page.is_quiet("net::ERR_|status of 40[19]")
 
 

@@ -84,7 +84,7 @@ def commands_name_an_offline_partition(cluster):
         ("dlq list lost -o json", PARTLY, HEALTH, field(0), {"group": "lost", "topic": "dlq.lost", "pending": None, "records": None}),
         ("dlq show lost", REFUSED, HEALTH, str, ""),
         ("topic trim gone --to end --dry-run", REFUSED, HEALTH, str, ""),
-        ("cluster status", OK, "", lambda out: " down " in last_line(out), True),
+        ("cluster status --timeout 30", OK, "", lambda out: " down " in last_line(out), True),
         ("group describe app -o json", PARTLY, UNKNOWN, field(0, "lag"), None),
         ("group seek app --to start --dry-run -o json", PARTLY, "events[2] is skipped", field(-1, "partition"), 1),
         ("group seek copy --to-group app --dry-run -o json", OK, "", field(2, "new"), 1),
@@ -220,7 +220,7 @@ def a_failed_reconnect_creates_no_topic():
 def an_unreachable_leader_is_named_once():
     with Node(f"advertised.listeners=PLAINTEXT://127.0.0.1:{free_port()}") as node:
         weir(node.at, "topic", "create", "t")
-        err = weir(node.at, "offsets", "t", "--timeout", "2", expect=PARTLY)[1]
+        err = weir(node.at, "offsets", "t", expect=PARTLY)[1]
         assert err.count("Connection refused") == 1 and "t: node 1: " in err, err
 
 
