@@ -36,7 +36,7 @@ HEADLINES = (
 )
 # {row figure unit} is Weir's figure, followed by Kafka's if there is one; {row figure unit control} is the control's.
 FACTS = (
-    "**Memory.** The peak is {small memory_mib MiB} with single records, and {read-1m memory_mib MiB} with 1 MB batches.",
+    "**Memory.** The peak is {small memory_mib MiB} with single records, and {1m memory_mib MiB} with 1 MB batches.",
     "**Slow consumers.** Without the two groups that lag, the p99 of the last row is {groups p99_alone_ms ms}.",
     "**The disk.** Without a broker it reads new data at {read-1m mb_per_s MB/s control}.",
     "**A cloud volume.** On a disk capped at 125 MB/s and 3,000 IOPS, Weir accepts {16k-capped mb_per_s MB/s} of 16 KB batches.",
