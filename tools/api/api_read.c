@@ -220,10 +220,13 @@ static int32_t count_unread(const struct reading *g)
 static struct bytes piece_of(const struct reading *g, struct bytes value)
 {
     enum { CONTINUATION_MASK = 0xc0, CONTINUATION = 0x80, CHARACTER_BYTES_MAX = 4 };
+
+    if (value.at == NULL) {
+        return value;
+    }
     size_t bytes_max = g->value_offset < 0 ? VALUE_BYTES_MAX : VALUE_PIECE_BYTES_MAX;
-    struct bytes rest = g->value_offset > 0 && value.at != NULL
-                            ? bytes_slice(value, (size_t)g->value_offset, value.len)
-                            : value;
+    struct bytes rest =
+        g->value_offset > 0 ? bytes_slice(value, (size_t)g->value_offset, value.len) : value;
     struct bytes piece = {rest.at, MIN(rest.len, bytes_max)};
 
     while (piece.len < rest.len && piece.len > bytes_max - CHARACTER_BYTES_MAX &&
