@@ -100,7 +100,7 @@ TEST(share_fetches_that_wait_together_stay_within_the_memory_limit)
 
         struct core *core = node_core(t.at[stage_leader(&t)].node, *member % TRIO_CORES);
 
-        core->fetch_lent_max = LIMIT_BYTES;
+        fetch_memory_limit_set(core, LIMIT_BYTES);
         for (int i = 0; i < STALLED; i++) {
             calls[i] = stage_call(&t, member, 1);
             calls[i]->call.wait_us = 100 * (uint64_t)SECOND_US;
