@@ -177,10 +177,11 @@ def no_batch_waits_for_a_leader_that_is_gone(lab):
         patiently(client.produce, "alone", 0, batch())
         try:
             leader.cut()
-            refusal(client.produce, "alone", 0, batch())  # it waits until the leader counts as gone
+            until(lambda: refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "the leader counts as gone")
             end = time.monotonic() + ATTEMPTS_S
             while time.monotonic() < end:
-                assert refusal(client.produce, "alone", 0, batch()) == "NOT_LEADER_OR_FOLLOWER", "it was passed on"
+                error = refusal(client.produce, "alone", 0, batch())
+                assert error == "NOT_LEADER_OR_FOLLOWER", f"it was passed on: {error}"
         finally:
             leader.heal()
     retry(lab.at, "cluster", "health")  # until it passes: a request whose answer is lost is made twice, and fails the second time
