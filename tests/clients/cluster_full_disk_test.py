@@ -17,7 +17,7 @@ from batch import base_offsets, batch, record
 from cli import retry
 from cluster import NODES, PATIENCE_S, Cluster, kill, on_leader
 from disk.mounted import inside
-from node import Tests, run
+from node import Tests, run, until
 
 PARTITIONS, FULL_FOR_S = 6, 1
 BATCH = batch(records=record(value=b"x" * 100_000))
@@ -67,7 +67,9 @@ def fill(cluster, topic, acked):
 
 def check_readable(cluster, topic, acked):
     for partition, offset in acked.items():
-        data = on_leader(cluster, lambda c, p=partition, o=offset: c.fetch(topic, p, o))["records"]
+        # After a restart, a replica answers without records until it has learned the high watermark.
+        data = until(lambda p=partition, o=offset: on_leader(cluster, lambda c: c.fetch(topic, p, o))["records"],
+                     f"partition {partition} has no records from offset {offset}")
         assert base_offsets(data)[0][0] == offset, f"partition {partition} lacks offset {offset}"
 
 
