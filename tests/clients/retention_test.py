@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Old records go: by age, by size, on request; and what went does not come back after `kill -9`."""
+import contextlib
 import os
 import time
 
 from ask import Client
 from batch import batch
 from cli import rows, weir
-from node import CLI, WAIT_S, Node, Tests, run
+from node import CLI, WAIT_S, Node, Tests, run, until
 
 SETTINGS = ("log.retention.check.interval.ms=50", "log.segment.delete.delay.ms=0", "auto.create.topics.enable=false")
 VALUE = "x" * 900
@@ -17,7 +18,7 @@ def start_and_end(node, topic, partition=0):
     return next((r["start"], r["end"]) for r in found if r["partition"] == partition)
 
 
-def until(node, topic, wanted):
+def wait_for_offsets(node, topic, wanted):
     """Looks until the partition begins and ends so."""
     end = time.monotonic() + WAIT_S
     while (found := start_and_end(node, topic)) != wanted:
@@ -30,9 +31,13 @@ def produce(node, topic, count):
         weir(node.at, "produce", topic, f"{number}{VALUE}")
 
 
-def files_of(node, topic):
-    return [os.path.join(at, name) for at, _, names in os.walk(f"{node.data}/data/topics/{topic}") for name in names
-            if name.endswith(".log")]
+def segment_bytes(node, topic):
+    total = 0
+    for at, _, names in os.walk(f"{node.data}/data/topics/{topic}"):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):  # deleted since it was listed
+                total += os.path.getsize(os.path.join(at, name)) if name.endswith(".log") else 0
+    return total
 
 
 def an_idle_topic_loses_all_records_when_their_time_is_over():
@@ -41,7 +46,7 @@ def an_idle_topic_loses_all_records_when_their_time_is_over():
         produce(node, "t", 3)
         assert start_and_end(node, "t") == (0, 3)
         weir(node.at, "topic", "alter", "t", "-c", "retention.ms=1")
-        until(node, "t", (3, 3))
+        wait_for_offsets(node, "t", (3, 3))
         weir(node.at, "topic", "alter", "t", "-c", "retention.ms=-1")
         weir(node.at, "produce", "t", "new")
         node.kill9()
@@ -57,7 +62,7 @@ def the_brokers_settings_hold_where_the_topic_says_nothing():
             weir(node.at, "topic", "create", "kept", "-c", "cleanup.policy=compact")
             produce(node, "t", 1)
             weir(node.at, "produce", "kept", "-k", "key", "value")
-            until(node, "t", (1, 1))
+            wait_for_offsets(node, "t", (1, 1))
             assert start_and_end(node, "kept") == (0, 1)
 
 
@@ -83,7 +88,7 @@ def record_timestamps_count_if_the_topic_says_so():
         for topic in "append", "record":
             client.create(topic, 1, {"retention.ms": "3600000", "weir.retention.from": topic})
             client.produce(topic, 0, batch(first_time=int(time.time() - 7200) * 1000))
-        until(node, "record", (1, 1))
+        wait_for_offsets(node, "record", (1, 1))
         assert start_and_end(node, "append") == (0, 1)
 
 
@@ -91,8 +96,8 @@ def a_topic_keeps_its_size():
     with Node(*SETTINGS) as node:
         weir(node.at, "topic", "create", "t", "-c", "internal.segment.bytes=3000", "-c", "retention.bytes=5000")
         produce(node, "t", 20)
-        until(node, "t", (14, 20))
-        assert sum(os.path.getsize(f) for f in files_of(node, "t")) < 9000
+        wait_for_offsets(node, "t", (14, 20))
+        until(lambda: segment_bytes(node, "t") < 9000, "the files of the old segments are deleted")
 
 
 def next_deletion(node, topic):
