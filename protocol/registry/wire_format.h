@@ -1,0 +1,41 @@
+/* protocol/registry/wire_format.h: how a record names the schema of its key or value, as Confluent's serializers write it.
+ *
+ *     identifier = byte 0 and a 4-byte big-endian id, or byte 1 and a 16-byte GUID; for Protobuf, then the message indexes
+ *
+ * The identifier is a prefix of the key or value, or it is the header __key_schema_id or __value_schema_id. As in Confluent's
+ * deserializers, the last header with that name takes precedence over the prefix, unless its value is null. Any thread.
+ */
+#pragma once
+
+#include "base/uuid.h"
+#include "protocol/record.h"
+#include "protocol/registry/schema_format.h"
+
+#define WIRE_FORMAT_KEY_HEADER   "__key_schema_id"
+#define WIRE_FORMAT_VALUE_HEADER "__value_schema_id"
+
+enum { WIRE_FORMAT_ID_BYTES = 5, WIRE_FORMAT_GUID_BYTES = 17 }; /* with the first byte */
+
+/* A key or value, taken apart. The slices point into the record. */
+struct wire_field {
+    bool has_guid; /* instead of an id */
+    bool is_in_header;
+    int32_t id; /* as written, so possibly negative */
+    struct uuid guid;
+    struct bytes
+        header_rest;   /* what follows the id or GUID in a header: Protobuf's message indexes */
+    struct bytes data; /* the key or value without a prefix */
+};
+
+/* Reads the identifier of the record's key or value. Only `key`, `value` and `headers` of the record are used.
+ * ERR_NOT_FOUND if the key or value is null. ERR_MALFORMED, with err_reason(), if it has no identifier. */
+enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out);
+
+/* The payload for the operations of `format`. It is a copy in `arena` only for Protobuf with the identifier in a header.
+ * ERR_MALFORMED if that header has no message indexes; ERR_NOMEM. */
+enum err wire_format_payload(const struct wire_field *field, const struct schema_format *format,
+                             struct arena *arena, struct bytes *out);
+
+/* Append an identifier without message indexes; the payload from from_json() follows it. They fail only as buf_add() does. */
+enum err wire_format_add_id(struct buf *out, int32_t id);
+enum err wire_format_add_guid(struct buf *out, struct uuid guid);
