@@ -9,6 +9,8 @@ from node import CLI, WAIT_S
 
 OK, REFUSED, USAGE, NO_SERVER, NOT_FOUND, DENIED, PARTLY, CHECK, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
 RETRY_S = 0.2
+# An attempt that failed during an election may have made its change. These options let the next attempt succeed then.
+REPEATABLE = {("topic", "create"): "--if-not-exists", ("topic", "delete"): "--if-exists"}
 
 
 def command(at, *arguments):
@@ -36,6 +38,8 @@ def retry(at, *arguments, **how):
     end = time.monotonic() + WAIT_S
     while (done := attempt(at, *arguments, **how)).returncode != OK:
         assert time.monotonic() < end, f"{arguments}: still status {done.returncode} after {WAIT_S} s\n{done.stderr[-2000:]}"
+        if (option := REPEATABLE.get(arguments[:2])) and option not in arguments:
+            arguments = (*arguments, option)
         time.sleep(RETRY_S)
     return done.stdout
 

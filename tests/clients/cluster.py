@@ -160,13 +160,13 @@ def kill(members):
         member.start()
 
 
-def wait_for_replicas(cluster, topic, count):
+def wait_for_replicas(cluster, topic, count, partitions=PARTITIONS):
     """Waits until every running node reports a leader and `count` in-sync replicas for each partition."""
     at = [m.at for m in cluster.members if m.is_running()]
     for _ in range(int(PATIENCE_S / RETRY_S)):
         shown = [attempt(one, "topic", "describe", topic, "-o", "json") for one in at]
         rows = [p for one in shown if one.returncode == OK for row in json.loads(one.stdout) for p in row["partitions"]]
-        if [len(p["isr"]) for p in rows if p["leader"] is not None] == [count] * PARTITIONS * len(at):
+        if [len(p["isr"]) for p in rows if p["leader"] is not None] == [count] * partitions * len(at):
             return
         time.sleep(RETRY_S)
     raise AssertionError(f"not {count} replicas in sync: {rows}")

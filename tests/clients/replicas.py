@@ -1,5 +1,6 @@
 """Places, moves, inspects and corrupts the replicas of a cluster."""
 import json
+import subprocess
 import time
 
 from ask import Client, accept, patiently
@@ -24,14 +25,17 @@ def replicas(client, topic):
 
 def move(cluster, topic, home):
     """To these nodes; returns when the data is there and the old replicas are gone."""
-    with Client(cluster.members[0].at) as client:
+    def begin(client):
         answer = client.call("alter_partition_reassignments", 1, topics=[{"name": topic, "partitions": [
             {"partition_index": p, "replicas": home} for p in range(PARTITIONS)]}])
         accept(answer, "move")
         for partition in answer["responses"][0]["partitions"]:
             accept(partition, f"move {topic} to {home}")
+
+    with Client(cluster.members[0].at) as client:
+        patiently(begin, client)
         for _ in range(PATIENCE_S * 5):
-            listed = accept(client.call("list_partition_reassignments", 0, topics=None), "list")
+            listed = patiently(lambda: accept(client.call("list_partition_reassignments", 0, topics=None), "list"))
             if not listed["topics"] and replicas(client, topic) == [home] * PARTITIONS:
                 return
             time.sleep(0.2)
@@ -87,6 +91,11 @@ def recover_partitions(cluster, *options):
 def planned(cluster, topic, status):
     done = recover_partitions(cluster, topic, "--dry-run", "-o", "json")
     return done.returncode == 0 and [row["status"] for row in json.loads(done.stdout)] == [status]
+
+
+def has_on_disk(member, text):
+    """In its journal or in a segment."""
+    return subprocess.run(["grep", "-rqsF", "--exclude=reserve-*", text, member.data], check=False).returncode == 0
 
 
 def turn_bit(path, text):

@@ -62,10 +62,13 @@ class Producer:
     def commit_offset(self, group, topic, partition, offset):
         repeat(lambda: accept(self.client.call("add_offsets_to_txn", 3, transactional_id=self.name, producer_id=self.id,
                                                producer_epoch=self.epoch, group_id=group), "AddOffsetsToTxn"))
-        answer = patiently(lambda: self.client.call(
-            "txn_offset_commit", 3, transactional_id=self.name, group_id=group, producer_id=self.id,
+        patiently(self.send_offset, 3, group, topic, partition, offset)
+
+    def send_offset(self, version, group, topic, partition, offset):
+        answer = self.client.call(
+            "txn_offset_commit", version, transactional_id=self.name, group_id=group, producer_id=self.id,
             producer_epoch=self.epoch, topics=[{"name": topic, "partitions": [{
-                "partition_index": partition, "committed_offset": offset, "committed_metadata": ""}]}]))
+                "partition_index": partition, "committed_offset": offset, "committed_metadata": ""}]}])
         accept(answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
 
 
@@ -91,11 +94,7 @@ class NewProducer(Producer):
         self.epoch, self.sequence = answer["producer_epoch"], {}
 
     def commit_offset(self, group, topic, partition, offset):
-        answer = patiently(lambda: self.client.call(
-            "txn_offset_commit", 5, transactional_id=self.name, group_id=group, producer_id=self.id,
-            producer_epoch=self.epoch, topics=[{"name": topic, "partitions": [{
-                "partition_index": partition, "committed_offset": offset, "committed_metadata": ""}]}]))
-        accept(answer["topics"][0]["partitions"][0], "TxnOffsetCommit")
+        self.send_offset(5, group, topic, partition, offset)
 
 
 def stable_end(client, topic, partition):
