@@ -51,12 +51,13 @@ def check(client, acked):
         assert not missing, f"{place}: {missing} of {len(values)} acknowledged records are gone"
 
 
-def until_served(client, place, data):
-    """A producer that sends again, as Kafka's clients do after this error."""
+def until_served(request, *arguments):
+    """Sends again, as Kafka's producers do after this error. If it was a journal write that met the full disk, the core refuses
+    changes of metadata too, until it tries again a second later."""
     end = time.monotonic() + WAIT_S
     while True:
         try:
-            return client.produce(*place, data)
+            return request(*arguments)
         except Refused as error:
             assert error.name == "KAFKA_STORAGE_ERROR" and time.monotonic() < end, error
         time.sleep(0.05)
@@ -92,8 +93,8 @@ def a_full_disk_can_be_emptied(cores):
             check(client, acked)
             assert patiently(client.committed, "g")["kept", 0][0] == 2
             fill(client, acked)
-            client.delete("old")
-            until_served(client, ("kept", 0), batch(records=record(value=b"afterwards")))
+            until_served(client.delete, "old")
+            until_served(client.produce, "kept", 0, batch(records=record(value=b"afterwards")))
             acked = {place: values for place, values in acked.items() if place[0] == "kept"}
             check(client, acked)
         node.stop()
@@ -122,15 +123,15 @@ def each_way_to_make_room_works(cores):
             client.create(topic, PARTITIONS, {"segment.bytes": "1048576"})
         for way in by_request, by_retention, by_size, by_deletion:
             acked = {}
-            client.alter(TOPIC, "old", {"retention.ms": "-1", "retention.bytes": "-1"})
+            until_served(client.alter, TOPIC, "old", {"retention.ms": "-1", "retention.bytes": "-1"})
             fill(client, acked)
             begin = time.monotonic()
-            way(client)
-            until_served(client, ("kept", 0), batch(records=record(value=way.__name__.encode())))
+            until_served(way, client)
+            until_served(client.produce, "kept", 0, batch(records=record(value=way.__name__.encode())))
             print(f"        {way.__name__}: served after {time.monotonic() - begin:.1f} s")
             check(client, {place: values for place, values in acked.items() if place[0] == "kept"})
             for partition in range(PARTITIONS):
-                client.trim("kept", partition)
+                until_served(client.trim, "kept", partition)
 
 
 def the_metrics_show_a_full_disk():
@@ -146,7 +147,7 @@ def the_metrics_show_a_full_disk():
         assert disk() == (0, False), disk()
         fill(client, {})
         until(lambda: disk()[0] == 1, "the disk to show as full")
-        client.delete("old")
+        until_served(client.delete, "old")
         until(lambda: disk() == (0, False), "the disk to show free space")
 
 
