@@ -31,7 +31,7 @@ class Transactor(threading.Thread):
         self.errors = f"{cluster.folder}/{name}"
         with open(self.errors, "wb") as errors:
             self.process = subprocess.Popen([RDKAFKA, "transact", cluster.at, topic, str(PARTITIONS), name, GROUP, str(first), str(count),
-                                             "socket.timeout.ms=3000"], stdout=subprocess.PIPE, stderr=errors, text=True)
+                                             "socket.timeout.ms=3000"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True)
         self.start()
 
     def run(self):
@@ -46,6 +46,7 @@ class Transactor(threading.Thread):
             return len(self.ends)
 
     def end(self):
+        self.process.stdin.close()  # until now it goes on beyond its count
         status = self.process.wait(timeout=PATIENCE_S)
         self.join(PATIENCE_S)
         with open(self.errors, encoding="utf-8", errors="replace") as errors:

@@ -14,13 +14,14 @@
  *     weir_rdkafka transact BOOTSTRAP TOPIC PARTITIONS ID GROUP FIRST COUNT [key=value ...]
  *         a producer with the transactional id ID does transactions FIRST .. FIRST + COUNT - 1: number n writes "n" into each
  *         partition, and offset n + 1 of partition 0 for the group; each third is aborted. Prints "C n" or "A n" when it
- *         has ended so
+ *         has ended so. It goes on with further numbers until its standard input has ended
  *     weir_rdkafka seen BOOTSTRAP TOPIC PARTITIONS
  *         prints "PARTITION OFFSET VALUE" for what a consumer of committed records gets now
  *
  * Lines are flushed one by one: whoever kills the broker knows what had been promised by then.
  */
 #include <librdkafka/rdkafka.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -211,6 +212,12 @@ static void transact(rd_kafka_t *rk, char **argv, long n)
     fflush(stdout);
 }
 
+/* Nothing is ever written to standard input, so any event is its end. */
+static bool input_has_ended(void)
+{
+    return poll(&(struct pollfd){.fd = 0, .events = POLLIN}, 1, 0) > 0;
+}
+
 static int transact_all(int argc, char **argv)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -225,7 +232,7 @@ static int transact_all(int argc, char **argv)
     do {
         (void)done("init", rd_kafka_init_transactions(rk, -1), &again);
     } while (again);
-    for (long n = first; n < first + count; n++) {
+    for (long n = first; n < first + count || !input_has_ended(); n++) {
         transact(rk, argv, n);
     }
     rd_kafka_destroy(rk);
