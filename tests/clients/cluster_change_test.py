@@ -65,8 +65,8 @@ def preferred_replicas_lead_again(cluster):
             {"topic": "preferred", "partitions": list(range(PARTITIONS))}]), "elect")
         for partition in answer["replica_election_results"][0]["partition_result"]:
             assert partition["error_code"] in ("NONE", "ELECTION_NOT_NEEDED"), partition
-        now = [(p["leader_id"], p["replica_nodes"][0]) for p in partitions_of(client, "preferred")]
-    assert all(leader == first for leader, first in now), now
+        until(lambda: all(p["leader_id"] == p["replica_nodes"][0] for p in partitions_of(client, "preferred")),
+              "this node learns of the new leaders")
 
 
 def brokers_seen_by(member):
@@ -135,7 +135,7 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
     rates = [f"{side}.replication.throttled.rate" for side in ("leader", "follower")]
     with Client(cluster.members[0].at) as client:
         for _ in range(THROTTLED_BATCHES):
-            client.produce("slow", 0, batch(records=record(value=bytes(BATCH_BYTES))))
+            patiently(client.produce, "slow", 0, batch(records=record(value=bytes(BATCH_BYTES))))
         assert not client.settings(BROKER, "1").keys() & rates, "a throttle is listed that is not set"
         alter(client, [(BROKER, str(m.number), dict.fromkeys(rates, str(BATCH_BYTES * 10))) for m in cluster.members])
         until(lambda: client.settings(BROKER, "1").keys() >= set(rates), "the throttles are not listed")
@@ -147,7 +147,7 @@ def new_replicas_are_filled_no_faster_than_told(cluster):
     least = THROTTLED_BATCHES / 10 - 1  # the first pieces go at once
     assert took > least, f"{took:.1f} s, not {least:.1f} at least"
     with Client(cluster.members[1].at) as client:
-        assert partitions_of(client, "slow")[0]["isr_nodes"] == [2], "the new leader does not count itself"
+        until(lambda: partitions_of(client, "slow")[0]["isr_nodes"] == [2], "the new leader counts itself")
     assert json.loads(retry(cluster.at, "offsets", "slow", "-o", "json"))[0]["end"] == THROTTLED_BATCHES
 
 
@@ -177,11 +177,14 @@ def log_dirs(member):
 def producers_do_not_notice_that_leaders_move(cluster):
     """Requests of a version in which no answer can name the new leader are served by every node. Only a leader that is gone for
     seconds, as on a machine that is too busy, shows: then they are tried again."""
-    offsets, failures, over = [], [], threading.Event()
+    offsets, sent, failures, over = [], [], [], threading.Event()
+
+    def send(client):
+        sent.append(client)
+        return client.produce("unnoticed", 0, batch(records=record(value=b"x")))
 
     def write_one(client):
-        one = batch(records=record(value=b"x"))
-        offsets.append(patiently(client.produce, "unnoticed", 0, one)["base_offset"])
+        offsets.append(patiently(send, client)["base_offset"])
 
     def write(member):
         try:
@@ -207,7 +210,8 @@ def producers_do_not_notice_that_leaders_move(cluster):
         for writer in writers:
             writer.join()
     assert not failures, failures
-    assert sorted(offsets) == list(range(len(offsets))), "records are missing or twice there"
+    # A leader that is deposed refuses what it has not committed yet, and its successor may keep that. Only this may leave a gap.
+    assert len(set(offsets)) == len(offsets) and max(offsets) < len(sent), "records are missing or twice there"
 
 
 def wait_until_it_has(member, topic):

@@ -33,6 +33,18 @@ def commit(cluster, group):
                    capture_output=True, check=True, timeout=WAIT_S)
 
 
+def rows_when(at, *arguments, fit, **how):
+    """Waits until the command's rows fit, because each node hears of leaders and replicas a moment later than the next."""
+    found = []
+
+    def fits():
+        found[:] = rows(at, *arguments, **how)
+        return fit(found)
+
+    until(fits, (arguments, found))
+    return found
+
+
 def nobody_leads(at):
     """A leader that is alone notices it after a while."""
     return all(p["state"] == "offline" for p in rows(at, "partition", "list", "orders"))
@@ -64,32 +76,33 @@ def a_node_that_went_just_now_is_not_noticed(cluster):
 
 def the_nodes_are_shown_with_what_they_have(cluster):
     until(partial(is_healthy, cluster.at))
-    nodes = rows(cluster.at, "cluster", "status")
+    nodes = rows_when(cluster.at, "cluster", "status", fit=lambda found: all(n["behind"] == 0 for n in found) and sum(
+        n["leads"] for n in found) == found[0]["replicas"])
     assert [(n["node"], n["address"], n["state"]) for n in nodes] == [
         (m.number, m.at.replace("127.0.0.1", "localhost"), "up") for m in cluster.members], nodes
     assert sorted(n["role"] for n in nodes) == ["controller", "voter", "voter"], nodes
     assert sum(n["leads"] for n in nodes) == nodes[0]["replicas"] > PARTITIONS, nodes
     assert all(n["behind"] == 0 and n["bytes"] > 0 for n in nodes), nodes
-    log = rows(cluster.at, "raft", "status")
+    log = rows_when(cluster.at, "raft", "status", fit=lambda found: all(r["lag"] == r["behind_ms"] == 0 for r in found))
     assert [r["node"] for r in log] == ALL, log
     assert [r["node"] for r in log if r["role"] == "leader"] == [n["node"] for n in nodes if n["role"] == "controller"]
     assert all(r["lag"] == r["behind_ms"] == 0 for r in log), log
-    orders = rows(cluster.at, "partition", "list", "ord*")
+    orders = rows_when(cluster.at, "partition", "list", "ord*", fit=lambda found: all(len(p["isr"]) == NODES for p in found))
     assert [p["partition"] for p in orders] == list(range(PARTITIONS)), orders
     assert all(sorted(p["replicas"]) == sorted(p["isr"]) == ALL for p in orders), orders
-    assert not rows(cluster.at, "partition", "list", "--unhealthy")
+    rows_when(cluster.at, "partition", "list", "--unhealthy", fit=lambda found: not found)
 
 
 def health_names_the_node_that_is_missing_and_what_lacks_it(cluster):
     kill_nodes(cluster, 2)
     at = cluster.members[0].at
     until(lambda: rows(at, "cluster", "status")[1]["state"] == "away")
-    found = {p["check"]: p for p in rows(at, "cluster", "health", expect=CHECK)}
-    assert set(found) == {"node", "replica"}, found
+    found = {p["check"]: p for p in rows_when(at, "cluster", "health", expect=CHECK,  # once the elections are over
+                                              fit=lambda found: {p["check"] for p in found} == {"node", "replica"})}
     assert "node 2 " in found["node"]["what"] and found["node"]["advice"], found
     assert all(p["result"] == "wrong" for p in found.values()), found
-    unhealthy = rows(at, "partition", "list", "orders", "--unhealthy")
-    assert [(p["state"], sorted(p["isr"])) for p in unhealthy] == [("behind", [1, 3])] * PARTITIONS, unhealthy
+    rows_when(at, "partition", "list", "orders", "--unhealthy",
+              fit=lambda found: [(p["state"], sorted(p["isr"])) for p in found] == [("behind", [1, 3])] * PARTITIONS)
     start_nodes(cluster, 2)
     until(partial(is_healthy, at))
 
@@ -115,6 +128,7 @@ def values(at, topic):
 
 def replicas_move_and_keep_every_record(cluster):
     at = cluster.at
+    until(partial(is_healthy, at))
     weir(at, "topic", "create", "moved", "-p", "6", "-r", "2")
     first = "".join(f"{i}\n" for i in range(1000)).encode()
     weir(at, "produce", "moved", stdin=first)

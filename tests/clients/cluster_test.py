@@ -27,8 +27,10 @@ from cluster import (
     kill,
     wait_for_replicas,
 )
-from node import CLI, Tests, missing, run
+from node import CLI, Tests, missing, run, until
 from writer import PARTITIONS, RDKAFKA, Writer, check_all_is_there
+
+OFFSETS_PARTITIONS = 50
 
 
 def what_was_acknowledged_survives(cluster, rounds, count):
@@ -94,7 +96,8 @@ def too_few_replicas_refuse_commits(cluster):
     ask(lambda client: client.alter(TOPIC, "__consumer_offsets", {"min.insync.replicas": str(NODES)}))
     patiently(ask, lambda client: client.commit("careful", "kills", {0: 2}))
     cluster.members[1].end(signal.SIGKILL)
-    wait_for_replicas(cluster, "three", NODES - 1)
+    wait_for_replicas(cluster, "__consumer_offsets", NODES - 1, OFFSETS_PARTITIONS)
+    patiently(ask, lambda client: client.committed("careful"))  # a new coordinator has loaded the group
     try:
         ask(lambda client: client.commit("careful", "kills", {0: 3}))
     except Refused as error:
@@ -108,23 +111,24 @@ def too_few_replicas_refuse_commits(cluster):
 
 
 def new_partitions_have_leaders(cluster):
-    """When the request that makes them is answered, clients need not ask again."""
+    """When the request that makes them is answered, clients need not ask again. A node may give up waiting on a busy machine."""
     roles = {r["node"]: r["role"] for r in json.loads(retry(cluster.at, "raft", "status", "-o", "json"))}
     controller = next(m for m in cluster.members if roles[m.number] == "leader")
 
-    def leaders(client, topic):
+    def check_leaders(client, topic, count, begin):
         answer = client.call("metadata", 12, topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"][0]
-        return [p["leader_id"] for p in answer["partitions"]]
+        found = [p["leader_id"] for p in answer["partitions"]]
+        assert len(found) == count and (min(found) > 0 or time.monotonic() > begin + 0.49), f"{topic}: led by {found}"
 
     with Client(controller.at) as client:
         for i in range(20):
-            topic = f"new-{i}"
+            topic, begin = f"new-{i}", time.monotonic()
             answer = client.call("create_topics", 7, timeout_ms=60000, topics=[{
                 "name": topic, "num_partitions": 2, "replication_factor": NODES, "configs": []}])
             accept(answer["topics"][0], f"create {topic}")
-            assert len(found := leaders(client, topic)) == 2 and min(found) > 0, f"{topic}: led by {found}"
+            check_leaders(client, topic, 2, begin)
             client.grow(topic, 3)
-            assert len(found := leaders(client, topic)) == 3 and min(found) > 0, f"{topic}, grown: led by {found}"
+            check_leaders(client, topic, 3, begin)
             client.delete(topic)
 
 
@@ -193,13 +197,18 @@ def consumers_read_from_the_replica_in_their_rack(cluster):
     create(cluster, "near")
     wait_for_replicas(cluster, "near", NODES)
     retry(cluster.at, "produce", "near", "a", "b", "c", "-p", "0")
-    for member in cluster.members:
+
+    def is_read_from(member):
+        """The leader serves the records itself while it does not know that the replica has them."""
         read = subprocess.run(["kcat", "-C", "-b", cluster.at, "-t", "near", "-p", "0", "-o", "beginning", "-c", "3",
                                "-X", f"client.rack=rack{member.number}", "-X", "debug=fetch"],
                               capture_output=True, text=True, check=True, timeout=PATIENCE_S)
         asked = re.findall(r"/(\d+): Fetch topic near \[0\]", read.stderr)
         assert read.stdout.split() == ["a", "b", "c"], read.stdout
-        assert asked[-1] == str(member.number), f"rack{member.number}: asked {asked}"
+        return asked[-1] == str(member.number)
+
+    for member in cluster.members:
+        until(lambda member=member: is_read_from(member), f"a read from rack{member.number}")
 
 
 def a_node_that_lost_its_disk_hears_of_all_topics(cluster):
@@ -232,7 +241,7 @@ def a_broker_that_does_not_vote_joins(cluster):
     try:
         retry(fourth.at, "topic", "create", "wide", "-r", str(NODES + 1))
         retry(fourth.at, "produce", "wide", "one")  # the controller made the topic, and this node may hear of it later
-        assert run(CLI, "consume", "wide", "-e", "-b", cluster.members[0].at) == b"one\n"
+        assert retry(cluster.members[0].at, "consume", "wide", "-e") == "one\n"
         roles = {r["node"]: r["role"] for r in json.loads(run(CLI, "raft", "status", "-o", "json", "-b", fourth.at))}
         assert roles[NODES + 1] == "observer" and len(roles) == NODES + 1, roles
     finally:

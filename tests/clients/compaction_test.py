@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A compacted topic has the last value of each key, for every client, also after `kill -9`; the groups' own topic stays small."""
 import json
+import math
 import os
 import time
 
@@ -12,9 +13,13 @@ KEYS, ROUNDS = 40, 60
 
 
 def size_of(node, topic):
+    """Infinite if compaction replaces a file meanwhile."""
     folder = f"{node.data}/data/topics/{topic}"
-    return sum(os.path.getsize(os.path.join(at, name)) for at, _, names in os.walk(folder) for name in names
-               if name.endswith(".log"))
+    try:
+        return sum(os.path.getsize(os.path.join(at, name)) for at, _, names in os.walk(folder) for name in names
+                   if name.endswith(".log"))
+    except FileNotFoundError:
+        return math.inf
 
 
 def until_smaller(node, topic, limit):
@@ -70,7 +75,7 @@ def each_client_sees_the_last_value_of_each_key(codec):
         weir(node.at, "topic", "create", "t", "-c", "cleanup.policy=compact", "-c", f"internal.segment.bytes={segment}")
         expected = fill(node, "t", 0, codec)
         all_of_it = KEYS * ROUNDS
-        until(lambda: len(by_weir(node, "t")) <= all_of_it / 2, "compaction")
+        until(lambda: len(by_weir(node, "t")) < all_of_it / 2, "compaction")
         for _ in range(2):
             for client in (by_weir, by_kcat, by_python)[:3 if codec == "none" else 2]:  # its codecs are extra packages
                 pairs = client(node, "t")

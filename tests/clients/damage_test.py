@@ -11,21 +11,23 @@ import time
 
 from cli import retry
 from cluster import NODES, PATIENCE_S, Cluster, create, wait_for_replicas
-from node import Tests, missing
-from replicas import turn_bit, verifies
+from node import Tests, missing, until
+from replicas import has_on_disk, turn_bit, verifies
 
 BATCHES = 12
 
 
-def fill(cluster, topic, halfway=lambda: None):
-    """Batches of one value each, in partition 0."""
+def fill(cluster, member, topic, halfway=lambda: None):
+    """Batches of one value each, in partition 0. An acknowledgement needs only two nodes, so this waits for the member too."""
     create(cluster, topic)
     wait_for_replicas(cluster, topic, NODES)
     values = [f"{topic}-{i}-{'x' * 500}" for i in range(BATCHES)]
     for i, value in enumerate(values):
         if i == BATCHES // 2:
+            until(lambda i=i: has_on_disk(member, values[i - 1]), f"node {member.number} has the first half")
             halfway()
         retry(cluster.at, "produce", topic, value, "-p", "0")
+    until(lambda: has_on_disk(member, values[-1]), f"node {member.number} has the last value")
     return values
 
 
@@ -60,7 +62,7 @@ def check_mended(cluster, member, topic, values):
 
 def damaged_records_come_back(cluster, where):
     member, topic = cluster.members[0], f"stopped-{where}"
-    values = fill(cluster, topic)
+    values = fill(cluster, member, topic)
     assert member.end(signal.SIGTERM) == 0
     folder = folder_of(cluster, member, topic)
     last = max(glob.glob(f"{folder}/*.log"))
@@ -78,7 +80,7 @@ def an_end_comes_back_that_nothing_else_knows(cluster):
         member.end(signal.SIGKILL)
         member.start()
 
-    values = fill(cluster, topic, restart)
+    values = fill(cluster, member, topic, restart)
     restart()
     member.end(signal.SIGKILL)
     assert turn_bit(max(glob.glob(f"{folder_of(cluster, member, topic)}/*.log")), values[-1])
@@ -88,7 +90,7 @@ def an_end_comes_back_that_nothing_else_knows(cluster):
 
 def records_of_a_damaged_journal_come_back(cluster, where):
     member, topic = cluster.members[2], f"journal-{where}"
-    values = fill(cluster, topic)
+    values = fill(cluster, member, topic)
     member.end(signal.SIGKILL)
     journals = glob.glob(f"{cluster.folder}/{member.number}/journal/*.journal")
     assert sum(turn_bit(path, values[BATCHES // 2 if where == "middle" else -1]) for path in journals) > 0
@@ -103,7 +105,7 @@ def a_removed_folder_comes_back(cluster, how):
         member.end(how)
         member.start()
 
-    values = fill(cluster, topic, restart)
+    values = fill(cluster, member, topic, restart)
     member.end(how)
     folder = folder_of(cluster, member, topic)
     shutil.rmtree(folder)

@@ -5,7 +5,7 @@ import time
 
 from ask import TOPIC, Client, patiently
 from batch import batch, record, records
-from node import WAIT_S, Node, Tests
+from node import WAIT_S, Node, Tests, until
 
 SETTINGS = ("weir.erase.delay.ms=300", "log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
             "log.segment.delete.delay.ms=0")
@@ -61,7 +61,7 @@ def a_deleted_value_is_erased(node, topic, delete):
         client.create(topic, 1)
         send(client, topic, b"person", secret)
         send(client, "kept", b"k", topic.encode())
-        assert files_with(node, secret)
+        until(lambda: files_with(node, secret), "a file with the value")  # it may move from the journal to a segment during a search
         delete(client, topic)
         wait_until_erased(node, secret)
 

@@ -30,8 +30,8 @@ def log_of(node):
 def level_after_a_change(node, topic):
     """The controller would have raised the level before it has created two topics in a row."""
     for name in (topic, f"{topic}-2"):
-        until(lambda name=name: subprocess.run([CLI, "topic", "create", name, "-r", "1", "-b", node.at], capture_output=True,
-                                                    check=False, timeout=WAIT_S).returncode == 0, "no topic can be created")
+        until(lambda name=name: subprocess.run([CLI, "topic", "create", name, "--if-not-exists", "-r", "1", "-b", node.at],
+                                                    capture_output=True, check=False, timeout=WAIT_S).returncode == 0, "no topic can be created")
     return level(node)
 
 

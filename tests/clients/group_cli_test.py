@@ -368,7 +368,7 @@ def the_newer_protocol_is_shown(node):
          "--from-beginning", "--command-property", "group.protocol=consumer", "--command-property",
          "auto.commit.interval.ms=100"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        until(lambda: (state(node, "modern") or {}).get("lag") == 0)
+        until(lambda: (state(node, "modern") or {}).get("lag") == 0 and committed(node, "modern") == [100] * 3)
         row = state(node, "modern")
         assert (row["type"], row["state"], row["members"], row["status"]) == ("consumer", "Stable", 1, "ok"), row
         member = rows(node, "group", "members", "modern")[0]

@@ -54,7 +54,7 @@ class Ledger:
     def explains(self, partition, offset, known):
         """Was it known before, or has somebody tried to commit it since? Words may be on their way."""
         with self.lock:
-            return offset in known or self.lock.wait_for(lambda: offset in self.tried[partition], 5)
+            return offset in known or self.lock.wait_for(lambda: offset in self.tried[partition], WAIT_S)
 
     def wait_for(self, count, seconds):
         with self.lock:

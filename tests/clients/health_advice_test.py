@@ -11,6 +11,7 @@ from acl_cluster import AUTHORIZER
 from cli import OK, REFUSED, command, rows, weir
 from cluster import Cluster
 from health import finding, findings, is_healthy
+from joining import nodes_of, voters
 from node import WAIT_S, Node, Tests, until
 from sasl import SaslNode, entry, jaas
 
@@ -47,6 +48,11 @@ def work(at, queue, count, *job):
     return sorted(weir(at, "share", "work", queue, queue, "-n", str(count), "--", *(job or ("sh", "-c", "cat; echo")))[0].split())
 
 
+def lag_when_loaded(at, queue):
+    """It is unknown until the queue's state has been read after a start."""
+    return until(lambda: [row["lag"] for row in rows(at, "share", "status", queue) if row["lag"] is not None], "the queue's state")[0]
+
+
 def stopped(at, queue):
     return rows(at, "share", "status", queue)[0]["stopped"]
 
@@ -75,13 +81,13 @@ def all_jobs_come_again(node):
     wait_until_healthy(node.at)
     node.kill9()
     node.start()
-    assert rows(node.at, "share", "status", "mail")[0]["lag"] == len(JOBS)
+    assert lag_when_loaded(node.at, "mail") == len(JOBS)
     plan = rows(node.at, "share", "delete", "mail", "--dry-run")
     assert any("only subscribed" in (row["detail"] or "") for row in plan), plan  # any group could claim the lost state
     assert work(node.at, "mail", len(JOBS)) == JOBS
     node.stop()
     node.start()
-    assert rows(node.at, "share", "status", "mail")[0]["lag"] == 0 and findings(node.at) == []
+    assert lag_when_loaded(node.at, "mail") == 0 and findings(node.at) == []
 
 
 def corrupt_queue_state_is_discarded_and_no_job_is_lost(fraction, keeps_checkpoint):
@@ -101,7 +107,7 @@ def lost_queue_state_loses_no_job():
         [segment] = glob.glob(f"{node.data}/data/topics/{STATE}/*/*.log")
         pathlib.Path(segment).unlink()
         node.start()
-        assert rows(node.at, "share", "status", "mail")[0]["lag"] == len(JOBS)
+        assert lag_when_loaded(node.at, "mail") == len(JOBS)
         all_jobs_come_again(node)
 
 
@@ -197,9 +203,15 @@ def a_group_whose_consumer_lost_its_right_is_detached():
 
 # ---- three nodes ----
 
+def wait_for_three_nodes(at):
+    """Two nodes are healthy too, while the third is not registered."""
+    until(lambda: voters(at) == nodes_of(at) == [1, 2, 3], "three voters")
+    wait_until_healthy(at)
+
+
 def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
     at = cluster.members[0].at
-    wait_until_healthy(cluster.at)
+    wait_for_three_nodes(at)
     weir(at, "topic", "create", "triple", "-p", "1", "-r", "3")
     weir(at, "topic", "create", "pair", "-p", "1", "-r", "2")
     follow(at, "partition move TOPIC --onto NODES", TOPIC="pair", NODES="1,3")
@@ -217,7 +229,7 @@ def a_drain_is_advised_only_if_it_can_move_every_replica(cluster):
     follow(at, "cluster drain NODE", "--yes", reported=finding(at, "replica"), NODE=3)
     follow(at, "cluster remove NODE", reported=finding(at, "node", "is down"), NODE=3)
     cluster.members[2].start()
-    wait_until_healthy(at)
+    wait_for_three_nodes(at)
 
 
 def a_lost_majority_is_recovered(cluster):

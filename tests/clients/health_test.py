@@ -6,23 +6,17 @@ import signal
 import subprocess
 from functools import partial
 
-from cli import rows, weir
+from cli import retry, rows, weir
 from cluster import Cluster, kill_nodes, start_nodes
 from health import finding, findings, is_healthy
 from node import CLI, WAIT_S, Node, Tests, until
-from replicas import turn_bit
+from replicas import has_on_disk, turn_bit
 
 VALUE = "a-value-that-must-survive"
 
 
-def has_value(member):
-    """In its journal or in a segment."""
-    done = subprocess.run(["grep", "-rqs", VALUE, member.data], check=False)
-    return done.returncode == 0
-
-
 def every_disk_can_be_replaced_as_soon_as_the_cluster_is_healthy(cluster):
-    weir(cluster.at, "topic", "create", "kept", "-p", "1", "-r", "3")
+    retry(cluster.at, "topic", "create", "kept", "-p", "1", "-r", "3")  # until the last node has registered
     weir(cluster.at, "produce", "kept", VALUE)
     until(partial(is_healthy, cluster.at))
     for member in cluster.members:
@@ -30,13 +24,14 @@ def every_disk_can_be_replaced_as_soon_as_the_cluster_is_healthy(cluster):
         shutil.rmtree(member.data)
         member.start()
         until(partial(is_healthy, ",".join(other.at for other in cluster.members if other is not member)))
-        assert has_value(member), f"healthy, but node {member.number} lacks the record"
+        assert has_on_disk(member, VALUE), f"healthy, but node {member.number} lacks the record"
     assert weir(cluster.at, "consume", "kept", "-e")[0].split() == [VALUE]
 
 
 def a_lost_majority_is_offline_and_the_advice_names_the_recovery(cluster):
     at = cluster.members[0].at
     weir(at, "topic", "create", "offline", "-p", "3", "-r", "3")
+    until(partial(is_healthy, at))
     kill_nodes(cluster, 2, 3)
     try:
         until(lambda: [p["state"] for p in rows(at, "partition", "list", "offline")] == ["offline"] * 3)

@@ -314,7 +314,8 @@ def three_nodes_of_which_one_dies():
         one, two = map(Api, ports)
         for api in one, two:
             until(lambda api=api: [n["state"] for n in api.ask("GET", "/nodes")[1].get("items", [])] == ["up"] * 3, "three nodes")
-        until(lambda: one.status("POST", "/topics", topic="wide", partitions=3, replicas=2) == 200, "the topic")
+        until(lambda: one.status("POST", "/topics", topic="wide", partitions=3, replicas=2) == 200 or one.status("GET", "/topics/wide") == 200,
+              "the topic")
         until(lambda: two.status("GET", "/topics/wide") == 200, "the topic on the second node")
         two.post("/topics/wide/records", records=[{"partition": n % 3, "value": str(n)} for n in range(9)])
         assert sorted(values(one.get("/topics/wide/records"))) == list("012345678")
@@ -325,16 +326,18 @@ def three_nodes_of_which_one_dies():
             client.topics()
             assert 3 in [c["node"] for c in one.get("/clients")]
         assert one.get("/cluster") == two.get("/cluster") == rows(cluster.at, "cluster", "id")
-        until(lambda: one.get("/health") == [], "health")
+        until(lambda: (p := one.ask("GET", "/health")[1]).get("items") == [] and "partial" not in p, "health")
 
         cluster.members[2].end(signal.SIGKILL)
         until(lambda: any(f["result"] == "wrong" and "3" in f["what"] for f in one.ask("GET", "/health")[1].get("items", [])), "the problem")
-        until(lambda: one.status("POST", "/topics", topic="still", replicas=1) in (200, 409) and one.get("/topics", search="still"), "a change")
+        until(lambda: one.status("POST", "/topics", topic="still", replicas=1) in (200, 409)
+              and one.ask("GET", "/topics", search="still")[1].get("items"), "a change")
         page = until(lambda: (p := two.ask("GET", "/topics/wide/records")[1]).get("items") and p, "the records that are left")
         assert len(page["items"]) == 9 or (page["partial"] and "no leader" in page["messages"][0]), page
-        page = until(lambda: (p := one.ask("GET", "/topic-summaries", search="wide")[1]).get("partial") and p, "the topic's summary")
-        assert "node 3 " in page["messages"][0], page
-        until(lambda: one.ask("GET", "/topic-summaries", search="wide")[1]["items"][0]["health"] != "ok", "the topic's health")
+        until(lambda: (p := one.ask("GET", "/topic-summaries", search="wide")[1]).get("partial") and "node 3 " in p["messages"][0],
+              "a summary that names the missing node")
+        until(lambda: any(t["health"] != "ok" for t in one.ask("GET", "/topic-summaries", search="wide")[1].get("items", [])),
+              "the topic's health")
         with Client(cluster.members[0].at) as client:
             answer = accept(client.call("alter_partition_reassignments", 0, timeout_ms=30000, topics=[
                 {"name": "still", "partitions": [{"partition_index": 0, "replicas": [1, 2, 3]}]}]), "move")

@@ -121,7 +121,7 @@ def node_count(port):
 
 def weir_dev_prints_the_url():
     with dev("--port", "0", "--nodes", "2") as port:
-        assert port != 9680 and until(lambda: node_count(port), "an answer") == 2
+        assert port != 9680 and until(lambda: node_count(port) == 2, "both nodes")
     with dev("--port", "0") as port:
         assert port != 9680 and node_count(port) == 1
 

@@ -19,7 +19,7 @@ def a_node_alone_becomes_a_cluster(folder):
         nodes += [Joining(f"{folder}/{i}", "--seed", first.at).begin() for i in (2, 3)]
         for node in nodes[1:]:
             node.wait()
-        until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
         assert run(CLI, "consume", "old", "-e", "-b", nodes[2].at) == b"before\n"
         run(CLI, "topic", "create", "new", "-r", "3", "-b", nodes[1].at)
         run(CLI, "produce", "new", "one", "-b", nodes[1].at)
@@ -64,7 +64,7 @@ def a_node_with_damaged_metadata_says_what_to_do(folder):
     first = Joining(f"{folder}/damaged").begin().wait()
     nodes = [first] + [Joining(f"{folder}/sound-{i}", "--seed", first.at).begin().wait() for i in (2, 3)]
     try:
-        until(lambda: voters(first.at) == [1, 2, 3], "not all nodes vote")
+        until(lambda: voters(first.at) == nodes_of(first.at) == [1, 2, 3], "not all nodes vote")
         run(CLI, "topic", "create", "kept", "-r", "3", "-b", first.at)
         run(CLI, "produce", "kept", "one", "-b", first.at)
         assert first.end() == 0

@@ -2,7 +2,7 @@
 """kcat (librdkafka): every codec, keys, headers, offsets by time, the tail, and all of it again after kill -9."""
 import subprocess
 
-from node import WAIT_S, Node, Tests, missing, run
+from node import WAIT_S, Node, Tests, missing, run, until
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
@@ -48,7 +48,9 @@ def the_tail_is_read_from_the_end(node):
 def transactions_are_committed(node):
     for i in range(3):
         run("kcat", "-b", node.at, "-P", "-t", "tx", "-X", "transactional.id=t", stdin=lines(10, f"tx{i}"))
-    assert consume(node, "tx", "-X", "isolation.level=read_committed") == b"".join(lines(10, f"tx{i}") for i in range(3))
+    # A commit is acknowledged before its markers are written.
+    until(lambda: consume(node, "tx", "-X", "isolation.level=read_committed") == b"".join(lines(10, f"tx{i}") for i in range(3)),
+          "the three transactions")
 
 
 def acks_one_and_zero_are_taken(node):
