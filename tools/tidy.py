@@ -28,13 +28,13 @@ LAYERS = {
 # The folder of broker/ on which each of the others stands: it may include that one, and what that one may include.
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
 STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "calls": "metadata",
-             "security": "calls", "controller": "security", "partition": "controller", "clients": "controller", "queues": "partition",
+             "security": "calls", "controller": "security", "registry": "controller", "partition": "registry", "clients": "controller", "queues": "partition",
              "coordinators": "queues", "metrics": "coordinators", "http": "metrics", "handlers": "coordinators"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|base/(env_linux\w*|log))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),

@@ -17,6 +17,7 @@
 #include "broker/image/image_records.h"
 #include "broker/image/image_tree.h"
 #include "broker/image/leaders.h"
+#include "broker/image/schema_store.h"
 #include "broker/replica/replica_id.h"
 
 struct topic_box {
@@ -48,6 +49,7 @@ struct image {
     struct image_tree *by_metric; /* topics with '.' or '_' in their names only */
     struct image_tree *resources;
     struct image_records *records[RECORD_SET_COUNT];
+    const struct schema_store *schemas;
     int64_t partition_count;
     struct broker_loads *loads;
     bool failed; /* an edit that ran out of memory */
@@ -347,6 +349,7 @@ void image_unref(const struct image *i)
     for (int set = 0; set < RECORD_SET_COUNT; set++) {
         image_records_unref(own->records[set]);
     }
+    schema_store_unref(own->schemas);
     mem_free(own->loads);
     mem_free((void *)(uintptr_t)own->cluster_id.at);
     mem_free(own);
@@ -511,6 +514,11 @@ struct image_records *image_records_of(const struct image *i, enum image_record_
     return i->records[set];
 }
 
+const struct schema_store *image_schemas(const struct image *i)
+{
+    return i == NULL ? NULL : i->schemas;
+}
+
 static bool copy_bytes(struct bytes from, struct bytes *to)
 {
     *to = BYTES_NULL;
@@ -548,6 +556,7 @@ enum err image_edit_new(const struct image *base, struct image_edit **out)
         for (int set = 0; set < RECORD_SET_COUNT; set++) {
             e->image->records[set] = image_records_ref(base->records[set]);
         }
+        e->image->schemas = schema_store_ref(base->schemas);
         e->image->partition_count = base->partition_count;
         e->image->failed = !broker_loads_copy(base->loads, &e->image->loads);
         image_edit_cluster(e, base->cluster_id, base->controller_id);
@@ -664,6 +673,13 @@ void image_edit_record_remove(struct image_edit *e, enum image_record_set set, c
     struct image *i = e->image;
 
     i->failed = i->failed || !image_records_remove(&i->records[set], set, probe);
+}
+
+void image_edit_schemas(struct image_edit *e, const struct schema_change *change)
+{
+    struct image *i = e->image;
+
+    i->failed = i->failed || !schema_store_apply(&i->schemas, change);
 }
 
 const struct image *image_edit_image(const struct image_edit *e)

@@ -10,6 +10,7 @@
 #include "broker/image/image_records.h"
 
 struct image_edit;
+struct schema_change;
 
 /* base NULL: an empty world. */
 enum err image_edit_new(const struct image *base, struct image_edit **out);
@@ -31,6 +32,8 @@ void image_edit_resource_put(struct image_edit *e, const struct image_resource *
 void image_edit_record_put(struct image_edit *e, enum image_record_set set, const void *record);
 /* Does nothing if there is no record with the key of `probe`. */
 void image_edit_record_remove(struct image_edit *e, enum image_record_set set, const void *probe);
+/* Changes the schema store (broker/image/schema_store.h). */
+void image_edit_schemas(struct image_edit *e, const struct schema_change *change);
 /* The image as it stands in the edit; not to be kept. */
 const struct image *image_edit_image(const struct image_edit *e);
 void image_edit_broker_put(struct image_edit *e, const struct image_broker *broker);

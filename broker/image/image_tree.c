@@ -288,7 +288,12 @@ static bool unshare_path(struct image_tree **t, const struct image_order *order,
 
 bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b)
 {
-    const void *key = order->key(b);
+    return image_tree_put_at(t, order, order->key(b), b);
+}
+
+bool image_tree_put_at(struct image_tree **t, const struct image_order *order, const void *key,
+                       struct image_block *b)
+{
     struct path path;
 
     if (*t == NULL && (*t = node_new(0)) == NULL) {

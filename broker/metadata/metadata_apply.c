@@ -14,6 +14,7 @@
 #include "broker/metadata/broker_record.h"
 #include "broker/metadata/metadata_state.h"
 #include "broker/metadata/partition_record.h"
+#include "broker/metadata/schema_records.h"
 
 /* The topic whose records are arriving. Arrays grow by doubling in the arena. */
 struct open_topic {
@@ -452,6 +453,33 @@ static enum err apply_quota(struct metadata_applier *a, const void *record)
     return OK;
 }
 
+/* ---- the schema registry ---- */
+
+static enum err apply_schema(struct metadata_applier *a, const void *record)
+{
+    return schema_record_apply(a->edit, record, a->arena);
+}
+
+static enum err apply_subject_version(struct metadata_applier *a, const void *record)
+{
+    return subject_version_apply(a->edit, record);
+}
+
+static enum err apply_subject_version_removal(struct metadata_applier *a, const void *record)
+{
+    return subject_version_removal_apply(a->edit, record);
+}
+
+static enum err apply_schema_setting(struct metadata_applier *a, const void *record)
+{
+    return schema_setting_apply(a->edit, record);
+}
+
+static enum err apply_schema_context(struct metadata_applier *a, const void *record)
+{
+    return schema_context_apply(a->edit, record);
+}
+
 /* ---- the table of record types ---- */
 
 /* One row per kind of record. A snapshot is written in the order of the rows. */
@@ -481,6 +509,11 @@ static const struct metadata_kind {
     {&client_quota_record_message, FEATURE_LEVEL_1, apply_quota, metadata_state_quotas},
     {&audit_record_message, FEATURE_LEVEL_2, apply_audit, metadata_state_audit},
     {&remove_audit_record_message, FEATURE_LEVEL_2, apply_audit_removal, NULL},
+    {&schema_record_message, FEATURE_LEVEL_2, apply_schema, metadata_state_schemas},
+    {&subject_version_record_message, FEATURE_LEVEL_2, apply_subject_version, NULL},
+    {&remove_subject_version_record_message, FEATURE_LEVEL_2, apply_subject_version_removal, NULL},
+    {&schema_setting_record_message, FEATURE_LEVEL_2, apply_schema_setting, NULL},
+    {&schema_context_record_message, FEATURE_LEVEL_2, apply_schema_context, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},
 };

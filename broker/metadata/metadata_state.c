@@ -9,6 +9,7 @@
 #include "broker/metadata/broker_record.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/partition_record.h"
+#include "broker/metadata/schema_records.h"
 
 void metadata_state_features(struct snapshot_output *out)
 {
@@ -108,6 +109,37 @@ void metadata_state_quotas(struct snapshot_output *out)
 void metadata_state_audit(struct snapshot_output *out)
 {
     add_set(out, RECORDS_AUDIT);
+}
+
+static void add_schema_change(struct snapshot_output *out, const struct schema_change *change)
+{
+    union schema_records record;
+    const struct message_info *type = schema_change_to_record(change, &out->arena, &record);
+
+    out->add(out, type, &record);
+}
+
+/* Contexts follow the schemas, because storing a schema clears its context's deletion mark. */
+void metadata_state_schemas(struct snapshot_output *out)
+{
+    const struct schema_store *s = image_schemas(out->of->image);
+
+    for (int32_t i = 0; i < schema_store_schema_count(s) && out->err == OK; i++) {
+        add_schema_change(
+            out, &(struct schema_change){SCHEMA_PUT, .schema = schema_store_schema_at(s, i)});
+    }
+    for (int32_t i = 0; i < schema_store_version_count(s) && out->err == OK; i++) {
+        add_schema_change(out, &(struct schema_change){SCHEMA_VERSION_PUT,
+                                                       .version = schema_store_version_at(s, i)});
+    }
+    for (int32_t i = 0; i < schema_store_setting_count(s) && out->err == OK; i++) {
+        add_schema_change(out, &(struct schema_change){SCHEMA_SETTING_PUT,
+                                                       .setting = schema_store_setting_at(s, i)});
+    }
+    for (int32_t i = 0; i < schema_store_context_count(s) && out->err == OK; i++) {
+        add_schema_change(out, &(struct schema_change){SCHEMA_CONTEXT_PUT,
+                                                       .context = schema_store_context_at(s, i)});
+    }
 }
 
 void metadata_state_producer_ids(struct snapshot_output *out)

@@ -1,0 +1,27 @@
+/* broker/metadata/schema_records.h: converts between changes of the schema store and their metadata records. Any thread. */
+#pragma once
+
+#include "broker/image/image_edit.h"
+#include "broker/image/schema_store.h"
+
+union schema_records {
+    struct schema_record schema;
+    struct subject_version_record version;
+    struct remove_subject_version_record version_removal;
+    struct schema_setting_record setting;
+    struct schema_context_record context;
+};
+
+/* Fills in the record of a change, and returns its type. The record points into the change and the arena. Check the arena for
+ * exhaustion. */
+const struct message_info *schema_change_to_record(const struct schema_change *change,
+                                                   struct arena *arena, union schema_records *out);
+
+/* These apply a record to the edit. They return ERR_CORRUPT for a value that no version of Weir writes, or ERR_NOMEM. */
+enum err schema_record_apply(struct image_edit *edit, const struct schema_record *r,
+                             struct arena *scratch);
+enum err subject_version_apply(struct image_edit *edit, const struct subject_version_record *r);
+enum err subject_version_removal_apply(struct image_edit *edit,
+                                       const struct remove_subject_version_record *r);
+enum err schema_setting_apply(struct image_edit *edit, const struct schema_setting_record *r);
+enum err schema_context_apply(struct image_edit *edit, const struct schema_context_record *r);
