@@ -39,8 +39,7 @@ def the_settings_of_brokers_count_where_the_controller_is_separate(nodes):
         start_broker(nodes, number, [9], *settings)
     until(lambda: nodes_of(nodes.at(1)) == [1, 2, 3], "the brokers do not join")
     nodes.weir(1, "produce", "auto", "x")
-    until(lambda: len(nodes.replicas(1, "auto")) > 0, "the topic is not created")
-    assert nodes.replicas(1, "auto")[0] == [1, 2, 3]
+    assert until(lambda: nodes.replicas(1, "auto"), "the topic is not created")[0] == [1, 2, 3]
     until(lambda: len(nodes.replicas(1, "auto")) == 5, "it has not five partitions")
     until(lambda: [len(r) for r in nodes.replicas(1, "__consumer_offsets")] == [2] * 3, "the offsets do not have two replicas")
 
@@ -62,14 +61,14 @@ def internal_topics_grow_and_shrink_with_the_cluster(nodes):
             until(lambda topic=topic: client.settings(TOPIC, topic)["min.insync.replicas"][0] == "2", f"min.insync.replicas of {topic} stays 1")
     for leaving, staying in ((1, [2, 3]), (2, [3])):
         decommission(nodes, leaving, 3, voters_before=lambda now, leaving=leaving: len(now) == 3 or leaving not in now)
-        assert nodes.replicas(3, "__consumer_offsets") == [staying] * 3
+        until(lambda staying=staying: nodes.replicas(3, "__consumer_offsets") == [staying] * 3, "the offsets do not shrink")
     with Client(nodes.at(3)) as client:
         assert patiently(client.committed, "g")["t", 0][0] == 7
 
 
 def decommission(nodes, leaving, asked, voters_before):
     nodes.weir(asked, "cluster", "drain", str(leaving), "--yes")
-    nodes.weir(asked, "topic", "create", f"after-{leaving}", "-p", "6")
+    nodes.weir(asked, "topic", "create", f"after-{leaving}", "-p", "6", "--if-not-exists")
     until(lambda: len(nodes.replicas(asked, f"after-{leaving}")) == 6, "the new topic has no leaders")
     assert [leaving] not in nodes.replicas(asked, f"after-{leaving}"), "a drained node gets new replicas"
     until(lambda: (now := voters(nodes.at(asked))) and voters_before(now), "the quorum would not survive the stop")
@@ -109,7 +108,7 @@ def a_node_finds_the_others_at_their_new_addresses(nodes):
             del nodes.ports[number]
         nodes.start(1).wait()
         nodes.start(2, "--seed", nodes.at(1)).wait()
-        nodes.weir(1, "topic", "create", f"without-{third_moves}")
+        nodes.weir(1, "topic", "create", f"without-{third_moves}", "--if-not-exists")
         nodes.start(3, "--seed", nodes.at(1) if third_moves else old_seed).wait()
         until(lambda: nodes_of(nodes.at(3)) == [1, 2, 3], "node 3 does not rejoin")
 
@@ -141,7 +140,7 @@ def a_quorum_is_rebuilt_from_one_directory(nodes):
     nodes.weir(1, "topic", "create", "t", "-p", "3")
     for partition in "012":
         nodes.weir(1, "produce", "t", partition, "-p", partition)
-    [own] = [str(p) for p, r in enumerate(nodes.replicas(3, "t")) if r == [3]]
+    [own] = [str(p) for p, r in enumerate(until(lambda: nodes.replicas(3, "t"), "node 3 does not know the topic")) if r == [3]]
     assert recover(nodes, 3, "--yes", expect=1) is None  # it is in use
     nodes[3].end(signal.SIGKILL)
     nodes.wipe(1)
@@ -168,7 +167,7 @@ def old_voters_are_fenced_even_as_a_majority(nodes):
         nodes.weir(1, "produce", "t", partition, "-p", partition)
     until(lambda: len(nodes.replicas(3, "t")) == 3, "node 3 does not know the topic")
     nodes[3].end(signal.SIGKILL)
-    nodes.weir(1, "topic", "create", "lost")
+    nodes.weir(1, "topic", "create", "lost", "--if-not-exists")
     recover(nodes, 3, "--yes")
     nodes[3].begin().wait()
     nodes.weir(3, "topic", "create", "new")

@@ -129,7 +129,7 @@ def transactions_are_counted(node):
         assert 0 <= numbers(node)[("weir_txn_oldest_open_seconds", "")] < WAIT_S
         repeat(good.end, True)
         repeat(bad.end, False)
-        slow.send("paid", 0, b"x")
+        repeat(slow.add, "paid", 0)  # opens the transaction; a write could come after the timeout
         until(lambda: told() == (0, 1, 2, 1))
         assert numbers(node)[("weir_txn_oldest_open_seconds", "")] == 0
         assert numbers(node)[("kafka_server_replicamanager_partitionswithlatetransactionscount", "")] == 0
@@ -181,7 +181,7 @@ def everything_is_there_after_kill_9(node):
     node.kill9()
     node.start()
     wait_for(node, "billing", "kafka_consumergroup_members", 0)
-    assert stored() == before
+    until(lambda: stored() == before, f"the same values as before: {before}")
 
 
 def the_http_listener_has_the_strict_page():

@@ -16,6 +16,7 @@ from cli import (
     WAIT_S,
     Running,
     command,
+    retry,
     rows,
     weir,
 )
@@ -265,7 +266,7 @@ def an_offline_partition_does_not_open_a_topic_to_redrive(cluster):
                                 capture_output=True, text=True, timeout=WAIT_S, check=False).stderr
     finally:
         cluster.members[2].start()
-    assert values(cluster.at, "payments") == [] and "cannot tell whether the group consumes" in errors, errors
+    assert retry(cluster.at, "consume", "payments", "-e") == "" and "cannot tell whether the group consumes" in errors, errors
 
 
 tests = Tests()

@@ -4,7 +4,7 @@ import json
 import pathlib
 import signal
 
-from ask import Client
+from ask import Client, patiently
 from joining import (
     Nodes,
     listed_cluster,
@@ -109,6 +109,8 @@ def a_quorum_of_five_is_rebuilt_from_one_of_two_survivors(nodes):
     create_on(nodes, "pair", [3, 5], "b")
     for topic in ("minority", "pair"):
         wait_until_known(nodes, 4, topic)
+    with Client(nodes.at(4)) as client:  # nodes 1 and 2 were enough to acknowledge the record
+        until(lambda: patiently(client.fetch, "minority", 0, 0)["records"], "node 4 does not get the record")
     for number in (1, 2, 3):
         nodes.wipe(number)
     nodes[4].end(signal.SIGKILL)

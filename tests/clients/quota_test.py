@@ -20,13 +20,13 @@ OURS = ("--client-id", "oracle")  # the client id of ask.Client
 def set_quota(cluster, setting, *entity):
     """Returns when every node has it."""
     key, value = setting.split("=")
-    weir(cluster.at, "quota", "set", setting, *entity)
+    retry(cluster.at, "quota", "set", setting, *entity)  # it fails if the controller changes meanwhile
     for member in cluster.members:
         until(lambda at=member.at: (key, float(value)) in [(r["key"], r["value"]) for r in rows(at, "quota", "list", *entity)], setting)
 
 
 def unset_quota(cluster, key, *entity):
-    weir(cluster.at, "quota", "unset", key, *entity)
+    retry(cluster.at, "quota", "unset", key, *entity)
     for member in cluster.members:
         until(lambda at=member.at: key not in [r["key"] for r in rows(at, "quota", "list", *entity)], f"the removal of {key}")
 

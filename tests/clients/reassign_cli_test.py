@@ -16,6 +16,11 @@ def throttles(at, topic):
     return sorted(row["value"] for target in targets for row in rows(at, "config", "get", "*throttled*", "--changed", *target))
 
 
+def wait_for_throttles(at, topic, values):
+    """Each broker reports its own settings, and may learn of a change after the command has ended."""
+    until(lambda: throttles(at, topic) == values, f"the throttles {values}")
+
+
 def the_replication_factor_changes_without_naming_nodes(cluster):
     at = cluster.members[0].at
     weir(at, "topic", "create", "factor", "-p", "3", "-r", "1")
@@ -23,7 +28,8 @@ def the_replication_factor_changes_without_naming_nodes(cluster):
     leaders = [p["replicas"] for p in partitions(at, "factor")]
     assert "too few brokers" in weir(at, "topic", "alter", "factor", "-r", "4", expect=REFUSED)[1]
     weir(at, "topic", "alter", "factor", "-r", "3", "--throttle", "10MiB/s")
-    assert [sorted(p["replicas"]) for p in partitions(at, "factor")] == [[1, 2, 3]] * 3 and throttles(at, "factor") == []
+    assert [sorted(p["replicas"]) for p in partitions(at, "factor")] == [[1, 2, 3]] * 3
+    wait_for_throttles(at, "factor", [])
     assert rows(at, "topic", "alter", "factor", "-r", "3") == []
     assert "from 3 to 1" in weir(at, "partition", "move", "factor", "--onto", "1", "--dry-run")[1]
     assert "--yes" in weir(at, "topic", "alter", "factor", "-r", "1", expect=USAGE)[1]
@@ -40,11 +46,12 @@ def a_throttled_move_can_be_cancelled(cluster):
     weir(at, "partition", "move", "slow", "--onto", "2", "--throttle", "10s", expect=USAGE)
     with Running(command(at, "partition", "move", "slow", "--onto", "2", "--throttle", "1KiB", "--timeout", "2")) as move:
         until(lambda: rows(at, "partition", "move", "slow", "--cancel", "--dry-run"), "the move to start")
-        assert throttles(at, "slow") == ["*"] * 2 + ["1024"] * 6
+        wait_for_throttles(at, "slow", ["*"] * 2 + ["1024"] * 6)
         assert "being reassigned" in weir(at, "topic", "alter", "slow", "-r", "3", expect=REFUSED)[1]
         assert [(r["to"], r["result"]) for r in rows(at, "partition", "move", "slow", "--cancel")] == [([1], "cancelled")]
         assert move.process.wait(WAIT_S) == REFUSED and "was cancelled" in move.errors(), move.errors()
-    assert partitions(at, "slow")[0]["replicas"] == [1] and throttles(at, "slow") == []
+    assert partitions(at, "slow")[0]["replicas"] == [1]
+    wait_for_throttles(at, "slow", [])
     assert "no reassignment" in weir(at, "partition", "move", "slow", "--cancel")[1]
 
 

@@ -100,8 +100,8 @@ def corrupt_replicas_are_rebuilt(found_by):
             until(read_as_leader, "the corruption is found")
         until(lambda: not any(map(os.path.exists, paths)), "the corrupt files are removed")
         until(lambda: all(len(partition_of(cluster, t)["isr"]) == NODES for t in ("t", OFFSETS)), "the replicas are in sync")
-        assert (metric(port, "weir_replica_rebuilds"), metric(port, "weir_replicas_corrupt")) == (len(paths), 0)
-        assert (metric(port, "weir_scrub_passes") > 0) == (found_by == "the scrubber")
+        until(lambda: (metric(port, "weir_replica_rebuilds"), metric(port, "weir_replicas_corrupt")) == (len(paths), 0), "both rebuilds")
+        until(lambda: (metric(port, "weir_scrub_passes") > 0) == (found_by == "the scrubber"), "a pass only if the scrubber runs")
         until(lambda: make_leader(cluster, victim), "the node leads")
         with Client(victim.at) as client:
             assert patiently(read_topic, client) == expected

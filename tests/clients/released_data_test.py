@@ -62,7 +62,7 @@ def what_was_deleted_is_gone(client):
     topics = client.topics()
     named = {name: count for name, (_, count) in topics.items() if not name.startswith("__")}
     assert named == {name: partitions for name, (partitions, *_) in made.TOPICS.items()}, named
-    groups = {g["group_id"] for g in accept(client.call("list_groups", 4), "groups")["groups"]}
+    groups = {g["group_id"] for g in patiently(lambda: accept(client.call("list_groups", 4), "groups"))["groups"]}
     assert groups == set(made.COMMITTED), groups
 
 

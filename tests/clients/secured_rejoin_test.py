@@ -195,7 +195,7 @@ def a_node_that_lost_its_right_stays_out():
         third.stop()
         cluster.restart(first)
         cluster.restart(second)
-        cluster.weir(first, "topic", "create", "later", "-r", "1")
+        cluster.weir(first, "topic", "create", "later", "-r", "1", "--if-not-exists")
         third.begin()
         until(lambda: "without ClusterAction" in first.logged() and "without ClusterAction" in second.logged(), "the refusals")
         cluster.restart(second, signal.SIGKILL)  # no controller for a while

@@ -160,7 +160,7 @@ def mistakes_take_no_job(at, folder):
     (folder / "script").write_text("true\n")
     (folder / "script").chmod(0o755)
     assert "#!/bin/sh" in weir(at, "share", "work", "safe", "safe", "--", str(folder / "script"), expect=USAGE)[1]
-    assert status(at, "safe", "ready") == 2
+    until(lambda: status(at, "safe", "ready") == 2, "the release of both jobs")
     weir(at, "group", "seek", "plain", "--topic", "safe", "--to", "start", "--yes", folder=folder)
     weir(at, "share", "work", "plain", "safe", "--", "cat", expect=REFUSED)
     weir(at, "share", "create", "plain", "safe", expect=REFUSED)
@@ -282,6 +282,7 @@ def a_job_that_spans_a_restart_runs_once(broker, folder):
         broker.start()
         until(lambda: status(broker.at, "restart", "locked") == 1, "the new lock")
         (folder / "go").touch()
+        until(lambda: status(broker.at, "restart", "lag") == 0, "the outcome")  # the worker may not know of its new lock yet
         assert worker.stop() == 0 and len(worker.lines()) == 1 and "1 accepted" in worker.errors(), worker.errors()
 
 

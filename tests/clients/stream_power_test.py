@@ -35,10 +35,11 @@ class Producer:
         self.batches = [[{"index": p, "records": batch(records=record(value=value))} for p, value in enumerate(values)]
                         for values in self.values]
 
-    def send(self, count):
+    def send(self, count, connected=lambda: None):
         """Requests with a batch for each partition, until the connection ends. Returns how many batches were refused."""
         refused = 0
         with Client(self.node.at) as client:
+            connected()
             for number in range(count):
                 variant = number % VARIANTS
                 try:
@@ -83,8 +84,7 @@ def interrupt(dice, disk, producer, cuts_power):
         producer.node.process.kill()
 
     timer = threading.Timer(dice.uniform(0.02, 0.2), strike)
-    timer.start()
-    producer.send(ROUNDS_MAX)
+    producer.send(ROUNDS_MAX, connected=timer.start)
     timer.join()
 
 

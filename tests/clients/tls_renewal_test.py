@@ -134,7 +134,8 @@ def revoked_clients_are_cut_off(folder):
         assert still_serves(revoked) and not is_served(node.secured, ca.context(unlisted.issue("eve")))
         write(lists, revocation_list(ca, ann, days=-1))
         assert "expired revocation list" in until(lambda: tls_findings(node.at), "the finding")
-        assert not still_serves(revoked) and not is_served(node.secured, ca.context(ann))
+        until(lambda: not still_serves(revoked), "the end of the revoked client's connection")
+        assert not is_served(node.secured, ca.context(ann))
         assert still_serves(kept) and is_served(node.secured, ca.context(bob))
         write(lists, revocation_list(ca)[:-80])
         until(lambda: "damaged" in tls_findings(node.at), "the damaged list's finding")
@@ -142,7 +143,8 @@ def revoked_clients_are_cut_off(folder):
         openssl("crl", "-in", write(lists + ".pem", revocation_list(ca, bob)), "-outform", "DER", "-out", lists + ".der")
         os.replace(lists + ".der", lists)
         until(lambda: not tls_findings(node.at), "a healthy broker")
-        assert not still_serves(kept) and is_served(node.secured, ca.context(ann))
+        until(lambda: not still_serves(kept), "the end of the other client's connection")
+        assert is_served(node.secured, ca.context(ann))
 
         for text, verifies, status in (revocation_list(ca), "true", 0), (revocation_list(ca, server), "true", 5), (revocation_list(ca), "false", 2):
             settings = {"security.protocol": "SSL", **broker_settings(ann), "ssl.crl.location": write(ca.base + ".own", text),

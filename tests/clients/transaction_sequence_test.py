@@ -4,7 +4,7 @@ overtaken, recovery from a timeout, and markers that a partition refuses. Also w
 import signal
 import time
 
-from ask import TOPIC, Client, accept, api, patiently
+from ask import TOPIC, Client, Refused, accept, api, patiently
 from batch import batch, record
 from cluster import NODES, Cluster, create, wait_for_replicas
 from node import Node, Tests, until
@@ -19,6 +19,8 @@ from transaction_client import (
 )
 
 BACK_TO_BACK, IN_FLIGHT, TRANSACTIONAL, MAX_TIMESTAMP = 60, 5, 16, -3
+TIMEOUTS_MS = 200, 2000, 20000
+ELECTION_S = 5  # in which a node learns of a new leader
 
 
 def request(producer, topic, partition, sequence, **more):
@@ -119,13 +121,24 @@ def old_and_offset_requests_need_no_retry_either(client):
 
 
 def a_producer_continues_after_a_timeout(client):
+    """A write that itself takes longer than the timeout may be refused. Then all of it is repeated with a longer timeout."""
+    def in_time(write, value):
+        began = time.monotonic()
+        error = refused(write, "timeout", 0, value)
+        assert error == "NONE" or (time.monotonic() - began) * 1000 >= producer.timeout_ms - 1, error
+        return error == "NONE"
+
     client.create("timeout", 1)
-    producer = NewProducer(client, "timeout", 200)
-    producer.send("timeout", 0, b"too slow")
-    until(lambda: described(client, "timeout")["transaction_state"] == "CompleteAbort")
-    found = refused(producer.write, "timeout", 0, b"late"), refused(producer.end, True), refused(producer.end, False)
-    assert found == ("INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "NONE"), found
-    producer.write("timeout", 0, b"next")
+    for timeout_ms in TIMEOUTS_MS:
+        producer = NewProducer(client, "timeout", timeout_ms)
+        if not in_time(producer.send, b"too slow"):
+            continue
+        until(lambda: described(client, "timeout")["transaction_state"] == "CompleteAbort")
+        found = refused(producer.write, "timeout", 0, b"late"), refused(producer.end, True), refused(producer.end, False)
+        assert found == ("INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "NONE"), found
+        if in_time(producer.write, b"next"):
+            return
+    raise AssertionError("no write was faster than the timeout")
 
 
 def a_partition_without_an_open_transaction_needs_no_marker(client):
@@ -169,15 +182,37 @@ def coordinator_of(cluster, name):
     return cluster.members[found["node_id"] - 1]
 
 
+def leader_epochs(cluster, topic):
+    """Of the topic and the transaction log."""
+    with Client(cluster.members[0].at) as client:
+        found = client.call("metadata", 12, topics=[{"name": topic}, {"name": "__transaction_state"}], allow_auto_topic_creation=False)
+    return {(t["name"], p["partition_index"], p["leader_epoch"]) for t in found["topics"] for p in t["partitions"]}
+
+
+def back_to_back_on_two_nodes(cluster, topic):
+    """False if one node has both roles, or if an election has disturbed it: clients do have to retry then."""
+    coordinator_of(cluster, topic)  # creates the transaction log
+    before = leader_epochs(cluster, topic)
+    leader, coordinator = leader_of(cluster, topic), coordinator_of(cluster, topic)
+    if leader is coordinator:
+        return False
+    try:
+        with Client(coordinator.at) as one, Client(leader.at) as other:
+            transactions_back_to_back_need_no_retry(one, other, topic)
+    except (AssertionError, Refused) as error:
+        until(lambda: leader_epochs(cluster, topic) != before, f"an election that explains {error!r}", ELECTION_S)
+        return False
+    return True
+
+
 def the_same_with_a_coordinator_on_another_node(cluster):
     for topic in (f"apart-{n}" for n in range(20)):
         create(cluster, topic)
         wait_for_replicas(cluster, topic, NODES)
-        if (leader := leader_of(cluster, topic)) is not (coordinator := coordinator_of(cluster, topic)):
+        if back_to_back_on_two_nodes(cluster, topic):
             break
-    assert leader is not coordinator
-    with Client(coordinator.at) as one, Client(leader.at) as other:
-        transactions_back_to_back_need_no_retry(one, other, topic)
+    else:
+        raise AssertionError("no undisturbed run with the leader and the coordinator on different nodes")
     for member in cluster.members:
         with Client(member.at) as client:
             until(lambda c=client: producers_at(c, topic) == [BACK_TO_BACK + 1])

@@ -7,13 +7,15 @@ import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import NOT_FOUND, OK, REFUSED, USAGE, weir
+from cli import NOT_FOUND, OK, PARTLY, REFUSED, USAGE, weir
 from cluster import Cluster, create
 from node import KAFKA, WAIT_S, WEIR, Node, Tests, missing, until
 from transaction_client import Producer, refused, repeat, stable_end
 from writer import PARTITIONS
 
 HOSTILE = "\x1b[31m\"row\",\n[a*]'; \u202e\\"
+LONG_MS = 600000  # the timeout of a transaction that must stay open during slow steps
+SETTLE_S = 3  # how long the command line waits for an election
 
 
 def out(node, *arguments):
@@ -136,7 +138,7 @@ def kafkas_tool_finds_and_ends_it(node):
         for words in found:
             kafkas_tool(node, "abort", "--topic", "pay", "--partition", words[1], "--start-offset", words[5])
         assert kafkas_tool(node, "find-hanging", "--topic", "pay") == []
-        producer = Producer(client, "known")
+        producer = Producer(client, "known", LONG_MS)
         producer.send("pay", 0, b"open")
         assert [words[0::3] for words in kafkas_tool(node, "list")] == [["known", "Ongoing"]]
         assert kafkas_tool(node, "describe", "--transactional-id", "known")[0][-1] == "pay-0"
@@ -170,14 +172,22 @@ def all_nodes_are_asked_and_one_may_go(cluster):
     names = [f"on-all-{i}" for i in range(8)]
     create(cluster, "pay")
 
-    def ongoing(at):
+    def listing(at):
+        """None if the command has given up on an election that takes too long."""
+        began = time.monotonic()
         found = subprocess.run([WEIR, "txn", "list", "-b", at, "-o", "json"], capture_output=True, timeout=WAIT_S, check=False)
+        if found.returncode == PARTLY and time.monotonic() - began >= SETTLE_S:
+            return None
         assert found.returncode == OK, found
-        return sorted(r["transactional_id"] for r in json.loads(found.stdout) if r["state"] == "Ongoing" and r["blocks"] > 0)
+        return found.stdout
+
+    def ongoing(at):
+        return sorted(r["transactional_id"] for r in json.loads(until(lambda: listing(at), "a complete list"))
+                      if r["state"] == "Ongoing" and r["blocks"] > 0)
 
     with Everywhere(cluster) as client:
         for i, name in enumerate(names):
-            patiently(Producer(client, name).send, "pay", i % PARTITIONS, b"open")
+            patiently(Producer(client, name, LONG_MS).send, "pay", i % PARTITIONS, b"open")
     for member in cluster.members:
         assert ongoing(member.at) == names, f"node {member.number}"
     cluster.members[1].end(signal.SIGKILL)

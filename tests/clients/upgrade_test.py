@@ -13,7 +13,7 @@ import pathlib
 import signal
 import sys
 
-from ask import Client, accept, patiently
+from ask import Client, Refused, accept, patiently
 from cli import retry
 from cluster import NODES, create, wait_for_replicas
 from node import WEIR, Tests, until
@@ -40,7 +40,7 @@ def commit(cluster, offset):
                 client.commit("g", "upgraded", {0: offset})
                 assert client.committed("g")["upgraded", 0][0] == offset
             return
-    raise AssertionError(f"no node says that it coordinates: {found}")
+    raise Refused("NOT_COORDINATOR", f"no node says that it coordinates: {found}")  # it has moved between the questions
 
 
 def old_and_new_work_together(cluster, step):
