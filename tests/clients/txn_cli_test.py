@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """`weir txn ...`: what is open, what waits for it, what hangs; and how an operator ends it. The names in it are hostile."""
+import contextlib
 import json
+import pty
 import signal
 import subprocess
 import time
 
 from ask import Client, accept, patiently
 from batch import batch, record
-from cli import NOT_FOUND, OK, PARTLY, REFUSED, USAGE, weir
+from cli import NOT_FOUND, OK, PARTLY, REFUSED, USAGE, command, weir
 from cluster import Cluster, create
 from node import KAFKA, WAIT_S, WEIR, Node, Tests, missing, until
 from transaction_client import Producer, refused, repeat, stable_end
@@ -168,8 +170,24 @@ class Everywhere:
         return answer
 
 
+@contextlib.contextmanager
+def abort_that_is_confirmed_afterwards(cluster, name):
+    """The command has found the coordinator when the block begins."""
+    ours, theirs = pty.openpty()
+    with open(ours, "wb", buffering=0) as keyboard, open(theirs, "rb") as terminal, subprocess.Popen(
+            command(cluster.at, "txn", "abort", name), stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        try:
+            assert b"Ongoing" in process.stderr.readline()
+            yield
+            keyboard.write(b"y\n")
+            said = process.communicate(timeout=WAIT_S)
+            assert process.returncode == OK and b"aborted" in said[0], said
+        finally:
+            process.kill()
+
+
 def all_nodes_are_asked_and_one_may_go(cluster):
-    names = [f"on-all-{i}" for i in range(8)]
+    names = ["moves", *(f"on-all-{i}" for i in range(8))]
     create(cluster, "pay")
 
     def listing(at):
@@ -188,14 +206,17 @@ def all_nodes_are_asked_and_one_may_go(cluster):
     with Everywhere(cluster) as client:
         for i, name in enumerate(names):
             patiently(Producer(client, name, LONG_MS).send, "pay", i % PARTITIONS, b"open")
+        found = patiently(lambda: accept(client.call("find_coordinator", 3, key=names[0], key_type=1), "FindCoordinator"))
+    victim, other = cluster.members[found["node_id"] - 1], cluster.members[found["node_id"] - 2]
     for member in cluster.members:
         assert ongoing(member.at) == names, f"node {member.number}"
-    cluster.members[1].end(signal.SIGKILL)
-    assert ongoing(cluster.members[0].at) == names
+    with abort_that_is_confirmed_afterwards(cluster, names[0]):
+        victim.end(signal.SIGKILL)
+        assert ongoing(other.at) == names
     done = rows(cluster, "txn", "abort", "on-all-*", "--yes")
-    assert sorted(r["transactional_id"] for r in done if r["result"] == "aborted") == names, done
+    assert sorted(r["transactional_id"] for r in done if r["result"] == "aborted") == names[1:], done
     assert sum(r["blocks"] for r in rows(cluster, "txn", "list")) == 0
-    cluster.members[1].start()
+    victim.start()
 
 
 def main():

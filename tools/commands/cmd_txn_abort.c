@@ -6,6 +6,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/write_txn_markers.h"
 #include "tools/admin/txn_view.h"
@@ -13,6 +14,7 @@
 #include <stdio.h>
 
 enum { TIMEOUT_MS = 60000 }; /* default transaction timeout sent in InitProducerId */
+enum { KEY_TYPE_TRANSACTION = 1, FIND_ONE_KEY_VERSION = 3 };
 
 static bool is_forgotten(const struct txn_view_one *one)
 {
@@ -31,6 +33,30 @@ static bool is_retriable(enum kafka_error e)
     return e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
+static bool coordinator_is_gone(enum err e, const struct init_producer_id_response *rs)
+{
+    return e == ERR_CLOSED || (e == OK && (rs->error_code == KAFKA_NOT_COORDINATOR ||
+                                           rs->error_code == KAFKA_COORDINATOR_NOT_AVAILABLE));
+}
+
+/* Returns the current coordinator of the id, or `before` if none is known yet. */
+static int32_t find_coordinator_again(struct cli *c, struct bytes id, int32_t before)
+{
+    struct find_coordinator_request rq;
+    struct find_coordinator_response rs;
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_FIND_COORDINATOR,
+                               .version_max = FIND_ONE_KEY_VERSION,
+                               .request = &rq,
+                               .response = &rs};
+
+    find_coordinator_request_init(&rq);
+    rq.key = id;
+    rq.key_type = KEY_TYPE_TRANSACTION;
+    return client_do(c->client, &call, c->arena) == OK && rs.error_code == KAFKA_NONE ? rs.node_id
+                                                                                      : before;
+}
+
 static int abort_known(struct cli *c, const struct txn_view_one *one)
 {
     struct init_producer_id_request rq;
@@ -43,9 +69,15 @@ static int abort_known(struct cli *c, const struct txn_view_one *one)
     init_producer_id_request_init(&rq);
     rq.transactional_id = one->id;
     rq.transaction_timeout_ms = one->timeout_ms > 0 ? one->timeout_ms : TIMEOUT_MS;
+    bool is_gone = false;
     do {
+        if (is_gone) {
+            call.broker = find_coordinator_again(c, one->id, call.broker);
+        }
         e = client_do(c->client, &call, c->arena);
-    } while (e == OK && is_retriable(rs.error_code) && client_retry(c->client, &retry));
+        is_gone = coordinator_is_gone(e, &rs);
+    } while ((is_gone || (e == OK && is_retriable(rs.error_code))) &&
+             client_retry(c->client, &retry));
     if (e != OK) {
         return cli_fail_err(c, e, "abort");
     }
