@@ -67,6 +67,15 @@ enum err crypto_hash(enum crypto_hash hash, struct bytes data, struct crypto_dig
                   hash, out);
 }
 
+enum err crypto_md5(struct bytes data, uint8_t out[16])
+{
+    if (EVP_Digest(start_of(data), data.len, out, NULL, EVP_md5(), NULL) != 1) {
+        ERR_clear_error();
+        return fail(ERR_UNSUPPORTED, "OpenSSL cannot compute MD5");
+    }
+    return OK;
+}
+
 enum err crypto_hmac(enum crypto_hash hash, struct bytes key, struct bytes data,
                      struct crypto_digest *out)
 {

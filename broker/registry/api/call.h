@@ -1,0 +1,113 @@
+/* broker/registry/api/call.h: one request while it is being answered.
+ *
+ * In this folder, a function that takes a call and returns bool returns false if the call has ended: it was refused, or it must run
+ * in a later place. The caller then returns too. A function whose bool means something else says so. The first ending counts.
+ */
+#pragma once
+
+#include "broker/registry/api/json_out.h"
+#include "broker/registry/api/registry_api.h"
+#include "broker/registry/api/target.h"
+#include "protocol/registry/json_tree.h"
+
+/* Confluent's codes. The HTTP status is the first three digits. */
+enum rest_error {
+    REST_BAD_REQUEST = 400,
+    REST_NO_ROUTE = 404,
+    REST_WRONG_METHOD = 405,
+    REST_INCOMPATIBLE = 409,
+    REST_TARGET_TOO_LONG = 414,
+    REST_NO_BODY = 422,
+    REST_FORBIDDEN = 40301,
+    REST_NO_SUBJECT = 40401,
+    REST_NO_VERSION = 40402,
+    REST_NO_SCHEMA = 40403,
+    REST_SUBJECT_DELETED = 40404,
+    REST_SUBJECT_NOT_DELETED = 40405,
+    REST_VERSION_DELETED = 40406,
+    REST_VERSION_NOT_DELETED = 40407,
+    REST_NO_CONFIG = 40408,
+    REST_NO_MODE = 40409,
+    REST_INVALID_SCHEMA = 42201,
+    REST_INVALID_VERSION = 42202,
+    REST_INVALID_LEVEL = 42203,
+    REST_INVALID_MODE = 42204,
+    REST_NOT_PERMITTED = 42205,
+    REST_REFERENCED = 42206,
+    REST_INVALID_SUBJECT = 42208,
+    REST_TOO_LARGE = 42209,
+    REST_INVALID_RULES = 42210,
+    REST_CONTEXT_NOT_EMPTY = 42211,
+    REST_INTERNAL = 50001,
+};
+
+enum {
+    REST_LATEST = -1,                  /* as a version */
+    REST_SUBJECT_VERSIONS_MAX = 10000, /* so that deleting a subject is one metadata change */
+    REST_SCRATCH_BYTES_MAX = 256 << 20,
+};
+
+struct rest_call {
+    const struct schema_store *store;
+    const struct registry_api_request *request;
+    struct registry_api_response *response;
+    struct arena *scratch; /* freed when the call returns */
+    struct json_out out;   /* the response's body */
+
+    struct rest_target target;
+    struct bytes
+        path_context;      /* of /contexts/NAME/..., as a prefix of subjects; null without one */
+    struct bytes subject;  /* of the path, qualified; empty if there is none */
+    struct bytes argument; /* the version, id or GUID of the path; null if there is none */
+
+    int64_t steps;        /* see rest_spend() */
+    int64_t parsed_bytes; /* of all schemas so far */
+    struct schema_change *changes;
+    int32_t change_capacity;
+    bool has_ended;
+};
+
+/* Ends the call unless it runs in `place` or later. */
+bool rest_needs(struct rest_call *x, enum registry_place place);
+/* Counts work, in steps of about one look-up in the store. Too much of it moves the call from the event loop to a job. */
+bool rest_spend(struct rest_call *x, int64_t steps);
+bool rest_spend_bytes(struct rest_call *x, size_t bytes);
+
+/* These end the call with an error, and return false. Use rest_reject() if the request alone is at fault. Use rest_refuse() if the
+ * reason is in the store, so that only a current store gives that answer. */
+bool rest_reject(struct rest_call *x, enum rest_error code, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+bool rest_refuse(struct rest_call *x, enum rest_error code, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+bool rest_out_of_memory(struct rest_call *x);
+/* True for OK. Otherwise rejects the call with err_reason(): with `code` for invalid input, or as too large or out of memory. */
+bool rest_check(struct rest_call *x, enum err e, enum rest_error code);
+
+/* The body, which must be a JSON object. */
+bool rest_read_body(struct rest_call *x, const struct json_node **out);
+/* These read a member. A missing or null one gives a null string or leaves the number as it is. Scalars are converted. */
+bool rest_read_string(struct rest_call *x, const struct json_node *object, const char *name,
+                      struct bytes *out);
+bool rest_read_int(struct rest_call *x, const struct json_node *object, const char *name,
+                   int32_t *out);
+
+/* The parameters `offset` and `limit` of a list. */
+struct rest_page {
+    int64_t skip, left;
+};
+
+/* Reads them and opens the array. */
+bool rest_page_begin(struct rest_call *x, struct rest_page *page);
+/* Counts an item. True if it is on the page; the caller then prints it. */
+bool rest_page_takes(struct rest_call *x, struct rest_page *page);
+/* True if more items are wanted. Spends one step. */
+bool rest_page_is_open(struct rest_call *x, const struct rest_page *page);
+
+/* Adds a change. Texts that are not the store's must be in the response's arena: see rest_keep(). */
+bool rest_change(struct rest_call *x, struct schema_change change);
+struct bytes rest_keep(struct rest_call *x, struct bytes text);
+/* Refuses the call if the store has no room for about `bytes` more. */
+bool rest_has_room(struct rest_call *x, size_t bytes);
+/* Sets a setting, or removes it if `value` is null. Adds no change if it has that value already. */
+bool rest_change_setting(struct rest_call *x, enum schema_setting_kind kind, struct bytes scope,
+                         struct bytes value);
