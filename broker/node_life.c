@@ -57,6 +57,7 @@
 #include "broker/queues/durable_map.h"
 #include "broker/queues/durable_map_store.h"
 #include "broker/queues/share_events.h"
+#include "broker/registry/registry_service.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
@@ -142,6 +143,10 @@ static const struct core_module parts[] = {
     {.open = credential_maintenance_open,
      .image_changed = credential_maintenance_image_changed,
      .release = credential_maintenance_close},
+    {.open = registry_open,
+     .image_changed = registry_image_changed,
+     .stop = registry_stop,
+     .release = registry_release},
     {.release = broker_calls_free},
     {.free = quota_buckets_free},
     {.open = admission_open, .stop = admission_stop},
@@ -167,6 +172,7 @@ static const struct core_module parts[] = {
     {.image_changed = rejoin_image_changed, .free = rejoin_free},
     {.free = fetch_sessions_free},
     {.free = metadata_close},
+    {.free = registry_free}, /* the metadata may still hold its change */
     {.free = listeners_free},
     {.free = http_listeners_free},
     {.turn_end = replicas_turn_end, .free = replicas_free},

@@ -1,4 +1,4 @@
-/* broker/core/memory_held.c: adds up the memory of a core's partitions, groups and store state.
+/* broker/core/memory_held.c: adds up the memory of a core's partitions, groups and store state, and its share of the registry's schemas.
  *
  * OWNER    The core that is measured.
  */
@@ -15,7 +15,7 @@ enum { REQUEST_BYTES_MIN = 1 << 20 };
 size_t memory_held(const struct core *c)
 {
     return c->partitions.len * MEMORY_PARTITION_BYTES + c->groups_memory.bytes +
-           (c->store == NULL ? 0 : store_state_bytes(c->store));
+           (size_t)c->stats.registry_bytes + (c->store == NULL ? 0 : store_state_bytes(c->store));
 }
 
 struct memory_shares memory_shares_beside(const struct node *n, size_t held_by_core)

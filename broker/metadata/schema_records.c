@@ -4,6 +4,8 @@
  */
 #include "broker/metadata/schema_records.h"
 
+#include "broker/metadata/metadata_internal.h"
+
 static struct schema_record schema_to_record(const struct stored_schema *s, struct arena *arena)
 {
     struct schema_record r = {
@@ -62,6 +64,19 @@ const struct message_info *schema_change_to_record(const struct schema_change *c
                                                   .highest_id = change->context.highest_id,
                                                   .deleted = change->context.is_deleted};
     return &schema_context_record_message;
+}
+
+void metadata_put_schema_change(struct metadata *m, const struct schema_change *change)
+{
+    union schema_records record;
+    const struct message_info *type = schema_change_to_record(change, &m->writer.arena, &record);
+
+    metadata_put_record(m, type, &record);
+}
+
+int64_t metadata_next_offset(const struct metadata *m)
+{
+    return image_version(m->draft) + metadata_writer_record_count(&m->writer);
 }
 
 enum err schema_record_apply(struct image_edit *edit, const struct schema_record *r,

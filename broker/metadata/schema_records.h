@@ -1,8 +1,10 @@
-/* broker/metadata/schema_records.h: converts between changes of the schema store and their metadata records. Any thread. */
+/* broker/metadata/schema_records.h: converts between changes of the schema store and their metadata records. */
 #pragma once
 
 #include "broker/image/image_edit.h"
 #include "broker/image/schema_store.h"
+
+struct metadata;
 
 union schema_records {
     struct schema_record schema;
@@ -16,6 +18,11 @@ union schema_records {
  * exhaustion. */
 const struct message_info *schema_change_to_record(const struct schema_change *change,
                                                    struct arena *arena, union schema_records *out);
+
+/* Inside decide() on core 0: writes the change's record, as metadata_put_record() does. */
+void metadata_put_schema_change(struct metadata *m, const struct schema_change *change);
+/* Inside decide() on core 0: the offset of the next record. An image with at least this version has all records written so far. */
+int64_t metadata_next_offset(const struct metadata *m);
 
 /* These apply a record to the edit. They return ERR_CORRUPT for a value that no version of Weir writes, or ERR_NOMEM. */
 enum err schema_record_apply(struct image_edit *edit, const struct schema_record *r,

@@ -87,6 +87,7 @@ static const int16_t administrative_apis[] = {
     API_UPDATE_FEATURES,
     API_UNREGISTER_BROKER,
     API_UNREGISTER_CONTROLLER,
+    API_REGISTRY_WRITE,
     API_ADD_RAFT_VOTER,
     API_REMOVE_RAFT_VOTER,
 };

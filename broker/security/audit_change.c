@@ -32,7 +32,7 @@ static const struct audit_record *last_stored(const struct image *image)
     return count == 0 ? NULL : image_record_at(image, RECORDS_AUDIT, count - 1);
 }
 
-static int64_t stored_bytes(const struct image *image)
+int64_t audit_stored_bytes(const struct image *image)
 {
     const struct audit_record *last = last_stored(image);
 
@@ -43,9 +43,10 @@ static int64_t stored_bytes(const struct image *image)
     return (int64_t)((uint64_t)last->position + last->text.len - (uint64_t)first->position);
 }
 
-static void store(struct metadata *m, const struct request *rq)
+void audit_change_store(struct metadata *m, const struct request *rq)
 {
-    const struct audit_record *last = last_stored(metadata_draft(m));
+    const struct audit_record *last =
+        last_stored(image_edit_image(metadata_writer_edit(&m->writer)));
     struct audit_record record = {.sequence = image_version(metadata_draft(m)) +
                                               metadata_writer_record_count(&m->writer)};
     struct audit_parts parts = audit_parts_of(m->core, rq);
@@ -78,12 +79,12 @@ static void decide(struct metadata *m, struct metadata_change *change)
         !image_allows(metadata_draft(m), FEATURE_LEVEL_2)) {
         return;
     }
-    if (stored_bytes(metadata_draft(m)) >= a->stored_bytes_max) {
+    if (audit_stored_bytes(metadata_draft(m)) >= a->stored_bytes_max) {
         m->writer.err = fail(ERR_LIMIT, "too many audit records are stored");
         a->refusal = FULL_MESSAGE;
         return;
     }
-    store(m, a->rq);
+    audit_change_store(m, a->rq);
     a->is_stored = true;
     a->refusal = m->writer.err == ERR_LIMIT ? LARGE_MESSAGE : BYTES_NULL;
 }
@@ -103,8 +104,11 @@ static void decided(struct metadata_change *change)
     request_release(rq);
 }
 
-static int64_t stored_bytes_max(const struct request *rq)
+int64_t audit_stored_bytes_max(const struct request *rq)
 {
+    if (!audit_covers(rq) && !audit_starts_with(rq)) {
+        return 0;
+    }
     if (rq->frame_bytes > AUDIT_SMALL_REQUEST_BYTES) {
         return AUDIT_STORED_BYTES_FOR_LARGE;
     }
@@ -114,7 +118,9 @@ static int64_t stored_bytes_max(const struct request *rq)
 
 void audit_change_submit(struct request *rq, struct metadata_change *change)
 {
-    if (!audit_covers(rq) && !audit_starts_with(rq)) {
+    const int64_t stored_bytes_max = audit_stored_bytes_max(rq);
+
+    if (stored_bytes_max == 0) {
         metadata_submit(rq->core, change);
         return;
     }
@@ -130,6 +136,6 @@ void audit_change_submit(struct request *rq, struct metadata_change *change)
         .change = {.decide = decide, .done = decided, .confirms = change->confirms},
         .inner = change,
         .rq = rq,
-        .stored_bytes_max = stored_bytes_max(rq)};
+        .stored_bytes_max = stored_bytes_max};
     metadata_submit(rq->core, &a->change);
 }

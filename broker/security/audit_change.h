@@ -25,3 +25,11 @@ enum {
 /* Like metadata_submit(), for a change that a request makes. When decide() returns, rq->out must hold the response that will be sent
  * if the commit succeeds. The caller must keep the request alive until done(). */
 void audit_change_submit(struct request *rq, struct metadata_change *change);
+
+/* ---- for a change that serves several requests ---- */
+
+/* On the request's core. The request must be refused if audit_stored_bytes() has reached the result. 0: it is not audited. */
+int64_t audit_stored_bytes_max(const struct request *rq);
+int64_t audit_stored_bytes(const struct image *image);
+/* Inside decide(): adds the request's audit record to the change. rq->out must hold the response. Needs FEATURE_LEVEL_2. */
+void audit_change_store(struct metadata *m, const struct request *rq);

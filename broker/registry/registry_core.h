@@ -1,0 +1,91 @@
+/* broker/registry/registry_core.h: the registry's state on one core, and what the files of broker/registry/ share. */
+#pragma once
+
+#include "broker/calls/broker_call.h"
+#include "broker/registry/api/registry_api.h"
+#include "schema/registry_sync.h"
+
+enum {
+    REGISTRY_JOBS_MAX = 2, /* per core, not counting the writer's */
+    REGISTRY_RETRY_US = 100 * 1000,
+};
+
+/* The error codes of failures outside the API function. The first three digits are the HTTP status. */
+enum {
+    REGISTRY_FAILS_NOT_PERMITTED = 42205,
+    REGISTRY_FAILS_TOO_LARGE = 42209,
+    REGISTRY_FAILS_STORE = 50001,
+    REGISTRY_FAILS_TIMEOUT = 50002,
+    REGISTRY_FAILS_FORWARDING = 50003,
+    REGISTRY_FAILS_NO_CONTROLLER = 50004,
+    REGISTRY_FAILS_BUSY = 50301,
+};
+
+#define REGISTRY_BUSY_MESSAGE BYTES("The schema registry has too many requests. Retry later.")
+#define REGISTRY_LEVEL_MESSAGE \
+    BYTES("The schema registry is not available, because " FEATURE_LEVEL_ADVICE ".")
+#define REGISTRY_NO_MEMORY_MESSAGE BYTES("The broker is out of memory. Retry later.")
+#define REGISTRY_STOPPING_MESSAGE  BYTES("The broker is shutting down. Retry on another node.")
+
+struct registry_core {
+    struct core *core;
+    struct env_lane *lane; /* NULL until needed */
+    bool is_stopping;
+
+    /* registry_service.c */
+    struct registry_api_response response; /* of the last request that was answered at once */
+    struct list tasks;                     /* all of them */
+    struct list runnable;                  /* those that wait for a job */
+    size_t task_bytes;
+    struct registry_task *running[REGISTRY_JOBS_MAX];
+
+    /* registry_sync.c. A wait is in one of the three lists. */
+    struct registry_syncs {
+        struct list unsent; /* they began after the current request to the controller */
+        struct list sent;
+        struct list behind; /* they know which version they need */
+        struct broker_call call;
+        struct registry_sync_response reply;
+        struct arena arena;
+        struct timer timer;
+        uint64_t next_us; /* no request before this time */
+        bool is_calling;
+    } syncs;
+
+    struct registry_writer *writer; /* registry_writer.c; core 0 only, NULL until needed */
+};
+
+/* What the API function's rights check needs. It may be used on any thread. */
+struct registry_user {
+    const struct caller *caller; /* classified */
+    const struct image *image;   /* has the ACLs */
+};
+
+/* Fills in everything but the method, target and body. The result points to `user` and into its image. */
+struct registry_api_request registry_request_for(const struct core *c, struct registry_user *user,
+                                                 enum registry_place place);
+/* Adds a denial to the audit trail, if the response is one. */
+void registry_audit_denial(struct core *c, const struct caller *caller, struct bytes client_id,
+                           const struct registry_api_response *response);
+/* The limit for the requests that wait on one core, and for those that wait for the writer. */
+size_t registry_queue_bytes_max(const struct core *c);
+/* Runs the job on a helper thread. Returns false if none could be started. */
+bool registry_job_submit(struct registry_core *r, struct core_job *job);
+
+/* ---- registry_service.c ---- */
+
+void registry_tasks_stop(struct registry_core *r);
+/* No job may be running. */
+void registry_tasks_free(struct registry_core *r);
+
+/* ---- registry_sync.c ---- */
+
+struct registry_sync;
+
+/* Like registry_sync_start(), for a version that is already known. */
+void registry_sync_await(struct core *c, struct registry_sync *sync, int64_t version,
+                         uint64_t timeout_us);
+void registry_syncs_init(struct registry_core *r);
+void registry_syncs_image_changed(struct registry_core *r);
+void registry_syncs_stop(struct registry_core *r);
+void registry_syncs_release(struct registry_core *r);
