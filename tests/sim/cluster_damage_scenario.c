@@ -4,6 +4,7 @@
  *          ended.
  */
 #include "tests/sim/cluster_stage.h"
+#include "tests/sim/registry_model.h"
 
 #include "broker/core/node.h"
 #include "broker/partition/partition.h"
@@ -432,8 +433,11 @@ SCENARIO(clusters_repair_the_metadata_of_a_node, SIM_FEW_SEEDS)
     int broker = (int)sim_random_below(s.random, (uint64_t)s.count);
     struct sim_node *machine = s.brokers[broker].machine;
     uint64_t what = sim_random_below(s.random, 3);
+    struct registry_model *schemas = registry_model_new(&s);
 
     sim_run_for(run->sim, ELECTED_US);
+    registry_model_await(schemas, 1);
+    registry_model_stop(schemas);
     cluster_stage_stop(&s, broker);
     (void)sim_node_restart(machine);
     if (sim_random_below(s.random, 2) == 0) {
@@ -451,6 +455,8 @@ SCENARIO(clusters_repair_the_metadata_of_a_node, SIM_FEW_SEEDS)
     }
     start_until_whole(&s, broker);
     cluster_stage_check(&s);
+    registry_model_verify(schemas);
+    registry_model_free(schemas);
     sim_run_for(run->sim, ELECTED_US);
     check_use_of(&s, broker);
     cluster_stage_check(&s);

@@ -1,0 +1,23 @@
+/* tests/sim/registry_model.h: concurrent clients of the schema registry, and what they must see.
+ *
+ * Each request goes to a random broker. The clients register versions of shared subjects, register and delete subjects of their own,
+ * import schemas with high ids, and look up what was acknowledged to any of them.
+ *
+ * CHECKED  An acknowledged id resolves to the same text on every broker, and never gets "not found". No id is given twice, even
+ *          after hard deletes and imports. A subject's versions have no gaps, and each is compatible with the one before.
+ */
+#pragma once
+
+#include "tests/sim/cluster_stage.h"
+
+struct registry_model;
+
+/* Starts the clients. They log in as s->user. */
+struct registry_model *registry_model_new(struct cluster_stage *s);
+/* The clients begin nothing new. */
+void registry_model_stop(struct registry_model *m);
+/* Runs the simulation until that many more schemas have been acknowledged. There must be no faults. */
+void registry_model_await(struct registry_model *m, int count);
+/* Reads everything from every broker. All must be up, and the clients stopped. */
+void registry_model_verify(struct registry_model *m);
+void registry_model_free(struct registry_model *m);
