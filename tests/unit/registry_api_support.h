@@ -82,8 +82,9 @@ static inline const char *abbreviated(struct arena *arena, struct bytes text)
     return (const char *)to;
 }
 
-/* Runs "METHOD TARGET" in each place that it asks for, and returns its error code or 0. */
-static inline int32_t call(struct fixture *f, const char *line, const char *body)
+/* `line` is "METHOD TARGET". */
+static inline struct registry_api_request request_of(struct fixture *f, const char *line,
+                                                     const char *body)
 {
     struct registry_api_request r = f->request;
     const char *space = strchr(line, ' ');
@@ -92,6 +93,14 @@ static inline int32_t call(struct fixture *f, const char *line, const char *body
     r.method = bytes_slice(bytes_of(line), 0, (size_t)(space - line));
     r.target = bytes_of(space + 1);
     r.body = expanded(f->arena, body);
+    return r;
+}
+
+/* Runs a request in each place that it asks for, and returns its error code or 0. */
+static inline int32_t call(struct fixture *f, const char *line, const char *body)
+{
+    struct registry_api_request r = request_of(f, line, body);
+
     registry_api_run(f->store, &r, &f->response);
     while (f->response.place > r.place) {
         CHECK(f->response.change_count == 0 && f->response.body.len == 0);

@@ -187,6 +187,8 @@ TEST(the_fixed_routes_answer_as_clients_expect)
 
     f->request.cluster_id = BYTES("abc");
     READS(f, "/", "{}");
+    READS(f, "/master_available", "{'master_available':true}");
+    CHECK_EQ(f->place, REGISTRY_ON_CONTROLLER);
     READS(f, "/schemas/types", "['JSON','PROTOBUF','AVRO']");
     READS(f, "/associations/resources/-/orders?resourceType=topic&associationType=value", "[]");
     GIVES(f, "GET /v1/metadata/id", "", "{'kafka-cluster':'abc','schema-registry-cluster':");

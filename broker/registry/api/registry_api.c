@@ -36,6 +36,13 @@ static bool get_associations(struct rest_call *x)
     return true;
 }
 
+/* Karapace's readiness probe. Without a controller the caller of this API answers with an error. */
+static bool get_controller_state(struct rest_call *x)
+{
+    json_out_text(&x->out, "{\"master_available\":true}");
+    return rest_needs(x, REGISTRY_ON_CONTROLLER);
+}
+
 static bool get_cluster_id(struct rest_call *x)
 {
     json_out_text(&x->out, "{\"scope\":{\"path\":[],\"clusters\":{");
@@ -104,6 +111,7 @@ static const struct route {
     {"GET", {"associations", "subjects", "*"}, get_associations},
     {"GET", {"v1", "metadata", "id"}, get_cluster_id},
     {"GET", {"v1", "metadata", "version"}, get_server_version},
+    {"GET", {"master_available"}, get_controller_state},
     {"GET", {NULL}, get_root},
     {"POST", {NULL}, get_root},
 };
