@@ -83,7 +83,6 @@ struct registry_api_request registry_request_for(const struct core *c, struct re
         .rights = {user->caller->checks == CALLER_UNCHECKED ? NULL : allows, user},
         .cluster_id = image_cluster_id(user->image),
         .default_level = config_text(c->config, CONFIG_WEIR_REGISTRY_COMPATIBILITY),
-        .now_ms = c->wall_ms,
         .schema_bytes_max =
             within_memory(c, CONFIG_WEIR_REGISTRY_SCHEMA_MAX_BYTES, SCHEMA_MEMORY_PART),
         .stored_bytes_max = within_memory(c, CONFIG_WEIR_REGISTRY_MAX_BYTES, STORE_MEMORY_PART),

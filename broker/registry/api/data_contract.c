@@ -369,7 +369,8 @@ static enum err print(struct arena *arena, enum data_contract_part part,
         return fail(ERR_LIMIT, "metadata and rule sets are limited to %d bytes each",
                     DATA_CONTRACT_BYTES_MAX);
     }
-    return e == OK && (p.out.err != OK || arena->exhausted) ? ERR_NOMEM : e;
+    arena->exhausted |= p.out.err == ERR_NOMEM;
+    return arena->exhausted ? ERR_NOMEM : e;
 }
 
 /* Yields NULL for an empty text. */
@@ -379,7 +380,11 @@ static enum err parse(struct arena *arena, struct bytes text, const struct json_
         .bytes_max = DATA_CONTRACT_BYTES_MAX, .depth_max = DEPTH_MAX, .borrows_text = true};
 
     *out = NULL;
-    return text.len == 0 ? OK : json_tree_parse(arena, text, &options, out);
+
+    enum err e = text.len == 0 ? OK : json_tree_parse(arena, text, &options, out);
+
+    arena->exhausted |= e == ERR_NOMEM;
+    return e;
 }
 
 enum err data_contract_read(struct arena *arena, enum data_contract_part part,

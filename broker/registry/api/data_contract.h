@@ -4,6 +4,7 @@
  * which differs from "{}". Only clients execute rules.
  *
  * Results live in the arena. Errors: ERR_MALFORMED, with the field and the cause in err_reason(); ERR_LIMIT; ERR_NOMEM.
+ * Any lack of memory leaves the arena exhausted, also in the functions that return no error.
  */
 #pragma once
 

@@ -49,7 +49,6 @@ struct registry_api_request {
     struct registry_rights rights;
     struct bytes cluster_id;    /* for /v1/metadata/id */
     struct bytes default_level; /* of compatibility, in capitals; BACKWARD if empty */
-    int64_t now_ms;             /* wall clock; the time of a new version */
     int64_t
         schema_bytes_max; /* of one schema with its references, metadata and rules; 0 for the largest that can be parsed */
     int64_t stored_bytes_max; /* of the whole store; 0 for no limit */
