@@ -111,6 +111,10 @@ static void print_ready(const struct node *n, const char *hint, uint64_t took_us
         http_listeners_url(node_core(n, 0))[0] != 0) { /* programs count the lines above */
         (void)fprintf(stderr, "open  %s\n", http_listeners_url(node_core(n, 0)));
     }
+    if (hint != NULL && http_listeners_registry_url(node_core(n, 0))[0] != 0) {
+        (void)fprintf(stderr, "use   schema.registry.url=%s\n",
+                      http_listeners_registry_url(node_core(n, 0)));
+    }
     if (!joining) {
         readiness_announce();
     }

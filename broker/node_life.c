@@ -104,6 +104,9 @@ static const struct core_module parts[] = {
     {.open = peer_login_open, .free = peer_login_free},
     {.image_changed = listeners_image_changed, .stop_accepting = listeners_stop},
     {.stop_accepting = http_listeners_stop, .release = http_listeners_stop},
+    {.image_changed = http_services_image_changed,
+     .stop = http_services_stop,
+     .release = http_services_stop},
     {.turn_end = leader_updates_send, /* before what it sends by */
      .image_changed = leader_updates_image_changed,
      .free = leader_updates_free},
@@ -466,12 +469,13 @@ static enum err data_open(struct node *n)
     return store_recover_end(r);
 }
 
-/* Descriptors for clients, when other nodes have theirs. */
+/* Descriptors for clients, when other nodes and the HTTP services have theirs. */
 static size_t client_connections(const struct node *n)
 {
     size_t all = n->descriptors.connections;
     size_t nodes = LISTENER_NODES_MAX + (size_t)n->core_count * PEER_SOCKETS;
 
+    all -= all == SIZE_MAX ? 0 : MIN(http_listeners_descriptors(n), all / 2);
     return n->options.clustered && all != SIZE_MAX ? all - MIN(nodes, all / 2) : all;
 }
 

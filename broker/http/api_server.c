@@ -332,7 +332,7 @@ static void start_login(struct api_request_state *v, const struct sasl_credentia
     v->stamp = v->by_password ? http_login_stamp(v->rq->core, given->username) : 0;
     v->may_lack_user =
         v->by_password && v->methods.stored_password && registration_is_awaited(v->rq->core);
-    http_login_prepare(v->rq->core, v->job, given, v->is_local);
+    http_login_prepare(v->rq->core, v->job, given, api_scope(v->is_local));
     api_job_start(v->job);
 }
 
@@ -352,7 +352,8 @@ static void check_credentials(struct api_request_state *v, const struct sasl_cre
     struct core *zero = v->rq->core;
 
     v->by_password = given->token.len == 0;
-    v->attempt = (struct login_attempt){&v->rq->peer, http_login_listener(zero, given, v->is_local),
+    v->attempt = (struct login_attempt){&v->rq->peer,
+                                        http_login_listener(zero, given, api_scope(v->is_local)),
                                         v->by_password ? given->username : BYTES_NULL};
     if (is_throttled(v)) {
         zero->stats.sasl_logins_throttled++;
@@ -448,7 +449,7 @@ void api_server_serve(struct api_server *s, struct http_request *rq)
                                     .path = bytes_slice(m->path, API_PATH_PREFIX.len, m->path.len),
                                     .is_local = http_is_local(m, &rq->peer),
                                     .began_us = rq->core->now_us};
-    v->methods = http_login_methods(rq->core->node, v->is_local);
+    v->methods = http_login_methods(rq->core, api_scope(v->is_local));
     rq->state = v;
     rq->release = request_released;
     if (is_method(v, "POST") && !has_json_type(m)) {

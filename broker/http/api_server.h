@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/http/api_job.h"
+#include "broker/http/http_login.h"
 #include "broker/http/http_server.h"
 #include "broker/http/http_sessions.h"
 
@@ -14,6 +15,11 @@ struct api_server {
     struct http_sessions cookies,
         headers; /* two tables, so that an unthrottled cookie lookup cannot test a password */
 };
+
+static inline struct http_scope api_scope(bool is_local)
+{
+    return (struct http_scope){CONFIG_WEIR_HTTP_TLS_LISTENER, is_local};
+}
 
 /* Blocks. api_server_free() is safe to call after an error. */
 enum err api_server_open(struct core *zero, struct api_server *s);

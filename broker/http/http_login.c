@@ -74,9 +74,10 @@ enum err http_credentials_from_json(struct arena *a, struct bytes body,
 
 /* ---- mechanisms ---- */
 
-static bool needs_certificate(const struct node *n, struct bytes listener)
+static bool needs_certificate(const struct core *c, struct bytes listener)
 {
-    struct config_view view = config_view_of(n->config, node_core(n, 0)->image);
+    const struct node *n = c->node;
+    struct config_view view = config_view_of(n->config, c->image);
     enum security_protocol protocol = listener_protocol(n->config, listener);
     struct bytes auth =
         protocol == SECURITY_SSL
@@ -88,8 +89,9 @@ static bool needs_certificate(const struct node *n, struct bytes listener)
 }
 
 /* May HTTP logins use this listener's mechanisms? HTTP must not be an easier way in than the listener itself. */
-static bool allows_http_logins(const struct node *n, struct bytes listener, bool is_local)
+static bool allows_http_logins(const struct core *c, struct http_scope scope, struct bytes listener)
 {
+    const struct node *n = c->node;
     const struct listener_config *found = NULL;
     bool has_other = false;
 
@@ -101,21 +103,22 @@ static bool allows_http_logins(const struct node *n, struct bytes listener, bool
             has_other ||
             (found != l && security_protocol_has_sasl(listener_protocol(n->config, l->name)));
     }
-    return found != NULL && (is_local || !http_host_is_loopback(found->host)) &&
+    return found != NULL && (scope.is_local || !http_host_is_loopback(found->host)) &&
            !(has_other &&
              bytes_equal_ignoring_case(
                  listener, config_text(n->config, CONFIG_INTER_BROKER_LISTENER_NAME))) &&
-           (!needs_certificate(n, listener) ||
-            bytes_equal_ignoring_case(listener,
-                                      config_text(n->config, CONFIG_WEIR_HTTP_TLS_LISTENER)));
+           (!needs_certificate(c, listener) ||
+            bytes_equal_ignoring_case(listener, config_text(n->config, scope.tls_listener)));
 }
 
 /* Returns the mechanism at index `at` among those that HTTP may use, or NULL past the end. */
-static const struct sasl_offer *offer_at(const struct node *n, int at, bool is_local)
+static const struct sasl_offer *offer_at(const struct core *c, int at, struct http_scope scope)
 {
+    const struct node *n = c->node;
+
     for (int i = 0; n->sasl != NULL && i < n->sasl->listener_count; i++) {
         const struct sasl_listener *l = &n->sasl->listeners[i];
-        int count = allows_http_logins(n, l->name, is_local) ? l->count : 0;
+        int count = allows_http_logins(c, scope, l->name) ? l->count : 0;
 
         if (at < count) {
             return &l->offers[at];
@@ -135,33 +138,34 @@ static bool takes_token(const struct sasl_offer *o, bool is_local)
     return o->scope.mechanism == SASL_OAUTHBEARER && (is_local || !o->rules.unsecured);
 }
 
-struct login_methods http_login_methods(const struct node *n, bool is_local)
+struct login_methods http_login_methods(const struct core *c, struct http_scope scope)
 {
+    const struct node *n = c->node;
     struct login_methods m = {0};
     const struct sasl_offer *o;
 
-    for (int i = 0; (o = offer_at(n, i, is_local)) != NULL; i++) {
+    for (int i = 0; (o = offer_at(c, i, scope)) != NULL; i++) {
         m.password = m.password || takes_password(o);
         m.stored_password = m.stored_password || sasl_is_scram(o->scope.mechanism);
-        m.token = m.token || takes_token(o, is_local);
+        m.token = m.token || takes_token(o, scope.is_local);
     }
     for (int i = 0; i < n->endpoints.count; i++) {
         struct bytes name = n->endpoints.listeners[i].name;
 
         m.is_required = m.is_required ||
                         security_protocol_has_sasl(listener_protocol(n->config, name)) ||
-                        needs_certificate(n, name);
+                        needs_certificate(c, name);
     }
     return m;
 }
 
-static bool knows_user(const struct core *zero, const struct sasl_offer *o, struct bytes user)
+static bool knows_user(const struct core *core, const struct sasl_offer *o, struct bytes user)
 {
     const struct bytes prefix = BYTES("user_");
     struct scram_exchange x = {.mechanism = o->scope.mechanism, .username = user};
 
     if (sasl_is_scram(x.mechanism)) {
-        return scram_users_find(zero->node, zero->image, &x);
+        return scram_users_find(core->node, core->image, &x);
     }
     for (const struct jaas_option *option = o->module->options; option != NULL;
          option = option->next) {
@@ -173,14 +177,14 @@ static bool knows_user(const struct core *zero, const struct sasl_offer *o, stru
     return false;
 }
 
-static const struct sasl_offer *choose_offer(const struct core *zero,
-                                             const struct sasl_credentials *c, bool is_local)
+static const struct sasl_offer *
+choose_offer(const struct core *core, const struct sasl_credentials *c, struct http_scope scope)
 {
     const struct sasl_offer *o, *any = NULL;
 
-    for (int i = 0; (o = offer_at(zero->node, i, is_local)) != NULL; i++) {
-        if (c->token.len > 0 ? takes_token(o, is_local)
-                             : takes_password(o) && knows_user(zero, o, c->username)) {
+    for (int i = 0; (o = offer_at(core, i, scope)) != NULL; i++) {
+        if (c->token.len > 0 ? takes_token(o, scope.is_local)
+                             : takes_password(o) && knows_user(core, o, c->username)) {
             return o;
         }
         any = any == NULL && takes_password(o) ? o : any;
@@ -188,16 +192,16 @@ static const struct sasl_offer *choose_offer(const struct core *zero,
     return any;
 }
 
-struct bytes http_login_listener(const struct core *zero, const struct sasl_credentials *given,
-                                 bool is_local)
+struct bytes http_login_listener(const struct core *core, const struct sasl_credentials *given,
+                                 struct http_scope scope)
 {
-    const struct sasl_offer *offer = choose_offer(zero, given, is_local);
+    const struct sasl_offer *offer = choose_offer(core, given, scope);
 
     ASSERT(offer != NULL);
     return offer->scope.listener;
 }
 
-uint64_t http_login_stamp(const struct core *zero, struct bytes user)
+uint64_t http_login_stamp(const struct core *core, struct bytes user)
 {
     static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
     uint64_t stamp = 0;
@@ -205,7 +209,7 @@ uint64_t http_login_stamp(const struct core *zero, struct bytes user)
     for (size_t i = 0; i < COUNT_OF(mechanisms); i++) {
         struct scram_exchange x = {.mechanism = mechanisms[i], .username = user};
 
-        if (scram_users_find(zero->node, zero->image, &x)) {
+        if (scram_users_find(core->node, core->image, &x)) {
             stamp = bytes_hash(crypto_digest_view(&x.credential.stored_key), stamp);
         }
     }
@@ -254,9 +258,9 @@ static void run_sasl_exchange(struct api_exchange *x)
 }
 
 void http_login_prepare(struct core *zero, struct api_job *job,
-                        const struct sasl_credentials *given, bool is_local)
+                        const struct sasl_credentials *given, struct http_scope scope)
 {
-    const struct sasl_offer *offer = choose_offer(zero, given, is_local);
+    const struct sasl_offer *offer = choose_offer(zero, given, scope);
     struct sasl_credentials *c = ARENA_NEW(&job->arena, struct sasl_credentials);
 
     ASSERT(offer != NULL);

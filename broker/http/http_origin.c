@@ -5,6 +5,9 @@
  */
 #include "broker/http/http_origin.h"
 
+#include "broker/config/config_value.h"
+#include "broker/core/node.h"
+
 static bool consists_of(struct bytes text, const char *characters)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -56,6 +59,31 @@ bool http_host_is_address(struct bytes name)
            (bytes_find(name, ':') >= 0 && consists_of(name, ":.0123456789abcdefABCDEF"));
 }
 
+struct host_search {
+    struct bytes name;
+    bool is_found;
+};
+
+static void compare_host(void *context, struct bytes host)
+{
+    struct host_search *s = context;
+
+    s->is_found = s->is_found || bytes_equal_ignoring_case(s->name, host);
+}
+
+bool http_host_is_known(const struct node *n, struct bytes name)
+{
+    const struct endpoints *e = &n->endpoints;
+    struct host_search s = {name, http_host_is_address(name)};
+
+    for (int i = 0; i < e->count + e->count_controllers; i++) {
+        compare_host(&s, e->listeners[i].host);
+        compare_host(&s, e->advertised[i].host);
+    }
+    config_list_each(config_text(n->config, CONFIG_WEIR_HTTP_HOSTS), compare_host, &s);
+    return name.len > 0 && s.is_found;
+}
+
 static bool is_own_origin(const struct http_message *m, struct bytes origin)
 {
     struct bytes scheme =
@@ -77,6 +105,12 @@ bool http_is_cross_site(const struct http_message *m, bool allows_links)
     }
     return site.at != NULL && !bytes_equal(site, BYTES("same-origin")) &&
            !bytes_equal(site, BYTES("none")) && !(allows_links && is_link);
+}
+
+bool http_is_from_browser(const struct http_message *m)
+{
+    return http_header(m, "Origin").at != NULL || http_header(m, "Sec-Fetch-Site").at != NULL ||
+           bytes_starts_with(http_header(m, "User-Agent"), BYTES("Mozilla/"));
 }
 
 bool http_is_local(const struct http_message *m, const struct env_address *peer)

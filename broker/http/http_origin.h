@@ -8,6 +8,8 @@
 #include "base/env.h"
 #include "broker/http/http_parser.h"
 
+struct node;
+
 /* Returns the Host header without port and IPv6 brackets, or null if it is missing, repeated or malformed. */
 struct bytes http_host_name(const struct http_message *m);
 bool http_host_is_loopback(struct bytes name);
@@ -15,6 +17,10 @@ bool http_host_is_loopback(struct bytes name);
 bool http_host_is_address(struct bytes name);
 /* Returns true if a page of another origin sent the request. With `allows_links`, returns false if the user just followed a link. */
 bool http_is_cross_site(const struct http_message *m, bool allows_links);
+/* True if the request looks like a browser's. A page cannot hide this in a request that changes something, which has an Origin. */
+bool http_is_from_browser(const struct http_message *m);
+/* True for an address, the name of one of the node's Kafka listeners, or a name in weir.http.hosts. */
+bool http_host_is_known(const struct node *n, struct bytes name);
 /* True if the request arrived over loopback, has a loopback Host, and has no proxy headers. */
 bool http_is_local(const struct http_message *m, const struct env_address *peer);
 /* Returns the cookie's value, or null if it is absent. */

@@ -16,7 +16,7 @@ struct http_parser {
     llhttp_settings_t settings;
     struct http_message message;
     enum http_status refusal;
-    bool has_head;
+    bool has_head, expects_continue;
     size_t fed; /* bytes of this request */
     struct bytes target;
     struct buf body;
@@ -114,6 +114,9 @@ static int on_head_end(llhttp_t *h)
     }
     p->message.method = bytes_of(llhttp_method_name((llhttp_method_t)h->method));
     split_target(p->target, &p->message);
+    p->expects_continue =
+        h->http_minor > 0 &&
+        bytes_equal_ignoring_case(http_header(&p->message, "Expect"), BYTES("100-continue"));
     return 0;
 }
 
@@ -144,7 +147,7 @@ void http_parser_reset(struct http_parser *p)
     p->llhttp.data = p;
     p->message = (struct http_message){0};
     p->refusal = HTTP_BAD_REQUEST;
-    p->has_head = false;
+    p->has_head = p->expects_continue = false;
     p->fed = p->text_len = 0;
     p->target = BYTES_NULL;
     buf_deinit(&p->body);
@@ -153,9 +156,10 @@ void http_parser_reset(struct http_parser *p)
 
 struct http_parser *http_parser_new(size_t body_bytes_max)
 {
-    struct http_parser *p = mem_zalloc(1, sizeof(*p));
+    struct http_parser *p = mem_alloc(sizeof(*p));
 
     if (p != NULL) {
+        memset(p, 0, offsetof(struct http_parser, text)); /* most of `text` is never touched */
         p->settings = (llhttp_settings_t){.on_url = on_target,
                                           .on_header_field = on_name,
                                           .on_header_value = on_value,
@@ -211,6 +215,19 @@ const struct http_message *http_parser_message(const struct http_parser *p)
     return &p->message;
 }
 
+bool http_parser_take_continue(struct http_parser *p)
+{
+    bool expects = p->expects_continue;
+
+    p->expects_continue = false;
+    return expects;
+}
+
+size_t http_parser_bytes(const struct http_parser *p)
+{
+    return sizeof(*p) + p->body.cap;
+}
+
 struct bytes http_header(const struct http_message *m, const char *name)
 {
     for (int i = 0; i < m->header_count; i++) {
@@ -235,9 +252,11 @@ const char *http_status_text(enum http_status status)
                  {HTTP_FORBIDDEN, "Forbidden"},
                  {HTTP_NOT_FOUND, "Not Found"},
                  {HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed"},
+                 {HTTP_NOT_ACCEPTABLE, "Not Acceptable"},
                  {HTTP_CONFLICT, "Conflict"},
                  {HTTP_CONTENT_TOO_LARGE, "Content Too Large"},
                  {HTTP_UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type"},
+                 {HTTP_UNPROCESSABLE, "Unprocessable Content"},
                  {HTTP_TOO_MANY_REQUESTS, "Too Many Requests"},
                  {HTTP_HEADERS_TOO_LARGE, "Request Header Fields Too Large"},
                  {HTTP_UNAVAILABLE, "Service Unavailable"}};

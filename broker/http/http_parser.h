@@ -24,9 +24,11 @@ enum http_status {
     HTTP_FORBIDDEN = 403,
     HTTP_NOT_FOUND = 404,
     HTTP_METHOD_NOT_ALLOWED = 405,
+    HTTP_NOT_ACCEPTABLE = 406,
     HTTP_CONFLICT = 409,
     HTTP_CONTENT_TOO_LARGE = 413,
     HTTP_UNSUPPORTED_MEDIA_TYPE = 415,
+    HTTP_UNPROCESSABLE = 422,
     HTTP_TOO_MANY_REQUESTS = 429,
     HTTP_HEADERS_TOO_LARGE = 431,
     HTTP_INTERNAL_ERROR = 500,
@@ -60,6 +62,10 @@ void http_parser_reset(struct http_parser *p);
  * rejects the request, and the connection must be closed. In both cases, reset the parser before feeding it again. */
 enum http_status http_parser_feed(struct http_parser *p, struct bytes *input);
 const struct http_message *http_parser_message(const struct http_parser *p);
+/* Returns true, once per request, if the headers are complete and the client waits for "100 Continue" before it sends the body. */
+bool http_parser_take_continue(struct http_parser *p);
+/* Returns the memory that the parser uses, including the body. */
+size_t http_parser_bytes(const struct http_parser *p);
 
 /* Returns the value of the first header with this name (case-insensitive), or null. */
 struct bytes http_header(const struct http_message *m, const char *name);

@@ -1,9 +1,9 @@
-/* broker/http/http_server.h: an HTTP/1.1 listener on a core's event loop, plain or with TLS.
+/* broker/http/http_server.h: an HTTP/1.1 listener on the event loop, plain or with TLS.
  *
  * A connection handles one request at a time. The serve() callback receives it and calls http_respond(), immediately or later.
  * HTTP connections have their own limits, so they compete with Kafka clients only for CPU time.
  *
- * OWNER  The core that opened the server.
+ * OWNER  The core that opened the server accepts connections. A connection and its requests belong to the core that it was given to.
  */
 #pragma once
 
@@ -12,7 +12,7 @@
 #include "broker/http/http_parser.h"
 
 enum {
-    /* Timeout for the TLS handshake, for reading a request, for an idle connection, and for sending each HTTP_SEND_BYTES. */
+    /* Timeout for the TLS handshake, for reading a request, and for transferring each HTTP_SEND_BYTES. */
     HTTP_CLIENT_US = 10 * 1000 * 1000,
     HTTP_SEND_BYTES = 256 << 10,      /* also the most that a connection sends per loop iteration */
     HTTP_SERVE_US = 60 * 1000 * 1000, /* timeout from a request to its http_respond() */
@@ -21,8 +21,8 @@ enum {
 
 struct http_request {
     struct core *core;
-    void *context; /* from http_server_options */
-    const struct http_message *message;
+    void *context;                      /* from http_server_options */
+    const struct http_message *message; /* valid until the request ends */
     struct env_address peer, local;
     bool is_tls;
     struct bytes certified; /* the principal of the client certificate; empty without one */
@@ -51,12 +51,25 @@ struct http_server_options {
     struct env_endpoint address;
     /* Use this Kafka listener's TLS context (broker/security/node_tls.h). The name must outlive the server. Null: no TLS. */
     struct bytes tls_listener;
-    /* At this limit, an idle keep-alive connection is closed to make room. If there is none, clients wait in the accept queue. */
+    /* At this limit, an idle keep-alive connection is closed to make room. If there is none, clients wait in the accept queue. A
+     * server on all cores then serves one more connection at a time, and closes it after one request. */
     size_t connections_max;
     size_t body_bytes_max;
+    /* Per core, for the requests and unsent responses of all connections; 0: no limit. Beyond it, large requests and large responses
+     * get status 503, and beyond twice as much, small ones that have to wait. The only one of a core is never refused. */
+    size_t memory_bytes_max;
+    uint64_t idle_us;  /* how long a connection may be idle after a response; 0: HTTP_CLIENT_US */
+    bool on_all_cores; /* each connection goes to the core that has the fewest */
+    bool
+        cancels_on_close; /* a request ends as soon as its client closes the connection or its sending side */
     bool has_quota;  /* connection_creation_rate quotas apply */
     bool keep_alive; /* false: close each connection after its first response */
     void (*serve)(struct http_request *rq);
+    /* Responds to a request that the server itself rejects, whose message may be incomplete. NULL: http_respond_text(). */
+    void (*refuse)(struct http_request *rq, enum http_status status, const char *why);
+    /* For metrics; either may be NULL. `change` is 1 or -1. */
+    void (*count_response)(struct core *c, enum http_status status);
+    void (*count_connection)(struct core *c, int change);
     void *context;
 };
 
@@ -66,5 +79,10 @@ struct http_server;
 enum err http_server_open(struct core *c, const struct http_server_options *options,
                           struct http_server **out);
 uint16_t http_server_port(const struct http_server *s);
-/* Closes all connections and frees the server. `s` may be NULL. */
+/* Closes the listening socket. */
+void http_server_stop_accepting(struct http_server *s);
+/* For a server on all cores: closes the connections of core `c`. Call it on each core, after http_server_stop_accepting(). */
+void http_server_stop(struct http_server *s, struct core *c);
+/* Closes all connections and frees the server. A server on all cores must have been stopped on each, and no core may be running.
+ * `s` may be NULL. */
 void http_server_close(struct http_server *s);

@@ -4,6 +4,7 @@
  *          loopback is local.
  */
 #include "broker/http/http_login.h"
+#include "broker/http/http_media.h"
 #include "broker/http/http_origin.h"
 #include "tools/api/api_page.h"
 
@@ -58,6 +59,8 @@ static void play_headers(struct arena *a, struct bytes input)
     const struct env_address elsewhere = {.host = "192.0.2.1"};
     struct sasl_credentials c;
 
+    const char *const types[] = {"a/b", "a/c"};
+    ASSERT(http_media_choose(input, types, 2) < 2 && http_media_find(input, types, 2) < 2);
     (void)http_host_is_address(http_host_name(&m));
     ASSERT(http_is_cross_site(&m, true) && http_cookie(&m, BYTES("a")).len <= input.len);
     ASSERT(!http_is_local(&m, &elsewhere) && !http_is_local(&to_localhost, &elsewhere));

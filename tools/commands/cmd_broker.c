@@ -130,8 +130,14 @@ static int take_options(struct cli *c, struct config *config, const char *host)
         exit = offer_metrics(c, config);
     }
     if (exit == CLI_OK && host[0] != 0 && !config_is_set(config, CONFIG_WEIR_HTTP_LISTENER)) {
-        exit = set(c, config, "weir.http.listener",
-                   arena_format(c->arena, "localhost:%u", (unsigned)dev_console_port(c, 0)));
+        exit = set(
+            c, config, "weir.http.listener",
+            arena_format(c->arena, "localhost:%u", (unsigned)dev_http_port(c, DEV_CONSOLE_PORT)));
+    }
+    if (exit == CLI_OK && host[0] != 0 && !config_is_set(config, CONFIG_WEIR_REGISTRY_LISTENER)) {
+        exit = set(
+            c, config, "weir.registry.listener",
+            arena_format(c->arena, "localhost:%u", (unsigned)dev_http_port(c, DEV_REGISTRY_PORT)));
     }
     if (exit == CLI_OK && cli_has(c, CLI_OPT_SEED)) {
         exit = set(c, config, "weir.seeds", cli_value(c, CLI_OPT_SEED));

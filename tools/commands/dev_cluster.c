@@ -22,7 +22,7 @@ enum {
     FORMED_MS = 30 * 1000,
     LINE_BYTES = 1024,
     LOG_END_BYTES = 2000,
-    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 32,
+    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 34,
 };
 
 struct dev_node {
@@ -38,15 +38,15 @@ struct dev_nodes {
     struct bytes data;
     int count;
     uint16_t ports[DEV_NODES_MAX];
-    uint16_t console_ports[DEV_NODES_MAX];
+    uint16_t console_ports[DEV_NODES_MAX], registry_ports[DEV_NODES_MAX];
     struct dev_node at[DEV_NODES_MAX];
 };
 
 /* ---- ports and directories ---- */
 
-uint16_t dev_console_port(const struct cli *c, int index)
+uint16_t dev_http_port(const struct cli *c, int usual)
 {
-    struct env_endpoint at = {.host = "localhost", .port = (uint16_t)(DEV_CONSOLE_PORT + index)};
+    struct env_endpoint at = {.host = "localhost", .port = (uint16_t)usual};
     uint16_t port = 0;
     int socket;
 
@@ -58,14 +58,17 @@ uint16_t dev_console_port(const struct cli *c, int index)
 }
 
 /* Call this while the Kafka ports are bound, to avoid collisions. A restarted node keeps its port, so open pages keep working. */
-static void choose_console_ports(struct dev_nodes *d)
+static void choose_http_ports(struct dev_nodes *d)
 {
-    int sockets[DEV_NODES_MAX], taken = 0;
+    int sockets[2 * DEV_NODES_MAX], taken = 0;
 
     for (int i = 0; i < d->count; i++) {
-        struct env_endpoint at = {.host = "localhost", .port = dev_console_port(d->cli, i)};
+        struct env_endpoint at = {.host = "localhost",
+                                  .port = dev_http_port(d->cli, DEV_CONSOLE_PORT + i)};
 
         taken += env_listen(d->cli->env, &at, &sockets[taken], &d->console_ports[i]) == OK;
+        at.port = dev_http_port(d->cli, DEV_REGISTRY_PORT + i);
+        taken += env_listen(d->cli->env, &at, &sockets[taken], &d->registry_ports[i]) == OK;
     }
     while (taken > 0) {
         env_close_socket(d->cli->env, sockets[--taken]);
@@ -91,7 +94,7 @@ static int choose_ports(struct dev_nodes *d)
                                   .port = (uint16_t)(first == 0 ? 0 : first + taken)};
         e = env_listen(c->env, &at, &sockets[taken], &d->ports[taken]);
     }
-    choose_console_ports(d);
+    choose_http_ports(d);
     int missing = taken;
     while (taken > 0) {
         env_close_socket(c->env, sockets[--taken]);
@@ -178,6 +181,8 @@ static void build_arguments(const struct dev_nodes *d, struct dev_node *n, int n
                (int64_t)(env_linux_memory_bytes() / (uint64_t)d->count));
     add_set(&a, arena_format(c->arena, "weir.http.listener=localhost:%u",
                              (unsigned)d->console_ports[number - 1]));
+    add_set(&a, arena_format(c->arena, "weir.registry.listener=localhost:%u",
+                             (unsigned)d->registry_ports[number - 1]));
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &value); i++) {
         add_set(&a, value);
     }
@@ -331,12 +336,12 @@ static bool wait_formed(struct dev_nodes *d)
     return formed;
 }
 
-static bool sets_console_address(const struct cli *c)
+static bool has_set_option(const struct cli *c, struct bytes prefix)
 {
     struct bytes setting;
 
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &setting); i++) {
-        if (bytes_starts_with(setting, BYTES("weir.http.listener="))) {
+        if (bytes_starts_with(setting, prefix)) {
             return true;
         }
     }
@@ -360,8 +365,15 @@ static void print_ready(const struct dev_nodes *d, uint64_t took_us)
                  took_us / US_PER_MS, BYTES_ARG(list_of(d, ",", false)), BYTES_ARG(d->data),
                  program, at, program, at, d->at[d->count - 1].child.process, d->count);
     (void)fflush(stdout);
-    if (!sets_console_address(d->cli)) {
+    if (!has_set_option(d->cli, BYTES("weir.http.listener="))) {
         (void)fprintf(stderr, "open  http://localhost:%u\n", (unsigned)d->console_ports[0]);
+    }
+    if (!has_set_option(d->cli, BYTES("weir.registry.listener="))) {
+        for (int i = 0; i < d->count; i++) {
+            (void)fprintf(stderr, "%shttp://localhost:%u%s",
+                          i == 0 ? "use   schema.registry.url=" : ",",
+                          (unsigned)d->registry_ports[i], i == d->count - 1 ? "\n" : "");
+        }
     }
 }
 

@@ -7,10 +7,10 @@
 
 #include "tools/cli/cli.h"
 
-enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680 };
+enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680, DEV_REGISTRY_PORT = 8081 };
 
-/* Returns the default console port of the node with this index, or 0 (any free port) if that is in use or --port is given. */
-uint16_t dev_console_port(const struct cli *c, int index);
+/* Returns the usual port of an HTTP listener, or 0 (any free port) if that is in use or --port is given. */
+uint16_t dev_http_port(const struct cli *c, int usual);
 
 /* Runs until SIGTERM or SIGINT; 2 <= nodes <= DEV_NODES_MAX. Returns the exit code. */
 int dev_cluster(struct cli *c, int nodes);
