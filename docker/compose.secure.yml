@@ -7,6 +7,7 @@
 #   weir acl add alice --role producer --topic orders --profile secure
 #
 # The web console is at https://localhost:9680, and at 9681 and 9682 for the other nodes. It takes the same users.
+# So does the schema registry, at https://localhost:8081, 8082 and 8083.
 # Inside the containers, `weir` logs in as admin. Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # For clients on other machines, set WEIR_HOST for both make-secrets and Compose.
 name: weir-secure
@@ -40,6 +41,8 @@ x-cluster: &cluster
   KAFKA_SUPER_USERS: User:admin;User:CN=weir-node
   KAFKA_WEIR_HTTP_LISTENER: 0.0.0.0:9680
   KAFKA_WEIR_HTTP_TLS_LISTENER: HOST
+  KAFKA_WEIR_REGISTRY_LISTENER: 0.0.0.0:8081
+  KAFKA_WEIR_REGISTRY_TLS_LISTENER: HOST
   WEIR_COMMAND_CONFIG: /etc/kafka/secrets/admin.properties
 
 services:

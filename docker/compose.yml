@@ -4,6 +4,7 @@
 #   weir produce orders "first record" -b localhost:9092,localhost:9093,localhost:9094
 #
 # The web console is at http://localhost:9680, and at 9681 and 9682 for the other nodes.
+# The schema registry is at http://localhost:8081, 8082 and 8083, and for containers at http://weir-1:8081 and so on.
 # Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # The ports are published on the host's loopback only. For clients on other machines, set WEIR_HOST to the name or address by which
 # they reach this machine. Anyone who can reach it can then read and delete everything.
@@ -24,6 +25,7 @@ x-cluster: &cluster
   # The console may change things, as every client may here. Without this it only shows, because Docker's proxy is not loopback.
   KAFKA_WEIR_HTTP_ANONYMOUS_ACCESS: full
   KAFKA_WEIR_HTTP_LISTENER: 0.0.0.0:9680
+  KAFKA_WEIR_REGISTRY_LISTENER: 0.0.0.0:8081
 
 services:
   weir-1:

@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 import tempfile
 
@@ -121,12 +122,31 @@ def revocation_checks_are_refused(box):
     assert done.returncode != 0 and "revoked certificates" in done.stderr, done
 
 
+def the_registry_listens_unless_its_port_or_security_forbid(box):
+    port = free_port()
+
+    def is_offered(*arguments, **variables):
+        script = f'. {DOCKER}/settings; offers_registry "$@"'
+        return subprocess.run([*SHELL, "-c", script, "sh", *arguments], timeout=WAIT_S, check=False,
+                              env={**box.variables, "WEIR_DEFAULT_REGISTRY_PORT": str(port), **variables}).returncode == 0
+
+    is_host = os.path.exists("/sys/class/net/docker0")
+    assert is_offered() == is_offered(KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="A:PLAINTEXT, SSL:SSL") == (not is_host)
+    for name, value in (("KAFKA_WEIR_REGISTRY_LISTENER", ""), ("KAFKA_LISTENERS", "SASL_SSL://:9092"), ("KUBERNETES_SERVICE_HOST", "x"),
+                        ("KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP", "A:SASL_PLAINTEXT"), ("KAFKA_LISTENERS", f"PLAINTEXT://:{port}")):
+        assert not is_offered(**{name: value}), name
+    assert not is_offered("--set", "listeners=SSL://:9092")
+    with socket.create_server(("127.0.0.1", port)):
+        assert not is_offered()
+
+
 tests = Tests()
 if not certificates.available():
     tests.skip("start scripts", "openssl is not installed")
     tests.end()
 for test, *more in ((apache_variables_with_formatted_users,), (a_properties_file_with_more_mechanisms_than_login_modules,),
-                    (bitnami_variables, "PEM"), (bitnami_variables, "JKS"), (revocation_checks_are_refused,)):
+                    (bitnami_variables, "PEM"), (bitnami_variables, "JKS"), (revocation_checks_are_refused,),
+                    (the_registry_listens_unless_its_port_or_security_forbid,)):
     with tempfile.TemporaryDirectory(prefix="weir-test-") as directory:
         tests.test(test, Container(directory), *more)
 tests.end()
