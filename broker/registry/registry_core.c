@@ -167,15 +167,17 @@ void registry_release(struct core *c)
     if (r->lane != NULL) {
         env_lane_free(c->env, r->lane);
         r->lane = NULL;
-        core_jobs_drop(c);
     }
-    registry_tasks_free(r);
+    registry_tasks_release(r);
     registry_syncs_release(r);
 }
 
+/* Finished jobs may be dropped only now: until the store was closed, the poller also had the store's jobs. */
 void registry_free(struct core *c)
 {
     if (c->registry != NULL) {
+        core_jobs_drop(c);
+        registry_tasks_free(c->registry);
         registry_writer_free(c->registry->writer);
         registry_api_response_deinit(&c->registry->response);
         mem_free(c->registry);

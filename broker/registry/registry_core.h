@@ -76,6 +76,7 @@ bool registry_job_submit(struct registry_core *r, struct core_job *job);
 
 void registry_tasks_stop(struct registry_core *r);
 /* No job may be running. */
+void registry_tasks_release(struct registry_core *r);
 void registry_tasks_free(struct registry_core *r);
 
 /* ---- registry_sync.c ---- */

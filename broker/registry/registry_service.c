@@ -505,12 +505,18 @@ void registry_tasks_stop(struct registry_core *r)
     }
 }
 
+void registry_tasks_release(struct registry_core *r)
+{
+    list_for_each (&r->tasks, link) {
+        (void)detach(CONTAINER_OF(link, struct registry_task, link));
+    }
+}
+
 void registry_tasks_free(struct registry_core *r)
 {
     list_for_each (&r->tasks, link) {
         struct registry_task *t = CONTAINER_OF(link, struct registry_task, link);
 
-        (void)detach(t);
         t->is_running = false;
         free_unless_running(t);
     }
