@@ -17,7 +17,7 @@ from disk.mounted import inside
 from metrics import numbers
 from node import WAIT_S, Node, Tests, free_port, run, until
 
-MEBIBYTES, BATCHES_MAX = 96, 1000
+MEBIBYTES, BATCHES_MAX = 96, 1100  # more than the whole disk holds
 PARTITIONS = 2
 
 
