@@ -7,6 +7,7 @@
 
 enum {
     REGISTRY_JOBS_MAX = 2, /* per core, not counting the writer's */
+    REGISTRY_JOB_TASKS_MAX = 64,
     REGISTRY_RETRY_US = 100 * 1000,
 };
 
@@ -37,7 +38,14 @@ struct registry_core {
     struct list tasks;                     /* all of them */
     struct list runnable;                  /* those that wait for a job */
     size_t task_bytes;
-    struct registry_task *running[REGISTRY_JOBS_MAX];
+    struct registry_job {
+        struct core_job job;
+        struct env *env;
+        struct registry_task *tasks[REGISTRY_JOB_TASKS_MAX]; /* all of one client */
+        int count;                                           /* 0: this job is free */
+        int run_count;                                       /* the others go back to `runnable` */
+        uint64_t client;
+    } jobs[REGISTRY_JOBS_MAX];
 
     /* registry_sync.c. A wait is in one of the three lists. */
     struct registry_syncs {

@@ -21,6 +21,7 @@
 enum {
     TASKS_MAX = 1024,               /* per core */
     CROWDED_TASKS_EACH = 4,         /* per client, once the queue is half full */
+    JOB_US = 5 * 1000,              /* then a job takes no further task */
     SLOW_US = 20 * 1000,            /* a write whose trial took longer is slow */
     FIRST_SYNC_US = 1000 * 1000,    /* then a read is served from this node's copy */
     LAST_SYNC_US = 5 * 1000 * 1000, /* for a request that needs the current store */
@@ -44,8 +45,7 @@ struct registry_task {
         is_current; /* the core's image has every change that was acknowledged before the task began */
     bool needs_current; /* an older image could not answer it */
 
-    struct core_job job;
-    bool is_running;
+    bool is_running;           /* it belongs to a job */
     struct registry_user user; /* holds its image */
     struct registry_api_request request;
     struct registry_api_response response;
@@ -217,12 +217,17 @@ static void prepare(struct registry_task *t, enum registry_place place)
 
 static void run_job(struct env_job *job)
 {
-    struct registry_task *t = CONTAINER_OF(job, struct registry_task, job.job);
-    struct env *env = t->registry->core->env;
-    const uint64_t began_us = env_now_us(env);
+    struct registry_job *j = CONTAINER_OF(job, struct registry_job, job.job);
+    uint64_t now_us = env_now_us(j->env);
+    const uint64_t until_us = now_us + JOB_US;
 
-    registry_api_run(image_schemas(t->user.image), &t->request, &t->response);
-    t->job_us = env_now_us(env) - began_us;
+    do {
+        struct registry_task *t = j->tasks[j->run_count++];
+
+        registry_api_run(image_schemas(t->user.image), &t->request, &t->response);
+        t->job_us = env_now_us(j->env) - now_us;
+        now_us += t->job_us;
+    } while (j->run_count < j->count && now_us < until_us);
 }
 
 /* Frees what a run has left, so that a waiting task holds no more memory than the queue has counted. */
@@ -259,54 +264,84 @@ static void follow_response(struct registry_task *t)
     }
 }
 
-static void job_ended(struct core *c, struct core_job *job)
+static void put_back_unrun(struct registry_core *r, const struct registry_job *j)
 {
-    struct registry_task *t = CONTAINER_OF(job, struct registry_task, job);
-    struct registry_core *r = c->registry;
+    for (int i = j->count - 1; i >= j->run_count; i--) {
+        struct registry_task *t = j->tasks[i];
 
-    for (int i = 0; i < REGISTRY_JOBS_MAX; i++) {
-        r->running[i] = r->running[i] == t ? NULL : r->running[i];
-    }
-    t->is_running = false;
-    start_jobs(r);
-    if (t->exchange == NULL) {
-        free_unless_running(t);
-    } else {
-        follow_response(t);
+        t->is_running = false;
+        if (t->exchange == NULL) {
+            free_unless_running(t);
+        } else {
+            drop_run(t);
+            list_add_first(&r->runnable, &t->runnable_link);
+        }
     }
 }
 
-static struct registry_task *next_runnable(const struct registry_core *r)
+static void job_ended(struct core *c, struct core_job *job)
+{
+    struct registry_job *j = CONTAINER_OF(job, struct registry_job, job);
+
+    put_back_unrun(c->registry, j);
+    for (int i = 0; i < j->run_count; i++) {
+        struct registry_task *t = j->tasks[i];
+
+        t->is_running = false;
+        if (t->exchange == NULL) {
+            free_unless_running(t);
+        } else {
+            follow_response(t);
+        }
+    }
+    j->count = 0;
+    start_jobs(c->registry);
+}
+
+static bool has_job(const struct registry_core *r, uint64_t client)
+{
+    for (int i = 0; i < REGISTRY_JOBS_MAX; i++) {
+        if (r->jobs[i].count > 0 && r->jobs[i].client == client) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Takes the waiting tasks of the first client that has no job. */
+static void fill_job(struct registry_core *r, struct registry_job *j)
 {
     list_for_each (&r->runnable, link) {
         struct registry_task *t = CONTAINER_OF(link, struct registry_task, runnable_link);
-        bool has_job = false;
 
-        for (int i = 0; i < REGISTRY_JOBS_MAX; i++) {
-            has_job = has_job || (r->running[i] != NULL && r->running[i]->client == t->client);
-        }
-        if (!has_job) {
-            return t;
-        }
-    }
-    return NULL;
-}
-
-/* If no thread can be started, the task stays in the queue until another task tries again, or until its deadline. */
-static void start_jobs(struct registry_core *r)
-{
-    for (int i = 0; i < REGISTRY_JOBS_MAX; i++) {
-        struct registry_task *t = r->running[i] == NULL ? next_runnable(r) : NULL;
-
-        if (t == NULL) {
+        if (j->count == 0 ? has_job(r, t->client) : t->client != j->client) {
             continue;
         }
         prepare(t, t->is_current ? REGISTRY_ON_CONTROLLER : REGISTRY_IN_JOB);
-        t->job = (struct core_job){.job.run = run_job, .done = job_ended};
-        if (registry_job_submit(r, &t->job)) {
-            list_remove(&r->runnable, &t->runnable_link);
-            t->is_running = true;
-            r->running[i] = t;
+        list_remove(&r->runnable, link);
+        t->is_running = true;
+        j->client = t->client;
+        j->tasks[j->count++] = t;
+        if (j->count == REGISTRY_JOB_TASKS_MAX) {
+            return;
+        }
+    }
+}
+
+/* If no thread can be started, the tasks stay in the queue until another task tries again, or until their deadline. */
+static void start_jobs(struct registry_core *r)
+{
+    for (struct registry_job *j = r->jobs; j < r->jobs + REGISTRY_JOBS_MAX; j++) {
+        if (j->count > 0) {
+            continue;
+        }
+        j->job = (struct core_job){.job.run = run_job, .done = job_ended};
+        j->env = r->core->env;
+        j->run_count = 0;
+        fill_job(r, j);
+        if (j->count > 0 && !registry_job_submit(r, &j->job)) {
+            put_back_unrun(r, j);
+            j->count = 0;
         }
     }
 }

@@ -286,13 +286,13 @@ static void batch_ran(struct core *c, struct core_job *job)
 static void add_step(struct registry_writer *w, struct write *write)
 {
     struct core *c = w->core;
-    const struct image *draft = metadata_draft(c->metadata);
 
     if (!metadata_decides(c) || c->registry->is_stopping ||
         c->now_us > write->rq->received_us + REGISTRY_TIMEOUT_US) {
         send_home(c, write, KAFKA_NOT_CONTROLLER);
         return;
     }
+    const struct image *draft = metadata_draft(c->metadata);
     if (!image_allows(draft, FEATURE_LEVEL_2)) {
         refuse(c, write, REGISTRY_FAILS_NOT_PERMITTED, REGISTRY_LEVEL_MESSAGE);
         return;
