@@ -6,6 +6,7 @@
 #include "broker/registry/registry_sync.h"
 #include "broker/security/audit_topic.h"
 #include "schema/dispatch.h"
+#include "schema/registry_write.h"
 #include "tests/sim/trio_stage.h"
 
 enum { MS_US = 1000, RECORDS_MAX = 1000, FLOOD = 700, ALLOCATIONS_MAX = 1000 };
@@ -237,6 +238,52 @@ TEST(a_flood_of_registry_writes_is_batched_and_leaves_room_for_other_clients)
     trio_free(&t);
 }
 
+/* Skips the trial on the receiving node. */
+static struct trio_call *write_directly(struct trio *t, int node, const struct caller *caller,
+                                        struct registry_write_request in)
+{
+    in.method = BYTES("POST");
+    in.target = BYTES("/subjects/s/versions");
+    return trio_call_start(
+        t, node, node,
+        (struct broker_call){.caller = caller,
+                             .api = API_REGISTRY_WRITE,
+                             .in = &in,
+                             .out = ARENA_NEW(t->arena, struct registry_write_response)});
+}
+
+static const struct registry_write_response *written(struct trio *t, struct trio_call *call)
+{
+    CHECK(sim_run_until(t->sim, trio_is_true, &call->ended, TRIO_PATIENCE_US));
+    CHECK_OK(call->err);
+    return call->call.out;
+}
+
+TEST(slow_registry_writes_let_others_pass_and_large_ones_split_a_batch)
+{
+    enum { SLOW = 5, WRITES = 9 };
+    struct trio t = {.count = 3, .arena = arena};
+    struct trio_call *calls[WRITES];
+
+    trio_start(&t);
+    for (int i = 0; i < WRITES; i++) {
+        calls[i] = write_directly(
+            &t, controller(&t), &alice,
+            (struct registry_write_request){.body = schema_of(&t, i, i < SLOW ? 1 : 300 << 10),
+                                            .slow = i < SLOW});
+    }
+    for (int i = 0; i < WRITES; i++) {
+        CHECK_EQ(written(&t, calls[i])->status, 200);
+    }
+    CHECK(written(&t, calls[WRITES - 1])->metadata_version <
+          written(&t, calls[SLOW - 1])->metadata_version);
+    CHECK_EQ(version_count(&t, controller(&t)), WRITES);
+    calls[0] = write_directly(&t, follower(&t, 1), &alice,
+                              (struct registry_write_request){.body = INT_SCHEMA});
+    CHECK_EQ(written(&t, calls[0])->error_code, KAFKA_NOT_CONTROLLER);
+    trio_free(&t);
+}
+
 TEST(the_largest_schemas_reach_every_node_and_a_full_registry_refuses_more)
 {
     static const char *const settings[] = {"weir.registry.schema.max.bytes",
@@ -310,7 +357,11 @@ TEST(registry_writes_and_denials_are_audited_without_the_schema)
         EXPECT(&t, asks[i], 200, "\"id\":");
     }
     EXPECT(&t, start_as(&t, node, &bob, "POST /subjects/a-value/versions", INT_SCHEMA), 403, "403");
+    const struct caller carol = {.principal = BYTES("User:carol")};
+    const struct registry_write_request write = {.body = INT_SCHEMA};
+    CHECK_EQ(written(&t, write_directly(&t, controller(&t), &carol, write))->status, 403);
     sim_run_for(t.sim, 10 * (uint64_t)SECOND_US);
+    CHECK_EQ(count_audit_records(&t, "User:carol", "\"resource\":\"s\""), 1);
     CHECK_EQ(count_audit_records(&t, "RegistryWrite", "User:alice"), 2);
     CHECK_EQ(count_audit_records(&t, "\"subject\":\"b-value\"", "10.9.9.9"), 1);
     CHECK_EQ(count_audit_records(&t, "fixed", "RegistryWrite"), 0);
