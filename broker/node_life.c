@@ -58,6 +58,7 @@
 #include "broker/queues/durable_map_store.h"
 #include "broker/queues/share_events.h"
 #include "broker/registry/registry_service.h"
+#include "broker/registry/validation/batch_validation.h"
 #include "broker/replica/raft_group.h"
 #include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
@@ -138,6 +139,7 @@ static const struct core_module parts[] = {
     {.free = markings_free},
     {.free = remote_markers_free},
     {.free = transaction_calls_free},
+    {.release = batch_validations_release, .free = validation_core_free}, /* before requests go */
     {.release = forward_free},
     {.open = audit_open,
      .image_changed = audit_image_changed,

@@ -22,6 +22,7 @@
  *          | record by record: a key if the topic is compacted              | INVALID_RECORD, listed     |
  *          | …: the time within bounds, or not the sender's affair          | INVALID_TIMESTAMP, listed  |
  *          | …: valid `weir-` headers if the topic is a queue               | INVALID_RECORD, listed     |
+ *          | …: its schema, if the topic validates schemas                  | INVALID_RECORD, listed     |
  *          | compressed, kept as it is: offset deltas 0, 1, 2 …             | UNKNOWN_SERVER_ERROR       |
  *          | after recompression: still not larger than max.message.bytes   | MESSAGE_TOO_LARGE          |
  *          | not larger than a segment                                      | RECORD_LIST_TOO_LARGE      |

@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "protocol/compression.h"
+#include "protocol/record.h"
 #include "protocol/record_batch.h"
 #include "schema/errors.h"
 
@@ -37,13 +38,27 @@ enum batch_origin {
     BATCH_FROM_COORDINATOR, /* our own: control batches may be written */
 };
 
+enum { BATCH_UNCHECKED = -1, BATCH_NO_ID = -2 };
+
+/* A further check of each record that is valid otherwise: schema validation. */
+struct batch_record_check {
+    /* ERR_MALFORMED rejects the record with `message`. Any other error ends the validation without a verdict. */
+    enum err (*check)(struct batch_record_check *c, const struct record *record);
+    struct bytes message; /* valid until the next call */
+    /* A record without headers passes without a call if its key and value are each null, BATCH_UNCHECKED, or begin with this schema
+     * id (protocol/registry/wire_format.h). check() may change them. */
+    int64_t key_id, value_id;
+    size_t record_bytes_max; /* a compressed record is rejected if it needs a larger buffer */
+};
+
 struct batch_submission {
     struct bytes records; /* as in the request; not changed */
     int16_t produce_version;
     int64_t now_ms;
     enum batch_origin origin;
     const struct batch_rules *rules;
-    struct compression *compression; /* of this core */
+    struct batch_record_check *record_check; /* may be NULL */
+    struct compression *compression;         /* of this core */
     struct arena *arena; /* of the request: messages, and a batch that had to be changed */
 };
 
@@ -69,5 +84,5 @@ struct batch_verdict {
     int64_t log_append_time_ms; /* -1 when the records keep their own time */
 };
 
-/* OK: there is a verdict. ERR_NOMEM (also an exhausted arena): there is none, try later. */
+/* OK: there is a verdict. ERR_NOMEM (also an exhausted arena, or an error of record_check): there is none, try later. */
 enum err batch_validate(const struct batch_submission *in, struct batch_verdict *out);

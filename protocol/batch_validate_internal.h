@@ -15,10 +15,10 @@ struct batch_check {
     struct batch_verdict *out;
     struct batch_header header;
     struct bytes batch;
-    int32_t index;             /* of the record looked at */
-    int32_t wrong_records;     /* also those that are not listed */
-    bool wrong_time;           /* at least one of them for its time */
-    struct bytes header_error; /* about the first invalid `weir-` header; null: none */
+    int32_t index;            /* of the record looked at */
+    int32_t wrong_records;    /* also those that are not listed */
+    bool wrong_time;          /* at least one of them for its time */
+    struct bytes first_error; /* about the first invalid `weir-` header or schema; null: none */
     int64_t max_timestamp;
     int64_t uncounted_bytes; /* known once the records have been checked */
     bool nomem;

@@ -14,6 +14,7 @@
 #include "protocol/record.h"
 #include "protocol/record_stream.h"
 #include "protocol/varint.h"
+#include "protocol/wire.h"
 
 static int64_t record_time(const struct batch_header *h, int64_t delta)
 {
@@ -73,7 +74,7 @@ static bool check_queue_headers(struct batch_check *c, const struct record *reco
     struct bytes message = c->out->record_error_count < BATCH_RECORD_ERRORS_MAX
                                ? arena_copy(in->arena, bytes_of(err_reason()))
                                : BYTES_NULL;
-    c->header_error = c->header_error.at == NULL ? message : c->header_error;
+    c->first_error = c->first_error.at == NULL ? message : c->first_error;
     list_error(c, message);
     return false;
 }
@@ -86,7 +87,6 @@ static void check_record(struct batch_check *c, int64_t time, bool has_key,
 
     if (__builtin_expect(rules->queue, 0) && record != NULL &&
         !check_queue_headers(c, record, time)) {
-        c->index++;
         return;
     }
     if (__builtin_expect(rules->compacted && !has_key, 0)) {
@@ -102,7 +102,48 @@ static void check_record(struct batch_check *c, int64_t time, bool has_key,
         list_error(c, BYTES("A producer may not set the timestamp type to log append time."));
     }
     c->max_timestamp = MAX(c->max_timestamp, time);
+}
+
+static inline bool has_id(struct bytes field, int64_t id)
+{
+    return id == BATCH_UNCHECKED || field.at == NULL ||
+           (field.len > sizeof(uint32_t) && field.at[0] == 0 && wire_load_u32(field.at + 1) == id);
+}
+
+/* False: there will be no verdict. */
+static bool call_record_check(struct batch_check *c, const struct record *record)
+{
+    struct batch_record_check *check = c->in->record_check;
+    enum err e = check->check(check, record);
+
+    if (e != ERR_MALFORMED) {
+        return e == OK || batch_give_up(c);
+    }
+    if (c->first_error.at == NULL) {
+        c->first_error = arena_format(c->in->arena, "Record %" PRId32 " of the batch: %.*s",
+                                      c->index, BYTES_ARG(check->message));
+    }
+    list_error(c, c->out->record_error_count < BATCH_RECORD_ERRORS_MAX
+                      ? arena_copy(c->in->arena, check->message)
+                      : BYTES_NULL);
+    return true;
+}
+
+/* All checks of a record that was read whole. False: there will be no verdict. */
+static inline bool check_whole(struct batch_check *c, int64_t time, const struct record *record)
+{
+    const struct batch_record_check *check = c->in->record_check;
+    int32_t wrong_before = c->wrong_records;
+
+    check_record(c, time, record->key.at != NULL, record);
+
+    bool goes_on = check == NULL ||
+                   (record->header_count == 0 && has_id(record->value, check->value_id) &&
+                    has_id(record->key, check->key_id)) ||
+                   c->wrong_records != wrong_before || call_record_check(c, record);
+
     c->index++;
+    return goes_on;
 }
 
 static bool check_listed(struct batch_check *c)
@@ -110,8 +151,8 @@ static bool check_listed(struct batch_check *c)
     if (c->wrong_records == 0) {
         return true;
     }
-    if (c->header_error.at != NULL) { /* most clients show only the message of the batch */
-        return batch_refuse(c, KAFKA_INVALID_RECORD, c->header_error);
+    if (c->first_error.at != NULL) { /* most clients show only the message of the batch */
+        return batch_refuse(c, KAFKA_INVALID_RECORD, c->first_error);
     }
     return batch_refuse(c, c->wrong_time ? KAFKA_INVALID_TIMESTAMP : KAFKA_INVALID_RECORD,
                         arena_format(c->in->arena,
@@ -153,7 +194,9 @@ static bool walk_records(struct batch_check *c, struct bytes records, struct bat
         if (compressed && record.body_bytes > c->in->rules->record_body_bytes_max) {
             return refuse_records(c, false);
         }
-        check_record(c, time, record.key.at != NULL, &record);
+        if (!check_whole(c, time, &record)) {
+            return false;
+        }
         if (b != NULL && c->wrong_records == 0 && added == OK) {
             added = batch_builder_add_record(b, time, &record);
         }
@@ -188,13 +231,46 @@ static bool refuse_codec(struct batch_check *c, enum err e)
     return batch_refuse(c, KAFKA_UNKNOWN_SERVER_ERROR, BYTES("The batch cannot be decompressed."));
 }
 
+static enum err skip_records(struct batch_check *c, struct record_stream *s, bool *in_order)
+{
+    struct record_facts facts;
+    enum err e;
+
+    while ((e = record_stream_next(s, &facts)) == OK) {
+        *in_order = *in_order && facts.offset_delta == c->index;
+        check_record(c, record_time(&c->header, facts.timestamp_delta), facts.has_key, NULL);
+        c->index++;
+    }
+    return e;
+}
+
+/* For the checks that need keys, values or headers. */
+static enum err read_records(struct batch_check *c, struct record_stream *s, bool *in_order)
+{
+    const struct batch_record_check *check = c->in->record_check;
+    struct record record;
+    struct buf spill;
+    enum err e;
+
+    buf_init(&spill, check != NULL ? check->record_bytes_max
+                                   : (size_t)c->in->rules->decompressed_bytes_max);
+    while ((e = record_stream_read(s, &spill, &record)) == OK) {
+        *in_order = *in_order && record.offset_delta == c->index;
+        if (!check_whole(c, record_time(&c->header, record.timestamp_delta), &record)) {
+            e = ERR_NOMEM;
+            break;
+        }
+    }
+    buf_deinit(&spill);
+    return e;
+}
+
 /* Walks compressed records that may stay as they are. */
 static bool walk_stream(struct batch_check *c)
 {
     const struct batch_header *h = &c->header;
     const struct batch_rules *rules = c->in->rules;
     bool in_order = true;
-    struct record_facts facts;
     struct record_stream s;
 
     enum err e =
@@ -204,12 +280,10 @@ static bool walk_stream(struct batch_check *c)
         return refuse_codec(c, e);
     }
     record_stream_init(&s, c->in->compression, h->record_count, rules->record_body_bytes_max);
-    while ((e = record_stream_next(&s, &facts)) == OK) {
-        in_order = in_order && facts.offset_delta == c->index;
-        check_record(c, record_time(h, facts.timestamp_delta), facts.has_key, NULL);
-    }
-    if (s.codec_err != OK) {
-        return refuse_codec(c, s.codec_err);
+    e = rules->queue || c->in->record_check != NULL ? read_records(c, &s, &in_order)
+                                                    : skip_records(c, &s, &in_order);
+    if (s.codec_err != OK || e == ERR_NOMEM || e == ERR_LIMIT) {
+        return refuse_codec(c, s.codec_err != OK ? s.codec_err : e);
     }
     if (e != ERR_NOT_FOUND) {
         return refuse_records(c, false);
@@ -330,20 +404,6 @@ static bool rebuild(struct batch_check *c)
     return rebuilt;
 }
 
-/* A second pass over a compressed batch that is valid otherwise: the stream skips headers. */
-static bool walk_unpacked(struct batch_check *c)
-{
-    struct buf plain;
-
-    buf_init(&plain, (size_t)c->in->rules->decompressed_bytes_max);
-    enum err e = compression_unpack(c->in->compression, (enum codec)batch_codec(&c->header),
-                                    batch_records(c->batch), &plain);
-    c->index = 0;
-    bool valid = e == OK ? walk_records(c, buf_view(&plain), NULL) : refuse_codec(c, e);
-    buf_deinit(&plain);
-    return valid;
-}
-
 bool batch_check_records(struct batch_check *c)
 {
     int codec = batch_codec(&c->header);
@@ -354,6 +414,6 @@ bool batch_check_records(struct batch_check *c)
         return rebuild(c);
     }
     return (codec == CODEC_NONE ? walk_records(c, batch_records(c->batch), NULL)
-                                : walk_stream(c) && (!c->in->rules->queue || walk_unpacked(c))) &&
+                                : walk_stream(c)) &&
            keep(c);
 }

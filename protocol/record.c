@@ -62,7 +62,8 @@ static inline bool take_headers(struct varint_reader *r, struct record *out)
     return true;
 }
 
-static inline bool take_body(struct varint_reader *r, struct record *out)
+__attribute__((always_inline)) static inline bool take_body(struct varint_reader *r,
+                                                            struct record *out)
 {
     if (r->at == r->end) {
         return false;
@@ -94,6 +95,14 @@ enum err record_next(struct record_reader *r, struct record *out)
     r->at = v.end;
     r->left--;
     return OK;
+}
+
+bool record_read_body(struct bytes body, struct record *out)
+{
+    struct varint_reader v = {body.at, body.at + body.len};
+
+    out->body_bytes = (int32_t)body.len;
+    return take_body(&v, out);
 }
 
 bool record_header_next(struct bytes *rest, struct record_header *out)

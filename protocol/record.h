@@ -37,6 +37,9 @@ void record_reader_init(struct record_reader *r, struct bytes records, int32_t c
  * reading it). */
 enum err record_next(struct record_reader *r, struct record *out);
 
+/* Reads one record without the length in front. False if its fields do not fill `body` exactly. */
+bool record_read_body(struct bytes body, struct record *out);
+
 /* Takes the first header off `rest` (a copy of record.headers). False when none is left; the bytes were
  * checked by record_next(). */
 bool record_header_next(struct bytes *rest, struct record_header *out);

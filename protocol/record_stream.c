@@ -159,21 +159,62 @@ static enum err stopped(const struct record_stream *s)
     return fail(ERR_MALFORMED, "the decompressed batch does not contain valid records");
 }
 
-enum err record_stream_next(struct record_stream *s, struct record_facts *out)
+/* Reads the length of the next record. */
+static inline enum err begin_record(struct record_stream *s, int32_t *body_bytes)
 {
-    struct record_facts facts;
-
     if (s->left == 0) {
         bool more = s->at != s->end || refill(s);
         return more || s->codec_err != OK ? stopped(s) : ERR_NOT_FOUND;
     }
-    if (s->left < 0 || !take_i32(s, &facts.body_bytes) || facts.body_bytes < 0) {
-        return stopped(s);
-    }
-    if (facts.body_bytes > s->body_bytes_max || !take_body(s, &facts)) {
+    if (s->left < 0 || !take_i32(s, body_bytes) || *body_bytes < 0 ||
+        *body_bytes > s->body_bytes_max) {
         return stopped(s);
     }
     s->left--;
+    return OK;
+}
+
+enum err record_stream_next(struct record_stream *s, struct record_facts *out)
+{
+    struct record_facts facts = {0};
+
+    TRY(begin_record(s, &facts.body_bytes));
+    if (!take_body(s, &facts)) {
+        return stopped(s);
+    }
     *out = facts;
     return OK;
+}
+
+/* The buffer grows as the bytes arrive, so a wrong length costs no memory. */
+static enum err gather(struct record_stream *s, size_t len, struct buf *spill)
+{
+    buf_reset(spill);
+    while (spill->len < len) {
+        if (s->at == s->end && !refill(s)) {
+            return stopped(s);
+        }
+        struct bytes part = {s->at, MIN((size_t)(s->end - s->at), len - spill->len)};
+
+        TRY(buf_add(spill, part));
+        s->at += part.len;
+    }
+    return OK;
+}
+
+enum err record_stream_read(struct record_stream *s, struct buf *spill, struct record *out)
+{
+    int32_t len = 0;
+
+    TRY(begin_record(s, &len));
+
+    struct bytes body = {s->at, (size_t)len};
+
+    if (len <= s->end - s->at) {
+        s->at += len;
+    } else {
+        TRY(gather(s, body.len, spill));
+        body = buf_view(spill);
+    }
+    return record_read_body(body, out) ? OK : stopped(s);
 }

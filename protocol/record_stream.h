@@ -8,6 +8,7 @@
 #pragma once
 
 #include "protocol/compression.h"
+#include "protocol/record.h"
 
 struct record_facts {
     int64_t timestamp_delta;
@@ -30,3 +31,6 @@ void record_stream_init(struct record_stream *s, struct compression *c, int32_t 
                         int64_t body_bytes_max);
 /* ERR_NOT_FOUND after the last, when nothing follows. ERR_MALFORMED, or what compression_read() said. */
 enum err record_stream_next(struct record_stream *s, struct record_facts *out);
+/* The same for a caller that needs the whole record, which is valid until the next call. A record that spans two pieces is copied to
+ * `spill`. ERR_LIMIT and ERR_NOMEM without codec_err: it does not fit there. */
+enum err record_stream_read(struct record_stream *s, struct buf *spill, struct record *out);

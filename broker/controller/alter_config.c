@@ -16,6 +16,7 @@
 #include "broker/controller/names.h"
 #include "broker/controller/queue_topics.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/image/validation_settings.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/owner.h"
 
@@ -312,6 +313,9 @@ static bool plan_topic(struct plan *p, const struct image *image)
         }
     }
     why = queue_topic_check_configs(image, topic->name, (struct own_configs){p->at, p->count});
+    if (why.at == NULL) {
+        why = validation_settings_check(image, topic->name, (struct own_configs){p->at, p->count});
+    }
     if (why.at != NULL) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }

@@ -13,6 +13,7 @@
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/image/cordon.h"
+#include "broker/image/validation_settings.h"
 
 enum {
     SEGMENT_BYTES_MIN = 1 << 20,    /* the least that segment.bytes may be */
@@ -160,6 +161,7 @@ static bool check_together(struct topic_plan *plan, const struct image *image,
     struct own_configs own = {plan->topic.configs, plan->topic.config_count};
     struct bytes why = queue_topic_check_configs(image, plan->topic.name, own);
 
+    why = why.at != NULL ? why : validation_settings_check(image, plan->topic.name, own);
     if (why.at != NULL) {
         return refuse_plan(plan, KAFKA_INVALID_CONFIG, why);
     }

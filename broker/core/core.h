@@ -189,7 +189,7 @@ struct core {
     struct http_listeners *http;         /* core 0 only: http/http_listeners.h; NULL: none */
     struct registry_http *registry_http; /* http/registry_http.h; NULL: no listener */
     struct registry_core *registry;      /* registry/registry_service.h */
-    struct schema_cache *schema_cache;   /* parsed schemas for validation; NULL until needed */
+    struct validation_core *validation;  /* registry/validation/; NULL until needed */
     struct core_spare spare;             /* core/spare_memory.c */
     struct core_resources resources;     /* core 0 only: core/resources.c */
     struct map departed_traffic;         /* partition/traffic.c */
@@ -244,7 +244,8 @@ void core_chore_cancel(struct core_chore *chore);
 enum err core_init(struct core *c, struct core *const *peers, int count);
 /* No core of the node runs any more, and the lanes with jobs of this one have ended. */
 void core_deinit(struct core *c);
-/* The same, for a module that is about to free its jobs: those that ended after the core's last turn are forgotten. */
+/* The same, for a module that is about to free its jobs: those that ended after the core's last turn are forgotten. Call it only
+ * from the free() hook: it also forgets the store's jobs, and closing the store would wait for them for ever. */
 void core_jobs_drop(struct core *c);
 
 /* One turn (env_thread_start's step); false once the core has stopped. */

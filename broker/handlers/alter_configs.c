@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/alter_config.h"
+#include "broker/registry/validation/schema_review.h"
 
 static void answer(struct config_alterations *all)
 {
@@ -54,5 +55,5 @@ void handle_alter_configs(struct request *rq, const struct alter_configs_request
     for (int32_t i = 0; i < all->count; i++) {
         take(rq, &in->resources.at[i], &items[i]);
     }
-    alter_configs_start(all);
+    schema_review_alterations(all);
 }

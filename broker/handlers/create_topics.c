@@ -11,6 +11,7 @@
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/describe_config.h"
+#include "broker/registry/validation/schema_review.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
@@ -21,6 +22,7 @@ struct creation {
     const struct create_topics_request *in;
     struct create_topics_response *out;
     int32_t *rows; /* which topic of the request an answer is for */
+    struct schema_review review;
 };
 
 static void answer(struct create_topics_response_topic *out, enum kafka_error error,
@@ -172,6 +174,43 @@ static bool answers_new(struct creation *c)
     return true;
 }
 
+static void schemas_reviewed(struct schema_review *review)
+{
+    struct creation *c = review->context;
+
+    for (const struct reviewed_topic *t = review->topics; t != NULL; t = t->next) {
+        if (t->refusal.at != NULL) {
+            answer(&c->out->topics.at[t->at], KAFKA_INVALID_CONFIG, t->refusal);
+        }
+    }
+    request_hold(c->rq);
+    audit_change_submit(c->rq, &c->change);
+}
+
+static void review_schemas(struct creation *c)
+{
+    c->review = (struct schema_review){.rq = c->rq, .done = schemas_reviewed, .context = c};
+    for (int32_t i = 0; i < c->out->topics.len; i++) {
+        const struct create_topics_request_topic *in = &c->in->topics.at[c->rows[i]];
+        int32_t count = in->configs.len;
+
+        if (count == 0 || c->out->topics.at[i].error_code != KAFKA_NONE) {
+            continue;
+        }
+        struct image_config *configs = ARENA_ARRAY(c->rq->arena, struct image_config, count);
+
+        /* Reversed, because the last of two settings with one name counts. */
+        for (int32_t k = 0; configs != NULL && k < count; k++) {
+            configs[count - 1 - k] =
+                (struct image_config){in->configs.at[k].name, in->configs.at[k].value};
+        }
+        if (configs != NULL) {
+            schema_review_add(&c->review, i, in->name, (struct own_configs){configs, count}, NULL);
+        }
+    }
+    schema_review_start(&c->review);
+}
+
 void handle_create_topics(struct request *rq, const struct create_topics_request *in,
                           struct create_topics_response *out)
 {
@@ -198,6 +237,5 @@ void handle_create_topics(struct request *rq, const struct create_topics_request
         }
         return;
     }
-    request_hold(rq);
-    audit_change_submit(rq, &c->change);
+    review_schemas(c);
 }

@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/alter_config.h"
+#include "broker/registry/validation/schema_review.h"
 
 static void answer(struct config_alterations *all)
 {
@@ -55,5 +56,5 @@ void handle_incremental_alter_configs(struct request *rq,
     for (int32_t i = 0; i < all->count; i++) {
         take(rq, &in->resources.at[i], &items[i]);
     }
-    alter_configs_start(all);
+    schema_review_alterations(all);
 }

@@ -8,6 +8,8 @@
  *          the batch itself (protocol/batch_validate.c); what the log says (broker/partition/append.c).
  *          acks=0 gets no answer; with an error the connection is closed, so that the client notices.
  * TWICE    A partition that stands twice is appended once, with the last batch named, as in Kafka.
+ * SCHEMAS  On a topic with schema validation a batch may have to wait for its verdict
+ *          (broker/registry/validation/batch_validation.h). If none can be had, the producer retries after NOT_ENOUGH_REPLICAS.
  * TIME     Whoever still waits after timeout_ms is told REQUEST_TIMED_OUT; the batch may be in the log.
  * TRANSACTIONS  A transactional batch without a transactional id that the caller may write is TRANSACTIONAL_ID_AUTHORIZATION_FAILED for the
  *          whole request, as in Kafka. With one, the partition must be part of the transaction before the first batch is
@@ -25,6 +27,7 @@
 #include "broker/partition/append.h"
 #include "broker/partition/partition_doubles.h"
 #include "broker/partition/produce_forward.h"
+#include "broker/registry/validation/batch_validation.h"
 #include "broker/security/audit_topic.h"
 #include "protocol/batch_validate.h"
 
@@ -45,6 +48,7 @@ struct produce_part {
     const struct produce_request_partition *in;
     struct produce_response_partition *out;
     bool submitted;
+    const char *retry;                      /* why schema validation has no verdict */
     struct produce_forward produce_forward; /* this node does not lead */
     struct transaction_check check;
 };
@@ -57,6 +61,7 @@ struct producing {
     int32_t count;
     int32_t pending; /* parts under way, and the handler while it runs */
     struct timer timer;
+    bool is_late; /* the timer has fired */
     struct transaction_checks checks;
 };
 
@@ -159,6 +164,8 @@ static void appended(struct append *a)
         part->out->error_message = BYTES(
             "The disk of the broker is full. Delete records or a topic, or free disk space; writes "
             "then resume automatically.");
+    } else if (part->retry != NULL && a->error == KAFKA_NOT_ENOUGH_REPLICAS) {
+        part->out->error_message = bytes_of(part->retry);
     } else if (a->unverified && a->error == KAFKA_NOT_ENOUGH_REPLICAS) {
         part->out->error_message =
             BYTES("The transaction coordinator is not available yet. Retry the request.");
@@ -177,6 +184,7 @@ static void time_is_up(struct timer *t)
 {
     struct producing *p = CONTAINER_OF(t, struct producing, timer);
 
+    p->is_late = true;
     for (int32_t i = 0; i < p->count; i++) {
         if (p->parts[i].submitted && !p->parts[i].append.answered) {
             append_cancel(&p->parts[i].append);
@@ -290,9 +298,6 @@ static enum err judge(struct produce_part *part, struct batch_verdict *v)
     struct request *rq = part->all->rq;
     struct batch_rules rules = rules_of(&part->topic->settings);
 
-    if (rq->core->compression == NULL) {
-        TRY(compression_new(&rq->core->compression));
-    }
     return batch_validate(&(struct batch_submission){.records = part->in->records,
                                                      .produce_version = rq->version,
                                                      .now_ms = rq->core->wall_ms,
@@ -303,8 +308,70 @@ static enum err judge(struct produce_part *part, struct batch_verdict *v)
                           v);
 }
 
+static void submit(struct produce_part *part, const struct batch_verdict *v)
+{
+    if (v->error != KAFKA_NONE) {
+        write_verdict(part, v);
+        return;
+    }
+    part->append.op.topic_id = part->topic->id;
+    part->append.op.partition = part->in->index;
+    part->append.batch = v->batch;
+    part->append.header = v->header;
+    part->append.acks = part->all->in->acks;
+    part->append.stand = part->check.look.stand;
+    part->append.unverified = part->check.error != KAFKA_NONE || part->retry != NULL;
+    part->append.starts_at_zero = part->all->checks.adds && batch_is_transactional(&v->header);
+    part->append.log_append_time_ms = v->log_append_time_ms;
+    part->append.done = appended;
+    part->submitted = true;
+    part->all->pending++;
+    append_submit(part->all->rq, &part->append);
+}
+
+static void validated(struct batch_validation *v)
+{
+    struct produce_part *part = v->context;
+
+    /* A batch that will be retried goes to its partition to be refused there, so that the producer's next one cannot overtake it. */
+    part->retry = v->retry;
+    if (v->retry != NULL) {
+        v->verdict = (struct batch_verdict){.batch = v->records, .log_append_time_ms = -1};
+        if (batch_header_read(v->records, &v->verdict.header) != OK) {
+            v->verdict.error = KAFKA_CORRUPT_MESSAGE;
+        }
+    }
+    submit(part, &v->verdict);
+    if (part->all->is_late && part->submitted && !part->append.answered) {
+        append_cancel(&part->append);
+    }
+    part_ended(part->all);
+}
+
+static void validate_schemas(struct produce_part *part)
+{
+    struct request *rq = part->all->rq;
+    struct batch_validation *v = ARENA_NEW(rq->arena, struct batch_validation);
+
+    if (v == NULL) {
+        part->out->error_code = KAFKA_REQUEST_TIMED_OUT;
+        return;
+    }
+    v->rq = rq;
+    v->topic = part->topic;
+    v->partition = part->in->index;
+    v->timeout_ms = part->all->in->timeout_ms;
+    v->records = part->in->records;
+    v->rules = rules_of(&part->topic->settings);
+    v->done = validated;
+    v->context = part;
+    part->all->pending++;
+    batch_validation_start(v);
+}
+
 static void begin_part(struct produce_part *part)
 {
+    struct request *rq = part->all->rq;
     struct batch_verdict v;
 
     part->out->error_code = refusal(part);
@@ -314,27 +381,15 @@ static void begin_part(struct produce_part *part)
     if (part->out->error_code != KAFKA_NONE) {
         return;
     }
-    if (judge(part, &v) != OK) {
+    enum err e = rq->core->compression == NULL ? compression_new(&rq->core->compression) : OK;
+
+    if (e == OK && batch_validation_is_needed(rq, part->topic, part->in->index)) {
+        validate_schemas(part);
+    } else if (e == OK && judge(part, &v) == OK) {
+        submit(part, &v);
+    } else {
         part->out->error_code = KAFKA_REQUEST_TIMED_OUT; /* no memory: try again later */
-        return;
     }
-    if (v.error != KAFKA_NONE) {
-        write_verdict(part, &v);
-        return;
-    }
-    part->append.op.topic_id = part->topic->id;
-    part->append.op.partition = part->in->index;
-    part->append.batch = v.batch;
-    part->append.header = v.header;
-    part->append.acks = part->all->in->acks;
-    part->append.stand = part->check.look.stand;
-    part->append.unverified = part->check.error != KAFKA_NONE;
-    part->append.starts_at_zero = part->all->checks.adds && batch_is_transactional(&v.header);
-    part->append.log_append_time_ms = v.log_append_time_ms;
-    part->append.done = appended;
-    part->submitted = true;
-    part->all->pending++;
-    append_submit(part->all->rq, &part->append);
 }
 
 /* ---- the request ---- */

@@ -13,6 +13,8 @@
 
 enum image_cleanup { CLEANUP_DELETE = 1, CLEANUP_COMPACT = 2 };
 
+enum subject_strategy { SUBJECT_BY_TOPIC, SUBJECT_BY_RECORD, SUBJECT_BY_TOPIC_AND_RECORD };
+
 /* A topic's settings, resolved: topic, else broker, else default. Raw values are in image_topic.configs. */
 struct topic_settings {
     uint32_t cleanup; /* enum image_cleanup bits, 0: keep all */
@@ -35,6 +37,11 @@ struct topic_settings {
         int64_t dedup_ms, delay_max_ms;
         int64_t depth_max; /* -1: no limit */
     } queue;
+    struct validation_settings {
+        bool keys, values; /* must have the id of a registered schema */
+        bool data;         /* and match it */
+        enum subject_strategy key_strategy, value_strategy;
+    } validation; /* broker/image/validation_settings.h */
 };
 
 struct image_config {

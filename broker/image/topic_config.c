@@ -8,6 +8,7 @@
 #include "broker/config/config_value.h"
 
 #include "broker/image/config_view.h"
+#include "broker/image/validation_settings.h"
 #include "protocol/compression.h"
 
 #include <stdio.h>
@@ -208,5 +209,6 @@ void topic_settings_resolve(const struct config_view *v, struct own_configs own,
                   .dedup_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MS),
                   .delay_max_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DELAY_MAX_MS),
                   .depth_max = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX)},
+        .validation = validation_settings_of(own),
     };
 }

@@ -160,6 +160,15 @@ bool dead_letters_are_compacted(const struct share_partition *sp)
     return target != NULL && (target->settings.cleanup & CLEANUP_COMPACT) != 0;
 }
 
+static bool validates_schemas(const struct share_partition *sp)
+{
+    const struct image_topic *target =
+        image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
+
+    return target != NULL &&
+           (target->settings.validation.keys || target->settings.validation.values);
+}
+
 /* ---- letters ---- */
 
 /* Takes the size limits and the codec from the dead-letter topic. If the topic has its own codec, letters must use it. The topic would
@@ -381,6 +390,10 @@ static void written(struct broker_produce *p, enum kafka_error error)
         sp->dead_letters.problem = NULL;
         dead_letters_close(sp);
         share_partition_plan_sweep(sp);
+    } else if (error == KAFKA_INVALID_RECORD && validates_schemas(sp)) {
+        retry_later(sp,
+                    "the topic has schema validation, and refuses a dead letter; turn validation "
+                    "off on it, because a job may have failed for not matching its schema");
     } else if (error == KAFKA_INVALID_RECORD && dead_letters_are_compacted(sp)) {
         retry_later(sp,
                     "the topic is compacted, and refuses a dead letter without a key; set "

@@ -4,6 +4,8 @@
  */
 #include "protocol/registry/wire_format.h"
 
+#include "protocol/registry/avro/avro.h"
+#include "protocol/registry/avro/avro_schema.h"
 #include "protocol/registry/protobuf/protobuf.h"
 #include "protocol/varint.h"
 #include "protocol/wire.h"
@@ -56,7 +58,8 @@ enum err wire_format_read(const struct record *record, bool is_key, struct wire_
     if (out->is_in_header) {
         return fail(ERR_MALFORMED, "the header %.*s is not a schema id or GUID", BYTES_ARG(name));
     }
-    return fail(ERR_MALFORMED, "it does not begin with a schema id, and there is no header %.*s",
+    return fail(ERR_MALFORMED,
+                "it does not begin with a zero byte and a 4-byte id, and there is no header %.*s",
                 BYTES_ARG(name));
 }
 
@@ -114,4 +117,9 @@ enum err wire_format_add_guid(struct buf *out, struct uuid guid)
 
     memcpy(prefix + 1, guid.at, sizeof(guid.at));
     return buf_add(out, (struct bytes){prefix, sizeof(prefix)});
+}
+
+bool wire_format_is_raw(const struct schema *s)
+{
+    return s->format == &avro_format && avro_schema_of(s)->root->kind == AVRO_BYTES;
 }

@@ -39,3 +39,6 @@ enum err wire_format_payload(const struct wire_field *field, const struct schema
 /* Append an identifier without message indexes; the payload from from_json() follows it. They fail only as buf_add() does. */
 enum err wire_format_add_id(struct buf *out, int32_t id);
 enum err wire_format_add_guid(struct buf *out, struct uuid guid);
+
+/* True for the Avro schema "bytes". Confluent's serializers write such a value without its length, so any payload is valid. */
+bool wire_format_is_raw(const struct schema *s);

@@ -65,6 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (data[1] % 8 != 0 && batch_header_read(records, &h) == OK && batch_size(&h) <= records.len) {
         wire_store_u32(input + 17, batch_crc(bytes_slice(records, 0, batch_size(&h))));
     }
+    rules.queue = data[1] >= 128; /* reads whole records from a compressed batch */
     ASSERT(compression_new(&c) == OK);
     arena_init(&arena, ARENA_BYTES);
     enum err e = batch_validate(&(struct batch_submission){.records = records,

@@ -6,8 +6,8 @@
 
 extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
     compaction_part, retention_part, transactions_part, queue_part, access_part, quotas_part,
-    registry_part, reassignments_part, replicas_part, health_part, stalls_part, splits_part,
-    restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
+    registry_part, validation_part, reassignments_part, replicas_part, health_part, stalls_part,
+    splits_part, restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
     new_disks_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
@@ -38,6 +38,7 @@ const struct part_row part_rows[] = {
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
     {.name = "quotas",         .percent = 25,  .part = &quotas_part, .excludes = "level_0"},
     {.name = "registry",       .percent = 30,  .part = &registry_part},
+    {.name = "validation",     .percent = 25,  .part = &validation_part, .excludes = "level_0"},
     {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
 
     /* Faults */

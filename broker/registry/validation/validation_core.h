@@ -1,0 +1,51 @@
+/* broker/registry/validation/validation_core.h: a core's state for schema validation, and its helper thread.
+ *
+ * The core and the helper thread have a workspace each, so they share no cache. Jobs run one at a time, in order.
+ */
+#pragma once
+
+#include "broker/core/core.h"
+#include "broker/registry/validation/schema_cache.h"
+
+struct validation_workspace {
+    struct schema_cache cache;
+    struct arena scratch;
+    size_t record_bytes_max; /* of one decompressed record */
+    /* Only the helper thread's workspace has these. */
+    struct env *env;
+    struct compression *compression;
+    struct arena results; /* valid until the job's done() returns */
+};
+
+struct validation_job {
+    void (*run)(struct validation_job *job,
+                struct validation_workspace *w); /* on the helper thread */
+    void (*done)(struct validation_job *job);    /* on the core */
+    struct list_link link;
+};
+
+struct validation_core {
+    struct core *core;
+    struct validation_workspace inline_work;
+
+    /* batch_validation.c */
+    uint64_t turn_us; /* the event loop iteration that `work_left` belongs to */
+    int64_t work_left;
+    struct map last_waiting; /* by client and partition */
+    struct list waiting;
+
+    /* Private. */
+    struct validation_workspace job_work;
+    struct env_lane *lane;
+    struct list jobs;
+    struct validation_job *running;
+    struct core_job core_job;
+};
+
+/* Creates the state on first use. Returns NULL if out of memory. */
+struct validation_core *validation_core_of(struct core *c);
+/* done() is never called inside this function, and not at all if the node is taken apart first. The job must stay valid until then. */
+void validation_job_submit(struct validation_core *vc, struct validation_job *job);
+/* For the release() hook: waits for the running job. No other job starts. */
+void validation_core_release(struct core *c);
+void validation_core_free(struct core *c);

@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""Schema validation on real brokers: what producers are told, new ids on other nodes, dead letters and redrive."""
+import json
+
+from ask import Client
+from batch import batch, record
+from cli import PARTLY, attempt, retry, rows, weir
+from cluster import Cluster
+from node import Node, Tests, until
+
+ORDER = {"type": "object", "properties": {"count": {"type": "integer"}}}
+RETRIABLE = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "REQUEST_TIMED_OUT", "UNKNOWN_TOPIC_OR_PARTITION")
+
+
+def register(at, subject, schema):
+    """Returns the prefix of the schema's records."""
+    body = json.dumps({"schemaType": "JSON", "schema": json.dumps(schema)}).encode()
+
+    def post():
+        with Client(at) as client:
+            answer = client.call("registry_request", 0, method="POST", target=f"/subjects/{subject}/versions", body=body)
+        assert answer["status"] == 200 or answer["status"] >= 500, answer
+        return answer["status"] == 200 and json.loads(answer["body"])["id"]
+    return b"\0" + until(post, "the registration").to_bytes(4, "big")
+
+
+def produce(at, topic, *values, version=9):
+    """Returns the first result that is final."""
+    records = batch(len(values), b"".join(record(i, value=value) for i, value in enumerate(values)))
+
+    def send():
+        with Client(at) as client:
+            answer = client.call("produce", version, acks=-1, timeout_ms=60000, topic_data=[{
+                "name": topic, "partition_data": [{"index": 0, "records": records}]}])
+        result = answer["responses"][0]["partition_responses"][0]
+        return result["error_code"] not in RETRIABLE and result
+    return until(send, "a final result")
+
+
+def every_node_accepts_a_new_id_and_names_a_wrong_field():
+    with Cluster() as cluster:
+        retry(cluster.at, "topic", "create", "orders", "-p", "1", "-r", "3", "-c", "weir.schema.validation=data")
+        for i, member in enumerate(cluster.members):  # two of them forward the batch to the leader
+            prefix = register(cluster.members[i - 1].at, "orders-value", {**ORDER, "description": str(i)})
+            good, bad = prefix + b'{"count": 1}', prefix + b'{"count": "one"}'
+            assert produce(member.at, "orders", good, None)["error_code"] == "NONE"
+            result = produce(member.at, "orders", good, bad)
+            assert result["error_code"] == "INVALID_RECORD" and [e["batch_index"] for e in result["record_errors"]] == [1], result
+            assert "count" in result["record_errors"][0]["batch_index_error_message"], result
+            assert produce(member.at, "orders", bad, version=3)["error_code"] == "INVALID_RECORD"
+
+
+def a_job_without_a_schema_is_kept_and_the_status_says_why():
+    with Node() as node:
+        at = node.at
+        weir(at, "share", "create", "mailers", "mail")
+        weir(at, "produce", "mail", "plain")
+        for topic in "mail", "dlq.mailers":
+            weir(at, "topic", "alter", topic, "-c", "confluent.value.schema.validation=true")
+        refused = attempt(at, "produce", "mail", "another")
+        assert refused.returncode != 0 and "The value has no schema id" in refused.stderr, refused
+
+        weir(at, "share", "work", "mailers", "mail", "-n", "1", "--", "sh", "-c", "cat >/dev/null; exit 65")
+        until(lambda: "has schema validation" in attempt(at, "share", "status", "mailers", "-o", "table").stderr, "the cause")
+        weir(at, "topic", "alter", "dlq.mailers", "--unset", "confluent.value.schema.validation")
+        until(lambda: rows(at, "dlq", "list", "mailers")[0]["pending"] == 1, "the dead letter")
+
+        assert "The value has no schema id" in weir(at, "dlq", "redrive", "mailers", expect=PARTLY)[1]
+        assert rows(at, "dlq", "list", "mailers")[0]["pending"] == 1
+
+
+if __name__ == "__main__":
+    tests = Tests()
+    tests.test(every_node_accepts_a_new_id_and_names_a_wrong_field)
+    tests.test(a_job_without_a_schema_is_kept_and_the_status_says_why)
+    tests.end()
