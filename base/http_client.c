@@ -232,6 +232,9 @@ static enum err set_options(struct http_client *client, const struct step *step)
         SET(CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.len);
         SET(CURLOPT_POSTFIELDS, call->body.at);
     }
+    if (call->method != NULL) {
+        SET(CURLOPT_CUSTOMREQUEST, call->method);
+    }
 #undef SET
     return ok ? OK
               : fail(ERR_UNSUPPORTED,

@@ -24,6 +24,7 @@ struct http_call {
     const char *url;
     struct bytes
         body; /* BYTES_NULL sends a GET. Any other body is POSTed, with no default Content-Type. */
+    const char *method; /* overrides that choice, also in redirects; may be NULL */
     const struct http_client_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */

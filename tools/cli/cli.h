@@ -161,7 +161,8 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
 
 /* CLI_TIME: a number of milliseconds since 1970; the table shows it as ISO 8601. CLI_DURATION: a number of
  * milliseconds, which the table shows as "3.1 s". CLI_SIZE: a number of bytes, which it shows as "3.1 MiB". CLI_NUMBERS:
- * "1,2,3", in JSON an array. CLI_BOOLEAN: "true" or "false". */
+ * "1,2,3", in JSON an array. CLI_BOOLEAN: "true" or "false". CLI_DOCUMENT: JSON text on one line, which JSON
+ * output contains as it is. */
 enum cli_column_kind {
     CLI_TEXT,
     CLI_NUMBER,
@@ -169,7 +170,8 @@ enum cli_column_kind {
     CLI_DURATION,
     CLI_SIZE,
     CLI_NUMBERS,
-    CLI_BOOLEAN
+    CLI_BOOLEAN,
+    CLI_DOCUMENT
 };
 
 struct cli_column {

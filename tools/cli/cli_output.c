@@ -306,7 +306,7 @@ static void print_csv_line(const struct cli_table *t, const struct row *r)
     for (int i = 0; i < t->column_count; i++) {
         (void)fputs(i == 0 ? "" : ",", stdout);
         enum cli_column_kind kind = t->columns[i].kind;
-        if (r != NULL && kind != CLI_TEXT && kind != CLI_NUMBERS) {
+        if (r != NULL && kind != CLI_TEXT && kind != CLI_NUMBERS && kind != CLI_DOCUMENT) {
             put(stdout, r->cells[i].text); /* a negative number is not a formula */
         } else {
             cli_print_csv_cell(t->cli, r == NULL ? bytes_of(t->columns[i].key) : r->cells[i].text);

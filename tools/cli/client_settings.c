@@ -36,6 +36,11 @@ static const char *const aliases[][2] = {
     {"sasl.mechanisms", "sasl.mechanism"},
     {"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.credentials.client.id"},
     {"sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.credentials.client.secret"},
+    {"schema.registry.basic.auth.credentials.source", "basic.auth.credentials.source"},
+    {"schema.registry.basic.auth.user.info", "basic.auth.user.info"},
+    {"schema.registry.bearer.auth.credentials.source", "bearer.auth.credentials.source"},
+    {"schema.registry.bearer.auth.token", "bearer.auth.token"},
+    {"schema.registry.ssl.ca.location", "schema.registry.ssl.truststore.location"},
     {"ssl.ca.location", "ssl.truststore.location"},
     {"ssl.ca.pem", "ssl.truststore.certificates"},
     {"ssl.certificate.location", "ssl.keystore.location"},
@@ -61,6 +66,15 @@ struct bytes client_setting_name(struct bytes name)
         }
     }
     return name;
+}
+
+bool client_setting_is_for_registry(struct bytes name)
+{
+    name = client_setting_name(name);
+    return bytes_equal(name, BYTES("schema.registry.url")) ||
+           bytes_starts_with(name, BYTES("schema.registry.ssl.")) ||
+           bytes_starts_with(name, BYTES("basic.auth.")) ||
+           bytes_starts_with(name, BYTES("bearer.auth."));
 }
 
 bool client_setting_is_known(struct bytes name)
@@ -91,7 +105,7 @@ bool client_setting_is_known(struct bytes name)
         }
     }
     return bytes_starts_with(name, BYTES("sasl.")) || is_among(name, used, COUNT_OF(used)) ||
-           is_among(name, ignored, COUNT_OF(ignored));
+           is_among(name, ignored, COUNT_OF(ignored)) || client_setting_is_for_registry(name);
 }
 
 static bool contains(struct bytes text, const char *word)
@@ -102,7 +116,8 @@ static bool contains(struct bytes text, const char *word)
 bool client_setting_is_secret(struct bytes name)
 {
     static const char *const names[] = {"sasl.jaas.config", "ssl.keystore.key",
-                                        "sasl.oauthbearer.token"};
+                                        "sasl.oauthbearer.token", "basic.auth.user.info",
+                                        "bearer.auth.token"};
 
     return contains(name, "password") || contains(name, "secret") ||
            is_among(client_setting_name(name), names, COUNT_OF(names));
@@ -110,9 +125,9 @@ bool client_setting_is_secret(struct bytes name)
 
 bool client_setting_is_path(struct bytes name)
 {
-    static const char *const names[] = {"ssl.keystore.location", "ssl.key.location",
-                                        "ssl.truststore.location", "ssl.crl.location",
-                                        "sasl.kerberos.keytab"};
+    static const char *const names[] = {
+        "ssl.keystore.location", "ssl.key.location",     "ssl.truststore.location",
+        "ssl.crl.location",      "sasl.kerberos.keytab", "schema.registry.ssl.truststore.location"};
 
     return is_among(client_setting_name(name), names, COUNT_OF(names));
 }
@@ -136,9 +151,13 @@ bool client_setting_may_be_shown(struct bytes name, struct bytes value)
                                              "sasl.login.read.timeout.ms"};
 
     name = client_setting_name(name);
-    if (bytes_equal(name, BYTES("sasl.oauthbearer.token.endpoint.url"))) {
+    if (bytes_equal(name, BYTES("sasl.oauthbearer.token.endpoint.url")) ||
+        bytes_equal(name, BYTES("schema.registry.url"))) {
         return !contains(value, "@") &&
                !contains(value, "?"); /* credentials, or a query with a key */
+    }
+    if (client_setting_is_for_registry(name)) {
+        return client_setting_is_path(name);
     }
     if (bytes_starts_with(name, BYTES("sasl."))) {
         return is_among(name, sasl_names, COUNT_OF(sasl_names));
@@ -191,6 +210,9 @@ static enum err take_property(struct cli *c, struct bytes name, struct bytes val
         return protective && bytes_trim(value).len > 0
                    ? fail(ERR_USAGE, "%.*s is not supported", BYTES_ARG(name))
                    : OK;
+    }
+    if (client_setting_is_for_registry(name)) {
+        return client_settings_add(c, name, value);
     }
     if (contains(value, "${file:") || contains(value, "${env:") || contains(value, "${dir")) {
         return fail(ERR_USAGE,

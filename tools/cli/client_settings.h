@@ -19,6 +19,8 @@ struct client_setting {
 struct bytes client_setting_name(struct bytes name);
 /* Whether the command line reads or knowingly ignores a setting of this name. */
 bool client_setting_is_known(struct bytes name);
+/* Whether it is a setting of Confluent's registry clients. Only commands that use a registry check their values. */
+bool client_setting_is_for_registry(struct bytes name);
 bool client_setting_is_secret(struct bytes name);
 /* Whether the value names a file or a directory. */
 bool client_setting_is_path(struct bytes name);

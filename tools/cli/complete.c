@@ -12,6 +12,8 @@
 #include "tools/admin/txn_view.h"
 #include "tools/cli/cli_internal.h"
 #include "tools/cli/profile.h"
+#include "tools/registry/registry_address.h"
+#include "tools/registry/schema_fetch.h"
 
 #include <stdio.h>
 
@@ -205,6 +207,24 @@ static void offer_transactions(struct cli *c, const struct line *l)
     }
 }
 
+/* Only the cluster's own registry is asked, because another may be slow to answer. */
+static void offer_subjects(struct cli *c, const struct line *l)
+{
+    struct registry_address address;
+    struct registry_client *r = NULL;
+    struct subject_list subjects;
+
+    if (!reach_broker(c) || registry_address_of_command(c, &address) != CLI_OK ||
+        address.url_count > 0 || registry_connect_at(c, &address, &r) != CLI_OK) {
+        return;
+    }
+    bool is_read = schema_fetch_subjects(r, c->arena, l->typed, false, &subjects) == OK;
+    for (size_t i = 0; is_read && i < subjects.count; i++) {
+        offer_name(l, subjects.at[i]);
+    }
+    registry_close(r);
+}
+
 static void offer_nouns(const struct line *l)
 {
     for (int i = 0; i < cli_command_count; i++) {
@@ -241,13 +261,18 @@ static void offer_value(struct cli *c, const struct line *l)
 {
     static const struct {
         enum cli_option option;
-        const char *values[7];
+        const char *values[8];
     } fixed[] = {{CLI_OPT_OUTPUT, {"table", "json", "jsonl", "csv", "name", "spreadsheet"}},
                  {CLI_OPT_PARTITIONER, {"murmur2", "crc32", "fnv1a"}},
                  {CLI_OPT_CODEC, {"none", "gzip", "snappy", "lz4", "zstd"}},
                  {CLI_OPT_ACKS, {"all", "1", "0"}},
                  {CLI_OPT_INPUT, {"lines", "jsonl"}},
                  {CLI_OPT_ISOLATION, {"committed", "uncommitted"}},
+                 {CLI_OPT_TYPE, {"avro", "protobuf", "json"}},
+                 {CLI_OPT_MODE, {"readwrite", "readonly", "import"}},
+                 {CLI_OPT_COMPATIBILITY,
+                  {"none", "backward", "backward_transitive", "forward", "forward_transitive",
+                   "full", "full_transitive"}},
                  {CLI_OPT_FROM, {"start", "end"}},
                  {CLI_OPT_TO, {"start", "end"}}};
 
@@ -262,6 +287,9 @@ static void offer_value(struct cli *c, const struct line *l)
         offer_groups(c, l);
     } else if (l->waiting == CLI_OPT_PROFILE) {
         offer_profiles(c, l);
+    } else if (l->waiting == CLI_OPT_UNSET && bytes_starts_with(l->noun, BYTES("schema"))) {
+        offer(l, "compatibility");
+        offer(l, "mode");
     } else if (l->waiting == CLI_OPT_SET || l->waiting == CLI_OPT_UNSET ||
                (l->waiting == CLI_OPT_CONFIG && bytes_equal(l->noun, BYTES("topic")))) {
         offer_settings(c, l, l->waiting == CLI_OPT_UNSET ? "" : "=");
@@ -277,6 +305,8 @@ static void offer_argument(struct cli *c, const struct line *l, const struct cli
     }
     if (bytes_equal(l->noun, BYTES("txn"))) {
         offer_transactions(c, l);
+    } else if (strstr(takes, "SUBJECT") != NULL || command->run == command_schema_list) {
+        offer_subjects(c, l);
     } else if (strstr(takes, "GROUP") != NULL || bytes_equal(l->noun, BYTES("group"))) {
         offer_groups(c, l);
     } else if (strstr(takes, "TOPIC") != NULL || bytes_equal(l->noun, BYTES("topic")) ||

@@ -5,6 +5,7 @@
  */
 #include "tools/cli/data_folder.h"
 
+#include "base/env_linux.h"
 #include "base/env_linux_stream.h"
 #include "tools/cli/cli_internal.h"
 
@@ -76,6 +77,35 @@ enum err read_named_file(struct cli *c, struct bytes path, size_t bytes_max, str
 
     buf_init(&content, bytes_max);
     enum err e = env_linux_read_stream(cli_cstr(c->arena, path), &content);
+    *out = content.len == 0 ? BYTES("") : arena_copy(c->arena, buf_view(&content));
+    buf_deinit(&content);
+    return e == OK && out->at == NULL ? fail(ERR_NOMEM, "out of memory") : e;
+}
+
+enum err read_input_stream(struct cli *c, struct bytes path, struct buf *out)
+{
+    enum { READ_BYTES = 8 << 10 };
+    uint8_t piece[READ_BYTES];
+
+    if (!bytes_equal(path, BYTES("-"))) {
+        return env_linux_read_stream(cli_cstr(c->arena, path), out);
+    }
+    for (size_t got = 1; got > 0;) {
+        TRY(env_linux_read_input(piece, sizeof(piece), &got));
+        if (got > out->max - out->len) {
+            return fail(ERR_LIMIT, "the input is larger than %zu bytes", out->max);
+        }
+        TRY(buf_add(out, (struct bytes){piece, got}));
+    }
+    return OK;
+}
+
+enum err read_input_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out)
+{
+    struct buf content;
+
+    buf_init(&content, bytes_max);
+    enum err e = read_input_stream(c, path, &content);
     *out = content.len == 0 ? BYTES("") : arena_copy(c->arena, buf_view(&content));
     buf_deinit(&content);
     return e == OK && out->at == NULL ? fail(ERR_NOMEM, "out of memory") : e;

@@ -115,6 +115,7 @@ static void man(void)
     (void)printf(
         ".SH ENVIRONMENT\n.TP\n.B WEIR_BOOTSTRAP\nBrokers to connect to when \\-b is not given.\n"
         ".TP\n.B WEIR_PROFILE\nConnection profile to use instead of the current one.\n"
+        ".TP\n.B WEIR_REGISTRY\nURL of the schema registry when \\-\\-registry is not given.\n"
         ".TP\n.B KAFKA_*\nBroker settings, named as in the Apache Kafka image: KAFKA_LOG_DIRS "
         "is log.dirs.\n");
     (void)printf(

@@ -50,6 +50,7 @@ struct client {
     struct client_retry settling;
     int32_t correlation_id;
     int16_t last_api;
+    bool was_dropped;
     bool creates; /* client_create_topics() */
 };
 
@@ -390,10 +391,12 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
 
     ASSERT(api != NULL);
     c->last_api = call->api;
+    c->was_dropped = false;
     note_refusal(c, KAFKA_NONE);
     TRY(connect_broker(c, call->broker, &conn));
     TRY(choose_version(conn, api, call->version_max, &call->version));
     enum err e = close_on_error(c, conn, exchange(c, conn, api, call, arena));
+    c->was_dropped = e == ERR_CLOSED && conn->channel.peer_closed;
     conn->has_served = conn->has_served || (e == OK && api->key != API_API_VERSIONS);
     if (e == ERR_CLOSED && conn->channel.peer_closed && !conn->has_served &&
         c->setup.security.sasl == NULL) {
@@ -403,6 +406,11 @@ enum err client_do(struct client *c, struct client_call *call, struct arena *are
         c->any = (c->any + 1) % c->connection_count; /* this one may hang */
     }
     return e;
+}
+
+bool client_was_dropped(const struct client *c)
+{
+    return c->was_dropped;
 }
 
 int16_t client_last_api(const struct client *c)

@@ -91,6 +91,8 @@ struct client_call {
 /* Sends and waits. ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
  * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
+/* Whether the broker closed the connection in place of a response to the latest client_do(), as it does for an unknown API. */
+bool client_was_dropped(const struct client *c);
 /* The API of the latest client_do(). */
 int16_t client_last_api(const struct client *c);
 /* Connects, and sets *out to the version that client_do() will use. Call it before building a request that differs by version, and

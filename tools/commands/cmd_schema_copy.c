@@ -1,0 +1,332 @@
+/* tools/commands/cmd_schema_copy.c: `weir schema import` and `weir schema export`.
+ *
+ * Both read the whole source first. An import handles signals only after that, when it has something to restore.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "base/durable_file.h"
+#include "base/env_linux.h"
+#include "tools/cli/data_folder.h"
+#include "tools/commands/schema_command.h"
+#include "tools/registry/export_file.h"
+#include "tools/registry/registry_address.h"
+#include "tools/registry/registry_copy.h"
+#include "tools/registry/registry_read.h"
+
+enum { TERMINAL_PROGRESS_MS = 200, LOG_PROGRESS_MS = 5000 };
+#define FILE_BYTES_MAX ((size_t)8 << 30)
+
+struct progress_line {
+    struct registry_progress progress;
+    const struct cli *cli;
+    uint64_t shown_us;
+    bool is_open; /* the terminal's cursor is in the line */
+};
+
+static bool show_progress(struct registry_progress *progress, const char *stage, size_t done,
+                          size_t total)
+{
+    struct progress_line *p = CONTAINER_OF(progress, struct progress_line, progress);
+    bool is_terminal = p->cli->terminal_err;
+    uint64_t now_us = env_now_us(p->cli->env);
+
+    if (now_us - p->shown_us >=
+        (uint64_t)(is_terminal ? TERMINAL_PROGRESS_MS : LOG_PROGRESS_MS) * US_PER_MS) {
+        (void)fprintf(stderr, "%s%s: %zu", is_terminal ? "\r\033[K" : "", stage, done);
+        if (total > 0) {
+            (void)fprintf(stderr, " of %zu", total);
+        }
+        (void)fputs(is_terminal ? "" : "\n", stderr);
+        p->shown_us = now_us;
+        p->is_open = is_terminal;
+    }
+    return !env_linux_stop_asked();
+}
+
+static struct progress_line begin_progress(const struct cli *c)
+{
+    return (struct progress_line){
+        .progress = {show_progress}, .cli = c, .shown_us = env_now_us(c->env)};
+}
+
+static void end_progress(const struct progress_line *p)
+{
+    (void)fputs(p->is_open ? "\r\033[K" : "", stderr);
+}
+
+static int read_registry(struct cli *c, struct registry_client *r, struct registry_contents *out)
+{
+    struct progress_line line = begin_progress(c);
+    struct registry_reader reader = {
+        .registry = r, .contents = out, .progress = &line.progress, .stage = "reading the source"};
+    enum err e = registry_read_all(&reader);
+
+    end_progress(&line);
+    if (e == OK && reader.skipped > 0) {
+        (void)cli_fail(
+            c, CLI_OK,
+            "warning: %zu listed versions are left out, because %s no longer returns them",
+            reader.skipped, registry_name(r));
+    }
+    return e == OK ? CLI_OK : registry_fail_err(r, e);
+}
+
+/* Runs `run` with empty contents. */
+static int with_contents(struct cli *c, struct registry_client *r,
+                         int (*run)(struct cli *, struct registry_client *,
+                                    struct registry_contents *))
+{
+    struct registry_contents contents;
+
+    if (c->embedding != NULL) {
+        return cli_fail(c, CLI_USAGE, "only the command line can import and export schemas");
+    }
+    registry_contents_init(&contents, env_random(c->env));
+    int exit = run(c, r, &contents);
+    registry_contents_deinit(&contents);
+    return exit;
+}
+
+/* ---- import ---- */
+
+/* A mistyped URL may hold a password, so it must not be quoted as a missing file. */
+static bool looks_like_url(struct bytes text)
+{
+    ptrdiff_t colon = bytes_find(text, ':');
+
+    return colon >= 0 &&
+           (bytes_starts_with(bytes_slice(text, (size_t)colon, text.len), BYTES(":/")) ||
+            bytes_find(text, '@') > colon);
+}
+
+static int read_url(struct cli *c, const struct registry_client *destination,
+                    struct registry_contents *out)
+{
+    struct registry_address address;
+    struct registry_client *source = NULL;
+    int exit =
+        registry_address_of_urls(c, c->arguments[0], cli_value(c, CLI_OPT_SOURCE_CONFIG), &address);
+
+    exit = exit == CLI_OK ? registry_connect_at(c, &address, &source) : exit;
+    if (exit == CLI_OK && strcmp(registry_name(source), registry_name(destination)) == 0) {
+        exit = cli_fail(c, CLI_USAGE,
+                        "the source is also the destination; to import into the cluster, add "
+                        "--registry cluster");
+    }
+    exit = exit == CLI_OK ? read_registry(c, source, out) : exit;
+    registry_close(source);
+    return exit;
+}
+
+static int read_file(struct cli *c, struct registry_contents *out)
+{
+    struct bytes path = c->arguments[0];
+    struct buf text;
+
+    if (cli_has(c, CLI_OPT_SOURCE_CONFIG)) {
+        return cli_fail(c, CLI_USAGE,
+                        "--source-config needs a URL that begins with http:// or https://");
+    }
+    buf_init(&text, FILE_BYTES_MAX);
+    enum err e = read_input_stream(c, path, &text);
+    e = e == OK ? export_file_read(buf_view(&text), out) : e;
+    buf_deinit(&text);
+    if (e == ERR_NOT_FOUND) {
+        return cli_fail(c, CLI_NOT_FOUND,
+                        "%.*s: no such file; a registry's URL begins with http:// or https://",
+                        BYTES_ARG(path));
+    }
+    return e == OK ? CLI_OK : cli_fail(c, CLI_REFUSED, "%.*s: %s", BYTES_ARG(path), err_reason());
+}
+
+static void print_problems(const struct cli *c, const struct copy_problems *problems)
+{
+    for (size_t i = 0; i < MIN(problems->count, (size_t)COPY_PROBLEMS_KEPT); i++) {
+        (void)cli_fail(c, CLI_OK, "%.*s", BYTES_ARG(cli_plain(c->arena, problems->texts[i])));
+    }
+    if (problems->count > COPY_PROBLEMS_KEPT) {
+        (void)cli_fail(c, CLI_OK, "and %zu more", problems->count - COPY_PROBLEMS_KEPT);
+    }
+}
+
+static void print_warnings(const struct cli *c, const struct registry_copy *copy)
+{
+    if (copy->changed_guids > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: %zu versions got another GUID; records that carry the old one in "
+                       "a header cannot be decoded",
+                       copy->changed_guids);
+    }
+    if (copy->is_left_importing) {
+        struct bytes scope = cli_quoted(c->arena, copy->importing_scope);
+        (void)cli_fail(
+            c, CLI_OK,
+            "warning: the destination is still in IMPORT mode, so clients cannot register schemas\n"
+            "  end that with 'weir schema config %.*s%s--unset mode'",
+            BYTES_ARG(copy->importing_scope.len > 0 ? scope : BYTES("")),
+            copy->importing_scope.len > 0 ? " " : "");
+    }
+}
+
+static int print_summary(struct cli *c, const struct registry_copy *copy)
+{
+    static const struct cli_column columns[] = {{"COPIED", "copied", CLI_NUMBER},
+                                                {"ALREADY-THERE", "present", CLI_NUMBER},
+                                                {"SOFT-DELETED", "deleted", CLI_NUMBER},
+                                                {"SETTINGS", "settings", CLI_NUMBER},
+                                                {"REFUSED", "refused", CLI_NUMBER}};
+    const size_t counts[] = {copy->added, copy->present, copy->deleted, copy->settings,
+                             copy->problems.count};
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    for (size_t i = 0; i < COUNT_OF(counts); i++) {
+        cli_cell_number(t, (int64_t)counts[i]);
+    }
+    (void)fputs(copy->is_dry_run ? "dry run: nothing was changed\n" : "", stderr);
+    return cli_table_end_partly(t, 1, copy->problems.count > 0, CLI_PARTLY);
+}
+
+static int copy_into(struct cli *c, struct registry_client *r, const struct registry_contents *from)
+{
+    struct progress_line line = begin_progress(c);
+    struct registry_copy copy = {.from = from,
+                                 .to = r,
+                                 .arena = c->arena,
+                                 .progress = &line.progress,
+                                 .is_dry_run = cli_has(c, CLI_OPT_DRY_RUN)};
+
+    if (c->client != NULL) {
+        client_ignore_stop(c->client); /* the modes are restored after an interrupt */
+    }
+    enum err e = env_linux_on_stop(c->env, NULL);
+    e = e == OK ? registry_copy_run(&copy) : e;
+    end_progress(&line);
+    print_problems(c, &copy.problems);
+    int exit = CLI_OK;
+    if (e == ERR_EXISTS) {
+        exit = cli_fail(
+            c, CLI_REFUSED,
+            "nothing was changed, because the destination uses these ids or versions for other "
+            "schemas\n"
+            "  import into an empty registry, or first remove the subjects here with 'weir schema "
+            "delete SUBJECT "
+            "--permanent'; records that were written with them can then no longer be decoded");
+    } else if (e != OK) {
+        exit = env_linux_stop_asked() ? CLI_INTERRUPTED : registry_fail_err(r, e);
+        (void)cli_fail(c, CLI_OK,
+                       "stopped after copying %zu versions; run the command again to continue",
+                       copy.added);
+    }
+    print_warnings(c, &copy);
+    return e == OK ? print_summary(c, &copy) : exit;
+}
+
+static int import_contents(struct cli *c, struct registry_client *r, struct registry_contents *from)
+{
+    int exit = looks_like_url(c->arguments[0]) ? read_url(c, r, from) : read_file(c, from);
+
+    if (exit == CLI_OK && registry_has_url(r)) {
+        (void)fprintf(stderr, "importing into %.*s\n",
+                      BYTES_ARG(cli_plain(c->arena, bytes_of(registry_name(r)))));
+    }
+    return exit == CLI_OK ? copy_into(c, r, from) : exit;
+}
+
+static int import(struct cli *c, struct registry_client *r)
+{
+    return with_contents(c, r, import_contents);
+}
+
+int command_schema_import(struct cli *c)
+{
+    return schema_command_run(c, import);
+}
+
+/* ---- export ---- */
+
+struct output {
+    struct env *env;
+    const struct registry_contents *contents;
+    int file;
+    uint64_t position;
+};
+
+static enum err write_to_file(void *context, struct bytes piece)
+{
+    struct output *out = context;
+    const struct env_slice slice = {(void *)(uintptr_t)piece.at, piece.len};
+
+    out->position += piece.len;
+    return env_write(out->env, out->file, &slice, 1, out->position - piece.len);
+}
+
+static enum err fill_file(void *context, int file)
+{
+    struct output *out = context;
+
+    out->file = file;
+    return export_file_write(out->contents, write_to_file, out);
+}
+
+static enum err write_to_stream(void *stream, struct bytes piece)
+{
+    return fwrite(piece.at, 1, piece.len, stream) == piece.len
+               ? OK
+               : fail(ERR_IO, "cannot write to standard output");
+}
+
+static enum err replace_file(struct cli *c, struct bytes path,
+                             const struct registry_contents *contents)
+{
+    const uint8_t *slash = path.len == 0 ? NULL : memrchr(path.at, '/', path.len);
+    struct bytes directory =
+        slash == NULL ? BYTES(".") : bytes_slice(path, 0, MAX((size_t)(slash - path.at), 1u));
+    const char *temporary = cli_cstr(c->arena, arena_format(c->arena, "%.*s.%" PRIx64 ".tmp",
+                                                            BYTES_ARG(path), env_random(c->env)));
+
+    TRY(durable_file_write(c->env, temporary, fill_file,
+                           &(struct output){.env = c->env, .contents = contents}));
+    return durable_file_publish(c->env, temporary, cli_cstr(c->arena, path),
+                                cli_cstr(c->arena, directory));
+}
+
+static int export_contents(struct cli *c, struct registry_client *r,
+                           struct registry_contents *contents)
+{
+    static const struct cli_column columns[] = {{"FILE", "file", CLI_TEXT},
+                                                {"VERSIONS", "versions", CLI_NUMBER}};
+    struct bytes path = c->arguments[0];
+    bool is_stream = bytes_equal(path, BYTES("-")) || bytes_equal(path, BYTES("/dev/stdout"));
+
+    if (!is_stream && bytes_starts_with(path, BYTES("/dev/")) &&
+        !bytes_starts_with(path, BYTES("/dev/shm/"))) {
+        return cli_fail(c, CLI_USAGE,
+                        "%.*s is not a file that can be replaced; use - and redirect the output",
+                        BYTES_ARG(path));
+    }
+    int exit = read_registry(c, r, contents);
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    enum err e = is_stream ? export_file_write(contents, write_to_stream, stdout)
+                           : replace_file(c, path, contents);
+    if (e != OK || is_stream) {
+        return e == OK ? CLI_OK
+                       : cli_fail(c, CLI_REFUSED, "cannot write %.*s: %s", BYTES_ARG(path),
+                                  err_reason());
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+    cli_cell(t, path);
+    cli_cell_number(t, (int64_t)contents->count);
+    return cli_table_end(t);
+}
+
+static int export(struct cli *c, struct registry_client *r)
+{
+    return with_contents(c, r, export_contents);
+}
+
+int command_schema_export(struct cli *c)
+{
+    return schema_command_run(c, export);
+}

@@ -1,0 +1,60 @@
+/* tools/registry/copy_plan.h: what must change in one registry so that it has everything of another. No I/O.
+ *
+ * A copy adds versions, soft-deletes those that the source has soft-deleted, and takes the source's settings. It removes nothing,
+ * and leaves the global mode as it is, because a source is often made read-only for a migration.
+ */
+#pragma once
+
+#include "tools/registry/registry_contents.h"
+
+enum { COPY_PROBLEMS_KEPT = 10 };
+
+/* The subject under which the highest id is registered for a moment, so that the registry never gives it out. */
+#define COPY_PLACEHOLDER_SUBJECT "weir-import-reserved-id"
+
+/* The first few are kept as text. */
+struct copy_problems {
+    size_t count;
+    struct bytes texts[COPY_PROBLEMS_KEPT];
+};
+
+struct copy_step {
+    const struct registry_version *v;
+    int32_t depth; /* greater than that of every version that it references */
+};
+
+/* The work on one scope of the source. */
+struct copy_scope {
+    struct bytes name;
+    bool
+        has_work; /* something other than its mode changes, in a context also in one of its subjects */
+    bool is_unlocked;      /* it is in IMPORT mode during the copy */
+    struct bytes config;   /* the body for PUT /config; null: no change */
+    struct bytes old_mode; /* the destination's own; null: none */
+    struct bytes new_mode;
+    int32_t reserved_id;  /* contexts: an id to reserve, or 0 */
+    bool has_placeholder; /* contexts: an earlier copy left one */
+};
+
+struct copy_plan {
+    struct arena *arena;
+    const struct registry_contents *from;
+    struct registry_contents *to;
+
+    struct copy_step *additions,
+        *deletions; /* additions by rising depth, deletions by falling depth */
+    size_t addition_count, deletion_count;
+    size_t present_count;      /* versions that the destination has already */
+    size_t settings_count;     /* configs and modes that change */
+    struct copy_scope *scopes; /* by the index of the source's scope */
+    struct copy_problems
+        conflicts; /* ids and versions that mean another schema in the destination */
+};
+
+/* Step 1, with the destination's versions. Sets wants_settings in the scopes of `to` that step 2 needs. ERR_NOMEM, ERR_LIMIT. */
+enum err copy_plan_versions(struct copy_plan *plan);
+/* Step 2, with those settings. ERR_NOMEM. */
+enum err copy_plan_settings(struct copy_plan *plan);
+
+void copy_problems_add(struct copy_problems *problems, struct arena *arena, const char *format, ...)
+    PRINTF_LIKE(3, 4);

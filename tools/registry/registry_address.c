@@ -1,0 +1,214 @@
+/* tools/registry/registry_address.c: from options and Confluent's client settings to URLs and an Authorization header.
+ *
+ * A login is removed from its URL here, so the URLs can be printed.
+ */
+#include "tools/registry/registry_address.h"
+
+#include "base/base64.h"
+#include "tools/cli/client_settings.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+static bool begins_with(struct bytes text, struct bytes prefix)
+{
+    return bytes_equal_ignoring_case(bytes_slice(text, 0, prefix.len), prefix);
+}
+
+/* 0 unless the text begins with http:// or https://. */
+static size_t scheme_len(struct bytes text)
+{
+    const struct bytes plain = BYTES("http://"), secure = BYTES("https://");
+
+    return begins_with(text, plain) ? plain.len : begins_with(text, secure) ? secure.len : 0;
+}
+
+static struct bytes percent_decoded(struct arena *arena, struct bytes text)
+{
+    enum { HEXADECIMAL = 16 };
+    uint8_t *out = arena_alloc(arena, text.len);
+    size_t len = 0;
+
+    for (size_t i = 0; out != NULL && i < text.len; i++) {
+        out[len++] = text.at[i];
+        if (text.at[i] == '%' && i + 2 < text.len && isxdigit(text.at[i + 1]) &&
+            isxdigit(text.at[i + 2])) {
+            const char digits[] = {(char)text.at[i + 1], (char)text.at[i + 2], 0};
+            out[len - 1] = (uint8_t)strtol(digits, NULL, HEXADECIMAL);
+            i += 2;
+        }
+    }
+    return (struct bytes){out, len};
+}
+
+static struct bytes basic_login(struct arena *arena, struct bytes user_info)
+{
+    struct bytes encoded = base64_encode(arena, user_info);
+
+    return arena_format(arena, "Basic %.*s", BYTES_ARG(encoded));
+}
+
+static enum err add_url(struct arena *arena, struct bytes url, struct registry_address *out)
+{
+    struct bytes scheme = bytes_slice(url, 0, scheme_len(url));
+    struct bytes rest = bytes_slice(url, scheme.len, url.len);
+    const uint8_t *at = rest.len == 0 ? NULL : memrchr(rest.at, '@', rest.len);
+
+    if (scheme.len == 0) {
+        return fail(ERR_USAGE, "it must begin with http:// or https://");
+    }
+    if (at != NULL) {
+        struct bytes login = bytes_slice(rest, 0, (size_t)(at - rest.at));
+        if (bytes_find(login, '/') >= 0) {
+            return fail(ERR_USAGE,
+                        "write a / in the password as %%2F, and an @ in the path as %%40");
+        }
+        out->authorization = basic_login(arena, percent_decoded(arena, login));
+        rest = bytes_slice(rest, login.len + 1, rest.len);
+    }
+    while (rest.len > 0 && rest.at[rest.len - 1] == '/') {
+        rest.len--;
+    }
+    if (rest.len == 0 || bytes_find(rest, '?') >= 0 || bytes_find(rest, '#') >= 0 ||
+        bytes_find(rest, ',') >= 0) {
+        return fail(ERR_USAGE,
+                    "expected http://HOST:PORT, without a query; separate whole URLs with commas");
+    }
+    if (out->url_count == REGISTRY_URLS_MAX) {
+        return fail(ERR_USAGE, "there are more than %d URLs", REGISTRY_URLS_MAX);
+    }
+    out->urls[out->url_count++] =
+        arena_format(arena, "%.*s%.*s", BYTES_ARG(scheme), BYTES_ARG(rest));
+    return OK;
+}
+
+/* A comma separates URLs only before a scheme, because a password may contain one. */
+static enum err add_urls(struct arena *arena, struct bytes list, struct registry_address *out)
+{
+    size_t start = 0;
+
+    for (size_t i = 0; i <= list.len; i++) {
+        if (i == list.len ||
+            (list.at[i] == ',' && scheme_len(bytes_trim(bytes_slice(list, i + 1, list.len))) > 0)) {
+            TRY(add_url(arena, bytes_trim(bytes_slice(list, start, i - start)), out));
+            start = i + 1;
+        }
+    }
+    return OK;
+}
+
+/* Refuses the registry's settings that cannot be honoured. Other commands ignore them, so reading the file does not. */
+static enum err check_settings(const struct cli *c)
+{
+    static const char *const supported[][2] = {
+        {"basic.auth.credentials.source", "USER_INFO"},
+        {"basic.auth.credentials.source", "URL"},
+        {"bearer.auth.credentials.source", "STATIC_TOKEN"},
+        {"schema.registry.ssl.truststore.type", "PEM"},
+        {"schema.registry.ssl.endpoint.identification.algorithm", "https"},
+        {"schema.registry.ssl.truststore.location", NULL},
+        {"schema.registry.url", NULL},
+        {"basic.auth.user.info", NULL},
+        {"bearer.auth.token", NULL}};
+
+    for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
+        bool ok = !client_setting_is_for_registry(s->name) || s->value.len == 0 ||
+                  !client_setting_is_in_force(c, s);
+
+        if (!ok && bytes_starts_with(s->value, BYTES("${"))) {
+            return fail(ERR_USAGE, "%.*s uses a config provider; write the value itself",
+                        BYTES_ARG(s->name));
+        }
+        for (size_t i = 0; i < COUNT_OF(supported) && !ok; i++) {
+            ok = bytes_equal(s->name, bytes_of(supported[i][0])) &&
+                 (supported[i][1] == NULL ||
+                  bytes_equal_ignoring_case(s->value, bytes_of(supported[i][1])));
+        }
+        if (!ok) {
+            return fail(
+                ERR_USAGE,
+                "%.*s is not supported, or not with this value\n  use basic.auth.user.info or "
+                "bearer.auth.token, and a PEM file in schema.registry.ssl.truststore.location",
+                BYTES_ARG(s->name));
+        }
+    }
+    return OK;
+}
+
+static enum err add_settings(const struct cli *c, struct registry_address *out)
+{
+    struct bytes user_info = client_settings_get(c, "basic.auth.user.info");
+    struct bytes token = client_settings_get(c, "bearer.auth.token");
+    struct bytes ca_file = client_settings_get(c, "schema.registry.ssl.truststore.location");
+
+    TRY(check_settings(c));
+    if (user_info.len > 0 && token.len > 0) {
+        return fail(ERR_USAGE, "set either basic.auth.user.info or bearer.auth.token, not both");
+    }
+    if (user_info.len > 0 && bytes_find(user_info, ':') < 0) {
+        return fail(ERR_USAGE, "basic.auth.user.info must be USER:PASSWORD");
+    }
+    if (out->authorization.at == NULL && user_info.len > 0) {
+        out->authorization = basic_login(c->arena, user_info);
+    } else if (out->authorization.at == NULL && token.len > 0) {
+        out->authorization = arena_format(c->arena, "Bearer %.*s", BYTES_ARG(token));
+    }
+    out->ca_file = ca_file.len > 0 ? cli_cstr(c->arena, ca_file) : NULL;
+    return OK;
+}
+
+static int read_address(struct cli *c, struct bytes urls, bool with_settings,
+                        struct registry_address *out)
+{
+    if (add_urls(c->arena, urls, out) != OK) {
+        return cli_fail(c, CLI_USAGE, "the schema registry's URL is invalid: %s", err_reason());
+    }
+    if (with_settings && add_settings(c, out) != OK) {
+        return cli_fail(c, CLI_USAGE, "client settings: %s", err_reason());
+    }
+    return c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory") : CLI_OK;
+}
+
+int registry_address_of_command(struct cli *c, struct registry_address *out)
+{
+    *out = (struct registry_address){0};
+    if (c->embedding != NULL) {
+        return CLI_OK;
+    }
+    bool is_named = cli_has(c, CLI_OPT_COMMAND_CONFIG) || cli_has(c, CLI_OPT_PROFILE);
+    const char *variable = getenv("WEIR_REGISTRY");
+    struct bytes setting = client_settings_get(c, "schema.registry.url");
+    struct bytes urls = cli_value(c, CLI_OPT_REGISTRY);
+
+    if (urls.at == NULL) {
+        bool has_variable = variable != NULL && variable[0] != 0;
+        urls = has_variable && !(is_named && setting.len > 0) ? bytes_of(variable) : setting;
+        urls = urls.len == 0 ? BYTES("cluster") : urls;
+    }
+    if (bytes_equal(urls, BYTES("cluster"))) {
+        return cli_has(c, CLI_OPT_REGISTRY_CA_FILE)
+                   ? cli_fail(c, CLI_USAGE, "--registry-ca-file needs --registry URL")
+                   : CLI_OK;
+    }
+    bool is_paired =
+        setting.len > 0 ? bytes_equal(urls, setting) : is_named || c->profile.at == NULL;
+    int exit = read_address(c, urls, is_paired, out);
+
+    if (cli_has(c, CLI_OPT_REGISTRY_CA_FILE)) {
+        out->ca_file = cli_cstr(c->arena, cli_value(c, CLI_OPT_REGISTRY_CA_FILE));
+    }
+    return exit;
+}
+
+int registry_address_of_urls(struct cli *c, struct bytes urls, struct bytes properties_path,
+                             struct registry_address *out)
+{
+    const struct client_setting *own = c->settings;
+
+    *out = (struct registry_address){0};
+    c->settings = NULL;
+    int exit = properties_path.at != NULL ? client_settings_read(c, properties_path) : CLI_OK;
+    exit = exit == CLI_OK ? read_address(c, urls, true, out) : exit;
+    c->settings = own;
+    return exit;
+}

@@ -1,0 +1,358 @@
+/* tools/registry/registry_client.c: spreads requests over links, parses replies, and reports failures.
+ *
+ * A broker runs one request of a connection at a time, and a write waits for its commit. So a batch uses many connections, each
+ * on a helper thread, and the controller commits their writes together.
+ */
+#include "tools/registry/registry_client.h"
+
+#include "base/mem.h"
+#include "tools/cli/cli_internal.h"
+#include "tools/registry/registry_link.h"
+
+#include <stdio.h>
+
+enum {
+    CLUSTER_LINKS_MAX = 32,
+    HTTP_LINKS_MAX = 16,
+    CALLS_PER_LINK_MIN = 8, /* fewer do not pay for a connection and its login */
+    ROUND_CALLS = 512,
+    ROUND_BYTES_MAX = 1 << 30,
+    EMBEDDED_ROUND_CALLS = 8,
+    EMBEDDED_ROUND_BYTES_MAX = 64 << 20,
+    REPLY_DEPTH_MAX = 300,
+    REASON_BYTES = 512,
+};
+
+/* Sends every `step`th call of a round. */
+struct worker {
+    struct env_job job;
+    struct registry_link *link;
+    struct arena replies;
+    struct registry_call *calls;
+    size_t first, step, count;
+    enum err err;
+    char reason[REASON_BYTES];
+};
+
+struct registry_client {
+    struct cli *cli;
+    struct registry_address address;
+    const char *name;
+    int denial; /* the status, if the last failure of registry_expect_ok() was 401 or 403; otherwise 0 */
+    struct worker workers[CLUSTER_LINKS_MAX];
+    size_t worker_count, worker_max;
+    struct env_lane *lane;
+    struct env_poller *poller;
+};
+
+static enum err add_worker(struct registry_client *r)
+{
+    struct worker *w = &r->workers[r->worker_count];
+
+    TRY(registry_link_open(r->cli, &r->address, r->worker_count > 0, &w->link));
+    arena_init(&w->replies, r->cli->embedding == NULL ? ROUND_BYTES_MAX : EMBEDDED_ROUND_BYTES_MAX);
+    r->worker_count++;
+    return OK;
+}
+
+int registry_connect(struct cli *c, struct registry_client **out)
+{
+    struct registry_address address;
+    int exit = registry_address_of_command(c, &address);
+
+    return exit == CLI_OK ? registry_connect_at(c, &address, out) : exit;
+}
+
+int registry_connect_at(struct cli *c, const struct registry_address *address,
+                        struct registry_client **out)
+{
+    bool has_url = address->url_count > 0;
+
+    if (has_url && c->embedding != NULL) {
+        return cli_fail(c, CLI_USAGE, "only the command line can use another schema registry");
+    }
+    int exit = has_url || c->client != NULL ? CLI_OK : cli_connect(c);
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct registry_client *r = mem_zalloc(1, sizeof(*r));
+    if (r == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    r->cli = c;
+    r->address = *address;
+    r->name = has_url ? cli_cstr(c->arena, arena_format(c->arena, "the schema registry at %.*s",
+                                                        BYTES_ARG(address->urls[0])))
+                      : "the cluster's schema registry";
+    r->worker_max = c->embedding != NULL ? 1 : has_url ? HTTP_LINKS_MAX : CLUSTER_LINKS_MAX;
+    enum err e = add_worker(r);
+    if (e != OK) {
+        exit = registry_fail_err(r, e);
+        registry_close(r);
+        return exit;
+    }
+    *out = r;
+    return CLI_OK;
+}
+
+void registry_close(struct registry_client *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    if (r->lane != NULL) {
+        env_lane_free(r->cli->env, r->lane);
+    }
+    if (r->poller != NULL) {
+        env_poller_free(r->cli->env, r->poller);
+    }
+    for (size_t i = 0; i < r->worker_count; i++) {
+        registry_link_close(r->workers[i].link);
+        arena_deinit(&r->workers[i].replies);
+    }
+    mem_free(r);
+}
+
+const char *registry_name(const struct registry_client *r)
+{
+    return r->name;
+}
+
+bool registry_has_url(const struct registry_client *r)
+{
+    return r->address.url_count > 0;
+}
+
+static enum err parse_reply(struct arena *arena, struct registry_call *call)
+{
+    const struct json_tree_options options = {
+        .bytes_max = REGISTRY_REPLY_BYTES_MAX, .depth_max = REPLY_DEPTH_MAX, .borrows_text = true};
+    enum err e = call->status == REGISTRY_OK
+                     ? json_tree_parse(arena, call->text, &options, &call->json)
+                     : OK;
+
+    return e == ERR_MALFORMED
+               ? fail(e,
+                      "the reply is not JSON; check that this is the address of a schema registry")
+               : e;
+}
+
+enum err registry_send(struct registry_client *r, struct arena *arena, struct registry_call *call)
+{
+    TRY(registry_link_send(r->workers[0].link, arena, call));
+    return parse_reply(arena, call);
+}
+
+/* ---- batches ---- */
+
+static void work(struct env_job *job)
+{
+    struct worker *w = CONTAINER_OF(job, struct worker, job);
+
+    w->err = OK;
+    for (size_t i = w->first; i < w->count && w->err == OK; i += w->step) {
+        w->err = registry_link_send(w->link, &w->replies, &w->calls[i]);
+    }
+    (void)snprintf(w->reason, sizeof(w->reason), "%s", w->err == OK ? "" : err_reason());
+}
+
+/* Returns the number of workers to use. A server that refuses more connections only makes the batch slower. */
+static size_t grow(struct registry_client *r, size_t calls)
+{
+    struct env *env = r->cli->env;
+    size_t wanted = MAX(calls / CALLS_PER_LINK_MIN, 1u);
+
+    while (r->worker_count < MIN(wanted, r->worker_max)) {
+        enum err e = r->poller == NULL ? env_poller_new(env, &r->poller) : OK;
+
+        e = e == OK && r->lane == NULL ? env_lane_new(env, "registry", (int)r->worker_max, &r->lane)
+                                       : e;
+        if (e != OK || add_worker(r) != OK) {
+            r->worker_max = r->worker_count;
+        }
+    }
+    return MIN(wanted, r->worker_count);
+}
+
+static enum err send_round(struct registry_client *r, struct registry_call *calls, size_t count)
+{
+    struct env_event events[CLUSTER_LINKS_MAX];
+    size_t used = grow(r, count);
+
+    for (size_t i = 0; i < used; i++) {
+        struct worker *w = &r->workers[i];
+
+        arena_reset(&w->replies);
+        w->job = (struct env_job){.run = work, .home = r->poller};
+        w->calls = calls;
+        w->first = i;
+        w->step = used;
+        w->count = count;
+        if (i > 0) {
+            env_job_submit(r->cli->env, r->lane, &w->job);
+        }
+    }
+    work(&r->workers[0].job);
+    for (size_t done = 1; done < used;) {
+        int finished = env_poll(r->cli->env, r->poller, events, CLUSTER_LINKS_MAX, -1);
+        done += (size_t)MAX(finished, 0);
+    }
+    for (size_t i = 0; i < used; i++) {
+        if (r->workers[i].err != OK) {
+            return fail(r->workers[i].err, "%s", r->workers[i].reason);
+        }
+    }
+    return OK;
+}
+
+/* Sends the next requests of the batch, and advances *next. */
+static enum err run_round(struct registry_client *r, const struct registry_batch *batch,
+                          struct arena *arena, size_t *next)
+{
+    size_t room = r->cli->embedding == NULL ? ROUND_CALLS : EMBEDDED_ROUND_CALLS, count = 0;
+    struct registry_call *calls = ARENA_ARRAY(arena, struct registry_call, room);
+    size_t *indexes = ARENA_ARRAY(arena, size_t, room);
+
+    for (; *next < batch->count && count < room && !arena->exhausted; ++*next) {
+        TRY(batch->prepare(batch->context, *next, arena, &calls[count]));
+        indexes[count] = *next;
+        count += calls[count].method != NULL;
+    }
+    if (arena->exhausted) {
+        return fail(ERR_NOMEM, "out of memory for the requests");
+    }
+    TRY(send_round(r, calls, count));
+    for (size_t i = 0; i < count; i++) {
+        TRY(parse_reply(arena, &calls[i]));
+        TRY(batch->take(batch->context, indexes[i], &calls[i]));
+    }
+    return OK;
+}
+
+enum err registry_send_batch(struct registry_client *r, const struct registry_batch *batch)
+{
+    struct arena arena;
+    enum err e = OK;
+
+    arena_init(&arena, r->cli->embedding == NULL ? ROUND_BYTES_MAX : EMBEDDED_ROUND_BYTES_MAX);
+    for (size_t next = 0; e == OK && next < batch->count;) {
+        arena_reset(&arena);
+        e = run_round(r, batch, &arena, &next);
+        if (e == OK && batch->progress != NULL &&
+            !batch->progress->report(batch->progress, batch->stage, next, batch->count)) {
+            e = fail(ERR_CLOSED, "interrupted");
+        }
+    }
+    arena_deinit(&arena);
+    return e;
+}
+
+/* ---- failures ---- */
+
+static bool is_denial(int status)
+{
+    return status == REGISTRY_UNAUTHORIZED || status == REGISTRY_FORBIDDEN;
+}
+
+static const char *advice_for(const struct registry_client *r, int status)
+{
+    if (status == REGISTRY_UNAUTHORIZED) {
+        return r->address.authorization.at != NULL
+                   ? "\n  the registry did not accept the login"
+                   : "\n  put a login in the URL, or basic.auth.user.info or bearer.auth.token in "
+                     "a properties file";
+    }
+    return status == REGISTRY_FORBIDDEN && !registry_has_url(r)
+               ? "\n  an administrator can grant the right with 'weir acl add'"
+               : "";
+}
+
+enum err registry_expect_ok(struct registry_client *r, const struct registry_call *call,
+                            struct bytes what)
+{
+    if (call->status == REGISTRY_OK) {
+        return OK;
+    }
+    r->denial = is_denial(call->status) ? call->status : 0;
+    return fail(call->status == REGISTRY_NOT_FOUND ? ERR_NOT_FOUND : ERR_UNSUPPORTED,
+                "%.*s: %.*s (%d)", BYTES_ARG(what), BYTES_ARG(call->message), call->error_code);
+}
+
+int registry_fail_err(const struct registry_client *r, enum err e)
+{
+    bool is_denied = r->denial != 0 || (!registry_has_url(r) && client_is_denial(r->cli->refusal));
+
+    return cli_fail(r->cli,
+                    e == ERR_UNSUPPORTED && is_denied ? CLI_DENIED
+                    : e == ERR_CORRUPT                ? CLI_REFUSED
+                                                      : cli_exit_of(e),
+                    "%s%s: %s%s", e == ERR_CLOSED ? "cannot reach " : "", r->name,
+                    err_reason()[0] != 0 ? err_reason() : err_text(e),
+                    advice_for(r, e == ERR_UNSUPPORTED ? r->denial : 0));
+}
+
+int registry_fail_reply(const struct registry_client *r, const struct registry_call *call,
+                        struct bytes what)
+{
+    int exit = is_denial(call->status)                 ? CLI_DENIED
+               : call->status == REGISTRY_NOT_FOUND    ? CLI_NOT_FOUND
+               : call->status >= REGISTRY_SERVER_ERROR ? CLI_NO_SERVER
+                                                       : CLI_REFUSED;
+
+    return cli_fail(r->cli, exit, "%.*s: %.*s (%d)%s", BYTES_ARG(what), BYTES_ARG(call->message),
+                    call->error_code, advice_for(r, call->status));
+}
+
+int registry_ask(struct registry_client *r, struct arena *arena, struct registry_call *call,
+                 struct bytes what)
+{
+    enum err e = registry_send(r, arena, call);
+
+    if (e != OK) {
+        return registry_fail_err(r, e);
+    }
+    return call->status == REGISTRY_OK ? CLI_OK : registry_fail_reply(r, call, what);
+}
+
+/* ---- targets ---- */
+
+struct bytes registry_escape(struct arena *arena, struct bytes text)
+{
+    enum { ESCAPE_BYTES = 3 };
+    /* As a path segment, "." or ".." would name another route. */
+    bool is_dots = bytes_equal(text, BYTES(".")) || bytes_equal(text, BYTES(".."));
+    char *out = ARENA_ARRAY(arena, char, text.len *ESCAPE_BYTES + 1);
+    size_t len = 0;
+
+    for (size_t i = 0; out != NULL && i < text.len; i++) {
+        uint8_t c = text.at[i], lower = c | 0x20;
+
+        if ((lower >= 'a' && lower <= 'z') ||
+            (bytes_find(BYTES("0123456789-_.~"), c) >= 0 && !is_dots)) {
+            out[len++] = (char)c;
+        } else {
+            len += (size_t)snprintf(out + len, ESCAPE_BYTES + 1, "%%%02X", c);
+        }
+    }
+    return (struct bytes){(const uint8_t *)out, len};
+}
+
+struct bytes registry_target(struct arena *arena, const char *before, struct bytes subject,
+                             const char *after)
+{
+    struct bytes encoded = registry_escape(arena, subject);
+
+    return arena_format(arena, "%.*s%.*s%s", (int)strlen(before) - (subject.len == 0), before,
+                        BYTES_ARG(encoded), after);
+}
+
+struct bytes registry_version_target(struct arena *arena, struct bytes subject, int32_t version,
+                                     const char *query)
+{
+    struct bytes encoded = registry_escape(arena, subject);
+
+    return version < 0
+               ? arena_format(arena, "/subjects/%.*s/versions/latest%s", BYTES_ARG(encoded), query)
+               : arena_format(arena, "/subjects/%.*s/versions/%d%s", BYTES_ARG(encoded), version,
+                              query);
+}

@@ -1,0 +1,29 @@
+/* tools/registry/registry_copy.h: makes a registry contain everything of another, with the same ids. It prints nothing.
+ *
+ * A copy can be repeated, and then sends only what is missing. While it writes, the contexts that it changes are in IMPORT mode,
+ * so that no other client takes an id. Their modes are restored at the end, also after an error or an interrupt.
+ */
+#pragma once
+
+#include "tools/registry/copy_plan.h"
+#include "tools/registry/registry_client.h"
+
+struct registry_copy {
+    const struct registry_contents *from; /* see registry_read.h and export_file.h */
+    struct registry_client *to;
+    struct arena *arena;                /* for the plan and the texts below */
+    struct registry_progress *progress; /* may be NULL */
+    bool is_dry_run;
+
+    /* Results; the caller zeroes them. In a dry run they say what would happen. */
+    size_t added, present, deleted, settings;
+    size_t changed_guids;          /* added versions that got another GUID than they had */
+    struct copy_problems problems; /* conflicts, or what the destination refused */
+    bool
+        is_left_importing; /* a context was in IMPORT mode before, or its mode could not be restored */
+    struct bytes importing_scope; /* the name of one such context */
+};
+
+/* OK even if single versions or settings were refused; see `problems`. ERR_EXISTS if there are conflicts: then nothing was changed.
+ * Other errors as in schema_fetch.h. */
+enum err registry_copy_run(struct registry_copy *copy);

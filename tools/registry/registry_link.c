@@ -1,0 +1,266 @@
+/* tools/registry/registry_link.c: the two transports, and when a request is repeated.
+ *
+ * Every request may be repeated: registering is idempotent, and callers accept "already deleted".
+ * Weir's own APIs are not listed in ApiVersions. A broker that lacks one closes the connection, which is all there is to go by.
+ */
+#include "tools/registry/registry_link.h"
+
+#include "base/env_linux.h"
+#include "base/http_client.h"
+#include "base/mem.h"
+#include "schema/registry_request.h"
+
+enum {
+    DEFAULT_TIMEOUT_SECONDS = 10,
+    TIMEOUT_SECONDS_MAX = 1000000,
+    HTTP_RETRY_US = 200 * 1000,
+    UNANSWERED_MAX =
+        3, /* attempts that a live broker drops before it counts as having no registry */
+    ERROR_BYTES_MAX = 1 << 20,
+    ERROR_DEPTH_MAX = 16,
+    ERROR_TIMEOUT = 50002,
+    ERROR_NO_LEADER = 50004,
+};
+
+struct registry_link {
+    struct env *env;
+    const struct registry_address *address;
+    int64_t timeout_ms;
+    bool has_answered;
+
+    struct client *client;
+    bool owns_client;
+
+    struct http_client *http;
+    struct env_poller *poller; /* only for waiting */
+    struct buf body;
+    int url_index;
+};
+
+static enum err open_http(struct cli *c, struct registry_link *link)
+{
+    int64_t seconds;
+
+    if (!cli_number(c, CLI_OPT_TIMEOUT, DEFAULT_TIMEOUT_SECONDS, &seconds)) {
+        return fail(ERR_USAGE, "the timeout is invalid");
+    }
+    link->timeout_ms = MIN(MAX(seconds, 1), TIMEOUT_SECONDS_MAX) * 1000;
+    TRY(env_poller_new(c->env, &link->poller));
+    return http_client_open(&link->http);
+}
+
+static enum err open_extra(struct cli *c, struct registry_link *link)
+{
+    struct client_options options;
+
+    if (cli_client_options(c, &options) != CLI_OK) {
+        return fail(ERR_USAGE, "the client settings are invalid");
+    }
+    options.timeout_ms = client_timeout_ms(c->client);
+    options.is_stopped = NULL;
+    options.refusal = NULL;
+    link->owns_client = true;
+    return client_new(&options, &link->client);
+}
+
+enum err registry_link_open(struct cli *c, const struct registry_address *address, bool is_extra,
+                            struct registry_link **out)
+{
+    struct registry_link *link = mem_zalloc(1, sizeof(*link));
+    enum err e = OK;
+
+    if (link == NULL) {
+        return fail(ERR_NOMEM, "out of memory");
+    }
+    link->env = c->env;
+    link->address = address;
+    buf_init(&link->body, REGISTRY_REPLY_BYTES_MAX);
+    if (address->url_count > 0) {
+        e = open_http(c, link);
+    } else if (is_extra) {
+        e = open_extra(c, link);
+    } else {
+        link->client = c->client;
+    }
+    if (e != OK) {
+        registry_link_close(link);
+        return e;
+    }
+    *out = link;
+    return OK;
+}
+
+void registry_link_close(struct registry_link *link)
+{
+    if (link->owns_client) {
+        client_free(link->client);
+    }
+    if (link->poller != NULL) {
+        env_poller_free(link->env, link->poller);
+    }
+    http_client_close(link->http);
+    buf_deinit(&link->body);
+    mem_free(link);
+}
+
+/* Sets error_code and message. A proxy's error page is not quoted, because it may echo the request's headers. */
+static void read_error(struct arena *arena, struct registry_call *call)
+{
+    const struct json_tree_options options = {.bytes_max = ERROR_BYTES_MAX,
+                                              .depth_max = ERROR_DEPTH_MAX};
+    const struct json_node *json = NULL, *code;
+    int64_t number = 0;
+
+    call->error_code = 0;
+    call->message = BYTES("");
+    if (call->status == REGISTRY_OK) {
+        return;
+    }
+    json = json_tree_parse(arena, call->text, &options, &json) == OK ? json : NULL;
+    code = json_tree_get(json, "error_code");
+    bool has_code =
+        code != NULL && json_tree_to_i64(code, &number) && number > 0 && number <= INT32_MAX;
+    call->error_code = has_code ? (int32_t)number : call->status;
+    call->message = json_tree_string(json_tree_get(json, "message"));
+    if (call->message.len == 0) {
+        call->message =
+            arena_format(arena, "the server answered with HTTP status %d", call->status);
+    }
+}
+
+/* Turns a reply that says "try again later" into ERR_AGAIN. */
+static enum err take_reply(struct registry_link *link, struct arena *arena,
+                           struct registry_call *call)
+{
+    enum { TOO_MANY_REQUESTS = 429, BAD_GATEWAY = 502, GATEWAY_TIMEOUT = 504 };
+
+    link->has_answered = true;
+    read_error(arena, call);
+    if (call->status == TOO_MANY_REQUESTS ||
+        (call->status >= BAD_GATEWAY && call->status <= GATEWAY_TIMEOUT) ||
+        (call->error_code >= ERROR_TIMEOUT && call->error_code <= ERROR_NO_LEADER)) {
+        return fail(ERR_AGAIN, "%.*s", BYTES_ARG(call->message));
+    }
+    return OK;
+}
+
+/* ---- over Kafka's protocol ---- */
+
+static enum err ask_cluster(struct registry_link *link, struct arena *arena,
+                            struct registry_call *call)
+{
+    const struct registry_request_request rq = {.method = bytes_of(call->method),
+                                                .target = call->target,
+                                                .body =
+                                                    call->body.at == NULL ? BYTES("") : call->body};
+    struct registry_request_response rs;
+    struct client_call exchange = {
+        .broker = CLIENT_ANY_BROKER, .api = API_REGISTRY_REQUEST, .request = &rq, .response = &rs};
+
+    TRY(client_do(link->client, &exchange, arena));
+    if (rs.error_code != KAFKA_NONE) {
+        return client_refused(link->client, "RegistryRequest", rs.error_code, BYTES_NULL);
+    }
+    call->status = rs.status;
+    call->text = rs.body;
+    return take_reply(link, arena, call);
+}
+
+static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
+                                struct registry_call *call)
+{
+    struct client_retry retry = {0};
+    int unanswered = 0;
+
+    if (call->target.len > INT16_MAX) {
+        return fail(ERR_USAGE, "the subject is too long");
+    }
+    for (;;) {
+        enum err e = ask_cluster(link, arena, call);
+
+        if (e != ERR_CLOSED && e != ERR_AGAIN) {
+            return e;
+        }
+        struct bytes why = arena_format(arena, "%s", err_reason());
+        bool was_dropped =
+            e == ERR_CLOSED && !link->has_answered && client_was_dropped(link->client);
+
+        unanswered = was_dropped ? unanswered + 1 : 0;
+        if (unanswered == UNANSWERED_MAX) {
+            return fail(ERR_UNSUPPORTED,
+                        "this broker has none; it may be Apache Kafka or an older Weir\n"
+                        "  name a registry with --registry URL");
+        }
+        if (!client_retry(link->client, &retry)) {
+            return fail(ERR_CLOSED, "%.*s", BYTES_ARG(why));
+        }
+    }
+}
+
+/* ---- over HTTP ---- */
+
+static enum err ask_server(struct registry_link *link, struct arena *arena,
+                           struct registry_call *call)
+{
+    const struct registry_address *a = link->address;
+    const struct http_client_header headers[] = {
+        {BYTES("Accept"), BYTES("application/vnd.schemaregistry.v1+json, application/json")},
+        {BYTES("Content-Type"), BYTES("application/vnd.schemaregistry.v1+json")},
+        {BYTES("Authorization"), a->authorization}};
+    struct bytes url = arena_format(arena, "%.*s%.*s", BYTES_ARG(a->urls[link->url_index]),
+                                    BYTES_ARG(call->target));
+    const struct http_call request = {.url = cli_cstr(arena, url),
+                                      .method = call->method,
+                                      .body = call->body,
+                                      .headers = headers,
+                                      .header_count = (uint32_t)COUNT_OF(headers) -
+                                                      (a->authorization.at == NULL),
+                                      .timeout_ms = (uint32_t)link->timeout_ms,
+                                      .ca_file = a->ca_file,
+                                      .follows_redirects = strcmp(call->method, "GET") == 0,
+                                      .uses_proxy = true};
+    struct http_client_response response = {.body = &link->body};
+
+    buf_reset(&link->body);
+    enum err e = http_client_send(link->http, &request, &response);
+    link->has_answered |= response.status != 0;
+    TRY(e);
+    call->status = response.status;
+    call->text = link->body.len == 0 ? BYTES("") : arena_copy(arena, buf_view(&link->body));
+    return take_reply(link, arena, call);
+}
+
+/* If no URL has ever answered, each is tried once: the address is probably wrong. */
+static enum err send_to_server(struct registry_link *link, struct arena *arena,
+                               struct registry_call *call)
+{
+    uint64_t deadline_us = env_now_us(link->env) + (uint64_t)link->timeout_ms * US_PER_MS;
+    struct env_event event;
+
+    for (int attempts = 1;; attempts++) {
+        enum err e = ask_server(link, arena, call);
+
+        if (e != ERR_IO && e != ERR_AGAIN) {
+            return e;
+        }
+        link->url_index = (link->url_index + 1) % link->address->url_count;
+        if (attempts < link->address->url_count) {
+            continue;
+        }
+        if (!link->has_answered || env_now_us(link->env) >= deadline_us || env_linux_stop_asked()) {
+            return fail(ERR_CLOSED, "%s", err_reason());
+        }
+        (void)env_poll(link->env, link->poller, &event, 1, HTTP_RETRY_US);
+    }
+}
+
+enum err registry_link_send(struct registry_link *link, struct arena *arena,
+                            struct registry_call *call)
+{
+    enum err e = call->target.at == NULL ? ERR_NOMEM
+                 : link->http != NULL    ? send_to_server(link, arena, call)
+                                         : send_to_cluster(link, arena, call);
+
+    call->json = NULL;
+    return arena->exhausted || e == ERR_NOMEM ? fail(ERR_NOMEM, "out of memory for a request") : e;
+}

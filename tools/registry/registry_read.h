@@ -1,0 +1,24 @@
+/* tools/registry/registry_read.h: reads a whole registry through its REST API.
+ *
+ * The registry may be in use meanwhile. Whatever exists from the start to the end is read. Routes that some registries lack are
+ * optional. Errors as in schema_fetch.h.
+ */
+#pragma once
+
+#include "tools/registry/registry_client.h"
+#include "tools/registry/registry_contents.h"
+
+struct registry_reader {
+    struct registry_client *registry;
+    struct registry_contents *contents;
+    struct registry_progress *progress; /* may be NULL */
+    const char *stage;                  /* for the progress */
+    size_t skipped; /* result: versions that were listed but could not be fetched */
+};
+
+/* All versions, soft-deleted ones too, and the highest id of each context. */
+enum err registry_read_versions(struct registry_reader *reader);
+/* The config and the mode of each scope that has wants_settings. */
+enum err registry_read_settings(struct registry_reader *reader);
+/* Both, for all scopes. */
+enum err registry_read_all(struct registry_reader *reader);

@@ -1,0 +1,40 @@
+/* tools/registry/registry_version.h: one schema version in the JSON form of the REST API, and the names of contexts. No I/O. */
+#pragma once
+
+#include "protocol/registry/json_tree.h"
+#include "protocol/registry/schema_resolve.h"
+
+struct registry_version {
+    struct bytes subject; /* null if unknown */
+    int32_t version, id;  /* 0 and -1 if unknown */
+    struct bytes guid;    /* null if unknown */
+    struct bytes type;    /* AVRO, PROTOBUF, JSON, or another that the registry knows */
+    struct bytes text;
+    const struct schema_link *links;
+    int32_t link_count;
+    struct bytes metadata, rule_set; /* JSON objects; null if there is none */
+    bool is_deleted;
+};
+
+/* Copies what it needs into `arena`. Only `schema` is required. ERR_MALFORMED, ERR_NOMEM. */
+enum err registry_version_read(struct arena *arena, const struct json_node *json,
+                               struct registry_version *out);
+/* A JSON object with everything that is known. It is also the body of a registration. Null if the arena is exhausted. */
+struct bytes registry_version_json(struct arena *arena, const struct registry_version *v);
+/* The references as a JSON array. */
+struct bytes registry_links_json(struct arena *arena, const struct registry_version *v);
+/* What schema_resolve() needs. ERR_MALFORMED if the type is unknown. */
+enum err registry_version_text(const struct registry_version *v, struct schema_text *out);
+
+/* ":.name:" for a subject in that context, or for that text itself; empty for the default context. */
+struct bytes registry_context_of(struct bytes subject);
+/* The full name of a subject that a schema in `context` references. */
+struct bytes registry_qualify(struct arena *arena, struct bytes context, struct bytes subject);
+
+/* Helpers for JSON. The texts are null if the arena is exhausted. */
+struct bytes registry_json_string(struct arena *arena, struct bytes text);
+struct bytes registry_json_print(struct arena *arena, const struct json_node *node);
+/* A number from `least` to INT32_MAX. `node` may be NULL. */
+bool registry_json_number(const struct json_node *node, int32_t least, int32_t *out);
+/* A copy of the buffer in the arena, or null and an exhausted arena if `e` is an error. Frees the buffer. */
+struct bytes registry_keep(struct arena *arena, struct buf *text, enum err e);

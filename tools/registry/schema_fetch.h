@@ -1,0 +1,59 @@
+/* tools/registry/schema_fetch.h: fetches single schemas and lists from a registry. Results live in `arena`.
+ *
+ * Errors as registry_send() and registry_expect_ok(); print them with registry_fail_err().
+ */
+#pragma once
+
+#include "tools/registry/registry_client.h"
+#include "tools/registry/registry_version.h"
+
+/* Reads a reply that is one version of `subject`. */
+enum err schema_fetch_take(struct registry_client *r, struct arena *arena,
+                           const struct registry_call *call, struct bytes subject,
+                           struct registry_version *out);
+/* Version -1 is the latest. */
+enum err schema_fetch_version(struct registry_client *r, struct arena *arena,
+                              const struct schema_link *wanted, bool with_deleted,
+                              struct registry_version *out);
+
+/* Finds references in a registry, also soft-deleted ones. */
+struct schema_fetcher {
+    struct registry_client *registry;
+    struct arena *arena;
+    enum err failure; /* set if a request failed, so that this can be told from an invalid schema */
+};
+
+/* A function for struct schema_finder. `state` is a struct schema_fetcher. */
+enum err schema_fetch_reference(void *state, struct bytes context, const struct schema_link *link,
+                                struct schema_text *out);
+/* Parses a registered schema with its references. ERR_CORRUPT if one of them is invalid or missing. */
+enum err schema_fetch_parse(struct registry_client *r, struct arena *arena,
+                            const struct registry_version *v, const struct schema **out);
+
+struct subject_list {
+    struct bytes *at; /* sorted, each once */
+    size_t count;
+};
+
+/* The subjects that begin with `prefix`. With an empty one, most registries list all contexts. */
+enum err schema_fetch_subjects(struct registry_client *r, struct arena *arena, struct bytes prefix,
+                               bool with_deleted, struct subject_list *out);
+
+struct version_list {
+    int32_t *at; /* ascending, each once */
+    int32_t count;
+};
+
+/* Prepares the request for a subject's version numbers. */
+void schema_fetch_numbers_call(struct arena *arena, struct bytes subject, bool with_deleted,
+                               struct registry_call *call);
+/* Reads its reply. The list is empty if the subject does not exist. */
+enum err schema_fetch_numbers_take(struct registry_client *r, struct arena *arena,
+                                   const struct registry_call *call, struct version_list *out);
+/* Both steps together. */
+enum err schema_fetch_numbers(struct registry_client *r, struct arena *arena, struct bytes subject,
+                              bool with_deleted, struct version_list *out);
+bool version_list_has(const struct version_list *list, int32_t version);
+
+/* Whether a 404 is the registry's own, and not that of a wrong URL or a missing route. */
+bool schema_fetch_is_absent(const struct registry_call *call);

@@ -1,0 +1,37 @@
+/* tools/registry/schema_file.h: loads a schema from a file that the user names, with its references and Protobuf imports.
+ *
+ * It reads --type, --reference, --proto-path and --normalize. Functions print their errors and return an exit code; CLI_CHECK means
+ * that the schema is invalid. Everything lives in c->arena. A command inside a broker is refused.
+ */
+#pragma once
+
+#include "tools/registry/schema_fetch.h"
+
+struct schema_file {
+    struct schema_file *next; /* in the order of registration */
+    struct bytes path,
+        name; /* `name` is the path in an import statement; null for the user's file */
+    struct registry_version
+        v; /* `version` and `id` are set once the file is known to be registered */
+    struct schema_link *links; /* the same as v.links */
+    struct schema_file *
+        *imports; /* for each link, the file that it names; NULL for a registered schema */
+    const struct schema *schema;
+};
+
+struct schema_files {
+    struct cli *cli;
+    struct registry_client *registry;
+    struct schema_file *first; /* every file comes after those that it imports */
+    struct schema_file *root;  /* the last one */
+};
+
+/* Reads and parses `path`, which may be "-", as a schema for `subject`. The caller sets `cli` and `registry`. */
+int schema_files_load(struct schema_files *files, struct bytes subject, struct bytes path);
+/* Takes the versions of the file's imports into its links. False if one of them is not registered. */
+bool schema_file_link(struct schema_file *file);
+/* Sends the file to `target` in a POST request. The exit code is that of the transport; the caller looks at the status. */
+int schema_file_post(const struct schema_files *files, const struct schema_file *file,
+                     struct bytes target, struct registry_call *call);
+/* Sets the file's version and id if its subject has this schema. */
+int schema_file_look_up(const struct schema_files *files, struct schema_file *file);
