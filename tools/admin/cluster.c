@@ -118,6 +118,33 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
     return exit;
 }
 
+enum err cluster_leaders_moved(struct cli *c, const struct metadata_response *before, bool *out)
+{
+    struct metadata_response after;
+
+    *out = false;
+    if (before->brokers.len < 2 || before->topics.len != 1 ||
+        before->topics.at[0].partitions.len <= 0) {
+        return OK;
+    }
+    const struct metadata_response_topic *then = &before->topics.at[0];
+    TRY(client_metadata(c->client, c->arena, &then->name, 1, &after));
+    *out = after.topics.len != 1 || after.topics.at[0].partitions.len != then->partitions.len;
+    if (*out) {
+        return OK;
+    }
+    struct metadata_response_partition *now = after.topics.at[0].partitions.at;
+    qsort(now, (size_t)then->partitions.len, sizeof(*now), by_number);
+    for (int32_t i = 0; i < then->partitions.len && !*out; i++) {
+        const struct metadata_response_partition *old = &then->partitions.at[i];
+        const struct metadata_response_partition *p =
+            bsearch(old, now, (size_t)then->partitions.len, sizeof(*now), by_number);
+
+        *out = p == NULL || p->leader_id != old->leader_id || p->leader_epoch != old->leader_epoch;
+    }
+    return OK;
+}
+
 void cluster_warn_unreplicated(struct cli *c, struct bytes topic, int32_t replicas)
 {
     struct metadata_response m;

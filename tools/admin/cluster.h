@@ -18,6 +18,9 @@ int cluster_topic_or_new(struct cli *c, struct arena *arena, struct bytes name,
 void cluster_warn_unreplicated(struct cli *c, struct bytes topic, int32_t replicas);
 /* After creating a topic: waits a few seconds at most until the broker reports it. */
 void cluster_await_topic(struct cli *c, struct bytes name);
+/* Sets *out to whether a partition has changed its leader since `before`, the metadata of one topic, was loaded. If that is a
+ * coordinator's topic, a list that was collected from the brokers in between may lack entries. */
+enum err cluster_leaders_moved(struct cli *c, const struct metadata_response *before, bool *out);
 /* By the command's arguments, which are globs; without any all are. */
 bool cluster_topic_is_named(struct cli *c, struct bytes topic);
 /* "retention.ms=7d" of a command line: what has a unit becomes the number that a broker wants. Prints what is wrong. */

@@ -9,6 +9,7 @@
 #include "tools/admin/group_view.h"
 
 #include "schema/list_groups.h"
+#include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
 
 #include <fnmatch.h>
@@ -343,6 +344,9 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
         room += (size_t)told[i].groups.len;
         find_exact(c, by, &told[i]);
     }
+    bool moved;
+    TRY(cluster_leaders_moved(c, &m, &moved));
+    v->homeless = v->homeless || moved;
     v->groups = ARENA_ARRAY(c->arena, struct group_view_group, room);
     if (told == NULL || v->groups == NULL) {
         return fail(ERR_NOMEM, "out of memory for %zu groups", room);

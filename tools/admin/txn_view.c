@@ -79,7 +79,8 @@ static int32_t led_by(const struct metadata_response *m, int32_t broker)
     return count;
 }
 
-/* Lists the ids on every broker. An unreachable broker makes the list incomplete only if it is still a coordinator. */
+/* Lists the ids on every broker. An unreachable broker makes the list incomplete only if it is still a coordinator.
+ * So does a coordinator that moves meanwhile, because neither its old nor its new broker may list its ids. */
 static enum err list_all_ids(struct cli *c, struct txn_view *v)
 {
     struct metadata_response m;
@@ -102,6 +103,9 @@ static enum err list_all_ids(struct cli *c, struct txn_view *v)
             return fail(ERR_NOMEM, "out of memory for transactional ids");
         }
     }
+    bool moved;
+    TRY(cluster_leaders_moved(c, &m, &moved));
+    v->unknown += moved;
     return OK;
 }
 
