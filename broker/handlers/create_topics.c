@@ -128,7 +128,8 @@ static void created(struct metadata_change *change)
     for (int32_t i = 0; change->err != OK && i < c->out->topics.len; i++) {
         struct create_topics_response_topic *out = &c->out->topics.at[i];
         if (out->error_code == KAFKA_NONE) {
-            out->topic_id = (struct uuid){{0}};
+            /* The next controller may still create the topic. By its id, a client that retries can tell that it is its own. */
+            out->topic_id = change->err == ERR_NOT_LEADER ? out->topic_id : (struct uuid){{0}};
             out->num_partitions = out->replication_factor = -1;
             out->configs = (struct create_topics_response_configs){NULL, 0};
             answer(out, metadata_error_of(change->err),

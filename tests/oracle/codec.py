@@ -105,6 +105,8 @@ class Message:
             return length(None if data is None else len(data), 2 if base == "string" else 4, flexible) + (data or b"")
         if base == "uuid":
             return uuid.UUID(value).bytes
+        if base == "error":
+            return struct.pack(">h", next(code for code, name in ERRORS.items() if name == value))
         return struct.pack(PLAIN[base], value)
 
     def get_struct(self, fields, reader, version):

@@ -128,21 +128,24 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing)
 {
     const char *crumb = err_reason();
     struct bytes why = arena_format(c->arena, "%s", crumb[0] == 0 ? err_text(e) : crumb);
+    const char *doubt = c->client != NULL && client_may_have_changed(c->client)
+                            ? "\n  the change may have been applied; check before you repeat it"
+                            : "";
     struct describe_quorum_response_partition log;
 
     if (e == ERR_UNSUPPORTED) {
-        return cli_fail(c, client_is_denial(c->refusal) ? CLI_DENIED : cli_exit_of(e), "%s: %.*s%s",
-                        doing, BYTES_ARG(why), cli_advice(c, c->refusal));
+        return cli_fail(c, client_is_denial(c->refusal) ? CLI_DENIED : cli_exit_of(e),
+                        "%s: %.*s%s%s", doing, BYTES_ARG(why), doubt, cli_advice(c, c->refusal));
     }
     if (e != ERR_CLOSED || c->client == NULL ||
         client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
-        return cli_fail(c, cli_exit_of(e), "%s: %.*s", doing, BYTES_ARG(why));
+        return cli_fail(c, cli_exit_of(e), "%s: %.*s%s", doing, BYTES_ARG(why), doubt);
     }
     /* Some node answers. Its metadata names a controller even if there is none, so the quorum is asked. */
     if (cluster_quorum(c, &log) == QUORUM_NO_LEADER) {
         why = BYTES("the cluster has no controller, because too few nodes are up");
     }
-    return cli_fail(c, cli_exit_of(e), "%s: %.*s" CLI_SEE_HEALTH, doing, BYTES_ARG(why));
+    return cli_fail(c, cli_exit_of(e), "%s: %.*s%s" CLI_SEE_HEALTH, doing, BYTES_ARG(why), doubt);
 }
 
 int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error error,

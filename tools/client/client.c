@@ -4,7 +4,7 @@
  *          the protocol said. It is also the smallest honest user of protocol/.
  * FORMAT   protocol/frame.h.
  * OWNER    One thread. A connection is broken by any error on it and made anew when it is next needed.
- * FAILURE  Time is bounded by options.timeout_ms per call; only connecting and Metadata are retried here.
+ * FAILURE  Time is bounded by options.timeout_ms per call; only connecting, Metadata and NOT_CONTROLLER are retried here.
  * LIMITS   CLIENT_BROKERS_MAX connections, CLIENT_RESPONSE_BYTES_MAX bytes of response.
  */
 #include "tools/client/client.h"
@@ -14,6 +14,7 @@
 #include "schema/api_versions.h"
 #include "schema/sasl_handshake.h"
 #include "tools/client/address.h"
+#include "tools/client/change_attempts.h"
 
 enum {
     CLIENT_BROKERS_MAX = 64,
@@ -52,6 +53,7 @@ struct client {
     int16_t last_api;
     bool was_dropped;
     bool creates; /* client_create_topics() */
+    bool may_have_changed;
 };
 
 /* ---- connections ---- */
@@ -384,7 +386,7 @@ static enum err choose_version(const struct client_connection *conn, const struc
     return OK;
 }
 
-enum err client_do(struct client *c, struct client_call *call, struct arena *arena)
+static enum err send_once(struct client *c, struct client_call *call, struct arena *arena)
 {
     const struct api_info *api = api_find(call->api);
     struct client_connection *conn;
@@ -486,7 +488,8 @@ static enum err request_metadata(struct client *c, struct arena *arena, const st
             rq.topics.at[i].name = names[i];
         }
     }
-    return client_do(c, &call, arena);
+    c->may_have_changed = false;
+    return send_once(c, &call, arena);
 }
 
 enum err client_metadata(struct client *c, struct arena *arena, const struct bytes *names,
@@ -506,6 +509,63 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
         note_broker(c, &out->brokers.at[i]);
     }
     return OK;
+}
+
+/* Leaves *out zero if the topics cannot be loaded. */
+static void load_topics(struct client *c, struct arena *arena, struct string_array names,
+                        struct metadata_response *out)
+{
+    int16_t api = c->last_api;
+
+    if (names.len > 0 && client_metadata(c, arena, names.at, names.len, out) != OK) {
+        *out = (struct metadata_response){0};
+    }
+    c->last_api = api;
+}
+
+static enum err send_change(struct client *c, struct client_call *call, struct arena *arena)
+{
+    struct change_attempts a = {.arena = arena,
+                                .api = api_find(call->api),
+                                .request = call->request,
+                                .response = call->response};
+    struct client_retry retry = {.deadline_us = deadline_of(c, call->wait_ms), .count = 1};
+    bool is_change = !call->changes_nothing && !change_is_validate_only(&a);
+    enum err e;
+
+    load_topics(c, arena, change_topics_before(&a), &a.then);
+    do {
+        call->version = -1; /* set again just before the request is sent */
+        call->was_repeated = a.open != NULL;
+        a.wall_ms = env_wall_ms(c->env);
+        e = send_once(c, call, arena);
+        if (e != OK) {
+            c->may_have_changed =
+                is_change && (a.open != NULL || (call->version >= 0 && e != ERR_UNSUPPORTED));
+            return e;
+        }
+        e = change_note_response(&a);
+    } while (e == ERR_AGAIN && client_retry(c, &retry));
+    if (e == ERR_AGAIN) {
+        e = fail(ERR_CLOSED, "no controller accepted the request in time");
+    } else if (e == OK && call->was_repeated && is_change) {
+        load_topics(c, arena, change_topics_after(&a), &a.now);
+        e = change_conclude(&a);
+    }
+    c->may_have_changed = is_change && e != OK;
+    return e;
+}
+
+enum err client_do(struct client *c, struct client_call *call, struct arena *arena)
+{
+    c->may_have_changed = false;
+    return change_is_for_controller(call->api) ? send_change(c, call, arena)
+                                               : send_once(c, call, arena);
+}
+
+bool client_may_have_changed(const struct client *c)
+{
+    return c->may_have_changed;
 }
 
 void client_create_topics(struct client *c, bool yes)

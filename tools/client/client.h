@@ -86,15 +86,20 @@ struct client_call {
     int16_t version;  /* out: what was spoken; fill fields by it only through `ignorable` rules */
     int32_t wait_ms;  /* how long the broker may hold the request; added to the timeout */
     bool no_response; /* Produce with acks=0 */
+    bool changes_nothing; /* a query, although other requests of its API are changes */
+    bool was_repeated;    /* out: it was sent again after NOT_CONTROLLER */
 };
 
-/* Sends and waits. ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
+/* Sends and waits. A change for the controller is sent again after NOT_CONTROLLER, until the timeout: see change_attempts.h.
+ * ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
  * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
 /* Whether the broker closed the connection in place of a response to the latest client_do(), as it does for an unknown API. */
 bool client_was_dropped(const struct client *c);
 /* The API of the latest client_do(). */
 int16_t client_last_api(const struct client *c);
+/* Whether the latest client_do() failed although its change may have been applied. */
+bool client_may_have_changed(const struct client *c);
 /* Connects, and sets *out to the version that client_do() will use. Call it before building a request that differs by version, and
  * send nothing if it fails: client_do() would connect again and use another version. Errors as client_do(); *out is then -1. */
 enum err client_negotiate(struct client *c, int32_t broker, int16_t api, int16_t *out);

@@ -44,8 +44,11 @@ struct recovery {
 static int elect(struct cli *c, const struct elect_leaders_request *rq,
                  struct elect_leaders_response *rs)
 {
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_ELECT_LEADERS, .request = rq, .response = rs};
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_ELECT_LEADERS,
+                               .request = rq,
+                               .response = rs,
+                               .changes_nothing = rq->election_type == ELECTION_UNCLEAN_PLAN};
 
     if (c->arena->exhausted) {
         return cli_fail(c, CLI_REFUSED, "out of memory; name fewer topics");

@@ -27,19 +27,20 @@ static struct bytes user_name(struct bytes text)
                                                    : text;
 }
 
-/* Sends the call, and retries on NOT_CONTROLLER. `error` points to the error field of the call's response. */
+/* Sends the call. `error` points to the error field of the call's response. */
 static int send_request(struct cli *c, struct client_call call, const enum kafka_error *error,
                         const char *doing)
 {
-    struct client_retry retry = {0};
-    enum err e;
-
     call.broker = CLIENT_ANY_BROKER;
-    do {
-        e = client_do(c->client, &call, c->arena);
-    } while (e == OK && *error == KAFKA_NOT_CONTROLLER && client_retry(c->client, &retry));
+    enum err e = client_do(c->client, &call, c->arena);
     if (e != OK) {
         return cli_fail_err(c, e, doing);
+    }
+    if (call.was_repeated && call.api == API_CREATE_DELEGATION_TOKEN) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: the controller changed during the request, so a second token may "
+                       "have been created\n"
+                       "  find it with 'weir token list', and remove it with 'weir token expire'");
     }
     const char *advice = *error == KAFKA_DELEGATION_TOKEN_AUTH_DISABLED
                              ? "set delegation.token.secret.key on all nodes"

@@ -84,14 +84,8 @@ static int alter(struct cli *c, struct bytes name,
                                .api = API_ALTER_USER_SCRAM_CREDENTIALS,
                                .request = rq,
                                .response = &rs};
-    struct client_retry retry = {0};
-    enum err e;
+    enum err e = client_do(c->client, &call, c->arena);
 
-    do {
-        e = client_do(c->client, &call, c->arena);
-    } while (e == OK && rs.results.len == 1 &&
-             rs.results.at[0].error_code == KAFKA_NOT_CONTROLLER &&
-             client_retry(c->client, &retry));
     if (e == OK && rs.results.len != 1) {
         e = fail(ERR_MALFORMED, "the response has no result for the user");
     }
