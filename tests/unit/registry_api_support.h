@@ -82,6 +82,12 @@ static inline const char *abbreviated(struct arena *arena, struct bytes text)
     return (const char *)to;
 }
 
+/* Does an error end as err_cause() does, with "file.c:12)"? */
+static inline bool has_source_location(const char *body)
+{
+    return strstr(body, ")'}") != NULL && strstr(body, ".c:") != NULL;
+}
+
 /* `line` is "METHOD TARGET". */
 static inline struct registry_api_request request_of(struct fixture *f, const char *line,
                                                      const char *body)
@@ -119,6 +125,7 @@ static inline int32_t call(struct fixture *f, const char *line, const char *body
     schema_store_unref(old);
     f->place = r.place;
     f->body = abbreviated(f->arena, buf_view(&f->response.body));
+    CHECK_SAYS(f->response.error_code == 0 || !has_source_location(f->body), "%.1000s", f->body);
     return f->response.error_code;
 }
 

@@ -93,7 +93,7 @@ bool rest_check(struct rest_call *x, enum err e, enum rest_error code)
         return rest_out_of_memory(x);
     }
     return rest_reject(x, e == ERR_LIMIT ? REST_TOO_LARGE : code, "Invalid request: %s",
-                       err_cause(e));
+                       err_reason());
 }
 
 bool rest_read_body(struct rest_call *x, const struct json_node **out)

@@ -209,7 +209,7 @@ static enum err parse(struct rest_call *x, struct rest_candidate *c, bool is_new
     enum err e = rest_parse(x, x->scratch, &c->schema, is_new, &parsed);
 
     if (e != OK && e != ERR_NOMEM) {
-        note_defect(x, c, err_cause(e));
+        note_defect(x, c, err_reason());
     }
     if (e == ERR_MALFORMED && is_new) {
         e = rest_parse(x, x->scratch, &c->schema, false, &parsed);
@@ -248,7 +248,7 @@ bool rest_candidate_parse(struct rest_call *x, struct rest_candidate *c)
         e = rest_print(x->scratch, c->parsed,
                        normalizes ? SCHEMA_FORM_NORMALIZED : SCHEMA_FORM_STORED, &c->schema.text);
         if (e != OK) {
-            note_defect(x, c, err_cause(e));
+            note_defect(x, c, err_reason());
             c->parsed = NULL;
         }
     }

@@ -147,7 +147,7 @@ static bool compare_with(struct check *k, struct stored_version v, const struct 
     if (e != OK) {
         return rest_refuse(k->x, e == ERR_LIMIT ? REST_TOO_LARGE : REST_INVALID_SCHEMA,
                            "The schema cannot be compared with version %d: %s", v.version,
-                           err_cause(e));
+                           err_reason());
     }
     if (k->message_count > before) {
         say(k, arena_format(scratch, "{oldSchemaVersion: %d}", v.version));
