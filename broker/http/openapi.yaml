@@ -216,6 +216,7 @@ paths:
         - {name: wait_ms, in: query, schema: {type: integer}}
         - {name: until, in: query, schema: {type: string}}
         - {name: value_offset, in: query, schema: {type: integer}}
+        - {name: decode, in: query, schema: {type: boolean}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -250,6 +251,7 @@ paths:
                 wait_ms: {type: integer}
                 until: {type: string}
                 value_offset: {type: integer}
+                decode: {type: boolean}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Records", properties: {items: {items: {$ref: "#/components/schemas/Record"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -410,6 +412,7 @@ paths:
       parameters:
         - {name: count, in: query, schema: {type: integer}}
         - {name: all, in: query, schema: {type: boolean}}
+        - {name: decode, in: query, schema: {type: boolean}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/DeadLetter"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -428,6 +431,96 @@ paths:
                 dry_run: {type: boolean}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Redriven"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects:
+    get:
+      summary: Subjects of the schema registry in all contexts, at most 200 at a time, sorted by name. With a topic, those named after it
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Subject"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One subject with its version numbers
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Subject"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Soft-delete a subject or one version
+      parameters:
+        - {name: version, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SchemaDeleted"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}/schema:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One version, by default the latest
+      parameters:
+        - {name: version, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Schema"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}/referrers:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: The versions of up to 100 schemas that refer to a version
+      parameters:
+        - {name: version, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SchemaUse"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}/diff:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: The difference between two versions
+      parameters:
+        - {name: from, in: query, schema: {type: integer}}
+        - {name: to, in: query, schema: {type: integer}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SchemaDifference"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}/versions:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Register a schema, or check its compatibility with dry_run
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                schema: {type: string}
+                format: {enum: [AVRO, PROTOBUF, JSON], default: AVRO}
+                references: {type: array, items: {type: string, description: "NAME=SUBJECT:VERSION"}}
+                dry_run: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SchemaAdded"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /subjects/{subject}/config:
+    parameters: [{name: subject, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Set the compatibility level of a subject, or return to the default
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                compatibility: {type: string}
+                unset: {enum: [compatibility, mode]}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SubjectConfig"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /schema-uses:
+    get:
+      summary: The versions that have a schema, by its id or guid. The subject selects the context of an id
+      parameters:
+        - {name: id, in: query, schema: {type: integer}}
+        - {name: guid, in: query, schema: {type: string}}
+        - {name: subject, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/SchemaUse"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
   /transactions:
     get:
@@ -616,6 +709,7 @@ components:
         5000) the request waits for the first record. A request reads for about a second, so a filter may return no items before the end.
         A cursor is `PARTITION:OFFSET,...`, by partition; only those partitions are read. `until` has the same form, and names the offsets
         before which to stop. With `value_offset`, each value is the piece of up to 512 KiB that begins at that byte.
+        With `decode`, keys and values that have a schema also come as JSON text, and the filters search that text.
       $ref: "#/components/schemas/Page"
       required: [cursor, scanned, at_end]
       properties:
@@ -628,9 +722,15 @@ components:
           type: array
           items: {required: [partition, offset, count], properties: {partition: {type: integer}, offset: {type: integer}, count: {type: integer}}}
     NewRecord:
-      description: Without a partition the key decides. A value that is not a string is stored as JSON text
+      description: >
+        Without a partition the key decides. A value that is not a string is stored as JSON text. With value_schema, the value or the
+        text in value_json is encoded with that schema; the same holds for the key
       properties:
-        key: {type: [string, "null"]}
+        key: {}
+        key_json: {type: string}
+        key_schema: {$ref: "#/components/schemas/SchemaName"}
+        value_json: {type: string}
+        value_schema: {$ref: "#/components/schemas/SchemaName"}
         key_base64: {type: string}
         value: {}
         value_base64: {type: string}
@@ -853,6 +953,89 @@ components:
         value_base64: {type: [string, "null"]}
         headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
         value_bytes: {type: [integer, "null"]}
+        key_json: {type: string}
+        key_json_bytes: {type: integer}
+        key_schema: {$ref: "#/components/schemas/SchemaName"}
+        key_error: {type: string}
+        value_json: {type: string, description: "With decode: the value as JSON text, cut at 256 KiB"}
+        value_json_bytes: {type: integer, description: The size of that text if it was cut}
+        value_schema: {$ref: "#/components/schemas/SchemaName"}
+        value_error: {type: string, description: "With decode: why a value that names a schema was not decoded"}
+    SchemaName:
+      description: One of id, guid and subject
+      properties:
+        id: {type: integer}
+        context: {type: string, description: "Of the id, such as .staging"}
+        guid: {type: string}
+        subject: {type: string}
+        version: {type: integer, description: "Default: the latest"}
+        format: {type: string}
+        message: {type: string, description: "Of a Protobuf schema. Default: the first"}
+    Subject:
+      required: [subject, topic, resource, format, compatibility, mode, id, version_count]
+      properties:
+        subject: {type: string}
+        topic: {type: [string, "null"], description: For TOPIC-key and TOPIC-value}
+        resource: {type: string, description: The Topic resource whose ACLs apply}
+        format: {type: string, description: Of the latest version}
+        compatibility: {type: [string, "null"], description: "Null without DescribeConfigs, like the mode"}
+        mode: {type: [string, "null"]}
+        id: {type: integer, description: Of the latest version}
+        version_count: {type: integer}
+        versions: {type: array, items: {type: integer}, description: Not in the list of subjects}
+    Schema:
+      required: [subject, version, id, type, references, schema, indented]
+      properties:
+        subject: {type: string}
+        version: {type: integer}
+        id: {type: integer}
+        guid: {type: [string, "null"]}
+        type: {type: string}
+        references: {type: array, items: {properties: {name: {type: string}, subject: {type: string}, version: {type: integer}}}}
+        metadata: {}
+        rule_set: {}
+        schema: {type: string}
+        indented: {type: string}
+    SchemaUse:
+      required: [subject, version, id]
+      properties:
+        subject: {type: string}
+        version: {type: integer}
+        id: {type: integer}
+    SchemaDifference:
+      required: [subject, backward, forward, backward_problems, forward_problems, lines]
+      properties:
+        subject: {type: string}
+        from: {}
+        to: {}
+        backward: {type: boolean, description: "`to` can read data that was written with `from`"}
+        forward: {type: boolean}
+        backward_problems: {type: array, items: {type: string}}
+        forward_problems: {type: array, items: {type: string}}
+        lines: {type: array, items: {properties: {change: {enum: [" ", "-", "+"]}, text: {type: string}}}}
+    SchemaAdded:
+      description: A dry run has compatible and problems in place of id and version
+      required: [subject]
+      properties:
+        subject: {type: string}
+        id: {type: integer}
+        version: {type: integer}
+        compatible: {type: boolean}
+        problems: {type: array, items: {type: string}}
+    SchemaDeleted:
+      required: [subject, version, deleted]
+      properties:
+        subject: {type: string}
+        version: {type: integer}
+        deleted: {type: string}
+    SubjectConfig:
+      required: [subject, compatibility, mode]
+      properties:
+        subject: {type: string}
+        compatibility: {type: [string, "null"]}
+        compatibility_from: {type: [string, "null"]}
+        mode: {type: [string, "null"]}
+        mode_from: {type: [string, "null"]}
     Written:
       required: [topic, partition, first, last, records]
       properties:

@@ -348,6 +348,36 @@ def three_nodes_of_which_one_dies():
         until(lambda: one.status("POST", "/partitions/elect") == 200, "an election")
 
 
+def schemas_are_managed_and_encode_records(api):
+    money = '{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}'
+    subject = "/subjects/" + quote("shop/money")
+    api.post(subject + "/versions", schema=money + " " * 20_000)
+    for schema in '["null","Money"]', '["null","Money","int"]':
+        added, = api.post("/subjects/prices-value/versions", schema=schema, references=["Money=shop/money:1"])
+    check, = api.post("/subjects/prices-value/versions", schema='"int"', dry_run=True)
+    assert not check["compatible"] and check["problems"], check
+    assert api.status("POST", "/subjects/a/versions", schema="1", references=["b"]) == api.status("GET", "/subjects", sort="id") == 400
+    api.post("/subjects/prices-value/config", compatibility="FULL")
+    page = api.page("GET", "/subjects", sort="-subject", offset=1)
+    assert (page["total"], [(s["topic"], s["version_count"], s["compatibility"]) for s in page["items"]]) == (2, [("prices", 2, "FULL")]), page
+    assert api.get("/subjects", topic="prices") == api.get("/subjects", search="PRICE") == page["items"]
+    assert api.get("/subjects/prices-value")[0]["versions"] == [1, 2] and api.status("GET", "/subjects/absent") == 404
+    assert [use["version"] for use in api.get(subject + "/referrers")] == [1, 2]
+    guid = api.get("/subjects/prices-value/schema")[0]["guid"]
+    assert api.get("/schema-uses", id=added["id"]) == api.get("/schema-uses", guid=guid) == [added]
+    assert any(line["change"] == "+" for line in api.get("/subjects/prices-value/diff", **{"from": 1, "to": 2})[0]["lines"])
+    assert api.status("GET", "/subjects/prices-value/diff", **{"from": 1, "to": __file__}) == 400
+
+    api.post("/topics", topic="prices")
+    price = {"value_json": '{"cents":9007199254740993}', "value_schema": {"subject": "prices-value"}}
+    assert api.status("POST", "/topics/prices/records", records=[price, {**price, "value_json": "true"}]) == 400
+    api.post("/topics/prices/records", records=[price])
+    raw, = api.get("/topics/prices/records")
+    assert api.get("/topics/prices/records", text="cents") == []
+    assert api.get("/topics/prices/records", text="cents", decode=True) == [{**raw, **price, "value_schema": {"id": added["id"], "format": "AVRO"}}]
+    assert [row["version"] for row in api.delete("/subjects/prices-value", version=1)] == [1]
+
+
 def every_operation_has_answered_with_an_item():
     # The session is in http_login_test.py, changing a quota gives no items, and neither does an election if the cluster was quicker.
     missing = {(method, path) for method, path in set(operations()) - SEEN if path not in ("/session", "/partitions/elect")}
@@ -372,6 +402,7 @@ def main():
         for test in (only_consumers_count_as_traffic, lag_takes_one_batch_unless_there_are_transactions, clients_are_listed,
                      a_queue_is_created_and_chosen_dead_letters_are_redriven):
             tests.test(test, node, api)
+        tests.test(schemas_are_managed_and_encode_records, api)
         tests.test(many_groups_on_many_topics_fit_into_memory, api)
         tests.test(an_interrupted_redrive_duplicates_nothing, api)
         tests.test(commands_print_nothing_into_the_brokers_output, node)

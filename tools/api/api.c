@@ -186,10 +186,11 @@ static enum err check_values(const struct api_request *r)
             return fail(ERR_MALFORMED,
                         "change TLS settings with 'weir config', which tries them first");
         }
-        bool is_cursor =
-            bytes_equal(p->name, BYTES("cursor")) || bytes_equal(p->name, BYTES("until"));
+        bool may_be_long = bytes_equal(p->name, BYTES("cursor")) ||
+                           bytes_equal(p->name, BYTES("until")) ||
+                           bytes_equal(p->name, BYTES("schema"));
 
-        if (p->value.len > INT16_MAX / 2 && !is_cursor) {
+        if (p->value.len > INT16_MAX / 2 && !may_be_long) {
             return fail(ERR_MALFORMED, "%.*s is longer than %d bytes", BYTES_ARG(p->name),
                         INT16_MAX / 2);
         }

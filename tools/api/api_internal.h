@@ -62,6 +62,12 @@ int api_clients(struct api_request *r);
 int api_permissions(struct api_request *r);
 int api_topic_summaries(struct api_request *r);
 int api_setting_descriptions(struct api_request *r);
+/* api_subjects.c, api_schemas.c */
+int api_subject_list(struct api_request *r);
+int api_subject(struct api_request *r);
+int api_schema_uses(struct api_request *r);
+int api_schema_referrers(struct api_request *r);
+int api_schema_add(struct api_request *r);
 /* api_cluster.c. The first connects and gets the brokers that are up, without topics. */
 int api_load_brokers(struct cli *c, struct metadata_response *m);
 /* Like cli_table_end_partly(), for a table with rows from each of those brokers. The other brokers make it partial. */

@@ -15,6 +15,7 @@
 #include "tools/cli/partition_list.h"
 #include "tools/client/consumer.h"
 #include "tools/records/record_json.h"
+#include "tools/registry/record_decoder.h"
 
 enum {
     COUNT_DEFAULT = 100,
@@ -42,6 +43,7 @@ struct reading {
     bool is_committed;
     int64_t count_max, wait_ms, count, scanned;
     uint64_t scan_until_us;
+    struct record_decoder *decoder; /* NULL: not asked for */
     struct arena scratch;
 };
 
@@ -61,8 +63,10 @@ static bool has_header(const struct consumed *record, struct bytes wanted)
     return false;
 }
 
-static bool matches(const struct reading *g, const struct consumed *record)
+static bool matches(const struct reading *g, const struct consumed *record,
+                    const struct record_json *json)
 {
+    struct bytes key = record_json_shown_key(json), value = record_json_shown_value(json);
     struct bytes wanted, rest = record->headers;
     struct record_header h;
 
@@ -71,11 +75,10 @@ static bool matches(const struct reading *g, const struct consumed *record)
             return false;
         }
     }
-    if (!cli_text_contains(record->key, g->key)) {
+    if (!cli_text_contains(key, g->key)) {
         return false;
     }
-    bool has_text =
-        cli_text_contains(record->key, g->text) || cli_text_contains(record->value, g->text);
+    bool has_text = cli_text_contains(key, g->text) || cli_text_contains(value, g->text);
     while (!has_text && record_header_next(&rest, &h)) {
         has_text = cli_text_contains(h.key, g->text) || cli_text_contains(h.value, g->text);
     }
@@ -236,23 +239,27 @@ static struct bytes piece_of(const struct reading *g, struct bytes value)
     return piece;
 }
 
-static enum err print_record(struct reading *g, const struct consumed *record)
+static enum err print_if_matching(struct reading *g, const struct consumed *record)
 {
     FILE *out = cli_out(g->cli);
-    struct bytes value = piece_of(g, record->value);
+    struct record_json json = {.topic = g->topic.name,
+                               .partition = record->partition,
+                               .offset = record->offset,
+                               .timestamp_ms = record->timestamp_ms,
+                               .key = record->key,
+                               .value = record->value,
+                               .header_count = record->header_count};
 
+    record_decoder_run(g->decoder, g->topic.name, record, &json);
+    if (!matches(g, record, &json)) {
+        return OK;
+    }
     arena_reset(&g->scratch);
-    const struct record_json json = {g->topic.name,
-                                     record->partition,
-                                     record->offset,
-                                     record->timestamp_ms,
-                                     record->key,
-                                     value,
-                                     consumed_headers(&g->scratch, record),
-                                     record->header_count};
+    json.value = piece_of(g, record->value);
+    json.headers = consumed_headers(&g->scratch, record);
     TRY(json.headers == NULL ? fail(ERR_NOMEM, "out of memory for a record")
                              : record_json_print(out, &g->scratch, &json));
-    if (value.len < record->value.len && fflush(out) == 0) {
+    if (json.value.len < record->value.len && fflush(out) == 0) {
         g->request->out.len--; /* remove the closing brace */
         (void)fprintf(out, ",\"value_bytes\":%zu}", record->value.len);
     }
@@ -288,7 +295,7 @@ static int read_round(struct reading *g)
 
         e = topic_reader_next(reader, &record);
         g->scanned += e == OK;
-        e = e == OK && matches(g, &record) ? print_record(g, &record) : e;
+        e = e == OK ? print_if_matching(g, &record) : e;
         keeps_reading = e == OK
                             ? !is_full(g) && (g->scanned % CLOCK_EVERY_RECORDS != 0 || !is_late(g))
                             : e == ERR_AGAIN && !is_late(g);
@@ -436,8 +443,9 @@ int api_read_records(struct api_request *r)
     exit = exit == CLI_OK ? cluster_nodes_connect(c) : exit;
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &g.topic) : exit;
     exit = exit == CLI_OK ? choose_partitions(&g) : exit;
+    exit = exit == CLI_OK ? record_decoder_open(c, &g.decoder) : exit;
     exit = exit == CLI_OK ? read_page(&g, &from) : exit;
     exit = exit == CLI_OK ? end_page(&g) : exit;
     arena_deinit(&g.scratch);
-    return exit;
+    return record_decoder_close(g.decoder, exit);
 }

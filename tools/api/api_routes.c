@@ -17,7 +17,7 @@
 #define PARTITIONS P("partitions", PARTITIONS)
 #define TARGET P("topic", TOPIC), P("group", GROUP), P("broker", BROKER)
 #define READING P("from", FROM), OWN("cursor"), PARTITIONS, OWN("count"), OWN("key"), P("header", HEADER), OWN("text"), \
-                OWN("isolation"), OWN("wait_ms"), OWN("until"), OWN("value_offset")
+                OWN("isolation"), OWN("wait_ms"), OWN("until"), OWN("value_offset"), P("decode", DECODE)
 #define ACL P("topic", TOPIC), P("group", GROUP), P("transactional_id", TRANSACTIONAL_ID), P("cluster", CLUSTER), \
             P("prefixed", PREFIXED), P("operation", OPERATION), P("role", ROLE), P("host", HOST), P("deny", DENY), DRY_RUN
 #define QUOTA P("user", USER), P("user_defaults", USER_DEFAULTS), P("client_id", CLIENT_ID), \
@@ -69,9 +69,19 @@ const struct api_route api_routes[] = {
     FUNCTION(GET, "/queues/*/traffic", VIEW, queue_traffic, NONE),
     COMMAND(GET, "/queues/*/inflight", VIEW, share_inflight, P("count", COUNT)),
     COMMAND(GET, "/dead-letters", VIEW, dlq_list, MAY("group")),
-    COMMAND(GET, "/dead-letters/*", RECORDS, dlq_show, {"count", CLI_OPT_COUNT, "100"}, P("all", ALL)),
+    COMMAND(GET, "/dead-letters/*", RECORDS, dlq_show, {"count", CLI_OPT_COUNT, "100"}, P("all", ALL), P("decode", DECODE)),
     COMMAND(POST, "/dead-letters/*/redrive", CHANGE, dlq_redrive, {"count", CLI_OPT_COUNT, "10000"}, P("discard", DISCARD),
             P("only", ONLY), DRY_RUN),
+
+    FUNCTION(GET, "/subjects", VIEW, subject_list, OWN("topic")),
+    FUNCTION(GET, "/subjects/*", VIEW, subject, NONE),
+    COMMAND(DELETE, "/subjects/*", CHANGE, schema_delete, MAY("version")),
+    COMMAND(GET, "/subjects/*/schema", VIEW, schema_get, MAY("version")),
+    FUNCTION(GET, "/subjects/*/referrers", VIEW, schema_referrers, OWN("version")),
+    COMMAND(GET, "/subjects/*/diff", VIEW, schema_diff, NEEDS("from"), NEEDS("to")),
+    FUNCTION(POST, "/subjects/*/versions", CHANGE, schema_add, OWN("schema"), OWN("format"), OWN("references"), DRY_RUN),
+    COMMAND(POST, "/subjects/*/config", CHANGE, schema_config, P("compatibility", COMPATIBILITY), P("unset", UNSET)),
+    FUNCTION(GET, "/schema-uses", VIEW, schema_uses, OWN("id"), OWN("guid"), OWN("subject")),
 
     COMMAND(GET, "/transactions", VIEW, txn_list, P("hanging", HANGING)),
     COMMAND(GET, "/transactions/*", VIEW, txn_describe, NONE),

@@ -9,6 +9,9 @@
 #include "tools/client/producer.h"
 #include "tools/records/json_source.h"
 #include "tools/records/record_json.h"
+#include "tools/registry/record_encoder.h"
+
+enum { ENCODING_BYTES_MAX = 64 << 20 };
 
 struct written {
     int64_t first, last, count;
@@ -28,7 +31,8 @@ static void on_sent(void *context, int32_t partition, int64_t offset, int32_t co
     w->count += count;
 }
 
-static int parse_records(struct api_request *r, int32_t partition_count, struct pending **tail)
+static int parse_records(struct api_request *r, struct record_encoder *encoder,
+                         int32_t partition_count, struct pending **tail)
 {
     struct cli *c = &r->cli;
     struct json_source texts = json_source_of(r->parameters.records);
@@ -36,9 +40,12 @@ static int parse_records(struct api_request *r, int32_t partition_count, struct 
 
     for (int number = 1; texts.rest.len > 0; number++) {
         struct record_json json;
+        enum err e = record_json_parse(c->arena, json_source_next(&texts), &json);
 
-        if (record_json_parse(c->arena, json_source_next(&texts), &json) != OK) {
-            return cli_fail(c, CLI_USAGE, "record %d: %s", number, err_reason());
+        e = e == OK ? record_encoder_run(encoder, c->arena, &json) : e;
+        if (e != OK) {
+            return cli_fail(c, e == ERR_CLOSED ? CLI_NO_SERVER : CLI_USAGE, "record %d: %s", number,
+                            err_reason());
         }
         if (json.partition >= partition_count) {
             return cli_fail(c, CLI_USAGE, "record %d: there is no partition %d", number,
@@ -59,6 +66,19 @@ static int parse_records(struct api_request *r, int32_t partition_count, struct 
     return CLI_OK;
 }
 
+static int prepare_records(struct api_request *r, int32_t partition_count, struct pending **out)
+{
+    struct schema_lookup schemas;
+    struct record_encoder encoder;
+
+    schema_lookup_init(&schemas, &r->cli);
+    record_encoder_init(&encoder, &schemas, r->cli.arguments[0], ENCODING_BYTES_MAX);
+    int exit = parse_records(r, &encoder, partition_count, out);
+    record_encoder_deinit(&encoder);
+    schema_lookup_deinit(&schemas);
+    return exit;
+}
+
 static int send_records(struct cli *c, const struct producer_options *options,
                         const struct pending *p)
 {
@@ -68,15 +88,16 @@ static int send_records(struct cli *c, const struct producer_options *options,
     if (e != OK) {
         return cli_fail_err(c, e, "write records");
     }
-    for (; e == OK && p != NULL; p = p->next) {
-        e = producer_add(producer, &p->record);
+    for (int64_t number = 1; e == OK && p != NULL; p = p->next) {
+        e = producer_add_numbered(producer, &p->record, number++);
     }
     e = e == OK ? producer_flush(producer) : e;
     const struct producer_outcome *o = producer_outcome(producer);
-    int exit = e != OK ? cli_fail_err(c, e, "write records")
-               : o->failed > 0
-                   ? cli_fail_kafka(c, options->topic->name, o->error, bytes_of(o->message))
-                   : CLI_OK;
+    struct bytes what =
+        o->number > 0 ? arena_format(c->arena, "record %" PRId64, o->number) : options->topic->name;
+    int exit = e != OK         ? cli_fail_err(c, e, "write records")
+               : o->failed > 0 ? cli_fail_kafka(c, what, o->error, bytes_of(o->message))
+                               : CLI_OK;
     producer_free(producer);
     return exit;
 }
@@ -97,7 +118,7 @@ int api_write_records(struct api_request *r)
     int done = 0;
 
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
-    exit = exit == CLI_OK ? parse_records(r, topic.partitions.len, &records) : exit;
+    exit = exit == CLI_OK ? prepare_records(r, topic.partitions.len, &records) : exit;
     struct written *written = ARENA_ARRAY(c->arena, struct written, topic.partitions.len);
     if (exit != CLI_OK || written == NULL) {
         return exit != CLI_OK ? exit : cli_fail(c, CLI_REFUSED, "out of memory");

@@ -42,7 +42,7 @@ enum cli_option {
 enum {
     CLI_ARGUMENTS_MAX = 256,
     CLI_VALUES_MAX = 256,
-    CLI_COMMAND_OPTIONS_MAX = 24,
+    CLI_COMMAND_OPTIONS_MAX = 28,
     CLI_EXAMPLES_MAX = 4,
 };
 

@@ -31,6 +31,7 @@ enum {
 struct part {
     int32_t leader;
     struct batch_builder pending;
+    struct buf numbers;   /* an int64_t for each pending record, if they have numbers */
     int32_t taken, piece; /* piece 0: all that is left */
     int32_t sequence;     /* of the next record */
     int32_t asked;        /* records in the request under way */
@@ -114,6 +115,7 @@ static void finish_piece(struct part *t)
     t->asked = 0;
     if (left_in(t) == 0) {
         batch_builder_reset(&t->pending);
+        buf_reset(&t->numbers);
         t->taken = t->piece = 0;
     }
 }
@@ -145,6 +147,17 @@ static void note_sent(struct producer *p, struct part *t, int64_t offset)
     }
 }
 
+/* `index` is the broker's, within the batch that was sent. */
+static void note_refused_record(struct producer *p, const struct part *t, int32_t index)
+{
+    size_t at = ((size_t)t->taken + (size_t)index) * sizeof(int64_t);
+
+    if (p->outcome.failed == 0 && index >= 0 && index < t->asked && at < t->numbers.len) {
+        memcpy(&p->outcome.number, t->numbers.at + at, sizeof(int64_t));
+        p->outcome.batch_count = t->asked;
+    }
+}
+
 /* True: it must be asked again after a while. */
 static bool take_answer(struct producer *p, struct part *t,
                         const struct produce_response_partition *rs)
@@ -169,6 +182,7 @@ static bool take_answer(struct producer *p, struct part *t,
     struct bytes message = BYTES_NULL;
     if (rs->record_errors.len > 0) {
         message = rs->record_errors.at[0].batch_index_error_message;
+        note_refused_record(p, t, rs->record_errors.at[0].batch_index);
     }
     message = message.len == 0 ? rs->error_message : message;
     note_failure(p, t, rs->error_code, message);
@@ -400,6 +414,11 @@ static void choose_sticky(struct producer *p)
 
 enum err producer_add(struct producer *p, const struct producer_record *r)
 {
+    return producer_add_numbered(p, r, 0);
+}
+
+enum err producer_add_numbered(struct producer *p, const struct producer_record *r, int64_t number)
+{
     int32_t partition = partition_for(p, r);
 
     if (partition < 0 || partition >= p->part_count) {
@@ -407,11 +426,16 @@ enum err producer_add(struct producer *p, const struct producer_record *r)
                     BYTES_ARG(p->options.topic->name), partition, p->part_count - 1);
     }
     struct batch_builder *b = &p->parts[partition].pending;
+    struct buf *numbers = &p->parts[partition].numbers;
+    struct bytes label = {(const uint8_t *)&number, number == 0 ? 0 : sizeof(number)};
+
+    TRY(buf_reserve(numbers, label.len));
     TRY(batch_builder_add(b, &(struct batch_builder_record){.timestamp_ms = r->timestamp_ms,
                                                             .key = r->key,
                                                             .value = r->value,
                                                             .headers = r->headers,
                                                             .header_count = r->header_count}));
+    TRY(buf_add(numbers, label));
     p->pending_bytes += r->key.len + r->value.len + RECORD_BYTES;
     if (batch_builder_size(b) < BATCH_BYTES && p->pending_bytes < PENDING_BYTES) {
         return OK;
@@ -460,6 +484,7 @@ static enum err start(struct producer *p)
     }
     for (int32_t i = 0; i < p->part_count; i++) {
         batch_builder_init(&p->parts[i].pending, RECORDS_BYTES_MAX);
+        buf_init(&p->parts[i].numbers, RECORDS_BYTES_MAX);
         p->parts[i].leader = -1;
     }
     take_leaders(p, p->options.topic);
@@ -498,6 +523,7 @@ void producer_free(struct producer *p)
 {
     for (int32_t i = 0; i < p->part_count; i++) {
         batch_builder_deinit(&p->parts[i].pending);
+        buf_deinit(&p->parts[i].numbers);
     }
     batch_builder_deinit(&p->cut);
     compression_free(p->compression);

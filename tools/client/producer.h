@@ -42,6 +42,8 @@ struct producer_outcome {
     enum kafka_error error; /* of the first that failed */
     int32_t partition;      /* and its partition */
     char message[512];      /* and what was said of it; "" */
+    int64_t number;      /* of the record that the message is about; 0 if the broker named none */
+    int32_t batch_count; /* records that were refused together with it, including itself */
 };
 
 struct producer;
@@ -52,6 +54,8 @@ enum err producer_new(const struct producer_options *options, struct producer **
 void producer_free(struct producer *p);
 /* ERR_USAGE: no such partition, or a timestamp below -1; ERR_LIMIT: too large. */
 enum err producer_add(struct producer *p, const struct producer_record *r);
+/* The same with a number above 0, such as that of a line, for the outcome. Give one to all records or to none. */
+enum err producer_add_numbered(struct producer *p, const struct producer_record *r, int64_t number);
 bool producer_has_pending(const struct producer *p);
 /* Until everything was stored or has failed: see producer_outcome(). ERR_CLOSED, ERR_UNSUPPORTED ...: the broker
  * could not be asked or the time is over; what was pending counts as failed, though it may be stored. Then only

@@ -279,6 +279,7 @@ int command_consume(struct cli *c)
     int exit = take_options(&k);
 
     exit = exit == CLI_OK ? cli_connect(c) : exit;
+    exit = exit == CLI_OK ? record_decoder_open(c, &k.decoder) : exit;
     if (exit == CLI_OK) {
         arena_init(&k.source_arena, ARENA_BYTES_MAX);
         arena_init(&k.scratch, ARENA_BYTES_MAX);
@@ -286,6 +287,7 @@ int command_consume(struct cli *c)
         group_session_init(&session, c->client, cli_value(c, CLI_OPT_GROUP));
         k.session = cli_has(c, CLI_OPT_GROUP) ? &session : NULL;
         exit = run(&k);
+        exit = record_decoder_close(k.decoder, exit);
         group_session_deinit(&session);
         arena_deinit(&k.record);
         arena_deinit(&k.scratch);

@@ -9,6 +9,7 @@
 #include "tools/admin/share_group.h"
 #include "tools/records/json_text.h"
 #include "tools/records/record_json.h"
+#include "tools/registry/record_decoder.h"
 
 #include <stdio.h>
 
@@ -97,6 +98,7 @@ struct show {
     struct cli *cli;
     struct dead_letters letters;
     struct cli_table *table; /* NULL for JSON output */
+    struct record_decoder *decoder;
     struct arena record;
     int64_t count;
 };
@@ -118,14 +120,16 @@ static struct bytes cell_of(struct show *s, struct bytes text)
 static int add_row(void *context, const struct consumed *record, const struct dead_letter *letter)
 {
     struct show *s = context;
+    struct record_json json = {.key = record->key, .value = record->value};
 
+    record_decoder_run(s->decoder, letter->topic, record, &json);
     cli_cell(s->table, cell_of(s, letter->topic));
     cli_cell_number(s->table, letter->partition);
     cli_cell_number(s->table, letter->offset);
     group_cell(s->table, record->timestamp_ms);
     group_cell(s->table, letter->delivery_count);
-    cli_cell(s->table, cell_of(s, record->key));
-    cli_cell(s->table, cell_of(s, record->value));
+    cli_cell(s->table, cell_of(s, record_json_shown_key(&json)));
+    cli_cell(s->table, cell_of(s, record_json_shown_value(&json)));
     cli_cell(s->table, cell_of(s, letter->message));
     s->count++;
     return CLI_OK;
@@ -148,14 +152,15 @@ static int print_object(void *context, const struct consumed *r, const struct de
     bool lines = s->cli->format == CLI_JSONL;
 
     arena_reset(&s->record);
-    struct record_json json = {s->letters.topic.name,
-                               r->partition,
-                               r->offset,
-                               r->timestamp_ms,
-                               r->key,
-                               r->value,
-                               consumed_headers(&s->record, r),
-                               r->header_count};
+    struct record_json json = {.topic = s->letters.topic.name,
+                               .partition = r->partition,
+                               .offset = r->offset,
+                               .timestamp_ms = r->timestamp_ms,
+                               .key = r->key,
+                               .value = r->value,
+                               .headers = consumed_headers(&s->record, r),
+                               .header_count = r->header_count};
+    record_decoder_run(s->decoder, letter->topic, r, &json);
     (void)fputs(lines ? "{\"topic\":" : s->count == 0 ? "[{\"topic\":" : ",\n {\"topic\":", out);
     json_text_print(out, letter->topic);
     (void)fprintf(out,
@@ -211,6 +216,7 @@ int command_dlq_show(struct cli *c)
     }
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &s.letters) : exit;
+    exit = exit == CLI_OK ? record_decoder_open(c, &s.decoder) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
@@ -218,7 +224,7 @@ int command_dlq_show(struct cli *c)
         s.letters.partitions[i].at = s.letters.partitions[i].start;
     }
     if (c->format != CLI_JSON && c->format != CLI_JSONL) {
-        return show_table(&s, count_max);
+        return record_decoder_close(s.decoder, show_table(&s, count_max));
     }
     arena_init(&s.record, RECORD_BYTES_MAX);
     exit = dead_letters_read(c, &s.letters,
@@ -227,5 +233,5 @@ int command_dlq_show(struct cli *c)
     if (c->format == CLI_JSON) {
         (void)puts(s.count == 0 ? "[]" : "]");
     }
-    return exit;
+    return record_decoder_close(s.decoder, exit);
 }

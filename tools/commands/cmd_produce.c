@@ -27,6 +27,7 @@
 
 enum {
     LINE_BYTES_MAX = 256 << 20,
+    ENCODING_BYTES_MAX = 1 << 30,
     LINGER_US = 5000,
     PROGRESS_FIRST_US = 1000000,
     PROGRESS_EACH_US = 250000,
@@ -106,7 +107,7 @@ static enum err add_to_all_partitions(struct produce *p, struct producer_record 
             "-p all is only for tombstones, which have a key and no value: use -k KEY --tombstone");
     }
     for (r->partition = 0; r->partition < p->topic.partitions.len; r->partition++) {
-        TRY(producer_add(p->producer, r));
+        TRY(producer_add_numbered(p->producer, r, p->line_count));
     }
     return OK;
 }
@@ -127,26 +128,32 @@ static enum err add(struct produce *p, struct bytes text)
     if (p->json || p->form != NULL) {
         TRY(p->json ? record_json_parse(&p->line, text, &json)
                     : record_form_read(p->form, &p->line, text, &json));
-        json.key = p->key.at == NULL ? json.key : p->key;
+        if (p->key.at != NULL) {
+            json.key = p->key;
+            json.key_decoded = (struct record_decoded){0};
+        }
         if (json.header_count == 0) {
             json.headers = p->headers;
             json.header_count = p->header_count;
         }
         check_time(p, json.timestamp_ms);
     }
-    struct producer_record r = {
-        .timestamp_ms = json.timestamp_ms >= 0 ? json.timestamp_ms : env_wall_ms(p->cli->env),
-        .key = json.key,
-        .value = p->tombstones && json.value.len == 0 ? BYTES_NULL : json.value,
-        .headers = json.headers,
-        .header_count = json.header_count,
-        .partition = partition_of(p, &json)};
+    json.value = p->tombstones && json.value.len == 0 ? BYTES_NULL : json.value;
+    TRY(record_encoder_run(&p->encoder, &p->line, &json));
+    struct producer_record r = {.timestamp_ms = json.timestamp_ms >= 0 ? json.timestamp_ms
+                                                                       : env_wall_ms(p->cli->env),
+                                .key = json.key,
+                                .value = json.value,
+                                .headers = json.headers,
+                                .header_count = json.header_count,
+                                .partition = partition_of(p, &json)};
     TRY(add_queue_headers(p, &r));
     p->has_guessed =
         p->has_guessed || (p->partition == PRODUCER_PARTITION_BY_KEY && json.partition < 0 &&
                            r.key.at != NULL && r.value.at == NULL);
-    enum err e = p->partition == PARTITION_ALL ? add_to_all_partitions(p, &r)
-                                               : producer_add(p->producer, &r);
+    enum err e = p->partition == PARTITION_ALL
+                     ? add_to_all_partitions(p, &r)
+                     : producer_add_numbered(p->producer, &r, p->line_count);
 
     if (e == ERR_USAGE && json.partition >= 0 && !cli_has(p->cli, CLI_OPT_PARTITIONS)) {
         return fail(ERR_USAGE,
@@ -338,7 +345,15 @@ static int judge(struct produce *p, enum err e, int exit)
     if (o->failed > 0) {
         struct bytes what =
             arena_format(p->cli->arena, "%.*s[%d]", BYTES_ARG(p->topic.name), o->partition);
+        if (o->number > 0) {
+            what =
+                arena_format(p->cli->arena, "record %" PRId64 ": %.*s", o->number, BYTES_ARG(what));
+        }
         exit = cli_fail_kafka(p->cli, what, o->error, bytes_of(o->message));
+        if (o->batch_count > 1) {
+            (void)cli_fail(p->cli, exit, "none of the %d records in its batch were stored",
+                           o->batch_count);
+        }
         exit = e == ERR_CLOSED ? CLI_NO_SERVER : exit;
     } else if (e != OK) {
         exit = cli_fail_err(p->cli, e, "produce");
@@ -371,17 +386,14 @@ static int run(struct produce *p)
     return exit == CLI_OK && env_linux_stop_asked() ? CLI_INTERRUPTED : exit;
 }
 
-int command_produce(struct cli *c)
+static int connect_and_run(struct produce *p)
 {
+    struct cli *c = p->cli;
     struct producer_options o = {.env = c->env, .on_sent = on_sent};
-    struct produce *p = ARENA_NEW(c->arena, struct produce);
-
-    if (p == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
-    }
-    p->cli = c;
     int exit = produce_take_options(p, &o);
+
     exit = exit == CLI_OK ? cli_connect(c) : exit;
+    exit = exit == CLI_OK ? produce_check_schemas(p) : exit;
     exit = exit == CLI_OK ? cluster_topic_or_new(c, c->arena, c->arguments[0], &p->topic) : exit;
     exit = exit == CLI_OK ? produce_check_queue_topic(p) : exit;
     if (exit != CLI_OK) {
@@ -401,5 +413,21 @@ int command_produce(struct cli *c)
     exit = run(p);
     arena_deinit(&p->line);
     producer_free(p->producer);
+    return exit;
+}
+
+int command_produce(struct cli *c)
+{
+    struct produce *p = ARENA_NEW(c->arena, struct produce);
+
+    if (p == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    p->cli = c;
+    schema_lookup_init(&p->schemas, c);
+    record_encoder_init(&p->encoder, &p->schemas, c->arguments[0], ENCODING_BYTES_MAX);
+    int exit = connect_and_run(p);
+    record_encoder_deinit(&p->encoder);
+    schema_lookup_deinit(&p->schemas);
     return exit;
 }

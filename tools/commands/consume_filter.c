@@ -1,9 +1,11 @@
 /* tools/commands/consume_filter.c: `weir consume -k KEY -H NAME=VALUE --grep REGEX`.
  *
  * The filters run in the client, so the broker still sends every record. A null key never matches -k, and a null value never
- * matches --grep.
+ * matches --grep. A key or value that was decoded is matched as JSON.
  */
 #include "tools/commands/consume_internal.h"
+
+enum { KEY_DEPTH_MAX = 64 };
 
 int consume_filter_init(struct consume *k)
 {
@@ -34,12 +36,27 @@ void consume_filter_deinit(struct consume *k)
     }
 }
 
-static bool matches_key(const struct cli *c, struct bytes key)
+/* `wanted` is the same JSON value in any notation, or the content of a string. */
+static bool is_same_json(struct arena *arena, struct bytes json, struct bytes wanted)
 {
+    const struct json_tree_options options = {
+        .bytes_max = SIZE_MAX, .depth_max = KEY_DEPTH_MAX, .borrows_text = true};
+    const struct json_node *key = NULL, *other = NULL;
+
+    if (json.at == NULL || json_tree_parse(arena, json, &options, &key) != OK) {
+        return false;
+    }
+    return (key->kind == JSON_KIND_STRING && bytes_equal(key->text, wanted)) ||
+           (json_tree_parse(arena, wanted, &options, &other) == OK && json_tree_equal(key, other));
+}
+
+static bool matches_key(struct consume *k, const struct record_json *r)
+{
+    const struct cli *c = k->cli;
     struct bytes wanted;
 
-    for (int i = 0; key.at != NULL && cli_value_at(c, CLI_OPT_KEY, i, &wanted); i++) {
-        if (bytes_equal(key, wanted)) {
+    for (int i = 0; r->key.at != NULL && cli_value_at(c, CLI_OPT_KEY, i, &wanted); i++) {
+        if (bytes_equal(r->key, wanted) || is_same_json(&k->record, r->key_decoded.json, wanted)) {
             return true;
         }
     }
@@ -78,7 +95,8 @@ static bool matches_value(struct consume *k, struct bytes value)
     return regexec(&k->grep, text, 1, &range, REG_STARTEND) == 0;
 }
 
-bool consume_filter_matches(struct consume *k, const struct consumed *record)
+bool consume_filter_matches(struct consume *k, const struct consumed *record,
+                            const struct record_json *shown)
 {
     struct bytes header;
 
@@ -87,5 +105,6 @@ bool consume_filter_matches(struct consume *k, const struct consumed *record)
             return false;
         }
     }
-    return matches_key(k->cli, record->key) && (!k->has_grep || matches_value(k, record->value));
+    return matches_key(k, shown) &&
+           (!k->has_grep || matches_value(k, record_json_shown_value(shown)));
 }

@@ -15,6 +15,7 @@
 #include "tools/cli/cli.h"
 #include "tools/client/consumer.h"
 #include "tools/client/group_session.h"
+#include "tools/registry/record_decoder.h"
 
 #include <regex.h>
 
@@ -57,6 +58,7 @@ struct consume {
     struct group_session *session; /* NULL: no group */
     uint64_t layout;               /* topics_layout() of the subscription at the last join */
     /* Output. */
+    struct record_decoder *decoder; /* NULL: records are printed as they are */
     struct arena record;
     int64_t count;      /* number of records printed */
     int64_t read_count; /* number of records read, including those that the filter dropped */
@@ -111,7 +113,8 @@ int32_t consume_waiting_count(const struct consume *k);
 int consume_filter_init(struct consume *k);
 void consume_filter_deinit(struct consume *k);
 /* Allocates in the arena k->record. The caller must check whether that arena is exhausted. */
-bool consume_filter_matches(struct consume *k, const struct consumed *record);
+bool consume_filter_matches(struct consume *k, const struct consumed *record,
+                            const struct record_json *shown);
 
 /* ---- consume_group.c ---- */
 

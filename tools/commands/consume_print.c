@@ -34,15 +34,15 @@ static void print_csv(const struct consume *k, const struct record_json *r)
 {
     cli_print_csv_cell(k->cli, r->topic);
     (void)printf(",%d,%" PRId64 ",%" PRId64 ",", r->partition, r->offset, r->timestamp_ms);
-    cli_print_csv_cell(k->cli, or_null_text(k, r->key));
+    cli_print_csv_cell(k->cli, or_null_text(k, record_json_shown_key(r)));
     (void)putchar(',');
-    cli_print_csv_cell(k->cli, or_null_text(k, r->value));
+    cli_print_csv_cell(k->cli, or_null_text(k, record_json_shown_value(r)));
     (void)fputs("\r\n", stdout);
 }
 
 static void print_value(struct consume *k, const struct record_json *r)
 {
-    struct bytes text = or_null_text(k, r->value);
+    struct bytes text = or_null_text(k, record_json_shown_value(r));
 
     if (text.at == NULL && !k->explained_null) {
         k->explained_null = true;
@@ -82,22 +82,24 @@ static enum err print_record(struct consume *k, const struct record_json *r)
 
 enum err consume_print(struct consume *k, struct bytes topic, const struct consumed *record)
 {
+    struct record_json r = {.topic = topic,
+                            .partition = record->partition,
+                            .offset = record->offset,
+                            .timestamp_ms = record->timestamp_ms,
+                            .key = record->key,
+                            .value = record->value,
+                            .header_count = record->header_count};
+
     arena_reset(&k->record);
     k->read_count++;
-    if (k->has_filter && !consume_filter_matches(k, record) && !k->record.exhausted) {
+    record_decoder_run(k->decoder, topic, record, &r);
+    if (k->has_filter && !consume_filter_matches(k, record, &r) && !k->record.exhausted) {
         return OK;
     }
-    struct record_header *headers = consumed_headers(&k->record, record);
-    if (headers == NULL || k->record.exhausted) {
+    r.headers = consumed_headers(&k->record, record);
+    if (r.headers == NULL || k->record.exhausted) {
         return fail(ERR_NOMEM, "out of memory for a record");
     }
     k->count++;
-    return print_record(k, &(struct record_json){.topic = topic,
-                                                 .partition = record->partition,
-                                                 .offset = record->offset,
-                                                 .timestamp_ms = record->timestamp_ms,
-                                                 .key = record->key,
-                                                 .value = record->value,
-                                                 .headers = headers,
-                                                 .header_count = record->header_count});
+    return print_record(k, &r);
 }

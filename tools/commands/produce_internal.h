@@ -6,6 +6,7 @@
 
 #include "tools/cli/cli.h"
 #include "tools/client/producer.h"
+#include "tools/registry/record_encoder.h"
 
 enum {
     HEADERS_MAX = 128,
@@ -19,6 +20,8 @@ struct produce {
     struct metadata_response_topic topic;
     struct producer *producer;
     struct arena line; /* of the record at hand */
+    struct schema_lookup schemas;
+    struct record_encoder encoder;
     bool json;
     bool tombstones;          /* --tombstone: an empty value is null */
     struct record_form *form; /* --input '%k %v'; NULL: none */
@@ -45,5 +48,7 @@ struct produce {
 
 /* Validates the command line, and sets the fields of `p` and `o` that it decides. Sends no request. */
 int produce_take_options(struct produce *p, struct producer_options *o);
+/* Looks up the schemas that the options name. */
+int produce_check_schemas(struct produce *p);
 /* Refuses the queue options that p->topic would ignore. */
 int produce_check_queue_topic(struct produce *p);

@@ -147,6 +147,39 @@ int produce_check_queue_topic(struct produce *p)
     return CLI_OK;
 }
 
+static int take_schema(struct produce *p, bool is_key)
+{
+    const char *side = is_key ? "key" : "value";
+    struct schema_name *name = is_key ? &p->encoder.key : &p->encoder.value;
+    struct bytes text = cli_value(p->cli, is_key ? CLI_OPT_KEY_SCHEMA : CLI_OPT_VALUE_SCHEMA);
+
+    if (text.at != NULL && schema_name_parse(text, name) != OK) {
+        return cli_fail(p->cli, CLI_USAGE, "--%s-schema %.*s: %s", side, BYTES_ARG(text),
+                        err_reason());
+    }
+    name->message = cli_value(p->cli, is_key ? CLI_OPT_KEY_MESSAGE : CLI_OPT_VALUE_MESSAGE);
+    return name->message.at != NULL && text.at == NULL
+               ? cli_fail(p->cli, CLI_USAGE, "--%s-message needs --%s-schema", side, side)
+               : CLI_OK;
+}
+
+static int check_schema(struct produce *p, bool is_key)
+{
+    enum err e = record_encoder_check(&p->encoder, is_key);
+
+    return e == OK ? CLI_OK : cli_fail_err(p->cli, e, is_key ? "--key-schema" : "--value-schema");
+}
+
+int produce_check_schemas(struct produce *p)
+{
+    if (!cli_has(p->cli, CLI_OPT_KEY_SCHEMA) && !cli_has(p->cli, CLI_OPT_VALUE_SCHEMA)) {
+        return CLI_OK;
+    }
+    int exit = schema_lookup_open(&p->schemas);
+    exit = exit == CLI_OK ? check_schema(p, true) : exit;
+    return exit == CLI_OK ? check_schema(p, false) : exit;
+}
+
 static int take_acks(struct cli *c, int16_t *out)
 {
     struct bytes acks = cli_value(c, CLI_OPT_ACKS);
@@ -193,6 +226,8 @@ int produce_take_options(struct produce *p, struct producer_options *o)
     int exit = take_acks(p->cli, &o->acks);
     exit = exit == CLI_OK ? take_partition(p, o) : exit;
     exit = exit == CLI_OK ? take_files(p) : exit;
+    exit = exit == CLI_OK ? take_schema(p, true) : exit;
+    exit = exit == CLI_OK ? take_schema(p, false) : exit;
     exit = exit == CLI_OK ? take_queue_options(p) : exit;
     return exit == CLI_OK ? take_headers(p) : exit;
 }

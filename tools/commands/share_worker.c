@@ -412,14 +412,14 @@ enum err share_job_payload(const struct cli *c, struct arena *arena, const struc
     if (!cli_has(c, CLI_OPT_WHOLE_RECORD)) {
         return OK;
     }
-    struct record_json json = {c->arguments[1],
-                               r->partition,
-                               r->offset,
-                               r->timestamp_ms,
-                               r->key,
-                               r->value,
-                               consumed_headers(arena, r),
-                               r->header_count};
+    struct record_json json = {.topic = c->arguments[1],
+                               .partition = r->partition,
+                               .offset = r->offset,
+                               .timestamp_ms = r->timestamp_ms,
+                               .key = r->key,
+                               .value = r->value,
+                               .headers = consumed_headers(arena, r),
+                               .header_count = r->header_count};
     buf_init(&text, arena->bytes_max);
     FILE *to = json.headers == NULL
                    ? NULL

@@ -34,15 +34,84 @@ static enum err print_bytes(FILE *to, struct arena *arena, const char *name, str
     return OK;
 }
 
+static void print_member(FILE *to, const char *name, struct bytes text)
+{
+    if (text.at != NULL) {
+        (void)fprintf(to, ",\"%s\":", name);
+        json_text_print(to, text);
+    }
+}
+
+static void print_schema(FILE *to, const char *name, const struct record_decoded *d)
+{
+    char guid[SCHEMA_GUID_TEXT_BYTES + 1];
+
+    if (d->schema.id != 0) {
+        (void)fprintf(to, ",\"%s_schema\":{\"id\":%d", name, d->schema.id);
+    } else {
+        schema_guid_text(d->schema.guid, guid);
+        (void)fprintf(to, ",\"%s_schema\":{\"guid\":\"%s\"", name, guid);
+    }
+    print_member(to, "context", d->schema.context);
+    print_member(to, "format", bytes_of(d->format));
+    print_member(to, "message", d->schema.message);
+    (void)fputc('}', to);
+}
+
+static void print_json_text(FILE *to, const char *name, struct bytes json, size_t bytes_max)
+{
+    size_t len = MIN(json.len, bytes_max);
+
+    while (len > 0 && len < json.len && text_character(bytes_slice(json, len, json.len)) == 0) {
+        len--;
+    }
+    (void)fprintf(to, ",\"%s_json\":", name);
+    json_text_print(to, (struct bytes){json.at, len});
+    if (len < json.len) {
+        (void)fprintf(to, ",\"%s_json_bytes\":%zu", name, json.len);
+    }
+}
+
+static enum err print_key_or_value(FILE *to, struct arena *arena, const struct record_json *r,
+                                   bool is_key)
+{
+    const char *name = is_key ? "key" : "value";
+    const struct record_decoded *d = is_key ? &r->key_decoded : &r->value_decoded;
+
+    if (d->json.at != NULL && r->json_text_bytes == 0) {
+        (void)fprintf(to, "\"%s\":%.*s", name, BYTES_ARG(d->json));
+    } else {
+        TRY(print_bytes(to, arena, name, is_key ? r->key : r->value));
+    }
+    if (d->json.at != NULL && r->json_text_bytes > 0) {
+        print_json_text(to, name, d->json, r->json_text_bytes);
+    }
+    if (d->json.at != NULL) {
+        print_schema(to, name, d);
+    }
+    print_member(to, is_key ? "key_error" : "value_error", d->error);
+    return OK;
+}
+
+struct bytes record_json_shown_key(const struct record_json *r)
+{
+    return r->key_decoded.json.at != NULL ? r->key_decoded.json : r->key;
+}
+
+struct bytes record_json_shown_value(const struct record_json *r)
+{
+    return r->value_decoded.json.at != NULL ? r->value_decoded.json : r->value;
+}
+
 enum err record_json_print(FILE *to, struct arena *arena, const struct record_json *r)
 {
     (void)fputs("{\"topic\":", to);
     json_text_print(to, r->topic);
     (void)fprintf(to, ",\"partition\":%d,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",",
                   r->partition, r->offset, r->timestamp_ms);
-    TRY(print_bytes(to, arena, "key", r->key));
+    TRY(print_key_or_value(to, arena, r, true));
     (void)fputc(',', to);
-    TRY(print_bytes(to, arena, "value", r->value));
+    TRY(print_key_or_value(to, arena, r, false));
     (void)fputs(",\"headers\":[", to);
     for (int32_t i = 0; i < r->header_count; i++) {
         (void)fputs(i == 0 ? "{" : ",{", to);
@@ -170,22 +239,110 @@ static enum err take_headers(struct arena *arena, struct part from, struct recor
     return OK;
 }
 
-static enum err take_field(struct arena *arena, const char *name, struct part value,
-                           struct record_json *out)
+static enum err take_schema_member(struct arena *arena, const char *name, struct part from,
+                                   struct schema_name *out)
 {
+    struct bytes text = BYTES_NULL;
+    int64_t number = 0;
+
+    if (strcmp(name, "id") == 0 || strcmp(name, "version") == 0) {
+        if (bytes_to_i64(from.text, &number) != OK || number < 1 || number > INT32_MAX) {
+            return fail(ERR_MALFORMED, "a schema's \"%s\" must be a positive integer", name);
+        }
+        *(name[0] == 'i' ? &out->id : &out->version) = (int32_t)number;
+        return OK;
+    }
+    TRY(take_plain(arena, from, &text));
+    if (strcmp(name, "guid") == 0) {
+        return schema_guid_parse(text, &out->guid)
+                   ? OK
+                   : fail(ERR_MALFORMED, "a schema's \"guid\" must be a UUID");
+    }
+    if (strcmp(name, "subject") == 0) {
+        out->subject = text;
+    } else if (strcmp(name, "context") == 0) {
+        out->context = text;
+    } else if (strcmp(name, "message") == 0) {
+        out->message = text;
+    } else if (strcmp(name, "format") != 0) {
+        return fail(ERR_MALFORMED, "a schema has no \"%s\"", name);
+    }
+    return OK;
+}
+
+static enum err take_schema(struct arena *arena, struct part from, struct schema_name *out)
+{
+    struct json_source texts = json_source_of(from.text);
+    const char *name;
+    json_t *value;
+
+    out->version = SCHEMA_NAME_LATEST;
+    json_object_foreach(from.tree, name, value)
+    {
+        TRY(take_schema_member(arena, name, (struct part){value, json_source_next(&texts)}, out));
+    }
+    if ((out->id != 0) + !uuid_is_zero(out->guid) + (out->subject.at != NULL) != 1) {
+        return fail(ERR_MALFORMED,
+                    "a schema must be an object with one of \"id\", \"guid\" and \"subject\"");
+    }
+    return OK;
+}
+
+/* The members of a line that describe its key, or its value. */
+struct side {
+    const char *name;
+    struct bytes *bytes;
+    struct record_decoded *decoded;
+    struct bytes source; /* of the member `name` */
+};
+
+/* ERR_NOT_FOUND if the member is not one of this side. */
+static enum err take_side(struct arena *arena, const char *name, struct part value, struct side *s)
+{
+    if (strncmp(name, s->name, strlen(s->name)) != 0) {
+        return ERR_NOT_FOUND;
+    }
+    const char *suffix = name + strlen(s->name);
+    if (suffix[0] == 0) {
+        s->source = value.text;
+        return take_plain(arena, value, s->bytes);
+    }
+    if (strcmp(suffix, "_base64") == 0) {
+        s->decoded->is_raw = true;
+        return take_base64(arena, name, value.tree, s->bytes);
+    }
+    if (strcmp(suffix, "_error") == 0) {
+        s->decoded->is_raw = true;
+        return OK;
+    }
+    if (strcmp(suffix, "_json") == 0) {
+        return take_plain(arena, value, &s->decoded->json);
+    }
+    return strcmp(suffix, "_schema") == 0 ? take_schema(arena, value, &s->decoded->schema)
+                                          : ERR_NOT_FOUND;
+}
+
+/* With a schema, a string or a null is JSON too. */
+static enum err finish_side(struct arena *arena, const struct side *s)
+{
+    struct record_decoded *d = s->decoded;
+
+    if (!schema_name_is_set(&d->schema) || d->json.at != NULL || d->is_raw ||
+        s->source.at == NULL) {
+        return OK;
+    }
+    d->json = arena_copy(arena, s->source);
+    return d->json.at == NULL ? fail(ERR_NOMEM, "out of memory for a record") : OK;
+}
+
+static enum err take_field(struct arena *arena, const char *name, struct part value,
+                           struct side sides[2], struct record_json *out)
+{
+    enum err e = take_side(arena, name, value, &sides[name[0] == 'v']);
     int64_t number;
 
-    if (strcmp(name, "key") == 0) {
-        return take_plain(arena, value, &out->key);
-    }
-    if (strcmp(name, "value") == 0) {
-        return take_plain(arena, value, &out->value);
-    }
-    if (strcmp(name, "key_base64") == 0) {
-        return take_base64(arena, name, value.tree, &out->key);
-    }
-    if (strcmp(name, "value_base64") == 0) {
-        return take_base64(arena, name, value.tree, &out->value);
+    if (e != ERR_NOT_FOUND) {
+        return e;
     }
     if (strcmp(name, "headers") == 0) {
         return take_headers(arena, value, out);
@@ -229,6 +386,8 @@ enum err record_json_parse(struct arena *arena, struct bytes line, struct record
     json_error_t error;
     json_t *tree = json_loadb((const char *)line.at, line.len, flags, &error);
     struct json_source texts = json_source_of(line);
+    struct side sides[] = {{"key", &out->key, &out->key_decoded, BYTES_NULL},
+                           {"value", &out->value, &out->value_decoded, BYTES_NULL}};
     const char *name;
     json_t *value;
     enum err e = OK;
@@ -243,8 +402,10 @@ enum err record_json_parse(struct arena *arena, struct bytes line, struct record
     json_object_foreach(tree, name, value)
     {
         struct part part = {value, e == OK ? json_source_next(&texts) : BYTES_NULL};
-        e = e == OK ? take_field(arena, name, part, out) : e;
+        e = e == OK ? take_field(arena, name, part, sides, out) : e;
     }
     json_decref(tree);
-    return e;
+    TRY(e);
+    TRY(finish_side(arena, &sides[0]));
+    return finish_side(arena, &sides[1]);
 }

@@ -181,9 +181,11 @@ static enum err print_letter(FILE *to, struct arena *arena, const struct record_
         print_time(to, piece->option, r->timestamp_ms);
         return OK;
     case 'k':
-        return print_bytes(to, arena, piece->option, r->key);
+        return print_bytes(to, arena, piece->option,
+                           piece->option.at == NULL ? record_json_shown_key(r) : r->key);
     case 'v':
-        return print_bytes(to, arena, piece->option, r->value);
+        return print_bytes(to, arena, piece->option,
+                           piece->option.at == NULL ? record_json_shown_value(r) : r->value);
     case 'h':
         print_headers(to, r);
         return OK;

@@ -3,6 +3,8 @@
  *     %t topic   %p partition   %o offset   %T timestamp (ms; %T{iso})   %k key   %v value   %h headers (a=b,c=d)
  *     %s bytes of the value   %S bytes of the key   %% a percent sign   \n \t \r \0 \\ \xHH
  *     %k %v also {hex} and {base64}
+ *
+ * Plain %k and %v print the JSON of a decoded record. Sizes, {hex} and {base64} are always those of the stored bytes.
  */
 #pragma once
 

@@ -1,0 +1,223 @@
+/* tools/api/api_schemas.c: finds where a schema is used, and registers one from a request's text.
+ *
+ * `weir schema add` and `weir schema check` read files, so they cannot serve a route.
+ */
+#include "tools/api/api_internal.h"
+
+#include "base/json_text.h"
+#include "tools/records/json_text.h"
+#include "tools/records/schema_name.h"
+#include "tools/registry/registry_client.h"
+
+enum { REFERRERS_MAX = 100 };
+
+struct schemas {
+    struct cli *cli;
+    const struct api_parameters *parameters;
+    struct registry_client *registry;
+};
+
+static int with_registry(struct api_request *r, int (*run)(struct schemas *s))
+{
+    struct schemas s = {.cli = &r->cli, .parameters = &r->parameters};
+    int exit = registry_connect(s.cli, &s.registry);
+
+    exit = exit == CLI_OK ? run(&s) : exit;
+    registry_close(s.registry);
+    return exit;
+}
+
+static int get(struct schemas *s, struct bytes target, struct bytes what,
+               const struct json_node **out)
+{
+    struct registry_call call = {.method = "GET", .target = target};
+    int exit = registry_ask(s->registry, s->cli->arena, &call, what);
+
+    *out = call.json;
+    return exit;
+}
+
+static int32_t item_count(const struct json_node *list)
+{
+    return list != NULL && list->kind == JSON_KIND_ARRAY ? list->count : 0;
+}
+
+/* 0 if it is not a number. */
+static int64_t number_of(const struct json_node *node)
+{
+    int64_t number = 0;
+
+    return node != NULL && json_tree_to_i64(node, &number) ? number : 0;
+}
+
+/* ---- uses ---- */
+
+/* `subject` selects the context of the id. */
+static int print_uses(struct schemas *s, int64_t id, struct bytes subject)
+{
+    struct arena *arena = s->cli->arena;
+    struct bytes escaped = registry_escape(arena, subject.at == NULL ? BYTES("") : subject);
+    const struct json_node *uses = NULL;
+    int exit = get(s,
+                   arena_format(arena, "/schemas/ids/%" PRId64 "/versions%s%.*s", id,
+                                subject.len > 0 ? "?subject=" : "", BYTES_ARG(escaped)),
+                   arena_format(arena, "schema %" PRId64, id), &uses);
+
+    for (int32_t i = 0; exit == CLI_OK && i < item_count(uses); i++) {
+        (void)fputs("{\"subject\":", cli_out(s->cli));
+        json_text_print(cli_out(s->cli),
+                        json_tree_string(json_tree_get(&uses->items[i], "subject")));
+        (void)fprintf(cli_out(s->cli), ",\"version\":%" PRId64 ",\"id\":%" PRId64 "}\n",
+                      number_of(json_tree_get(&uses->items[i], "version")), id);
+    }
+    return exit;
+}
+
+static int find_uses(struct schemas *s)
+{
+    struct bytes guid = api_parameter(s->parameters, "guid");
+    const struct json_node *ids = NULL;
+    struct uuid parsed;
+    int64_t id = -1;
+
+    if (api_parameter_number(s->parameters, "id", INT32_MAX, &id) != OK ||
+        (id < 0 ? !schema_guid_parse(guid, &parsed) : guid.at != NULL)) {
+        return cli_fail(s->cli, CLI_USAGE, "give either the id of a schema or its guid");
+    }
+    if (id >= 0) {
+        return print_uses(s, id, api_parameter(s->parameters, "subject"));
+    }
+    int exit =
+        get(s, arena_format(s->cli->arena, "/schemas/guids/%.*s/ids", BYTES_ARG(guid)), guid, &ids);
+    for (int32_t i = 0; exit == CLI_OK && i < item_count(ids); i++) {
+        struct bytes context = json_tree_string(json_tree_get(&ids->items[i], "context"));
+
+        exit = print_uses(s, number_of(json_tree_get(&ids->items[i], "id")),
+                          arena_format(s->cli->arena, ":%.*s:", BYTES_ARG(context)));
+    }
+    return exit;
+}
+
+static int find_referrers(struct schemas *s)
+{
+    struct bytes subject = s->cli->arguments[0];
+    const struct json_node *ids = NULL;
+    int64_t version = SCHEMA_NAME_LATEST;
+
+    if (api_parameter_number(s->parameters, "version", INT32_MAX, &version) != OK) {
+        return cli_fail(s->cli, CLI_USAGE, "%s", err_reason());
+    }
+    int exit =
+        get(s, registry_version_target(s->cli->arena, subject, (int32_t)version, "/referencedby"),
+            subject, &ids);
+    for (int32_t i = 0; exit == CLI_OK && i < MIN(item_count(ids), REFERRERS_MAX); i++) {
+        exit = print_uses(s, number_of(&ids->items[i]), subject);
+    }
+    if (exit == CLI_OK && item_count(ids) > REFERRERS_MAX) {
+        return cli_fail(s->cli, CLI_OK, "%d schemas refer to this one; these are the first %d",
+                        item_count(ids), REFERRERS_MAX);
+    }
+    return exit;
+}
+
+int api_schema_uses(struct api_request *r)
+{
+    return with_registry(r, find_uses);
+}
+
+int api_schema_referrers(struct api_request *r)
+{
+    return with_registry(r, find_referrers);
+}
+
+/* ---- a new version ---- */
+
+/* `text` is NAME=SUBJECT[:VERSION]. */
+static enum err add_reference(struct buf *body, struct bytes text)
+{
+    struct bytes rest = text, name = bytes_trim(api_take_field(&rest, '='));
+    struct schema_name target;
+
+    if (name.len == 0 || schema_name_parse(bytes_trim(rest), &target) != OK || target.id != 0) {
+        return fail(ERR_USAGE, "the reference '%.*s' is not NAME=SUBJECT:VERSION", BYTES_ARG(text));
+    }
+    TRY(buf_add(body, BYTES("{\"name\":")));
+    TRY(json_text_add_string(body, name));
+    TRY(buf_add(body, BYTES(",\"subject\":")));
+    TRY(json_text_add_string(body, target.subject));
+    return buf_add_format(body, ",\"version\":%d}", target.version);
+}
+
+static enum err make_body(const struct api_parameters *p, struct buf *body)
+{
+    struct bytes format = api_parameter(p, "format"), schema = api_parameter(p, "schema");
+    struct bytes separator = BYTES("");
+
+    if (bytes_trim(schema).len == 0) {
+        return fail(ERR_USAGE, "the schema is missing");
+    }
+    TRY(buf_add(body, BYTES("{\"schemaType\":")));
+    TRY(json_text_add_string(body, format.at == NULL ? BYTES("AVRO") : format));
+    TRY(buf_add(body, BYTES(",\"schema\":")));
+    TRY(json_text_add_string(body, schema));
+    TRY(buf_add(body, BYTES(",\"references\":[")));
+    for (int i = 0; i < p->count; i++) {
+        if (bytes_equal(p->at[i].name, BYTES("references"))) {
+            TRY(buf_add(body, separator));
+            TRY(add_reference(body, p->at[i].value));
+            separator = BYTES(",");
+        }
+    }
+    return buf_add(body, BYTES("]}"));
+}
+
+static void print_result(const struct schemas *s, const struct json_node *reply, bool is_check)
+{
+    const struct json_node *verdict = json_tree_get(reply, "is_compatible");
+    const struct json_node *problems = json_tree_get(reply, "messages");
+    FILE *out = cli_out(s->cli);
+
+    (void)fputs("{\"subject\":", out);
+    json_text_print(out, s->cli->arguments[0]);
+    if (!is_check) {
+        (void)fprintf(out, ",\"id\":%" PRId64 ",\"version\":%" PRId64 "}\n",
+                      number_of(json_tree_get(reply, "id")),
+                      number_of(json_tree_get(reply, "version")));
+        return;
+    }
+    (void)fprintf(out, ",\"compatible\":%s,\"problems\":[",
+                  verdict != NULL && verdict->is_true ? "true" : "false");
+    for (int32_t i = 0; i < item_count(problems); i++) {
+        (void)fputs(i == 0 ? "" : ",", out);
+        json_text_print(out, json_tree_string(&problems->items[i]));
+    }
+    (void)fputs("]}\n", out);
+}
+
+static int add_version(struct schemas *s)
+{
+    struct cli *c = s->cli;
+    bool is_check = cli_has(c, CLI_OPT_DRY_RUN);
+    struct buf body;
+
+    buf_init(&body, (size_t)2 * API_BODY_BYTES_MAX);
+    enum err e = make_body(s->parameters, &body);
+    struct registry_call call = {
+        .method = "POST",
+        .target = is_check ? registry_target(c->arena, "/compatibility/subjects/", c->arguments[0],
+                                             "/versions?verbose=true")
+                           : registry_target(c->arena, "/subjects/", c->arguments[0], "/versions"),
+        .body = buf_view(&body)};
+    int exit = e == OK ? registry_ask(s->registry, c->arena, &call, c->arguments[0])
+                       : cli_fail(c, CLI_USAGE, "%s", err_reason());
+    if (exit == CLI_OK) {
+        print_result(s, call.json, is_check);
+    }
+    buf_deinit(&body);
+    return exit;
+}
+
+int api_schema_add(struct api_request *r)
+{
+    return with_registry(r, add_version);
+}

@@ -1,0 +1,28 @@
+/* tools/registry/record_encoder.h: encodes the JSON of keys and values with their schemas, for commands that write records. */
+#pragma once
+
+#include "tools/records/record_json.h"
+#include "tools/registry/schema_lookup.h"
+
+struct record_encoder {
+    struct schema_lookup *lookup;
+    struct bytes topic;
+    struct schema_name key, value; /* for all records, in place of those that a record names */
+    struct arena scratch;
+    struct buf encoded;
+};
+
+/* Each key or value may take `bytes_max` of memory while it is encoded. `lookup` and `topic` are borrowed. */
+void record_encoder_init(struct record_encoder *e, struct schema_lookup *lookup, struct bytes topic,
+                         size_t bytes_max);
+void record_encoder_deinit(struct record_encoder *e);
+
+/* Looks up e->key or e->value, if it is set, before any record needs it. Errors as in registry_cache.h; ERR_USAGE. */
+enum err record_encoder_check(struct record_encoder *e, bool is_key);
+
+/* Replaces the key and the value of `r` by their encodings, in `arena`, if they have a schema. A null key or value stays null. Text
+ * that is no array, object or quoted string may also stand for a JSON string. The schema's id becomes a prefix, unless the record has
+ * a header for it; then that is replaced.
+ * ERR_MALFORMED: the JSON does not match. ERR_USAGE: there is no usable schema. ERR_CLOSED: the registry is unavailable. ERR_NOMEM.
+ * err_reason() names the key or the value. */
+enum err record_encoder_run(struct record_encoder *e, struct arena *arena, struct record_json *r);
