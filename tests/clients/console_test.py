@@ -11,6 +11,7 @@ import signal
 import urllib.parse
 
 import console_records
+import console_schemas
 from acl_cluster import login
 from browser import ENTER, ESCAPE, TAB, axe_source
 from cli import Running, command
@@ -553,7 +554,7 @@ def main():
         fill_cluster(cluster)
         with Console(cluster) as page:
             for test in (login_leads_to_the_linked_screen, overview_shows_health_traffic_and_lag, topics_are_paged_and_searched_by_keyboard,
-                         *console_records.TESTS,
+                         *console_records.TESTS, console_schemas.a_schema_is_added_used_and_compared,
                          a_topic_is_created_tailed_changed_and_deleted, a_group_is_inspected_and_reset, a_dead_letter_is_inspected_and_redriven,
                          a_queue_is_created_and_gets_jobs, cluster_screens_show_nodes_moves_and_transactions,
                          users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,

@@ -43,14 +43,14 @@ function choiceColumn(letters, chosen) {
 export function deadLettersTab(group) {
   const expander = new Expander(null);
   const chosen = new Set();
-  const detail = (row, formats) => recordDetail(withOwnHeaders(row.dead_letter), formats, attempts(row));
+  const detail = (row, formats) => recordDetail(withOwnHeaders(row.dead_letter), formats, attempts(row), row.topic);
   return {
     label: "Dead letters",
     needs: [["Describe", "group", group], ["DescribeConfigs", "group", group], ["Describe", "group", REDRIVE_PREFIX + group]],
     async load(query, signal) {
       const [summary] = (await get(["dead-letters"], { group }, signal)).items;
       const isReadable = summary?.pending > 0 && session.can_read_records;
-      return { summary, page: isReadable ? await attempt(get(["dead-letters", group], { count: LETTERS_SHOWN }, signal)) : { items: [] } };
+      return { summary, page: isReadable ? await attempt(get(["dead-letters", group], { count: LETTERS_SHOWN, decode: true }, signal)) : { items: [] } };
     },
     view({ summary, page }) {
       if (!summary) return h("div.card", isIncomplete() ? unknownState() : emptyState("No dead-letter topic", "This queue drops the records that have run out of attempts."));

@@ -24,6 +24,8 @@ export function toast(text, symbol = "check") {
  * preview.blocks(result) is true, the next submission is another preview.
  *
  * `needs(values)` returns the rights to name if an ACL refuses the change.
+ *
+ * Returns a function that draws the form again, for fields that depend on data that arrives later.
  */
 export function openForm({ title, action, fields, submit, danger = false, preview = null, needs = null }) {
   const dialog = document.body.appendChild(document.createElement("dialog"));
@@ -78,4 +80,5 @@ export function openForm({ title, action, fields, submit, danger = false, previe
   dialog.onclose = () => dialog.remove();
   update();
   dialog.showModal();
+  return () => update();
 }

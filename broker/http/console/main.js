@@ -9,6 +9,7 @@ import { loginScreen } from "./login.js";
 import { overviewScreen } from "./overview.js";
 import { queueScreen, queuesScreen } from "./queues.js";
 import { currentRoute, href } from "./router.js";
+import { schemaLookupScreen, schemasScreen, subjectScreen } from "./schemas.js";
 import { refresh, show } from "./screen.js";
 import { topicScreen, topicsScreen } from "./topics.js";
 import { badge, emptyState, icon, iconButton, link, pageHeader } from "./widgets.js";
@@ -18,6 +19,7 @@ const SECTIONS = new Map([
   ["topics", { title: "Topics", symbol: "topics", open: (name, tab) => (name ? topicScreen(name, tab) : topicsScreen()) }],
   ["groups", { title: "Groups", symbol: "groups", open: (name, tab) => (name ? groupScreen(name, tab) : groupsScreen()) }],
   ["queues", { title: "Queues", symbol: "inbox", open: (name, tab) => (name ? queueScreen(name, tab) : queuesScreen()) }],
+  ["schemas", { title: "Schemas", symbol: "schemas", open: (name, tab) => (name ? subjectScreen(name, tab) : schemasScreen()) }],
   ["cluster", { title: "Cluster", symbol: "cluster", open: clusterScreen }],
 ]);
 const THEME_KEY = "weir-theme";
@@ -38,7 +40,7 @@ function route() {
   shownPath = href(path);
   closeDialogs();
   render(sidebar, sidebarView(section));
-  show(SECTIONS.get(section)?.open(...rest) ?? unknownScreen());
+  show(SECTIONS.get(section)?.open(...rest) ?? (section === "schema" ? schemaLookupScreen() : unknownScreen()));
   scrollTo(0, 0);
   if (!isFirst && document.activeElement === document.body) focusHeading();
 }

@@ -34,7 +34,7 @@ class Reader {
   }
 
   request(parameters, signal) {
-    return search(["topics", this.topic, "search"], { ...this.filters, ...parameters }, signal);
+    return search(["topics", this.topic, "search"], { ...this.filters, decode: true, ...parameters }, signal);
   }
 
   /** For a response about all partitions. */

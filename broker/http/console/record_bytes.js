@@ -1,4 +1,5 @@
 // The bytes of records. The API sends valid UTF-8 as text, such as `value`, and anything else as `value_base64`. It cuts long values.
+// What it has decoded with a schema comes in addition, as the text `value_json`.
 
 import { search } from "./api.js";
 import { byOffset } from "./reader.js";
@@ -42,6 +43,7 @@ export async function asJsonLines(records) {
   const lines = [];
   for (const record of records.toSorted(byOffset)) {
     const { topic, partition, offset, timestamp, ...content } = await wholeRecord(record);
+    for (const name of Object.keys(content)) if (/_(json|schema|error)/.test(name)) delete content[name];
     // Offset and timestamp are strings if a number cannot hold them.
     lines.push(`{"topic":${JSON.stringify(topic)},"partition":${partition},"offset":${offset},"timestamp":${timestamp},${JSON.stringify(content).slice(1)}\n`);
   }

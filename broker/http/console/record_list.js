@@ -51,6 +51,7 @@ export function recordsTab(topic) {
       filterForm(data, query, restart),
       statusBar(data.reader, Boolean(query.live) && !query.from, expander),
       missingNotice(joinLeaderless(data.reader.missing)),
+      undecodedNotice(data.reader.records),
       heldNotice.view(topic, data.reader.held),
       query.uncommitted && notice("info", "This includes the records of open and aborted transactions."),
       recordTable(data.reader, expander, restart)),
@@ -144,6 +145,11 @@ function joinLeaderless(messages) {
   if (numbers.length < 2 || numbers.includes(undefined)) return messages;
   return [`${plural(numbers.length, "partition")} have no leader: ${numbers.slice(0, PARTITIONS_NAMED_MAX).join(", ")}` +
     (numbers.length > PARTITIONS_NAMED_MAX ? " and others" : "")];
+}
+
+function undecodedNotice(records) {
+  const reasons = records.map((record) => record.value_error ?? record.key_error).filter(Boolean);
+  return reasons.length > 0 && notice("info", `${plural(reasons.length, "record")} with what looks like a schema id could not be decoded: ${reasons[0]}.`);
 }
 
 function noRecords({ done, missing, held, isFiltered, position, hasMore }) {

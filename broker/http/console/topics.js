@@ -10,6 +10,7 @@ import { replicaBadges } from "./partitions.js";
 import { openProduce } from "./produce.js";
 import { recordsTab } from "./record_list.js";
 import { navigate } from "./router.js";
+import { topicSchemasTab } from "./schemas.js";
 import { settingsTab } from "./settings.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf, toggle } from "./table.js";
@@ -69,7 +70,8 @@ export function topicScreen(topic, tab) {
     parent: { title: "Topics", path: ["topics"] },
     path: ["topics", topic],
     tab,
-    all: { records, throughput: throughputTab(topic), partitions: partitionsTab(topic), groups: groupListTab({ topic }), settings: settingsTab({ topic }) },
+    all: { records, throughput: throughputTab(topic), partitions: partitionsTab(topic), groups: groupListTab({ topic }),
+      schemas: topicSchemasTab(topic), settings: settingsTab({ topic }) },
     actions: () => [
       action("Delete", needs("Delete"), () => openDelete(topic)),
       action("Empty", needs("Delete"), () => openEmpty(topic, records.restart)),

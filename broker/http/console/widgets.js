@@ -102,6 +102,8 @@ export function field(label, control, hint) {
 
 export const input = (name, attributes) => h("input", { name, autocomplete: "off", autocapitalize: "off", spellcheck: "false", ...attributes });
 
+export const textarea = (name, rows, text) => h("textarea", { name, rows, spellcheck: "false" }, text);
+
 /** `options` is a list of [value, label]. */
 export function select(name, options, current, attributes) {
   return h("select", { name, ...attributes }, options.map(([value, label]) => h("option", { value, selected: value === current }, label)));
