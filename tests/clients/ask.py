@@ -59,6 +59,17 @@ def patiently(function, *arguments):
         time.sleep(POLL_S)
 
 
+def change_topic(send, what, already_applied):
+    """Returns the result of `send`, which is repeated after NOT_CONTROLLER, as in Kafka's clients.
+
+    Such an attempt may still take effect. The next one then fails with the error `already_applied`, and None is returned."""
+    end, is_repeated = time.monotonic() + PATIENCE_S, False
+    while (result := send())["error_code"] == "NOT_CONTROLLER" and time.monotonic() < end:
+        is_repeated = True
+        time.sleep(POLL_S)
+    return None if is_repeated and result["error_code"] == already_applied else accept(result, what)
+
+
 class Client(Peer):
     def call(self, name, version, **fields):
         """The answer as it came, errors in it or not."""
@@ -69,18 +80,27 @@ class Client(Peer):
 
     # ---- topics and settings ----
 
-    def create(self, topic, partitions, settings=None):
+    def create(self, topic, partitions, settings=None, replicas=1):
         configs = [{"name": k, "value": v} for k, v in (settings or {}).items()]
-        answer = self.call("create_topics", 7, topics=[{
-            "name": topic, "num_partitions": partitions, "replication_factor": 1, "configs": configs}])
-        return accept(answer["topics"][0], f"create {topic}")["topic_id"]
+        result = change_topic(lambda: self.call("create_topics", 7, topics=[{
+            "name": topic, "num_partitions": partitions, "replication_factor": replicas, "configs": configs}])["topics"][0],
+            f"create {topic}", "TOPIC_ALREADY_EXISTS")
+        return result["topic_id"] if result else patiently(self.id_once_shown, topic, partitions)
 
     def delete(self, topic):
-        accept(self.call("delete_topics", 5, topic_names=[topic], timeout_ms=60000)["responses"][0], f"delete {topic}")
+        change_topic(lambda: self.call("delete_topics", 5, topic_names=[topic], timeout_ms=60000)["responses"][0],
+                     f"delete {topic}", "UNKNOWN_TOPIC_OR_PARTITION")
 
     def grow(self, topic, partitions):
-        accept(self.call("create_partitions", 3, timeout_ms=60000, topics=[{
-            "name": topic, "count": partitions, "assignments": None}])["results"][0], f"grow {topic}")
+        if not change_topic(lambda: self.call("create_partitions", 3, timeout_ms=60000, topics=[{
+                "name": topic, "count": partitions, "assignments": None}])["results"][0], f"grow {topic}", "INVALID_PARTITIONS"):
+            patiently(self.id_once_shown, topic, partitions)
+
+    def id_once_shown(self, topic, partitions):
+        topic_id, count = self.topics().get(topic, (None, 0))
+        if count == 0 or partitions not in (count, -1):
+            raise Refused("LEADER_NOT_AVAILABLE", f"{topic} has {count} partitions, not {partitions}")
+        return topic_id
 
     def alter(self, kind, name, settings):
         """Sets; a value of None goes back to the default."""

@@ -123,9 +123,7 @@ def new_partitions_have_leaders(cluster):
     with Client(controller.at) as client:
         for i in range(20):
             topic, begin = f"new-{i}", time.monotonic()
-            answer = client.call("create_topics", 7, timeout_ms=60000, topics=[{
-                "name": topic, "num_partitions": 2, "replication_factor": NODES, "configs": []}])
-            accept(answer["topics"][0], f"create {topic}")
+            client.create(topic, 2, replicas=NODES)
             check_leaders(client, topic, 2, begin)
             client.grow(topic, 3)
             check_leaders(client, topic, 3, begin)
@@ -137,8 +135,7 @@ def no_node_shows_a_new_topic_without_leaders(cluster):
     with Client(cluster.members[0].at) as maker, Client(cluster.members[1].at) as asker, ThreadPoolExecutor(1) as pool:
         for i in range(10):
             begin = time.monotonic()
-            made = pool.submit(maker.call, "create_topics", 7, timeout_ms=5000, topics=[
-                {"name": f"fresh-{i}", "num_partitions": 3, "replication_factor": 1 if i % 2 else NODES}])
+            made = pool.submit(maker.create, f"fresh-{i}", 3, replicas=1 if i % 2 else NODES)
             shown = []
             while not shown:
                 assert time.monotonic() < begin + PATIENCE_S, made.result()

@@ -12,7 +12,7 @@ from ask import Client, api
 from cli import NO_SERVER, NOT_FOUND, OK, PARTLY, REFUSED, retry, rows, weir
 from codec import inside
 from node import Node, Tests, free_port, until
-from sasl import TOKENS, entry, jaas
+from sasl import TOKENS, SaslClient, entry, jaas
 from transaction_client import Producer
 
 DOUBT = "may have been applied"
@@ -173,6 +173,19 @@ def an_unknown_outcome_is_reported(s):
               "a run in which the login does not time out")
 
 
+def the_test_client_repeats_its_changes(s):
+    with SaslClient(s.proxy.at) as client:
+        client.plain("admin", "secret")
+        with s.proxy.script("create_topics", not_applied("create_topics"), applied):
+            topic_id = client.create("repeated", 1)
+        with s.proxy.script("create_partitions", not_applied("create_partitions"), applied):
+            client.grow("repeated", 2)
+        assert client.topics()["repeated"] == (topic_id, 2)
+        with s.proxy.script("delete_topics", applied):
+            client.delete("repeated")
+        assert "repeated" not in client.topics()
+
+
 def tokens_survive_a_failover(s):
     def expired_meanwhile(*_):
         s.run(f"token expire {first}")
@@ -222,6 +235,7 @@ with setup.node:
     tests.test(a_change_that_was_lost_is_made_again, setup)
     tests.test(a_change_by_someone_else_is_no_success, setup)
     tests.test(an_unknown_outcome_is_reported, setup)
+    tests.test(the_test_client_repeats_its_changes, setup)
     tests.test(tokens_survive_a_failover, setup)
     tests.test(a_node_that_was_unregistered_is_removed, setup)
     weir(setup.node.at, "topic", "create", "read")
