@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from ask import Client
-from node import WEIR, Node, Tests, free_port, run
+from node import WEIR, Node, Tests, free_port, run, until
 from transaction_client import Producer
 
 BASH = """source <("$WEIR_PROGRAM" completion bash)
@@ -15,6 +15,11 @@ COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _weir; printf '%s\\n' "${COMPREPLY[@]
 
 def completed(node, *words):
     return run(WEIR, "__complete", "--", "-b", node.at, *words).decode().split("\n")[:-1]
+
+
+def names(node, *words):
+    """Completion offers nothing if the broker is slow, as it may be on a busy machine."""
+    return until(lambda: completed(node, *words), f"names for {words}")
 
 
 def commands_and_their_verbs(node):
@@ -34,13 +39,13 @@ def options_of_the_command(node):
 
 def names_of_the_broker(node):
     run(WEIR, "topic", "create", "orders", "ordinary", "payments", "-b", node.at)
-    assert completed(node, "topic", "describe", "ord") == ["orders", "ordinary"]
-    assert completed(node, "produce", "pay") == ["payments"]
+    assert names(node, "topic", "describe", "ord") == ["orders", "ordinary"]
+    assert names(node, "produce", "pay") == ["payments"]
     assert completed(node, "produce", "payments", "") == [], "a value is no topic"
     assert completed(node, "txn", "describe", "pay") == [], "a topic is no transaction"
     with Client(node.at) as client:
         Producer(client, "payer-1")
-    assert completed(node, "txn", "describe", "pay") == ["payer-1"]
+    assert names(node, "txn", "describe", "pay") == ["payer-1"]
 
 
 def a_broker_that_is_not_there_gives_no_names(_):
@@ -48,9 +53,10 @@ def a_broker_that_is_not_there_gives_no_names(_):
 
 
 def bash_runs_the_script(node):
-    done = subprocess.run(["bash", "-c", BASH, "bash", "weir", "-b", node.at, "topic", "describe", "pay"],
-                          env=dict(os.environ, WEIR_PROGRAM=WEIR), capture_output=True, check=True, timeout=60)
-    assert done.stdout == b"payments\n", done
+    def offered():
+        return subprocess.run(["bash", "-c", BASH, "bash", "weir", "-b", node.at, "topic", "describe", "pay"],
+                              env=dict(os.environ, WEIR_PROGRAM=WEIR), capture_output=True, check=True, timeout=60).stdout.split()
+    assert until(offered, "a name") == [b"payments"]
 
 
 def main():

@@ -4,7 +4,7 @@ import pathlib
 import tempfile
 
 from cli import CHECK, NO_SERVER, NOT_FOUND, PARTLY, REFUSED, USAGE, rows, weir
-from node import Node, Tests, free_port
+from node import Node, Tests, free_port, until
 
 
 def get(at, *arguments, **how):
@@ -77,7 +77,7 @@ def profiles_choose_the_cluster(at, folder):
     for override in ({"WEIR_BOOTSTRAP": at}, {"WEIR_PROFILE": "up"}):
         weir(None, "cluster", "id", env={**env, **override})
     assert weir(None, "__complete", "--", "profile", "use", "u", env=env)[0] == "up\n"
-    assert weir(None, "__complete", "--", "consume", "--profile", "up", "ord", env=env)[0] == "orders\n"
+    assert until(lambda: weir(None, "__complete", "--", "consume", "--profile", "up", "ord", env=env)[0], "a name") == "orders\n"
     weir(at, "profile", "create", "up", env=env, expect=REFUSED)
     weir("a:b", "profile", "set", "up", env=env, expect=USAGE)
     weir(None, "profile", "delete", "down", env=env)

@@ -1,5 +1,7 @@
 """The part of console_test.py about schemas."""
+from acl_cluster import login
 from console_page import RECORD_ROWS
+from node import until
 
 BIG = str(2**63 - 1)
 FIRST = '{"type":"record","name":"Invoice","doc":"<b>due</b>","fields":[{"name":"cents","type":"long"}]}'
@@ -15,6 +17,8 @@ def write_schema(page, text):
 
 def a_schema_is_added_used_and_compared(page, cluster):
     cluster.weir("topic", "create", "invoices", "-r", "3")
+    with login(cluster.members[0].at, "admin") as client:
+        until(lambda: "invoices" in client.topics(), "the topic on the console's node")
     page.go("topics/invoices/schemas")
     page.sees("No schemas for this topic")
     page.click("Add schema")

@@ -14,6 +14,7 @@ from cluster import Cluster
 from node import WAIT_S, free_port, until
 
 CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
+LOW_LEVEL = "feature level is too low"
 
 
 def with_registry(node, *settings):
@@ -72,8 +73,11 @@ class Registry:
         return until(attempt, f"{method} {target} without a server error")
 
     def ok(self, method, target, body=None):
-        """Returns the response of a request that must succeed."""
-        status, answer = self.settled(method, target, body)
+        """Returns the response of a request that must succeed. A new cluster may still have to raise its feature level."""
+        def attempt():
+            status, answer = self.settled(method, target, body)
+            return (status == 200 or LOW_LEVEL not in str(answer)) and (status, answer)
+        status, answer = until(attempt, "the feature level")
         assert status == 200, (method, target, status, answer)
         return answer
 

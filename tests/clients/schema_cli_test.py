@@ -28,7 +28,7 @@ from cli import (
     rows,
     weir,
 )
-from node import WAIT_S, Node, Tests, free_port
+from node import WAIT_S, Node, Tests, free_port, until
 
 SECRET = "s3/cr,et"
 LOGIN = "Basic " + base64.b64encode(f"ann:{SECRET}".encode()).decode()
@@ -149,7 +149,8 @@ def add_get_diff_and_check(node):
     assert [line["change"] for line in diff["lines"] if line["change"] != " "] == ["-", "+"], diff
     text = weir(node.at, "schema", "diff", "orders-value", bad)[0]
     assert "--- orders-value version 2" in text and "old data): no\n" in text and "new data): yes\n" in text, text
-    assert weir(None, "__complete", "--", "-b", node.at, "schema", "get", "ord")[0] == "orders-value\n"
+    offered = until(lambda: weir(None, "__complete", "--", "-b", node.at, "schema", "get", "ord")[0], "a completion that does not time out")
+    assert offered == "orders-value\n"
 
 
 def references_and_imports(node):

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Schema validation on real brokers: what producers are told, new ids on other nodes, dead letters and redrive."""
+import contextlib
 import json
 
 from ask import Client
@@ -7,9 +8,18 @@ from batch import batch, record
 from cli import PARTLY, attempt, retry, rows, weir
 from cluster import Cluster
 from node import Node, Tests, until
+from registry import LOW_LEVEL
 
 ORDER = {"type": "object", "properties": {"count": {"type": "integer"}}}
-RETRIABLE = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "REQUEST_TIMED_OUT", "UNKNOWN_TOPIC_OR_PARTITION")
+RETRIABLE = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT",
+             "UNKNOWN_TOPIC_OR_PARTITION")
+
+
+def shows(at, topic):
+    """A node closes connections until it has joined."""
+    with contextlib.suppress(ConnectionError), Client(at) as client:
+        return topic in client.topics()
+    return False
 
 
 def register(at, subject, schema):
@@ -19,7 +29,7 @@ def register(at, subject, schema):
     def post():
         with Client(at) as client:
             answer = client.call("registry_request", 0, method="POST", target=f"/subjects/{subject}/versions", body=body)
-        assert answer["status"] == 200 or answer["status"] >= 500, answer
+        assert answer["status"] == 200 or answer["status"] >= 500 or LOW_LEVEL in answer["body"].decode(), answer
         return answer["status"] == 200 and json.loads(answer["body"])["id"]
     return b"\0" + until(post, "the registration").to_bytes(4, "big")
 
@@ -40,6 +50,7 @@ def produce(at, topic, *values, version=9):
 def every_node_accepts_a_new_id_and_names_a_wrong_field():
     with Cluster() as cluster:
         retry(cluster.at, "topic", "create", "orders", "-p", "1", "-r", "3", "-c", "weir.schema.validation=data")
+        until(lambda: all(shows(member.at, "orders") for member in cluster.members), "the topic on every node")
         for i, member in enumerate(cluster.members):  # two of them forward the batch to the leader
             prefix = register(cluster.members[i - 1].at, "orders-value", {**ORDER, "description": str(i)})
             good, bad = prefix + b'{"count": 1}', prefix + b'{"count": "one"}'
