@@ -27,7 +27,7 @@ from collections.abc import Iterator, Sequence
 from servers import Weir, free_port, memory_mib
 
 # isort: split
-from ask import Client, api, patiently
+from ask import Client, Refused, api, patiently
 from batch import batch, record, zigzag
 from certificates import Authority, broker_settings
 from node import WAIT_S, until
@@ -179,6 +179,16 @@ def produce_cpu_us(node: Weir, topic: str, records: bytes, seconds: float) -> fl
         return (cpu_us(node.pid()) - cpu_before) / count
 
 
+def is_refused(client: Client, topic: str, value: bytes) -> bool:
+    try:
+        patiently(client.produce, topic, 0, batch(1, record(0, value=value), first_time=int(time.time() * 1000)))
+    except Refused as error:
+        if error.name != "INVALID_RECORD":
+            raise
+        return True
+    return False
+
+
 def produce(args: argparse.Namespace) -> None:
     checked = {"confluent.value.schema.validation": "true"}
     topics = {"none": {}, "id": checked, "data": {**checked, "weir.schema.validation": "data"}}
@@ -188,6 +198,9 @@ def produce(args: argparse.Namespace) -> None:
             client.create(topic, 1, settings)
         until(lambda: set(topics) <= set(client.topics()), "the topics")
         value = b"\0" + schema_id.to_bytes(4, "big") + (zigzag(1234567) + zigzag(20) + b"x" * 20) * (FIELDS // 2)
+        refusing = [[topic for topic in topics if is_refused(client, topic, bad)] for bad in (b"no id", value[:-1])]
+        if refusing != [["id", "data"], ["data"]]:
+            raise SystemExit(f"validation does not work: {refusing[0]} refuse a value without an id, and {refusing[1]} a truncated one")
         records = batch(RECORDS_PER_BATCH, b"".join(record(i, value=value) for i in range(RECORDS_PER_BATCH)), first_time=int(time.time() * 1000))
         rounds = [[produce_cpu_us(node, topic, records, args.seconds / PRODUCE_ROUNDS) for topic in topics] for _ in range(PRODUCE_ROUNDS)]
     plain, with_id, with_data = (statistics.median(values) for values in zip(*rounds, strict=True))
