@@ -32,6 +32,7 @@ const struct cli_command cli_commands[] = {
     {                             \
         CLI_OPT_##id, value, text \
     }
+/* A command with too many options initializes the terminator twice, which is a compile error. */
 #define COMMAND(function, n, v, a, least, most, ...) \
     {.run = (function),                              \
      .noun = (n),                                    \
@@ -39,7 +40,8 @@ const struct cli_command cli_commands[] = {
      .arguments = (a),                               \
      .argument_min = (least),                        \
      .argument_max = (most),                         \
-     __VA_ARGS__},
+     __VA_ARGS__,                                    \
+     .options[CLI_COMMAND_OPTIONS_MAX].text = NULL},
 #include "tools/commands.def"
 };
 
