@@ -9,6 +9,7 @@ set(data_tested core/fetch_memory core/memory_held core/request replica/replica 
     coordinators/transactions/marker_sender
     image/config_view image/topic_config image/image image/image_tree
     image/cluster_view image/own_endpoints image/leaders image/broker_loads
+    image/schema_store image/validation_settings
     image/image_records image/internal_topics security/access security/acl_index security/authorizer partition/partition_observer partition/traffic core/metrics)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM data_tested APPEND .c)
