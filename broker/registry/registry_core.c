@@ -2,6 +2,8 @@
  *
  * MEMORY   Every node holds the whole store, and twice while it loads a snapshot from another node. So the store is limited to a part
  *          of the memory limit, whatever the setting says. A write is checked on the node that receives it and on the controller.
+ *          Jobs run on every core, so each gets little working memory. Only two jobs of a node get more: the writer's, and the one
+ *          whose task holds the node's large allowance.
  */
 #include "broker/registry/registry_core.h"
 
@@ -15,6 +17,8 @@
 enum {
     STORE_MEMORY_PART = 5,
     SCHEMA_MEMORY_PART = 128, /* a parsed schema takes up to 25 times its text */
+    LARGE_WORK_MEMORY_PART = 5,
+    SMALL_WORK_MEMORY_PART = 32, /* of a core's share */
     QUEUE_MEMORY_PART = 32,
     QUEUE_BYTES_MAX = 32 << 20,
 };
@@ -78,15 +82,28 @@ static int64_t within_memory(const struct core *c, enum config_key key, uint64_t
 struct registry_api_request registry_request_for(const struct core *c, struct registry_user *user,
                                                  enum registry_place place)
 {
+    const int64_t schema_max =
+        within_memory(c, CONFIG_WEIR_REGISTRY_SCHEMA_MAX_BYTES, SCHEMA_MEMORY_PART);
+    const int64_t stored_max = within_memory(c, CONFIG_WEIR_REGISTRY_MAX_BYTES, STORE_MEMORY_PART);
+
     return (struct registry_api_request){
         .place = place,
         .rights = {user->caller->checks == CALLER_UNCHECKED ? NULL : allows, user},
         .cluster_id = image_cluster_id(user->image),
         .default_level = config_text(c->config, CONFIG_WEIR_REGISTRY_COMPATIBILITY),
-        .schema_bytes_max =
-            within_memory(c, CONFIG_WEIR_REGISTRY_SCHEMA_MAX_BYTES, SCHEMA_MEMORY_PART),
-        .stored_bytes_max = within_memory(c, CONFIG_WEIR_REGISTRY_MAX_BYTES, STORE_MEMORY_PART),
+        .schema_bytes_max = schema_max,
+        .stored_bytes_max = stored_max,
+        .memory_limits_schema =
+            schema_max != config_i64(c->config, CONFIG_WEIR_REGISTRY_SCHEMA_MAX_BYTES),
+        .memory_limits_store = stored_max != config_i64(c->config, CONFIG_WEIR_REGISTRY_MAX_BYTES),
+        .work_bytes_max = (size_t)(c->node->options.memory_bytes / LARGE_WORK_MEMORY_PART),
     };
+}
+
+size_t registry_small_work_bytes(const struct core *c)
+{
+    return (size_t)(c->node->options.memory_bytes / (uint64_t)node_core_count(c->node) /
+                    SMALL_WORK_MEMORY_PART);
 }
 
 size_t registry_queue_bytes_max(const struct core *c)

@@ -61,6 +61,16 @@ struct registry_core {
     } syncs;
 
     struct registry_writer *writer; /* registry_writer.c; core 0 only, NULL until needed */
+
+    /* registry_allowance.c */
+    struct registry_allowance {
+        struct list waits;      /* of this core */
+        struct message request; /* goes to core 0, and comes back as the grant */
+        struct message handback;
+        struct list_link link; /* in core 0's `cores` */
+        bool is_requested;     /* until this core hands it back */
+        struct list cores;     /* core 0 only; the first one holds the allowance */
+    } allowance;
 };
 
 /* What the API function's rights check needs. It may be used on any thread. */
@@ -72,6 +82,8 @@ struct registry_user {
 /* Fills in everything but the method, target and body. The result points to `user` and into its image. */
 struct registry_api_request registry_request_for(const struct core *c, struct registry_user *user,
                                                  enum registry_place place);
+/* A job uses this as its work_bytes_max, unless it is the writer's or has taken the large allowance. */
+size_t registry_small_work_bytes(const struct core *c);
 /* Adds a denial to the audit trail, if the response is one. */
 void registry_audit_denial(struct core *c, const struct caller *caller, struct bytes client_id,
                            const struct registry_api_response *response);
@@ -86,6 +98,21 @@ void registry_tasks_stop(struct registry_core *r);
 /* No job may be running. */
 void registry_tasks_release(struct registry_core *r);
 void registry_tasks_free(struct registry_core *r);
+
+/* ---- registry_allowance.c: a node has one large allowance of working memory ---- */
+
+struct registry_allowance_wait {
+    void (*granted)(
+        struct registry_allowance_wait *wait); /* never inside registry_allowance_request() */
+    struct list_link link;
+    bool is_held;
+};
+
+void registry_allowance_request(struct registry_core *r, struct registry_allowance_wait *wait);
+/* Prevents the call of granted(). An allowance that is already held stays held. */
+void registry_allowance_cancel(struct registry_core *r, struct registry_allowance_wait *wait);
+/* Does nothing unless `wait` holds the allowance. */
+void registry_allowance_return(struct registry_core *r, struct registry_allowance_wait *wait);
 
 /* ---- registry_sync.c ---- */
 

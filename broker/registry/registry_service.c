@@ -4,6 +4,7 @@
  *              catch up with the controller -> run on the event loop -> run in a job -> send to the controller -> catch up again
  *          It ends at the first step that has the answer. A write therefore runs twice. The first run is a trial, whose changes are
  *          dropped. It keeps invalid, incompatible and denied requests away from the controller, and finds out which writes are slow.
+ * MEMORY   A task's job gets little working memory. If that is not enough, the task waits for the node's large allowance and runs again.
  * FAIRNESS A client has at most one job at a time on a core, and may fill only half of the queue. A client is a principal and an
  *          address.
  */
@@ -50,6 +51,7 @@ struct registry_task {
     struct registry_api_request request;
     struct registry_api_response response;
     uint64_t job_us;
+    struct registry_allowance_wait allowance;
 
     struct broker_call call;
     struct arena call_arena;
@@ -83,6 +85,7 @@ static struct registry_exchange *detach(struct registry_task *t)
 
     timer_wheel_cancel(&c->timers, &t->deadline);
     timer_wheel_cancel(&c->timers, &t->retry);
+    registry_allowance_cancel(t->registry, &t->allowance);
     registry_sync_cancel(&t->sync);
     broker_call_cancel(&t->call);
     if (list_linked(&t->runnable_link)) {
@@ -105,6 +108,7 @@ static void free_unless_running(struct registry_task *t)
     t->registry->task_bytes -= t->bytes;
     image_unref(t->user.image);
     registry_api_response_deinit(&t->response);
+    registry_allowance_return(t->registry, &t->allowance);
     arena_deinit(&t->call_arena);
     mem_free(t);
 }
@@ -213,6 +217,9 @@ static void prepare(struct registry_task *t, enum registry_place place)
     t->request.method = t->method;
     t->request.target = t->target;
     t->request.body = t->body;
+    if (place != REGISTRY_ON_EVENT_LOOP && !t->allowance.is_held) {
+        t->request.work_bytes_max = registry_small_work_bytes(c);
+    }
 }
 
 static void run_job(struct env_job *job)
@@ -241,6 +248,15 @@ static void drop_run(struct registry_task *t)
 
 static void start_jobs(struct registry_core *r);
 
+static void allowance_granted(struct registry_allowance_wait *wait)
+{
+    struct registry_task *t = CONTAINER_OF(wait, struct registry_task, allowance);
+    struct registry_core *r = t->registry;
+
+    list_add_first(&r->runnable, &t->runnable_link);
+    start_jobs(r);
+}
+
 /* Takes the next step after a run. */
 static void follow_response(struct registry_task *t)
 {
@@ -248,11 +264,18 @@ static void follow_response(struct registry_task *t)
     const enum registry_place needed = t->response.place;
     const bool is_complete = needed <= t->request.place;
 
+    if (t->response.lacks_memory && t->request.place != REGISTRY_ON_EVENT_LOOP &&
+        !t->allowance.is_held) {
+        drop_run(t);
+        registry_allowance_request(r, &t->allowance);
+        return;
+    }
     if (is_complete && t->response.change_count == 0) {
         finish_with_response(t);
         return;
     }
     drop_run(t);
+    registry_allowance_return(t->registry, &t->allowance);
     if (is_complete) {
         send_write(&t->retry);
     } else if (needed == REGISTRY_ON_CONTROLLER && !t->is_current) {
@@ -458,6 +481,7 @@ static void task_init(struct registry_task *t, struct registry_exchange *x)
     t->exchange = x;
     t->deadline.fire = deadline_passed;
     t->retry.fire = send_write;
+    t->allowance.granted = allowance_granted;
     t->sync.done = synced;
     registry_api_response_init(&t->response);
     arena_init(&t->call_arena, CALL_ARENA_BYTES);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/image/schema_store.h"
+#include "broker/metadata/schema_records.h"
 #include "broker/registry/registry_sync.h"
 #include "broker/security/audit_topic.h"
 #include "schema/dispatch.h"
@@ -319,13 +320,170 @@ TEST(a_small_memory_limit_lowers_the_limits_of_the_registry)
 
     trio_start(&t);
     t.at[0].node->options.memory_bytes = 10 << 20;
-    EXPECT(&t, post(&t, 0, "s", schema_of(&t, 0, 200 << 10)), 422, "42209");
+    EXPECT(&t, post(&t, 0, "s", schema_of(&t, 0, 200 << 10)), 422, "memory limit allows");
     while (await(&t, post(&t, 0, "s", schema_of(&t, count, 60 << 10)))->x.status == 200) {
         CHECK(++count < RECORDS_MAX);
     }
+    EXPECT(&t, post(&t, 0, "s", schema_of(&t, count, 60 << 10)), 422, "raise the memory limit");
     const uint64_t bytes = schema_store_bytes(image_schemas(trio_image(&t, 0)));
     CHECK(bytes > 1 << 20 && bytes < 3 << 20);
     CHECK(memory_held(node_core(t.at[0].node, 1)) >= bytes / TRIO_CORES);
+    trio_free(&t);
+}
+
+/* A schema named F<number> that takes many times its size when it is parsed. */
+static struct bytes dense_schema(struct trio *t, int number, struct bytes references)
+{
+    enum { BYTES_OF_ITEMS = 10000 };
+    char *items = arena_alloc(t->arena, BYTES_OF_ITEMS + 1);
+
+    for (int i = 0; i < BYTES_OF_ITEMS; i++) {
+        items[i] = i % 2 == 0 ? '1' : ',';
+    }
+    return arena_format(t->arena,
+                        "{\"schema\":\"{\\\"type\\\":\\\"fixed\\\",\\\"name\\\":\\\"F%d\\\","
+                        "\\\"size\\\":1,\\\"x\\\":[%s1]}\",\"references\":[%.*s]}",
+                        number, items, BYTES_ARG(references));
+}
+
+TEST(a_small_memory_limit_bounds_the_references_that_a_request_parses)
+{
+    enum { COUNT = 20 };
+    struct trio t = {.count = 1, .arena = arena};
+    struct bytes references = BYTES("");
+    struct ask *asks[COUNT];
+
+    trio_start(&t);
+    t.at[0].node->options.memory_bytes = 10 << 20;
+    for (int i = 0; i < COUNT; i++) { /* in pairs, which compete for the memory */
+        const char *line = (const char *)arena_format(arena, "POST /subjects/s%d/versions", i).at;
+
+        asks[i] = start_as(&t, 0, i % 2 == 0 ? &alice : &bob, line, dense_schema(&t, i, BYTES("")));
+        if (i % 2 == 1) {
+            EXPECT(&t, asks[i - 1], 200, "\"id\":");
+            EXPECT(&t, asks[i], 200, "\"id\":");
+        }
+        references =
+            arena_format(arena, "%.*s%s{\"name\":\"F%d\",\"subject\":\"s%d\",\"version\":1}",
+                         BYTES_ARG(references), i == 0 ? "" : ",", i, i);
+    }
+    EXPECT(&t, post(&t, 0, "all", dense_schema(&t, COUNT, references)), 500, "more memory");
+    t.at[0].node->options.memory_bytes = 100 << 20;
+    EXPECT(&t, post(&t, 0, "all", dense_schema(&t, COUNT, references)), 200, "\"id\":");
+    trio_free(&t);
+}
+
+/* The store has the text once, and the list has it once for each subject. */
+TEST(a_small_memory_limit_bounds_a_registry_response)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    trio_start(&t);
+    t.at[0].node->options.memory_bytes = 10 << 20;
+    for (int i = 0; i < 20; i++) {
+        const char *subject = (const char *)arena_format(arena, "s%d", i).at;
+
+        EXPECT(&t, post(&t, 0, subject, schema_of(&t, 0, 60 << 10)), 200, "\"id\":1");
+    }
+    EXPECT(&t, get(&t, 0, "GET /schemas"), 422, "in pages");
+    for (int round = 0; round < 15; round++) { /* a cancelled request returns its memory */
+        struct ask *a = get(&t, 0, "GET /schemas?limit=10");
+
+        sim_run_for(t.sim, (uint64_t)1 << round);
+        struct core *c = trio_enter(&t, 0, TRIO_CORES - 1);
+        registry_cancel(&a->x);
+        trio_leave(c);
+    }
+    struct ask *on_core_0 = ARENA_NEW(arena, struct ask);
+    const struct ask *on_core_1 = get(&t, 0, "GET /schemas?limit=10");
+    *on_core_0 = *on_core_1;
+    struct core *zero = trio_enter(&t, 0, 0);
+    CHECK(!registry_start(zero, &on_core_0->x));
+    trio_leave(zero);
+    EXPECT(&t, on_core_0, 200, "\"s0\"");
+    sim_run_for(t.sim, SECOND_US);
+    CHECK(on_core_1->ended && on_core_1->x.status == 200);
+    for (int round = 0; round < 15; round++) { /* a shutdown ends it at any point */
+        struct ask *a = get(&t, 0, "GET /schemas?limit=10");
+
+        sim_run_for(t.sim, (uint64_t)1 << round);
+        trio_stop(&t, 0);
+        CHECK(a->ended);
+        trio_up(&t, 0);
+        t.at[0].node->options.memory_bytes = 10 << 20;
+        sim_run_for(t.sim, SECOND_US);
+    }
+    trio_free(&t);
+}
+
+TEST(a_full_writer_queue_refuses_registry_writes_until_it_has_room)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct trio_call *calls[8];
+    int stored = 0;
+
+    trio_start(&t);
+    t.at[0].node->options.memory_bytes = 10 << 20;
+    for (int i = 0; i < (int)COUNT_OF(calls); i++) {
+        calls[i] = write_directly(
+            &t, 0, &alice, (struct registry_write_request){.body = schema_of(&t, i, 60 << 10)});
+    }
+    for (size_t i = 0; i < COUNT_OF(calls); i++) {
+        const struct registry_write_response *out = written(&t, calls[i]);
+
+        CHECK(out->status == 200 || (out->status == 503 && contains(out->body, "too many")));
+        stored += out->status == 200;
+    }
+    CHECK(stored > 0 && stored < (int)COUNT_OF(calls));
+    CHECK_EQ(version_count(&t, 0), stored);
+    EXPECT(&t, post(&t, 0, "t", schema_of(&t, 100, 60 << 10)), 200, "\"id\":");
+    trio_free(&t);
+}
+
+/* Deleting this many versions of a subject with the longest name is just too large for one batch. */
+enum { LONG_NAME_BYTES = 2048, MANY_VERSIONS = 3476 };
+
+struct many_versions {
+    struct metadata_change change;
+    struct bytes subject;
+    bool ended;
+};
+
+static void put_many_versions(struct metadata *m, struct metadata_change *change)
+{
+    const struct bytes subject = CONTAINER_OF(change, struct many_versions, change)->subject;
+
+    for (int32_t version = 2; version <= MANY_VERSIONS; version++) {
+        metadata_put_schema_change(
+            m, &(struct schema_change){.kind = SCHEMA_VERSION_PUT,
+                                       .version = {subject, version, 1, false}});
+    }
+}
+
+static void many_versions_ended(struct metadata_change *change)
+{
+    CHECK_OK(change->err);
+    CONTAINER_OF(change, struct many_versions, change)->ended = true;
+}
+
+TEST(a_registry_change_larger_than_a_metadata_batch_is_refused_with_advice_that_works)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct many_versions fill = {
+        .change = {.decide = put_many_versions, .done = many_versions_ended},
+        .subject = arena_format(arena, "%0*d", LONG_NAME_BYTES, 0)};
+    const char *subject = (const char *)fill.subject.at;
+    const char *line = (const char *)arena_format(arena, "DELETE /subjects/%s", subject).at;
+
+    trio_start(&t);
+    EXPECT(&t, post(&t, 0, subject, INT_SCHEMA), 200, "\"id\":1");
+    struct core *c = trio_enter(&t, 0, 0);
+    metadata_submit(c, &fill.change);
+    trio_leave(c);
+    CHECK(sim_run_until(t.sim, trio_is_true, &fill.ended, TRIO_PATIENCE_US));
+    EXPECT(&t, get(&t, 0, line), 422, "too large for one metadata batch");
+    EXPECT(&t, get(&t, 0, (const char *)arena_format(arena, "%s/versions/1", line).at), 200, "1");
+    EXPECT(&t, get(&t, 0, line), 200, "[2,3,");
     trio_free(&t);
 }
 

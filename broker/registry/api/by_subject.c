@@ -132,7 +132,7 @@ static bool has_properties(struct rest_call *x, struct bytes metadata)
     bool has_all = metadata.len > 0;
     struct arena arena;
 
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(x, &arena);
     target.arena = &arena;
     while (has_all) {
         struct bytes key = rest_target_next(&target, &keys, "key");

@@ -81,7 +81,16 @@ bool rest_refuse(struct rest_call *x, enum rest_error code, const char *format, 
 
 bool rest_out_of_memory(struct rest_call *x)
 {
-    return rest_reject(x, REST_INTERNAL, "The request needs more memory than is available");
+    rest_reject(x, REST_INTERNAL,
+                "The request needs more memory than is available. If a retry fails too, use "
+                "smaller schemas or fewer references, or raise the memory limit of the nodes");
+    x->response->lacks_memory = true;
+    return false;
+}
+
+void rest_arena_init(const struct rest_call *x, struct arena *arena)
+{
+    arena_init(arena, x->scratch->bytes_max - MIN(x->scratch->bytes, x->scratch->bytes_max));
 }
 
 bool rest_check(struct rest_call *x, enum err e, enum rest_error code)
@@ -223,8 +232,10 @@ bool rest_has_room(struct rest_call *x, size_t bytes)
            rest_refuse(x, REST_TOO_LARGE,
                        "The registry is full: it may hold %" PRId64
                        " bytes. Delete unused "
-                       "subjects permanently, or raise weir.registry.max.bytes",
-                       max);
+                       "subjects permanently, or raise %s",
+                       max,
+                       x->request->memory_limits_store ? "the memory limit of the nodes"
+                                                       : "weir.registry.max.bytes");
 }
 
 bool rest_change_setting(struct rest_call *x, enum schema_setting_kind kind, struct bytes scope,

@@ -80,6 +80,8 @@ bool rest_reject(struct rest_call *x, enum rest_error code, const char *format, 
 bool rest_refuse(struct rest_call *x, enum rest_error code, const char *format, ...)
     PRINTF_LIKE(3, 4);
 bool rest_out_of_memory(struct rest_call *x);
+/* Initializes a short-lived arena that may take the memory that x->scratch has left. */
+void rest_arena_init(const struct rest_call *x, struct arena *arena);
 /* True for OK. Otherwise rejects the call with err_reason(): with `code` for invalid input, or as too large or out of memory. */
 bool rest_check(struct rest_call *x, enum err e, enum rest_error code);
 

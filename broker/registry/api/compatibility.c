@@ -136,7 +136,7 @@ static bool compare_with(struct check *k, struct stored_version v, const struct 
         say(k, BYTES("Incompatible because of different schema type"));
         return true;
     }
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(k->x, &arena);
 
     enum err e = compare_parsed(k, &arena, s);
 
@@ -167,7 +167,7 @@ static bool is_in_group(const struct check *k, struct bytes ours, const struct s
     if (group.len == 0) {
         return true;
     }
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(k->x, &arena);
 
     struct bytes theirs = data_contract_property(&arena, s->metadata, group);
     bool is_same = (ours.at == NULL) == (theirs.at == NULL) && bytes_equal(ours, theirs);

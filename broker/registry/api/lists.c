@@ -160,7 +160,7 @@ static bool has_rule_type(struct rest_call *x, const struct stored_schema *s, st
 {
     struct arena arena;
 
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(x, &arena);
 
     bool has = data_contract_has_rule_type(&arena, s->rule_set, type);
 

@@ -45,7 +45,7 @@ static bool has_same_meaning(struct rest_call *x, const struct rest_candidate *c
     const struct schema *parsed = NULL;
     struct arena arena;
 
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(x, &arena);
 
     enum err e = rest_parse(x, &arena, s, false, &parsed);
 
@@ -95,7 +95,7 @@ static bool has_same_metadata(struct rest_call *x, struct bytes ours, struct byt
     struct arena arena;
     int64_t number = 0;
 
-    arena_init(&arena, REST_SCRATCH_BYTES_MAX);
+    rest_arena_init(x, &arena);
     x->parsed_bytes += (int64_t)(ours.len + theirs.len);
 
     struct bytes our_version = data_contract_property(&arena, ours, BYTES(DATA_CONTRACT_VERSION));

@@ -173,9 +173,11 @@ static bool check_size(struct rest_call *x, const struct stored_schema *s)
     max = max > 0 ? MIN(max, SCHEMA_TEXT_BYTES_MAX) : SCHEMA_TEXT_BYTES_MAX;
     return bytes_of_schema(s) <= (size_t)max ||
            rest_reject(x, REST_TOO_LARGE,
-                       "The schema is too large: it takes %zu bytes, and "
-                       "weir.registry.schema.max.bytes allows %" PRId64,
-                       bytes_of_schema(s), max);
+                       "The schema is too large: it takes %zu bytes, and %s allows %" PRId64,
+                       bytes_of_schema(s),
+                       x->request->memory_limits_schema ? "the node's memory limit"
+                                                        : "weir.registry.schema.max.bytes",
+                       max);
 }
 
 static bool put_schema(struct rest_call *x, struct stored_schema s)

@@ -227,9 +227,9 @@ static void clear(struct registry_api_response *r, enum registry_place place, in
 {
     if (r->body.cap > BODY_KEPT_BYTES_MAX) {
         buf_deinit(&r->body);
-        buf_init(&r->body, REGISTRY_API_RESPONSE_BYTES_MAX);
     }
     buf_reset(&r->body);
+    r->body.max = REGISTRY_API_RESPONSE_BYTES_MAX;
     arena_reset(&r->arena);
     *r = (struct registry_api_response){
         .place = place, .status = status, .body = r->body, .arena = r->arena};
@@ -260,6 +260,10 @@ void registry_api_refuse(struct registry_api_response *response, int32_t error_c
 void registry_api_run(const struct schema_store *store, const struct registry_api_request *request,
                       struct registry_api_response *response)
 {
+    const size_t work_bytes = request->work_bytes_max > 0
+                                  ? MIN(request->work_bytes_max, (size_t)REST_SCRATCH_BYTES_MAX)
+                                  : REST_SCRATCH_BYTES_MAX;
+    const size_t body_bytes = MIN(work_bytes / 2, (size_t)REGISTRY_API_RESPONSE_BYTES_MAX);
     struct arena scratch;
     struct rest_call x = {.store = store,
                           .request = request,
@@ -268,8 +272,9 @@ void registry_api_run(const struct schema_store *store, const struct registry_ap
                           .out = {.buf = &response->body},
                           .subject = BYTES("")};
 
-    arena_init(&scratch, REST_SCRATCH_BYTES_MAX);
+    arena_init(&scratch, work_bytes);
     clear(response, request->place, STATUS_OK);
+    response->body.max = body_bytes;
     ASSERT(route(&x) || x.has_ended);
     if (response->change_count > 0 && x.subject.len > 0) {
         response->subject = rest_keep(&x, x.subject);
@@ -281,8 +286,9 @@ void registry_api_run(const struct schema_store *store, const struct registry_ap
         rest_out_of_memory(&x);
     } else if (x.out.err != OK) {
         rest_reject(&x, REST_TOO_LARGE,
-                    "The response would exceed %d bytes. Read it in pages, with offset and limit",
-                    REGISTRY_API_RESPONSE_BYTES_MAX);
+                    "The response would exceed %zu bytes. Read it in pages, with offset and limit",
+                    body_bytes);
+        response->lacks_memory = true;
     } else if (response->place > request->place) {
         clear(response, response->place, 0);
     }

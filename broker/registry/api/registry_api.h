@@ -52,6 +52,10 @@ struct registry_api_request {
     int64_t
         schema_bytes_max; /* of one schema with its references, metadata and rules; 0 for the largest that can be parsed */
     int64_t stored_bytes_max; /* of the whole store; 0 for no limit */
+    /* True if the node's memory, not the setting, determines the limit. This changes only the advice in a refusal. */
+    bool memory_limits_schema, memory_limits_store;
+    /* For what the request parses, and half as much again for the response's body; 0 for the defaults, which also cap it. */
+    size_t work_bytes_max;
 };
 
 struct registry_api_response {
@@ -60,6 +64,8 @@ struct registry_api_response {
     int32_t status;     /* HTTP */
     int32_t error_code; /* as in the body; 0 for success */
     struct buf body;    /* JSON, except for the routes that return a bare schema */
+
+    bool lacks_memory; /* it failed, and may succeed with a larger work_bytes_max */
 
     /* To be committed together and in this order. Only on the controller, and only on success. They may point into the
      * store that was passed, so keep it until they are encoded. */

@@ -77,10 +77,11 @@ enum err rest_print(struct arena *arena, const struct schema *parsed, enum schem
 {
     struct buf text;
 
-    buf_init(&text, PRINTED_BYTES_MAX);
+    buf_init(&text, MIN((size_t)PRINTED_BYTES_MAX, arena->bytes_max));
 
     enum err e = parsed->format->print(parsed, form, arena, &text);
 
+    e = e == ERR_LIMIT && text.max < PRINTED_BYTES_MAX ? ERR_NOMEM : e;
     *out = e == OK ? arena_copy(arena, buf_view(&text)) : BYTES_NULL;
     buf_deinit(&text);
     return e == OK && out->at == NULL ? ERR_NOMEM : e;
