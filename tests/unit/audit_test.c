@@ -13,6 +13,7 @@
 #include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "schema/incremental_alter_configs.h"
+#include "schema/registry_write.h"
 #include "tests/sim/trio_stage.h"
 
 enum { RECORDS_MAX = 20000 };
@@ -395,6 +396,19 @@ static int64_t fill(struct trio *t, const struct caller *who, int32_t count)
     return last->position + (int64_t)last->text.len;
 }
 
+static struct registry_write_response register_schema(struct trio *t, const struct caller *who)
+{
+    struct registry_write_request in = {.method = BYTES("POST"),
+                                        .target = BYTES("/subjects/s/versions"),
+                                        .body = BYTES("{\"schema\":\"\\\"int\\\"\"}")};
+    struct registry_write_response out;
+
+    CHECK_OK(trio_call(
+        t, 0, 0,
+        (struct broker_call){.caller = who, .api = API_REGISTRY_WRITE, .in = &in, .out = &out}));
+    return out;
+}
+
 TEST(audit_bounds_stored_changes_and_leaves_room_for_a_repair)
 {
     const struct caller admin = {.principal = BYTES("User:admin")};
@@ -415,6 +429,9 @@ TEST(audit_bounds_stored_changes_and_leaves_room_for_a_repair)
     CHECK_EQ(stored_count(&t), 2);
     CHECK_EQ(fill(&t, &admin, 40) >> 20, AUDIT_STORED_BYTES_FOR_LARGE >> 20);
     CHECK_EQ(fill(&t, &alice, 1) >> 20, AUDIT_STORED_BYTES_FOR_USERS >> 20);
+    const struct registry_write_response refused = register_schema(&t, &alice);
+    CHECK(refused.status == 503 && contains(refused.body, "audit records"));
+    CHECK_EQ(register_schema(&t, &admin).status, 200);
     CHECK_EQ(change_padded(&t, &admin, 0, 1), KAFKA_NONE);
     CHECK_EQ(create(&t, BYTES("dry"), true), KAFKA_NONE);
     int32_t count = stored_count(&t);
