@@ -34,10 +34,11 @@ enum {
     LOW_SLICE_NS = 4 * 1000 * 1000, /* longer than the kernel's default */
 };
 
+/* The deepest schemas and payloads take about a quarter of this. Pages that a thread never touches take no memory. */
 #ifdef TEST_HOOKS
-enum { HELPER_STACK_BYTES = 1 << 20 }; /* sanitizers widen every frame */
+enum { HELPER_STACK_BYTES = 2 << 20 }; /* sanitizers widen every frame */
 #else
-enum { HELPER_STACK_BYTES = 256 << 10 };
+enum { HELPER_STACK_BYTES = 1 << 20 };
 #endif
 
 struct env_lane {

@@ -1,6 +1,6 @@
 /* protocol/registry/schema_resolve.c: a depth-first walk over references.
  *
- * The walk does not recurse, because the parsers need most of a helper thread's stack.
+ * The walk does not recurse, because each parser needs a deep stack of its own.
  */
 #include "protocol/registry/schema_resolve.h"
 
