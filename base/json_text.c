@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DELETE = 0x7f, NUMBER_TEXT_BYTES = 32 };
+enum { DELETE = 0x7f, NUMBER_TEXT_BYTES = 32, CHUNK_BYTES = 256 };
 
 /* The length of the first character if it needs no escape, else 0. */
 static size_t plain_bytes(struct bytes text, enum json_text_style style)
@@ -62,13 +62,56 @@ struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes)
     return len > 0 ? (struct bytes){text.at, len} : escape(e, text.at[0]);
 }
 
+/* Are these eight bytes printable ASCII, without a quote or a backslash? Each term sets a high bit if a byte is of one other kind. */
+static bool is_plain_word(const uint8_t *at)
+{
+    const uint64_t ones = UINT64_MAX / UINT8_MAX;
+    uint64_t word;
+
+    memcpy(&word, at, sizeof(word));
+
+    uint64_t others = word | (word + ones) | (word - ones * ' ') | ((word ^ ones * '"') - ones) |
+                      ((word ^ ones * '\\') - ones);
+
+    return (others & ones << 7) == 0;
+}
+
+/* Takes the printable ASCII at the start of `text`, up to CHUNK_BYTES. All styles escape it alike. Returns the length of `to`. */
+static size_t escape_printable(struct bytes *text, uint8_t to[2 * CHUNK_BYTES])
+{
+    const uint8_t *from = text->at;
+    size_t end = MIN(text->len, (size_t)CHUNK_BYTES), at = 0, len = 0;
+
+    while (at < end && from[at] >= ' ' && from[at] < DELETE) {
+        size_t next = MIN(at + sizeof(uint64_t), end);
+
+        if (next - at == sizeof(uint64_t) && is_plain_word(from + at)) {
+            memcpy(to + len, from + at, sizeof(uint64_t));
+            len += sizeof(uint64_t);
+            at = next;
+        }
+        for (; at < next && from[at] >= ' ' && from[at] < DELETE; at++) {
+            uint8_t c = from[at];
+
+            to[len] = '\\'; /* overwritten unless it is needed, which avoids a branch */
+            len += (size_t)(c == '"') + (size_t)(c == '\\');
+            to[len++] = c;
+        }
+    }
+    *text = (struct bytes){from + at, text->len - at};
+    return len;
+}
+
 enum err json_text_add_styled(struct buf *out, struct bytes text, enum json_text_style style)
 {
     struct json_text_escaper e = {.rest = text, .style = style};
+    uint8_t chunk[2 * CHUNK_BYTES];
 
     TRY(buf_add_u8(out, '"'));
     while (e.rest.len > 0) {
-        TRY(buf_add(out, json_text_next(&e, SIZE_MAX)));
+        size_t len = escape_printable(&e.rest, chunk);
+
+        TRY(buf_add(out, len > 0 ? (struct bytes){chunk, len} : json_text_next(&e, SIZE_MAX)));
     }
     return buf_add_u8(out, '"');
 }

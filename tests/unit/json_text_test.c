@@ -99,3 +99,28 @@ TEST(a_floating_point_number_is_written_in_its_shortest_form)
     }
     buf_deinit(&out);
 }
+
+TEST(every_byte_is_escaped_alike_at_every_position_of_a_long_text)
+{
+    static const size_t positions[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 255, 256, 299};
+    uint8_t text[300];
+    struct buf whole, parts;
+
+    buf_init(&whole, 1024);
+    buf_init(&parts, 1024);
+    for (size_t i = 0; i < COUNT_OF(positions) * 256 * 2; i++) {
+        struct json_text_escaper e = {.rest = {text, sizeof(text)}, .style = JSON_TEXT_USUAL};
+
+        memset(text, i % 2 == 0 ? 'a' : '"', sizeof(text));
+        text[positions[i / 512]] = (uint8_t)(i / 2);
+        buf_reset(&whole);
+        buf_reset(&parts);
+        CHECK_OK(json_text_add_string(&whole, e.rest));
+        while (e.rest.len > 0) {
+            CHECK_OK(buf_add(&parts, json_text_next(&e, SIZE_MAX)));
+        }
+        CHECK_BYTES_EQ(bytes_slice(buf_view(&whole), 1, whole.len - 2), buf_view(&parts));
+    }
+    buf_deinit(&whole);
+    buf_deinit(&parts);
+}
