@@ -48,12 +48,23 @@ static bool has_prefix(struct bytes subject, struct bytes prefix)
            rest_subject_prefix(subject).len == rest_subject_prefix(prefix).len;
 }
 
+/* The versions of the subject that begins at `first`. Many subjects have only one, which needs no search. */
+static struct schema_range versions_at(const struct rest_call *x, struct bytes subject,
+                                       int32_t first)
+{
+    if (first + 1 == schema_store_version_count(x->store) ||
+        !bytes_equal(schema_store_version_at(x->store, first + 1).subject, subject)) {
+        return (struct schema_range){first, first + 1};
+    }
+    return schema_store_versions(x->store, subject);
+}
+
 /* True if there is another subject that the caller may see. */
 static bool walk_next(struct rest_call *x, struct subject_walk *w)
 {
     while (w->versions.end < schema_store_version_count(x->store) && rest_spend(x, 2)) {
         w->subject = schema_store_version_at(x->store, w->versions.end).subject;
-        w->versions = schema_store_versions(x->store, w->subject);
+        w->versions = versions_at(x, w->subject, w->versions.end);
         if (!bytes_starts_with(w->prefix, ALL_CONTEXTS) &&
             !bytes_starts_with(w->subject, w->prefix)) {
             return false;
@@ -76,8 +87,10 @@ bool rest_get_subjects(struct rest_call *x)
         return false;
     }
     while (rest_page_is_open(x, &page) && walk_next(x, &w)) {
-        if ((rest_has_subject(x, w.subject, false) ? !only_deleted : with_deleted) &&
-            rest_page_takes(x, &page)) {
+        bool is_live = !schema_store_version_at(x->store, w.versions.end - 1).is_deleted ||
+                       rest_has_subject(x, w.subject, false);
+
+        if ((is_live ? !only_deleted : with_deleted) && rest_page_takes(x, &page)) {
             json_out_string(&x->out, w.subject);
         }
     }
@@ -156,23 +169,59 @@ static void put_aliases(struct rest_call *x, const struct schema_list *l, struct
     json_out_text(&x->out, "]");
 }
 
-static bool has_rule_type(struct rest_call *x, const struct stored_schema *s, struct bytes type)
+static bool has_rule_type(struct rest_call *x, struct stored_version v, struct bytes type)
 {
     struct arena arena;
 
     rest_arena_init(x, &arena);
 
-    bool has = data_contract_has_rule_type(&arena, s->rule_set, type);
+    bool has = data_contract_has_rule_type(&arena, rest_schema_of(x, v).rule_set, type);
 
     x->scratch->exhausted |= arena.exhausted;
     arena_deinit(&arena);
     return has;
 }
 
-static void list_versions(struct rest_call *x, struct schema_list *l, struct bytes subject)
+static bool lists_every_version(const struct schema_list *l)
 {
-    struct schema_range all = schema_store_versions(x->store, subject);
+    return l->with_deleted && !l->only_latest && l->rule_type.len == 0;
+}
 
+/* If nothing filters the list, its offset is a position in the store. This moves a new walk to the subject at that position. */
+static void jump_to_offset(struct rest_call *x, struct schema_list *l, struct subject_walk *w)
+{
+    bool is_everywhere = bytes_starts_with(w->prefix, ALL_CONTEXTS);
+    int64_t at = w->versions.first + l->page.skip;
+
+    if (!lists_every_version(l) || l->alias_count > 0 || x->request->rights.allows != NULL ||
+        (is_everywhere && w->prefix.len > ALL_CONTEXTS.len)) {
+        return;
+    }
+    /* The other contexts sort into the middle of the default one. '/' is the character after '.'. */
+    int32_t others = schema_store_versions(x->store, BYTES(":.")).first;
+
+    if (!is_everywhere && rest_subject_prefix(w->prefix).len == 0 && w->versions.first <= others &&
+        at >= others) {
+        at += schema_store_versions(x->store, BYTES(":/")).first - others;
+    }
+    w->versions.end = schema_store_version_count(x->store);
+    if (at < w->versions.end) {
+        struct bytes subject = schema_store_version_at(x->store, (int32_t)at).subject;
+
+        w->versions.end = schema_store_versions(x->store, subject).first;
+        l->page.skip = at - w->versions.end;
+    }
+}
+
+static void list_versions(struct rest_call *x, struct schema_list *l, struct bytes subject,
+                          struct schema_range all)
+{
+    if (lists_every_version(l) && l->page.skip > 0) {
+        int32_t skipped = (int32_t)MIN(l->page.skip, (int64_t)all.end - all.first);
+
+        all.first += skipped;
+        l->page.skip -= skipped;
+    }
     while (l->only_latest && !l->with_deleted && all.first < all.end &&
            schema_store_version_at(x->store, all.end - 1).is_deleted) {
         all.end--;
@@ -180,13 +229,14 @@ static void list_versions(struct rest_call *x, struct schema_list *l, struct byt
     all.first = l->only_latest ? MAX(all.first, all.end - 1) : all.first;
     for (int32_t at = all.first; at < all.end && rest_page_is_open(x, &l->page); at++) {
         struct stored_version v = schema_store_version_at(x->store, at);
-        struct stored_schema s = rest_schema_of(x, v);
 
         if ((v.is_deleted && !l->with_deleted) ||
-            (l->rule_type.len > 0 && !has_rule_type(x, &s, l->rule_type)) ||
+            (l->rule_type.len > 0 && !has_rule_type(x, v, l->rule_type)) ||
             !rest_page_takes(x, &l->page)) {
             continue;
         }
+        struct stored_schema s = rest_schema_of(x, v);
+
         json_out_text(&x->out, "{");
         rest_put_version(x, v, &s);
         put_aliases(x, l, subject);
@@ -205,8 +255,9 @@ bool rest_get_schemas(struct rest_call *x)
         (rest_target_flag(&x->target, "aliases") && !collect_aliases(x, w.prefix, &l))) {
         return false;
     }
+    jump_to_offset(x, &l, &w);
     while (rest_page_is_open(x, &l.page) && walk_next(x, &w)) {
-        list_versions(x, &l, w.subject);
+        list_versions(x, &l, w.subject, w.versions);
     }
     /* Then the subjects of which only an alias has the prefix. */
     for (int32_t i = 0; i < l.alias_count; i++) {
@@ -214,7 +265,7 @@ bool rest_get_schemas(struct rest_call *x)
 
         if ((i == 0 || !bytes_equal(target, l.aliases[i - 1].target)) &&
             !has_prefix(target, w.prefix) && rest_may(x, REGISTRY_MAY_DESCRIBE, target)) {
-            list_versions(x, &l, target);
+            list_versions(x, &l, target, schema_store_versions(x->store, target));
         }
     }
     json_out_text(&x->out, "]");
