@@ -7,8 +7,9 @@
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/json_schema/json_schema.h"
 #include "protocol/registry/protobuf/protobuf.h"
+#include "protocol/registry/schema_work.h"
 
-enum { BUCKET_COUNT = 128 };
+enum { BUCKET_COUNT = 128, LINK_STEPS_MAX = 32 << 20 };
 
 struct visit {
     struct visit *parent; /* the first schema that referenced this one; NULL for the root */
@@ -28,6 +29,7 @@ struct walk {
     int32_t referenced;
     int64_t links;
     size_t bytes;
+    int64_t steps;
 };
 
 const struct schema_format *schema_format_named(struct bytes name)
@@ -127,8 +129,13 @@ static enum err parse(struct walk *w, struct visit *v)
                                          .references = v->references,
                                          .reference_count = v->text.link_count,
                                          .is_stored = v->text.is_stored};
+
+    if (w->steps > LINK_STEPS_MAX) {
+        return fail(ERR_LIMIT, "the referenced schemas have too many names to resolve");
+    }
     enum err e = v->text.format->parse(w->arena, &source, &v->schema);
 
+    w->steps += e == OK ? schema_link_steps(v->schema) : 0;
     return e == OK || v->parent == NULL ? e : fail_at(e, v->link, reason_for(e));
 }
 
@@ -146,18 +153,16 @@ static enum err attach(struct visit *parent, const struct visit *child)
     return OK;
 }
 
-enum err schema_resolve(struct arena *arena, const struct schema_text *root,
-                        const struct schema_finder *finder, const struct schema **out)
+static enum err walk_from(struct walk *w, const struct schema_text *root, const struct schema **out)
 {
-    struct walk w = {.arena = arena, .finder = finder};
     struct visit *v = NULL;
 
-    TRY(visit_new(&w, root, &v));
+    TRY(visit_new(w, root, &v));
     for (;;) { /* each turn follows a link or parses a schema, and both are limited */
         if (v->resolved < v->text.link_count) {
             struct visit *child = NULL;
 
-            TRY(follow(&w, v, &child));
+            TRY(follow(w, v, &child));
             if (child->schema != NULL) {
                 TRY(attach(v, child));
             } else {
@@ -165,7 +170,7 @@ enum err schema_resolve(struct arena *arena, const struct schema_text *root,
             }
             continue;
         }
-        TRY(parse(&w, v));
+        TRY(parse(w, v));
         if (v->parent == NULL) {
             *out = v->schema;
             return OK;
@@ -173,4 +178,23 @@ enum err schema_resolve(struct arena *arena, const struct schema_text *root,
         TRY(attach(v->parent, v));
         v = v->parent;
     }
+}
+
+enum err schema_resolve_counted(struct arena *arena, const struct schema_text *root,
+                                const struct schema_finder *finder, int64_t *steps,
+                                const struct schema **out)
+{
+    struct walk w = {.arena = arena, .finder = finder};
+    enum err e = walk_from(&w, root, out);
+
+    *steps += w.steps;
+    return e;
+}
+
+enum err schema_resolve(struct arena *arena, const struct schema_text *root,
+                        const struct schema_finder *finder, const struct schema **out)
+{
+    int64_t steps = 0;
+
+    return schema_resolve_counted(arena, root, finder, &steps, out);
 }

@@ -6,6 +6,8 @@
 #include "tests/unit/registry_api_support.h"
 
 #define NUMBERED "{~type~:~int~,~n~:%d}"
+#define PROTOBUF(text, references) \
+    WITH(text, "'schemaType':'PROTOBUF','references':[" references "]")
 
 /* `arg` is a list such as " w:orders A: ", with a letter for the right and then the topic. The cluster has no name. */
 static bool allows(void *arg, enum registry_right right, struct bytes topic)
@@ -125,6 +127,38 @@ TEST(a_right_extends_to_referenced_versions_but_cannot_change_or_reach_others)
     GIVES(f, "POST /subjects/address/versions", SCHEMA(ADDRESS), "'version':1,");
     FAILS(f, "POST /subjects/address/versions", newer, 40301, "");
     FAILS(f, "POST /subjects/address/versions", SCHEMA("~int~"), 40301, "");
+    fixture_free(f);
+}
+
+TEST(an_alias_needs_a_readable_target_and_does_not_reveal_it)
+{
+    struct fixture *f = fixture_new(arena);
+
+    grant(f, "A:t r:t");
+    FAILS(f, "PUT /config/t-value", "{'alias':'secret'}", 40301, "secret");
+    grant(f, "A:t r:secret");
+    DOES(f, "PUT /config/t-value", "{'alias':'secret'}");
+    grant(f, "A:t");
+    DOES(f, "PUT /config/t-value", "{'compatibility':'FULL'}");
+    FAILS(f, "GET /subjects/t-value/versions/1", "", 40301, "t-value");
+    CHECK(strstr(f->body, "secret") == NULL);
+    CHECK_BYTES_EQ(f->response.denied_topic, BYTES("secret"));
+    grant(f, "r:t");
+    FAILS(f, "GET /subjects/t-value/versions/1", "", 40301, "secret");
+    fixture_free(f);
+}
+
+TEST(an_empty_text_does_not_reveal_the_references_of_an_unreadable_version)
+{
+    struct fixture *f = fixture_new(arena);
+
+    DOES(f, "POST /subjects/secret/versions", SCHEMA(ADDRESS));
+    DOES(f, "POST /subjects/a/versions", SCHEMA(ADDRESS));
+    DOES(f, "POST /subjects/a/versions?force=true", WITH(USES_ADDRESS, TO("secret", "1")));
+    DOES(f, "POST /subjects/t/versions", WITH(USES_ADDRESS, TO("a", "1")));
+    grant(f, "r:t w:t");
+    FAILS(f, "POST /subjects/a/versions", "{}", 40301, "");
+    CHECK(strstr(f->body, "secret") == NULL);
     fixture_free(f);
 }
 
@@ -259,6 +293,141 @@ TEST(the_text_of_one_check_and_of_one_response_is_limited)
           "cannot be compared");
     FAILS(f, "GET /schemas", "", 42209, "offset and limit");
     GIVES(f, "GET /schemas?offset=69", "", "'version':70,");
+    fixture_free(f);
+}
+
+/* `count` items, each with a number from `first` on between `before` and `after`. */
+static const char *numbered(struct fixture *f, const char *before, const char *after, int first,
+                            int count)
+{
+    struct buf all;
+
+    buf_init(&all, 1 << 20);
+    for (int i = first; i < first + count; i++) {
+        CHECK_OK(buf_add_format(&all, "%s%d%s", before, i, after));
+    }
+    const char *text = TEXT(f, "%.*s", BYTES_ARG(buf_view(&all)));
+
+    buf_deinit(&all);
+    return text;
+}
+
+/* Protobuf fields. With `has_packages`, the type of field N is in the package pN. */
+static const char *numbered_fields(struct fixture *f, const char *type, bool has_packages,
+                                   int count)
+{
+    struct buf all;
+
+    buf_init(&all, 1 << 20);
+    for (int i = 1; i <= count; i++) {
+        CHECK_OK(buf_add_format(&all, "optional %s%s f%d = %d;",
+                                has_packages ? TEXT(f, "p%d.", i) : "", type, i, i));
+    }
+    const char *text = TEXT(f, "%.*s", BYTES_ARG(buf_view(&all)));
+
+    buf_deinit(&all);
+    return text;
+}
+
+/* Each file has few bytes, but searches many scopes of many files for each of its names. */
+TEST(the_work_of_resolving_names_is_limited_for_all_references_together)
+{
+    struct fixture *f = fixture_new(arena);
+    const char *to_base = numbered(f, ",{'subject':'base','version':1,'name':'", "'}", 1, 300);
+    const char *fields = numbered_fields(f, "B", false, 100);
+
+    DOES(f, "POST /subjects/base/versions", PROTOBUF("message B {}", ""));
+    DOES(f, "POST /subjects/s/versions",
+         TEXT(f, PROTOBUF("package %sz; message M {%s}", "%s"),
+              repeated(f, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.", 28), fields, to_base + 1));
+    for (int32_t version = 2; version <= 8; version++) {
+        struct schema_change change = {.kind = SCHEMA_VERSION_PUT,
+                                       .version = {BYTES("s"), version, 2, false}};
+
+        CHECK(schema_store_apply(&f->store, &change));
+    }
+    FAILS(f, "POST /subjects/t/versions",
+          TEXT(f, PROTOBUF("message T {}", "%s"),
+               numbered(f, ",{'subject':'s','name':'s','version':", "}", 1, 8) + 1),
+          42201, "too many names");
+    fixture_free(f);
+}
+
+TEST(the_work_of_comparing_imported_messages_is_limited)
+{
+    struct fixture *f = fixture_new(arena);
+    struct buf references;
+
+    buf_init(&references, 1 << 20);
+    /* One large message in the old schema meets a small one of the same name in each of many packages. */
+    for (int i = 1; i <= 900; i++) {
+        DOES(f, TEXT(f, "POST /subjects/p%d/versions", i),
+             TEXT(f, PROTOBUF("package p%d; message M {}", ""), i));
+        CHECK_OK(buf_add_format(&references, ",{'name':'p%d','subject':'p%d','version':1}", i, i));
+    }
+    const char *large = numbered_fields(f, "int32", false, 10000);
+    const char *old = numbered_fields(f, "M", false, 900);
+    const char *newer = numbered_fields(f, "M", true, 900);
+    DOES(f, "POST /subjects/s/versions",
+         TEXT(f, PROTOBUF("message T {%s} message M {%s}", ""), old, large));
+    FAILS(f, "POST /subjects/s/versions",
+          TEXT(f, PROTOBUF("message T {%s} message M {}", "%.*s"), newer,
+               BYTES_ARG(bytes_slice(buf_view(&references), 1, references.len))),
+          42209, "too complex to compare");
+    buf_deinit(&references);
+    fixture_free(f);
+}
+
+TEST(the_work_of_a_transitive_check_is_limited)
+{
+    struct fixture *f = fixture_new(arena);
+    const char *post = "POST /subjects/s/versions";
+    const char *renamed = "";
+
+    /* Finding a type by its alias takes a search of the whole union. */
+    for (int i = 1; i <= 500; i++) {
+        renamed =
+            TEXT(f, "%s,{~type~:~fixed~,~size~:1,~name~:~G%d~,~aliases~:[~F%d~]}", renamed, i, i);
+    }
+    DOES(f, post,
+         TEXT(f, SCHEMA("[~int~%s]"),
+              numbered(f, ",{~type~:~fixed~,~size~:1,~name~:~F", "~}", 1, 500)));
+    DOES(f, "PUT /config", "{'compatibility':'BACKWARD_TRANSITIVE'}");
+    add_versions(f, "s", 500, false);
+    FAILS(f, post, TEXT(f, SCHEMA("[~int~%s]"), renamed), 42209, "too complex");
+    DOES(f, "PUT /config", "{'compatibility':'BACKWARD'}");
+    DOES(f, post, TEXT(f, SCHEMA("[~int~%s]"), renamed));
+    fixture_free(f);
+}
+
+TEST(an_offset_gives_the_same_page_with_and_without_checks_of_rights)
+{
+    static const char *const subjects[] = {"0",  ":", ":.c:a", ":.c:b", ":.d:a",
+                                           ":z", "a", "ab",    "b"};
+    static const char *const prefixes[] = {"", "0", ":", "a", ":.c:", ":.c:b", ":*:", ":*:a"};
+    struct fixture *f = fixture_new(arena);
+
+    for (size_t i = 0; i < COUNT_OF(subjects); i++) {
+        DOES(f, TEXT(f, "POST /subjects/%s/versions", subjects[i]), SCHEMA("~int~"));
+        add_versions(f, subjects[i], 1 + (int32_t)i % 3, i % 2 == 0);
+    }
+    for (size_t i = 0; i < 2 * COUNT_OF(prefixes); i++) {
+        const char *get = TEXT(f, "GET /schemas?deleted=true&subjectPrefix=%s", prefixes[i / 2]);
+
+        grant(f, "r:0 r:: r::.c:a r::.c:b r::.d:a r::z r:a r:ab r:b");
+        DOES(f, get, "");
+
+        const char *rest = f->body + 1;
+
+        f->request.rights.allows = i % 2 == 0 ? allows : NULL;
+        for (int offset = 0; offset < 20; offset++) {
+            const char *next = strstr(rest, ",{'subject'");
+
+            DOES(f, TEXT(f, "%s&offset=%d", get, offset), "");
+            CHECK_STR_EQ(f->body + 1, rest);
+            rest = next != NULL ? next + 1 : "]";
+        }
+    }
     fixture_free(f);
 }
 

@@ -58,10 +58,11 @@ struct rest_call {
     struct bytes
         path_context;      /* of /contexts/NAME/..., as a prefix of subjects; null without one */
     struct bytes subject;  /* of the path, qualified; empty if there is none */
+    struct bytes alias;    /* the path's own subject, if that is an alias of `subject` */
     struct bytes argument; /* the version, id or GUID of the path; null if there is none */
 
-    int64_t steps;        /* see rest_spend() */
-    int64_t parsed_bytes; /* of all schemas so far */
+    int64_t steps;       /* see rest_spend() */
+    int64_t schema_work; /* bytes parsed, plus the steps of linking and comparing */
     struct schema_change *changes;
     int32_t change_capacity;
     bool has_ended;

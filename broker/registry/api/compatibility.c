@@ -11,6 +11,7 @@
 #include "broker/registry/api/schema_text.h"
 #include "broker/registry/api/subject.h"
 #include "protocol/registry/schema_fields.h"
+#include "protocol/registry/schema_work.h"
 
 enum {
     COMPARED_VERSIONS_MAX = 1000, /* by a transitive level */
@@ -104,8 +105,8 @@ static enum err compare_one_way(struct check *k, struct arena *arena, const stru
     c->writer = reader_is_newer ? old : k->c->parsed;
     c->reader_is_newer = reader_is_newer;
     c->is_lenient = rest_config_is(&k->c->config, REST_POLICY, "LENIENT");
-    k->x->parsed_bytes += (int64_t)k->c->schema.text.len;
-    TRY(old->format->compare(c, arena));
+    k->x->schema_work += (int64_t)k->c->schema.text.len;
+    TRY(schema_compare_counted(c, arena, &k->x->schema_work));
     for (int32_t i = 0; i < c->finding_count; i++) {
         const struct schema_finding *f = &c->findings[i];
 

@@ -238,6 +238,17 @@ static bool print_for_store(struct rest_call *x, const struct rest_config *c, st
     return (o.err == OK && out->at != NULL) || rest_out_of_memory(x);
 }
 
+/* An alias sends the requests of other users to its target, so the caller must be able to see that subject. */
+static bool check_alias(struct rest_call *x, struct bytes old, struct bytes alias)
+{
+    if (alias.len == 0 || bytes_equal(alias, old)) {
+        return true;
+    }
+    struct bytes target = rest_qualify(x, rest_subject_prefix(x->subject), alias);
+
+    return rest_check_subject(x, target) && rest_require(x, REGISTRY_MAY_DESCRIBE, target);
+}
+
 bool rest_put_config(struct rest_call *x)
 {
     struct bytes old = stored(x, x->subject), text;
@@ -245,14 +256,12 @@ bool rest_put_config(struct rest_call *x)
     struct rest_config c;
 
     if (!rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, x->subject) ||
-        !rest_check_scope(x, x->subject) || !rest_read_body(x, &body) || !parse(x, old, &c) ||
-        !read_fields(x, body, true, &c)) {
+        !rest_check_scope(x, x->subject) || !rest_read_body(x, &body) || !parse(x, old, &c)) {
         return false;
     }
-    struct bytes alias = c.values[REST_ALIAS];
+    struct bytes old_alias = c.values[REST_ALIAS];
 
-    if (alias.len > 0 &&
-        !rest_check_subject(x, rest_qualify(x, rest_subject_prefix(x->subject), alias))) {
+    if (!read_fields(x, body, true, &c) || !check_alias(x, old_alias, c.values[REST_ALIAS])) {
         return false;
     }
     if (!rest_require_writable(x, x->subject) || !print_for_store(x, &c, &text) ||

@@ -11,7 +11,7 @@
 #include "broker/registry/api/schema_text.h"
 #include "broker/registry/api/subject.h"
 
-enum { PARSED_VERSIONS_MAX = 100, PARSED_BYTES_MAX = 8 << 20 }; /* in one search */
+enum { PARSED_VERSIONS_MAX = 100, WORK_MAX = 8 << 20 }; /* in one search */
 
 static bool has_same_references(const struct stored_schema *a, const struct stored_schema *b)
 {
@@ -51,7 +51,7 @@ static bool has_same_meaning(struct rest_call *x, const struct rest_candidate *c
 
     e = e == OK ? rest_print(&arena, parsed, form, &theirs) : e;
     if (e == OK && (form == SCHEMA_FORM_NORMALIZED || c->is_import)) {
-        x->parsed_bytes += (int64_t)ours.len;
+        x->schema_work += (int64_t)ours.len;
         e = rest_print(&arena, c->parsed, form, &ours);
     }
     bool is_same = e == OK && bytes_equal(ours, theirs);
@@ -96,7 +96,7 @@ static bool has_same_metadata(struct rest_call *x, struct bytes ours, struct byt
     int64_t number = 0;
 
     rest_arena_init(x, &arena);
-    x->parsed_bytes += (int64_t)(ours.len + theirs.len);
+    x->schema_work += (int64_t)(ours.len + theirs.len);
 
     struct bytes our_version = data_contract_property(&arena, ours, BYTES(DATA_CONTRACT_VERSION));
     struct bytes their_version =
@@ -134,7 +134,7 @@ bool rest_find_match(struct rest_call *x, const struct rest_candidate *c, enum r
                      struct stored_version *out)
 {
     struct schema_range all = schema_store_versions(x->store, c->subject);
-    int64_t parsed_before = x->parsed_bytes;
+    int64_t work_before = x->schema_work;
     int32_t parsed = 0;
 
     if (search == REST_SEARCH_LATEST) {
@@ -147,8 +147,8 @@ bool rest_find_match(struct rest_call *x, const struct rest_candidate *c, enum r
             if (out->is_deleted && search != REST_SEARCH_ALL) {
                 continue;
             }
-            if (pass == 1 && (parsed++ == PARSED_VERSIONS_MAX ||
-                              x->parsed_bytes - parsed_before > PARSED_BYTES_MAX)) {
+            if (pass == 1 &&
+                (parsed++ == PARSED_VERSIONS_MAX || x->schema_work - work_before > WORK_MAX)) {
                 return false;
             }
             if (is_match(x, c, *out, pass == 1)) {

@@ -293,7 +293,9 @@ bool rest_register(struct rest_call *x)
     struct stored_schema sent = c.schema;
     bool searches_first = c.is_import || !has_defaults_or_overrides(&c.config);
 
-    if (!rest_candidate_parse(x, &c)) {
+    /* An empty text stands for the latest version, which a right through a reference may not cover. */
+    if ((sent.text.len == 0 && !rest_require(x, REGISTRY_MAY_WRITE, x->subject)) ||
+        !rest_candidate_parse(x, &c)) {
         return false;
     }
     if (c.parsed == NULL && sent.text.len > 0) {

@@ -170,10 +170,13 @@ static bool run_route(struct rest_call *x, const struct route *r)
             x->argument = x->target.segments[i];
             continue;
         }
-        x->subject = rest_qualify(x, x->path_context, x->target.segments[i]);
+        struct bytes named = rest_qualify(x, x->path_context, x->target.segments[i]);
+
+        x->subject = named;
         if (r->path[i][0] == 'S' && !rest_follow_alias(x, &x->subject)) {
             return false;
         }
+        x->alias = bytes_equal(named, x->subject) ? BYTES_NULL : named;
     }
     return x->scratch->exhausted ? rest_out_of_memory(x) : r->run(x);
 }

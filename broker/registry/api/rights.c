@@ -87,7 +87,10 @@ static bool deny_now(struct rest_call *x, enum registry_right right, struct byte
                                         [REGISTRY_MAY_DELETE] = "Delete",
                                         [REGISTRY_MAY_DESCRIBE_CONFIGS] = "DescribeConfigs",
                                         [REGISTRY_MAY_ALTER_CONFIGS] = "AlterConfigs"};
-    struct bytes topic = topic_of(scope);
+    /* Only a caller who may see an alias learns its target. */
+    bool hides_target = x->alias.len > 0 && bytes_equal(scope, x->subject) &&
+                        !rest_may(x, REGISTRY_MAY_DESCRIBE, x->alias);
+    struct bytes shown = hides_target ? x->alias : scope, topic = topic_of(shown);
 
     if (x->has_ended) {
         return false;
@@ -98,7 +101,7 @@ static bool deny_now(struct rest_call *x, enum registry_right right, struct byte
     } else {
         rest_reject(x, REST_FORBIDDEN,
                     "Not authorized: subject '%.*s' needs %s on the topic resource '%.*s'",
-                    BYTES_ARG(scope), names[right], BYTES_ARG(topic));
+                    BYTES_ARG(shown), names[right], BYTES_ARG(topic));
     }
     note_denial(x, right, scope);
     return false;

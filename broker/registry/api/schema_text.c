@@ -1,6 +1,6 @@
 /* broker/registry/api/schema_text.c: between stored schemas, parsed schemas and responses.
  *
- * Nothing is cached. Each call parses what it needs, within REST_PARSED_BYTES_MAX.
+ * Nothing is cached. Each call parses what it needs, within REST_SCHEMA_WORK_MAX.
  */
 #include "broker/registry/api/schema_text.h"
 
@@ -11,6 +11,7 @@
 
 enum {
     PARSE_OVERHEAD_BYTES = 256, /* so that tiny schemas count too */
+    MEMORY_BYTES_PER_STEP = 64, /* counts the built-in files that a Protobuf schema loads */
     PRINTED_BYTES_MAX = SCHEMA_REFERENCED_BYTES_MAX + SCHEMA_TEXT_BYTES_MAX,
     REFERENCE_BYTES = 64, /* a rough size of one in a response */
 };
@@ -27,10 +28,10 @@ static enum err load(struct loader *l, const struct stored_schema *s, struct sch
     if (links == NULL) {
         return ERR_NOMEM;
     }
-    l->x->parsed_bytes += (int64_t)s->text.len + PARSE_OVERHEAD_BYTES;
-    if (l->x->parsed_bytes > REST_PARSED_BYTES_MAX) {
-        return fail(ERR_LIMIT, "the request would have to process more than %d bytes of schemas",
-                    REST_PARSED_BYTES_MAX);
+    l->x->schema_work += (int64_t)s->text.len + PARSE_OVERHEAD_BYTES;
+    if (l->x->schema_work > REST_SCHEMA_WORK_MAX) {
+        return fail(ERR_LIMIT,
+                    "the request would have to process too many, too large or too complex schemas");
     }
     for (int32_t i = 0; i < s->reference_count; i++) {
         const struct stored_reference *r = &s->references[i];
@@ -69,7 +70,13 @@ enum err rest_parse(struct rest_call *x, struct arena *arena, const struct store
     ASSERT(x->request->place != REGISTRY_ON_EVENT_LOOP);
     TRY(load(&l, s, &root));
     root.is_stored = !is_new;
-    return schema_resolve(arena, &root, &(struct schema_finder){find, &l}, out);
+
+    size_t before = arena->bytes;
+    enum err e = schema_resolve_counted(arena, &root, &(struct schema_finder){find, &l},
+                                        &x->schema_work, out);
+
+    x->schema_work += (int64_t)((arena->bytes - before) / MEMORY_BYTES_PER_STEP);
+    return e;
 }
 
 enum err rest_print(struct arena *arena, const struct schema *parsed, enum schema_form form,

@@ -5,7 +5,7 @@
 #include "protocol/registry/schema_format.h"
 
 enum {
-    REST_PARSED_BYTES_MAX = 64 << 20, /* of text in one call, with references; bounds its time */
+    REST_SCHEMA_WORK_MAX = 64 << 20, /* of `schema_work` in one call; bounds its time */
     REST_GUID_TEXT_BYTES = 36,
 };
 

@@ -20,11 +20,18 @@ static enum err can_validate(const struct schema *s)
     return OK;
 }
 
+static enum err compare(struct schema_comparison *c, struct arena *scratch)
+{
+    int64_t steps = 0;
+
+    return avro_compare(c, scratch, &steps);
+}
+
 const struct schema_format avro_format = {
     .name = "AVRO",
     .parse = avro_parse,
     .print = avro_print,
-    .compare = avro_compare,
+    .compare = compare,
     .record_name = record_name,
     .can_validate = can_validate,
     .validate = avro_validate,

@@ -210,9 +210,10 @@ static bool run_pass(struct comparer *k, const struct subschema *writer,
     return ok;
 }
 
-enum err json_schema_compare(struct schema_comparison *c, const struct json_schema *writer,
-                             const struct json_schema *reader, struct arena *scratch)
+enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps)
 {
+    const struct json_schema *writer = CONTAINER_OF(c->writer, const struct json_schema, schema);
+    const struct json_schema *reader = CONTAINER_OF(c->reader, const struct json_schema, schema);
     struct comparer k = {.result = c,
                          .scratch = scratch,
                          .writer = c->reader_is_newer ? "the old schema" : "the new schema",
@@ -221,11 +222,13 @@ enum err json_schema_compare(struct schema_comparison *c, const struct json_sche
                                          STEPS_PER_SUBSCHEMA *
                                              (writer->subschema_count + reader->subschema_count),
                          .shapes.arena = scratch};
+    const int64_t budget = k.search.steps;
     bool ok;
 
     do {
         ok = run_pass(&k, writer->root, reader->root);
     } while (comparer_continues(&k, true, 0) && k.needs_another_pass);
+    *steps += budget - k.search.steps;
     map_deinit(&k.pairs);
     map_deinit(&k.shapes.by_source);
     schema_search_deinit(&k.search);

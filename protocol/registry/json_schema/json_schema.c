@@ -73,7 +73,9 @@ static enum err print(const struct schema *s, enum schema_form form, struct aren
 
 static enum err compare(struct schema_comparison *c, struct arena *scratch)
 {
-    return json_schema_compare(c, schema_of(c->writer), schema_of(c->reader), scratch);
+    int64_t steps = 0;
+
+    return json_schema_compare(c, scratch, &steps);
 }
 
 static struct bytes record_name(const struct schema *s, struct bytes payload)

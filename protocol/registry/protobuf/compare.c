@@ -8,6 +8,9 @@
 #include "base/hash_map.h"
 #include "protocol/registry/schema_finding.h"
 
+/* Imported messages of one name can form many more pairs than there are messages. */
+enum { STEPS_MAX = 1 << 24, STEPS_PER_MEMBER = 2 };
+
 struct pair {
     struct map_link link;
     const struct protobuf_type *writer, *reader;
@@ -325,11 +328,18 @@ static struct bytes package_text(const struct protobuf_file *file)
     return file->package.len > 0 ? file->package : BYTES("none");
 }
 
-void protobuf_compare(struct schema_comparison *c, struct arena *scratch)
+static int64_t steps_of(const struct protobuf_type *message)
+{
+    return STEPS_PER_MEMBER * ((int64_t)1 + message->fields.count + message->oneofs.count +
+                               message->explicit_messages.count);
+}
+
+enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps)
 {
     const struct protobuf_file *writer = protobuf_file_of(c->writer);
     const struct protobuf_file *reader = protobuf_file_of(c->reader);
     struct comparer k = {.c = c, .scratch = scratch};
+    int64_t spent = 0;
 
     c->finding_count = 0;
     if (!bytes_equal(writer->package, reader->package)) {
@@ -339,9 +349,15 @@ void protobuf_compare(struct schema_comparison *c, struct arena *scratch)
                          BYTES_ARG(change(&k, package_text(writer), package_text(reader)))));
     }
     enqueue(&k, &writer->top, &reader->top, NULL);
-    for (int32_t i = 0; i < k.queue.count && !is_full(&k); i++) {
+    for (int32_t i = 0; i < k.queue.count && !is_full(&k) && spent <= STEPS_MAX; i++) {
         k.pair = k.queue.at[i];
+        spent += steps_of(k.pair->writer) + steps_of(k.pair->reader);
         compare_pair(&k);
     }
     map_deinit(&k.queued);
+    *steps += spent;
+    if (spent > STEPS_MAX) {
+        return fail(ERR_LIMIT, "the schemas are too complex to compare");
+    }
+    return protobuf_unless_exhausted(scratch, OK);
 }

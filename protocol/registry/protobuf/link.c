@@ -10,6 +10,7 @@
 enum {
     STEPS_MAX = 20 * 1000 * 1000, /* a step is one search in one file */
     NAME_BYTES_PER_STEP = 64,     /* a longer name counts as several steps */
+    STEPS_PER_DEPENDENCY = 4,     /* to sort the lists of all references */
     DEPENDENCY_LIST_BYTES_MAX = 64 << 20,
 };
 
@@ -56,6 +57,7 @@ static enum err collect_references(struct linker *k, const struct schema_source 
             k->root->unresolved = file->unresolved;
         }
     }
+    k->steps += STEPS_PER_DEPENDENCY * (size_t)all.count;
     /* One file per path, so that diamonds do not multiply. A direct reference comes first and wins. */
     all = protobuf_sorted(temporary, all, protobuf_by_name);
     for (int32_t i = 0; i < all.count; i = protobuf_run_end(all, i, protobuf_by_name)) {
@@ -475,5 +477,7 @@ enum err protobuf_link(struct arena *arena, struct protobuf_file *file,
         return fail(ERR_LIMIT, "the schema depends on more than %d files",
                     PROTOBUF_DEPENDENCIES_MAX);
     }
-    return e != OK ? e : link_file(&k);
+    e = e != OK ? e : link_file(&k);
+    file->link_steps = (int64_t)k.steps;
+    return e;
 }

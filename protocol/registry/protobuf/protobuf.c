@@ -146,8 +146,9 @@ static enum err print(const struct schema *s, enum schema_form form, struct aren
 
 static enum err compare(struct schema_comparison *c, struct arena *scratch)
 {
-    protobuf_compare(c, scratch);
-    return protobuf_unless_exhausted(scratch, OK);
+    int64_t steps = 0;
+
+    return protobuf_compare(c, scratch, &steps);
 }
 
 /* Without a payload, the name is that of the first message. */
