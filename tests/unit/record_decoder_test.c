@@ -5,7 +5,7 @@
 #include "tests/harness/test.h"
 #include "tools/registry/record_encoder.h"
 
-enum { ORDER = 1, NAME, SHOP, DOCUMENT, SCHEMAS_END, ENCODING_BYTES_MAX = 1 << 20 };
+enum { ORDER = 1, NAME, SHOP, DOCUMENT, BLOB, SCHEMAS_END, ENCODING_BYTES_MAX = 1 << 20 };
 
 #define GUID       "01020304-0506-0708-090a-0b0c0d0e0f10"
 #define GUID_BYTES "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10"
@@ -18,6 +18,7 @@ static const char *const sources[SCHEMAS_END][2] = {
     [SHOP] = {"PROTOBUF",
               "syntax = \"proto3\"; package shop; message A {} message B { int32 n = 1; }"},
     [DOCUMENT] = {"JSON", "{\"type\":\"object\",\"required\":[\"a\"]}"},
+    [BLOB] = {"AVRO", "\"bytes\""},
 };
 
 struct fixture {
@@ -129,6 +130,10 @@ TEST(what_is_decoded_is_encoded_to_the_same_bytes)
          "{\"n\":7},\"value_schema\":{\"id\":3,\"format\":\"PROTOBUF\",\"message\":\"shop.B\"}"},
         {BYTES("\1" GUID_BYTES "\0"), "\"value_schema\":{\"guid\":\"" GUID "\""},
         {BYTES("\0\0\0\0\4{\"a\":1.10}"), "\"value\":{\"a\":1.10}"},
+        {BYTES("\0\0\0\0\5no length"), "\"value\":\"no length\",\"value_schema\""},
+        {BYTES("\0\0\0\0\5\2x"), "\"value\":\"\\u0002x\",\"value_schema\""},
+        {BYTES("\0\0\0\0\5"), "\"value\":\"\",\"value_schema\""},
+        {BYTES("\0\0\0\0\5" GUID GUID), "\"value\":\"" GUID GUID "\",\"value_schema\""},
         {BYTES("plain"), "\"value\":\"plain\",\"headers\""},
         {BYTES("\0\0\0\0\0\0\0\1"), "\\u0001\",\"headers\""},
         {BYTES("\0\0\0\0\1\2\2"), "\"value_error\":\"cannot read it with schema 1: "},

@@ -44,8 +44,11 @@ static int parse_records(struct api_request *r, struct record_encoder *encoder,
 
         e = e == OK ? record_encoder_run(encoder, c->arena, &json) : e;
         if (e != OK) {
-            return cli_fail(c, e == ERR_CLOSED ? CLI_NO_SERVER : CLI_USAGE, "record %d: %s", number,
-                            err_reason());
+            int exit = encoder->is_denied ? CLI_DENIED
+                       : e == ERR_CLOSED  ? CLI_NO_SERVER
+                                          : CLI_USAGE;
+
+            return cli_fail(c, exit, "record %d: %s", number, err_reason());
         }
         if (json.partition >= partition_count) {
             return cli_fail(c, CLI_USAGE, "record %d: there is no partition %d", number,

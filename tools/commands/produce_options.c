@@ -166,8 +166,12 @@ static int take_schema(struct produce *p, bool is_key)
 static int check_schema(struct produce *p, bool is_key)
 {
     enum err e = record_encoder_check(&p->encoder, is_key);
+    const char *option = is_key ? "--key-schema" : "--value-schema";
 
-    return e == OK ? CLI_OK : cli_fail_err(p->cli, e, is_key ? "--key-schema" : "--value-schema");
+    if (p->encoder.is_denied) {
+        return cli_fail(p->cli, CLI_DENIED, "%s: %s", option, err_reason());
+    }
+    return e == OK ? CLI_OK : cli_fail_err(p->cli, e, option);
 }
 
 int produce_check_schemas(struct produce *p)

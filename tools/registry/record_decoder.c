@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "protocol/registry/protobuf/protobuf.h"
 #include "protocol/registry/wire_format.h"
+#include "protocol/varint.h"
 
 enum {
     SEEN_SLOTS = 1024,
@@ -89,6 +90,20 @@ static enum err find_schema(struct record_decoder *d, const struct part *p,
     return e;
 }
 
+/* Turns a raw payload into Avro's encoding of bytes. */
+static enum err add_length(struct arena *arena, struct bytes *payload)
+{
+    size_t len = varlong_size((int64_t)payload->len) + payload->len;
+    uint8_t *at = arena_alloc(arena, len);
+
+    if (at == NULL) {
+        return fail(ERR_NOMEM, "out of memory for %zu bytes", len);
+    }
+    memcpy(varlong_put(at, (int64_t)payload->len), payload->at, payload->len);
+    *payload = (struct bytes){at, len};
+    return OK;
+}
+
 static enum err convert(struct record_decoder *d, const struct part *p, const struct schema *schema)
 {
     const struct schema_format *format = schema->format;
@@ -96,6 +111,7 @@ static enum err convert(struct record_decoder *d, const struct part *p, const st
 
     buf_reset(&p->side->json);
     TRY(wire_format_payload(&p->field, format, &d->scratch, &payload));
+    TRY(wire_format_is_raw(schema) ? add_length(&d->scratch, &payload) : OK);
     TRY(format->to_json(schema, payload, &d->scratch, &p->side->json));
     p->out->json = buf_view(&p->side->json);
     p->out->format = format->name;

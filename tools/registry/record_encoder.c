@@ -27,7 +27,22 @@ static enum err find_schema(struct record_encoder *e, struct part *p)
     char subject[SUBJECT_BYTES_MAX];
 
     (void)snprintf(subject, sizeof(subject), "%.*s-%s", BYTES_ARG(e->topic), p->name);
-    return e->lookup->find(e->lookup, &p->schema, bytes_of(subject), &p->found);
+    enum err result = e->lookup->find(e->lookup, &p->schema, bytes_of(subject), &p->found);
+
+    e->is_denied = p->found.is_denied;
+    return result;
+}
+
+/* Turns Avro's encoding of bytes, which begins at `start`, into a raw payload. */
+static void remove_length(struct buf *encoded, size_t start)
+{
+    struct varint_reader r = {encoded->at + start, encoded->at + encoded->len};
+    int64_t len = 0;
+
+    if (varlong_take(&r, &len)) {
+        memmove(encoded->at + start, r.at, (size_t)len);
+        encoded->len = start + (size_t)len;
+    }
 }
 
 /* Leaves the identifier and the payload in e->encoded. */
@@ -39,7 +54,14 @@ static enum err convert(struct record_encoder *e, const struct part *p, struct b
     arena_reset(&e->scratch);
     TRY(uuid_is_zero(p->schema.guid) ? wire_format_add_id(&e->encoded, p->found.id)
                                      : wire_format_add_guid(&e->encoded, p->schema.guid));
-    return schema->format->from_json(schema, p->schema.message, json, &e->scratch, &e->encoded);
+
+    size_t start = e->encoded.len;
+
+    TRY(schema->format->from_json(schema, p->schema.message, json, &e->scratch, &e->encoded));
+    if (wire_format_is_raw(schema)) {
+        remove_length(&e->encoded, start);
+    }
+    return OK;
 }
 
 /* If the text does not fit as a string either, the error is that of the text as JSON. */

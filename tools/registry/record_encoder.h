@@ -10,6 +10,7 @@ struct record_encoder {
     struct schema_name key, value; /* for all records, in place of those that a record names */
     struct arena scratch;
     struct buf encoded;
+    bool is_denied; /* the last look-up failed because the user may not read the schema */
 };
 
 /* Each key or value may take `bytes_max` of memory while it is encoded. `lookup` and `topic` are borrowed. */

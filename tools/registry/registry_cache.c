@@ -62,7 +62,8 @@ static enum err fetch(struct registry_cache *cache, struct bytes target, struct 
 
     TRY(registry_send(cache->registry, &cache->arena, &call));
     if (call.status != REGISTRY_OK) {
-        bool is_absent = call.status == REGISTRY_NOT_FOUND || call.status == REGISTRY_FORBIDDEN;
+        out->is_denied = call.status == REGISTRY_FORBIDDEN;
+        bool is_absent = call.status == REGISTRY_NOT_FOUND || out->is_denied;
         return fail(is_absent ? ERR_NOT_FOUND : ERR_CLOSED, "%.*s", BYTES_ARG(call.message));
     }
     TRY(registry_version_read(&cache->arena, call.json, &v));

@@ -19,6 +19,7 @@ struct cached_schema {
     const struct schema *schema;
     int32_t id;      /* 0 after a look-up by GUID */
     int32_t version; /* 0 unless it was looked up by subject */
+    bool is_denied;  /* with ERR_NOT_FOUND: the user may not read it */
 };
 
 /* `registry` must outlive the cache. ERR_NOMEM. */
