@@ -6,6 +6,7 @@ import http.server
 import json
 import os
 import pathlib
+import shlex
 import signal
 import socketserver
 import ssl
@@ -223,8 +224,24 @@ def conflicts_and_refusals(node):
     assert "version 1 of broken" in weir(node.at, "schema", "import", "-", stdin=backup(broken, fresh), expect=PARTLY)[1]
     assert rows(node.at, "schema", "get", "fresh")[0]["id"] == fresh["id"]
     weir(node.at, "schema", "config", "--mode", "import")  # as a killed import leaves it
-    assert "'weir schema config --unset mode'" in weir(node.at, "schema", "import", "-", stdin=backup(fresh))[1]
+    assert "weir schema config --unset mode" in weir(node.at, "schema", "import", "-", stdin=backup(fresh))[1]
     assert rows(node.at, "schema", "config", "--unset", "mode")[0]["mode"] == "READWRITE"
+
+
+def the_advice_after_a_killed_import_ends_import_mode_everywhere(node):
+    subjects = "left", ":.one:left", ":.two:left"
+    text = backup(*({"subject": subject, "version": 1, "id": 550, "schema": record("Left")} for subject in subjects))
+    weir(node.at, "schema", "import", "-", stdin=text)
+    for scope in (), (":.one:",), (":.two:",), ("left",):
+        weir(node.at, "schema", "config", *scope, "--mode", "import")
+    advice = weir(node.at, "schema", "import", "-", stdin=text)[1]
+    commands = [shlex.split(line)[1:] for line in advice.splitlines() if line.startswith("    weir ")]
+    assert len(commands) == 4, advice
+    for command in commands:
+        weir(node.at, *command)
+    assert [rows(node.at, "schema", "config", subject)[0]["mode"] for subject in subjects] == ["READWRITE"] * 3
+    assert rows(node.at, "schema", "config", ":.__GLOBAL:", "--unset", "mode")[0]["mode_from"] == "default"
+    assert "IMPORT" not in weir(node.at, "schema", "import", "-", stdin=text)[1]
 
 
 def an_old_registry_is_imported_repeatedly(node):
@@ -339,6 +356,7 @@ with tempfile.TemporaryDirectory(prefix="weir-test-") as FOLDER:
         tests.test(a_backup_restores_everything, NODE, EMPTY)
         tests.test(conflicts_and_refusals, NODE)
         tests.test(an_old_registry_is_imported_repeatedly, NODE)
+        tests.test(the_advice_after_a_killed_import_ends_import_mode_everywhere, EMPTY)
     for check in (a_stopped_import_restores_the_mode, logins_stay_secret_and_with_their_url, a_server_cannot_send_terminal_escapes,
                   a_broker_without_a_registry_is_named):
         tests.test(check)

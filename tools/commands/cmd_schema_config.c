@@ -5,6 +5,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "tools/commands/schema_command.h"
+#include "tools/registry/registry_contents.h"
 #include "tools/registry/schema_verdict.h"
 
 #include <ctype.h>
@@ -105,15 +106,16 @@ static int show(struct cli *c, struct registry_client *r, struct bytes subject)
         return cli_fail(c, CLI_NOT_FOUND, "%s has no such settings; check its URL and the subject",
                         registry_name(r));
     }
+    bool is_global = subject.len == 0 || bytes_equal(subject, REGISTRY_GLOBAL_CONTEXT);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     schema_subject_cell(c, t, subject.len > 0 ? subject : BYTES_NULL);
     for (size_t i = 0; i < COUNT_OF(settings); i++) {
         struct bytes value = json_tree_string(json_tree_get(found[i].json, settings[i].member));
 
         cli_cell(t, value);
-        cli_cell(t, value.at == NULL                     ? BYTES_NULL
-                    : found[i].is_own && subject.len > 0 ? BYTES("subject")
-                                                         : BYTES("default"));
+        cli_cell(t, value.at == NULL                ? BYTES_NULL
+                    : found[i].is_own && !is_global ? BYTES("subject")
+                                                    : BYTES("default"));
     }
     return cli_table_end(t);
 }

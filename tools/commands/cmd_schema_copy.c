@@ -157,14 +157,19 @@ static void print_warnings(const struct cli *c, const struct registry_copy *copy
                        "a header cannot be decoded",
                        copy->changed_guids);
     }
-    if (copy->is_left_importing) {
-        struct bytes scope = cli_quoted(c->arena, copy->importing_scope);
+    if (copy->importing_count > 0) {
         (void)cli_fail(
             c, CLI_OK,
             "warning: the destination is still in IMPORT mode, so clients cannot register schemas\n"
-            "  end that with 'weir schema config %.*s%s--unset mode'",
-            BYTES_ARG(copy->importing_scope.len > 0 ? scope : BYTES("")),
-            copy->importing_scope.len > 0 ? " " : "");
+            "  to end that, run each of these with the same connection options:");
+    }
+    for (size_t i = 0; i < copy->importing_count; i++) {
+        struct bytes scope = copy->importing[i];
+        struct bytes shown =
+            scope.len > 0 ? cli_plain(c->arena, cli_quoted(c->arena, scope)) : BYTES("");
+
+        (void)fprintf(stderr, "    weir schema config %.*s%s--unset mode\n", BYTES_ARG(shown),
+                      scope.len > 0 ? " " : "");
     }
 }
 

@@ -207,6 +207,7 @@ static void plan_reserved_id(struct copy_plan *plan, const struct registry_scope
     s->has_work |= s->reserved_id > 0 || s->has_placeholder;
 }
 
+/* A subject without work is read too, because a killed copy may have left it in IMPORT mode. */
 static enum err choose_settings(struct copy_plan *plan)
 {
     for (size_t i = 0; i < plan->from->scope_count; i++) {
@@ -218,7 +219,7 @@ static enum err choose_settings(struct copy_plan *plan)
             plan_reserved_id(plan, source);
         }
         if (registry_scope_is_context(source) || source->config.at != NULL ||
-            source->mode.at != NULL || (existing != NULL && plan->scopes[i].has_work)) {
+            source->mode.at != NULL || existing != NULL) {
             TRY(registry_contents_add_scope(plan->to, source->name, &existing));
             existing->wants_settings = true;
         }

@@ -243,12 +243,6 @@ static enum err prepare_mode(void *context, size_t index, struct arena *arena,
     return OK;
 }
 
-static void note_importing(struct registry_copy *copy, struct bytes scope)
-{
-    copy->is_left_importing = true;
-    copy->importing_scope = scope;
-}
-
 /* No reply stops this batch, so that the other scopes get their modes back. */
 static enum err take_mode(void *context, size_t index, const struct registry_call *call)
 {
@@ -312,11 +306,6 @@ static enum err write_and_restore(struct run *run)
 
     run->is_complete = e == OK;
     enum err restored = registry_send_batch(run->copy->to, &modes);
-    for (size_t i = 0; i < modes.count; i++) {
-        if (run->plan.scopes[i].is_unlocked) {
-            note_importing(run->copy, run->plan.scopes[i].name);
-        }
-    }
     return e == OK ? restored : fail(e, "%.*s", BYTES_ARG(why));
 }
 
@@ -337,13 +326,22 @@ static enum err make_plan(struct run *run)
     }
     TRY(registry_read_settings(&reader));
     TRY(copy_plan_settings(&run->plan));
+    copy->importing = ARENA_ARRAY(copy->arena, struct bytes, copy->from->scope_count);
+    return copy->importing == NULL ? fail(ERR_NOMEM, "out of memory for the plan") : OK;
+}
+
+static void list_importing(const struct run *run)
+{
+    struct registry_copy *copy = run->copy;
+
     for (size_t i = 0; i < copy->from->scope_count; i++) {
-        if (bytes_equal(run->plan.scopes[i].old_mode, IMPORT_MODE) &&
-            bytes_equal(run->plan.scopes[i].new_mode, IMPORT_MODE)) {
-            note_importing(copy, run->plan.scopes[i].name);
+        const struct copy_scope *s = &run->plan.scopes[i];
+
+        if ((s->is_unlocked && !copy->is_dry_run) ||
+            bytes_equal(run->is_complete ? s->new_mode : s->old_mode, IMPORT_MODE)) {
+            copy->importing[copy->importing_count++] = s->name;
         }
     }
-    return OK;
 }
 
 enum err registry_copy_run(struct registry_copy *copy)
@@ -359,8 +357,10 @@ enum err registry_copy_run(struct registry_copy *copy)
         copy->added = run.plan.addition_count;
         copy->deleted = run.plan.deletion_count;
         copy->settings = run.plan.settings_count;
+        list_importing(&run);
     } else if (e == OK) {
         e = write_and_restore(&run);
+        list_importing(&run);
     }
     registry_contents_deinit(&existing);
     return e;

@@ -19,9 +19,9 @@ struct registry_copy {
     size_t added, present, deleted, settings;
     size_t changed_guids;          /* added versions that got another GUID than they had */
     struct copy_problems problems; /* conflicts, or what the destination refused */
-    bool
-        is_left_importing; /* a context was in IMPORT mode before, or its mode could not be restored */
-    struct bytes importing_scope; /* the name of one such context */
+    /* The source's contexts and subjects that are left in IMPORT mode, for example by an earlier copy that was killed. */
+    struct bytes *importing;
+    size_t importing_count;
 };
 
 /* OK even if single versions or settings were refused; see `problems`. ERR_EXISTS if there are conflicts: then nothing was changed.
