@@ -5,10 +5,12 @@ import json
 
 from ask import Client
 from batch import batch, record
-from cli import PARTLY, attempt, retry, rows, weir
+from cli import DENIED, PARTLY, attempt, retry, rows, weir
 from cluster import Cluster
+from http_api import Api, with_console
 from node import Node, Tests, until
 from registry import LOW_LEVEL
+from tls_node import AUTHORIZER
 
 ORDER = {"type": "object", "properties": {"count": {"type": "integer"}}}
 RETRIABLE = ("NOT_LEADER_OR_FOLLOWER", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT",
@@ -61,6 +63,44 @@ def every_node_accepts_a_new_id_and_names_a_wrong_field():
             assert produce(member.at, "orders", bad, version=3)["error_code"] == "INVALID_RECORD"
 
 
+def set_alias(at, subject, target):
+    with Client(at) as client:
+        answer = client.call("registry_request", 0, method="PUT", target=f"/config/{subject}", body=json.dumps({"alias": target}).encode())
+    assert answer["status"] == 200, answer
+
+
+def a_message_describes_only_what_the_client_may_read():
+    with with_console(Node(f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found=true")) as node:
+        at, data = node.at, ("-c", "weir.schema.validation=data")
+        secret = register(at, "hr.Hidden", {"title": "hr.Hidden", "required": ["hidden_field"]})
+        misnamed = register(at, "hr.other", {"title": "HiddenTitle"})
+        register(at, "hr.hidden-link", {"format": "iri"})
+        shared = {"title": "hr.Shared", "required": ["shared_field"]}
+        register(at, "hr.Shared", shared)
+        own = register(at, "named-key", shared)
+        set_alias(at, "aliased-value", "hr.Hidden")
+        set_alias(at, "links-value", "hr.hidden-link")
+        weir(at, "topic", "create", "named", "-p", "1", *data, "-c", "confluent.value.subject.name.strategy=RecordNameStrategy")
+        weir(at, "topic", "create", "aliased", "-p", "1", *data)
+
+        def messages():
+            results = [produce(at, topic, prefix + b"{}") for topic in ("named", "aliased") for prefix in (secret, misnamed)]
+            assert all(result["error_code"] == "INVALID_RECORD" for result in results), results
+            refusal = attempt(at, "topic", "create", "links", *data).stderr
+            assert "cannot be enforced" in refusal, refusal
+            return [text.lower() for text in (*map(str, results), refusal)]
+
+        assert all("hidden" in text for text in messages()), messages()
+        weir(at, "acl", "add", "ann", "--operation", "Read", "--topic", "hr.", "--prefixed")  # so nobody else has a right there
+        until(lambda: all("hidden" not in text for text in messages()), "messages without the schemas")
+        assert "shared_field" in str(produce(at, "named", own + b"{}"))
+        assert produce(at, "named", secret + b'{"hidden_field": 1}')["error_code"] == "NONE"
+        secret_id = int.from_bytes(secret, "big")
+        weir(at, "produce", "named", "--value-schema", str(secret_id), "{}", expect=DENIED)
+        answer = Api(node.http).ask("POST", "/topics/named/records", records=[{"value": {}, "value_schema": {"id": secret_id}}])
+        assert answer[0] == 403 and "schema" in str(answer[1]), answer
+
+
 def a_job_without_a_schema_is_kept_and_the_status_says_why():
     with Node() as node:
         at = node.at
@@ -83,5 +123,6 @@ def a_job_without_a_schema_is_kept_and_the_status_says_why():
 if __name__ == "__main__":
     tests = Tests()
     tests.test(every_node_accepts_a_new_id_and_names_a_wrong_field)
+    tests.test(a_message_describes_only_what_the_client_may_read)
     tests.test(a_job_without_a_schema_is_kept_and_the_status_says_why)
     tests.end()

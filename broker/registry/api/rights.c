@@ -161,3 +161,8 @@ bool rest_deny_schema(struct rest_call *x, const struct stored_schema *s)
     }
     return false;
 }
+
+struct bytes rest_topic_of(struct bytes scope)
+{
+    return topic_of(scope);
+}

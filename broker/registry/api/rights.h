@@ -27,3 +27,6 @@ bool rest_may_read_schema(struct rest_call *x, const struct stored_schema *s,
                           struct stored_version *out);
 /* Refuses the call after that has said no, without naming the schema's subjects. */
 bool rest_deny_schema(struct rest_call *x, const struct stored_schema *s);
+
+/* The Topic resource whose rights apply to a subject. Null for a context, which has those of the cluster. */
+struct bytes rest_topic_of(struct bytes scope);

@@ -44,6 +44,7 @@ static int64_t validate(struct batch_validation *v, struct validation_workspace 
 {
     struct record_check check;
 
+    options.rq = v->rq;
     options.topic = v->topic->name;
     options.settings = &v->topic->settings.validation;
     options.cache = &w->cache;

@@ -5,6 +5,7 @@
  */
 #include "broker/registry/validation/record_check.h"
 
+#include "broker/registry/validation/schema_access.h"
 #include "broker/registry/validation/subject_name.h"
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/protobuf/protobuf.h"
@@ -15,10 +16,13 @@
 enum {
     LOOKUP_WORK = 256,
     REJECTION_WORK = 1024,
+    ACCESS_WORK = 32, /* for each subject of a schema */
     PARSE_WORK = 64 << 10,
     WORK_PER_CLOCK_READ = 8 << 10,
     QUOTED_BYTES_MAX = 300, /* of a subject in a message */
 };
+
+#define HIDDEN "Details need Read, Write or Describe on the topic of a subject that has the schema."
 
 /* One key or value. */
 struct field {
@@ -67,7 +71,18 @@ COLD static enum err reject(struct record_check *c, const char *format, ...)
     return ERR_MALFORMED;
 }
 
-/* `subject` is null if the schema is not known at all, and the subject depends on it. */
+/* May a message describe the schema that is loaded in the field's slot? */
+static bool may_describe(struct record_check *c, const struct field *f)
+{
+    struct record_check_options *o = &c->options;
+    const struct stored_schema s = {.context = f->slot->context, .id = f->slot->id};
+    struct schema_range uses = schema_store_uses(o->view.store, s.context, s.id);
+
+    o->work -= (int64_t)MIN(uses.end - uses.first, SCHEMA_ACCESS_CHECKS_MAX) * ACCESS_WORK;
+    return schema_access_to_schema(o->rq, o->topic, o->view.store, &s, o->scratch);
+}
+
+/* `subject` is null if the schema is not known at all, and the subject depends on it. It is empty if it must not be shown. */
 static enum err reject_unregistered(struct record_check *c, const struct field *f,
                                     struct bytes subject)
 {
@@ -86,6 +101,12 @@ static enum err reject_unregistered(struct record_check *c, const struct field *
         return reject(c, "The %s has schema %.*s, which is not registered.", name_of(f),
                       BYTES_ARG(schema));
     }
+    if (subject.len == 0) {
+        return reject(c,
+                      "The %s has schema %.*s, which is not registered under the subject for its "
+                      "record name. " HIDDEN,
+                      name_of(f), BYTES_ARG(schema));
+    }
     return reject(c, "The %s has schema %.*s, which is not registered under subject `%.*s`.",
                   name_of(f), BYTES_ARG(schema),
                   BYTES_ARG(bytes_slice(subject, 0, QUOTED_BYTES_MAX)));
@@ -98,9 +119,14 @@ static enum err reject_for(struct record_check *c, const struct field *f, enum e
         return stop(c, e);
     }
     c->result.depends_on_store = true;
-    return reject(c, "The %s %s schema %" PRId32 ": %s", name_of(f),
-                  e == ERR_MALFORMED ? "does not match" : "cannot be validated against",
-                  f->slot->id, err_reason());
+
+    const char *verb = e == ERR_MALFORMED ? "does not match" : "cannot be validated against";
+
+    if (!may_describe(c, f)) {
+        return reject(c, "The %s %s schema %" PRId32 ". " HIDDEN, name_of(f), verb, f->slot->id);
+    }
+    return reject(c, "The %s %s schema %" PRId32 ": %s", name_of(f), verb, f->slot->id,
+                  err_reason());
 }
 
 /* Finds the field's schema among the versions of a subject, including the soft-deleted ones. */
@@ -159,6 +185,7 @@ static enum err load(struct record_check *c, const struct field *f,
 
     o->work -= o->cache->parses == parses ? 0 : PARSE_WORK;
     f->slot->id = stored->id;
+    f->slot->context = stored->context;
     f->slot->drops = o->cache->drops;
     return e == OK ? OK : reject_for(c, f, e);
 }
@@ -201,16 +228,21 @@ static enum err look_up(struct record_check *c, const struct field *f)
         TRY(load(c, f, &named));
         TRY(read_record_name(c, f, &name));
     }
-    struct bytes subject = subject_name(o->topic, o->settings, f->is_key, name, o->scratch);
+    struct bytes alias = subject_name(o->topic, o->settings, f->is_key, name, o->scratch);
+    struct bytes subject =
+        alias.at == NULL ? alias : subject_follow_alias(store, alias, o->scratch);
 
-    subject = subject.at == NULL ? subject : subject_follow_alias(store, subject, o->scratch);
     if (o->scratch->exhausted) {
         return stop(c, ERR_NOMEM);
     }
     TRY(spend(c, o->scratch->bytes / 16)); /* a large subject config takes long to parse */
     if (!find_in_subject(store, &f->wire, subject, &stored) ||
         (needs_name && !uuid_equal(stored.guid, named.guid))) {
-        return reject_unregistered(c, f, subject);
+        if (needs_name && !may_describe(c, f)) {
+            return reject_unregistered(c, f, BYTES("")); /* the subject has the record's name */
+        }
+        return reject_unregistered(
+            c, f, schema_access_to_subject(o->rq, o->topic, subject) ? subject : alias);
     }
     if (o->settings->data) {
         TRY(load(c, f, &stored));

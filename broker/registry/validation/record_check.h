@@ -12,7 +12,10 @@
 
 enum { RECORD_CHECK_SLOTS = 8, RECORD_CHECK_MESSAGE_BYTES = 768 };
 
+struct request;
+
 struct record_check_options {
+    const struct request *rq; /* its caller's rights limit the messages; NULL: no limit */
     struct schema_view view;
     struct bytes topic;
     const struct validation_settings *settings;
@@ -43,6 +46,7 @@ struct record_check {
         bool is_set, has_guid;
         bool is_raw; /* wire_format_is_raw() */
         int32_t id;
+        struct bytes context; /* set with `parsed` */
         struct uuid guid;
         const struct schema *parsed; /* NULL if it is not needed */
         uint64_t drops;              /* of the cache */

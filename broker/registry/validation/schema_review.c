@@ -6,12 +6,14 @@
 #include "broker/registry/validation/schema_review.h"
 
 #include "broker/image/validation_settings.h"
+#include "broker/registry/validation/schema_access.h"
 #include "broker/registry/validation/subject_name.h"
 #include "broker/security/access.h"
 
 enum { REVIEW_US = 5 * US_PER_S };
 
 struct reviewer {
+    const struct request *rq;
     struct schema_view view;
     struct validation_workspace *work;
     uint64_t deadline_us;
@@ -42,7 +44,14 @@ static void review_version(const struct reviewer *r, struct reviewed_topic *t,
     if (by_record && (e != OK || !is_named_after_record(t, version->subject, s))) {
         return;
     }
-    if ((e == OK ? s->format->can_validate(s) : e) == ERR_UNSUPPORTED) {
+    if ((e == OK ? s->format->can_validate(s) : e) != ERR_UNSUPPORTED) {
+        return;
+    }
+    if (!schema_access_to_subject(r->rq, t->name, version->subject)) {
+        t->refusal = BYTES(
+            "weir.schema.validation=data cannot be enforced for a subject that you may not read. "
+            "Use weir.schema.validation=id, or ask for the right to read the topic's subjects.");
+    } else {
         t->refusal =
             arena_format(&r->work->results,
                          "weir.schema.validation=data cannot be enforced for version %" PRId32
@@ -82,8 +91,10 @@ static void review_in_job(struct validation_job *job, struct validation_workspac
 {
     const struct schema_review *review = CONTAINER_OF(job, struct schema_review, job);
     const struct image *image = review->rq->image;
-    const struct reviewer r = {
-        {image_schemas(image), image_version(image)}, w, env_now_us(w->env) + REVIEW_US};
+    const struct reviewer r = {review->rq,
+                               {image_schemas(image), image_version(image)},
+                               w,
+                               env_now_us(w->env) + REVIEW_US};
 
     for (struct reviewed_topic *t = review->topics; t != NULL; t = t->next) {
         if (t->settings.keys) {
