@@ -130,13 +130,15 @@ TEST(a_right_extends_to_referenced_versions_but_cannot_change_or_reach_others)
     fixture_free(f);
 }
 
-TEST(an_alias_needs_a_readable_target_and_does_not_reveal_it)
+TEST(an_alias_needs_control_of_its_target_and_does_not_reveal_it)
 {
     struct fixture *f = fixture_new(arena);
 
     grant(f, "A:t r:t");
     FAILS(f, "PUT /config/t-value", "{'alias':'secret'}", 40301, "secret");
     grant(f, "A:t r:secret");
+    FAILS(f, "PUT /config/t-value", "{'alias':'secret'}", 40301, "secret");
+    grant(f, "A:t r:secret A:secret");
     DOES(f, "PUT /config/t-value", "{'alias':'secret'}");
     grant(f, "A:t");
     DOES(f, "PUT /config/t-value", "{'compatibility':'FULL'}");

@@ -238,7 +238,7 @@ static bool print_for_store(struct rest_call *x, const struct rest_config *c, st
     return (o.err == OK && out->at != NULL) || rest_out_of_memory(x);
 }
 
-/* An alias sends the requests of other users to its target, so the caller must be able to see that subject. */
+/* An alias sends the writes and deletions of other users to its target, so the caller must control that subject too. */
 static bool check_alias(struct rest_call *x, struct bytes old, struct bytes alias)
 {
     if (alias.len == 0 || bytes_equal(alias, old)) {
@@ -246,7 +246,8 @@ static bool check_alias(struct rest_call *x, struct bytes old, struct bytes alia
     }
     struct bytes target = rest_qualify(x, rest_subject_prefix(x->subject), alias);
 
-    return rest_check_subject(x, target) && rest_require(x, REGISTRY_MAY_DESCRIBE, target);
+    return rest_check_subject(x, target) && rest_require(x, REGISTRY_MAY_DESCRIBE, target) &&
+           rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, target);
 }
 
 bool rest_put_config(struct rest_call *x)
