@@ -459,11 +459,12 @@ static bool has_room(const struct registry_core *r, uint64_t client, size_t byte
 
 static struct bytes keep(uint8_t **at, struct bytes text)
 {
-    const struct bytes copy = {text.at == NULL ? NULL : *at, text.len};
+    const struct bytes copy = {*at, text.len};
 
-    if (text.len > 0) {
-        memcpy(*at, text.at, text.len);
+    if (text.at == NULL) {
+        return BYTES_NULL;
     }
+    memcpy(*at, text.at, text.len);
     *at += text.len;
     return copy;
 }

@@ -12,7 +12,7 @@ enum {
     REFERRER_STEPS_MAX = 4 << 20, /* past this, a call finds no more rights through references */
 };
 
-static struct bytes topic_of(struct bytes scope)
+struct bytes rest_topic_of(struct bytes scope)
 {
     const struct bytes suffixes[] = {BYTES("-key"), BYTES("-value")};
 
@@ -34,7 +34,7 @@ bool rest_may(struct rest_call *x, enum registry_right right, struct bytes scope
     const struct registry_rights *rights = &x->request->rights;
 
     return rights->allows == NULL ||
-           (rest_spend(x, CHECK_STEPS) && rights->allows(rights->arg, right, topic_of(scope)));
+           (rest_spend(x, CHECK_STEPS) && rights->allows(rights->arg, right, rest_topic_of(scope)));
 }
 
 static bool may_go_on(struct rest_call *x)
@@ -75,7 +75,7 @@ static void note_denial(struct rest_call *x, enum registry_right right, struct b
     struct registry_api_response *r = x->response;
 
     r->denied_right = right;
-    r->denied_topic = rest_keep(x, topic_of(scope));
+    r->denied_topic = rest_keep(x, rest_topic_of(scope));
     r->subject = scope.len > 0 ? rest_keep(x, scope) : BYTES_NULL;
     r->summary = rest_keep(x, x->request->method);
 }
@@ -90,7 +90,7 @@ static bool deny_now(struct rest_call *x, enum registry_right right, struct byte
     /* Only a caller who may see an alias learns its target. */
     bool hides_target = x->alias.len > 0 && bytes_equal(scope, x->subject) &&
                         !rest_may(x, REGISTRY_MAY_DESCRIBE, x->alias);
-    struct bytes shown = hides_target ? x->alias : scope, topic = topic_of(shown);
+    struct bytes shown = hides_target ? x->alias : scope, topic = rest_topic_of(shown);
 
     if (x->has_ended) {
         return false;
@@ -160,9 +160,4 @@ bool rest_deny_schema(struct rest_call *x, const struct stored_schema *s)
                                           : BYTES(""));
     }
     return false;
-}
-
-struct bytes rest_topic_of(struct bytes scope)
-{
-    return topic_of(scope);
 }
