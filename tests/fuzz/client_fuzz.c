@@ -39,6 +39,11 @@ static uint64_t now_us(struct env *e)
     return CONTAINER_OF(e, struct server, env)->now_us += TICK_US;
 }
 
+static int64_t wall_ms(struct env *e)
+{
+    return (int64_t)(CONTAINER_OF(e, struct server, env)->now_us / US_PER_MS);
+}
+
 static enum err connect_(struct env *e, const struct env_endpoint *to, int *out)
 {
     struct server *s = CONTAINER_OF(e, struct server, env);
@@ -214,6 +219,7 @@ static void use(struct client *c, uint8_t choice)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct env_vtable calls = {.now_us = now_us,
+                                            .wall_ms = wall_ms,
                                             .connect = connect_,
                                             .connect_result = connect_result,
                                             .close_socket = close_socket,
