@@ -13,8 +13,8 @@
  *         prints "PARTITION OFFSET" of each partition's committed offset, -1 for none
  *     weir_rdkafka transact BOOTSTRAP TOPIC PARTITIONS ID GROUP FIRST COUNT [key=value ...]
  *         a producer with the transactional id ID does transactions FIRST .. FIRST + COUNT - 1: number n writes "n" into each
- *         partition, and offset n + 1 of partition 0 for the group; each third is aborted. Prints "C n" or "A n" when it
- *         has ended so. It goes on with further numbers until its standard input has ended
+ *         partition, and offset n + 1 of partition 0 for the group; each third is aborted. Prints "C n" after a commit
+ *         and "A n" after an abort. It continues with further numbers until its standard input is closed
  *     weir_rdkafka seen BOOTSTRAP TOPIC PARTITIONS
  *         prints "PARTITION OFFSET VALUE" for what a consumer of committed records gets now
  *

@@ -91,7 +91,7 @@ struct client_call {
 };
 
 /* Sends and waits. A change for the controller is sent again after NOT_CONTROLLER, until the timeout: see change_attempts.h.
- * ERR_CLOSED: the connection broke or timed out (it is made anew at the next call);
+ * ERR_CLOSED: the connection broke or timed out (the next call reconnects);
  * ERR_UNSUPPORTED: the broker does not know the API or no version of it fits, or the login failed; ERR_MALFORMED. */
 enum err client_do(struct client *c, struct client_call *call, struct arena *arena);
 /* Whether the broker closed the connection in place of a response to the latest client_do(), as it does for an unknown API. */
