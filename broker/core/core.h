@@ -157,8 +157,6 @@ struct core {
     struct peers *peers;            /* peers/peers.h; NULL: the node is in no cluster */
     struct list
         fetches_out; /* partition/fetch_part.c: reads of this core's logs that are not given back */
-    /* core/fetch_memory.h: record bytes in unsent responses, and their limit; 0: no limit. */
-    size_t fetch_lent, fetch_lent_max;
     struct fetch_memory fetch_memory;
     struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
     struct share_core *share_core;         /* queues/share_core.h; NULL until needed */

@@ -19,14 +19,15 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 {
     size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
 
-    c->fetch_lent_max = MIN(share_bytes, cap);
+    c->fetch_memory.limit_bytes = MIN(share_bytes, cap);
     c->fetch_memory.share_bytes = share_bytes;
 }
 
 /* The records in unsent responses, without the reservations. */
 static size_t held_bytes(const struct core *c)
 {
-    return c->fetch_lent - MIN(c->fetch_memory.reserved_bytes, c->fetch_lent);
+    return c->fetch_memory.lent_bytes -
+           MIN(c->fetch_memory.reserved_bytes, c->fetch_memory.lent_bytes);
 }
 
 static size_t with_margin(size_t bytes)
@@ -38,16 +39,16 @@ static size_t with_margin(size_t bytes)
 static bool is_full(const struct core *c)
 {
     const struct fetch_memory *m = &c->fetch_memory;
-    size_t max = c->fetch_lent_max;
+    size_t max = m->limit_bytes;
 
     return max > 0 && (held_bytes(c) >= with_margin(max) ||
-                       c->fetch_lent + m->allowance_count * FETCH_ALLOWANCE_BYTES >=
+                       m->lent_bytes + m->allowance_count * FETCH_ALLOWANCE_BYTES >=
                            with_margin(MAX(max, m->share_bytes)));
 }
 
 bool fetch_memory_is_exhausted(const struct core *c)
 {
-    return held_bytes(c) >= c->fetch_lent_max &&
+    return held_bytes(c) >= c->fetch_memory.limit_bytes &&
            (is_full(c) || !list_empty(&c->fetch_memory.queue));
 }
 
@@ -69,11 +70,11 @@ bool fetch_memory_take(struct core *c, struct fetch_claim *claim)
 /* A small rest of the allowance is not offered: it would load a batch from each further partition, only to find it too large. */
 size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes)
 {
-    size_t max = c->fetch_lent_max == 0 ? SIZE_MAX : c->fetch_lent_max;
+    size_t max = c->fetch_memory.limit_bytes == 0 ? SIZE_MAX : c->fetch_memory.limit_bytes;
     size_t allowed =
         used_bytes <= FETCH_ALLOWANCE_BYTES / 2 ? FETCH_ALLOWANCE_BYTES - used_bytes : 0;
 
-    return claim->has_allowance ? MAX(max - MIN(c->fetch_lent, max), allowed) : 0;
+    return claim->has_allowance ? MAX(max - MIN(c->fetch_memory.lent_bytes, max), allowed) : 0;
 }
 
 /* ---- the queue ---- */
@@ -167,10 +168,15 @@ void fetch_memory_release(struct core *c, struct fetch_claim *claim)
     }
 }
 
+void fetch_memory_lend(struct core *c, size_t bytes)
+{
+    c->fetch_memory.lent_bytes += bytes;
+}
+
 void fetch_memory_reserve(struct core *c, size_t bytes)
 {
     c->fetch_memory.reserved_bytes += bytes;
-    c->fetch_lent += bytes;
+    fetch_memory_lend(c, bytes);
 }
 
 void fetch_memory_unreserve(struct core *c, size_t bytes)
@@ -183,7 +189,7 @@ void fetch_memory_unreserve(struct core *c, size_t bytes)
 void fetch_memory_return(struct core *c, size_t bytes)
 {
     /* What was still on its way here when the node stopped has not been counted. */
-    ASSERT(c->fetch_lent >= bytes || c->node->closing);
-    c->fetch_lent -= MIN(bytes, c->fetch_lent);
+    ASSERT(c->fetch_memory.lent_bytes >= bytes || c->node->closing);
+    c->fetch_memory.lent_bytes -= MIN(bytes, c->fetch_memory.lent_bytes);
     wake_soon(c);
 }

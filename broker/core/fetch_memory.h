@@ -1,8 +1,8 @@
 /* broker/core/fetch_memory.h: limits the records that a core holds for Fetch and ShareFetch responses until they are sent.
  *
- * core->fetch_lent counts those bytes, and the bytes reserved for reads in progress. A fetch reads only while it has an allowance.
+ * lent_bytes counts those bytes, and the bytes reserved for reads in progress. A fetch reads only while it has an allowance.
  *
- * - Below core->fetch_lent_max, a fetch may read whatever room is left.
+ * - Below limit_bytes, a fetch may read whatever room is left.
  * - Above it, a fetch may still read FETCH_ALLOWANCE_BYTES, or one batch if that is larger. So a few stalled clients with large
  *   responses do not stop the others.
  * - At one and a half times the limit there are no more allowances. Fetches queue, and stalled connections are closed.
@@ -25,8 +25,10 @@ enum { FETCH_ALLOWANCE_BYTES = 1 << 20, FETCH_MEMORY_WAIT_US = 1000 * 1000 };
 
 /* A core's state; initially zero. */
 struct fetch_memory {
+    size_t lent_bytes;  /* records in unsent responses, and reservations */
+    size_t limit_bytes; /* 0: no limit */
     size_t allowance_count;
-    size_t reserved_bytes; /* the part of core->fetch_lent that is for reads in progress */
+    size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
     size_t share_bytes;    /* the core's share of the memory limit */
     struct list queue;     /* struct fetch_claim, ordered by since_us */
     struct message wake;
@@ -46,7 +48,7 @@ struct fetch_claim {
     struct timer timer;
 };
 
-/* Sets core->fetch_lent_max to the core's share of the memory limit, or less if memory is plentiful. */
+/* Sets limit_bytes to the core's share of the memory limit, or less if memory is plentiful. */
 void fetch_memory_limit_set(struct core *c, size_t share_bytes);
 
 /* True if the claim has an allowance now. It never overtakes the queue. */
@@ -60,10 +62,12 @@ void fetch_memory_release(struct core *c, struct fetch_claim *claim);
 
 /* How many more bytes a fetch may read that has read or reserved `used_bytes`. */
 size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, size_t used_bytes);
-/* Counts bytes in core->fetch_lent while a read is in progress. Afterwards the caller adds what was really read. */
+/* Counts bytes in lent_bytes while a read is in progress. Afterwards the caller lends what was really read. */
 void fetch_memory_reserve(struct core *c, size_t bytes);
 void fetch_memory_unreserve(struct core *c, size_t bytes);
-/* Subtracts from core->fetch_lent. Never calls resume() itself. */
+/* Adds records that were read to lent_bytes. */
+void fetch_memory_lend(struct core *c, size_t bytes);
+/* Subtracts from lent_bytes. Never calls resume() itself. */
 void fetch_memory_return(struct core *c, size_t bytes);
 
 /* True if fetches cannot read because responses hold the memory. */

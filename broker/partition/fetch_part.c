@@ -372,7 +372,7 @@ static void visited(struct partition_op *op)
 {
     struct fetch_part *part = CONTAINER_OF(op, struct fetch_part, op);
 
-    op->from->fetch_lent += fetch_part_bytes(part);
+    fetch_memory_lend(op->from, fetch_part_bytes(part));
     part->visited(part);
 }
 

@@ -123,7 +123,7 @@ static void acquire_done(struct partition_op *op)
     if (part->record_count > 0) {
         call->record_count += part->record_count;
         call->bytes += part->record_bytes.len;
-        call->core->fetch_lent += part->record_bytes.len;
+        fetch_memory_lend(call->core, part->record_bytes.len);
     } else {
         share_buffer_give(call->core, &part->record_bytes);
         buf_deinit(&part->acquired_ranges);

@@ -15,7 +15,7 @@ static struct rig *rig_with_backlog(struct arena *arena)
                                rig_produce_one(rig, "t", i % 2, 0, arena_copy(arena, batch))));
         fake_plog_sync(rig_log(rig, "t", i % 2));
     }
-    rig->cores[0].fetch_lent_max = LIMIT_BYTES;
+    rig->cores[0].fetch_memory.limit_bytes = LIMIT_BYTES;
     return rig;
 }
 
@@ -47,7 +47,7 @@ static void end_all(struct rig *rig, struct served **s, int count)
         CHECK(batches_in(rig, s[i]) > 0);
         served_end(s[i]);
         rig_run(rig);
-        CHECK(rig->cores[0].fetch_lent <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
+        CHECK(rig->cores[0].fetch_memory.lent_bytes <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
     }
 }
 
@@ -77,7 +77,7 @@ TEST(unsent_responses_stay_within_the_limit_and_fetches_are_served_in_order)
         rig_log(rig, "t", 0)->cold = false;
         fake_plog_answer(rig_log(rig, "t", 0));
         rig_run(rig);
-        CHECK(rig->cores[0].fetch_lent <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
+        CHECK(rig->cores[0].fetch_memory.lent_bytes <= 2 * LIMIT_BYTES + FETCH_ALLOWANCE_BYTES);
         CHECK(!s[CLIENTS - 1]->finished);
         end_all(rig, s, CLIENTS);
         rig_end(rig);
@@ -88,7 +88,7 @@ TEST(without_memory_a_fetch_reports_errors_at_once_and_ends_empty_after_a_second
 {
     struct rig *rig = rig_with_backlog(arena);
 
-    rig->cores[0].fetch_lent = 2 * LIMIT_BYTES;
+    rig->cores[0].fetch_memory.lent_bytes = 2 * LIMIT_BYTES;
 
     struct served *wrong = fetch_from(rig, BATCHES + 1), *idle = fetch_from(rig, BATCHES);
     struct served *queued = fetch_from(rig, 0);
@@ -114,7 +114,7 @@ TEST(an_error_in_one_partition_does_not_keep_the_others_out_of_the_queue)
 {
     struct rig *rig = rig_with_backlog(arena);
 
-    rig->cores[0].fetch_lent = 2 * LIMIT_BYTES;
+    rig->cores[0].fetch_memory.lent_bytes = 2 * LIMIT_BYTES;
 
     struct served *s =
         rig_fetch(rig, 0, 12, rig_fetch_of(rig, "t", 2, (int64_t[]){BATCHES + 1, 0}));
@@ -135,7 +135,7 @@ TEST(slow_reads_stop_other_fetches_only_at_the_memory_limit)
     struct core *c = &rig->cores[0];
     struct fetch_claim claim = {0};
 
-    c->fetch_lent_max = LIMIT_BYTES;
+    c->fetch_memory.limit_bytes = LIMIT_BYTES;
     c->fetch_memory.share_bytes = 4 * LIMIT_BYTES;
     fetch_memory_reserve(c, 4 * LIMIT_BYTES);
     CHECK(fetch_memory_take(c, &claim));
@@ -160,8 +160,8 @@ TEST(a_client_that_asks_again_keeps_its_place_in_the_queue)
     struct fetch_claim newcomer = {0};
     const int order[] = {1, 3, 2, 0};
 
-    c->fetch_lent_max = LIMIT_BYTES;
-    c->fetch_lent = 2 * LIMIT_BYTES;
+    c->fetch_memory.limit_bytes = LIMIT_BYTES;
+    c->fetch_memory.lent_bytes = 2 * LIMIT_BYTES;
     for (int i = 0; i < 4; i++) {
         fetch_memory_wait(c, &claims[i], resumed);
     }
@@ -173,7 +173,7 @@ TEST(a_client_that_asks_again_keeps_its_place_in_the_queue)
         CHECK_EQ(c->fetch_memory.allowance_count, 1);
         fetch_memory_release(c, &claims[order[i]]);
     }
-    fetch_memory_return(c, c->fetch_lent);
+    fetch_memory_return(c, c->fetch_memory.lent_bytes);
     rig_end(rig);
 }
 

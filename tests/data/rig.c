@@ -131,7 +131,7 @@ void rig_end(struct rig *rig)
         }
         partitions_close(c);
         CHECK_EQ(c->timers.len, 0);
-        CHECK_EQ(c->fetch_lent, 0);
+        CHECK_EQ(c->fetch_memory.lent_bytes, 0);
         CHECK_EQ(c->fetch_memory.allowance_count, 0);
         fetch_sessions_free(c);
         compression_free(c->compression);

@@ -13,7 +13,7 @@ TEST(plentiful_memory_is_not_all_lent_to_responses)
         arena, &(struct engine_options){.cores = 2, .memory_bytes = UINT64_C(24) << 30});
 
     engine_run(&e, 1000);
-    CHECK_EQ(node_core(e.node, 1)->fetch_lent_max, 64 * MIB);
+    CHECK_EQ(node_core(e.node, 1)->fetch_memory.limit_bytes, 64 * MIB);
     engine_stop(&e);
 }
 
@@ -30,11 +30,11 @@ static void run_without_memory(struct engine *e, uint64_t us)
 
     env_wake(sim_node_env(e->server), c->poller); /* so that the core reads its clock */
     engine_run(e, 1000);
-    c->fetch_lent = 2 * c->fetch_lent_max;
+    c->fetch_memory.lent_bytes = 2 * c->fetch_memory.limit_bytes;
     fetch_memory_wait(c, &claim, ignore_resume);
     env_wake(sim_node_env(e->server), c->poller);
     engine_run(e, us);
-    c->fetch_lent = 0;
+    c->fetch_memory.lent_bytes = 0;
 }
 
 TEST(stalled_connections_with_records_are_closed_when_fetches_wait_for_memory)
@@ -122,7 +122,7 @@ TEST(share_fetches_that_wait_together_stay_within_the_memory_limit)
         for (int i = 1; i < STALLED; i++) {
             end_call(&t, calls[i]);
         }
-        CHECK_EQ(core->fetch_lent, 0);
+        CHECK_EQ(core->fetch_memory.lent_bytes, 0);
         CHECK_EQ(core->fetch_memory.allowance_count, 0);
         trio_free(&t);
     }
