@@ -29,7 +29,8 @@ LAYERS = {
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
 STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "calls": "metadata",
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry", "clients": "controller", "queues": "partition",
-             "coordinators": "queues", "metrics": "coordinators", "http": "metrics", "handlers": "coordinators"}
+             "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "metrics": "links", "http": "metrics",
+             "handlers": "links"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
 
@@ -107,12 +108,14 @@ def check_head(path, text):
         problem(path, 1, "#pragma once follows the head comment")
 
 
+def reaches(folder, target):
+    return folder == target or any(reaches(below, target) for below in STANDS_ON.get(folder, "").split())
+
+
 def broker_sees(path, name):
     """May the file broker/... at `path` include the header `name` of broker/?"""
     folder, target = path.split("/")[1], name.split("/")[1]
-    while folder != target and folder in STANDS_ON:
-        folder = STANDS_ON[folder]
-    return folder == target or path.count("/") == 1 or path.startswith("broker/cluster/")
+    return reaches(folder, target) or path.count("/") == 1 or path.startswith("broker/cluster/")
 
 
 def check_includes(path, lines):

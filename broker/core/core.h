@@ -187,6 +187,9 @@ struct core {
     struct http_listeners *http;        /* core 0 only: http/http_listeners.h; NULL: none */
     struct registry_core *registry;     /* registry/registry_service.h */
     struct validation_core *validation; /* registry/validation/; NULL until needed */
+    struct link_tasks *link_tasks;      /* core 0 only: links/link_task.c; NULL until needed */
+    struct mirror_core *mirrors;        /* links/: the fetchers of mirror partitions; likewise */
+    struct outbound_core *outbound;     /* outbound/outbound.h; likewise */
     struct core_spare spare;            /* core/spare_memory.c */
     struct core_resources resources;    /* core 0 only: core/resources.c */
     struct map departed_traffic;        /* partition/traffic.c */

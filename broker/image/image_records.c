@@ -77,6 +77,20 @@ static int audit_compare(const struct image_block *b, const void *key)
     return (x->sequence > y->sequence) - (x->sequence < y->sequence);
 }
 
+static int link_compare(const struct image_block *b, const void *key)
+{
+    const struct link_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->name, y->name);
+}
+
+static int mirror_compare(const struct image_block *b, const void *key)
+{
+    const struct mirror_record *x = record_of(b), *y = key;
+
+    return uuid_compare(x->topic_id, y->topic_id);
+}
+
 static const struct {
     const struct message_info *type;
     struct image_order order;
@@ -86,6 +100,8 @@ static const struct {
     [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},
     [RECORDS_QUOTA] = {&client_quota_record_message, {record_of, quota_compare}},
     [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
+    [RECORDS_LINK] = {&link_record_message, {record_of, link_compare}},
+    [RECORDS_MIRROR] = {&mirror_record_message, {record_of, mirror_compare}},
 };
 
 /* ---- reading ---- */
@@ -123,6 +139,27 @@ int32_t image_record_lower_bound(const struct image *i, enum image_record_set se
                                  const void *probe)
 {
     return image_tree_lower_bound(tree_of(i, set), &sets[set].order, probe);
+}
+
+struct record_difference {
+    image_record_changed *fn;
+    void *context;
+};
+
+static void report_difference(void *context, const struct image_block *old,
+                              const struct image_block *now)
+{
+    const struct record_difference *d = context;
+
+    d->fn(d->context, old == NULL ? NULL : record_of(old), now == NULL ? NULL : record_of(now));
+}
+
+void image_records_changed(const struct image *old, const struct image *now,
+                           enum image_record_set set, image_record_changed *fn, void *context)
+{
+    image_tree_differences(old == NULL ? NULL : tree_of(old, set), tree_of(now, set),
+                           &sets[set].order, report_difference,
+                           &(struct record_difference){fn, context});
 }
 
 const void *image_record_index(const struct image *i, enum image_record_set set,

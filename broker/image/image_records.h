@@ -1,5 +1,5 @@
 /* broker/image/image_records.h: metadata that the image stores in the form of its original metadata records. These are ACLs, SCRAM
- * credentials, delegation tokens, client quotas, and audit records that are not in the audit topic yet.
+ * credentials, delegation tokens, client quotas, cluster links, and audit records that are not in the audit topic yet.
  *
  * Each set holds one type of record, ordered by its key fields. A record replaces the one with the same key. Records are
  * written with metadata_put_record() (broker/metadata/metadata.h).
@@ -13,11 +13,13 @@
 #include "schema/metadata_records.h"
 
 enum image_record_set {
-    RECORDS_ACL,   /* struct access_control_entry_record, by id */
-    RECORDS_SCRAM, /* struct user_scram_credential_record, by name, then mechanism */
-    RECORDS_TOKEN, /* struct delegation_token_record, by token_id */
-    RECORDS_QUOTA, /* struct client_quota_record, by entity (part by part, as written), then key */
-    RECORDS_AUDIT, /* struct audit_record, by sequence */
+    RECORDS_ACL,    /* struct access_control_entry_record, by id */
+    RECORDS_SCRAM,  /* struct user_scram_credential_record, by name, then mechanism */
+    RECORDS_TOKEN,  /* struct delegation_token_record, by token_id */
+    RECORDS_QUOTA,  /* struct client_quota_record, by entity (part by part, as written), then key */
+    RECORDS_AUDIT,  /* struct audit_record, by sequence */
+    RECORDS_LINK,   /* struct link_record, by name */
+    RECORDS_MIRROR, /* struct mirror_record, by topic_id */
     RECORD_SET_COUNT,
 };
 
@@ -31,6 +33,13 @@ const void *image_record_find(const struct image *i, enum image_record_set set, 
  * user, leave the later key fields zero and call image_record_at() from here on. */
 int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
                                  const void *probe);
+
+/* A record that differs between two images. It is NULL for an image that lacks its key. */
+typedef void image_record_changed(void *context, const void *old, const void *now);
+/* Calls fn for each such record, in key order. `old` may be NULL. If one image was derived from the other, the cost is proportional
+ * to the change. */
+void image_records_changed(const struct image *old, const struct image *now,
+                           enum image_record_set set, image_record_changed *fn, void *context);
 
 /* Builds an index of a record set. The index is one allocation from base/mem.h, and may point into the records. It must depend on
  * nothing but that set. Returns NULL if out of memory. */

@@ -12,6 +12,7 @@
 #include "broker/image/features.h"
 #include "broker/image/internal_topics.h"
 #include "broker/metadata/broker_record.h"
+#include "broker/metadata/link_records.h"
 #include "broker/metadata/metadata_state.h"
 #include "broker/metadata/partition_record.h"
 #include "broker/metadata/schema_records.h"
@@ -335,6 +336,7 @@ static enum err apply_remove(struct metadata_applier *a, const void *record)
         return fail(ERR_CORRUPT, "metadata: an unknown topic is removed");
     }
     image_edit_topic_remove(a->edit, r->topic_id);
+    mirror_removal_apply(a->edit, r->topic_id);
     return OK;
 }
 
@@ -480,6 +482,26 @@ static enum err apply_schema_context(struct metadata_applier *a, const void *rec
     return schema_context_apply(a->edit, record);
 }
 
+/* ---- cluster links ---- */
+
+static enum err apply_link(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_LINK, record);
+    return OK;
+}
+
+static enum err apply_link_removal(struct metadata_applier *a, const void *record)
+{
+    link_removal_apply(a->edit, record);
+    return OK;
+}
+
+static enum err apply_mirror(struct metadata_applier *a, const void *record)
+{
+    close_topic(a);
+    return mirror_record_apply(a->edit, record);
+}
+
 /* ---- the table of record types ---- */
 
 /* One row per kind of record. A snapshot is written in the order of the rows. */
@@ -514,6 +536,9 @@ static const struct metadata_kind {
     {&remove_subject_version_record_message, FEATURE_LEVEL_2, apply_subject_version_removal, NULL},
     {&schema_setting_record_message, FEATURE_LEVEL_2, apply_schema_setting, NULL},
     {&schema_context_record_message, FEATURE_LEVEL_2, apply_schema_context, NULL},
+    {&link_record_message, FEATURE_LEVEL_3, apply_link, metadata_state_links},
+    {&remove_link_record_message, FEATURE_LEVEL_3, apply_link_removal, NULL},
+    {&mirror_record_message, FEATURE_LEVEL_3, apply_mirror, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},
 };

@@ -111,6 +111,12 @@ void metadata_state_audit(struct snapshot_output *out)
     add_set(out, RECORDS_AUDIT);
 }
 
+void metadata_state_links(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_LINK);
+    add_set(out, RECORDS_MIRROR);
+}
+
 static void add_schema_change(struct snapshot_output *out, const struct schema_change *change)
 {
     union schema_records record;

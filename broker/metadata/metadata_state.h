@@ -28,6 +28,8 @@ void metadata_state_credentials(struct snapshot_output *out);
 void metadata_state_tokens(struct snapshot_output *out);
 void metadata_state_quotas(struct snapshot_output *out);
 void metadata_state_audit(struct snapshot_output *out);
+/* The links, and then their mirrors. */
+void metadata_state_links(struct snapshot_output *out);
 /* The whole schema store. */
 void metadata_state_schemas(struct snapshot_output *out);
 void metadata_state_producer_ids(struct snapshot_output *out);

@@ -130,6 +130,12 @@ static bool hide_secrets(const struct message_info *m, void *message)
         r->salt = r->stored_key = r->server_key = BYTES("");
         return true;
     }
+    if (m == &link_record_message) {
+        struct link_record *r = message;
+
+        r->properties = r->registry_properties = BYTES("");
+        return true;
+    }
     struct config_record *r = message;
     if (m != &config_record_message || r->resource_type != RESOURCE_BROKER || r->value.at == NULL) {
         return false;
@@ -151,7 +157,8 @@ static enum err metadata_text(struct arena *arena, struct bytes value, bool only
     if (m == NULL || frame != METADATA_FRAME_VERSION || version > INT16_MAX) {
         return ERR_MALFORMED;
     }
-    if (only_secrets && m != &user_scram_credential_record_message && m != &config_record_message) {
+    if (only_secrets && m != &user_scram_credential_record_message && m != &config_record_message &&
+        m != &link_record_message) {
         return ERR_MALFORMED;
     }
     void *message = arena_alloc(arena, m->body->bytes);

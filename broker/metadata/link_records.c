@@ -1,0 +1,48 @@
+/* broker/metadata/link_records.c: keeps links, mirrors and topics consistent while records are applied.
+ *
+ * A mirror has no removal record of its own: it goes with its topic or its link.
+ */
+#include "broker/metadata/link_records.h"
+
+#include "broker/image/cluster_links.h"
+
+enum err mirror_record_apply(struct image_edit *edit, const struct mirror_record *r)
+{
+    if (image_edit_topic(edit, r->topic_id) == NULL ||
+        image_link_by_id(image_edit_image(edit), r->link_id) == NULL) {
+        return fail(ERR_CORRUPT, "metadata: a mirror has an unknown topic or link");
+    }
+    if (r->state < 0 || r->state >= MIRROR_STATE_COUNT || r->stop_reason < 0 ||
+        r->stop_reason >= MIRROR_STOP_COUNT) {
+        return fail(ERR_CORRUPT, "metadata: a mirror has the unknown state %d or stop reason %d",
+                    r->state, r->stop_reason);
+    }
+    image_edit_record_put(edit, RECORDS_MIRROR, r);
+    return OK;
+}
+
+void mirror_removal_apply(struct image_edit *edit, struct uuid topic_id)
+{
+    if (image_mirror(image_edit_image(edit), topic_id) != NULL) {
+        image_edit_record_remove(edit, RECORDS_MIRROR,
+                                 &(struct mirror_record){.topic_id = topic_id});
+    }
+}
+
+void link_removal_apply(struct image_edit *edit, const struct remove_link_record *r)
+{
+    const struct image *image = image_edit_image(edit);
+    const struct link_record *link = image_link_by_name(image, r->name);
+
+    if (link == NULL) {
+        return;
+    }
+    for (int32_t at = image_record_count(image, RECORDS_MIRROR) - 1; at >= 0; at--) {
+        const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, at);
+
+        if (uuid_equal(mirror->link_id, link->link_id)) {
+            mirror_removal_apply(edit, mirror->topic_id);
+        }
+    }
+    image_edit_record_remove(edit, RECORDS_LINK, &(struct link_record){.name = r->name});
+}

@@ -1,0 +1,13 @@
+/* broker/metadata/link_records.h: applies the records of cluster links to an image.
+ *
+ * Every mirror in an image has its topic and its link: removing either one removes the mirror.
+ */
+#pragma once
+
+#include "broker/image/image_edit.h"
+
+/* ERR_CORRUPT: the topic or the link is missing, or the record has a value that no version of Weir writes. */
+enum err mirror_record_apply(struct image_edit *edit, const struct mirror_record *r);
+/* These do nothing if there is no such mirror or link. */
+void mirror_removal_apply(struct image_edit *edit, struct uuid topic_id);
+void link_removal_apply(struct image_edit *edit, const struct remove_link_record *r);
