@@ -37,6 +37,8 @@
 #include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
 #include "broker/image/peer_addresses.h"
+#include "broker/maps/durable_map.h"
+#include "broker/maps/durable_map_store.h"
 #include "broker/memory_follow.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
@@ -54,8 +56,6 @@
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
 #include "broker/queues/band_index.h"
-#include "broker/queues/durable_map.h"
-#include "broker/queues/durable_map_store.h"
 #include "broker/queues/share_events.h"
 #include "broker/registry/registry_service.h"
 #include "broker/registry/validation/batch_validation.h"
@@ -196,7 +196,7 @@ static const struct core_module repairing_parts[] = {
 };
 
 static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,
-                                                      &durable_map_store_machine};
+                                                      &share_state_machine, &remote_state_machine};
 
 static const struct peer_handler takers[] = {
     {.kind = PEER_CONTROLLER,

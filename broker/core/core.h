@@ -146,7 +146,9 @@ struct core {
     struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */
     struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
     struct list machines;                  /* partition/machine.h */
-    struct list queue_states;              /* queues/durable_map.c */
+    struct list durable_maps;              /* maps/durable_map.c */
+    struct tiering *tiering;               /* tiering/tiering.h; NULL until needed */
+    struct remote_cache *remote_cache;     /* tiering/remote_cache.h; likewise */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */
     struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list

@@ -1,6 +1,6 @@
 /* broker/handlers/delete_records.c: DeleteRecords: advances the log start offset of partitions.
  *
- * Internal topics are refused, except the share state topic, where this discards corrupt queue state (broker/queues/durable_map_discard.h).
+ * Internal topics are refused, except the share state topic, where this discards corrupt queue state (broker/maps/durable_map_discard.h).
  * The request's timeout is ignored: the handler waits only for disk writes, at worst until a leader without a quorum steps down.
  */
 #include "schema/delete_records.h"

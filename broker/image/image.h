@@ -37,6 +37,14 @@ struct topic_settings {
         int64_t dedup_ms, delay_max_ms;
         int64_t depth_max; /* -1: no limit */
     } queue;
+    struct remote_settings {
+        bool enabled;                        /* remote.storage.enable */
+        bool is_paused;                      /* remote.log.copy.disable */
+        bool deletes_on_disable;             /* remote.log.delete.on.disable */
+        int64_t local_ms, local_bytes;       /* local.retention.*, with -2 resolved; -1: no limit */
+        int64_t copy_lag_ms, copy_lag_bytes; /* remote.copy.lag.*; -1: the local retention */
+        int64_t lag_max_ms;                  /* weir.remote.lag.max.ms; -1: no limit */
+    } remote;
     struct validation_settings {
         bool keys, values; /* must have the id of a registered schema */
         bool data;         /* and match it */

@@ -70,6 +70,14 @@ static int quota_compare(const struct image_block *b, const void *key)
     return order != 0 ? order : bytes_compare(x->key, y->key);
 }
 
+static int remote_folder_compare(const struct image_block *b, const void *key)
+{
+    const struct remote_folder_record *x = record_of(b), *y = key;
+    int order = memcmp(x->topic_id.at, y->topic_id.at, sizeof(x->topic_id.at));
+
+    return order != 0 ? order : (x->generation > y->generation) - (x->generation < y->generation);
+}
+
 static int audit_compare(const struct image_block *b, const void *key)
 {
     const struct audit_record *x = record_of(b), *y = key;
@@ -99,6 +107,7 @@ static const struct {
     [RECORDS_SCRAM] = {&user_scram_credential_record_message, {record_of, scram_compare}},
     [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},
     [RECORDS_QUOTA] = {&client_quota_record_message, {record_of, quota_compare}},
+    [RECORDS_REMOTE_FOLDER] = {&remote_folder_record_message, {record_of, remote_folder_compare}},
     [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
     [RECORDS_LINK] = {&link_record_message, {record_of, link_compare}},
     [RECORDS_MIRROR] = {&mirror_record_message, {record_of, mirror_compare}},

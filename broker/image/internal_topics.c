@@ -40,6 +40,19 @@ const struct internal_topic internal_topics[INTERNAL_TOPIC_COUNT] = {
      /* A group's record is written once, so retention would remove it while the group runs. */
      .no_other_policy = BYTES("cleanup.policy of __share_group_state must be compact, or share "
                               "groups would lose their positions.")},
+    {.name = REMOTE_STATE_TOPIC,
+     .partitions = CONFIG_WEIR_REMOTE_STATE_TOPIC_NUM_PARTITIONS,
+     .replicas = CONFIG_OFFSETS_TOPIC_REPLICATION_FACTOR,
+     .segment_bytes = CONFIG_WEIR_REMOTE_STATE_TOPIC_SEGMENT_BYTES,
+     .min_isr = CONFIG_KEY_COUNT,
+     .writers = WRITERS_NONE,
+     .allows_delete_records = true,
+     .no_deletion = BYTES("__remote_log_state cannot be deleted, because it lists the objects of "
+                          "tiered topics."),
+     .no_more_partitions = BYTES("The number of partitions of __remote_log_state cannot change, "
+                                 "because tiered topics would no longer find their objects."),
+     .no_other_policy = BYTES("cleanup.policy of __remote_log_state must be compact, or tiered "
+                              "topics would lose their objects.")},
 };
 
 const struct image_config audit_topic_settings[AUDIT_TOPIC_SETTING_COUNT] = {

@@ -9,6 +9,7 @@
 #define OFFSETS_TOPIC      BYTES("__consumer_offsets")
 #define TRANSACTIONS_TOPIC BYTES("__transaction_state")
 #define SHARE_STATE_TOPIC  BYTES("__share_group_state")
+#define REMOTE_STATE_TOPIC BYTES("__remote_log_state")
 #define AUDIT_TOPIC        BYTES("__audit_log") /* broker/security/audit_topic.h */
 
 #define COMPACTED_POLICY ((struct image_config){BYTES("cleanup.policy"), BYTES("compact")})
@@ -36,7 +37,7 @@ struct internal_topic {
     const enum config_key *enabled_by;
 };
 
-enum { INTERNAL_TOPIC_COUNT = 4 };
+enum { INTERNAL_TOPIC_COUNT = 5 };
 extern const struct internal_topic internal_topics[INTERNAL_TOPIC_COUNT];
 
 /* Returns the table row for this topic name, or NULL. For a topic that exists, use internal_topic_of(). */

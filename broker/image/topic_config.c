@@ -169,6 +169,26 @@ static int8_t resolve_compression(struct resolver *r)
     return -1;
 }
 
+static struct remote_settings resolve_remote(struct resolver *r)
+{
+    enum { SAME_AS_TOTAL = -2 };
+    int64_t ms = resolve_i64(r, TOPIC_CONFIG_LOCAL_RETENTION_MS);
+    int64_t bytes = resolve_i64(r, TOPIC_CONFIG_LOCAL_RETENTION_BYTES);
+
+    ms = ms == SAME_AS_TOTAL ? resolve_i64(r, TOPIC_CONFIG_RETENTION_MS) : ms;
+    bytes = bytes == SAME_AS_TOTAL ? resolve_i64(r, TOPIC_CONFIG_RETENTION_BYTES) : bytes;
+    return (struct remote_settings){
+        .enabled = resolve_bool(r, TOPIC_CONFIG_REMOTE_STORAGE_ENABLE),
+        .is_paused = resolve_bool(r, TOPIC_CONFIG_REMOTE_LOG_COPY_DISABLE),
+        .deletes_on_disable = resolve_bool(r, TOPIC_CONFIG_REMOTE_LOG_DELETE_ON_DISABLE),
+        .local_ms = ms,
+        .local_bytes = MAX(bytes, -1),
+        .copy_lag_ms = resolve_i64(r, TOPIC_CONFIG_REMOTE_COPY_LAG_MS),
+        .copy_lag_bytes = resolve_i64(r, TOPIC_CONFIG_REMOTE_COPY_LAG_BYTES),
+        .lag_max_ms = resolve_i64(r, TOPIC_CONFIG_WEIR_REMOTE_LAG_MAX_MS),
+    };
+}
+
 void topic_settings_resolve(const struct config_view *v, struct own_configs own,
                             struct topic_settings *out)
 {
@@ -209,6 +229,7 @@ void topic_settings_resolve(const struct config_view *v, struct own_configs own,
                   .dedup_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEDUP_MS),
                   .delay_max_ms = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DELAY_MAX_MS),
                   .depth_max = resolve_i64(&r, TOPIC_CONFIG_WEIR_QUEUE_DEPTH_MAX)},
+        .remote = resolve_remote(&r),
         .validation = validation_settings_of(own),
     };
 }

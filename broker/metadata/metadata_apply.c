@@ -455,6 +455,24 @@ static enum err apply_quota(struct metadata_applier *a, const void *record)
     return OK;
 }
 
+/* ---- tiered storage ---- */
+
+static enum err apply_remote_folder(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_REMOTE_FOLDER, record);
+    return OK;
+}
+
+static enum err apply_remote_folder_removal(struct metadata_applier *a, const void *record)
+{
+    const struct remove_remote_folder_record *r = record;
+
+    image_edit_record_remove(
+        a->edit, RECORDS_REMOTE_FOLDER,
+        &(struct remote_folder_record){.topic_id = r->topic_id, .generation = r->generation});
+    return OK;
+}
+
 /* ---- the schema registry ---- */
 
 static enum err apply_schema(struct metadata_applier *a, const void *record)
@@ -529,6 +547,9 @@ static const struct metadata_kind {
     {&delegation_token_record_message, FEATURE_LEVEL_1, apply_token, metadata_state_tokens},
     {&remove_delegation_token_record_message, FEATURE_LEVEL_1, apply_token_removal, NULL},
     {&client_quota_record_message, FEATURE_LEVEL_1, apply_quota, metadata_state_quotas},
+    {&remote_folder_record_message, FEATURE_LEVEL_3, apply_remote_folder,
+     metadata_state_remote_folders},
+    {&remove_remote_folder_record_message, FEATURE_LEVEL_3, apply_remote_folder_removal, NULL},
     {&audit_record_message, FEATURE_LEVEL_2, apply_audit, metadata_state_audit},
     {&remove_audit_record_message, FEATURE_LEVEL_2, apply_audit_removal, NULL},
     {&schema_record_message, FEATURE_LEVEL_2, apply_schema, metadata_state_schemas},

@@ -106,6 +106,11 @@ void metadata_state_quotas(struct snapshot_output *out)
     add_set(out, RECORDS_QUOTA);
 }
 
+void metadata_state_remote_folders(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_REMOTE_FOLDER);
+}
+
 void metadata_state_audit(struct snapshot_output *out)
 {
     add_set(out, RECORDS_AUDIT);

@@ -27,6 +27,7 @@ void metadata_state_acls(struct snapshot_output *out);
 void metadata_state_credentials(struct snapshot_output *out);
 void metadata_state_tokens(struct snapshot_output *out);
 void metadata_state_quotas(struct snapshot_output *out);
+void metadata_state_remote_folders(struct snapshot_output *out);
 void metadata_state_audit(struct snapshot_output *out);
 /* The links, and then their mirrors. */
 void metadata_state_links(struct snapshot_output *out);

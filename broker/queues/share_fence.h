@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "broker/queues/durable_map.h"
+#include "broker/maps/durable_map.h"
 #include "broker/queues/share_format.h"
 
 /* Keys in the durable map. SHARE_ENTRY_FENCE holds a group's fence. SHARE_ENTRY_DELETION holds the partition's newest deletion, which

@@ -6,6 +6,7 @@
 #include "broker/queues/share_leader.h"
 
 #include "base/log.h"
+#include "broker/image/internal_topics.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_removal.h"
 
@@ -484,8 +485,11 @@ static void lost(void *context)
 
 void share_leader_load(struct share_leader *l)
 {
-    static const struct durable_map_user user = {
-        .entry = load_entry, .loaded = loaded, .committed = committed, .lost = lost};
+    static const struct durable_map_user user = {.topic = SHARE_STATE_TOPIC,
+                                                 .entry = load_entry,
+                                                 .loaded = loaded,
+                                                 .committed = committed,
+                                                 .lost = lost};
     struct partition *p = l->partition;
 
     if (l->phase != SHARE_LEADER_IDLE || partition_check_epoch(p, -1) != KAFKA_NONE ||

@@ -11,8 +11,8 @@
  */
 #pragma once
 
+#include "broker/maps/durable_map.h"
 #include "broker/partition/partition_observer.h"
-#include "broker/queues/durable_map.h"
 #include "broker/queues/share_partition.h"
 
 enum { SHARE_GROUPS_PER_PARTITION_MAX = 10000 };

@@ -4,7 +4,7 @@
  */
 #include "broker/queues/share_leader_check.h"
 
-#include "broker/queues/durable_map_store.h"
+#include "broker/maps/durable_map_store.h"
 #include "broker/queues/share_leader.h"
 
 static const char *check_group(const struct share_partition *sp)
@@ -74,7 +74,7 @@ const char *share_leader_check(const struct core *c)
     const char *broken = NULL;
 
     for (const struct machine *m = NULL;
-         broken == NULL && (m = machine_next(c, &durable_map_store_machine, m)) != NULL;) {
+         broken == NULL && (m = machine_next(c, &share_state_machine, m)) != NULL;) {
         broken = machine_is_active(m) ? durable_map_store_check(m) : NULL;
     }
     if (c->share_core != NULL) {

@@ -4,7 +4,7 @@
  */
 #include "broker/queues/share_rights.h"
 
-#include "broker/queues/durable_map.h"
+#include "broker/maps/durable_map.h"
 #include "broker/queues/share_core.h"
 #include "broker/queues/share_decision.h"
 #include "broker/queues/share_partition.h"

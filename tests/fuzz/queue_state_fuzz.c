@@ -4,7 +4,7 @@
  *          order, as compaction and an administrator's producer could leave them.
  * PASSES   Messages are encoded to the same bytes again. The table frees all that it counted.
  */
-#include "broker/queues/durable_map_table.h"
+#include "broker/maps/durable_map_table.h"
 #include "protocol/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -5,6 +5,7 @@
 #include "tests/sim/bands_stage.h"
 
 #include "broker/core/node.h"
+#include "broker/image/internal_topics.h"
 #include "protocol/batch_builder.h"
 #include "tests/sim/sim_mem.h"
 
@@ -214,7 +215,7 @@ static void observer_ends(struct partition_observer *o)
 
 static void user_open(struct bands_stage *s, struct bands_user *u, struct partition *p)
 {
-    static const struct durable_map_user user = {entry, loaded, committed, lost};
+    static const struct durable_map_user user = {SHARE_STATE_TOPIC, entry, loaded, committed, lost};
     static const struct partition_hooks hooks = {.role_changed = observer_ends,
                                                  .closed = observer_ends};
 

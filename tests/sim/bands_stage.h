@@ -9,8 +9,8 @@
  */
 #pragma once
 
+#include "broker/maps/durable_map.h"
 #include "broker/queues/bands.h"
-#include "broker/queues/durable_map.h"
 #include "tests/sim/script_client.h"
 
 #define BANDS_TOPIC "jobs"

@@ -1,4 +1,4 @@
-/* tools/records/share_state_text.c: decodes the format of broker/queues/durable_map_table.h.
+/* tools/records/share_state_text.c: decodes the format of broker/maps/durable_map_table.h.
  *
  * An entry's key encodes its kind (broker/queues/share_format.c). Its value is shown as bytes.
  */

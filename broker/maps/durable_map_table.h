@@ -1,4 +1,4 @@
-/* broker/queues/durable_map_table.h: the record format of __share_group_state, and the store's in-memory table built from it.
+/* broker/maps/durable_map_table.h: the record format of a state topic, and the store's in-memory table built from it.
  *
  *     record     key after its type (2)              value
  *     PARTITION  topic id (16), partition (4)        version (2), struct durable_map_session
@@ -15,7 +15,7 @@
 
 #include "base/hash_map.h"
 #include "base/list.h"
-#include "broker/queues/durable_map_wire.h"
+#include "broker/maps/durable_map_wire.h"
 
 /* The newest session of a partition's map. Each OPEN starts one. */
 struct durable_map_session {

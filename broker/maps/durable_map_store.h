@@ -1,4 +1,4 @@
-/* broker/queues/durable_map_store.h: the server side of durable_map.h, on the leader of a partition of __share_group_state.
+/* broker/maps/durable_map_store.h: the server side of durable_map.h, on the leader of a partition of a state topic.
  *
  * It does not interpret the values. Only the newest session of a map may write, and the response is sent when the write is committed.
  * The maps of deleted topics are removed automatically. Everything runs on the core of the state topic's partition.
@@ -8,7 +8,8 @@
 #include "broker/partition/machine.h"
 #include "broker/peers/peers.h"
 
-extern const struct machine_kind durable_map_store_machine;
+/* For __share_group_state and __remote_log_state. */
+extern const struct machine_kind share_state_machine, remote_state_machine;
 
 struct durable_map_reply {
     /* Called once, perhaps inside durable_map_store_serve(), but not during shutdown. `response` is borrowed. */

@@ -1,4 +1,4 @@
-/* broker/queues/durable_map.c: the client side: a partition's leader loads its map and sends changes to the store.
+/* broker/maps/durable_map.c: the client side: a partition's leader loads its map and sends changes to the store.
  *
  * ONE REQUEST  At most one request is in flight, and it is retried until it gets a response. Changes accumulate meanwhile, so a busy
  *              partition sends few, large writes.
@@ -9,16 +9,15 @@
  *              it is still the leader.
  * LIFETIME     A closed map is freed once its step message has run and its request to another core has returned.
  */
-#include "broker/queues/durable_map.h"
+#include "broker/maps/durable_map.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/auto_create.h"
 #include "broker/core/node.h"
-#include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
-#include "broker/queues/durable_map_store.h"
-#include "broker/queues/durable_map_wire.h"
+#include "broker/maps/durable_map_store.h"
+#include "broker/maps/durable_map_wire.h"
 
 enum {
     RETRY_US_MIN = 2 * 1000,
@@ -32,7 +31,7 @@ enum {
 enum phase { OPENING, CONFIRMING, READING, LOADED, FAILED, ENDED };
 
 struct durable_map {
-    struct list_link link; /* core->queue_states */
+    struct list_link link; /* core->durable_maps */
     struct core *core;
     struct partition *partition; /* NULL once the map is closed */
     struct partition_observer observer;
@@ -78,8 +77,10 @@ static void buffer_clear(struct buf *b)
 static void give_up(struct durable_map *s, const char *why)
 {
     if (s->phase < FAILED) {
-        log_info("the queue state is loaded again", "topic=%.*s partition=%d reason=\"%s\"",
-                 BYTES_ARG(s->partition->topic), s->partition->key.partition, why);
+        log_info("the stored state of a partition is loaded again",
+                 "topic=%.*s partition=%d state_topic=%.*s reason=\"%s\"",
+                 BYTES_ARG(s->partition->topic), s->partition->key.partition,
+                 BYTES_ARG(s->user->topic), why);
         s->phase = FAILED;
         step_soon(s);
     }
@@ -98,9 +99,9 @@ static void retry_later(struct durable_map *s)
 
     if (c->now_us - s->waiting_since_us >= WARN_US) {
         s->waiting_since_us = c->now_us;
-        log_warn("share groups are waiting for __share_group_state; check its leaders and disks",
-                 "topic=%.*s partition=%d", BYTES_ARG(s->partition->topic),
-                 s->partition->key.partition);
+        log_warn("a partition is waiting for its state topic; check that topic's leaders and disks",
+                 "topic=%.*s partition=%d state_topic=%.*s", BYTES_ARG(s->partition->topic),
+                 s->partition->key.partition, BYTES_ARG(s->user->topic));
     }
     s->progress = UNSENT;
     core_timer(c, &s->retry, s->retry_us);
@@ -176,12 +177,12 @@ static int32_t store_leader(const struct durable_map *s, const struct image_topi
 static void send_request(struct durable_map *s)
 {
     struct core *c = s->core;
-    const struct image_topic *topic = image_topic_by_name(c->image, SHARE_STATE_TOPIC);
+    const struct image_topic *topic = image_topic_by_name(c->image, s->user->topic);
 
     /* The stored map must never be ahead of the records that survive a crash. */
     ASSERT(s->progress == UNSENT && replica_promised(&s->partition->replica) >= s->head.log.end);
     if (topic == NULL) {
-        topic_auto_create(c, SHARE_STATE_TOPIC);
+        topic_auto_create(c, s->user->topic);
     }
     int32_t leader = topic == NULL ? -1 : store_leader(s, topic);
     if (leader < 0) {
@@ -373,7 +374,7 @@ static void advance(struct durable_map *s)
 
 static void state_free(struct durable_map *s)
 {
-    list_remove(&s->core->queue_states, &s->link);
+    list_remove(&s->core->durable_maps, &s->link);
     buf_deinit(&s->request);
     buf_deinit(&s->response);
     buf_deinit(&s->pages);
@@ -422,17 +423,17 @@ enum err durable_map_open(struct partition *p, const struct durable_map_user *us
     struct durable_map *s = mem_zalloc(1, sizeof(*s));
 
     if (s == NULL) {
-        return fail(ERR_NOMEM, "out of memory for the queue state of a partition");
+        return fail(ERR_NOMEM, "out of memory for the stored state of a partition");
     }
     *s = (struct durable_map){.core = p->core, .user = user, .context = context};
-    list_add_last(&p->core->queue_states, &s->link);
+    list_add_last(&p->core->durable_maps, &s->link);
     buf_init(&s->request, DURABLE_MAP_UNSENT_BYTES_MAX);
     buf_init(&s->changes, DURABLE_MAP_UNSENT_BYTES_MAX);
     buf_init(&s->response, DURABLE_MAP_UNSENT_BYTES_MAX);
     buf_init(&s->pages, LOADED_BYTES_MAX);
     if (buf_reserve(&s->request, DURABLE_MAP_REQUEST_HEAD_BYTES) != OK) {
         state_free(s);
-        return fail(ERR_NOMEM, "out of memory for the queue state of a partition");
+        return fail(ERR_NOMEM, "out of memory for the stored state of a partition");
     }
     s->partition = p;
     s->retry.fire = retry_fired;
@@ -556,7 +557,7 @@ const char *durable_map_check(const struct durable_map *s)
 
 void durable_maps_peer_changed(struct core *on, int32_t node, bool alive)
 {
-    list_for_each (&on->queue_states, link) {
+    list_for_each (&on->durable_maps, link) {
         struct durable_map *s = CONTAINER_OF(link, struct durable_map, link);
 
         if (!alive && s->partition != NULL && s->progress == AT_NODE && s->call.node == node) {
@@ -568,7 +569,7 @@ void durable_maps_peer_changed(struct core *on, int32_t node, bool alive)
 
 void durable_maps_free(struct core *c)
 {
-    list_for_each (&c->queue_states, link) {
+    list_for_each (&c->durable_maps, link) {
         struct durable_map *s = CONTAINER_OF(link, struct durable_map, link);
 
         ASSERT(s->partition == NULL);

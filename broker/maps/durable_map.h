@@ -1,7 +1,7 @@
-/* broker/queues/durable_map.h: a fenced, durable key-value map that belongs to one partition and is used by its leader.
+/* broker/maps/durable_map.h: a fenced, durable key-value map that belongs to one partition and is used by its leader.
  *
- * It maps (group name, 64-bit key) to opaque bytes; share groups keep their state in it. It is stored in a partition of
- * __share_group_state (durable_map_store.h), on this node or another. README.md says why it is not in the partition's own log.
+ * It maps (group name, 64-bit key) to opaque bytes. Share groups keep their state in one, and tiered storage its list of objects. It is
+ * stored in a partition of an internal topic, the state topic (durable_map_store.h), on this node or another.
  *
  *     durable_map_open() -> entry() for every key -> loaded() -> put, remove, drop ... committed() ... -> durable_map_close()
  *                                                                                      lost() ----------> durable_map_close()
@@ -29,6 +29,7 @@ enum {
 struct durable_map;
 
 struct durable_map_user {
+    struct bytes topic; /* the state topic */
     /* Reports one committed entry. A group's entries arrive together, in any key order. The bytes are borrowed. Returning an error
      * aborts the load and leads to lost(). */
     enum err (*entry)(void *context, struct bytes group, uint64_t key, struct bytes value);
@@ -43,7 +44,7 @@ struct durable_map_user {
     void (*lost)(void *context);
 };
 
-/* Opens the map and starts loading it. A partition has at most one open map. The replica must be the serving leader, and the caller
+/* Opens the map and starts loading it. A partition has at most one open map for each state topic. The replica must be the serving leader, and the caller
  * must close the map when the replica stops serving or its epoch changes. The caller must check FEATURE_LEVEL_1. May return
  * ERR_NOMEM. */
 enum err durable_map_open(struct partition *p, const struct durable_map_user *user, void *context,

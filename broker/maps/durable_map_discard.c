@@ -1,13 +1,14 @@
-/* broker/queues/durable_map_discard.c: writes the markers that record lost state.
+/* broker/maps/durable_map_discard.c: writes the markers that record lost state.
  *
  * The markers are written to a new segment first, and the log start moves to that segment afterwards. So a crash in between leaves
  * the log corrupt, but never leaves it empty and without markers.
  */
-#include "broker/queues/durable_map_discard.h"
+#include "broker/maps/durable_map_discard.h"
 
 #include "base/log.h"
+#include "broker/image/internal_topics.h"
+#include "broker/maps/durable_map_table.h"
 #include "broker/partition/machine.h"
-#include "broker/queues/durable_map_table.h"
 #include "protocol/batch_builder.h"
 #include "storage/plog_raft.h"
 #include "storage/scrub.h"
@@ -48,13 +49,18 @@ static enum err add_mark(struct marks *m, struct uuid topic_id, int32_t partitio
     return add_record(m, &r);
 }
 
+static bool needs_marks(const struct partition *p)
+{
+    return bytes_equal(p->topic, SHARE_STATE_TOPIC);
+}
+
 static enum err build(struct marks *m, const struct partition *p)
 {
     const struct image *image = p->core->image;
     const struct image_topic *own = image_topic_by_id(image, p->key.topic_id);
     const struct batch_builder_options options = batch_builder_options_default();
 
-    for (int32_t i = 0; own != NULL && i < image_topic_count(image); i++) {
+    for (int32_t i = 0; own != NULL && needs_marks(p) && i < image_topic_count(image); i++) {
         const struct image_topic *t = image_topic_at(image, i);
 
         for (int32_t k = 0; k < t->partition_count && !t->internal; k++) {
@@ -125,11 +131,14 @@ enum kafka_error durable_map_discard(struct partition *p, int64_t *start)
     enum err e = append_marks(p, NULL, start);
 
     if (e != OK) {
-        log_error("cannot discard corrupt queue state", "topic=%.*s partition=%d error=%s: %s",
+        log_error("cannot discard corrupt state", "topic=%.*s partition=%d error=%s: %s",
                   BYTES_ARG(p->topic), p->key.partition, err_name(e), err_cause(e));
         return KAFKA_STORAGE_ERROR;
     }
-    log_warn("corrupt queue state was discarded; its share groups start again at the oldest record",
-             "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    log_warn(
+        needs_marks(p)
+            ? "corrupt queue state was discarded; its share groups start again at the oldest record"
+            : "corrupt lists of objects were discarded; they are rebuilt from the object store",
+        "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
     return KAFKA_NONE;
 }

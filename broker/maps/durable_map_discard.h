@@ -1,10 +1,10 @@
-/* broker/queues/durable_map_discard.h: discards a corrupt partition of __share_group_state that has no replica to repair it.
+/* broker/maps/durable_map_discard.h: discards a corrupt partition of a state topic that has no replica to repair it.
  *
  * Skipping only the damaged records could keep a group's position but lose the list of unfinished records before that position. So all
  * state in the corrupt partition is discarded, including the list of groups. Each data partition whose state was stored there gets a
  * marker instead, which is an entry under the empty group name. On a marked partition, a group without state starts at the log start,
- * regardless of share.auto.offset.reset. Records are delivered again, and none is lost. Runs on the core of the state topic's
- * partition.
+ * regardless of share.auto.offset.reset. Records are delivered again, and none is lost. Tiered partitions need no marker: they rebuild
+ * their lists from the object store. Runs on the core of the state topic's partition.
  */
 #pragma once
 

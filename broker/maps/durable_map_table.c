@@ -1,9 +1,9 @@
-/* broker/queues/durable_map_table.c: the durable maps of many partitions, in the store's memory.
+/* broker/maps/durable_map_table.c: the durable maps of many partitions, in the store's memory.
  *
  * Compaction leaves the newest record of each key, so a load may see a group before its partition, and entries whose group
  * record is gone.
  */
-#include "broker/queues/durable_map_table.h"
+#include "broker/maps/durable_map_table.h"
 
 #include "base/mem.h"
 #include "protocol/wire.h"

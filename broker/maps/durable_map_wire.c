@@ -1,8 +1,8 @@
-/* broker/queues/durable_map_wire.c: encodes and decodes the messages of a durable map. The layout is in the header.
+/* broker/maps/durable_map_wire.c: encodes and decodes the messages of a durable map. The layout is in the header.
  *
  * The whole message is validated when it is parsed, so that a write is never applied in part.
  */
-#include "broker/queues/durable_map_wire.h"
+#include "broker/maps/durable_map_wire.h"
 
 #include "protocol/wire.h"
 

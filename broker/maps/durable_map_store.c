@@ -1,4 +1,4 @@
-/* broker/queues/durable_map_store.c: serves the requests of durable maps, as a state machine on __share_group_state.
+/* broker/maps/durable_map_store.c: serves the requests of durable maps, as a state machine on a state topic.
  *
  * WRITING  Each request becomes one batch, so it is atomic. Its records go into the table while the batch is built. If the batch
  *          then cannot be appended, the table is ahead of the log and is reloaded.
@@ -9,13 +9,13 @@
  *          metadata image may lag. So a topic that is missing from the image counts as deleted only if the image is newer than the
  *          topic's creation.
  */
-#include "broker/queues/durable_map_store.h"
+#include "broker/maps/durable_map_store.h"
 
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
-#include "broker/queues/durable_map_discard.h"
-#include "broker/queues/durable_map_table.h"
+#include "broker/maps/durable_map_discard.h"
+#include "broker/maps/durable_map_table.h"
 
 enum {
     BATCH_BYTES_MAX = 32 << 20,
@@ -404,12 +404,17 @@ static void serve_read(struct durable_map_store *s, const struct stored_partitio
     buf_deinit(&page);
 }
 
+static bool is_state_topic(struct bytes topic)
+{
+    return bytes_equal(topic, SHARE_STATE_TOPIC) || bytes_equal(topic, REMOTE_STATE_TOPIC);
+}
+
 void durable_map_store_serve(struct core *on, struct partition *p, struct bytes request,
                              struct durable_map_reply reply)
 {
     struct durable_map_request rq;
 
-    if (p == NULL || p->machine == NULL || !bytes_equal(p->topic, SHARE_STATE_TOPIC) ||
+    if (p == NULL || p->machine == NULL || !is_state_topic(p->topic) ||
         !machine_is_active(p->machine) || replica_is_handing_over(&p->replica) ||
         durable_map_request_parse(request, &rq) != OK ||
         (rq.kind != DURABLE_MAP_READ && !machine_has_room(p->machine, GROWTH_MAX * request.len))) {
@@ -470,7 +475,7 @@ static enum err create(struct machine *m, void **state)
     struct durable_map_store *s = mem_zalloc(1, sizeof(*s));
 
     if (s == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a store of queue state");
+        return fail(ERR_NOMEM, "out of memory for a store of durable maps");
     }
     s->machine = m;
     s->core = machine_core(m);
@@ -502,7 +507,7 @@ static enum err load(void *state, struct bytes batch)
             TRY(e == OK ? durable_map_table_apply(&s->table, &r) : e);
         }
     }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch of queue state is malformed");
+    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch of a state topic is malformed");
 }
 
 static void image_changed(void *state, const struct image *old)
@@ -567,15 +572,12 @@ static void destroy(void *state)
     mem_free(s);
 }
 
-const struct machine_kind durable_map_store_machine = {
-    .topic = SHARE_STATE_TOPIC,
-    .role = PLOG_OFFSETS,
-    .create = create,
-    .load = load,
-    .loaded = loaded,
-    .committed = committed,
-    .lost = lost,
-    .image_changed = image_changed,
-    .discard = durable_map_discard,
-    .destroy = destroy,
-};
+#define STORE_MACHINE(name)                                                                      \
+    {                                                                                            \
+        .topic = (name), .role = PLOG_OFFSETS, .create = create, .load = load, .loaded = loaded, \
+        .committed = committed, .lost = lost, .image_changed = image_changed,                    \
+        .discard = durable_map_discard, .destroy = destroy,                                      \
+    }
+
+const struct machine_kind share_state_machine = STORE_MACHINE(SHARE_STATE_TOPIC);
+const struct machine_kind remote_state_machine = STORE_MACHINE(REMOTE_STATE_TOPIC);

@@ -1,4 +1,4 @@
-/* broker/queues/durable_map_wire.h: the messages between a durable map on a partition's leader and its store.
+/* broker/maps/durable_map_wire.h: the messages between a durable map on a partition's leader and its store.
  *
  * The same bytes travel between cores and between nodes. Numbers are big-endian, in the order of the fields below. A list of
  * changes fills the rest of a message:
@@ -91,5 +91,5 @@ enum err durable_map_change_add(struct buf *out, const struct durable_map_change
 /* Decodes the first change of *rest, and advances *rest past it. Returns ERR_NOT_FOUND if no change is left, or ERR_MALFORMED. */
 enum err durable_map_change_next(struct bytes *rest, struct durable_map_change *out);
 
-/* Which of the `count` partitions of __share_group_state stores the state of this partition. */
+/* Which of the `count` partitions of a state topic stores the state of this partition. */
 int32_t durable_map_store_of(struct uuid topic_id, int32_t partition, int32_t count);
