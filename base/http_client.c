@@ -224,7 +224,12 @@ static enum err set_options(struct http_client *client, const struct step *step)
     SET(CURLOPT_WRITEDATA, client);
     SET(CURLOPT_TIMEOUT_MS, (long)call->timeout_ms);
     SET(CURLOPT_CONNECTTIMEOUT_MS, (long)call->connect_timeout_ms);
-    if (call->ca_file != NULL) {
+    if (call->ca_text.len > 0) {
+        struct curl_blob text = {(void *)(uintptr_t)call->ca_text.at, call->ca_text.len,
+                                 CURL_BLOB_COPY};
+        SET(CURLOPT_CAINFO_BLOB, &text);
+        SET(CURLOPT_CAPATH, (const char *)NULL);
+    } else if (call->ca_file != NULL) {
         SET(CURLOPT_CAINFO, call->ca_file);
         SET(CURLOPT_CAPATH, (const char *)NULL);
     }

@@ -18,6 +18,8 @@ void kerberos_use_config(const char *path)
 
 #ifdef WITH_KERBEROS
 
+#include "base/crypto.h"
+#include "base/env_linux_memory_file.h"
 #include "base/mem.h"
 
 #include <dlfcn.h>
@@ -55,6 +57,7 @@ struct kerberos {
     gss_cred_id_t credentials;
     gss_ctx_id_t context;
     gss_name_t peer; /* the service's name on a client, the client's name on a server */
+    int keytab_file; /* holds kerberos_identity.keytab_content, or is -1 */
     bool is_server, established;
 };
 
@@ -131,9 +134,33 @@ static enum err import_name(struct kerberos *k, struct bytes name, struct bytes 
     return check(k, major, minor, "parse a principal");
 }
 
+/* Sets the names of the keytab and of the cache for its tickets. The library reads keytabs only from files, so content goes into a
+ * file in memory. That file's name is soon reused, so its cache is named after the content: other keys must not find its tickets. */
+static enum err name_keytab(struct kerberos *k, const struct kerberos_identity *identity,
+                            char *keytab, char *cache)
+{
+    struct bytes principal = identity->principal.len == 0 ? BYTES("") : identity->principal;
+    struct crypto_digest digest;
+    uint64_t id[2];
+
+    if (identity->keytab_content.len == 0) {
+        snprintf(cache, NAME_BYTES_MAX, "MEMORY:weir %.*s %.*s", BYTES_ARG(identity->keytab),
+                 BYTES_ARG(principal));
+        return bytes_to_cstr(identity->keytab, keytab, NAME_BYTES_MAX);
+    }
+    TRY(crypto_hash(CRYPTO_SHA_256, identity->keytab_content, &digest));
+    memcpy(id, digest.at, sizeof(id));
+    snprintf(cache, NAME_BYTES_MAX, "MEMORY:weir-keys %016llx%016llx %.*s",
+             (unsigned long long)id[0], (unsigned long long)id[1], BYTES_ARG(principal));
+    TRY(env_linux_memory_file(identity->keytab_content, &k->keytab_file));
+    snprintf(keytab, NAME_BYTES_MAX, "FILE:/proc/self/fd/%d", k->keytab_file);
+    return OK;
+}
+
 static enum err acquire(struct kerberos *k, const struct kerberos_identity *identity)
 {
     char keytab[NAME_BYTES_MAX], cache[NAME_BYTES_MAX];
+    bool has_keytab = identity->keytab.len + identity->keytab_content.len > 0;
     gss_key_value_element_desc elements[2];
     gss_key_value_set_desc store = {0, elements};
     gss_OID_desc mechanism = oid_of(OID_KERBEROS);
@@ -141,15 +168,12 @@ static enum err acquire(struct kerberos *k, const struct kerberos_identity *iden
     gss_name_t name = GSS_C_NO_NAME;
     OM_uint32 minor, ignored;
 
-    if (identity->keytab.len > 0) {
-        TRY(bytes_to_cstr(identity->keytab, keytab, sizeof(keytab)));
+    if (has_keytab) {
+        TRY(name_keytab(k, identity, keytab, cache));
         elements[store.count++] =
             (gss_key_value_element_desc){k->is_server ? "keytab" : "client_keytab", keytab};
     }
-    if (!k->is_server && identity->keytab.len > 0) {
-        snprintf(cache, sizeof(cache), "MEMORY:weir %.*s %.*s", BYTES_ARG(identity->keytab),
-                 (int)identity->principal.len,
-                 identity->principal.len == 0 ? "" : (const char *)identity->principal.at);
+    if (!k->is_server && has_keytab) {
         elements[store.count++] = (gss_key_value_element_desc){"ccache", cache};
     } else if (!k->is_server && identity->ticket_cache.len > 0) {
         TRY(bytes_to_cstr(identity->ticket_cache, cache, sizeof(cache)));
@@ -180,6 +204,7 @@ static enum err open_side(const struct kerberos_identity *identity, const char *
         mem_free(k);
         return e;
     }
+    k->keytab_file = -1;
     k->is_server = service == NULL;
     e = acquire(k, identity);
     if (e == OK && service != NULL) {
@@ -217,6 +242,7 @@ void kerberos_close(struct kerberos *k)
         }
         k->gss_release_name(&ignored, &k->peer);
         k->gss_release_cred(&ignored, &k->credentials);
+        env_linux_memory_file_close(k->keytab_file);
         mem_free(k);
     }
 }

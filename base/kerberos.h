@@ -17,7 +17,8 @@ struct kerberos;
 struct kerberos_identity {
     struct bytes principal;
     struct bytes keytab;
-    struct bytes ticket_cache; /* for clients without a keytab */
+    struct bytes ticket_cache;   /* for clients without a keytab */
+    struct bytes keytab_content; /* for clients; if not empty, it is used instead of `keytab` */
 };
 
 /* Makes the library read this file in place of /etc/krb5.conf. It sets KRB5_CONFIG, so call it first before threads start. */

@@ -44,6 +44,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_repair.h"
+#include "broker/outbound/outbound.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/fetch_session.h"
 #include "broker/partition/leader_updates.h"
@@ -180,6 +181,7 @@ static const struct core_module parts[] = {
     {.free = registry_free}, /* the metadata may still hold its change */
     {.free = listeners_free},
     {.free = http_listeners_free},
+    {.free = outbound_core_free},
     {.turn_end = replicas_turn_end, .free = replicas_free},
 };
 

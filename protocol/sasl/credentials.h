@@ -18,12 +18,14 @@ struct sasl_credentials {
         token_url; /* an OAuth token endpoint (http or https), or a file: URL of a file with the token */
     struct bytes client_id, client_secret, scope;
     struct bytes ca_file; /* PEM, for https. Empty: the system's certificates. */
+    struct bytes ca_text; /* if not empty, it is used instead of reading ca_file */
     bool url_encode;      /* percent-encode the id and the secret in the Authorization header */
     uint32_t connect_timeout_ms, read_timeout_ms; /* 0: the default */
     const struct jaas_module *options; /* extension_* and unsecuredLogin* options; may be NULL */
 
     /* GSSAPI. Without a keytab, the tickets come from `ticket_cache`, or from the default cache that kinit fills. */
     struct bytes service_name, principal, keytab, ticket_cache;
+    struct bytes keytab_content; /* if not empty, it is used instead of reading `keytab` */
 };
 
 /* Looks up a setting by Kafka's name, such as "sasl.oauthbearer.token.endpoint.url". Returns BYTES_NULL if it is not set. */

@@ -99,6 +99,7 @@ static enum err request_token(const struct sasl_credentials *c, struct arena *a,
         .timeout_ms =
             connect_ms + (c->read_timeout_ms > 0 ? c->read_timeout_ms : SASL_READ_TIMEOUT_MS),
         .ca_file = terminated(a, c->ca_file),
+        .ca_text = c->ca_text,
     };
     struct http_client_response response = {.body = body};
     TRY(enough_memory(a));

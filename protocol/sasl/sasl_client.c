@@ -117,7 +117,8 @@ static enum err oauth_step(struct sasl_client *c, int round, struct bytes in, st
 static enum err gssapi_step(struct sasl_client *c, int round, struct bytes in, struct bytes *out)
 {
     const struct sasl_credentials *from = c->credentials;
-    struct kerberos_identity identity = {from->principal, from->keytab, from->ticket_cache};
+    struct kerberos_identity identity = {from->principal, from->keytab, from->ticket_cache,
+                                         from->keytab_content};
 
     if (round == 0) {
         TRY(kerberos_open_client(&identity, from->service_name, c->host, &c->gssapi.kerberos));

@@ -5,8 +5,8 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
+#include "protocol/address.h"
 #include "tools/cli/client_settings.h"
-#include "tools/client/address.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/bytes.h"
+#include "protocol/sasl/client_properties.h"
 #include "tools/client/channel.h"
 
 struct cli;
@@ -15,18 +15,7 @@ struct client_setting {
     struct bytes name, value;
 };
 
-/* Maps a librdkafka setting name to its Java name. Returns other names unchanged. */
-struct bytes client_setting_name(struct bytes name);
-/* Whether the command line reads or knowingly ignores a setting of this name. */
-bool client_setting_is_known(struct bytes name);
-/* Whether it is a setting of Confluent's registry clients. Only commands that use a registry check their values. */
-bool client_setting_is_for_registry(struct bytes name);
-bool client_setting_is_secret(struct bytes name);
-/* Whether the value names a file or a directory. */
-bool client_setting_is_path(struct bytes name);
 bool client_setting_is_relative_path(const struct client_setting *s);
-/* Whether the value is certainly no secret. False for unknown names, because a misspelled one may hold a password. */
-bool client_setting_may_be_shown(struct bytes name, struct bytes value);
 
 /* Adds to c->settings. ERR_NOMEM. */
 enum err client_settings_add(struct cli *c, struct bytes name, struct bytes value);

@@ -10,10 +10,10 @@
 #include "tools/client/client.h"
 
 #include "base/mem.h"
+#include "protocol/address.h"
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
 #include "schema/sasl_handshake.h"
-#include "tools/client/address.h"
 #include "tools/client/change_attempts.h"
 
 enum {

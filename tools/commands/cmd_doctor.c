@@ -7,11 +7,11 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
+#include "protocol/address.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/min_isr.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/findings.h"
-#include "tools/client/address.h"
 
 enum { COPIES_MIN = 3 };
 

@@ -4,10 +4,10 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "protocol/address.h"
 #include "tools/cli/client_settings.h"
 #include "tools/cli/password.h"
 #include "tools/cli/profile.h"
-#include "tools/client/address.h"
 
 #include <limits.h>
 #include <stdio.h>

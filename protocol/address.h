@@ -1,4 +1,4 @@
-/* tools/client/address.h: parses the addresses of brokers. No I/O; any thread. */
+/* protocol/address.h: parses the addresses of brokers. No I/O; any thread. */
 #pragma once
 
 #include "base/env.h"

@@ -1,8 +1,8 @@
-/* tools/client/address.c: parses the addresses of brokers.
+/* protocol/address.c: parses the addresses of brokers.
  *
  * No name is resolved here. A missing host means localhost, and a missing port 9092.
  */
-#include "tools/client/address.h"
+#include "protocol/address.h"
 
 enum { DEFAULT_PORT = 9092 };
 

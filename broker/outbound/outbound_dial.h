@@ -1,0 +1,50 @@
+/* broker/outbound/outbound_dial.h: one attempt to get a connection that is ready for requests: name look-up, TCP, TLS and SASL.
+ *
+ * Whatever may block runs on helper threads of their own, so a slow name server, KDC or token endpoint of another cluster never
+ * delays the logins between this cluster's nodes. The caller sets the timeout.
+ *
+ * OWNER    The core that started it.
+ */
+#pragma once
+
+#include "base/transport.h"
+#include "broker/core/core.h"
+#include "broker/outbound/outbound_security.h"
+
+struct outbound_dial;
+
+/* Valid only during the call of `done`. */
+struct outbound_dialed {
+    enum err err;               /* OK, ERR_USAGE, ERR_MALFORMED, ERR_NOMEM, or else ERR_CLOSED */
+    const char *reason;         /* if err is not OK */
+    struct transport transport; /* if err is OK: the callback's, and not polled */
+    struct tls_context *tls;    /* borrowed, for the next plan; may be NULL */
+    int64_t session_ms;         /* lifetime of the SASL session; 0: unlimited */
+};
+
+struct outbound_dial_plan {
+    struct env_endpoint to;
+    struct bytes properties; /* valid ones; copied */
+    struct tls_context *tls; /* of an earlier attempt; if NULL, it is loaded when needed */
+    /* May be NULL. An open connection that only logs in again. It is not polled, and the attempt owns it once it has started. */
+    const struct transport *open;
+    void (*done)(void *owner, const struct outbound_dialed *result); /* called once, later */
+    void *owner;
+};
+
+/* ERR_NOMEM, or an error of starting threads. */
+enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *plan,
+                             struct outbound_dial **out);
+/* `done` is not called. `d` may be NULL. */
+void outbound_dial_cancel(struct outbound_dial *d);
+
+/* Memory that an event of the current poll may still point to. */
+struct outbound_garbage {
+    struct list_link link;
+    void *memory;
+};
+
+/* Prepares the core for outbound_dial_start() and outbound_free_later(). Errors as outbound_dial_start(). */
+enum err outbound_core_open(struct core *c);
+/* Calls mem_free(memory) after the current events. `g` lies in that memory. */
+void outbound_free_later(struct core *c, struct outbound_garbage *g, void *memory);
