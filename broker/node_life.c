@@ -44,6 +44,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_repair.h"
+#include "broker/objects/object_store.h"
 #include "broker/outbound/outbound.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/fetch_session.h"
@@ -101,6 +102,7 @@ static void level_image_changed(struct core *c, const struct image *old)
  * (release) before these are closed, and partitions follow a new image before what lives on them hears of it. */
 static const struct core_module parts[] = {
     {.open = level_open, .image_changed = level_image_changed},
+    {.open = object_store_open, .release = object_store_release, .free = object_store_free},
     {.free = handshakes_free},
     {.open = node_tls_open, .image_changed = node_tls_image_changed, .free = node_tls_free},
     {.open = peer_login_open, .free = peer_login_free},

@@ -29,7 +29,7 @@ LAYERS = {
 # The files of broker/ itself and of broker/cluster/ put a node together and include all of them.
 STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "replica", "metadata": "image", "calls": "metadata",
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry", "clients": "controller", "maps": "partition",
-             "tiering": "maps", "queues": "tiering",
+             "objects": "core", "tiering": "maps objects", "queues": "tiering",
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "metrics": "links", "http": "metrics",
              "handlers": "links"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",

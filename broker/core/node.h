@@ -18,6 +18,7 @@
 struct api_exchange;
 struct core_module;
 struct machine_kind;
+struct object_backend;
 struct peer_handler;
 struct quota_buckets;
 struct dispatch_row;
@@ -53,6 +54,8 @@ struct node_options {
     /* Which APIs are served; NULL: dispatch_find, all that have a handler. */
     const struct dispatch_row *(*api_find)(int16_t api_key);
     void (*api_serve)(struct api_exchange *x); /* broker/http/api_exchange.h; NULL: no HTTP API */
+    /* broker/objects/object_backend.h; NULL: the store that the settings name, if any */
+    const struct object_backend *object_backend;
 };
 
 struct client_view;
@@ -97,8 +100,9 @@ struct node {
         *peer_guard;      /* broker/peers/peer_guard.h; NULL: nodes are not authenticated */
     bool large_map_taken; /* the slow lane's: struct plog_compaction */
     struct idle_disk idle_disks[CORE_COUNT_MAX];
-    struct store_recovery *recovery; /* while it starts */
-    uint16_t port;                   /* of the first listener */
+    struct object_store *object_stores[CORE_COUNT_MAX]; /* broker/objects/object_store.h */
+    struct store_recovery *recovery;                    /* while it starts */
+    uint16_t port;                                      /* of the first listener */
     _Atomic(struct quota_buckets *)
         quota_buckets; /* broker/security/quota_buckets.h; NULL until needed */
     struct clock_file clock;

@@ -1,0 +1,8 @@
+/* broker/objects/directory_store.h: an object store in a directory, for file:// URLs. Each object is a file, named by its key. */
+#pragma once
+
+#include "broker/objects/object_backend.h"
+
+/* Blocks. `path` is absolute. The directory is created if it is missing; if that fails, the requests report it.
+ * ERR_USAGE: the path is too long. */
+enum err directory_store_open(struct core *c, struct bytes path, struct object_driver **out);
