@@ -60,6 +60,20 @@
  *
  *          | 64 |     8 | its Raft index   |
  *          | 72 |     … | its payload      |
+ *
+ *          Version 3 is for logs with a mirror entry. After the 64 bytes come that entry's Raft index (8) and its payload (26),
+ *          and then the two fields of version 2 if the log has a configuration.
+ *
+ *          Payload of a mirror entry:
+ *
+ *          | at | bytes | field                               |
+ *          | -- | ----- | ----------------------------------- |
+ *          |  0 |     1 | version (1)                         |
+ *          |  1 |     1 | enum mirror_mode                    |
+ *          |  2 |     8 | generation                          |
+ *          | 10 |     8 | offset                              |
+ *          | 18 |     4 | the source's leader epoch           |
+ *          | 22 |     4 | the same for the batch before that  |
  * FAILURE  Bytes that do not fit this are ERR_MALFORMED; whoever read them from our disk says ERR_CORRUPT.
  * LIMITS   A batch is at most 2^31 - 1 bytes, as its length field says.
  */
@@ -92,7 +106,13 @@ enum { BATCH_KNOWN = 0x7f };
 
 enum { INTERNAL_KEY_BYTES = 4, INTERNAL_TYPE = 0x5700, INTERNAL_TYPE_KIND = 0xff };
 
-enum { SEGMENT_HEADER_VERSION = 1, SEGMENT_HEADER_WITH_CONFIGURATION = 2 };
+enum {
+    SEGMENT_HEADER_VERSION = 1,
+    SEGMENT_HEADER_WITH_CONFIGURATION = 2,
+    SEGMENT_HEADER_WITH_MIRROR = 3
+};
+
+enum { MIRROR_ENTRY_VERSION = 1 };
 
 static int32_t load_i32(const uint8_t *at)
 {
@@ -313,6 +333,54 @@ enum err internal_batch_parse(struct bytes batch, struct internal_batch *out)
     return OK;
 }
 
+void mirror_entry_write(uint8_t at[MIRROR_ENTRY_BYTES], const struct mirror_entry *in)
+{
+    struct wire_writer w = wire_writer_of(at, MIRROR_ENTRY_BYTES);
+
+    ASSERT(in->mode != MIRROR_LOG_NEVER);
+    wire_put_u8(&w, MIRROR_ENTRY_VERSION);
+    wire_put_u8(&w, (uint8_t)in->mode);
+    wire_put_u64(&w, (uint64_t)in->generation);
+    wire_put_u64(&w, (uint64_t)in->offset);
+    wire_put_i32(&w, in->source_epoch);
+    wire_put_i32(&w, in->previous_epoch);
+}
+
+enum err mirror_entry_parse(struct bytes payload, struct mirror_entry *out)
+{
+    struct wire_reader r = wire_reader_of(payload);
+    uint8_t version = wire_u8(&r), mode = wire_u8(&r);
+
+    out->generation = wire_i64(&r);
+    out->offset = wire_i64(&r);
+    out->source_epoch = wire_i32(&r);
+    out->previous_epoch = wire_i32(&r);
+    if (payload.len != MIRROR_ENTRY_BYTES || version != MIRROR_ENTRY_VERSION ||
+        mode < MIRROR_LOG_COPYING || mode > MIRROR_LOG_PROMOTED || out->generation <= 0 ||
+        out->offset < 0 ||
+        MIN(out->source_epoch, out->previous_epoch) < MIRROR_EPOCH_NOTHING_COPIED) {
+        return fail(ERR_MALFORMED, "a mirror entry has an unsupported version or invalid fields");
+    }
+    out->mode = (enum mirror_mode)mode;
+    return OK;
+}
+
+void batch_empty_write(uint8_t at[BATCH_HEADER_BYTES], int64_t base_offset, int64_t end)
+{
+    ASSERT(end > base_offset && end - base_offset - 1 <= INT32_MAX);
+    batch_header_write(at,
+                       &(struct batch_header){.base_offset = base_offset,
+                                              .length = BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES,
+                                              .magic = BATCH_MAGIC,
+                                              .last_offset_delta = (int32_t)(end - base_offset - 1),
+                                              .base_timestamp = BATCH_NO_TIMESTAMP,
+                                              .max_timestamp = BATCH_NO_TIMESTAMP,
+                                              .producer_id = BATCH_NO_PRODUCER_ID,
+                                              .producer_epoch = -1,
+                                              .base_sequence = BATCH_NO_SEQUENCE});
+    wire_store_u32(at + AT_CRC, batch_crc((struct bytes){at, BATCH_HEADER_BYTES}));
+}
+
 enum {
     SEGMENT_AT_VERSION = 0,
     SEGMENT_AT_PARTITION = 4,
@@ -322,18 +390,19 @@ enum {
     SEGMENT_AT_DELTA = 40,
     SEGMENT_AT_LOG_START = 48,
     SEGMENT_AT_CREATED = 56,
-    SEGMENT_AT_CONFIGURATION_INDEX = 64,
     SEGMENT_AT_CONFIGURATION = 72,
+    SEGMENT_MIRROR_BYTES = 8 + MIRROR_ENTRY_BYTES,
 };
 static_assert(SEGMENT_AT_CREATED + 8 == (int)SEGMENT_HEADER_PAYLOAD_BYTES, "the table is whole");
 
 static enum err segment_payload(struct buf *out, const struct segment_header *in)
 {
     uint8_t at[SEGMENT_HEADER_PAYLOAD_BYTES] = {0}, index[sizeof(in->configuration_index)];
-    bool configured = in->configuration.len > 0;
+    bool configured = in->configuration.len > 0, mirrored = in->mirror.mode != MIRROR_LOG_NEVER;
 
-    wire_store_u16(at + SEGMENT_AT_VERSION,
-                   configured ? SEGMENT_HEADER_WITH_CONFIGURATION : SEGMENT_HEADER_VERSION);
+    wire_store_u16(at + SEGMENT_AT_VERSION, mirrored     ? SEGMENT_HEADER_WITH_MIRROR
+                                            : configured ? SEGMENT_HEADER_WITH_CONFIGURATION
+                                                         : SEGMENT_HEADER_VERSION);
     store_i32(at + SEGMENT_AT_PARTITION, in->partition);
     memcpy(at + SEGMENT_AT_TOPIC_ID, in->topic_id.at, sizeof(in->topic_id.at));
     store_i64(at + SEGMENT_AT_RAFT_INDEX, in->base_raft_index);
@@ -342,6 +411,13 @@ static enum err segment_payload(struct buf *out, const struct segment_header *in
     store_i64(at + SEGMENT_AT_LOG_START, in->log_start_offset);
     store_i64(at + SEGMENT_AT_CREATED, in->created_ms);
     TRY(buf_add(out, (struct bytes){at, sizeof(at)}));
+    if (mirrored) {
+        uint8_t mirror[SEGMENT_MIRROR_BYTES];
+
+        wire_store_u64(mirror, in->mirror_index);
+        mirror_entry_write(mirror + sizeof(in->mirror_index), &in->mirror);
+        TRY(buf_add(out, (struct bytes){mirror, sizeof(mirror)}));
+    }
     if (!configured) {
         return OK;
     }
@@ -355,7 +431,7 @@ enum err segment_header_build(struct buf *out, int64_t base_offset, int32_t lead
 {
     struct buf payload;
 
-    buf_init(&payload, SEGMENT_AT_CONFIGURATION + in->configuration.len);
+    buf_init(&payload, SEGMENT_AT_CONFIGURATION + SEGMENT_MIRROR_BYTES + in->configuration.len);
     enum err e = segment_payload(&payload, in);
     if (e == OK) {
         e = internal_batch_build(out, &(struct internal_batch){.kind = INTERNAL_SEGMENT_HEADER,
@@ -375,7 +451,10 @@ enum err segment_header_parse(struct bytes payload, struct segment_header *out)
         payload.len < SEGMENT_HEADER_PAYLOAD_BYTES ? 0 : wire_load_u16(p + SEGMENT_AT_VERSION);
 
     if (!(version == SEGMENT_HEADER_VERSION && payload.len == SEGMENT_HEADER_PAYLOAD_BYTES) &&
-        !(version == SEGMENT_HEADER_WITH_CONFIGURATION && payload.len > SEGMENT_AT_CONFIGURATION)) {
+        !(version == SEGMENT_HEADER_WITH_CONFIGURATION && payload.len > SEGMENT_AT_CONFIGURATION) &&
+        !(version == SEGMENT_HEADER_WITH_MIRROR &&
+          (payload.len == SEGMENT_HEADER_PAYLOAD_BYTES + SEGMENT_MIRROR_BYTES ||
+           payload.len > SEGMENT_AT_CONFIGURATION + SEGMENT_MIRROR_BYTES))) {
         return fail(ERR_MALFORMED, "a segment header has an unsupported version or size");
     }
     struct segment_header h = {
@@ -387,9 +466,15 @@ enum err segment_header_parse(struct bytes payload, struct segment_header *out)
         .created_ms = load_i64(p + SEGMENT_AT_CREATED),
     };
     memcpy(h.topic_id.at, p + SEGMENT_AT_TOPIC_ID, sizeof(h.topic_id.at));
-    if (version == SEGMENT_HEADER_WITH_CONFIGURATION) {
-        h.configuration_index = wire_load_u64(p + SEGMENT_AT_CONFIGURATION_INDEX);
-        h.configuration = bytes_slice(payload, SEGMENT_AT_CONFIGURATION, SIZE_MAX);
+    struct wire_reader rest =
+        wire_reader_of(bytes_slice(payload, SEGMENT_HEADER_PAYLOAD_BYTES, SIZE_MAX));
+    if (version == SEGMENT_HEADER_WITH_MIRROR) {
+        h.mirror_index = wire_u64(&rest);
+        TRY(mirror_entry_parse(wire_bytes(&rest, MIRROR_ENTRY_BYTES), &h.mirror));
+    }
+    if (wire_left(&rest) > 0) {
+        h.configuration_index = wire_u64(&rest);
+        h.configuration = wire_bytes(&rest, wire_left(&rest));
     }
     *out = h;
     return OK;

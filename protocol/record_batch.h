@@ -124,6 +124,7 @@ enum internal_kind {
     INTERNAL_TERM_START = 2,     /* a leader's first entry */
     INTERNAL_CONFIGURATION = 3,  /* which replicas there are */
     INTERNAL_LOG_START = 4,      /* where the log begins from now on: an offset, 8 bytes */
+    INTERNAL_MIRROR = 5,         /* struct mirror_entry; from feature level 3 on */
     INTERNAL_KIND_MAX = 255,     /* readers refuse kinds they do not know */
 };
 
@@ -155,6 +156,35 @@ enum err internal_batch_build(struct buf *out, const struct internal_batch *in);
 /* `payload` is a view into `batch`. ERR_MALFORMED. The checksum is not looked at. */
 enum err internal_batch_parse(struct bytes batch, struct internal_batch *out);
 
+enum mirror_mode {
+    MIRROR_LOG_NEVER,    /* not in an entry: the log has none */
+    MIRROR_LOG_COPYING,  /* the log takes only the source's batches */
+    MIRROR_LOG_ENDING,   /* copying has ended; markers that abort the open transactions follow */
+    MIRROR_LOG_PROMOTED, /* the log takes local writes */
+};
+
+/* In place of the source's leader epoch. */
+enum { MIRROR_EPOCH_UNKNOWN = -1, MIRROR_EPOCH_NOTHING_COPIED = -2 };
+
+/* The state of a log that is, or was, a copy of a partition in another cluster. */
+struct mirror_entry {
+    enum mirror_mode mode;
+    int64_t generation; /* rises each time the log becomes a mirror */
+    /* MIRROR_LOG_COPYING: the entry's own offset. Otherwise the first offset that was not copied. */
+    int64_t offset;
+    /* The source's leader epoch of the batches from `offset` on, and of the batch before them. */
+    int32_t source_epoch, previous_epoch;
+};
+
+enum { MIRROR_ENTRY_BYTES = 26 };
+
+void mirror_entry_write(uint8_t at[MIRROR_ENTRY_BYTES], const struct mirror_entry *in);
+/* ERR_MALFORMED: another version or size, or an invalid field. */
+enum err mirror_entry_parse(struct bytes payload, struct mirror_entry *out);
+
+/* Writes a batch without records over the offsets from `base_offset` up to `end`: at least 1, and at most 2^31. */
+void batch_empty_write(uint8_t at[BATCH_HEADER_BYTES], int64_t base_offset, int64_t end);
+
 /* What stands at the head of a segment, so that nothing beside the segment is needed to know its place. */
 struct segment_header {
     int64_t base_raft_index; /* Raft index of the entry after this header */
@@ -167,6 +197,9 @@ struct segment_header {
     /* In force there, and the index of its entry; none in a log that never had one. A parsed one is a view. */
     uint64_t configuration_index;
     struct bytes configuration;
+    /* The newest mirror entry before the segment, and its index; zero if there is none. */
+    uint64_t mirror_index;
+    struct mirror_entry mirror;
 };
 
 enum { SEGMENT_HEADER_PAYLOAD_BYTES = 64 }; /* without a configuration */

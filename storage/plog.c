@@ -14,6 +14,7 @@
 #include "storage/plog.h"
 
 #include "base/mem.h"
+#include "storage/plog_mirror.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -553,6 +554,7 @@ static enum err build_header(const struct plog *l, const struct appending *a, st
                                .created_ms = a->time_ms};
     struct plog_entry_note newest[2];
 
+    h.mirror = plog_mirror(l, &h.mirror_index);
     if (plog_configurations(l, newest) > 0) {
         h.configuration_index = newest[0].index;
         h.configuration = newest[0].payload;
@@ -728,6 +730,9 @@ enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_a
 enum err plog_append(struct plog *l, struct bytes batches, int32_t leader_epoch,
                      int64_t append_time_ms, struct plog_appended *out)
 {
+    if (plog_mirror(l, NULL).mode == MIRROR_LOG_COPYING) {
+        return fail(ERR_USAGE, "%s-%" PRId32 " is a mirror", l->topic, l->key.partition);
+    }
     TRY(check_batches(l, batches));
     return plog_append_measured(
         l,

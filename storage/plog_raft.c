@@ -186,7 +186,7 @@ static enum err build_entry(const struct plog *l, const struct plog_internal *en
 static bool is_entry(int kind)
 {
     return kind == INTERNAL_TERM_START || kind == INTERNAL_CONFIGURATION ||
-           kind == INTERNAL_LOG_START;
+           kind == INTERNAL_LOG_START || kind == INTERNAL_MIRROR;
 }
 
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
@@ -249,6 +249,9 @@ static enum err check_internal(const struct batch *b, const struct copying *c)
     if (!is_entry(in.kind) || in.payload.len > payload_max(in.kind) || in.ordinal != c->delta + 1) {
         return fail(ERR_MALFORMED, "internal entry %" PRId32 " of kind %d after %" PRId64,
                     in.ordinal, in.kind, c->delta);
+    }
+    if (in.kind == INTERNAL_MIRROR) {
+        return mirror_entry_parse(in.payload, &(struct mirror_entry){0});
     }
     int64_t start;
     return in.kind == INTERNAL_LOG_START ? raft_read_start(&in, &start) : OK;

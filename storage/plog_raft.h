@@ -38,7 +38,7 @@ struct plog_bound plog_run_end(const struct plog *l, int32_t term_max);
 int64_t plog_offset_at(const struct plog *l, uint64_t index);
 
 struct plog_internal {
-    int kind; /* INTERNAL_TERM_START, INTERNAL_CONFIGURATION, INTERNAL_LOG_START */
+    int kind; /* any enum internal_kind but the segment header */
     struct bytes payload;
     int32_t term;
     int64_t wall_ms;
@@ -112,7 +112,8 @@ struct plog_origin {
     int64_t log_start; /* log start offset of the source log; may be greater than `offset` */
     struct bytes configuration; /* the configuration in force at `index`; empty: none */
     uint64_t configuration_index;
-    struct bytes producers; /* producers_snapshot() */
+    struct bytes
+        producers; /* producers_snapshot(), after the mirror entry in force if there is one */
 };
 
 /* Discards everything but the note, and restarts the log at `o`. The log start is o->offset, and becomes o->log_start when the log

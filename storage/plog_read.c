@@ -107,6 +107,12 @@ bool read_add_range(struct plog_read *r, struct chunk *c, struct bytes batch)
     return true;
 }
 
+/* The log of a mirror may end with an empty batch, as Kafka's compaction leaves one. Consumers need it to reach the end. */
+static bool ends_mirror(const struct plog *l, int64_t next)
+{
+    return next == l->end.offset && l->raft != NULL && l->raft->mirror_count > 0;
+}
+
 /* Takes what it may of one chunk; true: go on with the next. An empty batch is taken only after a batch with records
  * (*after_records): some clients fail on a reply without records, and kafka-go panics on two empty batches in a row. Leaving
  * all of them out would use up the ranges after a few batches. */
@@ -123,7 +129,8 @@ static bool collect_chunk(struct plog_read *r, struct chunk *c, size_t from, boo
         if (next <= r->next_offset) {
             continue; /* before the first, or internal */
         }
-        if (b.header.record_count == 0 && !*after_records && next <= offset_end) {
+        if (b.header.record_count == 0 && !*after_records && next <= offset_end &&
+            !(r->bytes == 0 && ends_mirror(r->log, next))) {
             r->next_offset = next;
             continue;
         }

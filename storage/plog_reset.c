@@ -12,6 +12,9 @@
 #include "base/mem.h"
 #include "storage/storage_internal.h"
 
+/* In plog_origin.producers, this precedes a mirror entry. A producer snapshot begins with other bytes. */
+#define MIRROR_MAGIC BYTES("WMIR")
+
 bool reset_is_pending(const struct plog *l)
 {
     return l->raft != NULL && l->raft->reset_ticket > l->store->ticket_durable;
@@ -60,10 +63,17 @@ static void beginning_deinit(struct beginning *b)
 static enum err fill(const struct plog *l, const struct plog_origin *o, struct beginning *b)
 {
     struct plog *to = &b->log;
+    struct bytes producers = o->producers;
 
+    if (producers.len > 0 &&
+        bytes_equal(bytes_slice(producers, 0, MIRROR_MAGIC.len), MIRROR_MAGIC)) {
+        TRY(mirror_change_read(to, bytes_slice(producers, MIRROR_MAGIC.len, MIRROR_CHANGE_BYTES),
+                               o->index));
+        producers = bytes_slice(producers, MIRROR_MAGIC.len + MIRROR_CHANGE_BYTES, SIZE_MAX);
+    }
     TRY(producers_new(PRODUCERS_PER_LOG_MAX, env_random(l->store->env), &to->producers));
-    if (o->producers.len > 0) {
-        enum err e = producers_restore(to->producers, o->producers);
+    if (producers.len > 0) {
+        enum err e = producers_restore(to->producers, producers);
         TRY(e == ERR_CORRUPT || e == ERR_UNSUPPORTED ? ERR_MALFORMED : e);
     }
     TRY(raft_note_put(to, plog_note(l)));
@@ -223,6 +233,14 @@ enum err plog_origin_get(struct plog *l, struct buf *memory, struct plog_origin 
         }
     }
     size_t before = memory->len;
+    struct mirror_change mirror = mirror_change_at(l, first.index);
+    if (mirror.entry.mode != MIRROR_LOG_NEVER) {
+        uint8_t change[MIRROR_CHANGE_BYTES];
+
+        mirror_change_write(change, &mirror);
+        TRY(buf_add(memory, MIRROR_MAGIC));
+        TRY(buf_add(memory, (struct bytes){change, sizeof(change)}));
+    }
     TRY(producers_at(l, out->offset, memory));
     out->producers = bytes_slice(buf_view(memory), before, SIZE_MAX);
     return OK;

@@ -18,6 +18,7 @@
  *          |  … |     4 | each epoch: internal entries before it              |
  *          |  … |     8 | each internal entry: index of the boundary after it |
  *          |  … |     … | each configuration: index (8), bytes (4), payload   |
+ *          |  … |    34 | each mirror entry, to the end: index (8), payload   |
  *
  *          Valid if and only if no bytes are left over, indexes increase, and no payload or note is too long.
  * LIMITS   Corruption that hides more than SKIPPED_MAX internal entries ends the log.
@@ -61,6 +62,7 @@ void raft_free(struct plog_raft *r)
     if (r != NULL) {
         configurations_drop(r, 0, r->configuration_count);
         mem_free(r->configurations);
+        mem_free(r->mirror);
         mem_free(r->internal);
         mem_free(r);
     }
@@ -70,13 +72,14 @@ size_t raft_bytes(const struct plog_raft *r)
 {
     return r == NULL ? 0
                      : sizeof(*r) + r->internal_cap * sizeof(*r->internal) +
+                           r->mirror_cap * sizeof(*r->mirror) +
                            r->configuration_cap * sizeof(*r->configurations);
 }
 
 void raft_forget(struct plog *l)
 {
     if (l->raft != NULL) {
-        l->raft->internal_count = 0;
+        l->raft->internal_count = l->raft->mirror_count = 0;
         configurations_drop(l->raft, 0, l->raft->configuration_count);
     }
     l->first_term = -1;
@@ -231,6 +234,8 @@ enum err raft_note_internal(struct plog *l, const struct batch *b)
 
         TRY(raft_read_start(&in, &start));
         l->start_said = MAX(l->start_said, start);
+    } else if (in.kind == INTERNAL_MIRROR) {
+        TRY(mirror_note(l, index, in.payload));
     }
     TRY(raft_get(l));
     TRY(internal_add(l->raft, index));
@@ -252,6 +257,10 @@ void raft_cut(struct plog *l, const struct mark *to)
     while (r != NULL && r->configuration_count > 0 &&
            r->configurations[r->configuration_count - 1].index > mark_index(to)) {
         configurations_drop(r, r->configuration_count - 1, 1);
+    }
+    while (r != NULL && r->mirror_count > 0 &&
+           r->mirror[r->mirror_count - 1].index > mark_index(to)) {
+        r->mirror_count--;
     }
 }
 
@@ -294,6 +303,7 @@ void raft_first_moved(struct plog *l)
         old++;
     }
     configurations_drop(r, 0, old);
+    mirror_first_moved(r, first);
 }
 
 /* -- in a checkpoint -- */
@@ -302,7 +312,8 @@ static size_t bytes_needed(const struct plog *l)
 {
     const struct plog_raft *r = l->raft;
     size_t len = HEADER_BYTES + r->note_len + DELTA_BYTES * (l->segments.len + l->epoch_count) +
-                 (size_t)INDEX_BYTES * r->internal_count;
+                 (size_t)INDEX_BYTES * r->internal_count +
+                 (size_t)MIRROR_CHANGE_BYTES * r->mirror_count;
 
     for (uint32_t i = 0; i < r->configuration_count; i++) {
         len += CONFIGURATION_HEADER_BYTES + r->configurations[i].len;
@@ -338,6 +349,12 @@ enum err raft_write(const struct plog *l, struct buf *out)
         wire_put_u64(&w, c->index);
         wire_put_u32(&w, (uint32_t)c->len);
         wire_put_bytes(&w, (struct bytes){c->payload, c->len});
+    }
+    for (uint32_t i = 0; i < r->mirror_count; i++) {
+        uint8_t change[MIRROR_CHANGE_BYTES];
+
+        mirror_change_write(change, &r->mirror[i]);
+        wire_put_bytes(&w, (struct bytes){change, sizeof(change)});
     }
     ASSERT(w.at == w.end);
     out->len += len;
@@ -381,6 +398,16 @@ static enum err read_configurations(struct plog *l, uint32_t count, struct wire_
                         payload.len);
         }
         TRY(configuration_put(l->raft, index, payload));
+    }
+    return OK;
+}
+
+static enum err read_mirror(struct plog *l, uint64_t index_max, struct wire_reader *r)
+{
+    while (wire_left(r) >= MIRROR_CHANGE_BYTES) {
+        enum err e = mirror_change_read(l, wire_bytes(r, MIRROR_CHANGE_BYTES), index_max);
+
+        TRY(e == ERR_MALFORMED ? ERR_CORRUPT : e);
     }
     return wire_left(r) == 0 ? OK : fail(ERR_CORRUPT, "the replication state has trailing bytes");
 }
@@ -463,7 +490,8 @@ enum err raft_read(struct plog *l, struct checkpoint *c)
         before = index;
         TRY(internal_add(l->raft, index));
     }
-    return read_configurations(l, s.configuration_count, &s.rest);
+    TRY(read_configurations(l, s.configuration_count, &s.rest));
+    return read_mirror(l, (uint64_t)(c->next_offset + c->delta), &s.rest);
 }
 
 /* -- the note -- */

@@ -113,11 +113,18 @@ struct raft_entry {
     size_t len;
 };
 
+struct mirror_change {
+    uint64_t index;
+    struct mirror_entry entry;
+};
+
 struct plog_raft {
     uint64_t *internal; /* boundaries behind the internal entries in the kept files */
     uint32_t internal_count, internal_cap;
     struct raft_entry *configurations; /* oldest first */
     uint32_t configuration_count, configuration_cap;
+    struct mirror_change *mirror; /* oldest first (plog_mirror.c) */
+    uint32_t mirror_count, mirror_cap;
     uint64_t committed;    /* plog_committed_set(); 0: no limit */
     uint32_t resets;       /* how often the log began anew */
     uint64_t reset_ticket; /* of the last time; UINT64_MAX: the journal does not have it */
@@ -243,10 +250,10 @@ static inline bool plog_is_found(const struct plog *l, const struct segment *g)
 }
 
 /* Is all before this segment known to be committed? The log start may be ahead of what this replica knows; only before it knows
- * anything, records before the start count as committed. */
+ * anything, records before the start count as committed. An unreplicated mirror has internal entries but no configuration. */
 static inline bool plog_is_committed(const struct plog *l, const struct segment *g)
 {
-    return l->raft == NULL ||
+    return l->raft == NULL || (l->raft->mirror_count > 0 && l->raft->configuration_count == 0) ||
            segment_index(g) <=
                (l->raft->committed > 0 ? l->raft->committed : plog_index_of(l, l->start));
 }
@@ -437,6 +444,20 @@ struct plog_entry {
 bool plog_entry_of(const struct plog *l, const struct batch_header *h, struct plog_entry *out);
 /* The boundary before the first segment. */
 uint64_t raft_first_index(const struct plog *l);
+
+/* plog_mirror.c */
+/* The newest mirror entry up to this index; zeroed if there is none. */
+struct mirror_change mirror_change_at(const struct plog *l, uint64_t index);
+/* Takes what a segment header says, unless it is known already. ERR_NOMEM. */
+enum err mirror_note_header(struct plog *l, const struct mirror_change *change);
+/* Applies an INTERNAL_MIRROR entry that ends at `index`. ERR_MALFORMED, ERR_NOMEM. */
+enum err mirror_note(struct plog *l, uint64_t index, struct bytes payload);
+/* Forgets the entries that a later one up to the index `first` has replaced. */
+void mirror_first_moved(struct plog_raft *r, uint64_t first);
+/* The form of a change in checkpoints and snapshots: index and payload. Reading adds it to the log: ERR_MALFORMED, ERR_NOMEM. */
+enum { MIRROR_CHANGE_BYTES = 8 + MIRROR_ENTRY_BYTES };
+void mirror_change_write(uint8_t at[MIRROR_CHANGE_BYTES], const struct mirror_change *change);
+enum err mirror_change_read(struct plog *l, struct bytes from, uint64_t index_max);
 
 /* plog_repair.c */
 /* A read that began at `from` did not get to the offset `target`. */

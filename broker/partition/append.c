@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/partition/in_sync.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/traffic.h"
 #include "storage/store.h"
 
@@ -179,6 +180,17 @@ static bool begins_too_many(const struct append *a, const struct partition *p)
            transactions_begun_at(t, a->header.producer_id) < 0;
 }
 
+static void finish_with_message(struct append *a, enum kafka_error error, const char *message)
+{
+    size_t bytes = strlen(message) + 1;
+
+    if (a->acks != 0 &&
+        (a->refusal = mem_alloc(bytes)) != NULL) { /* the request's arena belongs to another core */
+        memcpy(a->refusal, message, bytes);
+    }
+    append_finish(a, error);
+}
+
 /* Asks the partition's observers. False: the append was refused. */
 static bool admit(struct append *a, struct partition *p)
 {
@@ -188,12 +200,7 @@ static bool admit(struct append *a, struct partition *p)
     if (error == KAFKA_NONE) {
         return true;
     }
-    size_t bytes = strlen(message) + 1;
-    if (a->acks != 0 &&
-        (a->refusal = mem_alloc(bytes)) != NULL) { /* the request's arena belongs to another core */
-        memcpy(a->refusal, message, bytes);
-    }
-    append_finish(a, error);
+    finish_with_message(a, error, message);
     return false;
 }
 
@@ -278,6 +285,16 @@ static bool take(struct append *a, struct partition *p)
     }
     if (!plog_is_known(p->log)) { /* its producers are unknown too: no sequence can be validated */
         append_finish(a, KAFKA_STORAGE_ERROR);
+        return true;
+    }
+    /* Before the sequence check, which would take the batch for a duplicate if the source had a producer with its id. */
+    switch (mirror_access(p)) {
+    case MIRROR_WRITABLE:
+        break;
+    case MIRROR_WRITABLE_SOON:
+        return false;
+    case MIRROR_READ_ONLY:
+        finish_with_message(a, KAFKA_POLICY_VIOLATION, MIRROR_READ_ONLY_MESSAGE);
         return true;
     }
     if (a->acks == -1 && !in_sync_enough(p)) {
@@ -466,6 +483,9 @@ static void look_at_owner(struct partition_op *op, struct partition *p)
     if (led) { /* else the stand is none that there is, also when this replica begins to lead before the append */
         l->stand = partition_producer_fence(p, l->producer_id);
         l->coordinator_epoch = producers_coordinator_epoch(plog_producers(p->log), l->producer_id);
+    }
+    if (led && mirror_access(p) != MIRROR_WRITABLE) {
+        l->open = false; /* an open transaction with this producer id is the source's */
     }
     partition_op_finish(op);
 }

@@ -5,6 +5,8 @@
 #include "broker/partition/marker.h"
 
 #include "broker/partition/machine.h"
+#include "broker/partition/mirror_access.h"
+#include "storage/plog_mirror.h"
 
 enum { MARKER_BYTES_MAX = 256 };
 
@@ -72,9 +74,26 @@ static enum err append(struct partition *p, struct marker *m)
     return e;
 }
 
+/* A mirror has refused the transaction's batches, so it needs no marker, and the coordinator must not retry forever. An open transaction
+ * with this producer id is the source's, unless the log has yet to become a mirror. */
+static enum kafka_error answer_of_mirror(const struct partition *p, const struct marker *m)
+{
+    enum mirror_mode mode = plog_mirror(p->log, NULL).mode;
+
+    return mode != MIRROR_LOG_COPYING && mode != MIRROR_LOG_ENDING &&
+                   transactions_begun_at(partition_transactions(p), m->end.producer_id) >= 0
+               ? KAFKA_NOT_LEADER_OR_FOLLOWER
+               : KAFKA_NONE;
+}
+
 static void at_owner(struct partition_op *op, struct partition *p)
 {
     struct marker *m = CONTAINER_OF(op, struct marker, op);
+
+    if (p != NULL && p->replica.role.serving && mirror_access(p) != MIRROR_WRITABLE) {
+        finish(m, answer_of_mirror(p, m));
+        return;
+    }
     enum kafka_error error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : refusal(p, m);
 
     if (error != KAFKA_NONE || m->next_is_open) {

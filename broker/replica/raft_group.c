@@ -565,24 +565,36 @@ void raft_group_log_moved(struct raft_group *g, enum err e)
     }
 }
 
-enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
+enum err raft_group_may_append(const struct raft_group *g, bool has_records)
 {
     if (!may_serve(g) || g->transfer_to != 0) {
         return fail(ERR_NOT_LEADER,
                     "this replica is not the leader, or is transferring leadership");
     }
-    if (raft_group_lacks_space(g)) {
+    if (has_records && raft_group_lacks_space(g)) {
         return fail(ERR_NOSPACE, "the disks of too many replicas are full");
     }
-    enum err e = plog_append(g->log, batches, (int32_t)g->term, g->core->wall_ms, out);
-    if (e == ERR_IO || e == ERR_NOSPACE) {
+    return OK;
+}
+
+enum err raft_group_propose(struct raft_group *g, enum err appended, size_t bytes)
+{
+    if (appended == ERR_IO || appended == ERR_NOSPACE) {
         raft_groups_disk_refuses(g->core);
     }
-    TRY(e);
-    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_PROPOSE,
-                                         .propose = {plog_bound_last(g->log).index,
-                                                     (uint32_t)batches.len, g->term}});
+    TRY(appended);
+    raft_group_step(
+        g, &(struct raft_in){.kind = RAFT_IN_PROPOSE,
+                             .propose = {plog_bound_last(g->log).index, (uint32_t)bytes, g->term}});
     return OK;
+}
+
+enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out)
+{
+    TRY(raft_group_may_append(g, true));
+    enum err e = plog_append(g->log, batches, (int32_t)g->term, g->core->wall_ms, out);
+
+    return raft_group_propose(g, e, batches.len);
 }
 
 /* ---- queries ---- */

@@ -34,7 +34,7 @@ struct raft_group_config {
     bool persists_commit;
     /* The log was unreplicated until now, in `epoch`. All of its entries are durable and committed. */
     bool was_alone;
-    int32_t epoch;
+    int32_t epoch; /* a new group's terms are above it */
 
     void (*moved)(void *context,
                   enum err e); /* the high watermark moved, or uncommitted entries were lost */
@@ -75,6 +75,10 @@ int64_t raft_group_committed(const struct raft_group *g);
 
 /* Appends batches on the leader. Returns ERR_NOT_LEADER or an error of plog_append(). On error nothing was appended. */
 enum err raft_group_append(struct raft_group *g, struct bytes batches, struct plog_appended *out);
+/* The two halves of raft_group_append(), for a caller that appends to the log itself, in the group's term. The first returns
+ * ERR_NOT_LEADER or ERR_NOSPACE. The second takes the result of the append, and returns it. */
+enum err raft_group_may_append(const struct raft_group *g, bool has_records);
+enum err raft_group_propose(struct raft_group *g, enum err appended, size_t bytes);
 /* Replicates a new log start offset, which must not exceed the high watermark. Returns the same errors as raft_group_append(). */
 enum err raft_group_start_set(struct raft_group *g, int64_t offset, uint64_t *mark);
 /* True once the new log start `offset` is committed and applied on this replica. `mark` comes from raft_group_start_set(). */

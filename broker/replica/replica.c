@@ -145,12 +145,16 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                           .context = config->context};
     TRY((config->is_new ? plog_new : plog_open)(c->store, &log, &r->log));
     r->role.epoch = MAX(r->role.epoch, plog_epoch(r->log));
+    if (config->epoch_floor > 0) {
+        r->role.epoch = MAX(r->role.epoch, config->epoch_floor + 1);
+    }
     if (is_alone(config) && plog_note(r->log).len == 0) {
         return OK;
     }
     struct raft_group_config group = {.members = config->members,
                                       .member_count = config->member_count,
-                                      .node_count = config->node_count};
+                                      .node_count = config->node_count,
+                                      .epoch = config->epoch_floor};
     enum err e = replica_join(r, &group);
     /* Start at epoch 0, not config->epoch. That value may exceed every Raft term, and leader updates would then be ignored as stale. */
     r->role = (struct replica_role){-1, 0, false};

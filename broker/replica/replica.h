@@ -83,6 +83,8 @@ struct replica_config {
     struct plog_settings settings;
     enum plog_role role;
     int32_t epoch; /* leader epoch of an unreplicated log */
+    /* A new log's leader epochs are above this one. All initial members must be given the same value. */
+    int32_t epoch_floor;
     /* The log has no files here yet, so opening needs no I/O. Opening any other log blocks, and is only for startup. */
     bool is_new;
     /* This replica's id (replica_id.h), and the initial members of a new log. The first member is the first leader. If `id` is the only
@@ -159,6 +161,11 @@ enum err replica_found(struct replica *r, const uint64_t *members, int count);
 
 /* Appends complete, validated batches. Returns ERR_NOT_LEADER or an error of plog_append(). On error nothing was appended. */
 enum err replica_append(struct replica *r, struct bytes batches, struct plog_appended *out);
+/* For mirrors (storage/plog_mirror.h): like replica_append(), but with plog_append_at() and plog_append_mirror(). */
+enum err replica_append_at(struct replica *r, struct bytes batches);
+enum err replica_append_mirror(struct replica *r, const struct mirror_entry *entry);
+/* True if the entries up to this Raft index are committed and fsynced. */
+bool replica_has_committed(const struct replica *r, uint64_t index);
 /* Moves the log start to `offset` on all replicas. The offset must not exceed replica_committed(). Returns ERR_NOT_LEADER, or an error
  * of plog_start_set() or plog_append(). */
 enum err replica_start_set(struct replica *r, int64_t offset, uint64_t *mark);

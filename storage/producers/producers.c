@@ -486,6 +486,11 @@ void producers_clear(struct producers *p)
 {
     transactions_clear(p->transactions);
     refused_clear(&p->refused);
+    producers_forget_sequences(p);
+}
+
+void producers_forget_sequences(struct producers *p)
+{
     list_for_each (&p->by_age, link) {
         forget(p, CONTAINER_OF(link, struct producer_entry, by_age));
     }

@@ -93,6 +93,8 @@ bool producers_truncate(struct producers *p, int64_t end);
 /* Forgets producers idle since before `before_ms`; at most `max` per call. */
 void producers_expire(struct producers *p, int64_t before_ms, int max);
 void producers_clear(struct producers *p);
+/* Forgets the epochs and sequence numbers of all producers, but not their transactions. */
+void producers_forget_sequences(struct producers *p);
 size_t producers_count(const struct producers *p);
 /* Memory that they take. */
 size_t producers_bytes(const struct producers *p);

@@ -25,6 +25,7 @@ enum err header_anew(const struct plog *l, const struct segment *g, int64_t log_
 {
     uint64_t index = segment_index(g);
     const struct raft_entry *c = configuration_at(l, index);
+    const struct mirror_change mirror = mirror_change_at(l, index);
     int32_t epoch = MAX(l->first_term, 0), before = epoch;
     struct segment_header h = {.base_raft_index = (int64_t)index,
                                .delta = g->delta,
@@ -38,8 +39,11 @@ enum err header_anew(const struct plog *l, const struct segment *g, int64_t log_
         epoch = l->epochs[i].epoch;
     }
     h.base_term = before;
+    h.mirror_index = mirror.index;
+    h.mirror = mirror.entry;
     out->base = g->summary.base_offset;
-    out->sure = index == 0 || l->raft == NULL || c != NULL;
+    out->sure = index == 0 || l->raft == NULL || c != NULL ||
+                (l->raft->mirror_count > 0 && l->raft->configuration_count == 0);
     buf_init(&out->plain, SEGMENT_HEADER_BATCH_BYTES_MAX);
     buf_init(&out->configured, SEGMENT_HEADER_BATCH_BYTES_MAX + PLOG_CONFIGURATION_BYTES_MAX);
     enum err e = segment_header_build(&out->plain, out->base, epoch, &h);

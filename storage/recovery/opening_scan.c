@@ -36,6 +36,9 @@ static enum err check_header(struct opening *o, struct segment *g, struct bytes 
     }
     g->delta = (uint32_t)h.delta;
     TRY(raft_skip_to(l, h.delta));
+    if (h.mirror.mode != MIRROR_LOG_NEVER) {
+        TRY(mirror_note_header(l, &(struct mirror_change){h.mirror_index, h.mirror}));
+    }
     return h.configuration.len == 0
                ? OK
                : raft_configuration_add(l, h.configuration_index, h.configuration);

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "protocol/record.h"
+#include "storage/plog_mirror.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
 
@@ -414,4 +415,13 @@ void fake_plog_answer(struct plog *l)
         find_now(f);
         f->done(f);
     }
+}
+
+struct mirror_entry plog_mirror(const struct plog *l, uint64_t *index)
+{
+    (void)l;
+    if (index != NULL) {
+        *index = 0;
+    }
+    return (struct mirror_entry){0};
 }

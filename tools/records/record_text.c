@@ -205,6 +205,23 @@ enum err record_text(struct arena *arena, const struct batch_header *h, const st
 
 /* ---- ours ---- */
 
+static enum err mirror_text(struct arena *arena, const struct mirror_entry *m,
+                            struct record_text *out)
+{
+    out->type = BYTES("mirror");
+    if (m->mode != MIRROR_LOG_COPYING) {
+        out->value = arena_format(arena, "%s, copied up to offset %" PRId64 ", generation %" PRId64,
+                                  m->mode == MIRROR_LOG_ENDING ? "ending" : "promoted", m->offset,
+                                  m->generation);
+    } else if (m->source_epoch < 0) {
+        out->value = arena_format(arena, "copying, generation %" PRId64, m->generation);
+    } else {
+        out->value = arena_format(arena, "copying, source epoch %" PRId32 ", generation %" PRId64,
+                                  m->source_epoch, m->generation);
+    }
+    return out->value.at == NULL ? no_memory() : OK;
+}
+
 enum err record_text_internal(struct arena *arena, struct bytes batch, struct record_text *out)
 {
     struct internal_batch in;
@@ -219,6 +236,10 @@ enum err record_text_internal(struct arena *arena, struct bytes batch, struct re
         out->type = BYTES("log start");
         out->value = arena_format(arena, "%" PRIu64, wire_load_u64(in.payload.at));
         return out->value.at == NULL ? no_memory() : OK;
+    }
+    struct mirror_entry mirror;
+    if (in.kind == INTERNAL_MIRROR && mirror_entry_parse(in.payload, &mirror) == OK) {
+        return mirror_text(arena, &mirror, out);
     }
     if (in.kind != INTERNAL_SEGMENT_HEADER || segment_header_parse(in.payload, &h) != OK) {
         out->type = in.kind == INTERNAL_TERM_START ? BYTES("term start")

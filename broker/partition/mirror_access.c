@@ -1,0 +1,43 @@
+/* broker/partition/mirror_access.c: compares a partition's log with the mirror record in the image.
+ *
+ * Of the two, the one with the higher generation is right. Within a generation, a promotion in either counts.
+ */
+#include "broker/partition/mirror_access.h"
+
+#include "broker/image/cluster_links.h"
+#include "storage/plog_mirror.h"
+
+int64_t mirror_promotion_due(const struct partition *p)
+{
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+    const struct mirror_entry log = plog_mirror(p->log, NULL);
+
+    if (log.mode == MIRROR_LOG_ENDING) {
+        return log.generation;
+    }
+    if (record == NULL) { /* its link was deleted, unless the image is older than the mirror */
+        return log.mode == MIRROR_LOG_COPYING && image_version(p->core->image) > log.generation
+                   ? log.generation
+                   : 0;
+    }
+    bool is_behind = log.generation < record->epoch ||
+                     (log.generation == record->epoch && log.mode == MIRROR_LOG_COPYING);
+
+    return mirror_is_writable(record) && is_behind ? record->epoch : 0;
+}
+
+enum mirror_access mirror_access(const struct partition *p)
+{
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+    const struct mirror_entry log = plog_mirror(p->log, NULL);
+
+    if (log.mode == MIRROR_LOG_NEVER && record == NULL) {
+        return MIRROR_WRITABLE;
+    }
+    if (mirror_promotion_due(p) != 0) {
+        return MIRROR_WRITABLE_SOON;
+    }
+    return log.mode == MIRROR_LOG_PROMOTED && (record == NULL || record->epoch <= log.generation)
+               ? MIRROR_WRITABLE
+               : MIRROR_READ_ONLY;
+}

@@ -1,0 +1,22 @@
+/* broker/partition/mirror_access.h: whether a local write may take an offset in a partition that may be a mirror.
+ *
+ * A write is refused if either the log or the metadata image says that the partition is a mirror, because each may be ahead of the other.
+ */
+#pragma once
+
+#include "broker/partition/partition.h"
+
+enum mirror_access {
+    MIRROR_WRITABLE,
+    MIRROR_WRITABLE_SOON, /* the promotion is decided, and the leader is about to append its entry */
+    MIRROR_READ_ONLY,
+};
+
+#define MIRROR_READ_ONLY_MESSAGE                                                                 \
+    "This topic is a read-only mirror of a topic in another cluster. Write to that cluster, or " \
+    "make the topic writable with `weir link promote`."
+
+/* On the partition's core. */
+enum mirror_access mirror_access(const struct partition *p);
+/* Returns the generation with which the leader must call mirror_log_end() now, or 0. */
+int64_t mirror_promotion_due(const struct partition *p);
