@@ -220,6 +220,26 @@ static void see_start(struct raft_group *g)
     }
 }
 
+/* A log that was unreplicated at its start has no configuration there, but a snapshot needs one. Its only voter is a replica that does not
+ * exist, so that no receiver can campaign before it has copied the first real configuration. */
+static enum err configuration_of(const struct raft_group *g, const struct plog_origin *origin,
+                                 struct raft_snapshot *s)
+{
+    const uint64_t self = g->config.replica_id;
+
+    if (origin->configuration.len > 0) {
+        s->configuration_index = origin->configuration_index;
+        return raft_wire_read_configuration(origin->configuration, &s->configuration);
+    }
+    s->configuration_index = origin->index;
+    s->configuration.count = 1;
+    s->configuration.members[0] = (struct raft_member){
+        .replica_id = replica_id_make(replica_node(self), ~replica_nonce(self)),
+        .roles = RAFT_VOTER,
+        .priority = 1};
+    return OK;
+}
+
 static void give_snapshot(struct raft_group *g, uint64_t to)
 {
     struct raft_snapshot s = {0};
@@ -228,12 +248,10 @@ static void give_snapshot(struct raft_group *g, uint64_t to)
 
     buf_reset(&g->made_state);
     if (plog_origin_get(g->log, &g->made_state, &origin) == OK &&
-        raft_wire_read_configuration(origin.configuration, &s.configuration) == OK &&
-        origin.index <= g->commit) {
+        configuration_of(g, &origin, &s) == OK && origin.index <= g->commit) {
         s.bound = (struct raft_bound){origin.index, (uint32_t)origin.term};
         s.delta = origin.index - (uint64_t)origin.offset;
         s.log_start = (uint64_t)origin.log_start;
-        s.configuration_index = origin.configuration_index;
         in.snapshot.snapshot = &s;
     }
     step_once(g, &in);

@@ -47,8 +47,8 @@ static uint64_t draw(const struct mirror_world *w, uint64_t low, uint64_t high)
 static void copy_some(struct mirror_world *w, struct partition *p)
 {
     int first = mirror_source_find(&w->source, plog_end(p->log));
-    struct bytes batches =
-        mirror_source_bytes(&w->source, first, MIN(w->available, first + (int)draw(w, 1, 12)));
+    int end = first + (int)draw(w, 1, 12);
+    struct bytes batches = mirror_source_bytes(&w->source, first, MIN(w->available, end));
     uint64_t mark;
 
     if (mirror_log_begin(p, GENERATION) != OK) {
@@ -68,7 +68,7 @@ static void copy_some(struct mirror_world *w, struct partition *p)
     }
     enum err e = mirror_log_append(p, &batches);
 
-    SCENARIO_CHECK((e == ERR_USAGE) == !is_copying, "appending: %s", err_name(e));
+    SCENARIO_CHECK((e == ERR_USAGE) == !is_copying, "appending: %s: %s", err_name(e), err_crumb());
     if (w->start > plog_start(p->log) && w->start <= replica_promised(&p->replica)) {
         (void)replica_start_set(&p->replica, w->start, &mark);
     }
@@ -118,11 +118,16 @@ static void settle(struct mirror_world *w, enum mirror_mode mode)
     }
 }
 
-static enum kafka_error produce(struct mirror_world *w)
+/* A restart has broken the client's connections, so it makes new ones. */
+static struct script_ack produce(struct mirror_world *w)
 {
-    return script_produce(w->client, script_leader(w->client, TOPIC, 0),
-                          &(struct script_batch){TOPIC, 0, -1, 10, 1})
-        .error;
+    struct script_ack ack = {.error = KAFKA_NETWORK_EXCEPTION};
+
+    for (int i = 0; i < BROKERS && ack.error == KAFKA_NETWORK_EXCEPTION; i++) {
+        ack = script_produce(w->client, script_leader(w->client, TOPIC, 0),
+                             &(struct script_batch){TOPIC, 0, -1, 10, 1});
+    }
+    return ack;
 }
 
 static void begin(struct mirror_world *w)
@@ -183,7 +188,7 @@ SCENARIO(mirror_log_keeps_offsets_and_ends_once, 0)
     cluster_stage_blackout(&w.stage);
     settle(&w, MIRROR_LOG_PROMOTED);
     check_promoted(&w);
-    SCENARIO_CHECK(produce(&w) == KAFKA_NONE, "the promoted partition refuses producers");
+    SCENARIO_CHECK(produce(&w).error == KAFKA_NONE, "the promoted partition refuses producers");
     script_client_end(w.client);
 }
 
@@ -222,14 +227,16 @@ SCENARIO(mirror_log_outlives_its_segments_and_replicas, 0)
     expire_all(&w);
     if (w.topic.replicas == 1) {
         remove_checkpoint(&w.stage, 0, script_topic_id(w.client, TOPIC));
-        SCENARIO_CHECK(produce(&w) == KAFKA_POLICY_VIOLATION, "writable without its checkpoint");
+        SCENARIO_CHECK(produce(&w).error == KAFKA_POLICY_VIOLATION,
+                       "writable without its checkpoint");
         w.topic.replicas = BROKERS;
         script_reassign(w.client, &w.topic);
     } else {
         cluster_stage_empty(&w.stage, 2);
     }
     settle(&w, MIRROR_LOG_COPYING);
-    SCENARIO_CHECK(produce(&w) == KAFKA_POLICY_VIOLATION, "a mirror takes a producer's batch");
+    SCENARIO_CHECK(produce(&w).error == KAFKA_POLICY_VIOLATION,
+                   "a mirror takes a producer's batch");
     w.is_promoted = true;
     settle(&w, MIRROR_LOG_PROMOTED);
     check_promoted(&w);
@@ -263,8 +270,7 @@ SCENARIO(mirror_log_of_an_empty_partition_starts_at_any_offset, 0)
     sim_run_for(run->sim, SECOND_US);
     cluster_stage_blackout(&w.stage);
     sim_run_for(run->sim, 5 * (uint64_t)SECOND_US);
-    struct script_ack ack = script_produce(w.client, script_leader(w.client, TOPIC, 0),
-                                           &(struct script_batch){TOPIC, 0, -1, 10, 1});
+    struct script_ack ack = produce(&w);
 
     SCENARIO_CHECK(ack.error == KAFKA_NONE && ack.offset == offset,
                    "the first record has offset %" PRId64, ack.offset);
@@ -272,5 +278,31 @@ SCENARIO(mirror_log_of_an_empty_partition_starts_at_any_offset, 0)
         SCENARIO_CHECK(plog_start(replica_on(&w, i)->log) == offset, "replica %d starts elsewhere",
                        i);
     }
+    script_client_end(w.client);
+}
+
+static bool all_have_records(void *world)
+{
+    const struct mirror_world *w = world;
+
+    return has_converged(w, MIRROR_LOG_NEVER) && plog_end(replica_on(w, BROKERS - 1)->log) > 0;
+}
+
+/* The snapshot for the new replicas begins before the log's first configuration entry. */
+SCENARIO(unreplicated_log_without_its_first_segment_gets_replicas, 0)
+{
+    static const char *const settings[] = {"log.retention.check.interval.ms", "500", NULL};
+    struct mirror_world w = {.stage = {.run = run, .count = BROKERS, .settings = settings},
+                             .topic = {TOPIC, 1, {0, 1, 2}, 1, {"retention.ms", "1000", NULL}}};
+
+    w.client = script_client_begin(&w.stage);
+    script_create(w.client, &w.topic);
+    SCENARIO_CHECK(produce(&w).error == KAFKA_NONE, "no record");
+    sim_run_for(run->sim, 10 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(plog_bound_first(replica_on(&w, 0)->log).index > 0, "the first segment stays");
+    w.topic.replicas = BROKERS;
+    script_reassign(w.client, &w.topic);
+    SCENARIO_CHECK(sim_run_until(run->sim, all_have_records, &w, 60 * (uint64_t)SECOND_US),
+                   "the new replicas stay empty");
     script_client_end(w.client);
 }

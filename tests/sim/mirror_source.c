@@ -4,6 +4,7 @@
  */
 #include "tests/sim/mirror_source.h"
 
+#include "base/arena.h"
 #include "protocol/batch_builder.h"
 #include "tests/sim/scenario_core.h"
 
