@@ -146,9 +146,6 @@ static bool group_takes(const struct journal *j, size_t payload)
 
 static bool has_room(struct journal *j, size_t payload, uint64_t beside)
 {
-    if (!group_takes(j, payload)) {
-        return false; /* the next group will */
-    }
     bool room = fits(j, journal_padded(open_len(j) + journal_entry_bytes(payload)) + beside);
     j->wanted = j->wanted || !room;
     return room;
@@ -156,7 +153,7 @@ static bool has_room(struct journal *j, size_t payload, uint64_t beside)
 
 bool journal_wants(struct journal *j, size_t payload)
 {
-    return has_room(j, payload, journal_kept_bytes(j));
+    return group_takes(j, payload) && has_room(j, payload, journal_kept_bytes(j));
 }
 
 static enum err buffer_reserve(struct journal_buffer *b, size_t need)
@@ -190,6 +187,10 @@ enum err journal_add(struct journal *j, const struct journal_entry *entry)
     if (entry->payload.len > JOURNAL_PAYLOAD_BYTES_MAX) {
         return fail(ERR_LIMIT, "an append of %zu bytes is too large for the journal",
                     entry->payload.len);
+    }
+    /* A note is small, and has a replica's vote, which cannot wait for the next group. */
+    if (entry->kind != JOURNAL_NOTE && !group_takes(j, entry->payload.len)) {
+        return ERR_LIMIT;
     }
     if (!has_room(j, entry->payload.len,
                   entry->kind == JOURNAL_SYNCED ? 0 : journal_kept_bytes(j))) {

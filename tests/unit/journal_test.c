@@ -220,6 +220,26 @@ TEST(files_fill_one_after_the_other_up_to_the_limit)
     end(&b);
 }
 
+/* A replica that cannot save its vote has to restart, so a burst of records must not refuse it. */
+TEST(a_full_group_still_takes_the_state_of_a_replica)
+{
+    struct bench b;
+    struct journal_entry note = entry_of(1, BYTES("term and vote"));
+
+    begin(&b);
+    b.journal.bytes_max = UINT64_C(8) * JOURNAL_FILE_BYTES;
+    for (size_t len = 128 << 10; len > 0; len /= 2) {
+        while (add(&b, len) == OK) {
+            CHECK(b.journal.open.len <= JOURNAL_GROUP_BYTES_MAX);
+        }
+    }
+    CHECK_ERR(journal_add(&b.journal, &note), ERR_LIMIT);
+    note.kind = JOURNAL_NOTE;
+    CHECK_OK(journal_add(&b.journal, &note));
+    CHECK(commit(&b));
+    end(&b);
+}
+
 TEST(an_append_larger_than_a_file_gets_a_larger_file_that_is_removed_later)
 {
     struct bench b;
