@@ -183,8 +183,15 @@ static const char *size_refusal(const struct connection *c, struct bytes in)
     if (bytes_starts_with(in, BYTES("\x16\x03"))) {
         return "the client uses TLS, but this listener does not; check its security.protocol";
     }
-    return is_login ? "the frame exceeds sasl.server.max.receive.size, or is too small"
-                    : "frame size out of bounds";
+    if (is_login) {
+        return "the frame exceeds sasl.server.max.receive.size, or is too small";
+    }
+    if (size > config_i64(c->core->config, CONFIG_SOCKET_REQUEST_MAX_BYTES)) {
+        return "the request exceeds socket.request.max.bytes";
+    }
+    return size < FRAME_BYTES_MIN ? "the frame is too small for a request"
+                                  : "the request is too large for the broker's memory; send "
+                                    "smaller requests, or raise the memory limit";
 }
 
 /* Takes one frame, or the beginning of one, off the front of `in`; false: nothing can be taken now. */

@@ -1,8 +1,11 @@
 /* tests/unit/connection_test.c: what clients may do to a connection, and what becomes of it. */
+#include "base/log.h"
 #include "tests/harness/test.h"
 #include "tests/sim/engine.h"
 
 #include "base/mem.h"
+
+#include <stdio.h>
 
 enum { A_WHILE_US = 20 * 1000, SECOND_US = 1000 * 1000, MIB = 1 << 20 };
 
@@ -164,6 +167,36 @@ TEST(a_frame_size_that_cannot_be_ends_the_connection)
         client_close(&c);
     }
     check_all_gone(&e);
+    engine_stop(&e);
+}
+
+static void look_for_memory_advice(void *found, const char *text, size_t len)
+{
+    char line[1024];
+
+    (void)snprintf(line, sizeof(line), "%.*s", (int)len, text);
+    *(bool *)found |= strstr(line, "too large for the broker's memory") != NULL;
+}
+
+TEST(the_log_says_when_a_request_is_too_large_for_the_memory_limit)
+{
+    struct engine e =
+        engine_start(arena, &(struct engine_options){.memory_bytes = UINT64_C(64) * MIB});
+    const enum log_level level = log_level();
+    struct client c = client_connect(&e);
+    bool found = false;
+    uint8_t size[4];
+
+    wire_store_u32(size, 10 * MIB);
+    log_level_set(LOG_WARN);
+    log_sink(look_for_memory_advice, &found);
+    client_send(&c, (struct bytes){size, sizeof(size)});
+    engine_run(&e, A_WHILE_US);
+    log_sink(NULL, NULL);
+    log_level_set(level);
+    CHECK_EQ(client_replies(&c), 0);
+    CHECK(c.closed && found);
+    client_close(&c);
     engine_stop(&e);
 }
 
