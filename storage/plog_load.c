@@ -553,12 +553,31 @@ static bool may_load_on_core(const struct load *d)
            (w->read->at_once ? d->bytes_max <= LOAD_PIECE_BYTES : w->need <= LOAD_BYTES_MAX);
 }
 
+/* Consumers' batches of more than LOAD_BYTES_MAX are loaded one at a time, or as many as fit into half of the cache. */
+static bool has_memory_for(const struct store *s, const struct load *d)
+{
+    size_t bytes = 0;
+
+    if (d->bytes_max <= LOAD_BYTES_MAX || d->entries) {
+        return true;
+    }
+    list_for_each (&s->jobs, link) {
+        const struct store_job *j = CONTAINER_OF(link, struct store_job, link);
+        const struct load *other = j->work == load_work ? CONTAINER_OF(j, struct load, job) : NULL;
+
+        if (other != NULL && other->bytes_max > LOAD_BYTES_MAX && !other->chunk->is_buffer) {
+            bytes += other->bytes_max;
+        }
+    }
+    return bytes == 0 || bytes + d->bytes_max <= s->chunks->bytes_max / 2;
+}
+
 /* Runs the load on the core or as a job, and takes ownership of `d`. The results are those of load_start(). */
 static enum err run(struct store *s, struct load *d, struct chunk *before, bool *is_done)
 {
     struct plog_read_work *w = d->work;
     bool is_on_core = may_load_on_core(d);
-    bool may_submit = !w->read->at_once && s->loads.job_count < LOADS_MAX;
+    bool may_submit = !w->read->at_once && s->loads.job_count < LOADS_MAX && has_memory_for(s, d);
 
     if (is_on_core || may_submit) {
         d->is_only_reader = note_reader(d);

@@ -1,6 +1,7 @@
 /* broker/core/fetch_memory.c: hands out allowances, and keeps the queue of fetches that wait for one.
  *
- * The size of a batch is unknown until it is read, so each allowance counts as FETCH_ALLOWANCE_BYTES for as long as it is held.
+ * The size of a batch is unknown until it is read, so each allowance counts as the largest recent batch, and at least as
+ * FETCH_ALLOWANCE_BYTES, for as long as it is held.
  */
 #include "broker/core/fetch_memory.h"
 
@@ -13,7 +14,10 @@ enum {
     CORE_BYTES_MIN = 16 << 20, /* of that cap, however many cores there are */
     ALLOWANCES_MIN = 4,        /* above the limit, however low that is */
     RESUMES_PER_TURN = 64,
+    LARGE_BATCH_US = 10 * 1000 * 1000,
 };
+
+static void wake_soon(struct core *c);
 
 void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 {
@@ -21,6 +25,7 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 
     c->fetch_memory.limit_bytes = MIN(share_bytes, cap);
     c->fetch_memory.share_bytes = share_bytes;
+    wake_soon(c);
 }
 
 /* The records in unsent responses, without the reservations. */
@@ -35,6 +40,29 @@ static size_t with_margin(size_t bytes)
     return bytes + MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
 }
 
+static size_t allowance_bytes(const struct core *c)
+{
+    const struct fetch_memory *m = &c->fetch_memory;
+
+    return c->now_us < m->large_batch_until_us ? m->large_batch_bytes : FETCH_ALLOWANCE_BYTES;
+}
+
+void fetch_memory_note_batch(struct core *c, size_t bytes)
+{
+    if (bytes > MAX(allowance_bytes(c) / 2, (size_t)FETCH_ALLOWANCE_BYTES)) {
+        c->fetch_memory.large_batch_bytes = MAX(bytes, allowance_bytes(c));
+        c->fetch_memory.large_batch_until_us = c->now_us + LARGE_BATCH_US;
+    }
+}
+
+bool fetch_memory_may_keep(const struct core *c, const struct fetch_claim *claim, size_t bytes)
+{
+    size_t max = c->fetch_memory.limit_bytes;
+
+    return max == 0 || bytes <= 2 * claim->counted_bytes ||
+           held_bytes(c) < with_margin(max) + bytes;
+}
+
 /* Reads in progress may wait for a slow disk or a quorum. They stop other fetches only if the node's memory limit requires it. */
 static bool is_full(const struct core *c)
 {
@@ -42,7 +70,7 @@ static bool is_full(const struct core *c)
     size_t max = m->limit_bytes;
 
     return max > 0 && (held_bytes(c) >= with_margin(max) ||
-                       m->lent_bytes + m->allowance_count * FETCH_ALLOWANCE_BYTES >=
+                       m->lent_bytes + m->allowance_count * allowance_bytes(c) >=
                            with_margin(MAX(max, m->share_bytes)));
 }
 
@@ -56,6 +84,7 @@ static void grant(struct core *c, struct fetch_claim *claim)
 {
     c->fetch_memory.allowance_count++;
     claim->has_allowance = true;
+    claim->counted_bytes = allowance_bytes(c);
     claim->since_us = 0;
 }
 
@@ -89,8 +118,6 @@ static bool can_resume(const struct core *c)
 {
     return !list_empty(&c->fetch_memory.queue) && !is_full(c);
 }
-
-static void wake_soon(struct core *c);
 
 static void wake(struct core *c, struct message *m)
 {

@@ -7,6 +7,8 @@
  *   responses do not stop the others.
  * - At one and a half times the limit there are no more allowances. Fetches queue, and stalled connections are closed.
  *   Reads in progress count toward that only if the limit is the core's whole share of the memory.
+ * - After a larger batch was read, allowances count as that size for a while. A fetch whose allowance counted as much less than its
+ *   batch may have to give the batch back and queue again.
  *
  * A fetch leaves the queue after FETCH_MEMORY_WAIT_US and is answered without records. A stalled client sends no new request, so it
  * drops out. Any other client asks again and gets its old place back (fetch_claim.since_us).
@@ -28,9 +30,11 @@ struct fetch_memory {
     size_t lent_bytes;  /* records in unsent responses, and reservations */
     size_t limit_bytes; /* 0: no limit */
     size_t allowance_count;
-    size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
-    size_t share_bytes;    /* the core's share of the memory limit */
-    struct list queue;     /* struct fetch_claim, ordered by since_us */
+    size_t reserved_bytes;    /* the part of lent_bytes that is for reads in progress */
+    size_t share_bytes;       /* the core's share of the memory limit */
+    struct list queue;        /* struct fetch_claim, ordered by since_us */
+    size_t large_batch_bytes; /* what an allowance counts as until large_batch_until_us */
+    uint64_t large_batch_until_us;
     struct message wake;
     bool is_waking;
 };
@@ -42,6 +46,7 @@ struct fetch_claim {
     bool has_allowance;
 
     /* Private to fetch_memory.c. */
+    size_t counted_bytes; /* what its allowance counted as when it was granted */
     void (*resume)(struct fetch_claim *claim);
     struct core *core;
     struct list_link link;
@@ -69,6 +74,12 @@ void fetch_memory_unreserve(struct core *c, size_t bytes);
 void fetch_memory_lend(struct core *c, size_t bytes);
 /* Subtracts from lent_bytes. Never calls resume() itself. */
 void fetch_memory_return(struct core *c, size_t bytes);
+
+/* Call when a read has exceeded its room, because its first batch is that large. */
+void fetch_memory_note_batch(struct core *c, size_t bytes);
+/* False if the claim has read far more than its allowance counted as, and other responses have used up the memory meanwhile.
+ * `bytes` is what the claim has been lent. */
+bool fetch_memory_may_keep(const struct core *c, const struct fetch_claim *claim, size_t bytes);
 
 /* True if fetches cannot read because responses hold the memory. */
 bool fetch_memory_is_exhausted(const struct core *c);

@@ -40,6 +40,7 @@ static void start_round(struct fetch *f)
     f->next = 0;
     f->forced = false;
     f->urgent = false;
+    f->is_oversized = false;
     pump(f);
 }
 
@@ -67,6 +68,10 @@ static void visited(struct fetch_part *part)
     f->budget += part->budget;
     f->budget -= MIN(bytes, f->budget);
     f->bytes += bytes;
+    if (bytes > part->budget) {
+        f->is_oversized = true;
+        fetch_memory_note_batch(f->rq->core, bytes);
+    }
     f->urgent =
         f->urgent || part->error != KAFKA_NONE || part->diverging_epoch != -1 || part->near != -1;
     if (part->ended_wait) {
@@ -221,7 +226,15 @@ static void decide(struct fetch *f)
     if (f->waiting > 0) {
         return; /* a message is on its way; woken() comes here again */
     }
-    if (!f->claim.has_allowance && starved(f) != NULL) {
+    bool gives_back = f->is_oversized && !fetch_memory_may_keep(rq->core, &f->claim, f->bytes);
+
+    if (gives_back) {
+        fetch_data_return(rq->core, f->parts, f->count);
+        fetch_memory_release(rq->core, &f->claim);
+        f->bytes = 0;
+        f->claim.since_us = rq->fetch_queued_us != 0 ? rq->fetch_queued_us : rq->received_us;
+    }
+    if (gives_back || (!f->claim.has_allowance && starved(f) != NULL)) {
         f->state = FETCH_QUEUED;
         fetch_memory_wait(rq->core, &f->claim, memory_wait_ended);
         return;

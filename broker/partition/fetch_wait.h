@@ -33,6 +33,7 @@ struct fetch {
     int32_t live;          /* parts that are not settled */
     int visiting, waiting; /* parts away on a visit, on a wait */
     bool pumping, forced, urgent;
+    bool is_oversized; /* a first batch has exceeded its budget in this round */
     uint64_t gained;
 };
 

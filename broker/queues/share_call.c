@@ -124,6 +124,9 @@ static void acquire_done(struct partition_op *op)
         call->record_count += part->record_count;
         call->bytes += part->record_bytes.len;
         fetch_memory_lend(call->core, part->record_bytes.len);
+        if (part->record_bytes.len > call->bytes_reserved) {
+            fetch_memory_note_batch(call->core, part->record_bytes.len);
+        }
     } else {
         share_buffer_give(call->core, &part->record_bytes);
         buf_deinit(&part->acquired_ranges);

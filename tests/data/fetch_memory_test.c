@@ -192,3 +192,55 @@ TEST(a_node_stops_while_fetches_wait_for_memory)
     CHECK(list_empty(&rig->cores[0].fetch_memory.queue));
     rig_end(rig);
 }
+
+TEST(batches_far_larger_than_an_allowance_exceed_the_limit_by_one_batch_at_most)
+{
+    enum { BATCH_BYTES = 3 * MIB, READERS = 8 };
+    struct rig *rig = rig_new(arena, 2);
+    struct bytes batch = rig_batch(rig, (struct rig_batch){.value_bytes = BATCH_BYTES});
+    const struct fetch_memory *m = &rig->cores[0].fetch_memory;
+    struct served *s[READERS];
+
+    rig_topic(rig, "t", 2, &(struct rig_topic_options){.max_message_bytes = 2 * BATCH_BYTES});
+    served_end(rig_produce(rig, 0, 9, rig_produce_one(rig, "t", 0, 0, batch)));
+    fake_plog_sync(rig_log(rig, "t", 0));
+    rig->cores[0].fetch_memory.limit_bytes = LIMIT_BYTES;
+    rig_log(rig, "t", 0)->cold = true;
+    for (int i = 0; i < READERS; i++) {
+        s[i] = rig_fetch(rig, 0, 12, rig_fetch_of(rig, "t", 1, (int64_t[]){0}));
+        rig_run(rig);
+    }
+    for (int left = READERS; left > 0; left--) {
+        int i = 0;
+
+        fake_plog_answer(rig_log(rig, "t", 0));
+        rig_run(rig);
+        CHECK(m->lent_bytes <= 2 * (size_t)LIMIT_BYTES + batch.len);
+        while (i < left - 1 && !s[i]->finished) {
+            i++;
+        }
+        CHECK(s[i]->finished);
+        CHECK_EQ(served_fetched(s[i], 0)->records.len, batch.len);
+        served_end(s[i]);
+        s[i] = s[left - 1];
+        rig_run(rig);
+    }
+    rig_end(rig);
+}
+
+TEST(a_raised_limit_wakes_the_queue)
+{
+    struct rig *rig = rig_with_backlog(arena);
+
+    fetch_memory_lend(&rig->cores[0], 2 * LIMIT_BYTES);
+
+    struct served *s = fetch_from(rig, 0);
+
+    CHECK(!s->finished);
+    fetch_memory_limit_set(&rig->cores[0], 4 * LIMIT_BYTES);
+    rig_run(rig);
+    CHECK(s->finished && batches_in(rig, s) > 0);
+    served_end(s);
+    fetch_memory_return(&rig->cores[0], 2 * LIMIT_BYTES);
+    rig_end(rig);
+}
