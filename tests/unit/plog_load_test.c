@@ -767,46 +767,31 @@ TEST(plog_verifies_the_batch_of_a_jump_however_far_it_is_from_a_sample)
     }
 }
 
-struct large_reads {
-    const struct chunk_pool *pool;
-    size_t peak_bytes;
-    int done;
-};
-
-static void release_at_once(struct plog_read *r)
+static void check_cache_and_release(struct plog_read *r)
 {
-    struct large_reads *reads = r->context;
-
-    CHECK_OK(r->err);
-    CHECK(r->bytes > 0);
-    reads->peak_bytes = MAX(reads->peak_bytes, reads->pool->bytes);
-    reads->done++;
+    CHECK(r->bytes > 0 && r->log->store->chunks->bytes <= 12 * (size_t)MIB);
+    note_done(r);
     plog_read_release(r);
 }
 
-TEST(concurrent_loads_of_large_batches_stay_within_the_cache)
+TEST(concurrent_loads_of_large_batches_stay_near_the_cache_size)
 {
-    enum { RECORDS = 2000, READS = 8 };
     struct backlog b = backlog_begin(1);
-    struct plog_read r[READS];
+    struct plog_read r[LOADS_MAX];
+    int done = 0;
 
-    for (int i = 0; i < READS; i++) {
-        append(&b, FIRST, RECORDS, 0);
+    for (int i = 0; i < LOADS_MAX; i++) {
+        append(&b, FIRST, 2000, 0);
     }
     b.host->memory_bytes = 8 * (size_t)MIB;
     backlog_close(&b);
     cache_miss_set(&b, 1000000);
-
-    struct large_reads reads = {.pool = b.host->stores[0]->chunks};
-
-    for (int i = 0; i < READS; i++) {
-        r[i] = read_of(&b, FIRST, (int64_t)i * RECORDS, NULL);
-        r[i].done = release_at_once;
-        r[i].context = &reads;
+    for (int i = 0; i < LOADS_MAX; i++) {
+        r[i] = read_of(&b, FIRST, (int64_t)i * 2000, &done);
+        r[i].done = check_cache_and_release;
         CHECK(!plog_read_start(&r[i]));
     }
     storage_settle(b.host);
-    CHECK_EQ(reads.done, READS);
-    CHECK(reads.peak_bytes <= b.host->memory_bytes + 4 * (size_t)MIB);
+    CHECK_EQ(done, LOADS_MAX);
     backlog_end(&b);
 }

@@ -1,4 +1,7 @@
-/* tests/sim/everything/bulk_reader.c: an actor that fetches all partitions from the leader of one on which it is behind. */
+/* tests/sim/everything/bulk_reader.c: an actor that fetches all partitions from the leader of one on which it is behind.
+ *
+ * It looks leaders up inside the brokers, so it sends no Metadata requests.
+ */
 #include "tests/sim/everything/bulk_reader.h"
 
 #include "schema/fetch.h"
