@@ -54,6 +54,8 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker_call.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/remote_cache.h"
+#include "broker/partition/remote_search.h"
 #include "broker/partition/takeover_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
@@ -167,6 +169,8 @@ static const struct core_module parts[] = {
     {.stop = share_sessions_stop, .release = share_sessions_free},
     {.turn_end = memory_follow},
     {.release = fetch_data_drop},
+    {.release = remote_searches_release, .free = remote_searches_free},
+    {.free = remote_cache_free},
     {.free = auto_creations_free},
     {.image_changed = registration_image_changed, .free = registration_free},
     {.open = readiness_open, .image_changed = readiness_image_changed},

@@ -11,11 +11,10 @@
  * HELPER   Decompression runs in the read lane, with the batch held by the read.
  */
 #include "base/mem.h"
-#include "protocol/compression.h"
-#include "protocol/record.h"
+#include "protocol/batch_search.h"
 #include "storage/storage_internal.h"
 
-enum { FIND_BYTES = 1 << 20, DECOMPRESSED_MAX = 512 << 20 };
+enum { FIND_BYTES = 1 << 20 };
 
 enum find_stage {
     FIND_MEASURE, /* the largest timestamp by reading */
@@ -31,10 +30,7 @@ struct plog_find_work {
     bool measured_all; /* every batch was looked at */
     int64_t target, cursor, most, offset_end;
     struct plog_read read;
-    struct bytes batch; /* in read's ranges, for the helper */
-    int64_t floor;      /* no record below it */
-    int64_t found_offset, found_timestamp;
-    bool found;
+    struct batch_search search; /* for the helper; its batch is in the read's ranges */
 };
 
 struct plog_time_bounds plog_time_bounds(const struct plog *l, int64_t offset)
@@ -56,61 +52,9 @@ struct plog_time_bounds plog_time_bounds(const struct plog *l, int64_t offset)
 
 /* -- on a helper: the record in a batch -- */
 
-static enum err search_records(struct plog_find_work *w, const struct batch_header *h,
-                               struct bytes records)
-{
-    struct record_reader reader;
-    struct record r;
-    enum err e;
-
-    record_reader_init(&reader, records, h->record_count);
-    while ((e = record_next(&reader, &r)) == OK) {
-        int64_t offset = h->base_offset + r.offset_delta;
-        int64_t timestamp =
-            (h->attributes & BATCH_LOG_APPEND_TIME) != 0
-                ? h->max_timestamp
-                : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)r.timestamp_delta);
-
-        if (timestamp >= w->target && offset >= w->floor) {
-            w->found = true;
-            w->found_offset = offset;
-            w->found_timestamp = timestamp;
-            return OK;
-        }
-    }
-    return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch has malformed records");
-}
-
-static enum err search_batch(struct plog_find_work *w)
-{
-    struct compression *c;
-    struct batch_header h;
-    struct buf plain;
-
-    TRY(batch_header_read(w->batch, &h));
-    if (batch_codec(&h) == CODEC_NONE) {
-        return search_records(w, &h, batch_records(w->batch));
-    }
-    if (!codec_known(batch_codec(&h))) {
-        return fail(ERR_CORRUPT, "a batch has unknown compression type %d", batch_codec(&h));
-    }
-    TRY(compression_new(&c));
-    buf_init(&plain, DECOMPRESSED_MAX);
-    enum err e =
-        compression_unpack(c, (enum codec)batch_codec(&h), batch_records(w->batch), &plain);
-    compression_free(c);
-    if (e == OK) {
-        e = search_records(w, &h, buf_view(&plain));
-    } else if (e == ERR_MALFORMED) {
-        e = ERR_CORRUPT;
-    }
-    buf_deinit(&plain);
-    return e;
-}
-
 static void find_job_work(struct store_job *j)
 {
-    j->err = search_batch(CONTAINER_OF(j, struct plog_find_work, job));
+    j->err = batch_search(&CONTAINER_OF(j, struct plog_find_work, job)->search);
 }
 
 /* -- on the core -- */
@@ -131,8 +75,8 @@ static void finish(struct plog_find_work *w, enum err e)
     struct plog_find *f = w->find;
 
     if (e == OK) {
-        f->offset = w->found_offset;
-        f->timestamp = w->found_timestamp;
+        f->offset = w->search.offset;
+        f->timestamp = w->search.timestamp;
     }
     f->err = e;
     f->work = NULL;
@@ -185,10 +129,7 @@ static void find_job_done(struct store *s, struct store_job *j);
 
 static void find_job_drop(struct store_job *j)
 {
-    struct plog_find_work *w = CONTAINER_OF(j, struct plog_find_work, job);
-
-    w->find->work = NULL;
-    release(w);
+    release(CONTAINER_OF(j, struct plog_find_work, job)); /* the caller's struct may be gone */
 }
 
 /* The first batch of the read that may have it goes to a helper. False: none. */
@@ -202,7 +143,8 @@ static bool open_batch(struct plog_find_work *w)
             if (batch_next_offset(&b.header) <= w->cursor || b.header.max_timestamp < w->target) {
                 continue;
             }
-            w->batch = b.bytes;
+            w->search.batch = b.bytes;
+            w->search.timestamp_min = w->target;
             w->cursor = batch_next_offset(&b.header);
             w->find->leader_epoch = b.header.leader_epoch;
             w->job = (struct store_job){
@@ -311,7 +253,7 @@ static void find_job_done(struct store *s, struct store_job *j)
     struct plog_find_work *w = CONTAINER_OF(j, struct plog_find_work, job);
 
     (void)s;
-    if (j->err != OK || w->found) {
+    if (j->err != OK || w->search.found) {
         finish(w, j->err);
         return;
     }
@@ -341,7 +283,6 @@ static void resume(struct read_wait *wait, enum err e)
     struct plog_find_work *w = CONTAINER_OF(wait, struct plog_find_work, wait);
 
     if (e == ERR_CLOSED) {
-        w->find->work = NULL;
         release(w);
     } else if (e != OK) {
         finish(w, e);
@@ -397,7 +338,7 @@ bool plog_find_start(struct plog_find *f)
     w->log = l;
     w->target = f->timestamp_ms;
     w->offset_end = MIN(f->offset_end, l->end.offset);
-    w->cursor = w->floor = l->start;
+    w->cursor = w->search.offset_min = l->start;
     w->stage = FIND_SEARCH;
     w->read = (struct plog_read){
         .log = l, .bytes_max = FIND_BYTES, .first_whole = true, .done = read_done, .context = w};

@@ -148,7 +148,7 @@ struct core {
     struct list machines;                  /* partition/machine.h */
     struct list durable_maps;              /* maps/durable_map.c */
     struct tiering *tiering;               /* tiering/tiering.h; NULL until needed */
-    struct remote_cache *remote_cache;     /* tiering/remote_cache.h; likewise */
+    struct remote_cache *remote_cache;     /* partition/remote_cache.h; likewise */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */
     struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list

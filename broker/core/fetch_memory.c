@@ -19,13 +19,24 @@ enum {
 
 static void wake_soon(struct core *c);
 
+static size_t free_share(const struct fetch_memory *m)
+{
+    return m->share_bytes - MIN(m->cache_bytes, m->share_bytes / 2);
+}
+
 void fetch_memory_limit_set(struct core *c, size_t share_bytes)
 {
     size_t cap = (size_t)MAX(NODE_BYTES_MAX / c->node->core_count, CORE_BYTES_MIN);
 
-    c->fetch_memory.limit_bytes = MIN(share_bytes, cap);
     c->fetch_memory.share_bytes = share_bytes;
+    c->fetch_memory.limit_bytes = MIN(free_share(&c->fetch_memory), cap);
     wake_soon(c);
+}
+
+void fetch_memory_cache_set(struct core *c, size_t bytes)
+{
+    c->fetch_memory.cache_bytes = bytes;
+    fetch_memory_limit_set(c, c->fetch_memory.share_bytes);
 }
 
 /* The records in unsent responses, without the reservations. */
@@ -71,7 +82,7 @@ static bool is_full(const struct core *c)
 
     return max > 0 && (held_bytes(c) >= with_margin(max) ||
                        m->lent_bytes + m->allowance_count * allowance_bytes(c) >=
-                           with_margin(MAX(max, m->share_bytes)));
+                           with_margin(MAX(max, free_share(m))));
 }
 
 bool fetch_memory_is_exhausted(const struct core *c)

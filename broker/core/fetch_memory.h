@@ -30,9 +30,10 @@ struct fetch_memory {
     size_t lent_bytes;  /* records in unsent responses, and reservations */
     size_t limit_bytes; /* 0: no limit */
     size_t allowance_count;
-    size_t reserved_bytes;    /* the part of lent_bytes that is for reads in progress */
-    size_t share_bytes;       /* the core's share of the memory limit */
-    struct list queue;        /* struct fetch_claim, ordered by since_us */
+    size_t reserved_bytes; /* the part of lent_bytes that is for reads in progress */
+    size_t share_bytes;    /* the core's share of the memory limit */
+    size_t cache_bytes;    /* the part of that share that holds downloads from the object store */
+    struct list queue;     /* struct fetch_claim, ordered by since_us */
     size_t large_batch_bytes; /* what an allowance counts as until large_batch_until_us */
     uint64_t large_batch_until_us;
     struct message wake;
@@ -55,6 +56,8 @@ struct fetch_claim {
 
 /* Sets limit_bytes to the core's share of the memory limit, or less if memory is plentiful. */
 void fetch_memory_limit_set(struct core *c, size_t share_bytes);
+/* Sets cache_bytes, and lowers the limit if the share needs it. */
+void fetch_memory_cache_set(struct core *c, size_t bytes);
 
 /* True if the claim has an allowance now. It never overtakes the queue. */
 bool fetch_memory_take(struct core *c, struct fetch_claim *claim);

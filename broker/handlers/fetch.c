@@ -277,18 +277,18 @@ static void write_aborted(struct request *rq, const struct fetch_part *part,
     struct aborted_transaction a;
     int32_t count = 0;
 
-    for (size_t i = 0; d != NULL && i < d->aborted.len; i += sizeof(a)) {
-        memcpy(&a, d->aborted.at + i, sizeof(a));
-        count += a.first_offset < d->read.next_offset ? 1 : 0;
+    for (size_t i = 0; d != NULL && i < d->source.aborted.len; i += sizeof(a)) {
+        memcpy(&a, d->source.aborted.at + i, sizeof(a));
+        count += a.first_offset < d->source.read.next_offset ? 1 : 0;
     }
     if (count == 0) {
         return;
     }
     out->aborted_transactions = fetch_response_aborted_transactions_new(rq->arena, count);
     for (int32_t at = 0; at < out->aborted_transactions.len;) {
-        for (size_t i = 0; i < d->aborted.len; i += sizeof(a)) {
-            memcpy(&a, d->aborted.at + i, sizeof(a));
-            if (a.first_offset < d->read.next_offset) {
+        for (size_t i = 0; i < d->source.aborted.len; i += sizeof(a)) {
+            memcpy(&a, d->source.aborted.at + i, sizeof(a));
+            if (a.first_offset < d->source.read.next_offset) {
                 out->aborted_transactions.at[at++] = (struct fetch_response_aborted_transaction){
                     .producer_id = a.producer_id, .first_offset = a.first_offset};
             }
@@ -301,9 +301,10 @@ static void attach(const struct fetching *f, const struct fetch_part *part)
 {
     struct request *rq = f->fetch.rq;
 
-    for (int i = 0; part->data != NULL && i < part->data->read.range_count; i++) {
-        request_attach(rq, part->data->read.ranges[i].at);
-        bool is_probe = f->in->weir_lag_probe && part->data->read.bytes <= LAG_PROBE_BYTES_MAX;
+    for (int i = 0; part->data != NULL && i < part->data->source.read.range_count; i++) {
+        request_attach(rq, part->data->source.read.ranges[i].at);
+        bool is_probe =
+            f->in->weir_lag_probe && part->data->source.read.bytes <= LAG_PROBE_BYTES_MAX;
 
         part->data->is_sent = !is_probe && rq->close_watches != NULL;
     }

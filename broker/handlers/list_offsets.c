@@ -1,9 +1,10 @@
 /* broker/handlers/list_offsets.c: ListOffsets: the ends of partitions, and offsets by time.
  *
- * SPECIAL  -1 the end of what the asker can read: the high watermark, or the last stable offset for committed records; -2 the log start, -3 the record with the
- *          largest timestamp, -4 the start of what is on local disks: the log start, -5 and -6 the last offset
- *          that is, and the first that is not yet, in remote storage: -1, there is none. Each has a version from
- *          which on it may be asked; unknown ones are UNSUPPORTED_VERSION.
+ * SPECIAL  -1 is the end of what the client can read: the high watermark, or the last stable offset for committed records. -2 is the
+ *          log start, -3 the record with the largest timestamp, and -4 the local start. -5 is the last uploaded offset and -6 the
+ *          first that is not uploaded; both are -1 if the topic is not tiered. Each needs a minimum version of the request, and
+ *          unknown ones are UNSUPPORTED_VERSION.
+ * REMOTE   A request that needs the object store, or a list of objects that is still loading, waits until its timeout.
  * TIME     Else the first visible record whose timestamp is not smaller. Nothing found is no error: time and
  *          offset are -1.
  * LARGEST  As in Kafka, -3 looks at all records below the high watermark. If the one it finds is at or past the last stable
@@ -18,7 +19,10 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/config_view.h"
 #include "broker/partition/partition_doubles.h"
+#include "broker/partition/remote_log.h"
+#include "broker/partition/remote_search.h"
 
 enum { READ_COMMITTED = 1, PRECISE_MS = 1000 };
 
@@ -34,12 +38,11 @@ enum {
 /* From which version on a special timestamp may be asked, by its negative. */
 static const int16_t first_version[] = {0, 1, 1, 7, 8, 9, 11};
 
-/* A search under way; on the owner's heap, because the request may go first when the node stops. */
+/* A search of a local log. It is on the owner's heap, because storage may finish it after the node has freed its requests. */
 struct offset_search {
     struct plog_find find;
     struct core *core;
     struct offset_listing *listing;
-    int64_t visible_end; /* for this reader */
 };
 
 struct offset_listing {
@@ -47,7 +50,10 @@ struct offset_listing {
     struct request *rq;
     const struct list_offsets_request_partition *in;
     struct list_offsets_response_partition *out;
-    bool committed; /* nothing past the last stable offset */
+    bool committed;     /* nothing past the last stable offset */
+    int32_t timeout_ms; /* 0: the broker's setting */
+    struct plog_find remote;
+    int64_t visible_end; /* for this reader, when the search began */
     enum kafka_error error;
     int64_t timestamp, offset, earliest_timestamp;
     int32_t leader_epoch;
@@ -55,33 +61,37 @@ struct offset_listing {
 
 /* ---- on the owner ---- */
 
-static void found(struct offset_search *s)
+static void found(struct offset_listing *l, const struct plog_find *f)
 {
-    struct offset_listing *l = s->listing;
-    const struct plog_find *f = &s->find;
-
-    if (f->err == OK && f->offset < s->visible_end) {
+    if (f->err == OK && f->offset < l->visible_end) {
         l->timestamp = f->timestamp;
         l->offset = f->offset;
         l->leader_epoch = f->leader_epoch;
     } else if (f->err == ERR_CORRUPT) {
         l->error = KAFKA_CORRUPT_MESSAGE;
+    } else if (f->err == ERR_AGAIN) {
+        l->error = KAFKA_REQUEST_TIMED_OUT;
+    } else if (f->err == ERR_NOT_LEADER) {
+        l->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else if (f->err != OK && f->err != ERR_NOT_FOUND) {
         l->error = KAFKA_STORAGE_ERROR;
     }
-    mem_free(s);
     partition_op_finish(&l->op);
+}
+
+static void remote_found(struct plog_find *f)
+{
+    found(CONTAINER_OF(f, struct offset_listing, remote), f);
 }
 
 static void find_done(struct plog_find *f)
 {
     struct offset_search *s = CONTAINER_OF(f, struct offset_search, find);
 
-    if (s->core->node->closing) {
-        mem_free(s);
-        return;
+    if (!s->core->node->closing) {
+        found(s->listing, f);
     }
-    found(s);
+    mem_free(s);
 }
 
 static int64_t end_for(const struct offset_listing *l, const struct partition *p)
@@ -89,8 +99,34 @@ static int64_t end_for(const struct offset_listing *l, const struct partition *p
     return l->committed ? partition_last_stable(p) : partition_high_watermark(p);
 }
 
+static uint64_t remote_timeout_us(const struct offset_listing *l, const struct core *c)
+{
+    struct config_view view = config_view_of(c->config, c->image);
+    int64_t ms = l->timeout_ms > 0
+                     ? l->timeout_ms
+                     : config_view_i64(&view, CONFIG_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS);
+
+    return (uint64_t)MIN(ms, (int64_t)INT32_MAX) * US_PER_MS;
+}
+
 static void find_by_time(struct offset_listing *l, struct partition *p)
 {
+    bool is_max = l->in->timestamp == AT_MAX_TIMESTAMP;
+    struct plog_find find = {.log = p->log,
+                             .kind = is_max ? PLOG_FIND_MAX_TIMESTAMP : PLOG_FIND_TIME,
+                             .timestamp_ms = l->in->timestamp,
+                             .offset_end = is_max ? partition_high_watermark(p) : end_for(l, p),
+                             .done = find_done};
+
+    l->visible_end = end_for(l, p);
+    if (partition_is_tiered(p)) {
+        l->remote = find;
+        l->remote.done = remote_found;
+        if (remote_search_start(p, &l->remote, remote_timeout_us(l, p->core))) {
+            found(l, &l->remote);
+        }
+        return;
+    }
     struct offset_search *s = mem_zalloc(1, sizeof(*s));
 
     if (s == NULL) {
@@ -98,38 +134,53 @@ static void find_by_time(struct offset_listing *l, struct partition *p)
         partition_op_finish(&l->op);
         return;
     }
-    s->core = p->core;
-    s->listing = l;
-    s->visible_end = end_for(l, p);
-    s->find = (struct plog_find){
-        .log = p->log,
-        .kind = l->in->timestamp == AT_MAX_TIMESTAMP ? PLOG_FIND_MAX_TIMESTAMP : PLOG_FIND_TIME,
-        .timestamp_ms = l->in->timestamp,
-        .offset_end =
-            l->in->timestamp == AT_MAX_TIMESTAMP ? partition_high_watermark(p) : s->visible_end,
-        .done = find_done};
+    *s = (struct offset_search){.find = find, .core = p->core, .listing = l};
     if (plog_find_start(&s->find)) {
-        found(s);
+        find_done(&s->find);
     }
 }
 
-/* The epoch of the first record: the smallest that has an end. */
-static int32_t first_epoch(const struct partition *p)
+/* Answers -2, -5 or -6. Returns false if that needs the remote log, and it is unknown. */
+static bool list_border(struct offset_listing *l, const struct partition *p)
 {
-    int32_t low = 0, high = p->replica.role.epoch; /* `high` is never too low */
-    int32_t epoch;
-    int64_t end;
+    struct remote_log log;
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (plog_epoch_end(p->log, middle, &epoch, &end)) {
-            high = middle;
-        } else {
-            low = middle + 1;
+    if (l->in->timestamp == AT_EARLIEST) {
+        l->offset = partition_log_start(p);
+        if (l->offset == LOG_START_UNKNOWN) {
+            return false;
         }
+    } else if (!partition_remote_log(p, &log)) {
+        return false;
+    } else if (l->in->timestamp == AT_LATEST_TIERED) {
+        l->offset = log.object_count > 0 && log.end > log.start ? log.end - 1 : -1;
+    } else if (partition_is_tiered(p)) {
+        l->offset = log.object_count > 0 ? MAX(log.end, log.start) : log.start;
     }
-    return low;
+    l->leader_epoch = l->offset < 0 ? -1 : partition_epoch_at(p, l->offset);
+    return true;
+}
+
+static void remote_log_known(struct plog_find *f)
+{
+    struct offset_listing *l = CONTAINER_OF(f, struct offset_listing, remote);
+
+    if (f->err != OK) {
+        found(l, f);
+        return;
+    }
+    bool is_known = list_border(l, l->op.at);
+
+    ASSERT(is_known);
+    partition_op_finish(&l->op);
+}
+
+static void await_remote_log(struct offset_listing *l, struct partition *p)
+{
+    l->remote.done = remote_log_known;
+    if (remote_search_await_log(p, &l->remote, remote_timeout_us(l, p->core))) {
+        remote_log_known(&l->remote);
+    }
 }
 
 static void never_done(struct plog_read *r)
@@ -142,7 +193,7 @@ static void never_done(struct plog_read *r)
 static int64_t earliest_timestamp_at(const struct partition *p, int64_t offset)
 {
     struct plog_read r = {.log = p->log,
-                          .offset = MAX(offset, plog_start(p->log)),
+                          .offset = MAX(offset, partition_log_start_min(p)),
                           .offset_end = partition_high_watermark(p),
                           .first_whole = true,
                           .at_once = true,
@@ -151,6 +202,9 @@ static int64_t earliest_timestamp_at(const struct partition *p, int64_t offset)
 
     if (r.offset >= r.offset_end) {
         return p->core->wall_ms;
+    }
+    if (r.offset < plog_start(p->log)) {
+        return partition_remote_time_bounds(p, r.offset).earliest_ms;
     }
     struct plog_time_bounds b = plog_time_bounds(p->log, r.offset);
     if (b.earliest_ms >= 0 && b.latest_ms >= 0 && b.latest_ms - b.earliest_ms <= PRECISE_MS) {
@@ -188,13 +242,17 @@ static void listing_at_owner(struct partition_op *op, struct partition *p)
             l->earliest_timestamp = earliest_timestamp_at(p, l->in->weir_time_of_offset);
         }
         break;
-    case AT_EARLIEST:
     case AT_EARLIEST_LOCAL:
         l->offset = plog_start(p->log);
-        l->leader_epoch = first_epoch(p);
+        l->leader_epoch = partition_epoch_at(p, l->offset);
         break;
+    case AT_EARLIEST:
     case AT_LATEST_TIERED:
     case AT_EARLIEST_PENDING_UPLOAD:
+        if (!list_border(l, p)) {
+            await_remote_log(l, p);
+            return;
+        }
         break;
     default:
         find_by_time(l, p);
@@ -235,7 +293,8 @@ static enum kafka_error refusal(const struct request *rq, const struct image_top
 
 static void list_one(struct request *rq, const struct image_topic *topic,
                      const struct list_offsets_request_partition *in,
-                     struct list_offsets_response_partition *out, bool committed)
+                     struct list_offsets_response_partition *out,
+                     const struct list_offsets_request *all)
 {
     struct offset_listing *l;
 
@@ -255,7 +314,8 @@ static void list_one(struct request *rq, const struct image_topic *topic,
         .rq = rq,
         .in = in,
         .out = out,
-        .committed = committed,
+        .committed = all->isolation_level == READ_COMMITTED,
+        .timeout_ms = all->timeout_ms,
         .timestamp = -1,
         .offset = -1,
         .earliest_timestamp = -1,
@@ -292,7 +352,7 @@ static struct partition_at *find_doubles(struct request *rq, const struct list_o
 /* The answers of one topic; `doubles` are its partitions. */
 static void list_topic(struct request *rq, const struct list_offsets_request_topic *in,
                        struct list_offsets_response_topic *out, const struct partition_at *doubles,
-                       bool committed)
+                       const struct list_offsets_request *all)
 {
     const struct image_topic *topic;
     bool denied =
@@ -317,7 +377,7 @@ static void list_topic(struct request *rq, const struct list_offsets_request_top
         } else if (doubles[i].twice) {
             to->error_code = KAFKA_INVALID_REQUEST;
         } else {
-            list_one(rq, topic, &in->partitions.at[i], to, committed);
+            list_one(rq, topic, &in->partitions.at[i], to, all);
         }
     }
 }
@@ -330,8 +390,7 @@ void handle_list_offsets(struct request *rq, const struct list_offsets_request *
 
     out->topics = list_offsets_response_topics_new(rq->arena, in->topics.len);
     for (int32_t i = 0; doubles != NULL && i < out->topics.len; i++) {
-        list_topic(rq, &in->topics.at[i], &out->topics.at[i], &doubles[at],
-                   in->isolation_level == READ_COMMITTED);
+        list_topic(rq, &in->topics.at[i], &out->topics.at[i], &doubles[at], in);
         at += in->topics.at[i].partitions.len;
     }
 }

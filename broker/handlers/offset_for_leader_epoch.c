@@ -23,8 +23,11 @@ static void epoch_at_owner(struct partition_op *op, struct partition *p)
 
     a->error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER
                          : partition_check_epoch(p, a->in->current_leader_epoch);
-    if (a->error == KAFKA_NONE) {
-        partition_epoch_end(p, a->in->leader_epoch, &a->epoch, &a->end_offset);
+    if (a->error == KAFKA_NONE &&
+        !partition_epoch_end(p, a->in->leader_epoch, &a->epoch, &a->end_offset)) {
+        a->error = KAFKA_LEADER_NOT_AVAILABLE;
+        a->epoch = -1;
+        a->end_offset = -1;
     }
     partition_op_finish(op);
 }

@@ -65,7 +65,8 @@ bool config_is_dynamic(enum config_key key)
            info->topic_key != NULL || is_group_default(info->name) || is_connection_limit(key) ||
            key == CONFIG_REMOTE_LOG_MANAGER_COPY_MAX_BYTES_PER_SECOND ||
            key == CONFIG_REMOTE_LOG_MANAGER_FETCH_MAX_BYTES_PER_SECOND ||
-           key == CONFIG_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS || key == CONFIG_WEIR_FILL_RATE ||
+           key == CONFIG_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS ||
+           key == CONFIG_REMOTE_FETCH_MAX_WAIT_MS || key == CONFIG_WEIR_FILL_RATE ||
            key == CONFIG_CORDONED_LOG_DIRS ||
            key == CONFIG_ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE ||
            key == CONFIG_ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX;

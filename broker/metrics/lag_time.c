@@ -4,6 +4,7 @@
  */
 #include "broker/metrics/lag_time.h"
 
+#include "broker/partition/remote_log.h"
 #include "storage/producers/transactions.h"
 
 enum {
@@ -81,11 +82,14 @@ static int64_t read_age(const struct partition *p, int64_t offset)
 
 int64_t lag_time_ms(const struct partition *p, int64_t committed, int *reads_left)
 {
-    int64_t offset = MAX(committed, plog_start(p->log));
+    int64_t offset = MAX(committed, partition_log_start_min(p));
     int64_t unread = partition_high_watermark(p) - offset;
 
     if (unread <= 0) {
         return 0;
+    }
+    if (offset < plog_start(p->log)) {
+        return age_ms(p, partition_remote_time_bounds(p, offset).latest_ms);
     }
     struct plog_time_bounds b = plog_time_bounds(p->log, offset);
     int64_t least_ms = age_ms(p, b.latest_ms), most_ms = age_ms(p, b.earliest_ms);

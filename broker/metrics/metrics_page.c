@@ -105,7 +105,7 @@ static void write_ranges(struct metrics_page *p, bool ends)
     metrics_text_label(&p->text, "topic", topic->name);
     for (int32_t i = 0; i < topic->partition_count; i++) {
         const struct metrics_range *r = &p->tour.ranges[p->topic_at][i];
-        if (r->end >= 0) {
+        if (r->end >= 0 && (ends || r->start >= 0)) {
             metrics_text_series(&p->text, i, ends ? r->end : r->start);
         }
     }

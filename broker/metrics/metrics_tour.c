@@ -16,6 +16,7 @@
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
+#include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "broker/peers/peers.h"
 
@@ -263,7 +264,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     }
     if (p != NULL && t->ranges != NULL && plog_is_known(p->log)) {
         t->ranges[t->topic][t->partition] =
-            (struct metrics_range){plog_start(p->log), partition_high_watermark(p)};
+            (struct metrics_range){partition_log_start(p), partition_high_watermark(p)};
     }
 }
 

@@ -45,7 +45,7 @@ struct metrics_share {
     struct share_metrics numbers;
 };
 
-/* First and next offset of a partition; end -1: not known. */
+/* First and next offset of a partition; each is -1 if it is not known. */
 struct metrics_range {
     int64_t start, end;
 };

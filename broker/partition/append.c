@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/mirror_access.h"
+#include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "storage/store.h"
 
@@ -80,7 +81,7 @@ static void unlink_append(struct append *a)
 /* It is in the log: answer now, or when it is as safe as the producer wants it. */
 static void appended(struct append *a, struct partition *p)
 {
-    a->log_start_offset = plog_start(p->log);
+    a->log_start_offset = partition_log_start(p);
     if (a->acks == 0 || a->last_offset < replica_acknowledged(&p->replica, a->acks)) {
         append_finish(a, KAFKA_NONE);
     } else if (a->acks == -1) {
@@ -149,7 +150,7 @@ static void confirmed(struct replica_confirmation *c, bool leads)
 static void refuse(struct append *a, struct partition *p, enum kafka_error error)
 {
     if (!replica_is_replicated(&p->replica) || a->confirmed) {
-        a->log_start_offset = plog_start(p->log);
+        a->log_start_offset = partition_log_start(p);
         append_finish(a, error);
         return;
     }

@@ -10,6 +10,8 @@
  * COMMITTED  Readers of committed records get nothing past the last stable offset, and with the records a list of the aborted
  *          transactions among them. The list is made before the read begins: compaction may forget a transaction as soon as
  *          the files have lost its records. So that it stays short, the read ends early where many were aborted.
+ * REMOTE   A visit never waits for the object store, so that the other partitions of the fetch are not held up. It starts the
+ *          download and gives nothing. Only the leader reads remote records; a follower sends the consumer back to it.
  * WAITING  The link is the partition's as long as it is in fetch_waiting. The message that brings the part
  *          back is always sent, never called, so whoever wakes may wake many without being called back.
  */
@@ -20,8 +22,6 @@
 #include "broker/partition/near_replica.h"
 #include "broker/partition/traffic.h"
 
-enum { ABORTED_PER_READ = 1000, ABORTED_BYTES_MAX = 16 << 20 };
-
 /* ---- what was read goes home ---- */
 
 /* Only compaction leaves gaps between offsets, so other topics are spared the walk over their batches. */
@@ -31,10 +31,10 @@ static int64_t record_count(const struct fetch_data *d)
     int64_t count = 0;
 
     if ((d->partition->settings.cleanup & CLEANUP_COMPACT) == 0) {
-        return d->read.next_offset - d->read.offset;
+        return d->source.read.next_offset - d->source.read.offset;
     }
-    for (int i = 0; i < d->read.range_count; i++) {
-        for (struct bytes rest = d->read.ranges[i].at;
+    for (int i = 0; i < d->source.read.range_count; i++) {
+        for (struct bytes rest = d->source.read.ranges[i].at;
              rest.len > 0 && batch_next(&rest, &batch) == OK;) {
             count += batch.header.record_count;
         }
@@ -47,11 +47,10 @@ static void release(struct fetch_data *d)
     struct partition *p = d->partition;
 
     if (d->is_sent) {
-        traffic_fetched(p, d->read.bytes, record_count(d));
+        traffic_fetched(p, d->source.read.bytes, record_count(d));
     }
     list_remove(&d->home->fetches_out, &d->out);
-    plog_read_release(&d->read);
-    buf_deinit(&d->aborted);
+    partition_read_release(&d->source);
     mem_free(d);
     partition_leave(p);
 }
@@ -89,7 +88,7 @@ void fetch_data_return(struct core *from, struct fetch_part *parts, int32_t coun
         struct fetch_data *d = parts[i].data;
 
         if (d != NULL) {
-            fetch_memory_return(from, d->read.bytes);
+            fetch_memory_return(from, d->source.read.bytes);
             d->next = chains[d->home->index];
             chains[d->home->index] = d;
             parts[i].data = NULL;
@@ -124,6 +123,7 @@ static enum kafka_error error_of_read(enum err e)
     case OK:
     case ERR_LIMIT:
     case ERR_NOMEM:
+    case ERR_AGAIN:
         return KAFKA_NONE;
     case ERR_NOT_FOUND:
         return KAFKA_OFFSET_OUT_OF_RANGE;
@@ -132,7 +132,6 @@ static enum kafka_error error_of_read(enum err e)
     case ERR_IO:
     case ERR_NOSPACE:
     case ERR_MALFORMED:
-    case ERR_AGAIN:
     case ERR_CLOSED:
     case ERR_EXISTS:
     case ERR_UNSUPPORTED:
@@ -145,25 +144,26 @@ static enum kafka_error error_of_read(enum err e)
 
 static void read_ended(struct fetch_part *part, struct fetch_data *d)
 {
-    part->error = error_of_read(d->read.err);
-    if (d->read.err == ERR_CORRUPT && replica_is_replicated(&d->partition->replica)) {
+    part->error = error_of_read(d->source.read.err);
+    part->is_downloading = d->source.read.err == ERR_AGAIN;
+    if (d->source.read.err == ERR_CORRUPT && replica_is_replicated(&d->partition->replica)) {
         part->error = KAFKA_STORAGE_ERROR; /* the bytes come from another replica: ask again */
     }
-    if (d->read.err == OK && d->read.bytes > 0) {
+    if (d->source.read.err == OK && d->source.read.bytes > 0) {
         part->data = d;
     } else {
-        part->more = d->read.err == OK; /* the first batch is larger than the budget */
+        part->more = d->source.read.err == OK; /* the first batch is larger than the budget */
         release(d);
     }
     finish_visit(part);
 }
 
-static void read_done(struct plog_read *r)
+static void read_done(struct partition_read *r)
 {
-    struct fetch_data *d = CONTAINER_OF(r, struct fetch_data, read);
+    struct fetch_data *d = CONTAINER_OF(r, struct fetch_data, source);
 
     ASSERT(!d->home->node->closing); /* fetch_data_drop() took it out */
-    read_ended(r->context, d);
+    read_ended(r->read.context, d);
 }
 
 /* Where the reader must stop. */
@@ -172,31 +172,9 @@ static int64_t end_for(const struct fetch_part *part)
     return part->committed ? part->last_stable : part->high_watermark;
 }
 
-static struct fetch_data *data_new(const struct fetch_part *part, const struct partition *p)
-{
-    const struct transactions *t = partition_transactions(p);
-    struct fetch_data *d = mem_zalloc(1, sizeof(*d));
-
-    if (d == NULL) {
-        return NULL;
-    }
-    buf_init(&d->aborted, ABORTED_BYTES_MAX);
-    d->read.offset_end = end_for(part);
-    if (part->committed) {
-        d->read.offset_end =
-            transactions_read_end(t, part->offset, d->read.offset_end, ABORTED_PER_READ);
-        if (transactions_aborted(t, part->offset, d->read.offset_end, &d->aborted) != OK) {
-            buf_deinit(&d->aborted);
-            mem_free(d);
-            return NULL;
-        }
-    }
-    return d;
-}
-
 static void read_some(struct fetch_part *part, struct partition *p)
 {
-    struct fetch_data *d = data_new(part, p);
+    struct fetch_data *d = mem_zalloc(1, sizeof(*d));
 
     if (d == NULL) {
         finish_visit(part);
@@ -206,14 +184,15 @@ static void read_some(struct fetch_part *part, struct partition *p)
     d->home = p->core;
     d->partition = p;
     list_add_last(&d->home->fetches_out, &d->out);
-    d->read.log = p->log;
-    d->read.offset = part->offset;
-    d->read.bytes_max = part->budget;
-    d->read.first_whole = part->first_whole;
-    d->read.done = read_done;
-    d->read.context = part;
-    bool is_done = plog_read_start(&d->read);
-    if (!is_done || d->read.next_offset < d->read.offset_end) {
+    d->source = (struct partition_read){.read = {.offset = part->offset,
+                                                 .offset_end = end_for(part),
+                                                 .bytes_max = part->budget,
+                                                 .first_whole = part->first_whole,
+                                                 .context = part},
+                                        .committed = part->committed,
+                                        .done = read_done};
+    bool is_done = partition_read_start(p, &d->source);
+    if (!is_done || d->source.read.next_offset < d->source.read.offset_end) {
         idle_disk_look(p->core); /* a backlog may be read ahead, so that no read waits */
     }
     if (is_done) {
@@ -237,10 +216,10 @@ static enum kafka_error look_at_follower(const struct fetch_part *part, const st
     if (error != KAFKA_NONE) {
         return error;
     }
-    if (part->offset < part->log_start) {
+    if (part->offset < MAX(part->log_start, 0)) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
     }
-    if (waits_in_vain(part, p)) {
+    if (waits_in_vain(part, p) || part->offset < plog_start(p->log)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     /* A full disk takes back what is committed and not durable here. Consumers must not see the end go back. */
@@ -261,7 +240,7 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
     if (error != KAFKA_NONE) {
         return error;
     }
-    if (part->offset < part->log_start || part->offset > plog_end(p->log)) {
+    if (part->offset < MAX(part->log_start, 0) || part->offset > plog_end(p->log)) {
         /* A diverging client is told where the logs part rather than that it is past the end. */
         error = KAFKA_OFFSET_OUT_OF_RANGE;
     }
@@ -269,7 +248,9 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
         int32_t epoch;
         int64_t end;
 
-        partition_epoch_end(p, part->last_fetched_epoch, &epoch, &end);
+        if (!partition_epoch_end(p, part->last_fetched_epoch, &epoch, &end)) {
+            return KAFKA_LEADER_NOT_AVAILABLE;
+        }
         if (end == -1) {
             return KAFKA_OFFSET_OUT_OF_RANGE;
         }
@@ -313,7 +294,7 @@ static void answer(struct fetch_part *part, struct partition *p)
     part->more = false;
     part->high_watermark = partition_high_watermark(p);
     part->last_stable = partition_last_stable(p);
-    part->log_start = plog_start(p->log);
+    part->log_start = partition_log_start(p);
     part->transactions_end = transactions_noted_end(partition_transactions(p));
     p->shown_high_watermark = MAX(p->shown_high_watermark, part->high_watermark);
     note_seen(part, p);
@@ -332,7 +313,7 @@ static void answer(struct fetch_part *part, struct partition *p)
 
     bool good = part->error == KAFKA_NONE && part->diverging_epoch == -1;
     if (good && part->rack.len > 0 && replica_is_replicated(&p->replica) &&
-        p->replica.role.serving) {
+        p->replica.role.serving && part->offset >= plog_start(p->log)) {
         part->near = near_replica(p, part->rack, part->offset);
     }
 
@@ -346,12 +327,19 @@ static void answer(struct fetch_part *part, struct partition *p)
     finish_visit(part);
 }
 
+static void stop_waiting(struct fetch_part *part, struct partition *p)
+{
+    list_remove(&p->fetch_waiting, &part->waiting);
+    remote_wait_cancel(p->core, &part->download);
+}
+
 static void visit(struct partition_op *op, struct partition *p)
 {
     struct fetch_part *part = CONTAINER_OF(op, struct fetch_part, op);
 
     part->ended_wait = list_linked(&part->waiting);
     part->confirmed = false;
+    part->is_downloading = false;
     if (p == NULL) {
         ASSERT(!part->ended_wait);
         part->near = -1;
@@ -363,7 +351,7 @@ static void visit(struct partition_op *op, struct partition *p)
         return;
     }
     if (part->ended_wait) {
-        list_remove(&p->fetch_waiting, &part->waiting);
+        stop_waiting(part, p);
     }
     answer(part, p);
 }
@@ -414,7 +402,7 @@ static bool has_reason(struct fetch_part *part, const struct partition *p)
 {
     part->changed = p == NULL || p->deleted || p->replica.role.epoch != part->seen_epoch ||
                     waits_in_vain(part, p);
-    part->gained = p == NULL ? 0 : gained(part, p);
+    part->gained = p == NULL || part->is_downloading ? 0 : gained(part, p);
     return part->changed || part->gained >= part->wanted;
 }
 
@@ -427,12 +415,28 @@ static void send_back(struct core *on, struct fetch_part *part, const struct par
     mailbox_send(on, part->wait_from->index, &part->wait);
 }
 
+static void download_ended(struct remote_wait *w)
+{
+    struct fetch_part *part = CONTAINER_OF(w, struct fetch_part, download);
+    struct partition *p = part->waits_at;
+
+    stop_waiting(part, p);
+    part->changed = true;
+    send_back(p->core, part, p);
+}
+
 static void wait_on_owner(struct core *on, struct message *m)
 {
     struct fetch_part *part = CONTAINER_OF(m, struct fetch_part, wait);
     struct partition *p = partition_find(on, &part->op.topic_id, part->op.partition);
 
+    part->download.wake = download_ended;
+    part->waits_at = p;
     if (has_reason(part, p)) {
+        send_back(on, part, p);
+    } else if (part->is_downloading &&
+               !partition_read_wait(p, part->offset, part->budget, &part->download)) {
+        part->changed = true;
         send_back(on, part, p);
     } else {
         list_add_last(&p->fetch_waiting, &part->waiting);
@@ -459,7 +463,7 @@ void fetches_wake(struct partition *p)
         struct fetch_part *part = CONTAINER_OF(link, struct fetch_part, waiting);
 
         if (has_reason(part, p)) {
-            list_remove(&p->fetch_waiting, link);
+            stop_waiting(part, p);
             send_back(p->core, part, p);
         }
     }

@@ -10,13 +10,11 @@
  */
 #pragma once
 
-#include "broker/partition/partition.h"
+#include "broker/partition/partition_read.h"
 
 /* What one read gave. On the owner's heap; borrowed by the fetch until the reply is sent. */
 struct fetch_data {
-    struct plog_read read; /* ranges, range_count and bytes are for the borrower to look at */
-    struct buf
-        aborted;  /* struct aborted_transaction: what lies among them and is to be passed over */
+    struct partition_read source; /* its results are for the borrower to look at */
     bool is_sent; /* set by the borrower: it is part of a response, and counts as traffic */
     struct core *home;
     struct partition *partition; /* kept by it */
@@ -47,16 +45,17 @@ struct fetch_part {
 
     /* The answer. With an error, and in these only, offsets are -1. */
     enum kafka_error error;
-    int64_t high_watermark, last_stable, log_start;
-    int64_t transactions_end; /* transactions_noted_end() */
-    int32_t diverging_epoch;  /* -1: it does not diverge (KIP-595) */
+    int64_t high_watermark, last_stable, log_start; /* log_start may be LOG_START_UNKNOWN */
+    int64_t transactions_end;                       /* transactions_noted_end() */
+    int32_t diverging_epoch;                        /* -1: it does not diverge (KIP-595) */
     int64_t diverging_end;
     struct fetch_data *data; /* NULL: no bytes */
     int32_t near;            /* node of a replica to be read from instead; -1: this one */
     bool more;               /* there is something to read, but the budget was too small */
-    bool ended_wait;         /* the visit took it out of its wait */
-    bool changed;            /* woken: not because of bytes */
-    uint64_t gained;         /* woken: new bytes */
+    bool is_downloading; /* the records are remote and not here yet; a wait ends when they are */
+    bool ended_wait;     /* the visit took it out of its wait */
+    bool changed;        /* woken: not because of bytes */
+    uint64_t gained;     /* woken: new bytes */
 
     /* fetch_part.c's own. */
     struct replica_confirmation confirmation;
@@ -64,6 +63,8 @@ struct fetch_part {
     struct message wait;
     struct core *wait_from;   /* op.from may be set anew while it waits */
     struct list_link waiting; /* partition->fetch_waiting */
+    struct partition *waits_at;
+    struct remote_wait download;
     uint64_t seen_bytes;
     int64_t seen_stable;
     bool seen_all; /* all that was visible was stable */
@@ -72,7 +73,7 @@ struct fetch_part {
 
 static inline size_t fetch_part_bytes(const struct fetch_part *part)
 {
-    return part->data == NULL ? 0 : part->data->read.bytes;
+    return part->data == NULL ? 0 : part->data->source.read.bytes;
 }
 
 /* On core `from`; part->data is NULL. visited() may be called within. */

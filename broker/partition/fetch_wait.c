@@ -13,10 +13,13 @@
  *          A reply never leaves while a part is away: `waiting` counts until the last message is back.
  * MEMORY   A round reads only with an allowance (broker/core/fetch_memory.h). Without one it still visits its parts, so that
  *          errors are reported and a fetch with nothing to read waits as usual. If there are records, it queues for memory.
+ * REMOTE   A fetch that has nothing yet because of a download waits for up to remote.fetch.max.wait.ms, whatever it asked for.
  * TIME     One timer: the deadline, or sooner to see whether the client has gone or the node stops.
  * OWNER    The request's core.
  */
 #include "broker/partition/fetch_wait.h"
+
+#include "broker/image/config_view.h"
 
 enum { LOOK_UP_US = 1000 * 1000 };
 
@@ -168,7 +171,7 @@ static uint64_t available_bytes(const struct fetch *f)
 
     for (int32_t i = 0; i < f->count; i++) {
         const struct fetch_part *part = &f->parts[i];
-        const struct plog_read *r = part->data == NULL ? NULL : &part->data->read;
+        const struct plog_read *r = part->data == NULL ? NULL : &part->data->source.read;
 
         if (r != NULL) {
             sum += r->next_offset < r->offset_end ? MAX(r->bytes, (size_t)MAX(part->bytes_max, 0))
@@ -218,6 +221,22 @@ static void memory_wait_ended(struct fetch_claim *claim)
     }
 }
 
+static void extend_for_downloads(struct fetch *f)
+{
+    const struct core *c = f->rq->core;
+
+    for (int32_t i = 0; i < f->count && f->bytes == 0 && !f->is_extended && !c->stopping; i++) {
+        if (!f->parts[i].settled && f->parts[i].is_downloading) {
+            struct config_view view = config_view_of(c->config, c->image);
+            uint64_t wait_ms = (uint64_t)config_view_i64(&view, CONFIG_REMOTE_FETCH_MAX_WAIT_MS);
+
+            f->is_extended = true;
+            f->deadline_us = MAX(f->deadline_us, c->now_us + wait_ms * US_PER_MS);
+            f->bytes_min = MAX(f->bytes_min, (uint64_t)1);
+        }
+    }
+}
+
 /* All parts are back from their visits. */
 static void decide(struct fetch *f)
 {
@@ -240,6 +259,7 @@ static void decide(struct fetch *f)
         return;
     }
     fetch_memory_release(rq->core, &f->claim);
+    extend_for_downloads(f);
     if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
         available_bytes(f) < f->bytes_min) {
         start_wait(f);

@@ -34,6 +34,7 @@ struct fetch {
     int visiting, waiting; /* parts away on a visit, on a wait */
     bool pumping, forced, urgent;
     bool is_oversized; /* a first batch has exceeded its budget in this round */
+    bool is_extended;  /* the deadline has been extended for a download */
     uint64_t gained;
 };
 

@@ -29,6 +29,7 @@
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
 #include "broker/partition/reassignment_apply.h"
+#include "broker/partition/remote_log.h"
 #include "broker/partition/throttle.h"
 #include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
@@ -120,7 +121,7 @@ enum kafka_error partition_check_epoch(const struct partition *p, int32_t curren
                : partition_check_reader(p, current_leader_epoch);
 }
 
-void partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
                          int64_t *end_offset)
 {
     *found_epoch = epoch;
@@ -130,9 +131,14 @@ void partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *foun
     } else if (epoch == p->replica.role.epoch) {
         *end_offset = plog_end(p->log);
     } else if (!plog_epoch_end(p->log, epoch, found_epoch, end_offset)) {
-        /* Older than all we have: it ended where these begin. */
-        *end_offset = plog_start(p->log);
+        struct remote_log log = {0};
+
+        if (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) {
+            return false;
+        }
+        partition_remote_epoch_end(p, &log, epoch, found_epoch, end_offset);
     }
+    return true;
 }
 
 /* ---- progress ---- */

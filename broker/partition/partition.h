@@ -56,6 +56,8 @@ struct partition {
     struct list fetch_waiting;    /* struct fetch_part */
     struct list trims_waiting;    /* struct trim */
     struct list markers_waiting;  /* struct marker */
+    struct list remote_waits;     /* struct remote_wait: for the remote log to become known */
+    int64_t known_log_start;      /* broker/partition/remote_log.h: when it was last known */
     int64_t shown_high_watermark; /* the highest that a fetch has seen */
     struct list_link retention_link, producers_link, compaction_link,
         in_sync_link; /* broker/partition/maintenance.h */
@@ -125,8 +127,9 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
 enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch);
 /* The same for a consumer that may read from any replica: one that follows is right, too. */
 enum kafka_error partition_check_reader(const struct partition *p, int32_t current_leader_epoch);
-/* Where `epoch` ends (KIP-101), as Kafka answers: *end_offset -1 when that is not known. */
-void partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+/* Where `epoch` ends (KIP-101), as Kafka answers: *end_offset -1 when that is not known. Returns false if the epoch ended
+ * before the local log and the remote log is unknown at present. */
+bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
                          int64_t *end_offset);
 
 /* `bytes` were appended. */

@@ -9,10 +9,12 @@
 
 struct partition;
 struct partition_observer;
+struct remote_log;     /* broker/partition/remote_log.h */
+struct remote_summary; /* storage/remote_object.h */
 
-/* Information that retention needs from an observer. If a topic's settings require such information and no observer provides it,
+/* Information that a partition needs from an observer. If a topic's settings require such information and no observer provides it,
  * retention.ms deletes nothing. */
-enum observer_knowledge { OBSERVER_KNOWS_DUE_TIMES = 1 };
+enum observer_knowledge { OBSERVER_KNOWS_DUE_TIMES = 1, OBSERVER_KNOWS_REMOTE_LOG = 2 };
 
 /* Each hook may be NULL. A hook may add and remove any observers, including its own. */
 struct partition_hooks {
@@ -36,6 +38,13 @@ struct partition_hooks {
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
+    /* An observer with OBSERVER_KNOWS_REMOTE_LOG has all of the next three; see remote_log.h. They must be cheap and change nothing.
+     * remote_log() returns false while the list is unknown. The other two are called only after it has returned true. */
+    bool (*remote_log)(const struct partition_observer *o, struct remote_log *out);
+    void (*remote_summary)(const struct partition_observer *o, size_t i,
+                           struct remote_summary *out);
+    /* Writes at most OBJECT_KEY_BYTES_MAX and returns the length. A key is never used for two different contents. */
+    size_t (*remote_key)(const struct partition_observer *o, size_t i, char *key);
     unsigned knows; /* bit set of enum observer_knowledge: what this observer provides */
 };
 

@@ -1,6 +1,7 @@
 /* broker/queues/bands_internal.h: the private types and functions of a reader, shared by the bands*.c files. */
 #pragma once
 
+#include "broker/partition/remote_log.h"
 #include "broker/queues/band_index.h"
 #include "broker/queues/bands.h"
 
@@ -86,7 +87,7 @@ static inline bool band_is_pending(const struct band_position *at, struct band_k
 /* The lowest offset that the reader may still yield. */
 static inline int64_t bands_floor(const struct bands_reader *r)
 {
-    return MAX(r->position.floor, plog_start(r->partition->log));
+    return MAX(r->position.floor, partition_log_start_min(r->partition));
 }
 
 /* Is a record of this priority in the reader's band? */

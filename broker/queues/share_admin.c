@@ -5,6 +5,7 @@
  */
 #include "broker/queues/share_admin.h"
 
+#include "broker/partition/remote_log.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_start.h"
@@ -78,10 +79,11 @@ static void describe(struct share_partition *sp, struct share_admin *a)
  * to the partition. */
 static void describe_lost(const struct partition *p, struct share_admin *a)
 {
-    int64_t lag = partition_high_watermark(p) - plog_start(p->log);
+    int64_t start = partition_log_start(p);
 
     a->summary.exists = true;
-    a->summary.lag = a->summary.depth.ready = lag;
+    a->summary.lag = start == LOG_START_UNKNOWN ? -1 : partition_high_watermark(p) - start;
+    a->summary.depth.ready = MAX(a->summary.lag, 0);
     a->summary.depth.oldest_ready_age_ms = -1;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/image/internal_topics.h"
+#include "broker/partition/remote_log.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_removal.h"
 #include "broker/queues/share_start.h"
@@ -125,12 +126,12 @@ static void moved(struct partition_observer *o, enum err e)
     if (e != OK && end < l->seen_end) {
         share_leader_reload(l, "the log has lost records that were not synced");
     } else if (end != l->seen_end || stable != l->seen_stable ||
-               plog_start(p->log) != l->seen_start) {
+               partition_log_start(p) != l->seen_start) {
         refresh_all(l);
     }
     l->seen_end = end;
     l->seen_stable = stable;
-    l->seen_start = plog_start(p->log);
+    l->seen_start = partition_log_start(p);
 }
 
 static void role_changed(struct partition_observer *o)

@@ -6,6 +6,7 @@
  */
 #include "broker/queues/share_part_ops.h"
 
+#include "broker/partition/remote_log.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
@@ -138,9 +139,14 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
     }
     sp->has_woken = sp->has_woken && !was_woken;
     share_rights_fetched(sp, call->caller);
-    if (l->has_lost_state && sp->bands == NULL && sp->state_epoch == 0) {
-        int64_t oldest = plog_start(l->partition->log);
+    int64_t oldest = partition_log_start(l->partition);
 
+    if (sp->bands == NULL && oldest == LOG_START_UNKNOWN) {
+        part->error = KAFKA_STORAGE_ERROR;
+        part->message = BYTES("The partition's list of remote objects is still loading");
+        return;
+    }
+    if (l->has_lost_state && sp->bands == NULL && sp->state_epoch == 0) {
         share_start_at(sp, (struct share_start){oldest, oldest});
     }
     if (share_start(sp) != OK) {

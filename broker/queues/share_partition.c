@@ -8,6 +8,7 @@
 #include "broker/queues/share_partition.h"
 
 #include "base/mem.h"
+#include "broker/partition/remote_log.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_keys.h"
@@ -91,7 +92,7 @@ static void follow_order(struct share_partition *sp)
 void share_partition_refresh(struct share_partition *sp)
 {
     const struct core *c = sp->partition->core;
-    int64_t log_start = plog_start(sp->partition->log);
+    int64_t log_start = partition_log_start_min(sp->partition);
 
     if (sp->image_number != c->share_core->image_number) {
         sp->image_number = c->share_core->image_number;
@@ -342,10 +343,13 @@ void share_partition_describe(struct share_partition *sp, struct share_summary *
         bands_backlog(sp->bands, partition_high_watermark(sp->partition));
     int64_t lowest = MAX(backlog.lowest_offset, bands_position(sp->bands)->floor);
     struct share_scheduled postponed = share_schedule_count(sp);
-    bool is_known = !backlog.is_unknown && share_schedule_state(sp) == BANDS_INDEX_READY;
+    bool is_known = !backlog.is_unknown && share_schedule_state(sp) == BANDS_INDEX_READY &&
+                    (lowest >= plog_start(sp->partition->log) ||
+                     partition_log_start(sp->partition) != LOG_START_UNKNOWN);
 
     backlog.ready += postponed.ready;
-    out->start_offset = MAX(MIN(lowest, share_spans_lowest(s)), plog_start(sp->partition->log));
+    out->start_offset =
+        MAX(MIN(lowest, share_spans_lowest(s)), partition_log_start_min(sp->partition));
     out->lag = is_known ? backlog.ready + postponed.waiting + unfinished(s) : -1;
     out->depth =
         (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],

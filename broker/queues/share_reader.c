@@ -23,7 +23,7 @@ enum {
 static void forget(struct share_reader *r)
 {
     if (r->read_state != SHARE_READ_NONE) {
-        plog_read_release(&r->read);
+        partition_read_release(&r->source);
     }
     r->read_state = SHARE_READ_NONE;
     r->has_batch = false;
@@ -35,18 +35,18 @@ static void hold(struct share_reader *r)
     r->read_state = SHARE_READ_HELD;
     r->range = -1;
     r->rest = BYTES("");
-    r->from = r->read.offset;
-    r->work += (int64_t)(r->read.bytes / WORK_BYTES);
+    r->from = r->source.read.offset;
+    r->work += (int64_t)(r->source.read.bytes / WORK_BYTES);
 }
 
-static void read_done(struct plog_read *read)
+static void read_done(struct partition_read *source)
 {
-    struct share_reader *r = CONTAINER_OF(read, struct share_reader, read);
+    struct share_reader *r = CONTAINER_OF(source, struct share_reader, source);
 
     hold(r);
     /* In a compacted topic, the result of the read is dropped, and the records are read again from the log's cache. If they were held
      * here, compaction could meanwhile forget that their transaction was aborted. */
-    if (read->err == OK && (r->partition->settings.cleanup & CLEANUP_COMPACT) != 0) {
+    if (source->read.err == OK && (r->partition->settings.cleanup & CLEANUP_COMPACT) != 0) {
         forget(r);
     }
     r->wake(r);
@@ -76,23 +76,26 @@ void share_reader_close(struct share_reader *r)
 
 static enum err read_from(struct share_reader *r, int64_t offset)
 {
-    bool continues = r->read_state == SHARE_READ_HELD && offset == r->read.next_offset;
+    bool continues = r->read_state == SHARE_READ_HELD && offset == r->source.read.next_offset;
 
     forget(r);
     r->bytes_max = continues ? MIN(2 * r->bytes_max, (size_t)READ_BYTES_MAX) : READ_BYTES_FIRST;
-    r->read = (struct plog_read){.log = r->partition->log,
-                                 .offset = offset,
-                                 .offset_end = partition_high_watermark(r->partition),
-                                 .bytes_max = r->bytes_max,
-                                 .first_whole = true,
-                                 .may_jump = !continues,
-                                 .done = read_done};
+    r->local_start = plog_start(r->partition->log);
+    r->source =
+        (struct partition_read){.read = {.offset = offset,
+                                         .offset_end = partition_high_watermark(r->partition),
+                                         .bytes_max = r->bytes_max,
+                                         .first_whole = true,
+                                         .may_jump = !continues},
+                                .lists_remote_aborted = true,
+                                .waits = true,
+                                .done = read_done};
     r->work += BATCH_WORK;
     if (r->bytes_max == READ_BYTES_MAX) {
         idle_disk_look(
             r->partition->core); /* reads of a backlog have lower priority than producers */
     }
-    if (!plog_read_start(&r->read)) {
+    if (!partition_read_start(r->partition, &r->source)) {
         r->read_state = SHARE_READ_PENDING;
         return ERR_AGAIN;
     }
@@ -107,8 +110,8 @@ static bool skip_to(struct share_reader *r, int64_t offset)
         r->from = r->has_batch ? batch_next_offset(&r->batch.header) : r->from;
         r->open = NULL;
         r->work += BATCH_WORK;
-        if (r->rest.len == 0 && r->range + 1 < r->read.range_count) {
-            r->rest = r->read.ranges[++r->range].at;
+        if (r->rest.len == 0 && r->range + 1 < r->source.read.range_count) {
+            r->rest = r->source.read.ranges[++r->range].at;
         }
         r->has_batch = batch_next(&r->rest, &r->batch) == OK;
         if (!r->has_batch) {
@@ -121,29 +124,45 @@ static bool skip_to(struct share_reader *r, int64_t offset)
 enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *next)
 {
     r->offset = offset;
-    *next = plog_start(r->partition->log);
+    *next = partition_log_start_min(r->partition);
     if (offset < *next) {
         return ERR_NOT_FOUND;
     }
     if (r->read_state == SHARE_READ_PENDING) {
         return ERR_AGAIN;
     }
-    bool is_held = r->read_state == SHARE_READ_HELD &&
-                   (r->read.err != OK ? offset == r->read.offset
-                                      : offset >= r->from && offset < r->read.next_offset);
+    /* The local log forgets which transactions were aborted when it deletes their records. */
+    int64_t local_start = plog_start(r->partition->log);
+    bool is_stale = !r->source.is_remote && offset < local_start && local_start != r->local_start;
+    bool is_held =
+        r->read_state == SHARE_READ_HELD && !is_stale &&
+        (r->source.read.err != OK ? offset == r->source.read.offset
+                                  : offset >= r->from && offset < r->source.read.next_offset);
 
     if (!is_held) {
         TRY(read_from(r, offset));
     }
-    enum err e = r->read.err;
+    enum err e = r->source.read.err;
 
     /* The offset is neither below the start nor above the end, unless the log has just lost records. */
-    if (e != OK || r->read.next_offset <= offset) {
+    if (e != OK || r->source.read.next_offset <= offset) {
         forget(r);
         return e == OK || e == ERR_NOT_FOUND || e == ERR_AGAIN ? ERR_LIMIT : e;
     }
-    *next = skip_to(r, offset) ? r->batch.header.base_offset : r->read.next_offset;
+    *next = skip_to(r, offset) ? r->batch.header.base_offset : r->source.read.next_offset;
     return *next > offset ? ERR_NOT_FOUND : OK;
+}
+
+static bool is_among(const struct buf *aborted, const struct batch_header *h)
+{
+    for (size_t i = aborted_find(aborted, h->base_offset); i < aborted_count(aborted); i++) {
+        struct aborted_transaction a = aborted_at(aborted, i);
+
+        if (a.producer_id == h->producer_id) {
+            return a.first_offset <= h->base_offset;
+        }
+    }
+    return false;
 }
 
 enum err share_reader_is_deliverable(const struct share_reader *r, bool read_committed, bool *out)
@@ -155,13 +174,15 @@ enum err share_reader_is_deliverable(const struct share_reader *r, bool read_com
     if (!*out || !read_committed || !batch_is_transactional(h)) {
         return OK;
     }
+    if (r->source.is_remote) {
+        *out = !is_among(&r->source.aborted, h);
+        return OK;
+    }
     buf_init(&aborted, ABORTED_BYTES_MAX);
     enum err e = transactions_aborted(partition_transactions(r->partition), h->base_offset,
                                       batch_next_offset(h), &aborted);
 
-    for (size_t i = 0; i < aborted_count(&aborted); i++) {
-        *out = *out && aborted_at(&aborted, i).producer_id != h->producer_id;
-    }
+    *out = !is_among(&aborted, h);
     buf_deinit(&aborted);
     return e;
 }

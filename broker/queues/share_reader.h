@@ -8,21 +8,22 @@
  */
 #pragma once
 
-#include "broker/partition/partition.h"
+#include "broker/partition/partition_read.h"
 #include "broker/queues/share_core.h"
 #include "protocol/record.h"
 
 struct share_reader {
     struct partition *partition;
     struct share_core *shared;
-    void (*wake)(struct share_reader *r); /* called when a disk read has ended */
+    void (*wake)(struct share_reader *r); /* called when a disk read or a download has ended */
     struct batch batch;                   /* the current batch */
     int64_t offset;                       /* as passed to the last share_reader_batch() */
     int64_t
         work; /* measures CPU cost; grows per batch, record and KiB read; the caller may reset it */
 
     /* Private. */
-    struct plog_read read;
+    struct partition_read source;
+    int64_t local_start; /* when that read began */
     enum { SHARE_READ_NONE, SHARE_READ_PENDING, SHARE_READ_HELD } read_state;
     int range;
     struct bytes rest; /* the bytes that follow the current batch in read range number `range` */
@@ -54,7 +55,7 @@ void share_reader_close(struct share_reader *r);
 
 /* Sets r->batch to the batch that contains `offset`, which must be below the high watermark.
  * Returns ERR_NOT_FOUND if retention or compaction has removed the offsets from `offset` up to *next.
- * Returns ERR_AGAIN if it must wait for the disk, and wake() is called later.
+ * Returns ERR_AGAIN if it must wait for the disk or the object store, and wake() is called later.
  * May also return ERR_CORRUPT, ERR_IO, ERR_NOMEM or ERR_LIMIT. */
 enum err share_reader_batch(struct share_reader *r, int64_t offset, int64_t *next);
 /* Sets *out to false if the current batch is a transaction marker, or if it is aborted and `read_committed` is set. May return

@@ -6,6 +6,7 @@
  */
 #include "broker/queues/share_removal.h"
 
+#include "broker/partition/remote_log.h"
 #include "broker/queues/share_leader.h"
 #include "storage/store.h"
 
@@ -85,7 +86,7 @@ void share_removal_begin(struct share_partition *sp)
 
 void share_removal_end(struct share_partition *sp)
 {
-    if (sp->bands != NULL && sp->log_start != plog_start(sp->partition->log)) {
+    if (sp->bands != NULL && sp->log_start != partition_log_start_min(sp->partition)) {
         share_partition_refresh(sp);
         share_partition_plan_sweep(sp);
         share_partition_changed(sp);

@@ -6,6 +6,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/partition/remote_log.h"
+#include "broker/partition/remote_search.h"
+
+enum { REMOTE_SEARCH_US = 30 * 1000 * 1000 };
 
 struct share_search {
     struct plog_find find;
@@ -115,7 +119,10 @@ static enum err search_start(struct share_partition *sp)
     sp->search = search;
     partition_enter(p);
     list_add_last(&p->core->share_core->searches, &search->link);
-    return plog_find_start(&search->find) ? search_end(search) : OK;
+    bool is_done = partition_is_tiered(p) ? remote_search_start(p, &search->find, REMOTE_SEARCH_US)
+                                          : plog_find_start(&search->find);
+
+    return is_done ? search_end(search) : OK;
 }
 
 enum err share_start(struct share_partition *sp)
@@ -127,7 +134,7 @@ enum err share_start(struct share_partition *sp)
         return search_start(sp);
     }
     int64_t offset = sp->settings.reset == SHARE_RESET_EARLIEST
-                         ? plog_start(sp->partition->log)
+                         ? partition_log_start(sp->partition)
                          : partition_high_watermark(sp->partition);
 
     share_start_at(sp, (struct share_start){offset, offset});

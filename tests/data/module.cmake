@@ -4,6 +4,8 @@
 file(GLOB data_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/data/*.c)
 set(data_tested core/fetch_memory core/memory_held core/request replica/replica replica/room_queue
     partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/marker partition/marker_call
+    partition/partition_read partition/remote_log partition/remote_cache partition/remote_download partition/remote_memory partition/remote_search
+    security/quota_buckets ../storage/remote_object
     partition/mirror_access image/cluster_links
     partition/in_sync partition/partition partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce

@@ -23,6 +23,8 @@ struct trio {
     int voter_count;             /* the first nodes are the voters; 0: all are */
     const char *const *settings; /* name, value, ..., NULL; may be NULL */
     struct arena *arena;
+    /* Returns the object store of a node that starts; may be NULL. */
+    const struct object_backend *(*object_backend)(struct trio *t);
 
     struct sim *sim;
     struct node_voter voters[TRIO_NODES];
@@ -46,6 +48,7 @@ static inline void trio_up(struct trio *t, int id)
                                    .voter_count = t->count > 1 ? voter_count : 0,
                                    .clustered = t->count > 1};
 
+    options.object_backend = t->object_backend == NULL ? NULL : t->object_backend(t);
     CHECK_OK(node_new(&options, &n->node));
     CHECK_OK(node_start(n->node));
 }

@@ -187,7 +187,7 @@ static struct totals totals_of(const struct node *n)
         t.claims += c->fetch_memory.allowance_count + c->fetch_memory.queue.len +
                     (c->fetch_memory.reserved_bytes > 0);
         list_for_each (&c->fetches_out, link) {
-            t.real_bytes += CONTAINER_OF(link, struct fetch_data, out)->read.bytes;
+            t.real_bytes += CONTAINER_OF(link, struct fetch_data, out)->source.read.bytes;
         }
     }
     return t;

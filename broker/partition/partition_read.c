@@ -1,0 +1,245 @@
+/* broker/partition/partition_read.c: chooses the tier of a read, and copies remote batches out of the cache.
+ *
+ * The local start may pass the offset while a local read waits for the disk. The read then starts over in the remote tier.
+ * The list of aborted transactions is made before a local read begins, because the log forgets them together with its records.
+ */
+#include "broker/partition/partition_read.h"
+
+#include "base/mem.h"
+#include "broker/objects/object_store.h"
+
+enum { ABORTED_PER_READ = 1000, ABORTED_BYTES_MAX = 16 << 20, REMOTE_READ_BYTES_MAX = 4 << 20 };
+
+/* ---- the remote tier ---- */
+
+/* Adds a block's batches to `taken`. Returns false if the read is complete. Like a local read, it begins with no empty batch. */
+static bool take_batches(struct plog_read *r, struct bytes block, struct bytes *taken)
+{
+    size_t bytes_max = MIN(r->bytes_max, (size_t)REMOTE_READ_BYTES_MAX);
+    struct batch b;
+
+    while (batch_next(&block, &b) == OK) {
+        int64_t next = batch_next_offset(&b.header);
+
+        if (next <= r->next_offset) {
+            continue;
+        }
+        if (next > r->offset_end) {
+            return false;
+        }
+        if (taken->len > 0 || b.header.record_count > 0) {
+            if (taken->len + b.bytes.len > bytes_max && !(r->first_whole && taken->len == 0)) {
+                return false;
+            }
+            *taken =
+                (struct bytes){taken->len == 0 ? b.bytes.at : taken->at, taken->len + b.bytes.len};
+        }
+        r->next_offset = next;
+    }
+    return true;
+}
+
+static void read_ahead(struct partition *p, const struct remote_log *log, size_t i,
+                       const struct remote_piece *piece)
+{
+    struct remote_ahead ahead = remote_ahead_start(p->core, piece);
+    char key[OBJECT_KEY_BYTES_MAX];
+
+    for (; i < log->object_count; i++) {
+        struct remote_object object = partition_remote_object(p, i, key);
+
+        if (object.summary.base_offset >= plog_start(p->log) ||
+            !remote_ahead_fill(p->core, &ahead, &object)) {
+            return;
+        }
+        ahead.position = 0;
+    }
+}
+
+static enum err copy_out(struct partition_read *r, const struct remote_index *index,
+                         struct bytes taken)
+{
+    struct plog_read *read = &r->read;
+
+    if (r->committed || r->lists_remote_aborted) {
+        TRY(remote_index_aborted(index, r->offset, read->next_offset, &r->aborted));
+    }
+    r->copy = mem_alloc(taken.len);
+    if (r->copy == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a remote read");
+    }
+    memcpy(r->copy, taken.at, taken.len);
+    remote_cache_charge(r->partition->core, taken.len / 2); /* copying is the cheaper half */
+    read->ranges[0] = (struct plog_range){.at = {r->copy, taken.len}};
+    read->range_count = 1;
+    read->bytes = taken.len;
+    r->is_remote = true;
+    return OK;
+}
+
+/* Reads from one piece of object `i`. *is_done stays false if there was only a gap, which is then skipped. */
+static enum err read_object(struct partition_read *r, const struct remote_log *log, size_t i,
+                            struct remote_wait *w, bool *is_done)
+{
+    struct core *c = r->partition->core;
+    char key[OBJECT_KEY_BYTES_MAX];
+    struct remote_object object = partition_remote_object(r->partition, i, key);
+    struct remote_lookup l = {.offset = r->read.next_offset, .bytes = r->download_bytes};
+    struct bytes block, taken = {NULL, 0};
+    enum err e = OK;
+
+    TRY(remote_cache_find(c, &object, w, &l));
+    if (l.piece == NULL) {
+        r->read.next_offset = MIN(object.summary.end_offset, r->read.offset_end);
+        return OK;
+    }
+    for (; !*is_done && (e = remote_cache_block(c, &l, w, &block)) == OK; l.block++) {
+        *is_done = !take_batches(&r->read, block, &taken);
+    }
+    if (e != OK && e != ERR_NOT_FOUND) {
+        r->read.next_offset = l.offset;
+        /* The blocks before a corrupt one are still readable, so the reader waits for those. */
+        if (taken.len > 0 && w != NULL) {
+            remote_wait_cancel(c, w);
+        }
+        return taken.len > 0 ? remote_cache_find(c, &object, w, &l) : e;
+    }
+    if (taken.len > 0) {
+        *is_done = true;
+        TRY(copy_out(r, l.index, taken));
+        remote_cache_served(c, l.piece, taken.at + taken.len);
+    }
+    if (l.is_fresh) {
+        read_ahead(r->partition, log, i, l.piece);
+    }
+    return OK;
+}
+
+/* *is_done stays false if the remote tier has no records from read.next_offset up to the local start. */
+static enum err read_remote(struct partition_read *r, struct remote_wait *w, bool *is_done)
+{
+    struct partition *p = r->partition;
+    struct plog_read *read = &r->read;
+    struct remote_log log;
+    size_t i;
+
+    TRY(partition_remote_await(p, w, &log));
+    if (read->next_offset < log.start) {
+        return ERR_NOT_FOUND;
+    }
+    while (!*is_done && read->next_offset < plog_start(p->log)) {
+        *is_done = read->next_offset >= read->offset_end;
+        if (!*is_done) {
+            TRY(partition_remote_locate(p, &log, read->next_offset, &i));
+            TRY(read_object(r, &log, i, w, is_done));
+        }
+    }
+    return OK;
+}
+
+bool partition_read_wait(struct partition *p, int64_t offset, size_t bytes, struct remote_wait *w)
+{
+    /* No batch fits into this read, so nothing is copied. */
+    struct partition_read probe = {
+        .read = {.next_offset = offset, .offset_end = INT64_MAX, .bytes_max = 0},
+        .partition = p,
+        .offset = offset,
+        .download_bytes = bytes};
+    bool is_done = false;
+
+    return read_remote(&probe, w, &is_done) == ERR_AGAIN;
+}
+
+/* ---- both tiers ---- */
+
+static bool is_remote_offset(const struct partition *p, int64_t offset)
+{
+    return offset < plog_start(p->log) && partition_is_tiered(p);
+}
+
+static bool start_local(struct partition_read *r)
+{
+    const struct transactions *t = partition_transactions(r->partition);
+    struct plog_read *read = &r->read;
+
+    read->offset = read->next_offset;
+    if (r->committed) {
+        read->offset_end =
+            transactions_read_end(t, read->offset, read->offset_end, ABORTED_PER_READ);
+        read->err = transactions_aborted(t, read->offset, read->offset_end, &r->aborted);
+    }
+    if (read->err == OK && !plog_read_start(read)) {
+        return false;
+    }
+    read->offset = r->offset;
+    return true;
+}
+
+/* True: finished. */
+static bool attempt(struct partition_read *r)
+{
+    struct plog_read *read = &r->read;
+    bool is_done = false;
+
+    read->err = OK;
+    read->next_offset = r->offset;
+    buf_reset(&r->aborted);
+    if (!is_remote_offset(r->partition, r->offset)) {
+        return start_local(r);
+    }
+    if (remote_cache_yield(r->partition->core, &r->wait)) {
+        return false;
+    }
+    read->err = read_remote(r, r->waits ? &r->wait : NULL, &is_done);
+    if (read->err == ERR_AGAIN && r->waits) {
+        return false;
+    }
+    return read->err != OK || is_done || start_local(r);
+}
+
+static void local_done(struct plog_read *read)
+{
+    struct partition_read *r = CONTAINER_OF(read, struct partition_read, read);
+    bool has_moved = read->err == ERR_NOT_FOUND && is_remote_offset(r->partition, read->offset);
+
+    read->offset = r->offset;
+    if (has_moved) {
+        plog_read_release(read);
+    }
+    if (!has_moved || attempt(r)) {
+        r->done(r);
+    }
+}
+
+static void woken(struct remote_wait *w)
+{
+    struct partition_read *r = CONTAINER_OF(w, struct partition_read, wait);
+
+    if (attempt(r)) {
+        r->done(r);
+    }
+}
+
+bool partition_read_start(struct partition *p, struct partition_read *r)
+{
+    r->partition = p;
+    r->offset = r->read.offset;
+    r->download_bytes = r->read.bytes_max;
+    r->read.log = p->log;
+    r->read.done = local_done;
+    r->wait.wake = woken;
+    buf_init(&r->aborted, ABORTED_BYTES_MAX);
+    return attempt(r);
+}
+
+void partition_read_release(struct partition_read *r)
+{
+    remote_wait_cancel(r->partition->core, &r->wait);
+    if (r->is_remote) {
+        r->read.range_count = 0;
+    }
+    plog_read_release(&r->read);
+    mem_free(r->copy);
+    r->copy = NULL;
+    buf_deinit(&r->aborted);
+}

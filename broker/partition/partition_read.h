@@ -1,0 +1,38 @@
+/* broker/partition/partition_read.h: reads batches for a consumer from whichever tier has them. On the partition's core. */
+#pragma once
+
+#include "broker/partition/remote_log.h"
+
+/* The caller fills the upper part, zeroes the rest, and keeps the struct and the partition alive until it releases the read. */
+struct partition_read {
+    /* Its offset, offset_end, bytes_max, first_whole and may_jump are the question, and its results are the answer. These errors differ:
+     *   ERR_NOT_FOUND  the offset is outside of both tiers
+     *   ERR_AGAIN      only without `waits`: the batches are being downloaded, or the remote log is not known yet
+     *   ERR_IO         also if the object store fails, or an object is missing or corrupt */
+    struct plog_read read;
+    bool
+        committed; /* list the aborted transactions, and lower offset_end so that the list stays short */
+    bool
+        lists_remote_aborted; /* even without `committed`, because the local log does not know them */
+    bool waits;               /* for the object store, without a time limit */
+    void (*done)(struct partition_read *r);
+
+    /* struct aborted_transaction: those among the batches, from the same tier. */
+    struct buf aborted;
+    bool is_remote;
+
+    /* Private. */
+    struct partition *partition;
+    int64_t offset;
+    size_t download_bytes;
+    struct remote_wait wait;
+    uint8_t *copy;
+};
+
+/* True: finished now. False: done() will be called. */
+bool partition_read_start(struct partition *p, struct partition_read *r);
+/* Also cancels a read that has not finished. */
+void partition_read_release(struct partition_read *r);
+
+/* For a reader that got ERR_AGAIN. Returns true if `w` now waits, and false if the read is worth repeating at once. */
+bool partition_read_wait(struct partition *p, int64_t offset, size_t bytes, struct remote_wait *w);

@@ -1,0 +1,55 @@
+/* broker/partition/remote_log.h: the part of a partition's log that is in the object store, and the log start that clients see.
+ *
+ * plog_start() is only the start of the local log. One observer of a tiered partition, which has OBSERVER_KNOWS_REMOTE_LOG, lists the
+ * objects through the three remote_ hooks of partition_observer.h. The reads of partition/ need nothing else from it.
+ *
+ * The log start is unknown on a follower, and until the leader has loaded its list of objects. It must then never be replaced by the
+ * local start: a consumer would skip the records between the two. Everything runs on the partition's core.
+ */
+#pragma once
+
+#include "broker/partition/partition.h"
+#include "broker/partition/remote_cache.h"
+
+enum { LOG_START_UNKNOWN = -1 };
+
+/* The objects are in offset order and do not overlap. They cover `start` up to `end`, and `end` is not below the local start unless
+ * there are none. An offset from `start` up to the local start that no object has gives a storage error. */
+struct remote_log {
+    int64_t start; /* of both tiers; it may lie inside the first object */
+    int64_t end;   /* of the last object; only valid if there is one */
+    size_t object_count;
+};
+
+bool partition_is_tiered(const struct partition *p);
+/* Returns false if the remote log is unknown. A partition that is not tiered has no objects, and starts at its local start. */
+bool partition_remote_log(const struct partition *p, struct remote_log *out);
+/* The same for a reader. ERR_AGAIN: it is unknown, and `w` waits unless it is NULL. ERR_CLOSED: the partition is deleted. ERR_NOMEM. */
+enum err partition_remote_await(struct partition *p, struct remote_wait *w, struct remote_log *out);
+/* i < object_count. */
+struct remote_summary partition_remote_summary(const struct partition *p, size_t i);
+/* The same with the key, which is written into `key`. That must have room for OBJECT_KEY_BYTES_MAX. */
+struct remote_object partition_remote_object(const struct partition *p, size_t i, char *key);
+/* Returns the first object that ends after `offset`, or object_count if there is none. */
+size_t partition_remote_find(const struct partition *p, const struct remote_log *log,
+                             int64_t offset);
+/* Finds the object that has `offset`, which is from log->start up to the local start. ERR_IO if there is none. */
+enum err partition_remote_locate(const struct partition *p, const struct remote_log *log,
+                                 int64_t offset, size_t *out);
+/* For partition_epoch_end(), if the epoch ends before the local log. Leaves *found_epoch as it is if it also ends before the log. */
+void partition_remote_epoch_end(const struct partition *p, const struct remote_log *log,
+                                int32_t epoch, int32_t *found_epoch, int64_t *end_offset);
+/* Like plog_time_bounds() for an offset below the local start, but only as precise as the objects' summaries. */
+struct plog_time_bounds partition_remote_time_bounds(const struct partition *p, int64_t offset);
+/* The leader epoch of the record at `offset`. Below the local start, the remote log must be known. */
+int32_t partition_epoch_at(const struct partition *p, int64_t offset);
+
+/* The first offset that clients can read from either tier, or LOG_START_UNKNOWN. */
+int64_t partition_log_start(const struct partition *p);
+/* The log start or, while that is unknown, a lower bound. Records below it are certainly deleted. */
+int64_t partition_log_start_min(const struct partition *p);
+
+/* The observer calls this after its remote log has become known or unknown, or its start has moved. It wakes waiting reads, and calls
+ * the observers' moved() hooks. Put a move of the start between the two calls of observers_start_may_move(), so that share groups
+ * count the records that they lose. */
+void partition_remote_changed(struct partition *p);
