@@ -202,3 +202,28 @@ TEST(the_offset_of_a_segment_stands_in_its_name)
     CHECK_EQ(segment_file_name_offset(BYTES("bad.log")), -1);
     CHECK_EQ(segment_file_name_offset(BYTES("")), -1);
 }
+
+TEST(the_index_of_a_remote_object_is_recognized_after_its_batches)
+{
+    struct fixture f;
+    struct segment_file file;
+    struct remote_writer w;
+    struct remote_index index;
+
+    begin(&f);
+    remote_writer_init(&w, (struct uuid){{1}}, 7, 0, FILE_BYTES_MAX);
+    CHECK_OK(remote_writer_add(&w, buf_view(&f.bytes)));
+    CHECK_OK(remote_writer_finish(&w, &(struct buf){0}));
+    buf_reset(&f.bytes);
+    CHECK_OK(buf_add(&f.bytes, buf_view(&w.bytes)));
+    open_with(&f, f.bytes.len, &file);
+    CHECK_OK(segment_file_remote_index(&file, f.at[BATCHES], &index));
+    CHECK(index.partition == 7 && remote_summary_equal(&index.summary, &w.summary));
+    CHECK_ERR(segment_file_remote_index(&file, f.at[BATCHES - 1], &index), ERR_CORRUPT);
+    segment_file_close(&file);
+    open_with(&f, f.bytes.len - 1, &file);
+    CHECK_ERR(segment_file_remote_index(&file, f.at[BATCHES], &index), ERR_CORRUPT);
+    segment_file_close(&file);
+    remote_writer_deinit(&w);
+    end(&f);
+}

@@ -166,9 +166,28 @@ static void dump_one(struct dump *d, uint64_t position, const struct batch *b, b
     }
 }
 
+/* Goes to stderr, so that the output is the same table for every kind of file. */
+static void describe_remote_index(const struct remote_index *x)
+{
+    (void)fprintf(
+        stderr,
+        "position %" PRIu32 ": index of a tiered storage object: partition %d, offsets %" PRId64
+        " to %" PRId64 "\n",
+        x->summary.data_bytes, x->partition, x->summary.base_offset, x->summary.end_offset - 1);
+    for (uint32_t i = 0; i < x->aborted_count; i++) {
+        struct aborted_transaction a = remote_index_aborted_at(x, i);
+
+        (void)fprintf(stderr,
+                      "aborted transaction: producer %" PRId64 ", offsets %" PRId64 " to %" PRId64
+                      "\n",
+                      a.producer_id, a.first_offset, a.last_offset);
+    }
+}
+
 static void dump_all(struct dump *d)
 {
     struct batch batch;
+    struct remote_index index;
     uint64_t position = 0;
     bool zero = false;
     enum err e;
@@ -178,6 +197,10 @@ static void dump_all(struct dump *d)
         position += batch_size(&batch.header);
     }
     if (e == ERR_NOT_FOUND) {
+        return;
+    }
+    if (segment_file_remote_index(&d->file, position, &index) == OK) {
+        describe_remote_index(&index);
         return;
     }
     if (segment_file_is_zero(&d->file, position, &zero) != OK || !zero) {

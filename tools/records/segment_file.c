@@ -12,6 +12,7 @@
 
 enum {
     WINDOW_BYTES = 1 << 20,
+    REMOTE_INDEX_BYTES_MAX = 64 << 20,
     MAGIC_AT = 16,
     NAME_DIGITS = 20,
     RESYNC_OFFSETS_MAX = 1 << 30,
@@ -77,6 +78,21 @@ enum err segment_file_batch(struct segment_file *f, uint64_t position, struct ba
     }
     out->bytes = bytes_slice(at, 0, size);
     return batch_crc_ok(out->bytes) ? OK : ERR_CORRUPT;
+}
+
+enum err segment_file_remote_index(struct segment_file *f, uint64_t position,
+                                   struct remote_index *out)
+{
+    uint64_t len = f->size - MIN(position, f->size);
+    struct bytes rest;
+
+    if (len > REMOTE_INDEX_BYTES_MAX) {
+        return ERR_CORRUPT;
+    }
+    TRY(view(f, position, (size_t)len, &rest));
+    TRY(remote_index_parse(rest, out));
+    return out->summary.data_bytes == position && out->summary.index_bytes == len ? OK
+                                                                                  : ERR_CORRUPT;
 }
 
 enum err segment_file_is_zero(struct segment_file *f, uint64_t position, bool *out)
