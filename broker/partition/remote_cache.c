@@ -236,10 +236,13 @@ void pieces_place(struct remote_cache *cache, struct cached_object *o)
 
 /* ---- lookups ---- */
 
-static bool has_key(const struct map_link *link, const void *key)
+/* The summary counts too: after a forced recovery, the list may give a key fewer offsets than its cached copy has. */
+static bool is_object(const struct map_link *link, const void *wanted)
 {
-    return bytes_equal(CONTAINER_OF(link, const struct cached_object, link)->object.key,
-                       *(const struct bytes *)key);
+    const struct remote_object *a = &CONTAINER_OF(link, const struct cached_object, link)->object;
+    const struct remote_object *b = wanted;
+
+    return bytes_equal(a->key, b->key) && remote_summary_equal(&a->summary, &b->summary);
 }
 
 static enum err object_of(struct core *c, const struct remote_object *object,
@@ -248,7 +251,7 @@ static enum err object_of(struct core *c, const struct remote_object *object,
     struct remote_cache *cache = remote_cache_of(c);
     uint64_t hash = bytes_hash(object->key, 0); /* a key has a random part */
     struct map_link *link =
-        cache == NULL ? NULL : map_find(&cache->objects, hash, has_key, &object->key);
+        cache == NULL ? NULL : map_find(&cache->objects, hash, is_object, object);
 
     if (link != NULL) {
         *out = CONTAINER_OF(link, struct cached_object, link);

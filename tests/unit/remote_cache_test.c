@@ -160,6 +160,37 @@ TEST(remote_readers_all_progress_when_few_batches_fit_into_the_cache)
     check_small_cache(arena, 12, 900 * KIB, 4 * MIB);
 }
 
+static enum err read_without_waiting(struct remote_stage *s, int64_t offset)
+{
+    struct partition *p = remote_enter(s);
+    struct partition_read r = {
+        .read = {.offset = offset, .offset_end = offset + 1, .first_whole = true}};
+
+    CHECK(partition_read_start(p, &r));
+    partition_read_release(&r);
+    trio_leave(p->core);
+    return r.read.err;
+}
+
+TEST(remote_download_is_kept_for_a_reader_that_is_slow_to_return)
+{
+    struct remote_stage *s = filled(arena, 10, 900 * KIB, MIB);
+
+    limit_cache(s, MIB);
+    CHECK_ERR(read_without_waiting(s, 0), ERR_AGAIN);
+    stage_run_ms(&s->trio, 100);
+    CHECK_ERR(read_without_waiting(s, 5), ERR_AGAIN);
+    stage_run_ms(&s->trio, 800);
+    CHECK_OK(read_without_waiting(s, 0));
+
+    /* A reader that never returns holds up the others only for a while. */
+    stage_run_ms(&s->trio, 100);
+    CHECK_ERR(read_without_waiting(s, 9), ERR_AGAIN);
+    stage_run_ms(&s->trio, 1500);
+    CHECK_OK(read_without_waiting(s, 9));
+    remote_free(s);
+}
+
 TEST(remote_batch_that_is_larger_than_the_cache_is_read)
 {
     struct remote_stage *s = filled(arena, 4, 900 * KIB, 2 * MIB);

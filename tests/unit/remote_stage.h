@@ -7,14 +7,24 @@
 
 #include "broker/partition/remote_log.h"
 #include "schema/list_offsets.h"
+#include "schema/offset_for_leader_epoch.h"
 #include "tests/sim/bucket.h"
 #include "tests/sim/share_stage.h"
 
 enum { KIB = 1 << 10, MIB = 1 << 20, REMOTE_OBJECTS_MAX = 1000, READ_COMMITTED = 1 };
 
+enum {
+    EARLIEST = -2,
+    MAX_TIMESTAMP = -3,
+    EARLIEST_LOCAL = -4,
+    LATEST_TIERED = -5,
+    PENDING_UPLOAD = -6
+};
+
 struct remote_stage {
     struct trio trio;
     struct bucket *bucket;
+    struct bytes topic; /* whose partition remote_enter() finds; normally JOBS */
     struct partition_observer observer;
     struct remote_summary objects[REMOTE_OBJECTS_MAX];
     size_t object_count;
@@ -56,7 +66,7 @@ static inline struct bytes remote_key(struct remote_stage *s, size_t i)
 /* Acts as the partition's core on this node until trio_leave(p->core). */
 static inline struct partition *remote_enter_at(struct remote_stage *s, int node)
 {
-    struct uuid id = stage_topic(&s->trio, JOBS)->id;
+    struct uuid id = stage_topic(&s->trio, s->topic)->id;
     int core = core_of_partition(s->trio.at[node].node, &id, 0);
 
     return partition_find(trio_enter(&s->trio, node, core), &id, 0);
@@ -99,6 +109,7 @@ static inline struct remote_stage *remote_start(struct trio trio, const char *co
     struct remote_stage *s = ARENA_NEW(trio.arena, struct remote_stage);
 
     s->trio = trio;
+    s->topic = JOBS;
     s->trio.object_backend = remote_backend;
     stage_start(&s->trio, PAIRS("segment.bytes", "1048576"), group);
     return s;
@@ -233,6 +244,17 @@ static inline void remote_set_known(struct remote_stage *s, bool is_known)
     trio_leave(p->core);
 }
 
+static inline void remote_fail_over(struct remote_stage *s)
+{
+    int leader = stage_leader(&s->trio);
+
+    stage_run_ms(&s->trio, 1000);
+    trio_down(&s->trio, leader);
+    stage_run_ms(&s->trio, 5000);
+    trio_up(&s->trio, leader);
+    stage_run_ms(&s->trio, 5000);
+}
+
 /* ---- clients ---- */
 
 /* With a consumer's default limits. */
@@ -295,4 +317,21 @@ static inline struct list_offsets_response_partition remote_list(struct remote_s
                                                                  int64_t timestamp)
 {
     return remote_listed(s, remote_list_start(s, timestamp, 0));
+}
+
+static inline struct offset_for_leader_epoch_response_partition
+remote_epoch_end(struct remote_stage *s, int32_t epoch)
+{
+    struct offset_for_leader_epoch_request_partition partition = {.current_leader_epoch = -1,
+                                                                  .leader_epoch = epoch};
+    struct offset_for_leader_epoch_request_topic topic = {.topic = JOBS,
+                                                          .partitions = {&partition, 1}};
+    struct offset_for_leader_epoch_request in = {.replica_id = -1, .topics = {&topic, 1}};
+    struct offset_for_leader_epoch_response out;
+    int node = stage_leader(&s->trio);
+
+    CHECK_OK(trio_call(
+        &s->trio, node, node,
+        (struct broker_call){.api = API_OFFSET_FOR_LEADER_EPOCH, .in = &in, .out = &out}));
+    return out.topics.at[0].partitions.at[0];
 }
