@@ -37,6 +37,7 @@
 #include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
 #include "broker/image/peer_addresses.h"
+#include "broker/links/link_task.h"
 #include "broker/maps/durable_map.h"
 #include "broker/maps/durable_map_store.h"
 #include "broker/memory_follow.h"
@@ -157,6 +158,10 @@ static const struct core_module parts[] = {
      .image_changed = registry_image_changed,
      .stop = registry_stop,
      .release = registry_release},
+    {.open = link_tasks_open,
+     .image_changed = link_tasks_image_changed,
+     .stop = link_tasks_stop,
+     .release = link_tasks_stop},
     {.release = broker_calls_free},
     {.free = quota_buckets_free},
     {.open = admission_open, .stop = admission_stop},

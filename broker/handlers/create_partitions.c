@@ -9,6 +9,7 @@
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
+#include "broker/image/cluster_links.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/quota.h"
 
@@ -76,6 +77,11 @@ static void grow_one(struct metadata *m, struct growth *g, int32_t at)
     if (topic == NULL) {
         refuse_create_partitions(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                                  BYTES("The topic does not exist."));
+        return;
+    }
+    if (!mirror_is_writable(image_mirror(metadata_draft(m), topic->id))) {
+        refuse_create_partitions(out, KAFKA_POLICY_VIOLATION,
+                                 BYTES("The topic is a mirror. Add the partitions on its source."));
         return;
     }
     if (!count_ok(topic, in, out, g->rq->arena)) {

@@ -12,6 +12,10 @@
 #include "broker/image/cluster_links.h"
 #include "broker/outbound/outbound.h"
 
+#define LINK_CLIENT_ID BYTES("weir-link")
+/* The name under which the discovery of topics is reported like a step. */
+#define LINK_DISCOVERY_NAME "topics"
+
 /* A topic that a step works on. It has the same name on both clusters. */
 struct link_topic {
     struct bytes name;
@@ -44,8 +48,6 @@ struct link_run {
     int64_t count; /* how many things the link covers: topics, groups, ACLs, quotas or schemas */
     void *current; /* for cancel(); NULL at the start */
     void *kept; /* kept from run to run, until the step's free(); NULL at first, and in a dry run */
-
-    struct link_run_private *private;
 };
 
 struct link_step {
@@ -69,8 +71,15 @@ void link_run_finish(struct link_run *run, const char *failure);
 /* Does the link copy the offsets of this group? */
 bool link_run_wants_group(struct link_run *run, struct bytes group);
 
+struct link_status_response;
+
+/* On core 0. If the link's task runs on this broker, fills in has_task, source_failure, steps and waits. */
+void link_task_describe(const struct core *zero, struct uuid link_id, struct arena *arena,
+                        struct link_status_response *out);
+
 /* ---- for broker/node_life.c ---- */
 
 enum err link_tasks_open(struct core *c);
 void link_tasks_image_changed(struct core *c, const struct image *old);
+/* The stop() and release() hooks. */
 void link_tasks_stop(struct core *c);

@@ -25,6 +25,8 @@ struct trio {
     struct arena *arena;
     /* Returns the object store of a node that starts; may be NULL. */
     const struct object_backend *(*object_backend)(struct trio *t);
+    struct trio
+        *beside; /* a started cluster in whose world this one runs, at 10.0.1.x; free it later */
 
     struct sim *sim;
     struct node_voter voters[TRIO_NODES];
@@ -83,11 +85,12 @@ static inline void trio_set(struct config *config, const char *name, const char 
 
 static inline void trio_start(struct trio *t)
 {
-    t->sim = sim_new(t->seed, NULL);
+    t->sim = t->beside != NULL ? t->beside->sim : sim_new(t->seed, NULL);
     log_level_set(LOG_OFF);
     for (int id = 0; id < t->count; id++) {
         t->voters[id] = (struct node_voter){.node = id, .at.port = 9092};
-        (void)snprintf(t->voters[id].at.host, sizeof(t->voters[id].at.host), "10.0.0.%d", id + 1);
+        (void)snprintf(t->voters[id].at.host, sizeof(t->voters[id].at.host), "10.0.%d.%d",
+                       t->beside != NULL, id + 1);
     }
     for (int id = 0; id < t->count; id++) {
         struct trio_node *n = &t->at[id];
@@ -95,11 +98,11 @@ static inline void trio_start(struct trio *t)
 
         n->machine = sim_node_add(t->sim, t->voters[id].at.host);
         CHECK_OK(config_new(&n->config));
-        (void)snprintf(text, sizeof(text), "PLAINTEXT://10.0.0.%d:9092", id + 1);
+        (void)snprintf(text, sizeof(text), "PLAINTEXT://%.20s:9092", t->voters[id].at.host);
         trio_set(n->config, "listeners", text);
         (void)snprintf(text, sizeof(text), "%d", id);
         trio_set(n->config, "node.id", text);
-        trio_set(n->config, "cluster.id", "c");
+        trio_set(n->config, "cluster.id", t->beside != NULL ? "d" : "c");
         for (const char *const *s = t->settings; s != NULL && *s != NULL; s += 2) {
             trio_set(n->config, s[0], s[1]);
         }
@@ -117,7 +120,9 @@ static inline void trio_free(struct trio *t)
         }
         config_free(t->at[id].config);
     }
-    sim_free(t->sim);
+    if (t->beside == NULL) {
+        sim_free(t->sim);
+    }
 }
 
 /* Acts as this core until trio_leave(). */

@@ -1,0 +1,44 @@
+/* broker/handlers/delete_link.c: DeleteLink, one of Weir's own requests.
+ *
+ * The link's mirror records go with it, and a partition without a mirror record makes itself writable.
+ */
+#include "schema/delete_link.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/links/link_change.h"
+
+static void decide_delete_link(struct metadata *m, struct link_change *c)
+{
+    const struct delete_link_request *in = c->rq->in;
+    const struct link_record *link = uuid_is_zero(in->link_id)
+                                         ? link_change_find(m, c, in->name)
+                                         : image_link_by_id(metadata_draft(m), in->link_id);
+
+    if (link == NULL) {
+        return;
+    }
+    const int32_t mirrors = link_count_read_only(metadata_draft(m), link);
+
+    if (!bytes_equal(link->name, in->name)) {
+        link_change_refuse(c, KAFKA_INVALID_REQUEST, BYTES("The id belongs to another link."));
+    } else if (mirrors > 0 && !in->fail_over) {
+        link_change_refuse(c, KAFKA_POLICY_VIOLATION,
+                           arena_format(c->rq->arena,
+                                        "The link has %d mirror topic(s). Promote them, fail them "
+                                        "over or delete them first.",
+                                        mirrors));
+    } else {
+        metadata_put_record(m, &remove_link_record_message,
+                            &(struct remove_link_record){.name = link->name});
+    }
+}
+
+void handle_delete_link(struct request *rq, const struct delete_link_request *in,
+                        struct delete_link_response *out)
+{
+    (void)in;
+    link_change_submit((struct link_change){.rq = rq,
+                                            .decide = decide_delete_link,
+                                            .error = &out->error_code,
+                                            .message = &out->error_message});
+}

@@ -1,0 +1,230 @@
+/* broker/handlers/describe_links.c: DescribeLinks, one of Weir's own requests.
+ *
+ * Definitions and states come from the image. Lag and the state of the task come from the brokers, and stay unknown for a broker that
+ * does not respond. Notes may name any topic, group or user of the source, so they need the right that creates links.
+ */
+#include "schema/describe_links.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/links/link_access.h"
+#include "broker/links/link_survey.h"
+#include "broker/outbound/outbound_settings.h"
+
+struct description {
+    struct link_survey survey;
+    struct request *rq;
+    const struct link_record *link;
+    struct describe_links_response_link *out;
+};
+
+static void describe_partition(const struct surveyed_mirror *m, int32_t index,
+                               struct describe_links_response_partition *out)
+{
+    const struct link_status_response_partition *status = m->partitions[index].status;
+    const struct mirror_record_partition stored = mirror_partition_offsets(m->record, index);
+
+    out->copy_end_offset = stored.end_offset;
+    out->source_end_offset = stored.source_end_offset;
+    out->lost_from = stored.lost_from;
+    out->lost_to = stored.lost_to;
+    if (status != NULL) {
+        out->leader = m->partitions[index].leader;
+        out->is_writable = status->is_writable;
+        out->end_offset = status->end_offset;
+        out->contact_age_ms = status->contact_age_ms;
+        out->message = status->message;
+        out->copy_end_offset = stored.end_offset >= 0 ? stored.end_offset : status->copy_end_offset;
+        out->source_end_offset = MAX(stored.source_end_offset, status->source_end_offset);
+        out->lost_from = status->lost_to > stored.lost_to ? status->lost_from : stored.lost_from;
+        out->lost_to = MAX(status->lost_to, stored.lost_to);
+    }
+    if (!mirror_is_writable(m->record)) {
+        out->lag_records = status == NULL ? -1 : status->lag_records;
+        out->lag_ms = status == NULL ? -1 : status->lag_ms;
+    } else if (out->copy_end_offset >= 0 && out->source_end_offset >= 0) {
+        out->lag_records = MAX(out->source_end_offset - out->copy_end_offset, (int64_t)0);
+    }
+    if (m->record->stop_reason == MIRROR_STOP_EXTRA_RECORDS && !mirror_is_writable(m->record)) {
+        out->copy_end_offset = MAX(stored.end_offset, (int64_t)0);
+    }
+}
+
+static struct bytes mirror_message(const struct description *d, const struct surveyed_mirror *m)
+{
+    const struct request *rq = d->rq;
+
+    if (m->record->state != MIRROR_COPYING && m->record->state != MIRROR_PROMOTING) {
+        return m->record->message;
+    }
+    const char *missing = link_missing_right(rq->core->config, rq->image, d->link, m->topic->name);
+
+    if (missing != NULL) {
+        return bytes_of(missing);
+    }
+    if (m->record->state == MIRROR_COPYING) {
+        return BYTES("");
+    }
+    return d->out->message.len > 0 || m->wait.at == NULL ? d->out->message : m->wait;
+}
+
+static void describe_mirrors(const struct description *d)
+{
+    struct arena *arena = d->rq->arena;
+    struct describe_links_response_mirrors *mirrors = &d->out->mirrors;
+
+    *mirrors = describe_links_response_mirrors_new(arena, d->survey.mirror_count);
+    mirrors->len = 0;
+    for (int32_t i = 0; i < d->survey.mirror_count && !arena->exhausted; i++) {
+        const struct surveyed_mirror *m = &d->survey.mirrors[i];
+
+        if (!access_visible(d->rq, ACL_DESCRIBE, ACL_TOPIC, m->topic->name)) {
+            continue;
+        }
+        struct describe_links_response_mirror *out = &mirrors->at[mirrors->len++];
+        *out = (struct describe_links_response_mirror){
+            .name = m->topic->name,
+            .topic_id = m->topic->id,
+            .source_topic_id = m->record->source_topic_id,
+            .state = bytes_of(mirror_state_name((enum mirror_state)m->record->state)),
+            .state_ms = m->record->state_ms,
+            .stop_reason = bytes_of(mirror_stop_name((enum mirror_stop)m->record->stop_reason)),
+            .message = mirror_message(d, m),
+            .partitions = describe_links_response_partitions_new(arena, m->topic->partition_count)};
+        for (int32_t k = 0; k < out->partitions.len; k++) {
+            describe_partition(m, k, &out->partitions.at[k]);
+        }
+    }
+}
+
+static void describe_steps(const struct description *d)
+{
+    const struct link_status_response *task = d->survey.task;
+    const bool shows_notes = access_whole_cluster(d->rq, ACL_ALTER);
+
+    d->out->steps =
+        describe_links_response_steps_new(d->rq->arena, task == NULL ? 0 : task->steps.len);
+    for (int32_t i = 0; task != NULL && i < d->out->steps.len; i++) {
+        const struct link_status_response_step *step = &task->steps.at[i];
+
+        d->out->steps.at[i] = (struct describe_links_response_step){
+            .name = step->name,
+            .succeeded_ms = step->succeeded_ms,
+            .count = step->count,
+            .failure = step->failure,
+            .notes = shows_notes ? step->notes : (struct string_array){0}};
+    }
+}
+
+static void describe_state(const struct description *d)
+{
+    const struct link_status_response *task = d->survey.task;
+    const char *missing =
+        link_missing_right(d->rq->core->config, d->rq->image, d->link, BYTES_NULL);
+    struct describe_links_response_link *out = d->out;
+    bool has_ended = d->link->ended;
+
+    for (int32_t i = 0; i < d->survey.mirror_count; i++) {
+        has_ended = has_ended && !mirror_is_copying(d->link, d->survey.mirrors[i].record);
+    }
+    if (has_ended) {
+        out->state = BYTES("ended");
+    } else if (d->link->paused) {
+        out->state = BYTES("paused");
+        out->message = BYTES("The link is paused.");
+    } else if (missing != NULL) {
+        out->state = BYTES("unauthorized");
+        out->message = bytes_of(missing);
+    } else if (task == NULL || task->source_failure.at == NULL) {
+        out->state = BYTES("unknown");
+    } else if (task->source_failure.len > 0) {
+        out->state = BYTES("unreachable");
+        out->message = task->source_failure;
+    } else {
+        out->state = d->link->promotion_ms != 0 ? BYTES("promoting") : BYTES("active");
+    }
+}
+
+static void describe_link(const struct description *d)
+{
+    const struct link_record *link = d->link;
+    struct caller owner;
+
+    owner_of(d->rq->core->config, link->owner, &owner);
+    *d->out = (struct describe_links_response_link){
+        .name = link->name,
+        .link_id = link->link_id,
+        .bootstrap_servers = link->bootstrap_servers,
+        .source_cluster_id = link->source_cluster_id,
+        .security = outbound_settings_summary(d->rq->arena, link->properties),
+        .registry_url = link->registry_url,
+        .topics = link->topics,
+        .excluded_topics = link->excluded_topics,
+        .groups = link->groups,
+        .skipped_steps = link->skipped_steps,
+        .replication_factor = link->replication_factor,
+        .rate_limit = link->rate_limit,
+        .owner = caller_principal(&owner),
+        .created_ms = link->created_ms,
+        .paused = link->paused,
+        .ended = link->ended,
+        .message = BYTES(""),
+        .task_broker = d->survey.task_broker};
+    describe_state(d);
+    describe_steps(d);
+    describe_mirrors(d);
+}
+
+static void surveyed(struct link_survey *s)
+{
+    struct description *d = CONTAINER_OF(s, struct description, survey);
+
+    describe_link(d);
+    request_release(d->rq);
+}
+
+static void cancel_surveys(struct request *rq)
+{
+    struct description *all = rq->handler_state;
+
+    for (int32_t i = 0; i < ((const struct describe_links_response *)rq->out)->links.len; i++) {
+        link_survey_cancel(&all[i].survey);
+    }
+}
+
+void handle_describe_links(struct request *rq, const struct describe_links_request *in,
+                           struct describe_links_response *out)
+{
+    const struct link_record *named =
+        in->name.at == NULL ? NULL : image_link_by_name(rq->image, in->name);
+
+    if (in->name.at != NULL && named == NULL) {
+        out->error_code = KAFKA_RESOURCE_NOT_FOUND;
+        out->error_message = BYTES("The link does not exist.");
+        return;
+    }
+    const int32_t count = named != NULL       ? 1
+                          : rq->image == NULL ? 0
+                                              : image_record_count(rq->image, RECORDS_LINK);
+    struct description *all = ARENA_ARRAY(rq->arena, struct description, count);
+
+    out->links = describe_links_response_links_new(rq->arena, count);
+    if (rq->arena->exhausted) {
+        return;
+    }
+    rq->handler_state = all;
+    rq->sent = cancel_surveys;
+    for (int32_t i = 0; i < count; i++) {
+        struct description *d = &all[i];
+
+        d->rq = rq;
+        d->link = named != NULL ? named : image_record_at(rq->image, RECORDS_LINK, i);
+        d->out = &out->links.at[i];
+        link_survey_init(&d->survey, rq->core, rq->image, d->link, rq->arena);
+        if (in->include_status) {
+            request_hold(rq);
+            link_survey_start(&d->survey, surveyed);
+        } else {
+            describe_link(d);
+        }
+    }
+}

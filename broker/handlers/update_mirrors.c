@@ -1,0 +1,209 @@
+/* broker/handlers/update_mirrors.c: UpdateMirrors, one of Weir's own requests: a link's task stores what it has found.
+ *
+ * A topic and its mirror record are created in one change, so no producer ever finds the topic writable. The task may have decided
+ * from an old image. So a paused or ended link gets no new mirrors, and a change applies only to the revision that the task saw.
+ */
+#include "schema/update_mirrors.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/controller/topic_plan.h"
+#include "broker/links/link_change.h"
+#include "broker/metadata/metadata_internal.h"
+#include "broker/security/audit_topic.h"
+
+struct update {
+    struct metadata *metadata;
+    struct request *rq;
+    struct update_mirrors_response *out;
+    const struct link_record *link;
+    int32_t partitions_added;
+};
+
+/* The draft with the mirrors of this change so far, so that their replicas are spread and their names checked. */
+static const struct image *current(const struct update *u)
+{
+    return image_edit_image(metadata_writer_edit(&u->metadata->writer));
+}
+
+static void refuse_topic(struct update *u, struct bytes name, struct bytes message)
+{
+    struct update_mirrors_response_refusal *refusal = &u->out->refusals.at[u->out->refusals.len++];
+
+    refusal->name = arena_copy(u->rq->arena, name);
+    refusal->error_message = message;
+}
+
+/* Returns false, and refuses the topic, unless the plan is good and there is memory for its partitions. */
+static bool admit(struct update *u, const struct topic_plan *plan, struct bytes name)
+{
+    struct topic_plan total = *plan;
+
+    total.topic.partition_count += u->partitions_added;
+    topic_plan_check_memory(&total, u->metadata, u->rq->arena);
+    if (total.error != KAFKA_NONE) {
+        refuse_topic(u, name, total.message);
+        return false;
+    }
+    u->partitions_added = total.topic.partition_count;
+    return !u->rq->arena->exhausted;
+}
+
+static void create_mirror(struct update *u, const struct update_mirrors_request_creation *in)
+{
+    struct arena *arena = u->rq->arena;
+    struct create_topics_request_topic topic = {
+        .name = in->name,
+        .num_partitions = in->partition_count,
+        .replication_factor = in->replication_factor,
+        .configs = create_topics_request_configs_new(arena, in->configs.len)};
+    struct topic_plan plan;
+
+    if (access_checked_topic(current(u), in->name) != NULL) {
+        return;
+    }
+    if (internal_topic_named(in->name) != NULL || audit_topic_reserves(u->rq, in->name)) {
+        refuse_topic(u, in->name, BYTES("The name is reserved."));
+        return;
+    }
+    if (!access_whole_cluster(u->rq, ACL_CREATE) &&
+        !access_allowed(u->rq, ACL_CREATE, ACL_TOPIC, in->name)) {
+        refuse_topic(u, in->name, BYTES("The link's owner lacks Create on the topic."));
+        return;
+    }
+    for (int32_t i = 0; i < topic.configs.len; i++) {
+        topic.configs.at[i].name = in->configs.at[i].name;
+        topic.configs.at[i].value = in->configs.at[i].value;
+    }
+    topic_plan_make(&plan, current(u), metadata_core(u->metadata)->config, &topic, arena);
+    if (!admit(u, &plan, in->name)) {
+        return;
+    }
+    const struct uuid id = metadata_put_topic(u->metadata, &plan.topic);
+    struct mirror_record mirror = link_new_mirror(u->metadata, u->link, id, in->source_topic_id);
+
+    if (u->link->promotion_ms != 0) {
+        mirror.state = MIRROR_PROMOTING;
+        mirror.state_ms = u->link->promotion_ms;
+        mirror.quiet_ms = u->link->quiet_ms;
+    }
+    link_put_mirror(u->metadata, mirror);
+    u->out->change_count++;
+}
+
+static bool grow(struct update *u, const struct image_topic *topic, int32_t count)
+{
+    struct topic_plan plan = {.error = KAFKA_NONE};
+
+    if (!access_allowed(u->rq, ACL_ALTER, ACL_TOPIC, topic->name)) {
+        refuse_topic(u, topic->name,
+                     BYTES("The link's owner needs Alter on it to add partitions."));
+        return false;
+    }
+    topic_plan_partitions(
+        &plan, current(u),
+        &(struct partition_plan){.topic = topic,
+                                 .count = MIN(count, topic->partition_count + TOPIC_PARTITIONS_MAX),
+                                 .replication_factor = topic->partitions[0].replica_count},
+        u->rq->arena);
+    if (!admit(u, &plan, topic->name)) {
+        return false;
+    }
+    metadata_put_partitions(u->metadata, topic, plan.topic.partitions, plan.topic.partition_count);
+    return true;
+}
+
+/* Returns false if the mirror has changed since the task saw it. */
+static bool change_mirror(struct update *u, const struct update_mirrors_request_change *in)
+{
+    const struct mirror_record *latest = image_mirror(current(u), in->topic_id);
+
+    if (latest == NULL || latest->revision != in->revision ||
+        !uuid_equal(latest->link_id, u->link->link_id) ||
+        (mirror_is_writable(latest) && in->state != latest->state)) {
+        return false;
+    }
+    const struct image *draft = metadata_draft(u->metadata);
+    const struct image_topic *topic = access_checked_topic_id(draft, in->topic_id);
+    struct mirror_record mirror = *latest;
+
+    if (topic == NULL ||
+        (in->partition_count > topic->partition_count && !grow(u, topic, in->partition_count))) {
+        return false;
+    }
+    mirror.state_ms =
+        in->state == mirror.state ? mirror.state_ms : metadata_core(u->metadata)->wall_ms;
+    mirror.state = in->state;
+    mirror.stop_reason = in->stop_reason;
+    mirror.message = in->message;
+    mirror.accepts_loss = in->accepts_loss;
+    if (in->partitions.len >= 0) {
+        mirror.partitions = mirror_record_partitions_new(u->rq->arena, in->partitions.len);
+    }
+    for (int32_t i = 0; i < MIN(in->partitions.len, mirror.partitions.len); i++) {
+        const struct update_mirrors_request_partition *p = &in->partitions.at[i];
+
+        mirror.partitions.at[i] =
+            (struct mirror_record_partition){.end_offset = p->end_offset,
+                                             .source_end_offset = p->source_end_offset,
+                                             .lost_from = p->lost_from,
+                                             .lost_to = p->lost_to};
+    }
+    if (u->rq->arena->exhausted) {
+        return false;
+    }
+    link_put_mirror(u->metadata, mirror);
+    u->out->change_count++;
+    return true;
+}
+
+static void decide_update_mirrors(struct metadata *m, struct link_change *c)
+{
+    const struct update_mirrors_request *in = c->rq->in;
+    struct update u = {.metadata = m,
+                       .rq = c->rq,
+                       .out = c->rq->out,
+                       .link = image_link_by_id(metadata_draft(m), in->link_id)};
+
+    if (u.link == NULL) {
+        link_change_refuse(c, KAFKA_RESOURCE_NOT_FOUND, BYTES("The link does not exist."));
+        return;
+    }
+    struct link_record link = *u.link;
+    bool is_complete = true;
+
+    link.source_cluster_id =
+        link.source_cluster_id.len == 0 ? in->source_cluster_id : link.source_cluster_id;
+    if (in->source_cluster_id.len > 0 &&
+        !bytes_equal(in->source_cluster_id, link.source_cluster_id)) {
+        link_change_refuse(c, KAFKA_INCONSISTENT_CLUSTER_ID,
+                           BYTES("The link has another source cluster."));
+        return;
+    }
+    for (int32_t i = 0; i < in->creations.len && !link.paused && !link.ended; i++) {
+        create_mirror(&u, &in->creations.at[i]);
+    }
+    for (int32_t i = 0; i < in->changes.len; i++) {
+        is_complete &= change_mirror(&u, &in->changes.at[i]);
+    }
+    if (is_complete && link.promotion_ms != 0 && link.promotion_ms == in->ended_promotion_ms) {
+        link.promotion_ms = 0;
+        link.ended = link_count_read_only(current(&u), &link) == 0;
+    }
+    if (link.promotion_ms != u.link->promotion_ms ||
+        link.source_cluster_id.len != u.link->source_cluster_id.len) {
+        metadata_put_record(m, &link_record_message, &link);
+    }
+}
+
+void handle_update_mirrors(struct request *rq, const struct update_mirrors_request *in,
+                           struct update_mirrors_response *out)
+{
+    out->refusals =
+        update_mirrors_response_refusals_new(rq->arena, in->creations.len + in->changes.len);
+    out->refusals.len = 0;
+    link_change_submit((struct link_change){.rq = rq,
+                                            .decide = decide_update_mirrors,
+                                            .error = &out->error_code,
+                                            .message = &out->error_message,
+                                            .result_count = &out->change_count});
+}

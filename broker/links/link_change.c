@@ -1,0 +1,164 @@
+/* broker/links/link_change.c: validates a link's settings, and submits changes of links and mirrors.
+ *
+ * A request may be sent twice, so a change that is already made succeeds without a record. The controller then confirms its leadership,
+ * because a deposed controller would give that answer from an old image.
+ */
+#include "broker/links/link_change.h"
+
+#include "broker/links/link_filter.h"
+#include "broker/links/link_steps.h"
+#include "broker/metadata/schema_records.h"
+#include "broker/outbound/outbound_settings.h"
+#include "broker/security/audit_change.h"
+
+enum { URL_BYTES_MAX = 2048, RATE_LIMIT_MIN = 1024 };
+
+struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url)
+{
+    if (bootstrap_servers.len > 0 && bytes_find(bootstrap_servers, '@') >= 0) {
+        return BYTES(
+            "The source's address must have no user or password. Put the login into the "
+            "client properties.");
+    }
+    if (url.len > URL_BYTES_MAX || (url.len > 0 && !bytes_starts_with(url, BYTES("http://")) &&
+                                    !bytes_starts_with(url, BYTES("https://")))) {
+        return BYTES(
+            "The registry's URL must begin with http:// or https://, and have at most "
+            "2048 characters.");
+    }
+    for (size_t i = 0; i < url.len; i++) {
+        if (url.at[i] <= ' ' || url.at[i] > '~' || strchr("@?#", url.at[i]) != NULL) {
+            return BYTES(
+                "The registry's URL must have no user, password, query or blank. Put the "
+                "login into the registry's properties.");
+        }
+    }
+    return BYTES_NULL;
+}
+
+static struct bytes check_steps(const struct link_record *link, struct arena *arena)
+{
+    if (link->skipped_steps.len > LINK_STEPS_MAX) {
+        return BYTES("Too many steps are skipped. Name each only once.");
+    }
+    for (int32_t i = 0; i < link->skipped_steps.len; i++) {
+        const struct bytes name = link->skipped_steps.at[i];
+
+        if (link_step_named(name) == NULL) {
+            return arena_format(arena, "A link has no step named '%.*s' that could be skipped.",
+                                BYTES_ARG(name));
+        }
+    }
+    return BYTES_NULL;
+}
+
+struct bytes link_check(const struct link_record *link, struct arena *arena)
+{
+    struct link_filter filter = {0};
+    struct bytes why = link_check_addresses(link->bootstrap_servers, link->registry_url);
+
+    if (why.at != NULL) {
+        return why;
+    }
+    if (link->registry_properties.len > OUTBOUND_PROPERTIES_BYTES_MAX) {
+        return BYTES("The registry's properties are too large.");
+    }
+    if (link->replication_factor == 0 || link->replication_factor < -1) {
+        return BYTES("The replication factor must be positive, or -1 for that of the source.");
+    }
+    if (link->rate_limit != 0 && link->rate_limit < RATE_LIMIT_MIN) {
+        return BYTES("The rate limit must be at least 1024 bytes per second, or 0 for none.");
+    }
+    err_crumbs_reset();
+    enum err e = outbound_check_bootstrap(link->bootstrap_servers);
+    e = e == OK ? outbound_settings_check(link->properties) : e;
+    e = e == OK ? link_filter_init(&filter, link) : e;
+    link_filter_deinit(&filter);
+
+    why = e != OK ? arena_format(arena, "The link is invalid: %s.", err_cause(e))
+                  : check_steps(link, arena);
+    return arena->exhausted ? BYTES("The broker is out of memory.") : why;
+}
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    struct link_change *c = CONTAINER_OF(change, struct link_change, change);
+
+    c->decide(m, c);
+}
+
+static void decided(struct metadata_change *change)
+{
+    struct link_change *c = CONTAINER_OF(change, struct link_change, change);
+
+    if (change->err != OK) {
+        link_change_refuse(c, metadata_error_of(change->err),
+                           BYTES("The change could not be written to the metadata log."));
+    }
+    if (change->err != OK && c->result_count != NULL) {
+        *c->result_count = 0;
+    }
+    request_release(c->rq);
+}
+
+void link_change_submit(struct link_change c)
+{
+    struct link_change *kept = ARENA_NEW(c.rq->arena, struct link_change);
+
+    if (kept != NULL) {
+        *kept = c;
+        kept->change =
+            (struct metadata_change){.decide = decide, .done = decided, .confirms = true};
+        request_hold(c.rq);
+        audit_change_submit(c.rq, &kept->change);
+    }
+}
+
+void link_change_refuse(struct link_change *c, enum kafka_error error, struct bytes message)
+{
+    ASSERT(error != KAFKA_NONE);
+    *c->error = error;
+    *c->message = message;
+}
+
+const struct link_record *link_change_find(const struct metadata *m, struct link_change *c,
+                                           struct bytes name)
+{
+    const struct link_record *link = image_link_by_name(metadata_draft(m), name);
+
+    if (link == NULL) {
+        link_change_refuse(c, KAFKA_RESOURCE_NOT_FOUND, BYTES("The link does not exist."));
+    }
+    return link;
+}
+
+struct mirror_record link_new_mirror(const struct metadata *m, const struct link_record *link,
+                                     struct uuid topic_id, struct uuid source_topic_id)
+{
+    return (struct mirror_record){.topic_id = topic_id,
+                                  .link_id = link->link_id,
+                                  .source_topic_id = source_topic_id,
+                                  .epoch = metadata_next_offset(m),
+                                  .state = MIRROR_COPYING,
+                                  .state_ms = metadata_core(m)->wall_ms,
+                                  .message = BYTES("")};
+}
+
+void link_put_mirror(struct metadata *m, struct mirror_record mirror)
+{
+    mirror.revision = metadata_next_offset(m);
+    ASSERT(mirror.epoch > 0);
+    metadata_put_record(m, &mirror_record_message, &mirror);
+}
+
+int32_t link_count_read_only(const struct image *image, const struct link_record *link)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_MIRROR); i++) {
+        const struct mirror_record *mirror = image_record_at(image, RECORDS_MIRROR, i);
+
+        count += uuid_equal(mirror->link_id, link->link_id) && !mirror_is_writable(mirror);
+    }
+    return count;
+}

@@ -1,0 +1,40 @@
+/* broker/links/link_change.h: what the requests that change links and mirrors share. */
+#pragma once
+
+#include "broker/core/request.h"
+#include "broker/image/cluster_links.h"
+#include "broker/metadata/metadata.h"
+
+/* Returns null if the fields that a user chooses are valid, and otherwise what is wrong. The text has no secret. Any core. */
+struct bytes link_check(const struct link_record *link, struct arena *arena);
+/* The part of that check which keeps secrets out of the addresses. They are audited even if the outcome of a request is unknown, so
+ * check them before the change is submitted. Either may be null. */
+struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url);
+
+struct link_change {
+    struct request *rq;
+    /* Runs on the controller's core 0, and fills in rq->out. */
+    void (*decide)(struct metadata *m, struct link_change *c);
+    enum kafka_error *error; /* the response's top-level fields */
+    struct bytes *message;
+    int32_t *result_count; /* may be NULL; set to 0 if the change could not be written */
+
+    struct metadata_change change; /* private */
+};
+
+/* Copies `c` into the request's arena, and holds the request until the audited change is done. */
+void link_change_submit(struct link_change c);
+
+/* ---- inside decide() ---- */
+
+void link_change_refuse(struct link_change *c, enum kafka_error error, struct bytes message);
+/* Returns the link from the draft. If there is none, refuses the request and returns NULL. */
+const struct link_record *link_change_find(const struct metadata *m, struct link_change *c,
+                                           struct bytes name);
+/* Returns the record of a topic that becomes a mirror of the link with this change. */
+struct mirror_record link_new_mirror(const struct metadata *m, const struct link_record *link,
+                                     struct uuid topic_id, struct uuid source_topic_id);
+/* Writes the record with a new revision. */
+void link_put_mirror(struct metadata *m, struct mirror_record mirror);
+/* Counts the link's mirrors that are neither promoted nor failed over. */
+int32_t link_count_read_only(const struct image *image, const struct link_record *link);

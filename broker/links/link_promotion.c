@@ -1,0 +1,285 @@
+/* broker/links/link_promotion.c: the last part of a round, which promotes the mirrors that are ready.
+ *
+ * READY    The mirror ends where the source does, the source has no open transaction, and its ends have not moved for quiet_ms.
+ * TOGETHER The topics of one request are promoted in one change, when all are ready. An application's output may pause while it still
+ *          works on its input, and a transaction may span the topics.
+ * FLOW     list the source's ends -> run all steps for the ready topics -> list the ends again -> store the new state
+ */
+#include "broker/links/link_task_internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { RETRY_US = 1000 * 1000 }; /* after a step has failed */
+
+static int compare_ids(const void *a, const void *b)
+{
+    return uuid_compare(((const struct promotion_wait *)a)->topic_id,
+                        ((const struct promotion_wait *)b)->topic_id);
+}
+
+/* Returns NULL if the mirror is not being promoted. */
+static struct promotion_wait *wait_of(const struct link_task *t, const struct surveyed_mirror *m)
+{
+    const struct uuid id = m->record->topic_id;
+
+    return t->wait_count == 0 ? NULL
+                              : bsearch(&(struct promotion_wait){.topic_id = id}, t->waits,
+                                        (size_t)t->wait_count, sizeof(*t->waits), compare_ids);
+}
+
+PRINTF_LIKE(2, 3) static void wait_for(struct promotion_wait *w, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    (void)vsnprintf(w->message, sizeof(w->message), format, arguments);
+    va_end(arguments);
+}
+
+/* Makes t->waits list the mirrors that are being promoted. Returns false if out of memory. */
+static bool renew_waits(struct link_task *t)
+{
+    const struct link_survey *s = &t->round.survey;
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < s->mirror_count; i++) {
+        count += s->mirrors[i].record->state == MIRROR_PROMOTING;
+    }
+    struct promotion_wait *waits = count == 0 ? NULL : mem_zalloc((size_t)count, sizeof(*waits));
+    if (waits == NULL && count > 0) {
+        return false;
+    }
+    for (int32_t i = 0, k = 0; k < count; i++) {
+        const struct surveyed_mirror *m = &s->mirrors[i];
+
+        if (m->record->state == MIRROR_PROMOTING) {
+            const struct promotion_wait *old = wait_of(t, m);
+
+            waits[k++] =
+                old != NULL ? *old : (struct promotion_wait){.topic_id = m->record->topic_id};
+        }
+    }
+    if (count > 0) {
+        qsort(waits, (size_t)count, sizeof(*waits), compare_ids);
+    }
+    mem_free(t->waits);
+    t->waits = waits;
+    t->wait_count = count;
+    return true;
+}
+
+/* Returns 0 if an end is unknown. */
+static uint64_t hash_of_ends(const struct source_topic *source)
+{
+    const int64_t *ends = source->offsets[SOURCE_END];
+
+    for (int32_t i = 0; i < source->partition_count; i++) {
+        if (ends == NULL || ends[i] < 0) {
+            return 0;
+        }
+    }
+    return 1 | bytes_hash((struct bytes){(const uint8_t *)ends,
+                                         (size_t)source->partition_count * sizeof(*ends)},
+                          0);
+}
+
+static void check_partitions(struct promotion_wait *w, const struct surveyed_mirror *m,
+                             const struct source_topic *source)
+{
+    uint64_t missing = 0;
+
+    for (int32_t i = 0; i < source->partition_count; i++) {
+        const struct link_status_response_partition *local = m->partitions[i].status;
+        const int64_t end = source->offsets[SOURCE_END][i];
+
+        if (local == NULL || local->end_offset < 0) {
+            wait_for(w, "Partition %d has no leader on this cluster.", i);
+        } else if (local->stop_reason != MIRROR_STOP_NONE || local->end_offset > end) {
+            wait_for(w, "Partition %d differs from the source.", i);
+        } else if (local->end_offset < end) {
+            missing += (uint64_t)(end - local->end_offset);
+            wait_for(w, "%" PRIu64 " records are not copied yet.", missing);
+        } else if (local->contact_age_ms < 0) {
+            wait_for(w, "Partition %d has not been compared with the source yet.", i);
+        } else if (missing == 0 && source->offsets[SOURCE_STABLE][i] != end) {
+            wait_for(w, "Partition %d has an open transaction on the source.", i);
+        }
+    }
+}
+
+static void check_mirror(struct link_task *t, struct promotion_wait *w,
+                         const struct surveyed_mirror *m)
+{
+    const struct source_topic *source = link_round_source_of(t, m);
+    const uint64_t hash = source == NULL ? 0 : hash_of_ends(source);
+
+    w->message[0] = '\0';
+    if (hash == 0 || source->offsets[SOURCE_STABLE] == NULL) {
+        wait_for(w, "The source has not reported the topic's end offsets.");
+        return;
+    }
+    if (hash != w->ends_hash) {
+        w->ends_hash = hash;
+        w->quiet_since_us = t->core->now_us;
+    }
+    if (source->partition_count != m->topic->partition_count) {
+        wait_for(w, "The topic has %d partitions on the source, and %d here.",
+                 source->partition_count, m->topic->partition_count);
+        return;
+    }
+    if (t->core->now_us - w->quiet_since_us < (uint64_t)m->record->quiet_ms * US_PER_MS) {
+        wait_for(w, "The source must get no records for %d ms. Stop its producers.",
+                 m->record->quiet_ms);
+    }
+    check_partitions(w, m, source);
+}
+
+static int compare_requests(const void *a, const void *b)
+{
+    const int64_t x = ((const struct surveyed_mirror *)a)->record->state_ms;
+    const int64_t y = ((const struct surveyed_mirror *)b)->record->state_ms;
+
+    return (x > y) - (x < y);
+}
+
+/* Selects the source topics of one request's mirrors if all are ready, and returns true then. */
+static bool select_together(struct link_task *t, const struct surveyed_mirror *mirrors,
+                            int32_t count)
+{
+    const bool lacks_topics =
+        mirrors[0].record->state_ms == t->round.link->promotion_ms && t->unmirrored > 0;
+    const struct surveyed_mirror *late = NULL;
+
+    for (int32_t i = 0; late == NULL && i < count; i++) {
+        late = wait_of(t, &mirrors[i])->message[0] == '\0' ? NULL : &mirrors[i];
+    }
+    for (int32_t i = 0; i < count; i++) {
+        struct promotion_wait *w = wait_of(t, &mirrors[i]);
+        struct source_topic *source = link_round_source_of(t, &mirrors[i]);
+
+        if (w->message[0] == '\0' && late != NULL) {
+            wait_for(w, "It is promoted together with %.*s, which is not ready.",
+                     BYTES_ARG(late->topic->name));
+        } else if (w->message[0] == '\0' && lacks_topics) {
+            wait_for(w, "Other topics of the source have no mirror yet. See the link's notes.");
+        }
+        if (source != NULL) {
+            source->is_selected = w->message[0] == '\0';
+        }
+    }
+    return late == NULL && !lacks_topics;
+}
+
+/* Leaves only the ready topics selected. Returns true if there is something to promote or the link can end. */
+static bool select_ready(struct link_task *t)
+{
+    struct link_pass *p = &t->round;
+    struct surveyed_mirror *sorted = ARENA_ARRAY(&p->arena, struct surveyed_mirror, t->wait_count);
+    int32_t count = 0;
+    bool has_ready = false;
+
+    if (sorted == NULL) {
+        return false;
+    }
+    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
+        struct promotion_wait *w = wait_of(t, &p->survey.mirrors[i]);
+
+        if (w != NULL) {
+            check_mirror(t, w, &p->survey.mirrors[i]);
+            sorted[count++] = p->survey.mirrors[i];
+        }
+    }
+    qsort(sorted, (size_t)count, sizeof(*sorted), compare_requests);
+    t->ends_link = p->link->promotion_ms != 0 && t->unmirrored == 0;
+    for (int32_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && compare_requests(&sorted[first], &sorted[end]) == 0) {
+            end++;
+        }
+        const bool is_ready = select_together(t, sorted + first, end - first);
+        has_ready = has_ready || is_ready;
+        t->ends_link = t->ends_link && is_ready;
+    }
+    return has_ready || t->ends_link;
+}
+
+static void stored(struct link_pass *p, const char *failure)
+{
+    link_round_end(p->task, failure == NULL ? LINK_PROGRESS_US : RETRY_US);
+}
+
+static void ends_confirmed(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+    struct link_pass *p = &t->round;
+
+    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
+        const struct surveyed_mirror *m = &p->survey.mirrors[i];
+        const struct source_topic *source = link_round_source_of(t, m);
+
+        if (source == NULL || !source->is_selected) {
+            continue;
+        }
+        if (hash_of_ends(source) != wait_of(t, m)->ends_hash) {
+            link_round_end(t, LINK_PROGRESS_US);
+            return;
+        }
+        link_pass_change(p, m->record)->state = MIRROR_PROMOTED;
+    }
+    p->update.ended_promotion_ms = t->ends_link ? p->link->promotion_ms : 0;
+    log_info("promoting mirror topics", "link=%.*s topics=%d", BYTES_ARG(p->link->name),
+             p->update.changes.len);
+    link_pass_store(p, stored);
+}
+
+static void steps_done(struct link_runner *r)
+{
+    struct link_task *t = CONTAINER_OF(r, struct link_task, runner);
+
+    if (r->failed == NULL) {
+        source_list_offsets(&t->query, SOURCE_END);
+        source_query_wait(&t->query, ends_confirmed);
+        return;
+    }
+    for (int32_t i = 0; i < t->wait_count; i++) {
+        if (t->waits[i].message[0] == '\0') {
+            wait_for(&t->waits[i], "The step '%s' must succeed or be skipped. %s",
+                     link_steps[r->failed - r->states]->name, r->failed->report.failure);
+        }
+    }
+    link_round_end(t, MIN(t->interval_us, (uint64_t)RETRY_US));
+}
+
+static void ends_listed(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+
+    if (select_ready(t)) {
+        link_round_run_steps(t, true, steps_done);
+    } else {
+        link_round_end(t, MIN(t->interval_us, (uint64_t)LINK_PROGRESS_US));
+    }
+}
+
+void link_promotion_start(struct link_task *t)
+{
+    const struct link_survey *s = &t->round.survey;
+
+    if (!renew_waits(t) || (t->wait_count == 0 && t->round.link->promotion_ms == 0)) {
+        link_round_end(t, t->interval_us);
+        return;
+    }
+    for (int32_t i = 0; i < s->mirror_count; i++) {
+        struct source_topic *source = link_round_source_of(t, &s->mirrors[i]);
+
+        if (source != NULL) {
+            source->is_selected = s->mirrors[i].record->state == MIRROR_PROMOTING;
+        }
+    }
+    source_list_offsets(&t->query, SOURCE_STABLE);
+    source_list_offsets(&t->query, SOURCE_END);
+    source_query_wait(&t->query, ends_listed);
+}

@@ -1,0 +1,79 @@
+/* broker/links/link_report.c: collects the notes of a run.
+ *
+ * Notes contain names that the source has chosen and are shown on terminals, so control characters are replaced.
+ */
+#include "broker/links/link_report.h"
+
+#include <stdio.h>
+
+void link_report_init(struct link_report *r)
+{
+    *r = (struct link_report){.succeeded_ms = -1, .count = -1};
+    buf_init(&r->notes, (size_t)LINK_NOTES_MAX * LINK_TEXT_BYTES);
+}
+
+void link_report_deinit(struct link_report *r)
+{
+    buf_deinit(&r->notes);
+}
+
+static void replace_control_characters(char *text)
+{
+    for (; *text != '\0'; text++) {
+        *text = (uint8_t)*text < ' ' || *text == '\x7f' ? '?' : *text;
+    }
+}
+
+void link_report_note_list(struct link_report *r, const char *format, va_list arguments)
+{
+    char text[LINK_TEXT_BYTES];
+
+    if (r->note_count == LINK_NOTES_MAX) {
+        r->notes_omitted++;
+        return;
+    }
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    replace_control_characters(text);
+    bool is_added =
+        buf_add(&r->notes, (struct bytes){(const uint8_t *)text, strlen(text) + 1}) == OK;
+    r->note_count += is_added;
+    r->notes_omitted += !is_added;
+}
+
+void link_report_note(struct link_report *r, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    link_report_note_list(r, format, arguments);
+    va_end(arguments);
+}
+
+void link_report_finish(struct link_report *r, struct link_report *run, const char *failure,
+                        int64_t wall_ms)
+{
+    run->succeeded_ms = failure == NULL ? wall_ms : r->succeeded_ms;
+    (void)snprintf(run->failure, sizeof(run->failure), "%s", failure == NULL ? "" : failure);
+    replace_control_characters(run->failure);
+    link_report_deinit(r);
+    *r = *run;
+    link_report_init(run);
+}
+
+struct string_array link_report_notes(const struct link_report *r, struct arena *arena)
+{
+    struct string_array notes =
+        string_array_new(arena, (int32_t)r->note_count + (r->notes_omitted > 0));
+    const char *next = (const char *)r->notes.at;
+
+    for (int32_t i = 0; i < notes.len; i++) {
+        if (i < r->note_count) {
+            notes.at[i] = arena_copy(arena, bytes_of(next));
+            next += strlen(next) + 1;
+        } else {
+            notes.at[i] =
+                arena_format(arena, "%" PRId64 " more notes are not shown.", r->notes_omitted);
+        }
+    }
+    return notes;
+}

@@ -1,0 +1,47 @@
+/* broker/links/link_survey.h: lists the mirrors of a link, and asks all brokers what they know about them.
+ *
+ * OWNER  One core. The image and the arena must outlive the survey.
+ */
+#pragma once
+
+#include "broker/core/core.h"
+#include "broker/image/cluster_links.h"
+#include "schema/link_status.h"
+
+struct surveyed_partition {
+    const struct link_status_response_partition *status; /* NULL: no leader has reported it */
+    int32_t leader;
+};
+
+struct surveyed_mirror {
+    const struct image_topic *topic;
+    const struct mirror_record *record;
+    struct surveyed_partition *partitions; /* one for each partition of the topic */
+    struct bytes wait;                     /* what its promotion waits for; null: unknown */
+};
+
+struct link_survey {
+    struct surveyed_mirror *mirrors; /* sorted by name */
+    int32_t mirror_count;
+    const struct link_status_response *task; /* from the broker with the task; NULL: unknown */
+    int32_t task_broker;                     /* -1: no broker is alive */
+
+    /* Private from here on. */
+    struct core *core;
+    const struct image *image;
+    struct arena *arena;
+    struct link_status_request request;
+    struct list calls;
+    void (*done)(struct link_survey *s);
+};
+
+/* Returns the broker that is to run the link's task, or -1. It changes only if that broker fails, or for some links if one joins. */
+int32_t link_task_broker(const struct image *image, struct uuid link_id);
+
+/* Lists the mirrors, with nothing known about them. If the arena is exhausted, the list is empty. */
+void link_survey_init(struct link_survey *s, struct core *c, const struct image *image,
+                      const struct link_record *link, struct arena *arena);
+/* Asks the brokers, and calls done() when all have responded or timed out, which may be at once. done() may free the survey. */
+void link_survey_start(struct link_survey *s, void (*done)(struct link_survey *s));
+/* Does nothing if the survey is zeroed or idle. */
+void link_survey_cancel(struct link_survey *s);

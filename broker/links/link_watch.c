@@ -1,0 +1,213 @@
+/* broker/links/link_watch.c: stores in the metadata what the leaders of a link's mirrors report.
+ *
+ * It stops a topic when one partition cannot go on, records lost ranges and where copying ended, and decides whether a reversed topic
+ * can be continued. A report counts only if its leader follows the same revision of the mirror's record.
+ */
+#include "broker/links/link_task_internal.h"
+
+#include "base/log.h"
+
+enum { UPDATE_PARTITIONS_MAX = 5000 }; /* more wait for the next pass */
+
+/* Returns the partition's report if it is about the current record, or NULL. */
+static const struct link_status_response_partition *report_of(const struct surveyed_mirror *m,
+                                                              int32_t partition)
+{
+    const struct link_status_response_partition *status = m->partitions[partition].status;
+
+    return status != NULL && status->revision == m->record->revision ? status : NULL;
+}
+
+static bool has_new_loss(const struct surveyed_mirror *m, int32_t partition)
+{
+    const struct link_status_response_partition *status = report_of(m, partition);
+
+    return status != NULL &&
+           status->lost_to > mirror_partition_offsets(m->record, partition).lost_to;
+}
+
+/* Adds a change with the stored offsets and the newly lost ranges. Its partitions are empty if the arena is exhausted. */
+static struct update_mirrors_request_change *change_with_offsets(struct link_pass *p,
+                                                                 const struct surveyed_mirror *m)
+{
+    struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+
+    change->partitions =
+        update_mirrors_request_partitions_new(&p->arena, m->topic->partition_count);
+    for (int32_t i = 0; i < change->partitions.len; i++) {
+        const struct mirror_record_partition stored = mirror_partition_offsets(m->record, i);
+        const bool is_new = has_new_loss(m, i);
+
+        change->partitions.at[i] = (struct update_mirrors_request_partition){
+            .end_offset = stored.end_offset,
+            .source_end_offset = stored.source_end_offset,
+            .lost_from = is_new ? report_of(m, i)->lost_from : stored.lost_from,
+            .lost_to = is_new ? report_of(m, i)->lost_to : stored.lost_to};
+    }
+    return change;
+}
+
+static void stop(struct link_pass *p, const struct surveyed_mirror *m, int8_t reason,
+                 struct bytes message)
+{
+    struct update_mirrors_request_change *change = change_with_offsets(p, m);
+
+    change->state = MIRROR_STOPPED;
+    change->stop_reason = reason;
+    change->message = message;
+    change->accepts_loss = false;
+    log_warn("a mirror topic has stopped", "link=%.*s topic=%.*s reason=%s",
+             BYTES_ARG(p->link->name), BYTES_ARG(m->topic->name),
+             mirror_stop_name((enum mirror_stop)reason));
+}
+
+/* Has the source responded since the operator accepted the loss, and is nothing left to skip? */
+static bool is_past_loss(const struct link_pass *p, const struct surveyed_mirror *m,
+                         int32_t partition)
+{
+    const struct link_status_response_partition *status = report_of(m, partition);
+
+    return status != NULL && status->contact_age_ms >= 0 &&
+           status->contact_age_ms < p->task->core->wall_ms - m->record->state_ms &&
+           status->source_start_offset >= 0 && status->end_offset >= status->source_start_offset;
+}
+
+/* These three return true if they have to look again soon. */
+
+static bool review_copying(struct link_pass *p, const struct surveyed_mirror *m)
+{
+    bool has_loss = false, ends_loss = m->record->accepts_loss;
+
+    for (int32_t i = 0; i < m->topic->partition_count; i++) {
+        const struct link_status_response_partition *status = report_of(m, i);
+
+        if (status != NULL && status->stop_reason > 0 && status->stop_reason < MIRROR_STOP_COUNT) {
+            stop(p, m, status->stop_reason,
+                 arena_format(&p->arena, "Partition %d: %.*s", i, BYTES_ARG(status->message)));
+            return false;
+        }
+        has_loss = has_loss || has_new_loss(m, i);
+        ends_loss = ends_loss && is_past_loss(p, m, i);
+    }
+    if (has_loss || ends_loss) {
+        change_with_offsets(p, m)->accepts_loss = m->record->accepts_loss && !ends_loss;
+    }
+    return m->record->accepts_loss;
+}
+
+static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *m)
+{
+    int32_t differing = -1;
+
+    for (int32_t i = m->topic->partition_count - 1; i >= 0; i--) {
+        const struct link_status_response_partition *status = report_of(m, i);
+
+        if (status == NULL || !status->is_read_only) {
+            return true;
+        }
+        if (status->end_offset != mirror_partition_offsets(m->record, i).end_offset) {
+            differing = i;
+        }
+    }
+    if (differing < 0) {
+        struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+
+        change->state = MIRROR_COPYING;
+        change->partitions.len = 0;
+        return false;
+    }
+    int8_t reason = MIRROR_STOP_DIVERGED;
+    for (int32_t i = 0; i < m->topic->partition_count; i++) {
+        if (report_of(m, i)->end_offset > mirror_partition_offsets(m->record, i).end_offset) {
+            reason = MIRROR_STOP_EXTRA_RECORDS;
+        }
+    }
+    stop(p, m, reason,
+         arena_format(&p->arena,
+                      "Partition %d ends at offset %" PRId64 ", but the other cluster copied it up "
+                      "to offset %" PRId64 ". Save the records that only this cluster has. Then "
+                      "delete the topic here, and the link copies it again.",
+                      differing, report_of(m, differing)->end_offset,
+                      MAX(mirror_partition_offsets(m->record, differing).end_offset, (int64_t)0)));
+    return false;
+}
+
+static bool has_ends(const struct mirror_record *record)
+{
+    return record->partitions.len > 0 && record->partitions.at[0].end_offset >= 0;
+}
+
+static bool review_writable(struct link_pass *p, const struct surveyed_mirror *m)
+{
+    for (int32_t i = 0; i < m->topic->partition_count; i++) {
+        if (report_of(m, i) == NULL || !report_of(m, i)->is_writable) {
+            return true;
+        }
+    }
+    struct update_mirrors_request_change *change = change_with_offsets(p, m);
+
+    for (int32_t i = 0; i < change->partitions.len; i++) {
+        const struct link_status_response_partition *status = report_of(m, i);
+        struct update_mirrors_request_partition *to = &change->partitions.at[i];
+
+        to->end_offset = MAX(status->copy_end_offset, (int64_t)0);
+        to->source_end_offset = m->record->state == MIRROR_PROMOTED
+                                    ? MAX(status->source_end_offset, to->end_offset)
+                                    : status->source_end_offset;
+    }
+    return false;
+}
+
+static bool is_watched(const struct link_record *link, const struct mirror_record *record)
+{
+    return mirror_is_writable(record)
+               ? !has_ends(record)
+               : mirror_is_copying(link, record) || record->state == MIRROR_REVERSING;
+}
+
+static void stored(struct link_pass *p, const char *failure)
+{
+    link_pass_end(p, failure == NULL ? p->task->watch_pause_us : p->task->interval_us);
+}
+
+static void surveyed(struct link_survey *s)
+{
+    struct link_pass *p = CONTAINER_OF(s, struct link_pass, survey);
+    struct link_task *t = p->task;
+    int32_t partitions = 0;
+    bool is_urgent = false;
+
+    for (int32_t i = 0; i < s->mirror_count && partitions < UPDATE_PARTITIONS_MAX; i++) {
+        const struct surveyed_mirror *m = &s->mirrors[i];
+        const int32_t changes = p->update.changes.len;
+
+        if (!is_watched(p->link, m->record)) {
+            continue;
+        }
+        is_urgent |= mirror_is_writable(m->record)          ? review_writable(p, m)
+                     : m->record->state == MIRROR_REVERSING ? review_reversing(p, m)
+                                                            : review_copying(p, m);
+        partitions += p->update.changes.len > changes ? m->topic->partition_count : 0;
+    }
+    t->watch_pause_us = is_urgent ? MIN(2 * t->watch_pause_us, t->interval_us) : t->interval_us;
+    link_pass_store(p, stored);
+}
+
+void link_watch_start(struct timer *timer)
+{
+    struct link_pass *p = CONTAINER_OF(timer, struct link_pass, timer);
+
+    if (p->is_wanted) {
+        p->task->watch_pause_us = LINK_SOON_US;
+    }
+    if (!link_pass_begin(p)) {
+        return;
+    }
+    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
+        if (is_watched(p->link, p->survey.mirrors[i].record)) {
+            link_survey_start(&p->survey, surveyed);
+            return;
+        }
+    }
+    link_pass_end(p, LINK_IDLE);
+}

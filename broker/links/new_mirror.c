@@ -1,0 +1,97 @@
+/* broker/links/new_mirror.c: the first shape of a mirror topic.
+ *
+ * Copying begins as soon as the topic exists. With this cluster's defaults, retention or compaction could then remove records that
+ * the source keeps. So the settings that delete records are part of the creation.
+ */
+#include "broker/links/new_mirror.h"
+
+#include "broker/config/config_value.h"
+#include "broker/image/config_view.h"
+#include "broker/image/cordon.h"
+#include "broker/security/authorizer.h"
+
+enum { CONFIG_SOURCE_TOPIC = 1 };
+
+static const struct {
+    enum topic_config_key key;
+    const char *keeping; /* the value with which nothing is deleted; NULL: any */
+} deleting_settings[] = {
+    {TOPIC_CONFIG_CLEANUP_POLICY, "delete"},    {TOPIC_CONFIG_RETENTION_MS, "-1"},
+    {TOPIC_CONFIG_RETENTION_BYTES, "-1"},       {TOPIC_CONFIG_DELETE_RETENTION_MS, NULL},
+    {TOPIC_CONFIG_MIN_COMPACTION_LAG_MS, NULL},
+};
+
+const char *new_mirror_problem(const struct image *image, const struct caller *owner,
+                               struct bytes name)
+{
+    if (image_topic_by_name(image, name) != NULL) {
+        return "This cluster already has a topic of that name. Delete it, or exclude it from the "
+               "link.";
+    }
+    if (!caller_allowed(owner, image, ACL_CREATE, ACL_CLUSTER, ACL_CLUSTER_NAME) &&
+        !caller_allowed(owner, image, ACL_CREATE, ACL_TOPIC, name)) {
+        return "The link's owner lacks Create on the topic.";
+    }
+    if (!caller_allowed(owner, image, ACL_WRITE, ACL_TOPIC, name)) {
+        return "The link's owner lacks Write on the topic.";
+    }
+    return NULL;
+}
+
+int16_t new_mirror_replication_factor(const struct image *image, const struct link_record *link,
+                                      const struct source_topic *topic)
+{
+    if (link->replication_factor > 0) {
+        return link->replication_factor;
+    }
+    return (int16_t)MAX(MIN((int32_t)topic->replication_factor, cordon_open_count(image)), 1);
+}
+
+/* Returns NULL if the source has reported no valid value. */
+static const struct describe_configs_response_config *
+source_config(const struct source_topic *topic, enum topic_config_key key, struct arena *arena)
+{
+    const struct bytes name = bytes_of(topic_config_info(key)->name);
+    struct bytes why;
+
+    for (int32_t i = 0; topic->configs != NULL && i < topic->configs->configs.len; i++) {
+        const struct describe_configs_response_config *c = &topic->configs->configs.at[i];
+
+        if (bytes_equal(c->name, name)) {
+            return c->value.at != NULL && topic_config_check(key, c->value, arena, &why) == OK
+                       ? c
+                       : NULL;
+        }
+    }
+    return NULL;
+}
+
+struct update_mirrors_request_configs new_mirror_configs(const struct config *config,
+                                                         const struct image *image,
+                                                         const struct source_topic *topic,
+                                                         struct arena *arena)
+{
+    const struct config_view view = config_view_of(config, image);
+    struct update_mirrors_request_configs configs =
+        update_mirrors_request_configs_new(arena, COUNT_OF(deleting_settings));
+    const int32_t room = configs.len;
+
+    configs.len = 0;
+    for (int32_t i = 0; i < room; i++) {
+        const enum topic_config_key key = deleting_settings[i].key;
+        const struct describe_configs_response_config *from = source_config(topic, key, arena);
+        enum config_level level;
+
+        if (from == NULL && deleting_settings[i].keeping == NULL) {
+            continue;
+        }
+        const struct bytes value =
+            from != NULL ? from->value : bytes_of(deleting_settings[i].keeping);
+        if ((from != NULL && from->config_source == CONFIG_SOURCE_TOPIC) ||
+            !bytes_equal(value, topic_config_default(&view, key, arena, &level))) {
+            configs.at[configs.len].name = bytes_of(topic_config_info(key)->name);
+            configs.at[configs.len++].value = value;
+        }
+    }
+    return configs;
+}

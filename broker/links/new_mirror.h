@@ -1,0 +1,21 @@
+/* broker/links/new_mirror.h: whether and how a topic of the source becomes a mirror. The task and a dry run both decide with this. */
+#pragma once
+
+#include "broker/core/caller.h"
+#include "broker/image/cluster_links.h"
+#include "broker/links/source_query.h"
+#include "schema/update_mirrors.h"
+
+struct config;
+
+/* Returns NULL, or a constant sentence that says why no mirror of this name can be created. */
+const char *new_mirror_problem(const struct image *image, const struct caller *owner,
+                               struct bytes name);
+int16_t new_mirror_replication_factor(const struct image *image, const struct link_record *link,
+                                      const struct source_topic *topic);
+/* Returns the settings that the mirror needs from its first record on. The others are copied by a step. If the source refused to
+ * describe the topic's settings, the mirror keeps all records. */
+struct update_mirrors_request_configs new_mirror_configs(const struct config *config,
+                                                         const struct image *image,
+                                                         const struct source_topic *topic,
+                                                         struct arena *arena);

@@ -1,0 +1,60 @@
+/* broker/links/source_query.h: asks a link's source about its topics, and validates the responses.
+ *
+ *     source_list_topics(&q);          source_query_wait(&q, listed);
+ *     q.topics[i].is_selected = true;  source_list_offsets(&q, SOURCE_END);  source_query_wait(&q, measured);
+ *
+ * The functions start requests, and the responses are stored in the query's topics. What a broker did not report stays unknown.
+ *
+ * OWNER  The client's core. Everything lives in the arena.
+ */
+#pragma once
+
+#include "broker/outbound/outbound.h"
+#include "schema/describe_configs.h"
+
+enum source_offset { SOURCE_START, SOURCE_STABLE, SOURCE_END, SOURCE_OFFSET_KINDS };
+
+struct source_topic {
+    struct bytes name;       /* a valid topic name */
+    struct uuid id;          /* zero if the source has no topic ids */
+    int32_t partition_count; /* 0: the source could not describe the topic yet */
+    int16_t replication_factor;
+    int32_t *leaders; /* by partition; -1: none */
+    bool is_denied;   /* the source says that the login lacks Read; only with `asks_rights` */
+
+    bool is_selected;                      /* set by the caller: the queries below cover it */
+    int64_t *offsets[SOURCE_OFFSET_KINDS]; /* by partition; -1: unknown */
+    int64_t *sizes;                        /* likewise, in bytes */
+    const struct describe_configs_response_result *configs; /* NULL: unknown */
+};
+
+struct source_query {
+    struct outbound *client;
+    struct arena *arena;
+    bool asks_rights;
+
+    /* In done(): why the first of the awaited requests failed, or NULL. An error code for one topic is no failure. */
+    const char *failure;
+    /* After source_list_topics(). */
+    int32_t *brokers, broker_count;
+    struct source_topic *topics; /* those that are not internal, sorted by name */
+    int32_t topic_count;
+
+    /* Private from here on. */
+    struct list calls;
+    const char *next_failure;
+    void (*done)(struct source_query *q);
+};
+
+void source_list_topics(struct source_query *q);
+void source_list_offsets(struct source_query *q, enum source_offset kind);
+void source_describe_configs(struct source_query *q);
+/* Needs Describe on the source cluster. */
+void source_list_sizes(struct source_query *q);
+/* Calls done() when all started requests have ended, which may be at once. done() may free the query. */
+void source_query_wait(struct source_query *q, void (*done)(struct source_query *q));
+/* Does nothing if the query is zeroed or idle. */
+void source_query_cancel(struct source_query *q);
+
+/* NULL if the source did not list the topic. */
+struct source_topic *source_topic_named(const struct source_query *q, struct bytes name);
