@@ -1,0 +1,275 @@
+/* protocol/sigv4.c: builds the canonical request, and signs its hash with a key derived from the secret and the scope.
+ *
+ * libcurl has a signer too, but it signs the URL as given, and its results differ between versions.
+ */
+#include "protocol/sigv4.h"
+
+#include "base/crypto.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define ALGORITHM "AWS4-HMAC-SHA256"
+
+enum { DATE_BYTES = 8, MS_PER_S = 1000, TM_FIRST_YEAR = 1900 };
+
+/* Text whose greatest length is known in advance. Without memory, it stays null and ignores what is added. */
+struct text {
+    uint8_t *at;
+    size_t len;
+};
+
+/* A field with its place in the request, which orders the values of a repeated header. */
+struct ranked {
+    struct sigv4_field field;
+    uint32_t rank;
+};
+
+static void add(struct text *t, struct bytes more)
+{
+    if (t->at != NULL && more.len > 0) {
+        memcpy(t->at + t->len, more.at, more.len);
+        t->len += more.len;
+    }
+}
+
+static void add_byte(struct text *t, uint8_t c)
+{
+    add(t, (struct bytes){&c, 1});
+}
+
+static struct bytes view(struct text t)
+{
+    return (struct bytes){t.at, t.len};
+}
+
+static void add_hex(struct text *t, uint8_t c, const char *digits)
+{
+    add_byte(t, (uint8_t)digits[c >> 4]);
+    add_byte(t, (uint8_t)digits[c & 0xf]);
+}
+
+static struct bytes hex_of(struct arena *a, const struct crypto_digest *digest)
+{
+    struct text t = {arena_alloc(a, 2 * digest->len), 0};
+
+    for (size_t i = 0; i < digest->len; i++) {
+        add_hex(&t, digest->at[i], "0123456789abcdef");
+    }
+    return view(t);
+}
+
+static enum err checked(const struct arena *a)
+{
+    return a->exhausted ? fail(ERR_NOMEM, "out of memory for the signature of a request") : OK;
+}
+
+struct bytes sigv4_encode(struct arena *a, struct bytes text, bool is_path)
+{
+    struct text t = {arena_array(a, text.len, 3), 0};
+
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.at[i];
+        bool is_letter = (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
+        if (is_letter || (c >= '0' && c <= '9') ||
+            (c != 0 && strchr(is_path ? "-._~/" : "-._~", c) != NULL)) {
+            add_byte(&t, c);
+        } else {
+            add_byte(&t, '%');
+            add_hex(&t, c, "0123456789ABCDEF");
+        }
+    }
+    return view(t);
+}
+
+static int by_name_and_value(const void *a, const void *b)
+{
+    const struct sigv4_field *x = a, *y = b;
+    int order = bytes_compare(x->name, y->name);
+
+    return order != 0 ? order : bytes_compare(x->value, y->value);
+}
+
+struct bytes sigv4_query(struct arena *a, const struct sigv4_field *parameters, uint32_t count)
+{
+    struct sigv4_field *sorted = ARENA_ARRAY(a, struct sigv4_field, count);
+    size_t len = 0;
+
+    if (sorted == NULL) {
+        return BYTES_NULL;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        sorted[i].name = sigv4_encode(a, parameters[i].name, false);
+        sorted[i].value = sigv4_encode(a, parameters[i].value, false);
+        len += sorted[i].name.len + sorted[i].value.len + 2;
+    }
+    qsort(sorted, count, sizeof(*sorted), by_name_and_value);
+    struct text t = {arena_alloc(a, len), 0};
+    for (uint32_t i = 0; i < count; i++) {
+        add(&t, bytes_of(i == 0 ? "" : "&"));
+        add(&t, sorted[i].name);
+        add_byte(&t, '=');
+        add(&t, sorted[i].value);
+    }
+    return view(t);
+}
+
+struct bytes sigv4_time(struct arena *a, int64_t wall_ms)
+{
+    time_t seconds = wall_ms / MS_PER_S;
+    struct tm t = {0};
+
+    (void)gmtime_r(&seconds, &t);
+    return arena_format(a, "%04d%02d%02dT%02d%02d%02dZ", t.tm_year + TM_FIRST_YEAR, t.tm_mon + 1,
+                        t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec);
+}
+
+enum err sigv4_hash(struct arena *a, struct bytes data, struct bytes *out)
+{
+    struct crypto_digest digest;
+
+    TRY(crypto_hash(CRYPTO_SHA_256, data, &digest));
+    *out = hex_of(a, &digest);
+    return checked(a);
+}
+
+/* ---- headers ---- */
+
+static struct bytes lower_case(struct arena *a, struct bytes name)
+{
+    struct text t = {arena_alloc(a, name.len), 0};
+
+    for (size_t i = 0; i < name.len; i++) {
+        add_byte(&t, name.at[i] >= 'A' && name.at[i] <= 'Z' ? name.at[i] | 0x20 : name.at[i]);
+    }
+    return view(t);
+}
+
+/* Trims the value, and reduces each run of blanks to one space. */
+static void add_value(struct text *t, struct bytes value)
+{
+    bool after_blank = false;
+
+    value = bytes_trim(value);
+    for (size_t i = 0; i < value.len; i++) {
+        bool is_blank = value.at[i] == ' ' || value.at[i] == '\t';
+        if (!is_blank || !after_blank) {
+            add_byte(t, is_blank ? ' ' : value.at[i]);
+        }
+        after_blank = is_blank;
+    }
+}
+
+static int by_name_and_rank(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+    int order = bytes_compare(x->field.name, y->field.name);
+
+    return order != 0 ? order : (x->rank > y->rank) - (x->rank < y->rank);
+}
+
+/* Sets `lines` to the canonical headers without the last newline, and `names` to the signed headers. */
+static enum err canonical_headers(struct arena *a, const struct sigv4_request *r,
+                                  struct text *lines, struct text *names)
+{
+    struct ranked *sorted = ARENA_ARRAY(a, struct ranked, r->header_count);
+    size_t len = 0;
+
+    if (sorted == NULL) {
+        return checked(a);
+    }
+    for (uint32_t i = 0; i < r->header_count; i++) {
+        sorted[i] = (struct ranked){{lower_case(a, r->headers[i].name), r->headers[i].value}, i};
+        len += r->headers[i].name.len + r->headers[i].value.len + 2;
+    }
+    qsort(sorted, r->header_count, sizeof(*sorted), by_name_and_rank);
+    *lines = (struct text){arena_alloc(a, len), 0};
+    *names = (struct text){arena_alloc(a, len), 0};
+    for (uint32_t i = 0; i < r->header_count; i++) {
+        if (i > 0 && bytes_equal(sorted[i].field.name, sorted[i - 1].field.name)) {
+            add_byte(lines, ',');
+        } else {
+            add(names, bytes_of(i == 0 ? "" : ";"));
+            add(names, sorted[i].field.name);
+            add(lines, bytes_of(i == 0 ? "" : "\n"));
+            add(lines, sorted[i].field.name);
+            add_byte(lines, ':');
+        }
+        add_value(lines, sorted[i].field.value);
+    }
+    return checked(a);
+}
+
+/* ---- signatures ---- */
+
+static struct bytes joined(struct arena *a, const struct bytes *parts, size_t count,
+                           uint8_t separator)
+{
+    size_t len = count;
+
+    for (size_t i = 0; i < count; i++) {
+        len += parts[i].len;
+    }
+    struct text t = {arena_alloc(a, len), 0};
+    for (size_t i = 0; i < count; i++) {
+        add(&t, (struct bytes){&separator, i > 0});
+        add(&t, parts[i]);
+    }
+    return view(t);
+}
+
+struct signature {
+    struct bytes scope, names, hex;
+};
+
+static enum err sign(struct arena *a, const struct sigv4_request *r, struct bytes secret,
+                     struct signature *out)
+{
+    const struct bytes scope[] = {bytes_slice(r->time, 0, DATE_BYTES), r->region, r->service,
+                                  BYTES("aws4_request")};
+    struct text lines = {0}, names = {0},
+                first_key = {arena_alloc(a, secret.len + strlen("AWS4")), 0};
+    struct crypto_digest keys[2];
+    struct bytes hash;
+
+    TRY(canonical_headers(a, r, &lines, &names));
+    const struct bytes canonical[] = {r->method, r->path,     r->query,       view(lines),
+                                      BYTES(""), view(names), r->payload_hash};
+    TRY(sigv4_hash(a, joined(a, canonical, COUNT_OF(canonical), '\n'), &hash));
+    out->names = view(names);
+    out->scope = joined(a, scope, COUNT_OF(scope), '/');
+    const struct bytes to_sign[] = {BYTES(ALGORITHM), r->time, out->scope, hash};
+
+    add(&first_key, BYTES("AWS4"));
+    add(&first_key, secret);
+    struct bytes key = view(first_key);
+    for (size_t i = 0; i < COUNT_OF(scope); i++) {
+        TRY(crypto_hmac(CRYPTO_SHA_256, key, scope[i], &keys[i % 2]));
+        key = crypto_digest_view(&keys[i % 2]);
+    }
+    TRY(crypto_hmac(CRYPTO_SHA_256, key, joined(a, to_sign, COUNT_OF(to_sign), '\n'), &keys[0]));
+    out->hex = hex_of(a, &keys[0]);
+    return checked(a);
+}
+
+enum err sigv4_signature(struct arena *a, const struct sigv4_request *r, struct bytes secret,
+                         struct bytes *out)
+{
+    struct signature s;
+
+    TRY(sign(a, r, secret, &s));
+    *out = s.hex;
+    return OK;
+}
+
+enum err sigv4_authorization(struct arena *a, const struct sigv4_request *r, struct bytes key_id,
+                             struct bytes secret, struct bytes *out)
+{
+    struct signature s;
+
+    TRY(sign(a, r, secret, &s));
+    *out =
+        arena_format(a, ALGORITHM " Credential=%.*s/%.*s, SignedHeaders=%.*s, Signature=%.*s",
+                     BYTES_ARG(key_id), BYTES_ARG(s.scope), BYTES_ARG(s.names), BYTES_ARG(s.hex));
+    return checked(a);
+}
