@@ -11,7 +11,7 @@ option(WEIR_UBSAN_MESSAGES "reports of undefined behavior also give its kind and
 option(WEIR_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(WEIR_TESTS "build the tests" ON)
 option(WEIR_WERROR "treat warnings as errors; off in a release build, which a newer compiler must not break" ${WEIR_TESTS})
-option(WEIR_CURL "HTTP requests with libcurl: OAuth endpoints, weir share push" ON)
+option(WEIR_CURL "HTTP requests with libcurl: S3, OAuth endpoints, weir share push" ON)
 option(WEIR_KERBEROS "the SASL mechanism GSSAPI with MIT Kerberos" ON)
 
 if(NOT CMAKE_BUILD_TYPE)

@@ -69,7 +69,20 @@ enum err crypto_hash(enum crypto_hash hash, struct bytes data, struct crypto_dig
 
 enum err crypto_md5(struct bytes data, uint8_t out[16])
 {
-    if (EVP_Digest(start_of(data), data.len, out, NULL, EVP_md5(), NULL) != 1) {
+    return crypto_md5_of_slices(&data, 1, out);
+}
+
+enum err crypto_md5_of_slices(const struct bytes *slices, size_t count, uint8_t out[16])
+{
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool ok = context != NULL && EVP_DigestInit_ex(context, EVP_md5(), NULL) == 1;
+
+    for (size_t i = 0; i < count && ok; i++) {
+        ok = EVP_DigestUpdate(context, start_of(slices[i]), slices[i].len) == 1;
+    }
+    ok = ok && EVP_DigestFinal_ex(context, out, NULL) == 1;
+    EVP_MD_CTX_free(context);
+    if (!ok) {
         ERR_clear_error();
         return fail(ERR_UNSUPPORTED, "OpenSSL cannot compute MD5");
     }

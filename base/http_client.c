@@ -1,4 +1,4 @@
-/* base/http_client.c: the only file that calls libcurl.
+/* base/http_client.c: single requests with libcurl.
  *
  * Each client looks up its own table of functions, so there is no shared state. The library is never unloaded, and
  * curl_global_init() is thread-safe from version 7.84 on. Older versions reject CURLOPT_PROTOCOLS_STR, which gives a clear error.

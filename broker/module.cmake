@@ -1,6 +1,7 @@
 # weir_broker: cores, connections, handlers, partitions, metadata. dispatch.c has a row per handlers/<api>.c.
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 
 # Debian 12 ships llhttp as C sources (node-llhttp); other systems have a library.
 set(LLHTTP_SOURCES /usr/share/llhttp CACHE PATH "folder with llhttp.c, api.c and http.c")
@@ -14,7 +15,7 @@ else()
   add_library(llhttp ALIAS PkgConfig::LLHTTP)
 endif()
 
-weir_module(broker weir_storage weir_raft weir_protocol weir_base PkgConfig::PCRE2 llhttp)
+weir_module(broker weir_storage weir_raft weir_protocol weir_base PkgConfig::PCRE2 PkgConfig::EXPAT llhttp)
 weir_dispatch(weir_broker)
 
 # The console's files and the description of the HTTP API are part of the program.

@@ -490,7 +490,9 @@ static size_t client_connections(const struct node *n)
     size_t all = n->descriptors.connections;
     size_t nodes = LISTENER_NODES_MAX + (size_t)n->core_count * PEER_SOCKETS;
 
-    all -= all == SIZE_MAX ? 0 : MIN(http_listeners_descriptors(n), all / 2);
+    all -= all == SIZE_MAX
+               ? 0
+               : MIN(http_listeners_descriptors(n) + object_store_descriptors(n), all / 2);
     return n->options.clustered && all != SIZE_MAX ? all - MIN(nodes, all / 2) : all;
 }
 

@@ -65,7 +65,7 @@ FUNCTION_LINES, PARAMETERS, NESTING, FILE_LINES, FILE_LINES_WARN = 70, 5, 3, 800
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X|not imple" r"mented|for n" r"ow)\b")
 # /mnt/shared/config is where images of Kafka look for a file of settings.
 MACHINE_PATH = re.compile(r"(?<![\w.$}~/])/(wo" r"rk|tmp/build|root|home/\w+|mnt/(?!shared/config)\w+)\b")
-URL_HOSTS = re.compile(r"([\w-]+\.)*(apache|github|debian|ietf|json-schema|rfc-editor|kernel|example|w3)\.(org|com|io)$|[\d.]+$|[\w-]+$")
+URL_HOSTS = re.compile(r"([\w-]+\.)*(amazonaws|apache|github|debian|ietf|json-schema|rfc-editor|kernel|example|w3)\.(org|com|io)$|[\d.]+$|[\w-]+$")
 problems = []
 
 

@@ -13,10 +13,12 @@
 #include "broker/core/node.h"
 #include "broker/objects/directory_store.h"
 #include "broker/objects/object_backend.h"
+#include "broker/objects/s3_store.h"
 
 #include <stdio.h>
 
 enum { ATTEMPTS_MAX = 4, BACKOFF_FIRST_US = 100 * US_PER_MS };
+enum { DRIVER_DESCRIPTORS = 8 }; /* for wake-ups, name look-ups and credentials */
 enum state { IDLE, WAITING, RUNNING, BACKING_OFF, ENDING };
 
 struct queue {
@@ -166,6 +168,13 @@ bool object_store_exists(const struct node *n)
            (n->is_broker && config_text(n->config, CONFIG_WEIR_REMOTE_URL).len > 0);
 }
 
+size_t object_store_descriptors(const struct node *n)
+{
+    size_t per_core = OBJECT_READS_MAX + OBJECT_OTHERS_MAX + DRIVER_DESCRIPTORS;
+
+    return object_store_exists(n) ? (size_t)n->core_count * per_core : 0;
+}
+
 void object_store_submit(struct core *c, struct object_request *r)
 {
     struct object_store *s = c->node->object_stores[c->index];
@@ -224,6 +233,9 @@ static enum err open_driver(struct core *c, struct object_driver **out)
     }
     if (bytes_starts_with(url, BYTES("file:///"))) {
         return directory_store_open(c, bytes_slice(url, strlen("file://"), url.len), out);
+    }
+    if (bytes_starts_with(url, BYTES("s3://"))) {
+        return s3_store_open(c, out);
     }
     return fail(ERR_USAGE, "weir.remote.url must be s3://BUCKET/PREFIX or file:///DIRECTORY");
 }

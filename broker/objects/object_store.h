@@ -112,6 +112,8 @@ struct object_request {
 
 /* Does this node have a store? The answer is fixed before the modules' open() hooks run. Any core may ask. */
 bool object_store_exists(const struct node *n);
+/* The most file descriptors that the store needs on this node. */
+size_t object_store_descriptors(const struct node *n);
 
 /* Starts a request. Without a store it fails with ERR_USAGE. */
 void object_store_submit(struct core *c, struct object_request *r);

@@ -7,3 +7,6 @@ if(RDKAFKA_FOUND)
   add_executable(weir_transaction_load tests/clients/transaction_load.c)
   target_link_libraries(weir_transaction_load PRIVATE PkgConfig::RDKAFKA)
 endif()
+
+add_executable(weir_object_client tests/clients/object_client.c)
+target_link_libraries(weir_object_client PRIVATE weir_broker)

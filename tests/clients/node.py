@@ -36,6 +36,12 @@ LOG_SHOWN = 6000  # characters from each end of a long log
 # Below Linux's ephemeral ports, so that no outgoing connection takes a port before its broker starts or while it is down.
 PORTS, PORT_BLOCK = range(20000, 32768), 16
 
+# No process that a test starts may use the developer's AWS account, or reach AWS or an instance's metadata. Nothing listens on port 0.
+for inherited in [name for name in os.environ if name.startswith("AWS_")]:
+    del os.environ[inherited]
+os.environ.update(AWS_ENDPOINT_URL="http://127.0.0.1:0", AWS_EC2_METADATA_SERVICE_ENDPOINT="http://127.0.0.1:0",
+                  AWS_EC2_METADATA_DISABLED="true", AWS_SHARED_CREDENTIALS_FILE=os.devnull, AWS_CONFIG_FILE=os.devnull)
+
 
 def reserved_ports():
     """Ports that nothing listens on, each once. An abstract socket reserves their block against other tests until this process exits."""
