@@ -14,13 +14,24 @@
 
 enum { HEADER_LINE_BYTES_MAX = 64 << 10, RECEIVE_BYTES = 128 << 10, STATUS_CLASS = 100 };
 
-#define CURL_FUNCTIONS(X)                                                                    \
-    X(curl_easy_init)                                                                        \
-    X(curl_easy_cleanup) X(curl_easy_setopt) X(curl_easy_getinfo) X(curl_easy_header)        \
-        X(curl_easy_strerror) X(curl_slist_append) X(curl_slist_free_all) X(curl_multi_init) \
-            X(curl_multi_cleanup) X(curl_multi_setopt) X(curl_multi_add_handle)              \
-                X(curl_multi_remove_handle) X(curl_multi_perform) X(curl_multi_info_read)    \
-                    X(curl_multi_poll) X(curl_multi_wakeup)
+#define CURL_FUNCTIONS(X)       \
+    X(curl_easy_init)           \
+    X(curl_easy_cleanup)        \
+    X(curl_easy_setopt)         \
+    X(curl_easy_getinfo)        \
+    X(curl_easy_header)         \
+    X(curl_easy_strerror)       \
+    X(curl_slist_append)        \
+    X(curl_slist_free_all)      \
+    X(curl_multi_init)          \
+    X(curl_multi_cleanup)       \
+    X(curl_multi_setopt)        \
+    X(curl_multi_add_handle)    \
+    X(curl_multi_remove_handle) \
+    X(curl_multi_perform)       \
+    X(curl_multi_info_read)     \
+    X(curl_multi_poll)          \
+    X(curl_multi_wakeup)
 
 struct http_transfers {
 #define X(name) __typeof__(name) *name;

@@ -30,7 +30,7 @@ static enum err sign(struct arena *a, struct bytes *authorization, struct bytes 
 
 TEST(a_signature_is_right_or_memory_ran_out)
 {
-    struct bytes authorization, signature;
+    struct bytes authorization = BYTES_NULL, signature = BYTES_NULL;
     enum err e = ERR_NOMEM;
 
     for (size_t used = 8192; e == ERR_NOMEM;

@@ -142,6 +142,9 @@ static int take_options(struct cli *c, struct config *config, const char *host)
     if (exit == CLI_OK && cli_has(c, CLI_OPT_SEED)) {
         exit = set(c, config, "weir.seeds", cli_value(c, CLI_OPT_SEED));
     }
+    if (exit == CLI_OK && cli_has(c, CLI_OPT_REMOTE)) {
+        exit = set(c, config, "weir.remote.url", dev_remote_url(c));
+    }
     if (exit == CLI_OK && cli_has(c, CLI_OPT_CORES)) {
         exit = set(c, config, "weir.cores", arena_format(c->arena, "%" PRId64, cores));
     }

@@ -15,6 +15,7 @@
 #include "tools/cli/data_folder.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 enum {
     PORT_DEFAULT = 9092,
@@ -22,7 +23,7 @@ enum {
     FORMED_MS = 30 * 1000,
     LINE_BYTES = 1024,
     LOG_END_BYTES = 2000,
-    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 34,
+    ARGUMENTS_MAX = 2 * CLI_VALUES_MAX + 36,
 };
 
 struct dev_node {
@@ -43,6 +44,19 @@ struct dev_nodes {
 };
 
 /* ---- ports and directories ---- */
+
+struct bytes dev_remote_url(const struct cli *c)
+{
+    struct bytes path = cli_value(c, CLI_OPT_REMOTE);
+    char current[ENV_PATH_BYTES];
+
+    if (bytes_starts_with(path, BYTES("/")) || getcwd(current, sizeof(current)) == NULL) {
+        return arena_format(c->arena, "file://%.*s", BYTES_ARG(path));
+    }
+    return strstr(cli_cstr(c->arena, path), "://") != NULL
+               ? path /* a URL already */
+               : arena_format(c->arena, "file://%s/%.*s", current, BYTES_ARG(path));
+}
 
 uint16_t dev_http_port(const struct cli *c, int usual)
 {
@@ -185,6 +199,9 @@ static void build_arguments(const struct dev_nodes *d, struct dev_node *n, int n
                              (unsigned)d->registry_ports[number - 1]));
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &value); i++) {
         add_set(&a, value);
+    }
+    if (cli_has(c, CLI_OPT_REMOTE)) {
+        add_set(&a, arena_format(c->arena, "weir.remote.url=%.*s", BYTES_ARG(dev_remote_url(c))));
     }
     if (cli_value(c, CLI_OPT_CORES).at != NULL) {
         add_set(&a,

@@ -14,3 +14,5 @@ uint16_t dev_http_port(const struct cli *c, int usual);
 
 /* Runs until SIGTERM or SIGINT; 2 <= nodes <= DEV_NODES_MAX. Returns the exit code. */
 int dev_cluster(struct cli *c, int nodes);
+/* The file URL of the directory that --remote names. */
+struct bytes dev_remote_url(const struct cli *c);
