@@ -38,6 +38,7 @@
 #include "broker/image/image.h"
 #include "broker/image/peer_addresses.h"
 #include "broker/links/link_task.h"
+#include "broker/links/mirror_core.h"
 #include "broker/maps/durable_map.h"
 #include "broker/maps/durable_map_store.h"
 #include "broker/memory_follow.h"
@@ -132,6 +133,7 @@ static const struct core_module parts[] = {
      .image_changed = leadership_image_changed,
      .handover_done = leadership_transferred,
      .free = leadership_free},
+    {.open = mirrors_open},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
@@ -141,6 +143,13 @@ static const struct core_module parts[] = {
      .release = share_leaders_close,
      .free = share_leaders_free},
     {.partition_configured = band_index_configure, .release = band_indexes_close},
+    {.partition_configured = mirrors_partition_configured,
+     .image_changed = mirrors_image_changed,
+     .turn = mirrors_turn,
+     .turn_end = mirrors_turn_end,
+     .stop = mirrors_stop,
+     .release = mirrors_stop,
+     .free = mirrors_free},
     {.free = durable_maps_free},
     {.free = markings_free},
     {.free = remote_markers_free},

@@ -50,3 +50,6 @@ enum err compression_unpack(struct compression *c, enum codec codec, struct byte
 enum err compression_read_start(struct compression *c, enum codec codec, struct bytes in,
                                 size_t bytes_max);
 enum err compression_read(struct compression *c, struct bytes *out);
+
+/* The CRC-32 of gzip, which messages of the old formats have too. */
+uint32_t compression_crc32(struct bytes in);

@@ -153,3 +153,8 @@ static enum err gzip_read(struct compression *c, struct bytes *out)
 }
 
 const struct codec_calls codec_gzip = {gzip_pack, gzip_read_start, gzip_read, gzip_free};
+
+uint32_t compression_crc32(struct bytes in)
+{
+    return (uint32_t)crc32_z(0, in.at, in.len);
+}

@@ -6,11 +6,35 @@
  * LIMITS   The ceilings below keep an input short of a second.
  */
 #include "base/arena.h"
+#include "protocol/batch_copy.h"
 #include "protocol/batch_validate.h"
 #include "protocol/record.h"
 #include "protocol/wire.h"
 
 enum { ARENA_BYTES = 8 << 20, INPUT_MAX = 1 << 16, PLAIN_MAX = 1 << 20, HEAD = 2 };
+
+/* As a mirror takes it from its source. A converted message of an old format is a valid batch. */
+static void check_copied(struct compression *c, uint8_t *input, size_t len)
+{
+    struct bytes rest = {input, len};
+    struct buf converted;
+    struct batch b;
+    size_t bytes = 0;
+
+    buf_init(&converted, PLAIN_MAX);
+    if (batch_copy_is_legacy(rest)) {
+        wire_store_u32(input + 12,
+                       compression_crc32(bytes_slice(
+                           bytes_slice(rest, 12, wire_load_u32(input + 8)), 4, SIZE_MAX)));
+        if (batch_copy_convert(&rest, c, &converted) == OK) {
+            rest = buf_view(&converted);
+            ASSERT(batch_next(&rest, &b) == OK && batch_copy_check(&b, c, &bytes) == OK);
+        }
+    } else if (batch_next(&rest, &b) == OK) {
+        (void)batch_copy_check(&b, c, &bytes);
+    }
+    buf_deinit(&converted);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -67,6 +91,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     rules.queue = data[1] >= 128; /* reads whole records from a compressed batch */
     ASSERT(compression_new(&c) == OK);
+    check_copied(c, input, records.len);
     arena_init(&arena, ARENA_BYTES);
     enum err e = batch_validate(&(struct batch_submission){.records = records,
                                                            .produce_version = 9,

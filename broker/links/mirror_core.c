@@ -1,0 +1,343 @@
+/* broker/links/mirror_core.c: makes the partitions of a core follow their mirror records.
+ *
+ * Hooks only mark a partition as due. The core's turn then compares it with the image: a leader begins, continues or ends the copying.
+ * So nothing is appended inside a callback of the log, and a step that fails is simply repeated.
+ */
+#include "broker/links/mirror_core.h"
+
+#include "base/mem.h"
+#include "broker/links/link_access.h"
+#include "broker/links/mirror_internal.h"
+#include "broker/partition/mirror_access.h"
+#include "broker/partition/mirror_log.h"
+#include "storage/plog_raft.h"
+
+enum {
+    PARTITIONS_PER_TURN = 256,
+    ROOM_RETRY_US = 10 * 1000,
+    RETRY_US = 500 * 1000,
+};
+
+static void make_due(struct mirror_partition *m)
+{
+    if (!list_linked(&m->due_link)) {
+        list_add_last(&m->partition->core->mirrors->due, &m->due_link);
+    }
+}
+
+static void retry_fired(struct timer *t)
+{
+    make_due(CONTAINER_OF(t, struct mirror_partition, retry));
+}
+
+static void retry_later(struct mirror_partition *m, enum err e)
+{
+    if (e != ERR_LIMIT && e != ERR_NOT_LEADER && e != ERR_AGAIN) {
+        mirror_error_set(m, mirror_reason_of(e));
+    }
+    if (!timer_pending(&m->retry)) {
+        m->retry.fire = retry_fired;
+        core_timer(m->partition->core, &m->retry, e == ERR_LIMIT ? ROOM_RETRY_US : RETRY_US);
+    }
+}
+
+static void partition_state_free(struct mirror_partition *m)
+{
+    struct mirror_core *mirrors = m->partition->core->mirrors;
+
+    mirror_client_leave(m);
+    timer_wheel_cancel(&mirrors->core->timers, &m->retry);
+    if (list_linked(&m->due_link)) {
+        list_remove(&mirrors->due, &m->due_link);
+    }
+    list_remove(&mirrors->partitions, &m->link);
+    mem_free(m->error);
+    mem_free(m);
+}
+
+/* ---- following the image ---- */
+
+void mirror_follow_start(struct mirror_partition *m)
+{
+    struct partition *p = m->partition;
+    uint64_t mark;
+
+    if (m->source_start <= MAX(plog_start(p->log), plog_start_said(p->log)) ||
+        m->source_start > replica_promised(&p->replica) ||
+        plog_mirror(p->log, NULL).mode != MIRROR_LOG_COPYING) {
+        return;
+    }
+    observers_start_may_move(p, false);
+    enum err e = replica_start_set(&p->replica, m->source_start, &mark);
+    observers_start_may_move(p, true);
+    if (e != OK) {
+        retry_later(m, e);
+    }
+}
+
+/* A topic that is being reversed becomes a mirror wherever it ends, and the link task checks that end. Any other log that is longer than
+ * the record says has taken local writes, which a leader with a newer image may have allowed. */
+static enum err begin(struct mirror_partition *m, const struct mirror_record *record)
+{
+    struct partition *p = m->partition;
+    int64_t expected = MAX(mirror_partition_offsets(record, p->key.partition).end_offset, 0);
+
+    if (plog_mirror(p->log, NULL).generation < record->epoch && record->state != MIRROR_REVERSING &&
+        plog_end(p->log) > expected) {
+        mirror_stop(m, MIRROR_STOP_EXTRA_RECORDS,
+                    "The partition has its own records from offset %" PRId64 " on.", expected);
+        return OK;
+    }
+    return mirror_log_begin(p, record->epoch);
+}
+
+static bool may_fetch(struct mirror_partition *m, const struct link_record *link,
+                      const struct mirror_record *record)
+{
+    const struct partition *p = m->partition;
+    const struct mirror_entry log = plog_mirror(p->log, NULL);
+
+    if (link == NULL || !mirror_is_copying(link, record) || m->stop != MIRROR_STOP_NONE ||
+        log.mode != MIRROR_LOG_COPYING || log.generation != record->epoch) {
+        return false;
+    }
+    const char *missing = link_missing_right(p->core->config, p->core->image, link, p->topic);
+
+    if (missing != NULL) {
+        mirror_error_set(m, missing);
+    }
+    return missing == NULL;
+}
+
+static void forget_source(struct mirror_partition *m)
+{
+    m->source_start = m->source_end = m->lost_from = m->lost_end = -1;
+    m->confirmed_us = m->complete_us = m->pending_us = 0;
+    m->newest_ms = BATCH_NO_TIMESTAMP;
+}
+
+static enum err copy(struct mirror_partition *m, const struct mirror_record *record)
+{
+    const struct link_record *link = image_link_by_id(m->partition->core->image, record->link_id);
+
+    if (m->revision != record->revision && record->state != MIRROR_STOPPED &&
+        m->stop != MIRROR_STOP_NONE) {
+        mirror_client_leave(m);
+        m->stop = MIRROR_STOP_NONE;
+        mirror_error_set(m, NULL);
+    }
+    if (m->generation != record->epoch) {
+        mirror_client_leave(m);
+        forget_source(m);
+    }
+    m->generation = record->epoch;
+    m->revision = record->revision;
+    m->accepts_loss = record->accepts_loss;
+    enum err e = begin(m, record);
+
+    if (e != OK || !may_fetch(m, link, record) ||
+        !uuid_equal(m->source_id, record->source_topic_id)) {
+        mirror_client_leave(m);
+    }
+    TRY(e);
+    m->source_id = record->source_topic_id;
+    if (!may_fetch(m, link, record)) {
+        return OK;
+    }
+    mirror_follow_start(m);
+    return mirror_client_join(m, link);
+}
+
+static enum err lead(struct mirror_partition *m, const struct mirror_record *record)
+{
+    struct partition *p = m->partition;
+    int64_t generation = mirror_promotion_due(p);
+
+    if (generation == 0 && !mirror_is_writable(record)) {
+        return copy(m, record);
+    }
+    mirror_client_leave(m);
+    if (generation == 0) { /* a later image may bring no change of this record */
+        return plog_mirror(p->log, NULL).mode == MIRROR_LOG_COPYING ? ERR_AGAIN : OK;
+    }
+    TRY(mirror_log_end(p, generation));
+    mirror_error_set(m, NULL);
+    make_due(m); /* the image may have a newer mirror already */
+    return OK;
+}
+
+static bool needs_state(const struct partition *p)
+{
+    enum mirror_mode mode = plog_mirror(p->log, NULL).mode;
+
+    return mode == MIRROR_LOG_COPYING || mode == MIRROR_LOG_ENDING ||
+           image_mirror(p->core->image, p->key.topic_id) != NULL;
+}
+
+static void follow(struct mirror_partition *m)
+{
+    struct partition *p = m->partition;
+
+    if (!needs_state(p)) {
+        partition_unobserve(p, &m->observer);
+        partition_state_free(m);
+    } else if (!p->replica.role.serving || !plog_is_known(p->log)) {
+        mirror_client_leave(m);
+    } else {
+        enum err e = lead(m, image_mirror(p->core->image, p->key.topic_id));
+
+        if (e != OK) {
+            retry_later(m, e);
+        }
+    }
+}
+
+/* ---- the partition's hooks ---- */
+
+static void moved(struct partition_observer *o, enum err e)
+{
+    struct mirror_partition *m = CONTAINER_OF(o, struct mirror_partition, observer);
+    const struct plog *log = m->partition->log;
+
+    if (e != OK) { /* the log may have lost its end, and with it any mirror entry */
+        mirror_client_leave(m);
+        make_due(m);
+    } else if (m->client != NULL && m->source_start > MAX(plog_start(log), plog_start_said(log))) {
+        make_due(m);
+    }
+}
+
+/* Another leader may have written the log in between, so no pending response may be used. */
+static void role_changed(struct partition_observer *o)
+{
+    struct mirror_partition *m = CONTAINER_OF(o, struct mirror_partition, observer);
+
+    mirror_client_leave(m);
+    make_due(m);
+}
+
+static void closed(struct partition_observer *o)
+{
+    partition_state_free(CONTAINER_OF(o, struct mirror_partition, observer));
+}
+
+static const struct partition_hooks hooks = {
+    .moved = moved, .role_changed = role_changed, .closed = closed};
+
+struct mirror_partition *mirror_partition_of(const struct partition *p)
+{
+    struct partition_observer *o = p == NULL ? NULL : partition_observer(p, &hooks);
+
+    return o == NULL ? NULL : CONTAINER_OF(o, struct mirror_partition, observer);
+}
+
+/* ---- the core's hooks ---- */
+
+static void rescan_fired(struct timer *t)
+{
+    const struct core *c = CONTAINER_OF(t, struct mirror_core, rescan)->core;
+
+    map_for_each(&c->partitions, link)
+    {
+        mirrors_partition_configured(CONTAINER_OF(link, struct partition, link));
+    }
+}
+
+void mirrors_partition_configured(struct partition *p)
+{
+    struct mirror_core *mirrors = p->core->mirrors;
+    struct mirror_partition *m = mirror_partition_of(p);
+
+    if (m == NULL && needs_state(p) && !mirrors->is_stopped) {
+        m = mem_zalloc(1, sizeof(*m));
+        if (m != NULL) {
+            m->partition = p;
+            forget_source(m);
+            list_add_last(&mirrors->partitions, &m->link);
+            partition_observe(p, &m->observer, &hooks);
+        } else if (!timer_pending(&mirrors->rescan)) {
+            core_timer(p->core, &mirrors->rescan, RETRY_US);
+        }
+    }
+    if (m != NULL) {
+        make_due(m);
+    }
+}
+
+static void record_changed(void *core, const void *old, const void *now)
+{
+    struct core *c = core;
+    const struct mirror_record *record = now != NULL ? now : old;
+    const struct image_topic *topic = image_topic_by_id(c->image, record->topic_id);
+
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        struct partition *p = partition_find(c, &topic->id, i);
+
+        if (p != NULL) {
+            mirrors_partition_configured(p);
+        }
+    }
+}
+
+void mirrors_image_changed(struct core *c, const struct image *old)
+{
+    image_records_changed(old, c->image, RECORDS_MIRROR, record_changed, c);
+    if (old == NULL ||
+        image_records_of(old, RECORDS_LINK) != image_records_of(c->image, RECORDS_LINK) ||
+        image_records_of(old, RECORDS_ACL) != image_records_of(c->image, RECORDS_ACL)) {
+        list_for_each (&c->mirrors->partitions, link) {
+            make_due(CONTAINER_OF(link, struct mirror_partition, link));
+        }
+    }
+}
+
+void mirrors_turn(struct core *c)
+{
+    struct mirror_core *mirrors = c->mirrors;
+
+    if (mirrors->is_stopped) {
+        return;
+    }
+    for (size_t n = MIN(mirrors->due.len, (size_t)PARTITIONS_PER_TURN); n > 0; n--) {
+        follow(CONTAINER_OF(list_take(&mirrors->due), struct mirror_partition, due_link));
+    }
+    for (size_t n = mirrors->ready.len; n > 0; n--) {
+        mirror_fetcher_run(
+            CONTAINER_OF(list_take(&mirrors->ready), struct mirror_fetcher, ready_link));
+    }
+}
+
+bool mirrors_turn_end(struct core *c)
+{
+    return !c->mirrors->is_stopped && c->mirrors->due.len + c->mirrors->ready.len > 0;
+}
+
+enum err mirrors_open(struct core *c)
+{
+    c->mirrors = mem_zalloc(1, sizeof(*c->mirrors));
+    if (c->mirrors == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the mirrors of a core");
+    }
+    c->mirrors->core = c;
+    c->mirrors->rescan.fire = rescan_fired;
+    return OK;
+}
+
+void mirrors_stop(struct core *c)
+{
+    if (c->mirrors == NULL) {
+        return;
+    }
+    c->mirrors->is_stopped = true;
+    timer_wheel_cancel(&c->timers, &c->mirrors->rescan);
+    list_for_each (&c->mirrors->partitions, link) {
+        mirror_client_leave(CONTAINER_OF(link, struct mirror_partition, link));
+    }
+}
+
+void mirrors_free(struct core *c)
+{
+    ASSERT(c->mirrors == NULL || list_empty(&c->mirrors->partitions));
+    mem_free(c->mirrors);
+    c->mirrors = NULL;
+}

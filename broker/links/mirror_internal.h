@@ -1,0 +1,203 @@
+/* broker/links/mirror_internal.h: the state that the mirror_ files share. All of it belongs to one core.
+ *
+ *     mirror_core ── mirror_client (one per link) ── mirror_fetcher (per source broker and channel) ── mirror_partition
+ *
+ * A partition that is to be copied has a client. It is then either waiting for its source leader to be looked up, or in a fetcher, or
+ * stopped. Every error sends it back to the look-up, which also checks that the source topic is still the same.
+ */
+#pragma once
+
+#include "broker/links/mirror_status.h"
+#include "broker/outbound/outbound.h"
+#include "schema/fetch.h"
+#include "schema/list_offsets.h"
+#include "schema/metadata.h"
+
+struct mirror_core {
+    struct core *core;
+    struct list partitions, clients;
+    struct list due;   /* struct mirror_partition: to be compared with the image in this turn */
+    struct list ready; /* struct mirror_fetcher: has work for this turn */
+    size_t fetcher_count;
+    struct mirror_fetcher *large; /* the one fetcher that may exceed its share of the memory */
+    struct timer rescan;          /* pending while a partition lacks its state for lack of memory */
+    struct mirror_totals totals;
+    bool is_stopped;
+};
+
+/* What a fetch asks of a partition. */
+struct mirror_position {
+    int64_t offset;
+    int32_t last_epoch;
+};
+
+/* Exists on every replica of a topic with a mirror record. */
+struct mirror_partition {
+    struct partition_observer observer;
+    struct partition *partition;
+    struct list_link link, due_link;
+    struct timer retry;
+    int64_t generation, revision; /* of the mirror record */
+    struct uuid source_id;
+    bool accepts_loss;
+
+    struct mirror_client *client; /* NULL: it is not being copied */
+    struct map_link by_source;    /* in the client */
+    struct mirror_fetcher *fetcher;
+    struct list_link place;      /* in fetcher->partitions or client->waiting */
+    struct list_link dirty_link; /* in fetcher->dirty */
+    uint64_t look_up_us;         /* while waiting: not before */
+    bool is_asked;               /* the pending Metadata request has its topic */
+    uint32_t failures;           /* since the last good response */
+    uint32_t doubts;             /* how often in a row a reason to stop was seen */
+    int32_t leader_epoch;        /* the source's */
+
+    bool is_sent; /* the fetcher's session has it, at `sent` */
+    struct mirror_position sent;
+    bool is_out_of_range;
+    int64_t listed_start; /* the answer to the first of the two ListOffsets requests, or -1 */
+    int64_t skip_to; /* if above the log's end: fetch from here, because the source starts here */
+
+    int64_t source_start, source_end, source_stable; /* -1: unknown */
+    bool
+        is_answered; /* by its current fetcher, whose responses then confirm source_end by leaving it out */
+    uint64_t confirmed_us; /* otherwise, when it was last confirmed; 0: never */
+    uint64_t complete_us;  /* everything that the source had then is committed here; 0: unknown */
+    int64_t pending_end;   /* once this is committed, complete_us becomes pending_us */
+    uint64_t pending_us;
+    int64_t newest_ms; /* largest timestamp of the last batch that was copied, or -1 */
+    int64_t lost_from, lost_end;
+    enum mirror_stop stop;
+    char *error; /* owned; may be NULL */
+};
+
+struct mirror_client {
+    struct mirror_core *mirrors;
+    struct list_link link;
+    struct uuid link_id;
+    int64_t connection_epoch;
+    struct outbound *source;
+    struct map partitions; /* by source topic id and index */
+    uint64_t seed;
+    struct list fetchers, waiting;
+
+    struct timer timer; /* for the next look-up */
+    struct outbound_call call;
+    struct arena arena;
+    struct metadata_request request;
+    struct metadata_response response;
+
+    int64_t rate_limit;      /* of the link */
+    int64_t link_partitions; /* in the whole cluster, as of counted_version */
+    int64_t counted_version;
+    uint64_t free_us; /* the rate limit allows no fetch before this time */
+    uint64_t logged_us;
+};
+
+/* The part of a fetch response that is being appended. */
+struct mirror_cursor {
+    int32_t topic, partition;
+    bool has_begun;
+    struct bytes rest;    /* of that partition's records; not checked yet */
+    struct bytes checked; /* to be appended; in the frame or in `converted` */
+    uint64_t blocked_us;  /* since when the log takes nothing; 0: it does */
+};
+
+struct mirror_fetcher {
+    struct mirror_client *client;
+    struct list_link link, ready_link;
+    int32_t broker;
+    uint8_t channel;
+    enum { FETCHER_IDLE, FETCHER_FETCHING, FETCHER_APPENDING, FETCHER_LISTING } state;
+    struct list partitions; /* the one that got records last is last */
+    struct list dirty;      /* those whose position the session does not have */
+    struct timer timer;
+
+    int32_t session_id, session_epoch; /* epoch 0: the next request lists all partitions */
+    bool must_reset;                   /* a partition has left, which the session still has */
+    bool lacks_ids;                    /* a source topic has no id */
+    bool has_out_of_range, has_records;
+    bool wants_large; /* the last response exceeded its share of the memory */
+    size_t
+        isolated_left; /* so many more partitions are fetched alone, to find the one whose batch is too large */
+    uint64_t sent_us,
+        answered_us;  /* when the newest request, and the newest one with a response, was started */
+    uint64_t next_us; /* no request before this time */
+
+    struct outbound_call call;
+    struct arena arena;
+    struct buf frame, converted;
+    struct fetch_request request;
+    struct fetch_response response;
+    struct list_offsets_request list_request;
+    struct list_offsets_response list_response;
+    struct mirror_cursor cursor;
+};
+
+/* ---- mirror_core.c ---- */
+
+/* NULL if `p` is NULL or has no such state. */
+struct mirror_partition *mirror_partition_of(const struct partition *p);
+/* Moves the log start to the source's, once the log has committed that far. */
+void mirror_follow_start(struct mirror_partition *m);
+
+/* ---- mirror_status.c ---- */
+
+/* Sets the text for the status. NULL removes it. */
+void mirror_error_set(struct mirror_partition *m, const char *text);
+/* The text of an error that was just returned, without the place in the source code. */
+const char *mirror_reason_of(enum err e);
+/* Ends the copying until the mirror record changes. */
+void mirror_stop(struct mirror_partition *m, enum mirror_stop reason, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+uint64_t mirror_confirmed_us(const struct mirror_partition *m);
+/* Takes the source's offsets from a good response of its fetcher. */
+void mirror_note_source(struct mirror_partition *m, const struct fetch_response_partition *r);
+
+/* ---- mirror_client.c ---- */
+
+/* Starts copying, unless it has a client with the link's current connection settings. Errors as outbound_new(). */
+enum err mirror_client_join(struct mirror_partition *m, const struct link_record *link);
+/* Ends it, and frees a client that has no partitions left. So a client's or a fetcher's own code must not call it. */
+void mirror_client_leave(struct mirror_partition *m);
+/* Takes the partition out of its fetcher or the look-up. It keeps its client. */
+void mirror_client_set_aside(struct mirror_partition *m);
+/* The same, and it is looked up again after a pause. `why` is for the status, and may be NULL. */
+void mirror_client_retry(struct mirror_partition *m, const char *why);
+void mirror_client_retry_after(struct mirror_partition *m, enum kafka_error error);
+/* The partition that a response names by id or, if that is zero, by name. NULL if this client does not copy it. */
+struct mirror_partition *mirror_client_find(const struct mirror_client *c, struct uuid source_id,
+                                            struct bytes name, int32_t index);
+/* Logs that a request has failed, but not often. */
+void mirror_client_log(struct mirror_client *c, const char *reason);
+/* This core's share of the link's rate limit, in bytes per second. 0: no limit. */
+uint64_t mirror_client_rate(struct mirror_client *c);
+
+/* ---- mirror_fetcher.c ---- */
+
+/* Adds the partition to a fetcher for this source broker. ERR_NOMEM. */
+enum err mirror_fetcher_add(struct mirror_partition *m, int32_t broker);
+void mirror_fetcher_remove(struct mirror_partition *m);
+/* It must have no partitions. */
+void mirror_fetcher_free(struct mirror_fetcher *f);
+/* The partition's position may have changed. */
+void mirror_fetcher_touch(struct mirror_partition *m);
+struct mirror_position mirror_position_of(const struct mirror_partition *m);
+/* The fetcher's next step is taken in this core's turn, or after `delay_us`. */
+void mirror_fetcher_wake(struct mirror_fetcher *f, uint64_t delay_us);
+/* That step. It may free the fetcher. */
+void mirror_fetcher_run(struct mirror_fetcher *f);
+/* A request has failed: all partitions are looked up again. */
+void mirror_fetcher_fail(struct mirror_fetcher *f, const char *reason);
+
+/* ---- mirror_response.c ---- */
+
+enum mirror_progress { MIRROR_RESPONSE_DONE, MIRROR_RESPONSE_MORE, MIRROR_RESPONSE_BLOCKED };
+
+/* Appends a bounded part of f->response, from f->cursor on. */
+enum mirror_progress mirror_response_apply(struct mirror_fetcher *f);
+
+/* ---- mirror_range.c ---- */
+
+/* Asks the source where the logs of the partitions with is_out_of_range begin and end, and decides what becomes of them. */
+void mirror_range_ask(struct mirror_fetcher *f);

@@ -1,0 +1,357 @@
+/* tests/sim/mirror_fetch_stage.c: the scripted source broker, and the records that make its topic a mirror.
+ *
+ * The broker answers a fetch at once, with a random number of batches, and cuts the last one short as Kafka does at a size limit.
+ */
+#include "tests/sim/mirror_fetch_stage.h"
+
+#include "broker/metadata/metadata.h"
+#include "schema/list_offsets.h"
+#include "tests/sim/scenario_core.h"
+
+enum { POLL_US = 50 * 1000, POLLS_MAX = 4000, WRITE_US = 60 * 1000 * 1000, EARLIEST = -2 };
+
+static uint64_t draw(const struct fetch_stage *s, uint64_t low, uint64_t high)
+{
+    return sim_random_range(s->cluster.random, low, high);
+}
+
+static int64_t end_of(const struct source_partition *p)
+{
+    return MAX(mirror_source_end(&p->log, p->available), p->start);
+}
+
+/* ---- the source ---- */
+
+static void answer_metadata(struct fetch_stage *s, struct metadata_response *out)
+{
+    struct arena *arena = &s->server.arena;
+
+    metadata_response_init(out);
+    out->cluster_id = bytes_of(s->server.cluster_id);
+    out->brokers = metadata_response_brokers_new(arena, 1);
+    out->brokers.at[0] = (struct metadata_response_broker){
+        .node_id = SERVER_ID, .host = bytes_of(s->server.host), .port = SERVER_PORT};
+    out->topics = metadata_response_topics_new(arena, 1);
+    struct metadata_response_topic *topic = &out->topics.at[0];
+
+    topic->name = BYTES(FETCH_STAGE_TOPIC);
+    topic->topic_id = s->source_id;
+    if (uuid_is_zero(s->source_id)) {
+        topic->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        return;
+    }
+    topic->partitions = metadata_response_partitions_new(arena, FETCH_STAGE_PARTITIONS);
+    for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
+        topic->partitions.at[i].partition_index = i;
+        topic->partitions.at[i].leader_id = SERVER_ID;
+    }
+}
+
+static void answer_offsets(struct fetch_stage *s, const struct list_offsets_request *in,
+                           struct list_offsets_response *out)
+{
+    list_offsets_response_init(out);
+    out->topics = list_offsets_response_topics_new(&s->server.arena, in->topics.len);
+    for (int32_t i = 0; i < in->topics.len; i++) {
+        const struct list_offsets_request_partitions asked = in->topics.at[i].partitions;
+
+        out->topics.at[i].name = in->topics.at[i].name;
+        out->topics.at[i].partitions =
+            list_offsets_response_partitions_new(&s->server.arena, asked.len);
+        for (int32_t k = 0; k < asked.len; k++) {
+            const struct source_partition *p = &s->partitions[asked.at[k].partition_index];
+
+            out->topics.at[i].partitions.at[k].partition_index = asked.at[k].partition_index;
+            out->topics.at[i].partitions.at[k].offset =
+                asked.at[k].timestamp == EARLIEST ? p->start : end_of(p);
+        }
+    }
+}
+
+/* As Kafka: true if the epoch ends before the offset. */
+static bool diverges(const struct source_partition *p, const struct fetch_request_partition *q)
+{
+    for (int i = 0; q->last_fetched_epoch >= 0 && i < p->available; i++) {
+        if (p->log.batches[i].header.leader_epoch > q->last_fetched_epoch) {
+            return p->log.batches[i].header.base_offset < q->fetch_offset;
+        }
+    }
+    return p->epoch_max > 0 && q->last_fetched_epoch > p->epoch_max;
+}
+
+static struct bytes records_at(struct fetch_stage *s, const struct source_partition *p,
+                               int64_t offset, int32_t bytes_max)
+{
+    int first = mirror_source_find(&p->log, offset), end = first + (int)draw(s, 1, 20);
+    struct bytes all = mirror_source_bytes(&p->log, first, MIN(end, p->available));
+
+    if (all.len == 0) {
+        return all;
+    }
+    size_t cut = all.len - (size_t)draw(s, 0, BATCH_HEADER_BYTES);
+
+    return bytes_slice(all, 0, MAX(MIN(cut, (size_t)bytes_max), p->log.batches[first].bytes.len));
+}
+
+static void answer_partition(struct fetch_stage *s, const struct fetch_request_partition *q,
+                             int32_t bytes_max, struct fetch_response_partition *out)
+{
+    const struct source_partition *p = &s->partitions[q->partition];
+
+    out->partition_index = q->partition;
+    out->records = BYTES("");
+    out->error_code =
+        !uuid_equal(s->source_id, s->mirror.source_topic_id) ? KAFKA_UNKNOWN_TOPIC_ID : p->error;
+    if (out->error_code == KAFKA_NONE &&
+        (q->fetch_offset < p->start || q->fetch_offset > end_of(p))) {
+        out->error_code = KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    out->high_watermark = out->log_start_offset = -1;
+    if (out->error_code != KAFKA_NONE) {
+        return;
+    }
+    out->high_watermark = end_of(p);
+    out->log_start_offset = p->start;
+    out->last_stable_offset = p->stable_end > 0 ? p->stable_end : p->start;
+    if (diverges(p, q)) {
+        out->diverging_epoch =
+            (struct fetch_response_epoch_end_offset){.epoch = p->epoch_max, .end_offset = p->start};
+        return;
+    }
+    out->records = p->instead.len > 0 ? p->instead : records_at(s, p, q->fetch_offset, bytes_max);
+    s->sent_bytes += out->records.len;
+}
+
+static void answer_fetch(struct fetch_stage *s, struct source_session *session,
+                         const struct fetch_request *in, struct fetch_response *out)
+{
+    fetch_response_init(out);
+    if (in->session_epoch <= 0) {
+        *session = (struct source_session){0};
+    } else if (in->session_epoch != session->epoch || draw(s, 0, 200) == 0) {
+        out->error_code = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+        return;
+    }
+    session->epoch++;
+    out->session_id = s->has_sessions && in->session_epoch >= 0 ? 1 : 0;
+    for (int32_t i = 0; i < in->topics.len; i++) {
+        for (int32_t k = 0; k < in->topics.at[i].partitions.len; k++) {
+            const struct fetch_request_partition *q = &in->topics.at[i].partitions.at[k];
+
+            session->has[q->partition] = true;
+            session->asked[q->partition] = *q;
+        }
+    }
+    out->responses = fetch_response_topics_new(&s->server.arena, 1);
+    struct fetch_response_topic *topic = &out->responses.at[0];
+
+    topic->topic = BYTES(FETCH_STAGE_TOPIC);
+    topic->topic_id = s->mirror.source_topic_id;
+    topic->partitions = fetch_response_partitions_new(&s->server.arena, FETCH_STAGE_PARTITIONS);
+    topic->partitions.len = 0;
+    for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
+        struct fetch_response_partition *r = &topic->partitions.at[topic->partitions.len];
+
+        if (!session->has[i]) {
+            continue;
+        }
+        answer_partition(s, &session->asked[i], in->max_bytes, r);
+        topic->partitions.len += in->session_epoch <= 0 || r->error_code != KAFKA_NONE ||
+                                 r->records.len > 0 || r->diverging_epoch.end_offset >= 0 ||
+                                 r->high_watermark != session->told_end[i] ||
+                                 r->log_start_offset != session->told_start[i];
+        session->told_end[i] = r->high_watermark;
+        session->told_start[i] = r->log_start_offset;
+    }
+}
+
+static bool serve(struct server *server, struct server_peer *peer, const struct frame_request *rq)
+{
+    struct fetch_stage *s = server->context;
+    struct wire_reader body = wire_reader_of(rq->body);
+    union {
+        struct list_offsets_request offsets;
+        struct fetch_request fetch;
+    } in;
+    union {
+        struct metadata_response metadata;
+        struct list_offsets_response offsets;
+        struct fetch_response fetch;
+    } out;
+
+    if (peer->sent > 0) {
+        peer->out.len -= peer->sent;
+        memmove(peer->out.at, peer->out.at + peer->sent, peer->out.len);
+        peer->sent = 0;
+    }
+    peer->out.max =
+        4 *
+        (size_t)
+            SERVER_BYTES_MAX; /* a request may follow a large response that is still being discarded */
+    if (rq->key == API_API_VERSIONS) {
+        server_greet(server, peer, rq);
+        return true;
+    }
+    if (rq->key == API_METADATA) {
+        answer_metadata(s, &out.metadata);
+    } else if (rq->key != API_FETCH && rq->key != API_LIST_OFFSETS) {
+        return false;
+    } else if (message_read(&body, &server->arena, rq->api->request, rq->version, &in) != OK) {
+        scenario_fail(__FILE__, __LINE__, "a malformed request");
+    } else if (rq->key == API_FETCH) {
+        answer_fetch(s, &s->sessions[peer - server->peers], &in.fetch, &out.fetch);
+    } else {
+        answer_offsets(s, &in.offsets, &out.offsets);
+    }
+    server_respond(server, peer, rq, &out);
+    return true;
+}
+
+/* ---- the cluster ---- */
+
+struct writing {
+    struct metadata_change change;
+    struct fetch_stage *stage;
+    bool is_done;
+};
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    struct fetch_stage *s = CONTAINER_OF(change, struct writing, change)->stage;
+
+    s->mirror.revision = image_version(metadata_draft(m)) + 1;
+    s->mirror.epoch = s->mirror.epoch == 0 ? s->mirror.revision : s->mirror.epoch;
+    metadata_put_record(m, &link_record_message, &s->link);
+    metadata_put_record(m, &mirror_record_message, &s->mirror);
+}
+
+static void written(struct metadata_change *change)
+{
+    CONTAINER_OF(change, struct writing, change)->is_done = true;
+}
+
+static bool is_true(void *flag)
+{
+    return *(const bool *)flag;
+}
+
+void fetch_stage_write(struct fetch_stage *s)
+{
+    struct writing w = {.change.err = ERR_AGAIN};
+
+    for (int i = 0; w.change.err != OK; i++) {
+        struct core *c = node_core(s->cluster.brokers[i % FETCH_STAGE_BROKERS].node, 0);
+
+        SCENARIO_CHECK(i < POLLS_MAX, "the records are not written: %s", err_name(w.change.err));
+        w = (struct writing){.change = {.decide = decide, .done = written}, .stage = s};
+        scenario_core_enter(c);
+        metadata_submit(c, &w.change);
+        scenario_core_leave(c);
+        SCENARIO_CHECK(w.is_done ||
+                           sim_run_until(s->cluster.run->sim, is_true, &w.is_done, WRITE_US),
+                       "a metadata change hangs");
+        sim_run_for(s->cluster.run->sim, POLL_US);
+    }
+}
+
+void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
+{
+    static const int16_t versions[] = {0, 12};
+
+    s->cluster = (struct cluster_stage){.run = run, .count = FETCH_STAGE_BROKERS};
+    s->client = script_client_begin(&s->cluster);
+    s->replicas = draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
+    script_create(s->client, &(struct script_topic){FETCH_STAGE_TOPIC,
+                                                    FETCH_STAGE_PARTITIONS,
+                                                    {0, 1, 2},
+                                                    s->replicas,
+                                                    {"max.message.bytes", "1000", NULL}});
+    for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
+        s->partitions[i].log = mirror_source_make(run, FETCH_STAGE_BATCHES);
+        s->partitions[i].start = mirror_source_end(&s->partitions[i].log, 0);
+    }
+    s->source_id = (struct uuid){{1}};
+    s->has_sessions = draw(s, 0, 3) > 0;
+    s->server = (struct server){.host = "10.0.7.1",
+                                .cluster_id = "source",
+                                .version_max = versions[draw(s, 0, 1)],
+                                .scripts_greeting = true,
+                                .serve = serve,
+                                .context = s};
+    server_start(&s->server, run->sim);
+    link_record_init(&s->link);
+    s->link.name = BYTES("link");
+    s->link.link_id = (struct uuid){{2}};
+    s->link.bootstrap_servers = BYTES("10.0.7.1:9092");
+    s->link.source_cluster_id = BYTES("source");
+    s->link.owner = BYTES("client 10.0.5.1 User:ANONYMOUS");
+    mirror_record_init(&s->mirror);
+    s->mirror.topic_id = script_topic_id(s->client, FETCH_STAGE_TOPIC);
+    s->mirror.link_id = s->link.link_id;
+    s->mirror.source_topic_id = s->source_id;
+}
+
+bool fetch_stage_status(struct fetch_stage *s, int32_t partition, struct mirror_status *out)
+{
+    int leader = script_serving(s->client, FETCH_STAGE_TOPIC, partition);
+    const struct partition *p =
+        leader < 0 ? NULL : script_replica(s->client, leader, FETCH_STAGE_TOPIC, partition);
+
+    *out = (struct mirror_status){.error = "no leader"};
+    return p != NULL && mirror_status_get(p, out);
+}
+
+static bool is_copied(struct fetch_stage *s, int32_t partition)
+{
+    const struct source_partition *source = &s->partitions[partition];
+
+    for (int i = 0; i < s->replicas; i++) {
+        const struct partition *p = script_replica(s->client, i, FETCH_STAGE_TOPIC, partition);
+
+        if (p == NULL || partition_high_watermark(p) != end_of(source) ||
+            plog_start(p->log) != source->start) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void fetch_stage_await_copy(struct fetch_stage *s, int32_t partition)
+{
+    struct mirror_status status;
+
+    for (int i = 0; !fetch_stage_status(s, partition, &status) || status.lag_records != 0 ||
+                    !is_copied(s, partition);
+         i++) {
+        SCENARIO_CHECK(i < POLLS_MAX, "partition %d stays at offset %" PRId64 " of %" PRId64 ": %s",
+                       partition, status.end, end_of(&s->partitions[partition]), status.error);
+        sim_run_for(s->cluster.run->sim, POLL_US);
+    }
+    SCENARIO_CHECK(status.is_copying && status.lag_ms == 0 && status.error[0] == '\0',
+                   "a wrong status: %s", status.error);
+    for (int i = 0; i < s->replicas; i++) {
+        mirror_source_check(&s->partitions[partition].log, s->cluster.run,
+                            script_replica(s->client, i, FETCH_STAGE_TOPIC, partition),
+                            end_of(&s->partitions[partition]));
+    }
+}
+
+struct mirror_status fetch_stage_await_stop(struct fetch_stage *s, int32_t partition)
+{
+    struct mirror_status status;
+
+    for (int i = 0; !fetch_stage_status(s, partition, &status) || status.stop == MIRROR_STOP_NONE;
+         i++) {
+        SCENARIO_CHECK(i < POLLS_MAX, "partition %d does not stop: %s", partition, status.error);
+        sim_run_for(s->cluster.run->sim, POLL_US);
+    }
+    SCENARIO_CHECK(status.lag_records == -1 && status.error[0] != '\0',
+                   "a stop without a reason, or with a lag");
+    return status;
+}
+
+void fetch_stage_end(struct fetch_stage *s)
+{
+    server_free(&s->server);
+    script_client_end(s->client);
+}

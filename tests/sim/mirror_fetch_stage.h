@@ -1,0 +1,57 @@
+/* tests/sim/mirror_fetch_stage.h: a test fixture: a cluster with one mirror topic, whose source is a scripted broker.
+ *
+ * The stage writes the link's and the mirror's records itself, so that a scenario tests the partitions' leaders alone. A scenario changes
+ * the source by changing the fields.
+ */
+#pragma once
+
+#include "broker/links/mirror_status.h"
+#include "schema/fetch.h"
+#include "tests/sim/mirror_source.h"
+#include "tests/sim/script_client.h"
+#include "tests/unit/outbound_server.h"
+
+enum { FETCH_STAGE_BROKERS = 3, FETCH_STAGE_PARTITIONS = 3, FETCH_STAGE_BATCHES = 80 };
+
+#define FETCH_STAGE_TOPIC "copy"
+
+struct source_partition {
+    struct mirror_source log;
+    int available; /* batches that were written so far */
+    int64_t start;
+    int32_t epoch_max;    /* above 0: a fetch with a later last epoch has diverged */
+    int64_t stable_end;   /* above 0: the last stable offset that it reports; otherwise its start */
+    struct bytes instead; /* if not empty: the records of every response */
+    enum kafka_error error; /* of every fetch */
+};
+
+struct fetch_stage {
+    struct cluster_stage cluster;
+    struct script_client *client;
+    int32_t replicas;
+    struct link_record link;
+    struct mirror_record mirror;
+
+    struct server server;
+    struct uuid source_id; /* zero: the topic is deleted */
+    bool has_sessions;
+    struct source_partition partitions[FETCH_STAGE_PARTITIONS];
+    struct source_session {
+        int32_t epoch;
+        bool has[FETCH_STAGE_PARTITIONS];
+        struct fetch_request_partition asked[FETCH_STAGE_PARTITIONS];
+        int64_t told_end[FETCH_STAGE_PARTITIONS], told_start[FETCH_STAGE_PARTITIONS];
+    } sessions[SERVER_PEERS];
+    uint64_t sent_bytes; /* of records */
+};
+
+/* Sets everything up. The source has no records yet, and the topic is no mirror until fetch_stage_write(). */
+void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run);
+/* Writes s->link and s->mirror to the metadata. There must be no faults. */
+void fetch_stage_write(struct fetch_stage *s);
+/* Returns false if the partition has no leader that reports. */
+bool fetch_stage_status(struct fetch_stage *s, int32_t partition, struct mirror_status *out);
+/* Waits until the partition has all that its source has, and compares every replica with the source. */
+void fetch_stage_await_copy(struct fetch_stage *s, int32_t partition);
+struct mirror_status fetch_stage_await_stop(struct fetch_stage *s, int32_t partition);
+void fetch_stage_end(struct fetch_stage *s);
