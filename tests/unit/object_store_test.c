@@ -1,5 +1,6 @@
 /* tests/unit/object_store_test.c: the queue and its retries, the directory store, and the simulator's bucket. */
 #include "base/env_linux.h"
+#include "base/mem.h"
 #include "tests/sim/bucket.h"
 #include "tests/unit/object_fixture.h"
 
@@ -267,3 +268,71 @@ TEST(a_directory_lists_and_deletes_what_a_crashed_put_left)
     CHECK_BYTES_EQ(list_all(w.f, "", false, 0), BYTES(""));
     world_free(&w);
 }
+
+TEST(a_crash_during_a_put_leaves_the_old_or_the_new_object)
+{
+    const struct bytes old = BYTES("old content"), fresh = BYTES("the new content");
+    bool has_crashed = true;
+
+    for (uint64_t operation = 1; has_crashed; operation++) {
+        struct world w = world_new(arena, "file:///store");
+        CHECK_CALL(call_run(w.f, put_of(w.f, "a/b", old)), OK);
+        sim_disk_crash_in(sim_node_disk(w.machine), operation);
+        struct call *call = call_start(w.f, put_of(w.f, "a/b", fresh));
+        sim_run_until_idle(w.sim);
+        has_crashed = !sim_node_up(w.machine);
+        if (!has_crashed) {
+            sim_disk_crash_in(sim_node_disk(w.machine), 0);
+            fixture_wait(w.f);
+            CHECK_CALL(call, OK);
+            CHECK(operation > 3);
+        }
+        restart(&w);
+        struct bytes found = got_by(call_run(w.f, get_of(w.f, "a/b", 0, 99)));
+        CHECK(bytes_equal(found, fresh) || (has_crashed && bytes_equal(found, old)));
+        world_free(&w);
+    }
+}
+
+TEST(a_put_into_a_full_directory_fails_and_leaves_nothing)
+{
+    struct world w = world_new(arena, "file:///store");
+
+    sim_disk_capacity_set(sim_node_disk(w.machine), 100000);
+    CHECK_CALL(call_run(w.f, put_of(w.f, "a", random_content(arena, 200000))), ERR_NOSPACE);
+    CHECK_BYTES_EQ(list_all(w.f, "", false, 0), BYTES(""));
+    world_free(&w);
+}
+
+TEST(a_listing_without_memory_fails_instead_of_being_short)
+{
+    struct world w = world_new(arena, "file:///store");
+
+    CHECK_CALL(call_run(w.f, put_of(w.f, "a/b", BYTES("x"))), OK);
+    CHECK_CALL(call_run(w.f, put_of(w.f, "c", BYTES("x"))), OK);
+    for (uint64_t n = 1, left = 0; left == 0; n++) {
+        struct call *call = call_start(w.f, list_of(""));
+        (void)mem_fail_nth(n);
+        sim_run_until_idle(w.sim);
+        left = mem_fail_nth(0);
+        fixture_wait(w.f);
+        CHECK_CALL(call, left == 0 ? ERR_NOMEM : OK);
+        CHECK(left == 0 || (n > 1 && bytes_equal(call->listed, BYTES("a/b:1 c:1 "))));
+    }
+    world_free(&w);
+}
+
+#ifdef TEST_HOOKS
+/* Opening sends no request, and none is submitted. */
+TEST(a_build_for_tests_refuses_the_default_endpoint_of_s3)
+{
+    struct world w = world_new(arena, "");
+
+    CHECK_EQ(clearenv(), 0);
+    fixture_close(w.f);
+    fixture_set(w.f, "weir.remote.url", "s3://bucket");
+    CHECK_ERR(fixture_open(w.f, sim_node_env(w.machine), NULL), ERR_USAGE);
+    CHECK(strstr(err_reason(), "no default endpoints") != NULL);
+    world_free(&w);
+}
+#endif
