@@ -1,28 +1,79 @@
 /* broker/handlers/link_status.c: LinkStatus, one of Weir's own requests: what this broker knows about a link.
  *
- * The request goes from core to core. Core 0 adds the link's task.
+ * The request goes from core to core, and each core adds the mirror partitions that it leads. Core 0 adds the link's task.
  */
 #include "schema/link_status.h"
 #include "broker/handlers/handler.h"
 
 #include "broker/core/collect.h"
+#include "broker/core/node.h"
 #include "broker/links/link_task.h"
+#include "broker/links/mirror_status.h"
+
+enum { VISITS_PER_TURN = 1024 };
 
 struct status_collection {
     struct core_collect collect;
     struct request *rq;
     struct uuid link_id;
     struct link_status_response *out;
+    const struct image_topic **topics; /* the link's mirrors */
+    int32_t topic_count;
+    int32_t topic, partition; /* the next one to visit on the current core */
 };
+
+static void add_partition(struct status_collection *c, struct core *on, const struct uuid *topic_id,
+                          int32_t index)
+{
+    const struct partition *p = partition_find(on, topic_id, index);
+    struct mirror_status s;
+
+    if (p == NULL || !mirror_status_get(p, &s)) {
+        return;
+    }
+    const bool has_loss = s.lost_end > s.lost_from;
+
+    c->out->partitions.at[c->out->partitions.len++] = (struct link_status_response_partition){
+        .topic_id = *topic_id,
+        .partition_index = index,
+        .leader_epoch = p->replica.role.epoch,
+        .revision = image_mirror(on->image, *topic_id)->revision,
+        .is_read_only = s.is_copying && s.end == plog_end(p->log),
+        .is_writable = s.is_promoted,
+        .end_offset = s.end,
+        .source_start_offset = s.source_start,
+        .source_end_offset = s.source_end,
+        .lag_records = s.lag_records,
+        .lag_ms = s.lag_ms,
+        .contact_age_ms = s.source_age_ms,
+        .copy_end_offset = s.is_promoted ? s.ended_at : -1,
+        .lost_from = has_loss ? s.lost_from : -1,
+        .lost_to = has_loss ? s.lost_end : -1,
+        .stop_reason = (int8_t)s.stop,
+        .message = s.error[0] == '\0' ? BYTES("") : arena_copy(c->rq->arena, bytes_of(s.error))};
+}
 
 static bool visit(struct core *on, struct core_collect *collect)
 {
     struct status_collection *c = CONTAINER_OF(collect, struct status_collection, collect);
 
-    if (on->index == 0) {
-        link_task_describe(on, c->link_id, c->rq->arena, c->out);
+    for (int i = 0; i < VISITS_PER_TURN; i++) {
+        if (c->topic == c->topic_count) {
+            if (on->index == 0) {
+                link_task_describe(on, c->link_id, c->rq->arena, c->out);
+            }
+            c->topic = 0;
+            return false;
+        }
+        const struct image_topic *topic = c->topics[c->topic];
+
+        add_partition(c, on, &topic->id, c->partition);
+        if (++c->partition == topic->partition_count) {
+            c->topic++;
+            c->partition = 0;
+        }
     }
-    return false;
+    return true;
 }
 
 static void done(struct core_collect *collect)
@@ -33,14 +84,31 @@ static void done(struct core_collect *collect)
 void handle_link_status(struct request *rq, const struct link_status_request *in,
                         struct link_status_response *out)
 {
+    const int32_t mirrors = rq->image == NULL ? 0 : image_record_count(rq->image, RECORDS_MIRROR);
     struct status_collection *c = ARENA_NEW(rq->arena, struct status_collection);
+    const struct image_topic **topics = ARENA_ARRAY(rq->arena, const struct image_topic *, mirrors);
+    int32_t count = 0, partitions = 0;
 
-    if (c != NULL) {
-        *c = (struct status_collection){.collect = {.visit = visit, .done = done},
-                                        .rq = rq,
-                                        .link_id = in->link_id,
-                                        .out = out};
-        request_hold(rq);
-        core_collect_start(rq->core, &c->collect);
+    for (int32_t i = 0; topics != NULL && i < mirrors; i++) {
+        const struct mirror_record *mirror = image_record_at(rq->image, RECORDS_MIRROR, i);
+
+        if (uuid_equal(mirror->link_id, in->link_id)) {
+            topics[count] = access_checked_topic_id(rq->image, mirror->topic_id);
+            ASSERT(topics[count] != NULL);
+            partitions += topics[count++]->partition_count;
+        }
     }
+    out->partitions = link_status_response_partitions_new(rq->arena, partitions);
+    out->partitions.len = 0;
+    if (rq->arena->exhausted) {
+        return;
+    }
+    *c = (struct status_collection){.collect = {.visit = visit, .done = done},
+                                    .rq = rq,
+                                    .link_id = in->link_id,
+                                    .out = out,
+                                    .topics = topics,
+                                    .topic_count = count};
+    request_hold(rq);
+    core_collect_start(rq->core, &c->collect);
 }

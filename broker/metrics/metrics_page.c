@@ -156,6 +156,45 @@ static void write_starts(struct metrics_page *p)
     write_ranges(p, false);
 }
 
+/* ---- mirrors ---- */
+
+static void write_mirror(struct metrics_page *p, enum metrics_mirror_family family)
+{
+    metrics_mirror_write(&p->text, family, p->tour.image,
+                         image_topic_at(p->tour.image, p->topic_at),
+                         p->tour.mirrors == NULL ? NULL : p->tour.mirrors[p->topic_at]);
+}
+
+static void write_mirror_state(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_STATE);
+}
+
+static void write_mirror_lost_records(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_LOST);
+}
+
+static void write_mirror_unmeasured_partitions(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_UNMEASURED);
+}
+
+static void write_mirror_source_age_seconds(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_SOURCE_AGE);
+}
+
+static void write_mirror_lag_records(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_LAG_RECORDS);
+}
+
+static void write_mirror_lag_seconds(struct metrics_page *p)
+{
+    write_mirror(p, METRICS_MIRROR_LAG_SECONDS);
+}
+
 /* ---- groups ---- */
 
 static void write_members(struct metrics_page *p)
@@ -370,6 +409,18 @@ static const struct family families[] = {
      write_fetched_bytes},
     {"weir_topic_fetched_records_total", "records of a topic that this node sent to consumers",
      TOPIC, write_fetched_records},
+    {"weir_mirror_state", "1 for the state of a mirror topic, and the reason if it has stopped",
+     TOPIC, write_mirror_state},
+    {"weir_mirror_lost_records",
+     "offsets that the source deleted before they were copied, in the latest such range of each "
+     "partition",
+     TOPIC, write_mirror_lost_records},
+    {"weir_mirror_unmeasured_partitions",
+     "partitions of a mirror that this node leads and whose lag is unknown", TOPIC,
+     write_mirror_unmeasured_partitions},
+    {"weir_mirror_source_age_seconds",
+     "longest time since the source responded for a partition of a mirror that this node leads",
+     TOPIC, write_mirror_source_age_seconds},
     {"weir_group_lag_seconds", "age of the oldest record that a group has not committed, by topic",
      GROUP_TOPIC, write_lag_time},
     {"weir_group_unmeasured_partitions",
@@ -395,6 +446,10 @@ static const struct family families[] = {
      write_share_stopped},
     {"weir_share_dead_letter_failures_total",
      "failed attempts to write the dead letters of a share group", SHARE, write_share_failures},
+    {"weir_mirror_lag_records", "records of the source that a mirror partition lacks", TOPIC,
+     write_mirror_lag_records},
+    {"weir_mirror_lag_seconds", "age of the oldest record that a mirror partition may lack", TOPIC,
+     write_mirror_lag_seconds},
     {"kafka_topic_partition_leader", "node id of the leader of a partition, or -1 if it has none",
      TOPIC, write_leaders},
     {"kafka_topic_partition_in_sync_replica", "in-sync replicas of a partition", TOPIC,
@@ -513,6 +568,7 @@ static void toured(struct metrics_tour *t)
     struct metrics_page *p = CONTAINER_OF(t, struct metrics_page, tour);
 
     metrics_node_write(&p->text, p->core, t, p->names);
+    metrics_links_write(&p->text, p->core, &t->arena);
     p->step.run = write_some;
     core_later(p->core, &p->step);
 }

@@ -14,6 +14,7 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_links.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/remote_log.h"
@@ -247,6 +248,27 @@ static void add_usage(struct metrics_tour *t, const struct traffic *traffic, uin
     }
 }
 
+static void take_mirror(struct metrics_tour *t, const struct image_topic *topic,
+                        const struct partition *p)
+{
+    const size_t topics = (size_t)image_topic_count(t->image),
+                 count = (size_t)topic->partition_count;
+
+    if (t->mirrors == NULL && has_room(t, topics * sizeof(struct metrics_mirror *), 0)) {
+        t->mirrors = ARENA_ARRAY(&t->arena, struct metrics_mirror *, topics);
+    }
+    if (t->mirrors == NULL) {
+        return;
+    }
+    if (t->mirrors[t->topic] == NULL &&
+        has_room(t, count * sizeof(struct metrics_mirror) + ALIGN_BYTES, 1)) {
+        t->mirrors[t->topic] = ARENA_ARRAY(&t->arena, struct metrics_mirror, count);
+    }
+    if (t->mirrors[t->topic] != NULL) {
+        t->mirrors[t->topic][t->partition] = metrics_mirror_of(p);
+    }
+}
+
 static void partition_take(struct core *on, struct metrics_tour *t, const struct image_topic *topic)
 {
     struct partition *p = NULL;
@@ -261,6 +283,9 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
         count_replica(&t->replicas, p, &topic->partitions[t->partition]);
         add_usage(t, &p->traffic, plog_bytes(p->log));
         share_metrics_of(p, take_share, t);
+    }
+    if (p != NULL && image_mirror(t->image, topic->id) != NULL) {
+        take_mirror(t, topic, p);
     }
     if (p != NULL && t->ranges != NULL && plog_is_known(p->log)) {
         t->ranges[t->topic][t->partition] =

@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "broker/coordinators/groups/groups.h"
 #include "broker/metrics/lag_time.h"
+#include "broker/metrics/metrics_links.h"
 #include "broker/metrics/node_summary.h"
 #include "broker/queues/share_metrics.h"
 
@@ -81,7 +82,8 @@ struct metrics_tour {
     size_t left_out;               /* series for which there was no room */
     /* By topic of the image, by partition; NULL: no room. */
     struct metrics_range *const *ranges;
-    struct metrics_usage *usages; /* by topic of the image; NULL: no room */
+    struct metrics_usage *usages;    /* by topic of the image; NULL: no room */
+    struct metrics_mirror **mirrors; /* by topic of the image, by partition; either may be NULL */
     /* The tour's own. */
     struct core *zero;
     void (*done)(struct metrics_tour *t);

@@ -1,11 +1,17 @@
 /* tests/unit/link_control_test.c: creating and changing links, discovering topics, rights, secrets and the dry run. */
 #include "tests/sim/link_stage.h"
 
+#include "broker/core/request.h"
+#include "broker/links/link_report.h"
+#include "broker/metadata/link_records.h"
 #include "broker/security/authorizer.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
+#include "schema/dispatch.h"
+#include "schema/metadata.h"
 #include "schema/plan_link.h"
 #include "schema/update_mirrors.h"
+#include "tools/records/record_text.h"
 
 #define PASSWORD "s3cr3t-word"
 #define LOGIN                                                                              \
@@ -172,6 +178,123 @@ TEST(link_mirrors_the_wanted_topics_and_follows_new_ones)
     AWAIT(t, mirror_is(t, "jobs", "copying"));
     CHECK(uuid_equal(link_mirror(t, "jobs").source_topic_id, stage_topic(&s.source, JOBS)->id));
     link_stage_free(&s);
+}
+
+/* Adds nonsense to a true Metadata response that has one topic. */
+static void handle_bad_metadata(struct request *rq, const void *in, void *response)
+{
+    struct metadata_response *out = response;
+    static const char *const names[] = {
+        "jobs", "jobs", "a/b", "", "holes", "empty", "__consumer_offsets", "ghost"};
+
+    dispatch_find(API_METADATA)->handle(rq, in, out);
+    if (((const struct metadata_request *)in)->topics.len >= 0) {
+        return;
+    }
+    const struct metadata_response_topic real = out->topics.at[0];
+
+    out->topics = metadata_response_topics_new(rq->arena, COUNT_OF(names));
+    for (int32_t i = 0; i < out->topics.len; i++) {
+        out->topics.at[i] = real;
+        out->topics.at[i].name = bytes_of(names[i]);
+    }
+    out->topics.at[4].partitions = metadata_response_partitions_new(rq->arena, 1);
+    out->topics.at[4].partitions.at[0].partition_index = INT32_MAX;
+    out->topics.at[5].partitions.len = 0;
+}
+
+static const struct dispatch_row *find_bad_metadata(int16_t key)
+{
+    static struct dispatch_row row;
+
+    row = *dispatch_find(API_METADATA);
+    row.handle = handle_bad_metadata;
+    return key == API_METADATA ? &row : dispatch_find(key);
+}
+
+TEST(link_mirrors_only_the_valid_topics_of_a_source_that_reports_nonsense)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link_stage_start(&s, arena, 1, NULL);
+    stage_create(&s.source, JOBS, NULL);
+    s.source.at[0].node->options.api_find = find_bad_metadata;
+    CHECK_EQ(link_create(t, NULL, link_request(SOURCE_ADDRESS)).error_code, KAFKA_NONE);
+    AWAIT(t, link_describe(t).steps.at[0].failure.len > 0);
+    CHECK(mirror_is(t, "jobs", "copying"));
+    CHECK_EQ(link_describe(t).mirrors.len, 1);
+    CHECK_EQ(link_describe(t).steps.at[0].notes.len, 3);
+    link_stage_free(&s);
+}
+
+TEST(link_reports_a_topic_that_the_controller_refuses)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+    struct create_link_request in = link_request(SOURCE_ADDRESS);
+    struct alter_link_request change = link_alteration();
+
+    link_stage_start(&s, arena, 1, NULL);
+    stage_create(&s.source, JOBS, NULL);
+    in.replication_factor = 2;
+    CHECK_EQ(link_create(t, NULL, in).error_code, KAFKA_NONE);
+    AWAIT(t, link_describe(t).steps.at[0].notes.len > 0);
+    CHECK(text_has(link_describe(t).steps.at[0].notes.at[0], "Replication factor 2"));
+    change.replication_factor = -1;
+    CHECK_EQ(link_alter(t, NULL, change), KAFKA_NONE);
+    AWAIT(t, mirror_is(t, "jobs", "copying"));
+    link_stage_free(&s);
+}
+
+TEST(link_notes_are_bounded_and_have_no_control_characters)
+{
+    struct link_report report;
+
+    link_report_init(&report);
+    for (int i = 0; i < LINK_NOTES_MAX + 3; i++) {
+        link_report_note(&report, "\x1b[2J%*d", 2 * LINK_TEXT_BYTES, i);
+    }
+    const struct string_array notes = link_report_notes(&report, arena);
+
+    CHECK_EQ(notes.len, LINK_NOTES_MAX + 1);
+    CHECK(notes.at[0].at[0] == '?' && text_has(notes.at[LINK_NOTES_MAX], "3 more"));
+    link_report_deinit(&report);
+}
+
+TEST(link_records_that_contradict_the_image_are_corrupt)
+{
+    const struct link_record link = {.name = LINK, .link_id = uuid_random(1, 2)};
+    struct mirror_record mirror = {.topic_id = uuid_random(3, 4), .link_id = link.link_id};
+    struct image_edit *edit;
+
+    CHECK_OK(image_edit_new(NULL, &edit));
+    image_edit_record_put(edit, RECORDS_LINK, &link);
+    CHECK_EQ(mirror_record_apply(edit, &mirror), ERR_CORRUPT);
+    image_edit_topic_put(edit, &(struct image_topic){.id = mirror.topic_id, .name = JOBS});
+    CHECK_OK(mirror_record_apply(edit, &mirror));
+    mirror.state = MIRROR_STATE_COUNT;
+    CHECK_EQ(mirror_record_apply(edit, &mirror), ERR_CORRUPT);
+    image_edit_free(edit);
+}
+
+TEST(link_secrets_are_not_in_a_dump_of_the_metadata_log)
+{
+    const struct link_record link = {
+        .name = LINK, .properties = LOGIN, .registry_properties = LOGIN};
+    const struct bytes body = message_bytes(arena, &link_record_message, 0, &link);
+    uint8_t *value = arena_alloc(arena, body.len + 3);
+    struct record_text text;
+
+    value[0] = 1;
+    value[1] = (uint8_t)link_record_message.key;
+    memcpy(value + 3, body.at, body.len);
+    for (int is_metadata = 0; is_metadata < 2; is_metadata++) {
+        CHECK_OK(record_text(arena, &(struct batch_header){0},
+                             &(struct record){.value = {value, body.len + 3}}, is_metadata, &text));
+        CHECK(text_has(text.value, "\"properties\":\"\"") &&
+              text_has(text.value, "\"registryProperties\":\"\""));
+    }
 }
 
 static void create_many(struct trio *t, int count)

@@ -8,7 +8,7 @@ extern const struct part settings_part, levels_part, logins_part, stream_part, i
     compaction_part, retention_part, transactions_part, queue_part, access_part, quotas_part,
     registry_part, validation_part, reassignments_part, replicas_part, health_part, stalls_part,
     splits_part, restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
-    new_disks_part, fetch_memory_part;
+    new_disks_part, links_part, fetch_memory_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -39,6 +39,7 @@ const struct part_row part_rows[] = {
     {.name = "quotas",         .percent = 25,  .part = &quotas_part, .excludes = "level_0"},
     {.name = "registry",       .percent = 30,  .part = &registry_part},
     {.name = "validation",     .percent = 25,  .part = &validation_part, .excludes = "level_0"},
+    {.name = "links",          .percent = 25,  .part = &links_part, .excludes = "level_0"},
     {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
     {.name = "fetch_memory",   .percent = 25,  .part = &fetch_memory_part},
 
