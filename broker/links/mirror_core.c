@@ -295,7 +295,7 @@ void mirrors_turn(struct core *c)
 {
     struct mirror_core *mirrors = c->mirrors;
 
-    if (mirrors->is_stopped) {
+    if (mirrors == NULL || mirrors->is_stopped) { /* a node without data opens no modules */
         return;
     }
     for (size_t n = MIN(mirrors->due.len, (size_t)PARTITIONS_PER_TURN); n > 0; n--) {
@@ -309,7 +309,8 @@ void mirrors_turn(struct core *c)
 
 bool mirrors_turn_end(struct core *c)
 {
-    return !c->mirrors->is_stopped && c->mirrors->due.len + c->mirrors->ready.len > 0;
+    return c->mirrors != NULL && !c->mirrors->is_stopped &&
+           c->mirrors->due.len + c->mirrors->ready.len > 0;
 }
 
 enum err mirrors_open(struct core *c)

@@ -125,7 +125,8 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         .lag_ms = -1,
         .lost_from = m->lost_from,
         .lost_end = m->lost_end,
-        .stop = m->stop,
+        .stop =
+            m->revision == record->revision ? m->stop : MIRROR_STOP_NONE, /* it may be resumed */
         .error = m->error == NULL ? "" : m->error};
     out->ended_at = out->is_promoted ? log.offset : -1;
     if (is_recent(m)) {
