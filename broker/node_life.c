@@ -77,6 +77,7 @@
 #include "broker/security/peer_login.h"
 #include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
+#include "broker/tiering/tiering.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -134,6 +135,7 @@ static const struct core_module parts[] = {
      .handover_done = leadership_transferred,
      .free = leadership_free},
     {.open = mirrors_open},
+    {.open = tiering_open},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
@@ -150,6 +152,10 @@ static const struct core_module parts[] = {
      .stop = mirrors_stop,
      .release = mirrors_stop,
      .free = mirrors_free},
+    {.partition_configured = tiering_configure,
+     .image_changed = tiering_image_changed,
+     .release = tiering_release,
+     .free = tiering_free},
     {.free = durable_maps_free},
     {.free = markings_free},
     {.free = remote_markers_free},

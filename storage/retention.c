@@ -8,7 +8,7 @@
  * CRASH    An append time that is in neither a checkpoint nor a journal is reset to the time of the restart. The journal drops the
  *          entries of an idle log, so such a log gets a checkpoint after a small fraction of its retention time.
  */
-#include "storage/plog.h"
+#include "storage/retention.h"
 
 #include "storage/storage_internal.h"
 
@@ -125,4 +125,57 @@ int64_t plog_retained_ms(const struct plog *l, const struct plog_retention *r, b
         return 0;
     }
     return r->ms < 0 ? INT64_MAX : MAX(r->ms - MAX(age_ms(first, r, now), 0), 0);
+}
+
+int64_t plog_retained_from(const struct plog *l, const struct plog_retention *r, int64_t limit)
+{
+    if (l->store == NULL || l->damage != OK) {
+        return l->start;
+    }
+    return kept_from(l, r, MIN(limit, plog_written_end(l)), store_now(l->store));
+}
+
+/* Interpolates between the index samples around `offset`. */
+static uint64_t position_of(const struct segment *g, int64_t end, int64_t offset)
+{
+    const struct index_sample *s = g->index_loaded ? index_find_offset(&g->index, offset) : NULL;
+    uint32_t next = s == NULL ? 0 : (uint32_t)(s - g->index.at) + 1;
+    struct index_sample low =
+        s == NULL ? (struct index_sample){.offset = g->summary.base_offset} : *s;
+    struct index_sample high =
+        g->index_loaded && next < g->index.count
+            ? g->index.at[next]
+            : (struct index_sample){.offset = end, .position = g->summary.bytes};
+
+    if (offset == g->summary.base_offset || high.offset <= low.offset ||
+        high.position < low.position) {
+        return offset == g->summary.base_offset ? 0 : low.position;
+    }
+    return low.position +
+           (uint64_t)((double)(high.position - low.position) * (double)(offset - low.offset) /
+                      (double)(high.offset - low.offset));
+}
+
+uint64_t plog_bytes_from(const struct plog *l, int64_t offset)
+{
+    if (offset >= l->end.offset) {
+        return 0;
+    }
+    const struct segment *g = plog_segment_of(l, offset);
+
+    if (g == NULL) {
+        return plog_bytes(l);
+    }
+    const struct segment *next = segment_after(l, g);
+    uint64_t position =
+        position_of(g, next == NULL ? l->end.offset : next->summary.base_offset, offset);
+
+    return segment_end(plog_last_segment(l)) - g->at - MIN(position, g->summary.bytes);
+}
+
+int64_t plog_segment_created_ms(const struct plog *l, int64_t offset)
+{
+    const struct segment *g = plog_segment_of(l, offset);
+
+    return g == NULL ? 0 : g->summary.created_ms;
 }

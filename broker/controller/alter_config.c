@@ -15,6 +15,7 @@
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
 #include "broker/controller/queue_topics.h"
+#include "broker/controller/remote_topics.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/validation_settings.h"
 #include "broker/security/audit_topic.h"
@@ -321,7 +322,12 @@ static bool plan_topic(struct plan *p, const struct image *image)
     }
     p->a->error = topic_configs_check(&p->view, (struct own_configs){p->at, p->count}, p->arena,
                                       &p->a->message);
-    return p->a->error == KAFKA_NONE;
+    if (p->a->error != KAFKA_NONE) {
+        return false;
+    }
+    why = remote_topic_check_configs(image, &p->view, topic->name,
+                                     (struct own_configs){p->at, p->count});
+    return why.at == NULL || refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
 }
 
 /* Is it this broker that is asked about? */

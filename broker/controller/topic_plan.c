@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "broker/config/config_value.h"
 #include "broker/controller/queue_topics.h"
+#include "broker/controller/remote_topics.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
 #include "broker/image/cordon.h"
@@ -136,11 +137,6 @@ enum kafka_error topic_configs_check(const struct config_view *view, struct own_
     for (int32_t i = 0; right && i < own.len; i++) {
         right = check_config(&plan, own.at[i].key, own.at[i].value, arena);
     }
-    if (right && number_of(view, own, TOPIC_CONFIG_REMOTE_STORAGE_ENABLE, arena) != 0) {
-        right = refuse_plan(
-            &plan, KAFKA_INVALID_CONFIG,
-            BYTES("Tiered storage is not supported: remote.storage.enable must be false."));
-    }
     if (right && is_compacted_queue(view, own)) {
         right = refuse_plan(&plan, KAFKA_INVALID_CONFIG,
                             BYTES("weir.queue=true cannot be combined with cleanup.policy=compact, "
@@ -166,7 +162,11 @@ static bool check_together(struct topic_plan *plan, const struct image *image,
         return refuse_plan(plan, KAFKA_INVALID_CONFIG, why);
     }
     plan->error = topic_configs_check(view, own, arena, &plan->message);
-    return plan->error == KAFKA_NONE;
+    if (plan->error != KAFKA_NONE) {
+        return false;
+    }
+    why = remote_topic_check_configs(image, view, plan->topic.name, own);
+    return why.at == NULL || refuse_plan(plan, KAFKA_INVALID_CONFIG, why);
 }
 
 static void plan_configs(struct topic_plan *plan, const struct create_topics_request_topic *in,

@@ -25,6 +25,7 @@
 #include "broker/metadata/metadata_level.h"
 #include "broker/metadata/metadata_members.h"
 #include "broker/metadata/metadata_rebuild.h"
+#include "broker/metadata/remote_folder_records.h"
 #include "broker/replica/replica_id.h"
 #include "storage/plog_raft.h"
 
@@ -297,7 +298,8 @@ struct uuid metadata_put_topic(struct metadata *m, const struct metadata_new_top
         metadata_write_partition(&m->writer, id, i, &topic->partitions[i]);
     }
     for (int32_t i = 0; i < topic->config_count; i++) {
-        metadata_put_config(m, RESOURCE_TOPIC, topic->name, &topic->configs[i]);
+        metadata_write_config(&m->writer, RESOURCE_TOPIC, topic->name, &topic->configs[i]);
+        remote_folder_follow_config(m, id, topic->name, &topic->configs[i]);
     }
     return id;
 }
@@ -305,7 +307,13 @@ struct uuid metadata_put_topic(struct metadata *m, const struct metadata_new_top
 void metadata_put_config(struct metadata *m, enum image_resource_type type, struct bytes name,
                          const struct image_config *config)
 {
+    const struct image_topic *topic =
+        type == RESOURCE_TOPIC ? image_topic_by_name(m->draft, name) : NULL;
+
     metadata_write_config(&m->writer, type, name, config);
+    if (topic != NULL) {
+        remote_folder_follow_config(m, topic->id, name, config);
+    }
 }
 
 void metadata_put_partitions(struct metadata *m, const struct image_topic *topic,
@@ -319,6 +327,7 @@ void metadata_put_partitions(struct metadata *m, const struct image_topic *topic
 void metadata_remove_topic(struct metadata *m, struct uuid id)
 {
     metadata_write_remove_topic(&m->writer, id);
+    remote_folder_delete(m, id);
 }
 
 void metadata_put_partition_change(struct metadata *m, const struct image_topic *topic,

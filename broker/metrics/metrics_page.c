@@ -95,6 +95,37 @@ static void write_fetched_records(struct metrics_page *p)
     write_usage(p, offsetof(struct metrics_usage, traffic.fetched_records));
 }
 
+/* Labels the series and returns the figures, or returns NULL if this node leads no tiered partition of the topic. */
+static const struct metrics_remote *begin_remote(struct metrics_page *p, bool needs_all_loaded)
+{
+    const struct metrics_remote *r =
+        p->tour.usages == NULL ? NULL : &p->tour.usages[p->topic_at].remote;
+
+    if (r == NULL || r->led == 0 || (needs_all_loaded && r->loading > 0)) {
+        return NULL;
+    }
+    metrics_text_label(&p->text, "topic", image_topic_at(p->tour.image, p->topic_at)->name);
+    return r;
+}
+
+#define REMOTE_WRITER(name, needs_all_loaded, value)                        \
+    static void write_remote_##name(struct metrics_page *p)                 \
+    {                                                                       \
+        const struct metrics_remote *r = begin_remote(p, needs_all_loaded); \
+        if (r != NULL) {                                                    \
+            plain_series(p, value);                                         \
+        }                                                                   \
+    }
+
+REMOTE_WRITER(size_bytes, true, r->bytes)
+REMOTE_WRITER(objects, true, r->objects)
+REMOTE_WRITER(lag_bytes, true, r->lag_bytes)
+REMOTE_WRITER(lag_seconds, true, r->lag_ms / 1000)
+REMOTE_WRITER(delete_lag_offsets, true, r->delete_lag_offsets)
+REMOTE_WRITER(missing_offsets, true, r->missing_offsets)
+REMOTE_WRITER(loading_partitions, false, r->loading)
+REMOTE_WRITER(failing_partitions, false, r->failing)
+
 static void write_ranges(struct metrics_page *p, bool ends)
 {
     const struct image_topic *topic = image_topic_at(p->tour.image, p->topic_at);
@@ -421,6 +452,26 @@ static const struct family families[] = {
     {"weir_mirror_source_age_seconds",
      "longest time since the source responded for a partition of a mirror that this node leads",
      TOPIC, write_mirror_source_age_seconds},
+    {"weir_topic_remote_size_bytes", "size of the objects of the partitions that this node leads",
+     TOPIC, write_remote_size_bytes},
+    {"weir_topic_remote_objects", "objects of the partitions that this node leads", TOPIC,
+     write_remote_objects},
+    {"weir_topic_remote_lag_bytes",
+     "approximate size of the records that are not in the object store yet", TOPIC,
+     write_remote_lag_bytes},
+    {"weir_topic_remote_lag_seconds",
+     "how long the oldest record has waited that is not in the object store yet", TOPIC,
+     write_remote_lag_seconds},
+    {"weir_topic_remote_delete_lag_offsets", "deleted offsets whose objects may still exist", TOPIC,
+     write_remote_delete_lag_offsets},
+    {"weir_topic_remote_missing_offsets", "offsets that are in neither tier", TOPIC,
+     write_remote_missing_offsets},
+    {"weir_topic_remote_loading_partitions",
+     "tiered partitions whose list of objects is not loaded; sizes and lags are left out meanwhile",
+     TOPIC, write_remote_loading_partitions},
+    {"weir_topic_remote_failing_partitions",
+     "tiered partitions whose last upload or deletion failed", TOPIC,
+     write_remote_failing_partitions},
     {"weir_group_lag_seconds", "age of the oldest record that a group has not committed, by topic",
      GROUP_TOPIC, write_lag_time},
     {"weir_group_unmeasured_partitions",

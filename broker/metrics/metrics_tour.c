@@ -20,6 +20,7 @@
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "broker/peers/peers.h"
+#include "broker/tiering/tiering.h"
 
 enum {
     VISITS_PER_TURN = 4096,
@@ -269,6 +270,25 @@ static void take_mirror(struct metrics_tour *t, const struct image_topic *topic,
     }
 }
 
+static void add_remote(struct metrics_tour *t, const struct partition *p)
+{
+    struct tiering_status s;
+
+    if (t->usages != NULL && tiering_status(p, &s)) {
+        struct metrics_remote *r = &t->usages[t->topic].remote;
+
+        r->led++;
+        r->loading += !s.is_loaded;
+        r->failing += s.failure != NULL;
+        r->bytes += s.bytes;
+        r->objects += s.objects;
+        r->missing_offsets += s.missing_offsets;
+        r->lag_bytes += s.lag_bytes;
+        r->lag_ms = MAX(r->lag_ms, s.lag_ms);
+        r->delete_lag_offsets += s.delete_lag_offsets;
+    }
+}
+
 static void partition_take(struct core *on, struct metrics_tour *t, const struct image_topic *topic)
 {
     struct partition *p = NULL;
@@ -282,6 +302,7 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     if (p != NULL) {
         count_replica(&t->replicas, p, &topic->partitions[t->partition]);
         add_usage(t, &p->traffic, plog_bytes(p->log));
+        add_remote(t, p);
         share_metrics_of(p, take_share, t);
     }
     if (p != NULL && image_mirror(t->image, topic->id) != NULL) {

@@ -55,6 +55,11 @@ struct metrics_range {
 struct metrics_usage {
     struct traffic traffic;
     uint64_t size_bytes;
+    /* Of the tiered partitions that this node leads; see struct tiering_status. */
+    struct metrics_remote {
+        int64_t led, loading, failing;
+        int64_t bytes, objects, missing_offsets, lag_bytes, lag_ms, delete_lag_offsets;
+    } remote;
     bool is_here;
 };
 

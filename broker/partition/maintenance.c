@@ -66,15 +66,28 @@ int64_t maintenance_next_deletion_ms(const struct partition *p, bool *by_size)
     return plog_retained_ms(p->log, &r, by_size);
 }
 
+/* Applies the retention of a tiered topic, and replaces *r with its local retention. Returns the offset below which that may delete. */
+static int64_t retain_tiered(struct partition *p, struct plog_retention *r)
+{
+    struct partition_observer *o = observers_remote(p);
+    const struct plog_retention total = *r;
+
+    r->ms = p->settings.remote.local_ms;
+    r->bytes = p->settings.remote.local_bytes;
+    return o == NULL ? 0 : o->hooks->remote_retain(o, &total, r);
+}
+
 static void delete_old(struct partition *p)
 {
     struct plog_retention r = retention_of(p);
-    int64_t before = plog_start(p->log);
+    bool is_tiered = p->settings.remote.enabled;
 
-    observers_start_may_move(p, false);
     r.held_from = observers_retained_from(p);
     r.holds = r.held_from != INT64_MAX;
-    enum err e = plog_retain(p->log, &r, partition_high_watermark(p));
+    int64_t limit = is_tiered ? retain_tiered(p, &r) : INT64_MAX, before = plog_start(p->log);
+
+    observers_start_may_move(p, false);
+    enum err e = plog_retain(p->log, &r, MIN(limit, partition_high_watermark(p)));
 
     observers_start_may_move(p, true);
     if (e != OK) {
@@ -82,7 +95,7 @@ static void delete_old(struct partition *p)
                   "topic=%.*s partition=%d error=%s", BYTES_ARG(p->topic), p->key.partition,
                   err_name(e));
     } else if (plog_start(p->log) != before) {
-        log_info("old records deleted",
+        log_info(is_tiered ? "uploaded records deleted from the disk" : "old records deleted",
                  "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " retention.ms=%" PRId64
                  " retention.bytes=%" PRId64,
                  BYTES_ARG(p->topic), p->key.partition, before, plog_start(p->log), r.ms, r.bytes);

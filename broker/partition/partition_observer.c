@@ -121,6 +121,16 @@ bool observers_hold_transfer(struct partition *p, uint64_t to)
     return false;
 }
 
+struct partition_observer *observers_remote(const struct partition *p)
+{
+    struct partition_observer *o = p->observers;
+
+    while (o != NULL && (o->hooks->knows & OBSERVER_KNOWS_REMOTE_LOG) == 0) {
+        o = o->next;
+    }
+    return o;
+}
+
 int64_t observers_retained_from(struct partition *p)
 {
     unsigned missing = p->settings.queue.enabled ? OBSERVER_KNOWS_DUE_TIMES : 0;

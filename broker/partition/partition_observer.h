@@ -9,6 +9,7 @@
 
 struct partition;
 struct partition_observer;
+struct plog_retention;
 struct remote_log;     /* broker/partition/remote_log.h */
 struct remote_summary; /* storage/remote_object.h */
 
@@ -45,6 +46,12 @@ struct partition_hooks {
                            struct remote_summary *out);
     /* Writes at most OBJECT_KEY_BYTES_MAX and returns the length. A key is never used for two different contents. */
     size_t (*remote_key)(const struct partition_observer *o, size_t i, char *key);
+    /* It also has these two. remote_retain() applies the topic's retention to both tiers, and returns the offset below which the
+     * local retention may delete. remote_trim() returns true if the log durably starts at `offset` or later. Otherwise it begins to
+     * move the start, and calls trims_advance() or trims_refuse() later. */
+    int64_t (*remote_retain)(struct partition_observer *o, const struct plog_retention *total,
+                             const struct plog_retention *local);
+    bool (*remote_trim)(struct partition_observer *o, int64_t offset);
     unsigned knows; /* bit set of enum observer_knowledge: what this observer provides */
 };
 
@@ -71,5 +78,7 @@ void observers_settings_changed(struct partition *p);
 void observers_closed(struct partition *p);
 enum kafka_error observers_admit(struct partition *p, const char **message);
 bool observers_hold_transfer(struct partition *p, uint64_t to);
+/* Returns the observer with OBSERVER_KNOWS_REMOTE_LOG, or NULL. */
+struct partition_observer *observers_remote(const struct partition *p);
 int64_t observers_retained_from(struct partition *p);
 void observers_start_may_move(struct partition *p, bool is_after);

@@ -2,11 +2,11 @@
  *
  * The rules are Kafka's. A compact-only topic is refused, because it must keep the last value of each key. So is an offset above the
  * high watermark. An offset below the log start changes nothing, and the response has the current log start.
- * Trims wait in submission order, which is the order in which they become durable.
  */
 #include "broker/partition/trim.h"
 
 #include "broker/partition/machine.h"
+#include "broker/partition/remote_log.h"
 
 static void trim_back_home(struct partition_op *op)
 {
@@ -29,11 +29,41 @@ static enum kafka_error refusal(const struct partition *p, int64_t offset)
     if (p->settings.cleanup == CLEANUP_COMPACT) {
         return KAFKA_POLICY_VIOLATION;
     }
-    if (!plog_is_known(p->log)) {
+    if (!plog_is_known(p->log) || (p->settings.remote.enabled && observers_remote(p) == NULL)) {
         return KAFKA_STORAGE_ERROR;
     }
     return offset < 0 || offset > partition_high_watermark(p) ? KAFKA_OFFSET_OUT_OF_RANGE
                                                               : KAFKA_NONE;
+}
+
+/* Moves the local start to t->log_start, unless it is there already. Returns false if that has finished the trim. */
+static bool trim_locally(struct partition *p, struct trim *t)
+{
+    if (t->log_start <= plog_start(p->log)) {
+        t->log_start = MAX(t->log_start, partition_log_start_min(p));
+        trim_finish(t, KAFKA_NONE);
+        return false;
+    }
+    observers_start_may_move(p, false);
+    enum err e = replica_start_set(&p->replica, t->log_start, &t->mark);
+    observers_start_may_move(p, true);
+    if (e != OK) {
+        trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
+        return false;
+    }
+    if (plog_start(p->log) ==
+        plog_end(p->log)) { /* the log is empty now, so delete its last segment too */
+        (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, t->log_start);
+    }
+    return true;
+}
+
+/* The local start of a tiered partition may move only after its log start. Otherwise a crash would leave a hole in the log. */
+static bool awaits_remote(struct partition *p, const struct trim *t)
+{
+    struct partition_observer *o = observers_remote(p);
+
+    return o != NULL && !o->hooks->remote_trim(o, t->log_start);
 }
 
 static void trim_at_owner(struct partition_op *op, struct partition *p)
@@ -44,29 +74,18 @@ static void trim_at_owner(struct partition_op *op, struct partition *p)
         trim_finish(t, KAFKA_NOT_LEADER_OR_FOLLOWER);
         return;
     }
-
-    int64_t offset = t->offset == TRIM_TO_HIGH_WATERMARK ? partition_high_watermark(p) : t->offset;
+    t->log_start = t->offset == TRIM_TO_HIGH_WATERMARK ? partition_high_watermark(p) : t->offset;
     enum kafka_error error =
-        p->machine != NULL ? machine_discard(p->machine, &offset) : refusal(p, offset);
+        p->machine != NULL ? machine_discard(p->machine, &t->log_start) : refusal(p, t->log_start);
 
-    t->log_start = plog_start(p->log);
-    if (error != KAFKA_NONE || offset <= t->log_start) {
+    if (error != KAFKA_NONE) {
         trim_finish(t, error);
         return;
     }
-    t->log_start = offset;
-    observers_start_may_move(p, false);
-    enum err e = replica_start_set(&p->replica, offset, &t->mark);
-    observers_start_may_move(p, true);
-    if (e != OK) {
-        trim_finish(t, e == ERR_NOT_LEADER ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_STORAGE_ERROR);
-        return;
+    t->awaits_remote = awaits_remote(p, t);
+    if (t->awaits_remote || trim_locally(p, t)) {
+        list_add_last(&p->trims_waiting, &t->link);
     }
-    if (plog_start(p->log) ==
-        plog_end(p->log)) { /* the log is empty now, so delete its last segment too */
-        (void)plog_retain(p->log, &(struct plog_retention){.ms = -1, .bytes = -1}, offset);
-    }
-    list_add_last(&p->trims_waiting, &t->link);
 }
 
 static void trim_finish_all(struct partition *p, enum kafka_error error)
@@ -76,25 +95,26 @@ static void trim_finish_all(struct partition *p, enum kafka_error error)
     }
 }
 
-static bool holds(const struct partition *p, const struct list_link *link)
-{
-    const struct trim *t = CONTAINER_OF(link, const struct trim, link);
-
-    return replica_start_holds(&p->replica, t->log_start, t->mark);
-}
-
 void trims_advance(struct partition *p, enum err e)
 {
-    struct list_link *first = list_first(&p->trims_waiting);
-
     if (e != OK) {
         trim_finish_all(p, KAFKA_STORAGE_ERROR);
         return;
     }
-    while (first != NULL && holds(p, first)) {
-        list_remove(&p->trims_waiting, first);
-        trim_finish(CONTAINER_OF(first, struct trim, link), KAFKA_NONE);
-        first = list_first(&p->trims_waiting);
+    for (size_t left = p->trims_waiting.len; left > 0 && !list_empty(&p->trims_waiting); left--) {
+        struct trim *t = CONTAINER_OF(list_take(&p->trims_waiting), struct trim, link);
+
+        if (!t->awaits_remote && replica_start_holds(&p->replica, t->log_start, t->mark)) {
+            trim_finish(t, KAFKA_NONE);
+            continue;
+        }
+        if (t->awaits_remote && !awaits_remote(p, t)) {
+            t->awaits_remote = false;
+            if (!trim_locally(p, t)) {
+                continue;
+            }
+        }
+        list_add_last(&p->trims_waiting, &t->link);
     }
 }
 

@@ -22,12 +22,13 @@ struct trim {
 
     /* Private to trim.c. */
     struct list_link link; /* in partition->trims_waiting */
+    bool awaits_remote;    /* the log start of a tiered partition has not moved yet */
     uint64_t mark;         /* from replica_start_set(), for replica_start_holds() */
 };
 
 void trim_submit(struct request *rq, struct trim *t);
 
-/* Called by partition.c on the partition's core when the log has advanced. If `e` is an error, all waiting trims fail. */
+/* Called on the partition's core when the log or its remote start has advanced. If `e` is an error, all waiting trims fail. */
 void trims_advance(struct partition *p, enum err e);
 /* Fails all waiting trims. Called when the partition is deleted or this replica loses leadership. */
 void trims_refuse(struct partition *p, enum kafka_error error);

@@ -11,6 +11,7 @@
 #include "broker/metadata/metadata_members.h"
 #include "broker/partition/partition.h"
 #include "broker/peers/peers.h"
+#include "tests/sim/bucket.h"
 #include "tests/sim/kafka_link.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/nemesis.h"
@@ -76,6 +77,7 @@ bool cluster_stage_up(struct cluster_stage *s, int broker)
         .voters = s->voters,
         .voter_count = s->count,
         .clustered = true,
+        .object_backend = s->bucket == NULL ? NULL : bucket_backend(s->bucket),
     };
 
     sim_note(s->run->sim, "broker %d starts with %d cores", broker, options.core_count);
@@ -240,10 +242,15 @@ struct nemesis *cluster_stage_nemesis_of(struct cluster_stage *s, uint32_t kinds
 /* ---- reassignments ---- */
 
 /* The topics to reassign. Most scenarios have only the first. */
-static const struct bytes moving[] = {
-    BYTES(NODE_TOPIC),           BYTES(LEDGER_TOPIC), BYTES("__transaction_state"),
-    BYTES("__consumer_offsets"), BYTES(QUEUE_TOPIC),  BYTES(QUEUE_DEAD_TOPIC),
-    BYTES("__share_group_state")};
+static const struct bytes moving[] = {BYTES(NODE_TOPIC),
+                                      BYTES(LEDGER_TOPIC),
+                                      BYTES("__transaction_state"),
+                                      BYTES("__consumer_offsets"),
+                                      BYTES(QUEUE_TOPIC),
+                                      BYTES(QUEUE_DEAD_TOPIC),
+                                      BYTES("__share_group_state"),
+                                      BYTES("archive"),
+                                      BYTES("__remote_log_state")};
 
 static void move_topic(struct metadata *m, struct move *move, const struct image_topic *topic)
 {
@@ -621,4 +628,7 @@ void cluster_stage_teardown(struct cluster_stage *s)
         sim_release(s->moves[i]);
     }
     promises_free(s->promises);
+    if (s->bucket != NULL) {
+        bucket_free(s->bucket);
+    }
 }

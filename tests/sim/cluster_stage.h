@@ -32,6 +32,7 @@ struct cluster_stage {
     uint32_t pause_us_max;       /* the writers' longest pause after a batch */
     int32_t value_bytes_max;     /* 0: up to 50 */
     const char *user;            /* the login of writers, readers and scripts; NULL: no login */
+    struct bucket *bucket;       /* the object store, which the teardown frees; may be NULL */
     /* Before each startup of a broker, to change its settings or its files; may be NULL. */
     void (*starting)(struct cluster_stage *s, int broker);
 

@@ -8,7 +8,7 @@ extern const struct part settings_part, levels_part, logins_part, stream_part, i
     compaction_part, retention_part, transactions_part, queue_part, access_part, quotas_part,
     registry_part, validation_part, reassignments_part, replicas_part, health_part, stalls_part,
     splits_part, restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
-    new_disks_part, links_part, fetch_memory_part;
+    new_disks_part, links_part, tiering_part, fetch_memory_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -33,6 +33,7 @@ const struct part_row part_rows[] = {
     {.name = "idle",           .percent = 60,  .part = &idle_part},
     {.name = "compaction",     .percent = 50,  .part = &compaction_part},
     {.name = "retention",      .percent = 35,  .part = &retention_part, .excludes = "clock_jumps"},
+    {.name = "tiering",        .percent = 30,  .part = &tiering_part, .excludes = "level_0,clock_jumps"},
     {.name = "transactions",   .percent = 30,  .part = &transactions_part},
     {.name = "queue",          .percent = 75,  .part = &queue_part, .excludes = "level_0,clock_jumps"},
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},

@@ -1,0 +1,143 @@
+/* broker/tiering/remote_manifest.c: the manifest's format. Numbers are big-endian, and a string has a u32 length.
+ *
+ *     "WMAN", version u32, topic id, partition i32, revision i64, struct remote_range, folder id i32, partition count i32,
+ *     replica count i32, cluster id, topic name, a key and a value for each setting, CRC-32C of all that u32
+ */
+#include "broker/tiering/remote_manifest.h"
+
+#include "base/crc32c.h"
+#include "protocol/wire.h"
+
+enum {
+    MAGIC = 0x574d414e,
+    VERSION = 1,
+    HEAD_BYTES = 48 + REMOTE_RANGE_BYTES,
+    CRC_BYTES = 4,
+    CONFIGS_MAX = 256,
+};
+
+void remote_range_put(struct wire_writer *w, const struct remote_range *range)
+{
+    wire_put_u64(w, (uint64_t)range->start);
+    wire_put_u64(w, (uint64_t)range->end);
+    wire_put_u64(w, (uint64_t)range->enabled_end);
+    wire_put_u64(w, (uint64_t)range->producer_id_max);
+    wire_put_u32(w, range->last_id);
+    wire_put_u32(w, range->history);
+}
+
+bool remote_range_read(struct wire_reader *r, struct remote_range *out)
+{
+    out->start = wire_i64(r);
+    out->end = wire_i64(r);
+    out->enabled_end = wire_i64(r);
+    out->producer_id_max = wire_i64(r);
+    out->last_id = wire_u32(r);
+    out->history = wire_u32(r);
+    return r->err == OK && out->start >= 0 && out->start <= out->end;
+}
+
+/* The throttles name brokers of this cluster, and can be long. */
+static bool is_kept(const struct image_config *c)
+{
+    return !bytes_equal(c->key, BYTES("leader.replication.throttled.replicas")) &&
+           !bytes_equal(c->key, BYTES("follower.replication.throttled.replicas"));
+}
+
+uint32_t remote_manifest_topic_crc(const struct image_topic *topic)
+{
+    uint32_t crc = (uint32_t)topic->partition_count;
+
+    for (int32_t i = 0; i < topic->config_count; i++) {
+        if (is_kept(&topic->configs[i])) {
+            crc = crc32c(crc32c(crc, topic->configs[i].key), topic->configs[i].value);
+        }
+    }
+    return crc == 0 ? 1 : crc;
+}
+
+static enum err add_u32(struct buf *out, uint32_t value)
+{
+    uint8_t at[sizeof(value)];
+
+    wire_store_u32(at, value);
+    return buf_add(out, (struct bytes){at, sizeof(at)});
+}
+
+static enum err add_string(struct buf *out, struct bytes text)
+{
+    TRY(add_u32(out, (uint32_t)text.len));
+    return buf_add(out, text);
+}
+
+enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
+{
+    uint8_t head[HEAD_BYTES];
+    struct wire_writer w = wire_writer_of(head, sizeof(head));
+    size_t from = out->len;
+
+    wire_put_u32(&w, MAGIC);
+    wire_put_u32(&w, VERSION);
+    wire_put_uuid(&w, m->topic_id);
+    wire_put_i32(&w, m->partition);
+    wire_put_u64(&w, (uint64_t)m->revision);
+    remote_range_put(&w, &m->range);
+    wire_put_i32(&w, m->folder_id);
+    wire_put_i32(&w, m->partition_count);
+    wire_put_i32(&w, m->replica_count);
+    TRY(buf_add(out, (struct bytes){head, sizeof(head)}));
+    TRY(add_string(out, m->cluster_id));
+    TRY(add_string(out, m->topic_name));
+    for (int32_t i = 0; i < m->config_count; i++) {
+        if (is_kept(&m->configs[i])) {
+            TRY(add_string(out, m->configs[i].key));
+            TRY(add_string(out, m->configs[i].value));
+        }
+    }
+    return add_u32(out, crc32c(0, (struct bytes){out->at + from, out->len - from}));
+}
+
+static struct bytes read_string(struct wire_reader *r)
+{
+    return wire_bytes(r, wire_u32(r));
+}
+
+enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remote_manifest *out)
+{
+    if (in.len < HEAD_BYTES + CRC_BYTES || wire_load_u32(in.at) != MAGIC ||
+        crc32c(0, bytes_slice(in, 0, in.len - CRC_BYTES)) !=
+            wire_load_u32(in.at + in.len - CRC_BYTES)) {
+        return fail(ERR_CORRUPT, "the manifest has a wrong checksum");
+    }
+    struct wire_reader r = wire_reader_of(bytes_slice(in, 0, in.len - CRC_BYTES));
+
+    (void)wire_u32(&r);
+    if (wire_u32(&r) != VERSION) {
+        return fail(ERR_UNSUPPORTED, "the manifest was written by a newer version of Weir");
+    }
+    struct image_config *configs = ARENA_ARRAY(arena, struct image_config, CONFIGS_MAX);
+
+    if (configs == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a manifest");
+    }
+    *out = (struct remote_manifest){.topic_id = wire_uuid(&r), .configs = configs};
+    out->partition = wire_i32(&r);
+    out->revision = wire_i64(&r);
+    bool is_valid = remote_range_read(&r, &out->range);
+
+    out->folder_id = wire_i32(&r);
+    out->partition_count = wire_i32(&r);
+    out->replica_count = wire_i32(&r);
+    out->cluster_id = read_string(&r);
+    out->topic_name = read_string(&r);
+    for (; r.err == OK && wire_left(&r) > 0 && out->config_count < CONFIGS_MAX;
+         out->config_count++) {
+        configs[out->config_count].key = read_string(&r);
+        configs[out->config_count].value = read_string(&r);
+    }
+    if (!is_valid || r.err != OK || wire_left(&r) > 0 || out->partition < 0 ||
+        out->partition >= out->partition_count || out->replica_count < 1) {
+        return fail(ERR_CORRUPT, "the manifest is malformed");
+    }
+    return OK;
+}

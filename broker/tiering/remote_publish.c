@@ -1,0 +1,121 @@
+/* broker/tiering/remote_publish.c: writes a partition's manifest when its range or its topic has changed, and deletes the previous one.
+ *
+ * Each attempt first commits a new revision, and describes that committed state. So a higher revision never describes an older state,
+ * and a deposed leader's manifest cannot hide its successor's. Revisions follow the wall clock, so they rise even if the map is lost.
+ */
+#include "broker/tiering/tiered_log.h"
+
+enum { INTERVAL_US = 1000 * 1000 }; /* a busy partition uploads several objects for each manifest */
+
+struct publication {
+    struct remote_job job;
+    struct buf manifest;
+    struct bytes content;
+    struct remote_published published;
+};
+
+uint64_t remote_publish_due_us(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    const struct remote_published *has = &s->next.published;
+    const struct remote_range *range = &s->next.range;
+
+    if (has->name.revision == 0
+            ? range->end == 0 && t->partition->key.partition != 0
+            : has->start == range->start && has->end == range->end &&
+                  has->name.history == range->history && has->topic_crc == t->topic_crc) {
+        return TIERED_NEVER;
+    }
+    return s->published_us == 0 ? 0 : tiered_until_us(t, s->published_us + INTERVAL_US);
+}
+
+static void delete_previous(struct remote_job *j)
+{
+    struct publication *pub = (struct publication *)j;
+    struct tiered_log *t = j->owner;
+
+    j->key = t->session->folder;
+    remote_key_add_manifest(&j->key, pub->published.name);
+    pub->content = remote_key_view(&j->key);
+    t->session->work = WORK_SWEEP; /* a failure from here on must not delay uploads */
+    tiered_log_note(t, WORK_WRITE, NULL, NULL);
+    remote_job_delete(j, &(struct remote_keys){&pub->content, 1}, tiered_job_finish);
+}
+
+static void written(struct remote_job *j)
+{
+    struct publication *pub = (struct publication *)j;
+    struct tiered_log *t = j->owner;
+    struct tiered_session *s = t->session;
+    struct remote_published previous = s->next.published;
+
+    if (j->request.attempts > 1) {
+        tiered_log_incident(t);
+    }
+    s->next.published = pub->published;
+    s->published_us = j->core->now_us;
+    s->unpublished_ms = 0;
+    pub->published = previous;
+    if (previous.name.revision != 0 && previous.name.history == s->next.range.history) {
+        tiered_job_commit(j, delete_previous);
+    } else {
+        tiered_job_finish(j);
+    }
+}
+
+static void write_manifest(struct remote_job *j)
+{
+    struct publication *pub = (struct publication *)j;
+    struct tiered_log *t = j->owner;
+    const struct partition *p = t->partition;
+    const struct remote_state *s = &t->session->state;
+    const struct image_topic *topic = image_topic_by_id(j->image, p->key.topic_id);
+    struct remote_manifest m = {.topic_id = topic->id,
+                                .partition = p->key.partition,
+                                .revision = s->revision,
+                                .range = s->range,
+                                .cluster_id = image_cluster_id(j->image),
+                                .topic_name = topic->name,
+                                .folder_id = j->folder->folder_id,
+                                .partition_count = topic->partition_count,
+                                .replica_count = topic->partitions[p->key.partition].replica_count,
+                                .configs = topic->configs,
+                                .config_count = topic->config_count};
+
+    if (remote_manifest_write(&m, &pub->manifest) != OK) {
+        remote_job_fail(j, "out of memory, or the topic's settings are too long");
+        return;
+    }
+    pub->published = (struct remote_published){{s->revision, s->range.history},
+                                               s->range.start,
+                                               s->range.end,
+                                               remote_manifest_topic_crc(topic)};
+    pub->content = buf_view(&pub->manifest);
+    j->key = t->session->folder;
+    remote_key_add_manifest(&j->key, pub->published.name);
+    j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&pub->content, 1}};
+    remote_job_submit(j, written);
+}
+
+static void intend(struct remote_job *j)
+{
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    s->is_owner_checked = true;
+    s->next.revision = MAX(s->next.revision + 1, j->core->wall_ms);
+    tiered_job_intend(j, REMOTE_SWEEP_MANIFESTS, write_manifest);
+}
+
+static void start(struct remote_job *j)
+{
+    buf_init(&((struct publication *)j)->manifest, REMOTE_MANIFEST_BYTES_MAX);
+    remote_job_check_owner(j, intend);
+}
+
+static void deinit(struct remote_job *j)
+{
+    buf_deinit(&((struct publication *)j)->manifest);
+}
+
+const struct remote_job_kind remote_publish_job = {"update the manifest",
+                                                   sizeof(struct publication), start, NULL, deinit};

@@ -1,0 +1,320 @@
+/* broker/tiering/remote_purge.c: empties each deleted folder several times, and then has the controller remove its record.
+ *
+ * WHO    The live broker with the lowest id. Every other node with a store joins in when that broker should long have finished, because
+ *        it may have no store. Doing the work twice does no harm.
+ * AGAIN  Leaders may still be uploading when the deletion is committed, so the folder is emptied as after any incident.
+ */
+#include "broker/tiering/remote_purge.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/calls/broker_call.h"
+#include "broker/core/node.h"
+#include "broker/image/image_records.h"
+#include "broker/tiering/remote_job.h"
+#include "broker/tiering/tiering.h"
+#include "broker/tiering/tiering_core.h"
+#include "schema/apis.h"
+#include "schema/remove_remote_folder.h"
+
+#include <stdio.h>
+
+enum { BACKUP_TIMEOUTS = 40, ARENA_BYTES = 16 << 10 };
+
+struct folder {
+    struct list_link link; /* in the order of the records */
+    struct uuid topic_id;
+    int64_t generation;
+    uint64_t seen_us, due_us;
+    uint32_t failures;
+};
+
+struct remote_purge {
+    struct core *core;
+    struct list folders;
+    struct timer timer;
+    struct remote_job *job;
+    struct folder *current; /* the job's */
+    uint64_t begun_us;
+    char failure[TIERING_FAILURE_BYTES];
+};
+
+struct emptying {
+    struct remote_job job;
+    struct remote_keys keys;
+    struct broker_call call;
+    struct arena arena;
+    struct remove_remote_folder_response response;
+};
+
+/* ---- one folder ---- */
+
+static void removed(struct broker_call *call, enum err e)
+{
+    struct emptying *em = CONTAINER_OF(call, struct emptying, call);
+
+    remote_job_fail(&em->job, e == OK && em->response.error_code == KAFKA_NONE
+                                  ? NULL
+                                  : "the controller does not respond");
+}
+
+static void emptied(struct remote_job *j)
+{
+    struct emptying *em = (struct emptying *)j;
+    struct remote_purge *purge = j->owner;
+    struct remove_remote_folder_request request = {.topic_id = j->folder->topic_id,
+                                                   .generation = j->folder->generation};
+
+    if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
+        remote_job_succeed(j);
+        return;
+    }
+    if (j->is_foreign) {
+        log_warn("the objects of a deleted topic are kept, because another cluster has restored it",
+                 "topic=%.*s", BYTES_ARG(j->folder->topic_name));
+    }
+    em->call = (struct broker_call){.api = API_REMOVE_REMOTE_FOLDER,
+                                    .in = &request,
+                                    .out = &em->response,
+                                    .arena = &em->arena,
+                                    .done = removed};
+    broker_call_start(j->core, BROKER_CALL_ANY, &em->call);
+}
+
+static void listed(struct remote_job *j);
+
+static void list_more(struct remote_job *j)
+{
+    if (j->after.len == 0) {
+        emptied(j);
+    } else {
+        remote_topic_folder(j->folder, &j->key);
+        remote_job_list(j, 0, listed);
+    }
+}
+
+static void delete_page(struct remote_job *j)
+{
+    if (j->is_foreign) {
+        emptied(j);
+    } else {
+        remote_job_delete(j, &((struct emptying *)j)->keys, list_more);
+    }
+}
+
+static void listed(struct remote_job *j)
+{
+    struct emptying *em = (struct emptying *)j;
+    enum err e = remote_keys_select(&em->keys, j, NULL);
+
+    if (e != OK) {
+        remote_job_fail(j, err_cause(e));
+    } else if (em->keys.count > 0) {
+        remote_job_read_owner(j, delete_page);
+    } else {
+        list_more(j);
+    }
+}
+
+static void start(struct remote_job *j)
+{
+    arena_init(&((struct emptying *)j)->arena, ARENA_BYTES);
+    remote_topic_folder(j->folder, &j->key);
+    remote_job_list(j, 0, listed);
+}
+
+static void abandon(struct remote_job *j)
+{
+    broker_call_cancel(&((struct emptying *)j)->call);
+}
+
+static void deinit(struct remote_job *j)
+{
+    remote_keys_deinit(&((struct emptying *)j)->keys);
+    arena_deinit(&((struct emptying *)j)->arena);
+}
+
+static const struct remote_job_kind emptying_job = {"delete objects", sizeof(struct emptying),
+                                                    start, abandon, deinit};
+
+/* ---- all folders ---- */
+
+static void wake(struct remote_purge *purge, uint64_t delay_us)
+{
+    timer_wheel_cancel(&purge->core->timers, &purge->timer);
+    core_timer(purge->core, &purge->timer, delay_us);
+}
+
+static void ended(struct remote_job *j, const char *failure)
+{
+    struct remote_purge *purge = j->owner;
+    struct folder *f = purge->current;
+    struct core *c = purge->core;
+
+    purge->failure[0] = '\0';
+    if (failure == NULL) {
+        uint64_t due_us = tiering_next_sweep_us(c, f->seen_us, purge->begun_us);
+
+        f->due_us = due_us != 0
+                        ? due_us
+                        : c->now_us + tiering_timeout_us(c); /* until the image has the removal */
+        f->failures = 0;
+    } else {
+        (void)snprintf(purge->failure, sizeof(purge->failure), "%s", failure);
+        if ((f->failures & (f->failures + 1)) == 0) {
+            log_warn("cannot delete the objects of a topic, retrying", "topic=%.*s cause=\"%s\"",
+                     BYTES_ARG(j->folder->topic_name), failure);
+        }
+        f->due_us = c->now_us + tiering_backoff_us(c, f->failures++);
+    }
+    purge->job = NULL;
+    purge->current = NULL;
+    wake(purge, 0);
+}
+
+static bool is_responsible(const struct core *c)
+{
+    for (int32_t i = 0; c->peers != NULL && i < image_broker_count(c->image); i++) {
+        if (image_broker_is_live(image_broker_at(c->image, i))) {
+            return image_broker_at(c->image, i)->id == c->node->broker_id;
+        }
+    }
+    return true;
+}
+
+static void step(struct timer *timer)
+{
+    struct remote_purge *purge = CONTAINER_OF(timer, struct remote_purge, timer);
+    struct core *c = purge->core;
+    uint64_t hold_us = is_responsible(c) ? 0 : BACKUP_TIMEOUTS * tiering_timeout_us(c),
+             due_us = UINT64_MAX;
+    struct folder *first = NULL;
+
+    list_for_each (&purge->folders, link) {
+        struct folder *f = CONTAINER_OF(link, struct folder, link);
+
+        if (MAX(f->due_us, f->seen_us + hold_us) < due_us) {
+            due_us = MAX(f->due_us, f->seen_us + hold_us);
+            first = f;
+        }
+    }
+    if (purge->job != NULL || first == NULL) {
+        return;
+    }
+    const struct remote_folder_record *record =
+        image_record_find(c->image, RECORDS_REMOTE_FOLDER,
+                          &(struct remote_folder_record){.topic_id = first->topic_id,
+                                                         .generation = first->generation});
+
+    purge->job = due_us > c->now_us || record == NULL || !record->deleted
+                     ? NULL
+                     : remote_job_new(c, &emptying_job, record);
+    if (purge->job == NULL) {
+        wake(purge, due_us > c->now_us ? due_us - c->now_us : tiering_backoff_us(c, 0));
+        return;
+    }
+    purge->current = first;
+    purge->begun_us = c->now_us;
+    purge->job->owner = purge;
+    purge->job->ended = ended;
+    start(purge->job);
+}
+
+static void forget(struct remote_purge *purge, struct folder *f)
+{
+    if (f == purge->current) {
+        remote_job_abandon(purge->job);
+        purge->job = NULL;
+        purge->current = NULL;
+    }
+    mem_free(f);
+}
+
+static int compare(const struct folder *f, const struct remote_folder_record *r)
+{
+    int order = memcmp(f->topic_id.at, r->topic_id.at, sizeof(r->topic_id.at));
+
+    return order != 0 ? order : (f->generation > r->generation) - (f->generation < r->generation);
+}
+
+static struct folder *first_folder(const struct remote_purge *purge)
+{
+    return CONTAINER_OF(list_first(&purge->folders), struct folder, link);
+}
+
+/* Rotates the list once, dropping and adding folders on the way. */
+static enum err merge(struct remote_purge *purge)
+{
+    const struct core *c = purge->core;
+    size_t left = purge->folders.len;
+    enum err e = OK;
+
+    for (int32_t i = 0; i < image_record_count(c->image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
+
+        for (; r->deleted && left > 0 && compare(first_folder(purge), r) < 0; left--) {
+            forget(purge, CONTAINER_OF(list_take(&purge->folders), struct folder, link));
+        }
+        if (r->deleted && left > 0 && compare(first_folder(purge), r) == 0) {
+            list_add_last(&purge->folders, list_take(&purge->folders));
+            left--;
+        } else if (r->deleted) {
+            struct folder *f = mem_alloc(sizeof(*f));
+
+            if (f == NULL) {
+                e = ERR_NOMEM;
+                continue;
+            }
+            *f = (struct folder){
+                .topic_id = r->topic_id, .generation = r->generation, .seen_us = c->now_us};
+            list_add_last(&purge->folders, &f->link);
+        }
+    }
+    for (; left > 0; left--) {
+        forget(purge, CONTAINER_OF(list_take(&purge->folders), struct folder, link));
+    }
+    return e;
+}
+
+enum err remote_purge_follow(struct core *c)
+{
+    struct remote_purge *purge = c->tiering->purge;
+
+    if (!object_store_exists(c->node) ||
+        (purge == NULL && image_record_count(c->image, RECORDS_REMOTE_FOLDER) == 0)) {
+        return OK;
+    }
+    if (purge == NULL) {
+        purge = c->tiering->purge = mem_zalloc(1, sizeof(*purge));
+        if (purge == NULL) {
+            return fail(ERR_NOMEM, "out of memory for tiered storage");
+        }
+        purge->core = c;
+        purge->timer.fire = step;
+    }
+    wake(purge, 0);
+    return merge(purge);
+}
+
+const char *tiering_purge_failure(const struct core *c)
+{
+    const struct remote_purge *purge = c->tiering->purge;
+
+    return purge == NULL || list_empty(&purge->folders) || purge->failure[0] == '\0'
+               ? NULL
+               : purge->failure;
+}
+
+void remote_purge_free(struct core *c)
+{
+    struct remote_purge *purge = c->tiering->purge;
+
+    if (purge != NULL) {
+        while (!list_empty(&purge->folders)) {
+            forget(purge, CONTAINER_OF(list_take(&purge->folders), struct folder, link));
+        }
+        timer_wheel_cancel(&c->timers, &purge->timer);
+        mem_free(purge);
+        c->tiering->purge = NULL;
+    }
+}

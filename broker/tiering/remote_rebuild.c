@@ -1,0 +1,110 @@
+/* broker/tiering/remote_rebuild.c: follows the chain of ids backward from the manifest's last object.
+ *
+ * COST  Sorting, and a pass over all entries for each missing object.
+ */
+#include "broker/tiering/remote_rebuild.h"
+
+#include <stdlib.h>
+
+/* The search for the object before `end`. */
+struct link {
+    int64_t end;
+    uint32_t id, history;
+};
+
+static int by_id(const void *a, const void *b)
+{
+    const struct remote_entry *x = a, *y = b;
+
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* Prefers the entry that comes closest to the link, then its history, then the rewritten version, which is the smaller one. */
+static bool is_better(const struct remote_entry *e, const struct remote_entry *best,
+                      struct link link)
+{
+    if (e->summary.base_offset >= link.end || best == NULL) {
+        return e->summary.base_offset < link.end;
+    }
+    if (MIN(e->end, link.end) != MIN(best->end, link.end)) {
+        return e->end > best->end;
+    }
+    if ((e->history == link.history) != (best->history == link.history)) {
+        return e->history == link.history;
+    }
+    return e->end - e->summary.base_offset < best->end - best->summary.base_offset;
+}
+
+static const struct remote_entry *find(const struct remote_entry *found, size_t count,
+                                       struct link link)
+{
+    const struct remote_entry *best = NULL;
+    size_t low = 0, high = count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (found[middle].id >= link.id) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    for (size_t i = low; i < count && found[i].id == link.id; i++) {
+        best = is_better(&found[i], best, link) ? &found[i] : best;
+    }
+    /* Offsets may mean other records in another history, so only the chain may lead into one. */
+    for (size_t i = best == NULL ? 0 : count; i < count; i++) {
+        best =
+            found[i].history == link.history && is_better(&found[i], best, link) ? &found[i] : best;
+    }
+    return best;
+}
+
+enum err remote_rebuild(struct remote_entry *found, size_t count, const struct remote_range *range,
+                        struct remote_list *out)
+{
+    struct link link = {range->end, range->last_id, range->history};
+    struct buf backward;
+    enum err e = OK;
+
+    if (count > 0) {
+        qsort(found, count, sizeof(*found), by_id);
+    }
+    buf_init(&backward, SIZE_MAX / 2);
+    while (e == OK && link.end > range->start) {
+        const struct remote_entry *best = find(found, count, link);
+
+        if (best == NULL || best->end <= range->start) {
+            break;
+        }
+        struct remote_entry entry = *best;
+
+        entry.end = MIN(entry.end, link.end);
+        e = buf_add(&backward, (struct bytes){(const uint8_t *)&entry, sizeof(entry)});
+        link = (struct link){entry.summary.base_offset, entry.previous_id, entry.history};
+    }
+    for (size_t i = backward.len / sizeof(*found); e == OK && i > 0; i--) {
+        e = remote_list_add(out, (const struct remote_entry *)(void *)backward.at + i - 1);
+    }
+    buf_deinit(&backward);
+    return e;
+}
+
+struct remote_range remote_rebuild_guess(const struct remote_entry *found, size_t count)
+{
+    const struct remote_entry *last = found;
+    int64_t start = INT64_MAX;
+
+    for (const struct remote_entry *e = found; e < found + count; e++) {
+        start = MIN(start, e->summary.base_offset);
+        if (e->history == last->history ? e->end > last->end : e->append_ms > last->append_ms) {
+            last = e;
+        }
+    }
+    return (struct remote_range){.start = start,
+                                 .end = last->end,
+                                 .producer_id_max = BATCH_NO_PRODUCER_ID,
+                                 .last_id = last->id,
+                                 .history = last->history};
+}

@@ -1,0 +1,153 @@
+/* broker/tiering/remote_retention.c: moves the log start of a tiered partition, for retention and for DeleteRecords.
+ *
+ * ORDER  The new start is committed to the map first. Then the local start follows, then the manifest, and then the sweep deletes the
+ *        objects. Followers delete only what the leader's start entries allow.
+ * SIZE   Each offset counts once: the local log, plus the part of the objects that lies before it.
+ */
+#include "broker/tiering/tiered_log.h"
+
+#include "base/log.h"
+#include "broker/partition/trim.h"
+#include "storage/retention.h"
+#include "storage/store.h"
+
+enum { TRIM_US = 20 * 1000 * 1000 };
+
+static void move_start(struct tiered_log *t, int64_t offset)
+{
+    struct remote_range *range = &t->session->next.range;
+
+    if (offset > range->start) {
+        range->start = offset;
+        range->end = MAX(range->end, offset);
+        tiered_log_save(t);
+    }
+}
+
+/* The approximate size of the entry's records before `offset`. */
+static uint64_t bytes_before(const struct remote_entry *e, int64_t offset)
+{
+    int64_t base = e->summary.base_offset;
+
+    if (offset >= e->end || offset <= base) {
+        return offset <= base ? 0 : e->summary.data_bytes;
+    }
+    return (uint64_t)((double)e->summary.data_bytes * (double)(offset - base) /
+                      (double)(e->end - base));
+}
+
+static uint64_t total_bytes(const struct remote_list *l, const struct plog *log)
+{
+    uint64_t bytes = l->data_bytes + plog_bytes_from(log, plog_start(log));
+
+    for (size_t i = remote_list_find(l, plog_start(log)); i < l->count; i++) {
+        bytes -= l->at[i].summary.data_bytes - bytes_before(&l->at[i], plog_start(log));
+    }
+    return bytes;
+}
+
+static bool is_old(const struct remote_list *l, size_t i, const struct plog_retention *r,
+                   struct expiry_time now)
+{
+    size_t later = i;
+
+    if (r->ms < 0 || (r->holds && l->at[i].end > r->held_from)) {
+        return false;
+    }
+    /* A time from a wrong clock must not stop retention. The object is at least as old as the next one with a plausible time. */
+    while (later + 1 < l->count &&
+           expiry_stamp_checked(now, l->at[later].append_ms) != l->at[later].append_ms) {
+        later++;
+    }
+    int64_t since_ms = expiry_stamp_checked(now, l->at[later].append_ms);
+
+    if (r->from_record && l->at[i].summary.max_timestamp > 0) {
+        since_ms = MIN(since_ms, l->at[i].summary.max_timestamp);
+    }
+    return now.earliest_ms - since_ms > r->ms;
+}
+
+static int64_t retained_start(const struct tiered_log *t, const struct plog_retention *r)
+{
+    const struct partition *p = t->partition;
+    const struct remote_list *l = &t->session->list;
+    struct expiry_time now = store_now(p->core->store);
+    uint64_t bytes = r->bytes < 0 ? 0 : total_bytes(l, p->log);
+    int64_t start = t->session->state.range.start;
+    size_t i = 0;
+
+    for (; i < l->count; i++) {
+        uint64_t own = l->at[i].summary.data_bytes;
+        bool is_too_much = r->bytes >= 0 && bytes >= own && bytes - own >= (uint64_t)r->bytes;
+
+        if (!is_too_much && !is_old(l, i, r, now)) {
+            break;
+        }
+        bytes -= MIN(bytes, own);
+        start = l->at[i].end;
+    }
+    if (i < l->count && l->at[i].end <= plog_start(p->log)) {
+        return start;
+    }
+    /* The rest is also local, or only local. A store that is down does not keep expired records. */
+    int64_t local = plog_retained_from(p->log, r, partition_high_watermark(p));
+
+    return local > plog_start(p->log) ? MAX(start, local) : start;
+}
+
+int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
+                          const struct plog_retention *local)
+{
+    const struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+    int64_t start = retained_start(t, total);
+
+    if (start > s->next.range.start) {
+        log_info("old records deleted",
+                 "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64 " retention.ms=%" PRId64
+                 " retention.bytes=%" PRId64,
+                 BYTES_ARG(p->topic), p->key.partition, s->next.range.start, start, total->ms,
+                 total->bytes);
+        move_start(t, start);
+    }
+    tiered_log_follow_start(t);
+    s->expired_end = plog_retained_from(p->log, local, partition_high_watermark(p));
+    if (s->expired_end > s->next.range.end) {
+        tiered_log_wake(t, 0);
+    }
+    return s->state.published.end;
+}
+
+bool tiered_log_trim(struct tiered_log *t, int64_t offset)
+{
+    struct tiered_session *s = t->session;
+    bool is_loaded = s != NULL && s->phase == TIERED_LOADED;
+
+    if (t->generation == 0 || (is_loaded && s->state.range.start >= offset)) {
+        return true;
+    }
+    if (is_loaded) {
+        move_start(t, offset);
+    }
+    if (!timer_pending(&t->trim_timer)) {
+        core_timer(t->partition->core, &t->trim_timer, TRIM_US);
+    }
+    return false;
+}
+
+void tiered_log_follow_start(struct tiered_log *t)
+{
+    struct partition *p = t->partition;
+    int64_t start = MIN(t->session->state.range.start, partition_high_watermark(p));
+    uint64_t mark;
+
+    if (t->session->next.range.start == t->session->state.range.start) {
+        timer_wheel_cancel(&p->core->timers, &t->trim_timer);
+    }
+    trims_advance(p, OK); /* they move the local start themselves, and wait until that is durable */
+    if (start > plog_start(p->log)) {
+        observers_start_may_move(p, false);
+        (void)replica_start_set(&p->replica, start, &mark); /* the next retention check retries */
+        observers_start_may_move(p, true);
+    }
+}

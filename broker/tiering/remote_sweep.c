@@ -1,0 +1,156 @@
+/* broker/tiering/remote_sweep.c: deletes the objects of a partition that nothing refers to.
+ *
+ * LISTING  Expired objects are found by listing too, so whatever a crash has left goes with them at the latest.
+ * FENCE    Each page is listed, then a write to the map is committed, and only then is the page deleted. The commit proves that no
+ *          later leader existed when the page was listed, so none of its objects can be in it. Earlier leaders can commit nothing
+ *          more, and this leader uploads nothing during a sweep.
+ */
+#include "broker/tiering/tiered_log.h"
+
+enum { FIRST_PAGE_ENTRIES = 100 }; /* retention usually deletes only a few */
+
+struct sweep {
+    struct remote_job job;
+    struct remote_keys keys;
+    bool
+        is_of_incident; /* it goes from sweep_from to the end; otherwise from the beginning to `start` */
+    int64_t start;
+    uint64_t begun_us;
+    bool is_done;
+};
+
+static bool has_expired_objects(const struct tiered_session *s)
+{
+    return s->next.cleaned_start < s->state.published.start;
+}
+
+uint64_t remote_sweep_due_us(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+
+    if (has_expired_objects(s)) {
+        return 0;
+    }
+    return s->sweep_due_us == 0 ? TIERED_NEVER : tiered_until_us(t, s->sweep_due_us);
+}
+
+static bool is_garbage_entry(const struct tiered_log *t, const struct remote_entry *e)
+{
+    const struct tiered_session *s = t->session;
+    int64_t local_start = plog_start(t->partition->log);
+
+    if (remote_list_has(&s->list, e)) {
+        return false;
+    }
+    if (e->end <= s->state.published.start) {
+        return true;
+    }
+    if (e->end <= s->state.range.start || e->history != s->state.range.history) {
+        return false; /* the manifest still has it, or it may be the only copy of records that the log has lost */
+    }
+    /* Its records must be elsewhere. */
+    return e->summary.base_offset >= local_start ||
+           (s->missing_offsets == 0 && s->state.range.end >= local_start);
+}
+
+static bool is_garbage(struct remote_job *j, struct bytes key)
+{
+    struct sweep *w = (struct sweep *)j;
+    const struct tiered_log *t = j->owner;
+    const struct remote_state *s = &t->session->state;
+    size_t folder_len = t->session->folder.len;
+    struct remote_name name = remote_name_parse(bytes_slice(key, folder_len, key.len - folder_len));
+
+    switch (name.kind) {
+    case REMOTE_NAME_ENTRY:
+        w->is_done =
+            w->is_done || (!w->is_of_incident && name.entry.summary.base_offset >= w->start);
+        return is_garbage_entry(t, &name.entry);
+    case REMOTE_NAME_MANIFEST:
+        return name.manifest.history == s->range.history &&
+               name.manifest.revision < s->published.name.revision;
+    case REMOTE_NAME_PARTIAL:
+        return true;
+    case REMOTE_NAME_UNKNOWN:
+        break;
+    }
+    return false;
+}
+
+static void finish(struct sweep *w)
+{
+    struct remote_job *j = &w->job;
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    if (w->is_of_incident) {
+        s->sweep_due_us =
+            s->incident_us == 0 ? 0 : tiering_next_sweep_us(j->core, s->incident_us, w->begun_us);
+    } else {
+        s->next.cleaned_start = w->start;
+    }
+    tiered_job_finish(j);
+}
+
+static void listed(struct remote_job *j);
+
+static void list_more(struct remote_job *j)
+{
+    struct sweep *w = (struct sweep *)j;
+
+    if (w->is_done || j->after.len == 0) {
+        finish(w);
+    } else {
+        j->key = ((struct tiered_log *)j->owner)->session->folder;
+        remote_job_list(j, 0, listed);
+    }
+}
+
+static void delete_page(struct remote_job *j)
+{
+    remote_job_delete(j, &((struct sweep *)j)->keys, list_more);
+}
+
+static void fenced(struct remote_job *j)
+{
+    remote_job_check_owner(j, delete_page);
+}
+
+static void listed(struct remote_job *j)
+{
+    struct sweep *w = (struct sweep *)j;
+    enum err e = remote_keys_select(&w->keys, j, is_garbage);
+
+    if (e != OK) {
+        remote_job_fail(j, err_cause(e));
+    } else if (w->keys.count > 0) {
+        tiered_job_commit(j, fenced);
+    } else {
+        list_more(j);
+    }
+}
+
+static void start(struct remote_job *j)
+{
+    struct sweep *w = (struct sweep *)j;
+    const struct tiered_log *t = j->owner;
+    const struct tiered_session *s = t->session;
+
+    w->is_of_incident = !has_expired_objects(s) ||
+                        (s->sweep_due_us != 0 && tiered_until_us(t, s->sweep_due_us) == 0);
+    w->start = s->state.published.start;
+    w->begun_us = j->core->now_us;
+    j->key = s->folder;
+    if (w->is_of_incident) {
+        j->after = s->folder;
+        remote_key_add_offset(&j->after, s->next.sweep_from);
+    }
+    remote_job_list(j, FIRST_PAGE_ENTRIES, listed);
+}
+
+static void deinit(struct remote_job *j)
+{
+    remote_keys_deinit(&((struct sweep *)j)->keys);
+}
+
+const struct remote_job_kind remote_sweep_job = {"delete objects", sizeof(struct sweep), start,
+                                                 NULL, deinit};

@@ -1,0 +1,148 @@
+/* broker/tiering/tiered_log.h: one tiered partition. Only this folder includes it. Everything runs on the partition's core.
+ *
+ * Every replica has a tiered_log. The leader also has a session: the open durable map, the list of objects, and at most one job.
+ *
+ * STATE  `next` is what the leader has decided, and `state` is what is committed. Clients see `state`, and nothing is deleted from either
+ *        tier on the strength of `next`. To change the state, edit `next` and call tiered_log_save().
+ */
+#pragma once
+
+#include "broker/partition/partition.h"
+#include "broker/tiering/remote_job.h"
+#include "broker/tiering/remote_list.h"
+#include "broker/tiering/tiering.h"
+#include "broker/tiering/tiering_core.h"
+
+#define TIERED_NEVER UINT64_MAX
+
+enum tiered_phase {
+    TIERED_LOADING,   /* the map */
+    TIERED_IMPORTING, /* the map may know less than the bucket */
+    TIERED_STORING,   /* the first state of this session is not committed yet */
+    TIERED_LOADED,
+    TIERED_DROPPING, /* tiering was disabled, and the map is being emptied */
+};
+
+/* Each kind of work has its own backoff, so that a store that refuses deletions still gets uploads. */
+enum tiered_work { WORK_LOAD, WORK_WRITE, WORK_SWEEP, WORK_REWRITE, WORK_COUNT };
+
+struct tiered_trouble {
+    uint32_t failures; /* in a row */
+    uint64_t since_us, retry_us;
+    char *why; /* NULL if there was no memory */
+};
+
+struct tiered_session {
+    struct durable_map *map;
+    struct remote_key folder; /* of the partition */
+    int32_t epoch;
+    enum tiered_phase phase;
+    struct remote_state state, sent, next;
+    uint64_t sent_mark;      /* 0: no state is on its way */
+    bool is_dirty;           /* `next` is to be sent after `sent` */
+    uint64_t map_wait_us;    /* since when it waits for the map; 0: it does not */
+    int64_t missing_offsets; /* of `state` */
+    struct remote_list list; /* from state.range.start to next.range.end */
+
+    /* While loading. */
+    struct remote_pages pages;
+    bool has_state, is_corrupt;
+    int64_t old_generation; /* whose entries are still in the map, or 0 */
+    int64_t valid_end;
+    uint64_t unstored_page; /* the next page of an imported list to store, or 0 */
+
+    struct remote_job *job;
+    enum tiered_work work;
+    int job_commits; /* the job continues after so many more commits of the state */
+    bool job_has_written, is_owner_checked;
+    int64_t upload_end;  /* of the upload that is due */
+    int64_t expired_end; /* local retention would delete the records before it, so they are due */
+    uint64_t published_us, start_moved_us;
+    uint64_t incident_us, sweep_due_us; /* 0: none */
+    bool has_shortened;                 /* some entry may end before its object */
+
+    /* Wall-clock times since which the records from next.range.end, and from state.published.end, have waited. 0: there are none. */
+    int64_t waiting_ms, unpublished_ms;
+    bool is_caught_up; /* the last look found no record after next.range.end */
+    struct {
+        int64_t offset, ms; /* the records from `offset` on became stable after `ms` */
+    } mark;
+};
+
+struct tiered_log {
+    struct partition_observer observer;
+    struct partition *partition;
+    struct list_link link, waiting_link; /* in struct tiering */
+    int64_t generation;                  /* of its folder; 0 after tiering was disabled */
+    uint32_t topic_crc;
+    struct timer timer, trim_timer;
+    uint64_t wake_us; /* when `timer` fires */
+    struct tiered_trouble troubles[WORK_COUNT];
+    struct tiered_session *session; /* NULL unless this replica leads */
+};
+
+/* ---- tiered_log.c: the observer and the choice of the next job ---- */
+
+/* Creates, updates or removes the partition's tiered_log. `folder` is NULL if the partition is not tiered. ERR_NOMEM. */
+enum err tiered_log_configure(struct partition *p, const struct remote_folder_record *folder);
+/* Makes the log look for work after at most so long. */
+void tiered_log_wake(struct tiered_log *t, uint64_t delay_us);
+/* Records the outcome of some work. `failure` is NULL on success. */
+void tiered_log_note(struct tiered_log *t, enum tiered_work work, const char *what,
+                     const char *failure);
+/* NULL if the core's image has another folder, or none. */
+const struct remote_folder_record *tiered_log_folder(const struct tiered_log *t);
+
+/* ---- tiered_state.c: the session and its map ---- */
+
+void tiered_session_open(struct tiered_log *t);
+/* Does nothing if there is none. */
+void tiered_session_close(struct tiered_log *t);
+/* Empties the map of a loaded session, and then closes the session. */
+void tiered_session_drop(struct tiered_log *t);
+/* Ends the import. If the bucket has more than the map, takes over the list, which becomes empty. `found` may be NULL. */
+void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,
+                          struct remote_list *list);
+
+void tiered_log_save(struct tiered_log *t);
+/* Stores the page of entry `i` of the list. */
+void tiered_log_save_entry(struct tiered_log *t, size_t i);
+/* Saves `next`, and runs the step when it is committed. That also proves that no other leader had opened the map before this call. */
+void tiered_job_commit(struct remote_job *j, remote_step *next);
+/* The same before a write to the store: it records that objects from `offset` on may be left behind. */
+void tiered_job_intend(struct remote_job *j, int64_t offset, remote_step *next);
+/* Withdraws that record after the last write has succeeded, commits, and ends the job. */
+void tiered_job_finish(struct remote_job *j);
+/* A write may have left an object behind, or may yet do so. */
+void tiered_log_incident(struct tiered_log *t);
+
+/* ---- remote_retention.c ---- */
+
+/* The hooks of these names in partition_observer.h. */
+int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
+                          const struct plog_retention *local);
+bool tiered_log_trim(struct tiered_log *t, int64_t offset);
+/* Continues the waiting trims, and moves the local start up to the committed log start. The session is loaded. */
+void tiered_log_follow_start(struct tiered_log *t);
+
+/* ---- the jobs, each in its file. The functions return how long until the job is due, or TIERED_NEVER. ---- */
+
+extern const struct remote_job_kind remote_import_job, remote_upload_job, remote_publish_job,
+    remote_sweep_job, remote_rewrite_job;
+
+/* *bytes is the memory that the job needs. */
+uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes);
+uint64_t remote_rewrite_due_us(struct tiered_log *t, size_t *bytes);
+uint64_t remote_publish_due_us(const struct tiered_log *t);
+uint64_t remote_sweep_due_us(const struct tiered_log *t);
+
+/* Milliseconds since a wall-clock time, at least 0. */
+static inline int64_t tiered_age_ms(const struct tiered_log *t, int64_t since_ms)
+{
+    return MAX(t->partition->core->wall_ms - since_ms, 0);
+}
+
+static inline uint64_t tiered_until_us(const struct tiered_log *t, uint64_t at_us)
+{
+    return at_us - MIN(at_us, t->partition->core->now_us);
+}

@@ -1,0 +1,469 @@
+/* broker/tiering/tiered_state.c: loads a partition's state and list from its durable map, and commits changes to them.
+ *
+ * GROUPS     The map's group is the folder's generation. A leader drops older ones, and waits if it finds a newer one, because then its
+ *            image lags.
+ * LOST MAP   The local start never passes the manifest's end, except with the log start. So if the map ends before the local start, the
+ *            map has lost changes, and the list is imported from the bucket.
+ * LOST LOG   If the log has lost committed records, their offsets will be reused. The list is truncated and a new history begins. The
+ *            sweep leaves other histories alone, since they may be the only copy.
+ */
+#include "broker/tiering/tiered_log.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/image/internal_topics.h"
+#include "broker/maps/durable_map.h"
+#include "broker/partition/remote_log.h"
+#include "protocol/wire.h"
+
+enum { GROUP_BYTES = 8, PAGES_BYTES_MAX = 1 << 30 };
+
+static struct bytes group_of(int64_t generation, uint8_t room[GROUP_BYTES])
+{
+    wire_store_u64(room, (uint64_t)generation);
+    return (struct bytes){room, GROUP_BYTES};
+}
+
+static void put(struct tiered_log *t, uint64_t key, struct bytes value)
+{
+    uint8_t room[GROUP_BYTES];
+
+    durable_map_put(t->session->map, group_of(t->generation, room), key, value);
+}
+
+static void put_page(struct tiered_log *t, uint64_t key)
+{
+    uint8_t room[REMOTE_PAGE_BYTES_MAX];
+
+    put(t, key, remote_page_put(&t->session->list, key, room));
+}
+
+static void remove_pages(struct tiered_log *t, uint64_t from, uint64_t end)
+{
+    uint8_t room[GROUP_BYTES];
+
+    for (uint64_t key = from; key < end; key++) {
+        durable_map_remove(t->session->map, group_of(t->generation, room), key);
+    }
+}
+
+static void drop(struct tiered_session *s, int64_t generation)
+{
+    uint8_t room[GROUP_BYTES];
+
+    durable_map_drop(s->map, group_of(generation, room));
+}
+
+/* ---- saving ---- */
+
+void tiered_log_save(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+    uint8_t value[REMOTE_STATE_BYTES];
+
+    s->is_dirty = s->sent_mark != 0;
+    if (!s->is_dirty) {
+        s->sent = s->next;
+        remote_state_put(&s->sent, value);
+        put(t, REMOTE_STATE_KEY, (struct bytes){value, sizeof(value)});
+        s->sent_mark = durable_map_mark(s->map);
+        s->map_wait_us = t->partition->core->now_us;
+    }
+}
+
+void tiered_log_save_entry(struct tiered_log *t, size_t i)
+{
+    put_page(t, remote_page_key(t->session->list.first_sequence + i));
+}
+
+void tiered_job_commit(struct remote_job *j, remote_step *next)
+{
+    struct tiered_log *t = j->owner;
+
+    j->next = next;
+    tiered_log_save(t);
+    t->session->job_commits = t->session->is_dirty ? 2 : 1;
+}
+
+void tiered_job_intend(struct remote_job *j, int64_t offset, remote_step *next)
+{
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    s->next.sweep_from = MIN(s->next.sweep_from, offset);
+    s->job_has_written = true;
+    tiered_job_commit(j, next);
+}
+
+void tiered_job_finish(struct remote_job *j)
+{
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    s->job_has_written = false;
+    if (s->sweep_due_us == 0) {
+        s->next.sweep_from = REMOTE_NO_SWEEP;
+    }
+    tiered_job_commit(j, remote_job_succeed);
+}
+
+void tiered_log_incident(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+    const struct core *c = t->partition->core;
+    uint64_t due_us = tiering_next_sweep_us(c, c->now_us, c->now_us);
+
+    s->incident_us = c->now_us;
+    s->sweep_due_us = s->sweep_due_us == 0 ? due_us : MIN(s->sweep_due_us, due_us);
+}
+
+/* `sent` is committed. */
+static void apply(struct tiered_log *t)
+{
+    struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+    bool is_first = s->phase != TIERED_LOADED,
+         has_moved = is_first || s->sent.range.start != s->state.range.start;
+    uint64_t first_page = remote_page_key(s->list.first_sequence);
+
+    if (has_moved) {
+        observers_start_may_move(p, false);
+    }
+    s->state = s->sent;
+    s->phase = TIERED_LOADED;
+    remote_list_remove_before(&s->list, s->state.range.start);
+    remove_pages(t, first_page, remote_page_key(s->list.first_sequence));
+    s->missing_offsets = s->list.first_sequence + s->list.count == s->state.sequence
+                             ? remote_list_missing(&s->list, &s->state.range)
+                             : s->missing_offsets;
+    if (has_moved) {
+        s->start_moved_us = p->core->now_us;
+        observers_start_may_move(p, true);
+    }
+    if (s->is_dirty) {
+        tiered_log_save(t);
+    }
+    if (is_first) {
+        tiered_log_note(t, WORK_LOAD, NULL, NULL);
+    }
+    if (has_moved) {
+        tiered_log_follow_start(t);
+        partition_remote_changed(p);
+    }
+}
+
+/* Stores an imported list a part at a time, and then the state. */
+static void store(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+
+    while (s->unstored_page != 0 && durable_map_has_room(s->map)) {
+        put_page(t, s->unstored_page);
+        s->unstored_page =
+            s->unstored_page == remote_page_key(s->next.sequence - 1) ? 0 : s->unstored_page + 1;
+    }
+    if (s->unstored_page == 0) {
+        tiered_log_save(t);
+    }
+}
+
+static void committed(void *context, uint64_t mark)
+{
+    struct tiered_log *t = context;
+    struct tiered_session *s = t->session;
+
+    if (s->phase == TIERED_STORING && s->sent_mark == 0) {
+        store(t);
+    }
+    if (s->sent_mark == 0 || mark < s->sent_mark) {
+        return;
+    }
+    s->sent_mark = s->map_wait_us = 0;
+    tiered_log_wake(t, 0);
+    if (s->phase == TIERED_DROPPING) {
+        tiered_session_close(t);
+        return;
+    }
+    apply(t);
+    if (t->session != NULL && s->job_commits > 0 && --s->job_commits == 0) {
+        s->job->next(s->job);
+    }
+}
+
+/* ---- loading ---- */
+
+static uint32_t new_history(const struct tiered_log *t)
+{
+    return (uint32_t)env_random(t->partition->core->env);
+}
+
+/* The offset from which the list has records that the log does not have; INT64_MAX if there is none. */
+static int64_t diverges_at(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    const struct plog *log = t->partition->log;
+    int64_t at = plog_end(log) < s->next.range.end ? plog_end(log) : INT64_MAX;
+
+    for (size_t i = s->list.count; i > 0 && s->list.at[i - 1].end > plog_start(log); i--) {
+        const struct remote_entry *e = &s->list.at[i - 1];
+        int32_t epoch;
+        int64_t end;
+
+        if (e->summary.leader_epoch < 0) {
+            continue;
+        }
+        if (!plog_epoch_end(log, e->summary.leader_epoch, &epoch, &end)) {
+            return MIN(at, plog_start(log));
+        }
+        if (end >= e->end) {
+            break;
+        }
+        at = MIN(at, end);
+    }
+    return at;
+}
+
+static void begin_history(struct tiered_log *t, int64_t end)
+{
+    const struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+    struct remote_state *n = &s->next;
+
+    n->range.history = new_history(t);
+    if (end >= n->range.end) {
+        return;
+    }
+    log_warn(
+        "the log has lost records that were uploaded; their objects stay in the store, but are no "
+        "longer read",
+        "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64, BYTES_ARG(p->topic),
+        p->key.partition, end, n->range.end);
+    remote_list_truncate(&s->list, end <= n->range.start ? 0 : end);
+    n->sequence = s->list.first_sequence + s->list.count;
+    n->range.start = MIN(n->range.start, end);
+    n->range.end = end;
+    n->range.enabled_end = MIN(n->range.enabled_end, end);
+    n->range.last_id = s->list.count == 0 ? 0 : s->list.at[s->list.count - 1].id;
+    n->published.start = MIN(n->published.start, n->range.start);
+    n->published.end = MIN(n->published.end, end);
+    n->cleaned_start = MIN(n->cleaned_start, n->range.start);
+    if (s->list.count == 0) {
+        drop(s,
+             t->generation); /* the first page may still have expired entries beyond the new end */
+        s->unstored_page = 0;
+    } else if (s->unstored_page == 0) {
+        tiered_log_save_entry(t, s->list.count - 1);
+    }
+}
+
+/* The local log begins after the uploaded records. */
+static void skip_missing(struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    struct remote_range *range = &t->session->next.range;
+    int64_t start = plog_start(p->log);
+
+    if (start <= range->enabled_end) {
+        /* This replica's retention deleted them before the topic was tiered, so all older records have expired too. */
+        range->start = start;
+    } else {
+        log_error(
+            "records are in neither tier; trim the partition past them, or restore the objects",
+            "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64, BYTES_ARG(p->topic),
+            p->key.partition, range->end, start);
+    }
+    range->end = start;
+}
+
+/* Reconciles the state with the log, and commits it. */
+static void finish_loading(struct tiered_log *t)
+{
+    struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+
+    if (!s->has_state) {
+        int64_t start = plog_start(p->log);
+
+        drop(s, t->generation);
+        s->next = (struct remote_state){.range = {.start = start,
+                                                  .end = start,
+                                                  .enabled_end = partition_high_watermark(p),
+                                                  .producer_id_max = BATCH_NO_PRODUCER_ID,
+                                                  .history = new_history(t)},
+                                        .cleaned_start = start,
+                                        .sweep_from = REMOTE_NO_SWEEP};
+    }
+    int64_t valid_end = MIN(s->valid_end, diverges_at(t));
+
+    if (valid_end != INT64_MAX) {
+        begin_history(t, MAX(valid_end, plog_start(p->log)));
+    }
+    if (s->next.range.end < plog_start(p->log)) {
+        skip_missing(t);
+    }
+    if (s->next.sweep_from != REMOTE_NO_SWEEP) {
+        s->incident_us = s->sweep_due_us = MAX(p->core->now_us, 1u);
+    }
+    if (s->list.count > 0 && plog_end(p->log) > s->next.range.end) {
+        s->waiting_ms = s->list.at[s->list.count - 1].append_ms;
+    }
+    s->has_shortened = true;
+    s->phase = TIERED_STORING;
+    store(t);
+}
+
+void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,
+                          struct remote_list *list)
+{
+    const struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+
+    if (found != NULL && (!s->has_state || found->range.end > s->next.range.end)) {
+        log_warn("the list of objects was rebuilt from the store",
+                 "topic=%.*s partition=%d objects=%zu end=%" PRId64, BYTES_ARG(p->topic),
+                 p->key.partition, list->count, found->range.end);
+        remote_list_deinit(&s->list);
+        s->list = *list;
+        *list = (struct remote_list){0};
+        s->next = *found;
+        s->has_state = true;
+        s->valid_end = INT64_MAX; /* it belonged to the lost state */
+        s->unstored_page = s->list.count == 0 ? 0 : remote_page_key(0);
+        drop(s, t->generation);
+    }
+    finish_loading(t);
+}
+
+static enum err entry(void *context, struct bytes group, uint64_t key, struct bytes value)
+{
+    struct tiered_log *t = context;
+    struct tiered_session *s = t->session;
+    int64_t generation = group.len == GROUP_BYTES ? (int64_t)wire_load_u64(group.at) : 0;
+    enum err e = OK;
+
+    if (generation > t->generation) {
+        e = fail(ERR_AGAIN,
+                 "tiering was enabled again, and this broker's metadata does not show that yet");
+    } else if (generation < t->generation) {
+        s->old_generation = generation;
+    } else if (key == REMOTE_STATE_KEY) {
+        e = remote_state_read(value, &s->next);
+        s->has_state = true;
+    } else {
+        e = remote_pages_add(&s->pages, key, value);
+    }
+    s->is_corrupt = s->is_corrupt || e == ERR_CORRUPT;
+    if (e != OK && e != ERR_CORRUPT) {
+        tiered_log_note(t, WORK_LOAD, "load the list of objects", err_cause(e));
+        return e;
+    }
+    return OK;
+}
+
+static void lost(void *context)
+{
+    struct tiered_log *t = context;
+
+    if (t->troubles[WORK_LOAD].retry_us <= t->partition->core->now_us) {
+        tiered_log_note(t, WORK_LOAD, "update the list of objects",
+                        "another leader has opened it, or memory ran out");
+    }
+    tiered_session_close(t);
+    tiered_log_wake(t, 0);
+    partition_remote_changed(t->partition);
+}
+
+static void loaded(void *context, int64_t valid_end)
+{
+    struct tiered_log *t = context;
+    struct tiered_session *s = t->session;
+    enum err e =
+        s->has_state && !s->is_corrupt ? remote_list_load(&s->list, &s->pages, &s->next) : OK;
+
+    buf_deinit(&s->pages.bytes);
+    if (e == ERR_NOMEM) {
+        lost(t);
+        return;
+    }
+    if (e != OK || s->is_corrupt) {
+        s->has_state = false;
+        remote_list_deinit(&s->list);
+    } else if (s->has_state && s->pages.key_min != 0) {
+        remove_pages(t, s->pages.key_min,
+                     MIN(remote_page_key(s->list.first_sequence), s->pages.key_max + 1));
+        remove_pages(t, MAX(remote_page_key(s->next.sequence) + 1, s->pages.key_min),
+                     s->pages.key_max + 1);
+    }
+    if (s->old_generation != 0) {
+        drop(s, s->old_generation);
+    }
+    s->valid_end = valid_end;
+    s->map_wait_us = 0;
+    if ((s->has_state ? s->next.range.end : 0) < plog_start(t->partition->log)) {
+        s->phase = TIERED_IMPORTING;
+        tiered_log_wake(t, 0);
+    } else {
+        finish_loading(t);
+    }
+}
+
+/* ---- the session ---- */
+
+void tiered_session_open(struct tiered_log *t)
+{
+    static const struct durable_map_user user = {.topic = REMOTE_STATE_TOPIC,
+                                                 .entry = entry,
+                                                 .loaded = loaded,
+                                                 .committed = committed,
+                                                 .lost = lost};
+    struct partition *p = t->partition;
+    const struct remote_folder_record *folder = tiered_log_folder(t);
+    struct tiered_session *s = folder == NULL ? NULL : mem_zalloc(1, sizeof(*s));
+
+    if (s == NULL || durable_map_open(p, &user, t, &s->map) != OK) {
+        mem_free(s);
+        tiered_log_note(t, WORK_LOAD, "load the list of objects",
+                        folder == NULL ? "the topic has changed" : "out of memory");
+        tiered_log_wake(t, 0);
+        return;
+    }
+    s->epoch = p->replica.role.epoch;
+    s->map_wait_us = p->core->now_us;
+    remote_partition_folder(folder, p->key.partition, &s->folder);
+    buf_init(&s->pages.bytes, PAGES_BYTES_MAX);
+    t->session = s;
+}
+
+static void abandon_job(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+
+    tiering_leave_queue(t);
+    if (s->job != NULL) {
+        remote_job_abandon(s->job);
+        s->job = NULL;
+        s->job_commits = 0;
+    }
+}
+
+void tiered_session_close(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+
+    if (s != NULL) {
+        abandon_job(t);
+        durable_map_close(s->map);
+        remote_list_deinit(&s->list);
+        buf_deinit(&s->pages.bytes);
+        mem_free(s);
+        t->session = NULL;
+    }
+}
+
+void tiered_session_drop(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+
+    abandon_job(t);
+    drop(s, t->generation);
+    s->phase = TIERED_DROPPING;
+    s->sent_mark = durable_map_mark(s->map);
+}

@@ -1,0 +1,34 @@
+/* broker/tiering/tiering.h: what the rest of the broker sees of tiered storage, apart from reads (broker/partition/remote_log.h). */
+#pragma once
+
+#include "broker/partition/partition.h"
+
+enum { TIERING_FAILURE_BYTES = 400 };
+
+/* A tiered partition, as its leader sees it. */
+struct tiering_status {
+    bool is_loaded; /* false: only the next two fields are valid */
+    const char *
+        failure; /* why the last attempt at some work failed, or NULL; valid until the event loop continues */
+    int64_t failing_ms;
+    int64_t start;
+    int64_t end; /* the bucket and its manifest have everything before it */
+    int64_t bytes, objects;
+    int64_t missing_offsets;    /* that are in neither tier */
+    int64_t lag_bytes, lag_ms;  /* of the records from `end` on; the size is approximate */
+    int64_t delete_lag_offsets; /* before `start`, whose objects may still exist */
+};
+
+/* Returns false if the partition is not tiered, or this replica is not its leader. On the partition's core. */
+bool tiering_status(const struct partition *p, struct tiering_status *out);
+/* Why this node's last attempt to empty the folder of a deleted topic failed, or NULL. On core 0. */
+const char *tiering_purge_failure(const struct core *c);
+/* Is an upload or deletion running, or a sweep planned? For tests, on any core. */
+bool tiering_is_busy(const struct core *c);
+
+/* The hooks of broker/core/module.h. tiering_free() comes after partitions_close(). */
+enum err tiering_open(struct core *c);
+void tiering_configure(struct partition *p);
+void tiering_image_changed(struct core *c, const struct image *old);
+void tiering_release(struct core *c);
+void tiering_free(struct core *c);

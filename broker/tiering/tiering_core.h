@@ -1,0 +1,36 @@
+/* broker/tiering/tiering_core.h: what the tiered partitions of a core share: turns at the store, memory, and the upload quota. */
+#pragma once
+
+#include "broker/core/core.h"
+
+struct tiered_log;
+
+struct tiering {
+    struct core *core;
+    struct list logs;    /* struct tiered_log */
+    struct list waiting; /* those that wait for their turn to start a job */
+    struct list jobs;    /* struct remote_job */
+    size_t reserved_bytes;
+    struct timer retry;         /* after there was no memory for a tiered_log */
+    struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
+};
+
+/* The most record bytes that an object may have now. */
+size_t tiering_object_bytes(const struct core *c);
+/* Returns true if the log may start a job that needs so much memory. Otherwise it is queued, and woken when its turn has come. */
+bool tiering_take_turn(struct tiered_log *t, size_t bytes);
+/* Takes the log out of the queue, if it is there. */
+void tiering_leave_queue(struct tiered_log *t);
+void tiering_wake_waiter(struct core *c);
+
+/* The broker's upload quota in bytes per second; INT64_MAX if there is none. */
+int64_t tiering_copy_rate(const struct core *c);
+/* Counts an upload against the quota, and returns how long it must wait. */
+uint64_t tiering_charge(struct core *c, size_t bytes);
+
+/* weir.remote.request.timeout.ms, which also scales the backoffs. */
+uint64_t tiering_timeout_us(const struct core *c);
+uint64_t tiering_backoff_us(struct core *c, uint32_t failures);
+/* A write that has failed may still take effect, so a folder is swept several times after such an incident. Returns the time of
+ * the next sweep, given that the last one began at `swept_us`, or 0 if that was the final one. */
+uint64_t tiering_next_sweep_us(const struct core *c, uint64_t incident_us, uint64_t swept_us);

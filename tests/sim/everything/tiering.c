@@ -1,0 +1,108 @@
+/* tests/sim/everything/tiering.c: a tiered topic with a short local retention, and a store that may be faulty or down.
+ *
+ * CHECKED  The promises of tests/sim/tiered_model.h.
+ */
+#include "tests/sim/everything/replicas.h"
+#include "tests/sim/tiered_model.h"
+
+enum { LEVEL_TRIES = 20, OUTAGE_PERCENT = 5, RECOVERY_PERCENT = 20, PENDING_SECONDS = 150 };
+
+struct tiering_part {
+    struct tiered_model model;
+    int64_t local_ms, lag_ms;
+    bool is_active; /* the feature level allowed the topic */
+    bool has_faults, has_outages, is_down;
+};
+
+static void draw(struct world *w, void *state)
+{
+    static const char *const settings[] = {TIERED_SETTINGS};
+    struct tiering_part *t = state;
+
+    for (size_t i = 0; i < COUNT_OF(settings); i += 2) {
+        world_setting(w, settings[i], settings[i + 1]);
+    }
+    world_pick_setting(w, "weir.remote.object.bytes", 1024, 8192, 1 << 20);
+    t->local_ms = world_pick(w, "archive_local_ms", 1, 2000);
+    t->lag_ms = world_pick(w, "archive_lag_ms", 0, 1000, 600000);
+    t->has_faults = world_option(w, "faulty_store", 60);
+    t->has_outages = world_option(w, "store_outages", 40);
+    t->model = (struct tiered_model){
+        .stage = &w->cluster, .bucket = bucket_new(w->sim), .partition_count = 1};
+    w->cluster.bucket = t->model.bucket;
+}
+
+static void set_up(struct world *w, void *state)
+{
+    struct tiering_part *t = state;
+
+    for (int i = 0; i < LEVEL_TRIES && !t->is_active; i++) {
+        sim_run_for(w->sim, 100 * MS_US);
+        t->is_active = image_allows(replicas_image(w), FEATURE_LEVEL_3);
+    }
+    t->model.client = w->admin;
+    if (!t->is_active) {
+        t->model.partition_count = 0;
+        return;
+    }
+    script_create(w->admin,
+                  &(struct script_topic){TIERED_TOPIC,
+                                         1,
+                                         {SCRIPT_SPREAD},
+                                         w->replicas,
+                                         {"remote.storage.enable", "true", "retention.ms", "-1",
+                                          "local.retention.ms", world_number(w, t->local_ms),
+                                          "weir.remote.lag.max.ms", world_number(w, t->lag_ms)}});
+}
+
+static void act(struct world *w, void *state)
+{
+    struct tiering_part *t = state;
+    struct bucket_faults faults = t->has_faults ? tiered_faults() : BUCKET_CALM;
+
+    t->is_down = t->has_outages && (t->is_down ? !world_chance(w, RECOVERY_PERCENT)
+                                               : world_chance(w, OUTAGE_PERCENT));
+    faults.is_down = t->is_down;
+    bucket_faults_set(t->model.bucket, faults);
+    tiered_act(&t->model);
+}
+
+static void calm(struct world *w, void *state)
+{
+    (void)w;
+    bucket_faults_set(((struct tiering_part *)state)->model.bucket, BUCKET_CALM);
+}
+
+static const char *pending(struct world *w, void *state)
+{
+    struct tiered_model *m = &((struct tiering_part *)state)->model;
+
+    (void)w;
+    tiered_check_bucket(m);
+    return tiered_pending(m);
+}
+
+static uint32_t pending_seconds(const void *state)
+{
+    (void)state;
+    return PENDING_SECONDS; /* weir.erase.delay.ms, and the sweeps */
+}
+
+static void verify(struct world *w, void *state)
+{
+    struct tiering_part *t = state;
+
+    (void)w;
+    if (t->is_active) {
+        tiered_check_records(&t->model, 0);
+    }
+}
+
+const struct part tiering_part = {.state_bytes = sizeof(struct tiering_part),
+                                  .draw = draw,
+                                  .set_up = set_up,
+                                  .act = act,
+                                  .calm = calm,
+                                  .pending = pending,
+                                  .pending_seconds = pending_seconds,
+                                  .verify = verify};
