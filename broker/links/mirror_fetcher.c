@@ -178,7 +178,6 @@ void mirror_fetcher_free(struct mirror_fetcher *f)
 void mirror_fetcher_fail(struct mirror_fetcher *f, const char *reason)
 {
     core_of(f)->stats.link_fetches_failed++;
-    f->client->mirrors->totals.fetch_errors++;
     mirror_client_log(f->client, reason);
     list_for_each (&f->partitions, link) {
         mirror_client_retry(CONTAINER_OF(link, struct mirror_partition, place), reason);

@@ -21,7 +21,6 @@ struct mirror_core {
     size_t fetcher_count;
     struct mirror_fetcher *large; /* the one fetcher that may exceed its share of the memory */
     struct timer rescan;          /* pending while a partition lacks its state for lack of memory */
-    struct mirror_totals totals;
     bool is_stopped;
 };
 

@@ -28,7 +28,6 @@ static bool may_skip(struct mirror_partition *m, int64_t start)
     if (plog_mirror_source_epoch(p->log) == MIRROR_EPOCH_NOTHING_COPIED) {
         return true;
     }
-    p->core->mirrors->totals.lost_offsets += (uint64_t)MAX(start - MAX(end, m->lost_end), 0);
     m->lost_from = end;
     m->lost_end = start;
     if (is_repartition_topic(p->topic)) {

@@ -156,13 +156,11 @@ static void count_copied(struct mirror_partition *m, struct bytes batches)
     struct batch b;
 
     c->stats.link_copied_bytes += batches.len;
-    c->mirrors->totals.bytes += batches.len;
     while (batch_next(&batches, &b) == OK) {
         records += batch_is_control(&b.header) ? 0 : (uint64_t)b.header.record_count;
         m->newest_ms = b.header.max_timestamp > 0 ? b.header.max_timestamp : m->newest_ms;
     }
     c->stats.link_copied_records += records;
-    c->mirrors->totals.records += records;
 }
 
 static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition *m)

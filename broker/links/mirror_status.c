@@ -136,8 +136,3 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
     }
     return true;
 }
-
-struct mirror_totals mirror_totals_get(const struct core *c)
-{
-    return c->mirrors->totals;
-}

@@ -35,9 +35,3 @@ struct mirror_status {
 
 /* Returns false if this replica is not the serving leader of a partition with a mirror record. */
 bool mirror_status_get(const struct partition *p, struct mirror_status *out);
-
-/* What a core has copied since startup, for all links. */
-struct mirror_totals {
-    uint64_t bytes, records, lost_offsets, fetch_errors;
-};
-struct mirror_totals mirror_totals_get(const struct core *c);

@@ -28,6 +28,7 @@
 #include "broker/partition/machine.h"
 #include "broker/partition/maintenance.h"
 #include "broker/partition/marker.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/reassignment_apply.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/throttle.h"
@@ -288,6 +289,8 @@ static void tell_of_one(const struct partition *p)
     }
 }
 
+static void tell_configured(struct partition *p);
+
 static void role_changed(void *context)
 {
     struct partition *p = context;
@@ -308,6 +311,9 @@ static void role_changed(void *context)
     }
     if (p->machine != NULL) {
         machine_role_changed(p->machine);
+    }
+    if (mirror_promotion_due(p) != 0) {
+        tell_configured(p); /* this replica's images may all have lacked the mirror record */
     }
     observers_role_changed(p);
     appends_follow_lead(p);
