@@ -3,7 +3,7 @@
  * The input is tried as a whole file, and as the lines between a header and an end. Whatever is read must survive being written
  * and read again, and a copy of it onto itself must have nothing to add.
  */
-#include "tools/registry/copy_plan.h"
+#include "protocol/registry/client/copy_plan.h"
 #include "tools/registry/export_file.h"
 
 enum { BYTES_MAX = 64 << 20 };

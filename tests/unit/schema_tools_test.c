@@ -1,8 +1,8 @@
 /* tests/unit/schema_tools_test.c: the parts of `weir schema` that do no I/O. */
 #include "base/mem.h"
+#include "protocol/registry/client/copy_plan.h"
 #include "tests/harness/test.h"
 #include "tools/cli/client_settings.h"
-#include "tools/registry/copy_plan.h"
 #include "tools/registry/export_file.h"
 #include "tools/registry/line_diff.h"
 #include "tools/registry/registry_address.h"

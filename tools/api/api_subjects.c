@@ -6,10 +6,10 @@
 #include "tools/api/api_internal.h"
 
 #include "protocol/acl.h"
+#include "protocol/registry/client/registry_version.h"
 #include "schema/describe_permissions.h"
 #include "tools/records/json_text.h"
 #include "tools/registry/registry_client.h"
-#include "tools/registry/registry_version.h"
 
 #include <stdlib.h>
 

@@ -8,12 +8,13 @@
  */
 #include "broker/config/config.h"
 #include "protocol/message.h"
+#include "protocol/registry/client/schema_fetch.h"
 #include "tools/admin/group_view.h"
 #include "tools/admin/txn_view.h"
 #include "tools/cli/cli_internal.h"
 #include "tools/cli/profile.h"
 #include "tools/registry/registry_address.h"
-#include "tools/registry/schema_fetch.h"
+#include "tools/registry/registry_client.h"
 
 #include <stdio.h>
 

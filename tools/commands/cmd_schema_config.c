@@ -4,8 +4,8 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "protocol/registry/client/registry_contents.h"
 #include "tools/commands/schema_command.h"
-#include "tools/registry/registry_contents.h"
 #include "tools/registry/schema_verdict.h"
 
 #include <ctype.h>

@@ -6,12 +6,13 @@
 
 #include "base/durable_file.h"
 #include "base/env_linux.h"
+#include "protocol/registry/client/registry_read.h"
 #include "tools/cli/data_folder.h"
 #include "tools/commands/schema_command.h"
 #include "tools/registry/export_file.h"
 #include "tools/registry/registry_address.h"
+#include "tools/registry/registry_client.h"
 #include "tools/registry/registry_copy.h"
-#include "tools/registry/registry_read.h"
 
 enum { TERMINAL_PROGRESS_MS = 200, LOG_PROGRESS_MS = 5000 };
 #define FILE_BYTES_MAX ((size_t)8 << 30)

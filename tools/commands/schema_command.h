@@ -1,7 +1,8 @@
 /* tools/commands/schema_command.h: what the `weir schema` commands share. */
 #pragma once
 
-#include "tools/registry/schema_fetch.h"
+#include "protocol/registry/client/schema_fetch.h"
+#include "tools/registry/registry_client.h"
 
 /* Opens the command's registry, calls run() and closes the registry. Returns an exit code. */
 int schema_command_run(struct cli *c, int (*run)(struct cli *c, struct registry_client *r));

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "tools/registry/registry_contents.h"
+#include "protocol/registry/client/registry_contents.h"
 
 /* Passes the file to emit() in pieces. Returns its error, or ERR_NOMEM. */
 enum err export_file_write(const struct registry_contents *contents,

@@ -4,7 +4,7 @@
  */
 #include "tools/registry/registry_address.h"
 
-#include "base/base64.h"
+#include "protocol/registry/client/registry_call.h"
 #include "tools/cli/client_settings.h"
 
 #include <ctype.h>
@@ -41,13 +41,6 @@ static struct bytes percent_decoded(struct arena *arena, struct bytes text)
     return (struct bytes){out, len};
 }
 
-static struct bytes basic_login(struct arena *arena, struct bytes user_info)
-{
-    struct bytes encoded = base64_encode(arena, user_info);
-
-    return arena_format(arena, "Basic %.*s", BYTES_ARG(encoded));
-}
-
 static enum err add_url(struct arena *arena, struct bytes url, struct registry_address *out)
 {
     struct bytes scheme = bytes_slice(url, 0, scheme_len(url));
@@ -63,7 +56,7 @@ static enum err add_url(struct arena *arena, struct bytes url, struct registry_a
             return fail(ERR_USAGE,
                         "write a / in the password as %%2F, and an @ in the path as %%40");
         }
-        out->authorization = basic_login(arena, percent_decoded(arena, login));
+        out->authorization = registry_basic_login(arena, percent_decoded(arena, login));
         rest = bytes_slice(rest, login.len + 1, rest.len);
     }
     while (rest.len > 0 && rest.at[rest.len - 1] == '/') {
@@ -97,64 +90,21 @@ static enum err add_urls(struct arena *arena, struct bytes list, struct registry
     return OK;
 }
 
-/* Refuses the registry's settings that cannot be honoured. Other commands ignore them, so reading the file does not. */
-static enum err check_settings(const struct cli *c)
+static struct bytes find_setting(const void *cli, const char *name)
 {
-    static const char *const supported[][2] = {
-        {"basic.auth.credentials.source", "USER_INFO"},
-        {"basic.auth.credentials.source", "URL"},
-        {"bearer.auth.credentials.source", "STATIC_TOKEN"},
-        {"schema.registry.ssl.truststore.type", "PEM"},
-        {"schema.registry.ssl.endpoint.identification.algorithm", "https"},
-        {"schema.registry.ssl.truststore.location", NULL},
-        {"schema.registry.url", NULL},
-        {"basic.auth.user.info", NULL},
-        {"bearer.auth.token", NULL}};
-
-    for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
-        bool ok = !client_setting_is_for_registry(s->name) || s->value.len == 0 ||
-                  !client_setting_is_in_force(c, s);
-
-        if (!ok && bytes_starts_with(s->value, BYTES("${"))) {
-            return fail(ERR_USAGE, "%.*s uses a config provider; write the value itself",
-                        BYTES_ARG(s->name));
-        }
-        for (size_t i = 0; i < COUNT_OF(supported) && !ok; i++) {
-            ok = bytes_equal(s->name, bytes_of(supported[i][0])) &&
-                 (supported[i][1] == NULL ||
-                  bytes_equal_ignoring_case(s->value, bytes_of(supported[i][1])));
-        }
-        if (!ok) {
-            return fail(
-                ERR_USAGE,
-                "%.*s is not supported, or not with this value\n  use basic.auth.user.info or "
-                "bearer.auth.token, and a PEM file in schema.registry.ssl.truststore.location",
-                BYTES_ARG(s->name));
-        }
-    }
-    return OK;
+    return client_settings_get(cli, name);
 }
 
+/* Other commands ignore the registry's settings, so reading the file does not check them. */
 static enum err add_settings(const struct cli *c, struct registry_address *out)
 {
-    struct bytes user_info = client_settings_get(c, "basic.auth.user.info");
-    struct bytes token = client_settings_get(c, "bearer.auth.token");
     struct bytes ca_file = client_settings_get(c, "schema.registry.ssl.truststore.location");
 
-    TRY(check_settings(c));
-    if (user_info.len > 0 && token.len > 0) {
-        return fail(ERR_USAGE, "set either basic.auth.user.info or bearer.auth.token, not both");
-    }
-    if (user_info.len > 0 && bytes_find(user_info, ':') < 0) {
-        return fail(ERR_USAGE, "basic.auth.user.info must be USER:PASSWORD");
-    }
-    if (out->authorization.at == NULL && user_info.len > 0) {
-        out->authorization = basic_login(c->arena, user_info);
-    } else if (out->authorization.at == NULL && token.len > 0) {
-        out->authorization = arena_format(c->arena, "Bearer %.*s", BYTES_ARG(token));
+    for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
+        TRY(client_setting_is_in_force(c, s) ? registry_setting_check(s->name, s->value) : OK);
     }
     out->ca_file = ca_file.len > 0 ? cli_cstr(c->arena, ca_file) : NULL;
-    return OK;
+    return registry_login(c->arena, (struct sasl_lookup){find_setting, c}, &out->authorization);
 }
 
 static int read_address(struct cli *c, struct bytes urls, bool with_settings,

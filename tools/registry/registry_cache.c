@@ -6,7 +6,8 @@
 
 #include "base/hash_map.h"
 #include "base/mem.h"
-#include "tools/registry/schema_fetch.h"
+#include "protocol/registry/client/schema_fetch.h"
+#include "tools/registry/registry_client.h"
 
 enum { KEPT_BYTES_MAX = 32 << 20, ARENA_BYTES_MAX = 256 << 20, KEY_BYTES_MAX = 1 << 20 };
 

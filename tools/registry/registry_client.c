@@ -19,7 +19,6 @@ enum {
     ROUND_BYTES_MAX = 1 << 30,
     EMBEDDED_ROUND_CALLS = 8,
     EMBEDDED_ROUND_BYTES_MAX = 64 << 20,
-    REPLY_DEPTH_MAX = 300,
     REASON_BYTES = 512,
 };
 
@@ -34,18 +33,31 @@ struct worker {
     char reason[REASON_BYTES];
 };
 
-struct registry_client {
+struct command_registry {
+    struct registry_client client;
     struct cli *cli;
     struct registry_address address;
     const char *name;
-    int denial; /* the status, if the last failure of registry_expect_ok() was 401 or 403; otherwise 0 */
     struct worker workers[CLUSTER_LINKS_MAX];
     size_t worker_count, worker_max;
     struct env_lane *lane;
     struct env_poller *poller;
 };
 
-static enum err add_worker(struct registry_client *r)
+static struct command_registry *command_of(const struct registry_client *client)
+{
+    return CONTAINER_OF(client, struct command_registry, client);
+}
+
+static enum err send_one(struct registry_client *client, struct arena *arena,
+                         struct registry_call *call)
+{
+    return registry_link_send(command_of(client)->workers[0].link, arena, call);
+}
+
+static enum err send_batch(struct registry_client *client, const struct registry_batch *batch);
+
+static enum err add_worker(struct command_registry *r)
 {
     struct worker *w = &r->workers[r->worker_count];
 
@@ -75,10 +87,12 @@ int registry_connect_at(struct cli *c, const struct registry_address *address,
     if (exit != CLI_OK) {
         return exit;
     }
-    struct registry_client *r = mem_zalloc(1, sizeof(*r));
+    struct command_registry *r = mem_zalloc(1, sizeof(*r));
     if (r == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory");
     }
+    r->client =
+        (struct registry_client){.send = send_one, .send_batch = send_batch, .has_url = has_url};
     r->cli = c;
     r->address = *address;
     r->name = has_url ? cli_cstr(c->arena, arena_format(c->arena, "the schema registry at %.*s",
@@ -87,19 +101,20 @@ int registry_connect_at(struct cli *c, const struct registry_address *address,
     r->worker_max = c->embedding != NULL ? 1 : has_url ? HTTP_LINKS_MAX : CLUSTER_LINKS_MAX;
     enum err e = add_worker(r);
     if (e != OK) {
-        exit = registry_fail_err(r, e);
-        registry_close(r);
+        exit = registry_fail_err(&r->client, e);
+        registry_close(&r->client);
         return exit;
     }
-    *out = r;
+    *out = &r->client;
     return CLI_OK;
 }
 
-void registry_close(struct registry_client *r)
+void registry_close(struct registry_client *client)
 {
-    if (r == NULL) {
+    if (client == NULL) {
         return;
     }
+    struct command_registry *r = command_of(client);
     if (r->lane != NULL) {
         env_lane_free(r->cli->env, r->lane);
     }
@@ -115,32 +130,7 @@ void registry_close(struct registry_client *r)
 
 const char *registry_name(const struct registry_client *r)
 {
-    return r->name;
-}
-
-bool registry_has_url(const struct registry_client *r)
-{
-    return r->address.url_count > 0;
-}
-
-static enum err parse_reply(struct arena *arena, struct registry_call *call)
-{
-    const struct json_tree_options options = {
-        .bytes_max = REGISTRY_REPLY_BYTES_MAX, .depth_max = REPLY_DEPTH_MAX, .borrows_text = true};
-    enum err e = call->status == REGISTRY_OK
-                     ? json_tree_parse(arena, call->text, &options, &call->json)
-                     : OK;
-
-    return e == ERR_MALFORMED
-               ? fail(e,
-                      "the reply is not JSON; check that this is the address of a schema registry")
-               : e;
-}
-
-enum err registry_send(struct registry_client *r, struct arena *arena, struct registry_call *call)
-{
-    TRY(registry_link_send(r->workers[0].link, arena, call));
-    return parse_reply(arena, call);
+    return command_of(r)->name;
 }
 
 /* ---- batches ---- */
@@ -157,7 +147,7 @@ static void work(struct env_job *job)
 }
 
 /* Returns the number of workers to use. A server that refuses more connections only makes the batch slower. */
-static size_t grow(struct registry_client *r, size_t calls)
+static size_t grow(struct command_registry *r, size_t calls)
 {
     struct env *env = r->cli->env;
     size_t wanted = MAX(calls / CALLS_PER_LINK_MIN, 1u);
@@ -174,7 +164,7 @@ static size_t grow(struct registry_client *r, size_t calls)
     return MIN(wanted, r->worker_count);
 }
 
-static enum err send_round(struct registry_client *r, struct registry_call *calls, size_t count)
+static enum err send_round(struct command_registry *r, struct registry_call *calls, size_t count)
 {
     struct env_event events[CLUSTER_LINKS_MAX];
     size_t used = grow(r, count);
@@ -206,7 +196,7 @@ static enum err send_round(struct registry_client *r, struct registry_call *call
 }
 
 /* Sends the next requests of the batch, and advances *next. */
-static enum err run_round(struct registry_client *r, const struct registry_batch *batch,
+static enum err run_round(struct command_registry *r, const struct registry_batch *batch,
                           struct arena *arena, size_t *next)
 {
     size_t room = r->cli->embedding == NULL ? ROUND_CALLS : EMBEDDED_ROUND_CALLS, count = 0;
@@ -223,14 +213,15 @@ static enum err run_round(struct registry_client *r, const struct registry_batch
     }
     TRY(send_round(r, calls, count));
     for (size_t i = 0; i < count; i++) {
-        TRY(parse_reply(arena, &calls[i]));
+        TRY(registry_parse_reply(arena, &calls[i]));
         TRY(batch->take(batch->context, indexes[i], &calls[i]));
     }
     return OK;
 }
 
-enum err registry_send_batch(struct registry_client *r, const struct registry_batch *batch)
+static enum err send_batch(struct registry_client *client, const struct registry_batch *batch)
 {
+    struct command_registry *r = command_of(client);
     struct arena arena;
     enum err e = OK;
 
@@ -249,15 +240,10 @@ enum err registry_send_batch(struct registry_client *r, const struct registry_ba
 
 /* ---- failures ---- */
 
-static bool is_denial(int status)
-{
-    return status == REGISTRY_UNAUTHORIZED || status == REGISTRY_FORBIDDEN;
-}
-
 static const char *advice_for(const struct registry_client *r, int status)
 {
     if (status == REGISTRY_UNAUTHORIZED) {
-        return r->address.authorization.at != NULL
+        return command_of(r)->address.authorization.at != NULL
                    ? "\n  the registry did not accept the login"
                    : "\n  put a login in the URL, or basic.auth.user.info or bearer.auth.token in "
                      "a properties file";
@@ -267,26 +253,16 @@ static const char *advice_for(const struct registry_client *r, int status)
                : "";
 }
 
-enum err registry_expect_ok(struct registry_client *r, const struct registry_call *call,
-                            struct bytes what)
-{
-    if (call->status == REGISTRY_OK) {
-        return OK;
-    }
-    r->denial = is_denial(call->status) ? call->status : 0;
-    return fail(call->status == REGISTRY_NOT_FOUND ? ERR_NOT_FOUND : ERR_UNSUPPORTED,
-                "%.*s: %.*s (%d)", BYTES_ARG(what), BYTES_ARG(call->message), call->error_code);
-}
-
 int registry_fail_err(const struct registry_client *r, enum err e)
 {
-    bool is_denied = r->denial != 0 || (!registry_has_url(r) && client_is_denial(r->cli->refusal));
+    bool is_denied =
+        r->denial != 0 || (!registry_has_url(r) && client_is_denial(command_of(r)->cli->refusal));
 
-    return cli_fail(r->cli,
+    return cli_fail(command_of(r)->cli,
                     e == ERR_UNSUPPORTED && is_denied ? CLI_DENIED
                     : e == ERR_CORRUPT                ? CLI_REFUSED
                                                       : cli_exit_of(e),
-                    "%s%s: %s%s", e == ERR_CLOSED ? "cannot reach " : "", r->name,
+                    "%s%s: %s%s", e == ERR_CLOSED ? "cannot reach " : "", command_of(r)->name,
                     err_reason()[0] != 0 ? err_reason() : err_text(e),
                     advice_for(r, e == ERR_UNSUPPORTED ? r->denial : 0));
 }
@@ -294,13 +270,13 @@ int registry_fail_err(const struct registry_client *r, enum err e)
 int registry_fail_reply(const struct registry_client *r, const struct registry_call *call,
                         struct bytes what)
 {
-    int exit = is_denial(call->status)                 ? CLI_DENIED
+    int exit = registry_is_denial(call->status)        ? CLI_DENIED
                : call->status == REGISTRY_NOT_FOUND    ? CLI_NOT_FOUND
                : call->status >= REGISTRY_SERVER_ERROR ? CLI_NO_SERVER
                                                        : CLI_REFUSED;
 
-    return cli_fail(r->cli, exit, "%.*s: %.*s (%d)%s", BYTES_ARG(what), BYTES_ARG(call->message),
-                    call->error_code, advice_for(r, call->status));
+    return cli_fail(command_of(r)->cli, exit, "%.*s: %.*s (%d)%s", BYTES_ARG(what),
+                    BYTES_ARG(call->message), call->error_code, advice_for(r, call->status));
 }
 
 int registry_ask(struct registry_client *r, struct arena *arena, struct registry_call *call,
@@ -312,47 +288,4 @@ int registry_ask(struct registry_client *r, struct arena *arena, struct registry
         return registry_fail_err(r, e);
     }
     return call->status == REGISTRY_OK ? CLI_OK : registry_fail_reply(r, call, what);
-}
-
-/* ---- targets ---- */
-
-struct bytes registry_escape(struct arena *arena, struct bytes text)
-{
-    enum { ESCAPE_BYTES = 3 };
-    /* As a path segment, "." or ".." would name another route. */
-    bool is_dots = bytes_equal(text, BYTES(".")) || bytes_equal(text, BYTES(".."));
-    char *out = ARENA_ARRAY(arena, char, text.len *ESCAPE_BYTES + 1);
-    size_t len = 0;
-
-    for (size_t i = 0; out != NULL && i < text.len; i++) {
-        uint8_t c = text.at[i], lower = c | 0x20;
-
-        if ((lower >= 'a' && lower <= 'z') ||
-            (bytes_find(BYTES("0123456789-_.~"), c) >= 0 && !is_dots)) {
-            out[len++] = (char)c;
-        } else {
-            len += (size_t)snprintf(out + len, ESCAPE_BYTES + 1, "%%%02X", c);
-        }
-    }
-    return (struct bytes){(const uint8_t *)out, len};
-}
-
-struct bytes registry_target(struct arena *arena, const char *before, struct bytes subject,
-                             const char *after)
-{
-    struct bytes encoded = registry_escape(arena, subject);
-
-    return arena_format(arena, "%.*s%.*s%s", (int)strlen(before) - (subject.len == 0), before,
-                        BYTES_ARG(encoded), after);
-}
-
-struct bytes registry_version_target(struct arena *arena, struct bytes subject, int32_t version,
-                                     const char *query)
-{
-    struct bytes encoded = registry_escape(arena, subject);
-
-    return version < 0
-               ? arena_format(arena, "/subjects/%.*s/versions/latest%s", BYTES_ARG(encoded), query)
-               : arena_format(arena, "/subjects/%.*s/versions/%d%s", BYTES_ARG(encoded), version,
-                              query);
 }

@@ -5,7 +5,8 @@
  */
 #include "tools/registry/registry_copy.h"
 
-#include "tools/registry/registry_read.h"
+#include "protocol/registry/client/registry_read.h"
+#include "tools/registry/registry_client.h"
 
 #define IMPORT_MODE BYTES("IMPORT")
 
@@ -149,16 +150,13 @@ static enum err remove_placeholder(struct run *run, struct bytes subject)
     return OK;
 }
 
-/* The API has no way to set the highest id, but a registry remembers that of a deleted schema. */
 static enum err reserve_id(struct run *run, const struct copy_scope *s)
 {
     struct arena *arena = run->copy->arena;
-    struct bytes subject = registry_qualify(arena, s->name, BYTES(COPY_PLACEHOLDER_SUBJECT));
-    const struct registry_version v = {
-        .version = 1,
-        .id = s->reserved_id,
-        .text = arena_format(arena, "{\"type\":\"fixed\",\"name\":\"ReservedId%d\",\"size\":1}",
-                             s->reserved_id)};
+    struct registry_version v = copy_placeholder(arena, s);
+    struct bytes subject = v.subject;
+
+    v.subject = BYTES_NULL;
     struct registry_call call = {.method = "POST",
                                  .target =
                                      registry_target(arena, "/subjects/", subject, "/versions"),

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "tools/registry/copy_plan.h"
+#include "protocol/registry/client/copy_plan.h"
 #include "tools/registry/registry_client.h"
 
 struct registry_copy {

@@ -16,10 +16,6 @@ enum {
     HTTP_RETRY_US = 200 * 1000,
     UNANSWERED_MAX =
         3, /* attempts that a live broker drops before it counts as having no registry */
-    ERROR_BYTES_MAX = 1 << 20,
-    ERROR_DEPTH_MAX = 16,
-    ERROR_TIMEOUT = 50002,
-    ERROR_NO_LEADER = 50004,
 };
 
 struct registry_link {
@@ -103,47 +99,6 @@ void registry_link_close(struct registry_link *link)
     mem_free(link);
 }
 
-/* Sets error_code and message. A proxy's error page is not quoted, because it may echo the request's headers. */
-static void read_error(struct arena *arena, struct registry_call *call)
-{
-    const struct json_tree_options options = {.bytes_max = ERROR_BYTES_MAX,
-                                              .depth_max = ERROR_DEPTH_MAX};
-    const struct json_node *json = NULL, *code;
-    int64_t number = 0;
-
-    call->error_code = 0;
-    call->message = BYTES("");
-    if (call->status == REGISTRY_OK) {
-        return;
-    }
-    json = json_tree_parse(arena, call->text, &options, &json) == OK ? json : NULL;
-    code = json_tree_get(json, "error_code");
-    bool has_code =
-        code != NULL && json_tree_to_i64(code, &number) && number > 0 && number <= INT32_MAX;
-    call->error_code = has_code ? (int32_t)number : call->status;
-    call->message = json_tree_string(json_tree_get(json, "message"));
-    if (call->message.len == 0) {
-        call->message =
-            arena_format(arena, "the server answered with HTTP status %d", call->status);
-    }
-}
-
-/* Turns a reply that says "try again later" into ERR_AGAIN. */
-static enum err take_reply(struct registry_link *link, struct arena *arena,
-                           struct registry_call *call)
-{
-    enum { TOO_MANY_REQUESTS = 429, BAD_GATEWAY = 502, GATEWAY_TIMEOUT = 504 };
-
-    link->has_answered = true;
-    read_error(arena, call);
-    if (call->status == TOO_MANY_REQUESTS ||
-        (call->status >= BAD_GATEWAY && call->status <= GATEWAY_TIMEOUT) ||
-        (call->error_code >= ERROR_TIMEOUT && call->error_code <= ERROR_NO_LEADER)) {
-        return fail(ERR_AGAIN, "%.*s", BYTES_ARG(call->message));
-    }
-    return OK;
-}
-
 /* ---- over Kafka's protocol ---- */
 
 static enum err ask_cluster(struct registry_link *link, struct arena *arena,
@@ -163,7 +118,8 @@ static enum err ask_cluster(struct registry_link *link, struct arena *arena,
     }
     call->status = rs.status;
     call->text = rs.body;
-    return take_reply(link, arena, call);
+    link->has_answered = true;
+    return registry_take_reply(arena, call);
 }
 
 static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
@@ -203,31 +159,16 @@ static enum err ask_server(struct registry_link *link, struct arena *arena,
                            struct registry_call *call)
 {
     const struct registry_address *a = link->address;
-    const struct http_client_header headers[] = {
-        {BYTES("Accept"), BYTES("application/vnd.schemaregistry.v1+json, application/json")},
-        {BYTES("Content-Type"), BYTES("application/vnd.schemaregistry.v1+json")},
-        {BYTES("Authorization"), a->authorization}};
-    struct bytes url = arena_format(arena, "%.*s%.*s", BYTES_ARG(a->urls[link->url_index]),
-                                    BYTES_ARG(call->target));
-    const struct http_call request = {.url = cli_cstr(arena, url),
-                                      .method = call->method,
-                                      .body = call->body,
-                                      .headers = headers,
-                                      .header_count = (uint32_t)COUNT_OF(headers) -
-                                                      (a->authorization.at == NULL),
-                                      .timeout_ms = (uint32_t)link->timeout_ms,
-                                      .ca_file = a->ca_file,
-                                      .follows_redirects = strcmp(call->method, "GET") == 0,
-                                      .uses_proxy = true};
-    struct http_client_response response = {.body = &link->body};
+    const struct registry_server server = {.http = link->http,
+                                           .url = a->urls[link->url_index],
+                                           .authorization = a->authorization,
+                                           .ca_file = a->ca_file,
+                                           .timeout_ms = (uint32_t)link->timeout_ms,
+                                           .body = &link->body};
+    enum err e = registry_ask_server(&server, arena, call);
 
-    buf_reset(&link->body);
-    enum err e = http_client_send(link->http, &request, &response);
-    link->has_answered |= response.status != 0;
-    TRY(e);
-    call->status = response.status;
-    call->text = link->body.len == 0 ? BYTES("") : arena_copy(arena, buf_view(&link->body));
-    return take_reply(link, arena, call);
+    link->has_answered |= call->status != 0;
+    return e;
 }
 
 /* If no URL has ever answered, each is tried once: the address is probably wrong. */

@@ -5,7 +5,8 @@
  */
 #pragma once
 
-#include "tools/registry/schema_fetch.h"
+#include "protocol/registry/client/schema_fetch.h"
+#include "tools/registry/registry_client.h"
 
 struct schema_file {
     struct schema_file *next; /* in the order of registration */

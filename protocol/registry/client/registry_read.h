@@ -1,18 +1,19 @@
-/* tools/registry/registry_read.h: reads a whole registry through its REST API.
+/* protocol/registry/client/registry_read.h: reads a whole registry through its REST API.
  *
  * The registry may be in use meanwhile. Whatever exists from the start to the end is read. Routes that some registries lack are
  * optional. Errors as in schema_fetch.h.
  */
 #pragma once
 
-#include "tools/registry/registry_client.h"
-#include "tools/registry/registry_contents.h"
+#include "protocol/registry/client/registry_call.h"
+#include "protocol/registry/client/registry_contents.h"
 
 struct registry_reader {
     struct registry_client *registry;
     struct registry_contents *contents;
     struct registry_progress *progress; /* may be NULL */
     const char *stage;                  /* for the progress */
+    size_t bytes_max;                   /* for temporary lists; 0: as much as a command may use */
     size_t skipped; /* result: versions that were listed but could not be fetched */
 };
 

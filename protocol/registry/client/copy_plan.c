@@ -1,8 +1,8 @@
-/* tools/registry/copy_plan.c: compares two registries.
+/* protocol/registry/client/copy_plan.c: compares two registries.
  *
  * Each version of the source is looked up once by its number and once by its id.
  */
-#include "tools/registry/copy_plan.h"
+#include "protocol/registry/client/copy_plan.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -27,6 +27,16 @@ void copy_problems_add(struct copy_problems *problems, struct arena *arena, cons
         problems->texts[problems->count] = arena_copy(arena, bytes_of(text));
     }
     problems->count++;
+}
+
+struct registry_version copy_placeholder(struct arena *arena, const struct copy_scope *s)
+{
+    return (struct registry_version){
+        .subject = registry_qualify(arena, s->name, BYTES(COPY_PLACEHOLDER_SUBJECT)),
+        .version = 1,
+        .id = s->reserved_id,
+        .text = arena_format(arena, "{\"type\":\"fixed\",\"name\":\"ReservedId%d\",\"size\":1}",
+                             s->reserved_id)};
 }
 
 /* ---- is it the same schema? ---- */

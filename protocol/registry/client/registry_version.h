@@ -1,4 +1,4 @@
-/* tools/registry/registry_version.h: one schema version in the JSON form of the REST API, and the names of contexts. No I/O. */
+/* protocol/registry/client/registry_version.h: one schema version in the JSON form of the REST API, and the names of contexts. No I/O. */
 #pragma once
 
 #include "protocol/registry/json_tree.h"

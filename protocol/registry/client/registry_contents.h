@@ -1,8 +1,8 @@
-/* tools/registry/registry_contents.h: everything that a registry holds, in memory. No I/O. */
+/* protocol/registry/client/registry_contents.h: everything that a registry holds, in memory. No I/O. */
 #pragma once
 
 #include "base/hash_map.h"
-#include "tools/registry/registry_version.h"
+#include "protocol/registry/client/registry_version.h"
 
 /* This context has no subjects. Its settings apply to all contexts that have none of their own. */
 #define REGISTRY_GLOBAL_CONTEXT BYTES(":.__GLOBAL:")

@@ -1,11 +1,11 @@
-/* tools/registry/copy_plan.h: what must change in one registry so that it has everything of another. No I/O.
+/* protocol/registry/client/copy_plan.h: what must change in one registry so that it has everything of another. No I/O.
  *
  * A copy adds versions, soft-deletes those that the source has soft-deleted, and takes the source's settings. It removes nothing,
  * and leaves the global mode as it is, because a source is often made read-only for a migration.
  */
 #pragma once
 
-#include "tools/registry/registry_contents.h"
+#include "protocol/registry/client/registry_contents.h"
 
 enum { COPY_PROBLEMS_KEPT = 10 };
 
@@ -55,6 +55,10 @@ struct copy_plan {
 enum err copy_plan_versions(struct copy_plan *plan);
 /* Step 2, with those settings. ERR_NOMEM. */
 enum err copy_plan_settings(struct copy_plan *plan);
+
+/* The version that reserves s->reserved_id. The API has no way to set the highest id, but a registry remembers that of a deleted
+ * schema. Its texts are null if the arena is exhausted. */
+struct registry_version copy_placeholder(struct arena *arena, const struct copy_scope *s);
 
 void copy_problems_add(struct copy_problems *problems, struct arena *arena, const char *format, ...)
     PRINTF_LIKE(3, 4);

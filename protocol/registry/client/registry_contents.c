@@ -1,8 +1,8 @@
-/* tools/registry/registry_contents.c: versions and scopes in hash tables.
+/* protocol/registry/client/registry_contents.c: versions and scopes in hash tables.
  *
  * `by_id` has the first version of each id.
  */
-#include "tools/registry/registry_contents.h"
+#include "protocol/registry/client/registry_contents.h"
 
 enum { ITEMS_MAX = 20 * 1000 * 1000 };
 #define ARENA_BYTES_MAX ((size_t)16 << 30)

@@ -1,13 +1,13 @@
-/* tools/registry/registry_read.c: from a registry's routes to struct registry_contents.
+/* protocol/registry/client/registry_read.c: from a registry's routes to struct registry_contents.
  *
  * Each subject's lists of versions decide what exists. GET /schemas only saves requests: Redpanda lacks it, Karapace ignores its
  * paging, and its pages shift when a schema is deleted. Whatever it does not deliver is fetched version by version.
  *
  * The list of live versions is read last, so a version that was registered meanwhile is never taken for a deleted one.
  */
-#include "tools/registry/registry_read.h"
+#include "protocol/registry/client/registry_read.h"
 
-#include "tools/registry/schema_fetch.h"
+#include "protocol/registry/client/schema_fetch.h"
 
 /* A registry walks past `offset` versions for each page, so pages are large. Confluent cuts them to its own limit. */
 enum { PAGE_VERSIONS = 10000, SCRATCH_BYTES_MAX = 2000 << 20, MISSING_MAX = 20 * 1000 * 1000 };
@@ -267,8 +267,9 @@ enum err registry_read_versions(struct registry_reader *reader)
 {
     struct reading g = {.reader = reader, .contents = reader->contents};
 
-    arena_init(&g.scratch, SCRATCH_BYTES_MAX);
-    buf_init(&g.missing, MISSING_MAX * sizeof(struct schema_link));
+    arena_init(&g.scratch, reader->bytes_max > 0 ? reader->bytes_max : SCRATCH_BYTES_MAX);
+    buf_init(&g.missing,
+             reader->bytes_max > 0 ? reader->bytes_max : MISSING_MAX * sizeof(struct schema_link));
     enum err e = read_everything(&g);
     buf_deinit(&g.missing);
     arena_deinit(&g.scratch);

@@ -1,8 +1,8 @@
-/* tools/registry/schema_fetch.c: reads that work with every Confluent-compatible registry.
+/* protocol/registry/client/schema_fetch.c: reads that work with every Confluent-compatible registry.
  *
  * Lists are sorted here, because the API promises no order.
  */
-#include "tools/registry/schema_fetch.h"
+#include "protocol/registry/client/schema_fetch.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,11 @@
-/* tools/registry/schema_fetch.h: fetches single schemas and lists from a registry. Results live in `arena`.
+/* protocol/registry/client/schema_fetch.h: fetches single schemas and lists from a registry. Results live in `arena`.
  *
- * Errors as registry_send() and registry_expect_ok(); print them with registry_fail_err().
+ * Errors as registry_send() and registry_expect_ok().
  */
 #pragma once
 
-#include "tools/registry/registry_client.h"
-#include "tools/registry/registry_version.h"
+#include "protocol/registry/client/registry_call.h"
+#include "protocol/registry/client/registry_version.h"
 
 /* Reads a reply that is one version of `subject`. */
 enum err schema_fetch_take(struct registry_client *r, struct arena *arena,

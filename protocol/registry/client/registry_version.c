@@ -1,8 +1,8 @@
-/* tools/registry/registry_version.c: reads and writes a schema version.
+/* protocol/registry/client/registry_version.c: reads and writes a schema version.
  *
  * Unknown and null members are ignored, because registries differ in both.
  */
-#include "tools/registry/registry_version.h"
+#include "protocol/registry/client/registry_version.h"
 
 #include "base/json_text.h"
 
