@@ -5,6 +5,7 @@
 #include "broker/controller/names.h"
 #include "broker/coordinators/share/share_job.h"
 #include "broker/handlers/handler.h"
+#include "broker/image/cluster_links.h"
 #include "broker/security/access.h"
 
 static void altered(struct share_job *job)
@@ -37,6 +38,11 @@ static void add_topic(struct share_job *job,
     const struct image_topic *topic;
     enum kafka_error error = access_topic(job->rq, in->topic_name, ACL_READ, &topic);
 
+    if (topic != NULL &&
+        ((const struct alter_share_group_offsets_request *)job->rq->in)->weir_copied &&
+        mirror_is_writable(image_mirror(job->rq->image, topic->id))) {
+        error = KAFKA_POLICY_VIOLATION;
+    }
     out->topic_name = in->topic_name;
     out->topic_id = topic == NULL ? (struct uuid){0} : topic->id;
     out->partitions =

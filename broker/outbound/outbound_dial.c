@@ -10,31 +10,17 @@
 
 #include <stdio.h>
 
-enum {
-    LANE_WIDTH = 8,
-    /* Attempts that wait for a helper thread pile up if all threads hang. */
-    DIALS_MAX = 4096,
-};
-
-struct outbound_core {
-    struct core *core;
-    struct env_lane *lane;
-    struct list dials, garbage;
-    struct timer garbage_timer;
-};
-
 enum dial_stage { RESOLVING, CONNECTING, SECURING };
 
 struct outbound_dial {
     struct core_socket socket;
     struct core *core;
-    struct list_link link;
     struct outbound_garbage garbage;
     struct outbound_dial_plan plan; /* holds a reference to plan.tls */
-    bool is_running, is_watched, is_cancelled;
+    bool is_watched;
 
-    /* While is_running, these and plan.tls belong to the helper thread. */
-    struct core_job job;
+    /* While the job runs, these and plan.tls belong to the helper thread. */
+    struct outbound_job job;
     enum dial_stage stage;
     struct outbound_security security;
     struct env_address address;
@@ -84,11 +70,10 @@ static void note_outcome(struct outbound_dial *d, enum err e)
     }
 }
 
-static void run_job(struct env_job *job)
+static void run_job(struct outbound_job *job)
 {
-    struct outbound_dial *d = CONTAINER_OF(job, struct outbound_dial, job.job);
+    struct outbound_dial *d = CONTAINER_OF(job, struct outbound_dial, job);
 
-    err_event_begin();
     note_outcome(d, d->stage == RESOLVING ? resolve(d) : secure(d));
 }
 
@@ -111,7 +96,6 @@ static void release(struct outbound_dial *d)
     sasl_dialog_deinit(&d->dialog);
     outbound_security_deinit(&d->security);
     tls_context_unref(d->plan.tls);
-    list_remove(&d->core->outbound->dials, &d->link);
     outbound_free_later(d->core, &d->garbage, d);
 }
 
@@ -160,16 +144,10 @@ static enum err begin_connecting(struct outbound_dial *d)
     return ERR_AGAIN;
 }
 
-static void job_done(struct core *c, struct core_job *job)
+static void job_done(struct outbound_job *job)
 {
     struct outbound_dial *d = CONTAINER_OF(job, struct outbound_dial, job);
 
-    ASSERT_ON_CORE(c);
-    d->is_running = false;
-    if (d->is_cancelled) {
-        release(d);
-        return;
-    }
     if (d->stage == RESOLVING && d->err == OK) {
         note_outcome(d, begin_connecting(d));
     }
@@ -180,13 +158,9 @@ static void job_done(struct core *c, struct core_job *job)
     }
 }
 
-static void submit(struct outbound_dial *d)
+static void job_abandoned(struct outbound_job *job)
 {
-    struct core *c = d->core;
-
-    d->is_running = true;
-    d->job = (struct core_job){.job = {.run = run_job, .home = c->poller}, .done = job_done};
-    env_job_submit(c->env, c->outbound->lane, &d->job.job);
+    release(CONTAINER_OF(job, struct outbound_dial, job));
 }
 
 static void socket_ready(struct core *c, struct core_socket *s, uint32_t ready)
@@ -206,13 +180,13 @@ static void socket_ready(struct core *c, struct core_socket *s, uint32_t ready)
         }
         d->stage = SECURING;
     }
-    submit(d);
+    outbound_job_submit(c, &d->job);
 }
 
 enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *plan,
                              struct outbound_dial **out)
 {
-    struct outbound_dial *d = c->outbound->dials.len < DIALS_MAX ? mem_zalloc(1, sizeof(*d)) : NULL;
+    struct outbound_dial *d = outbound_has_room(c) ? mem_zalloc(1, sizeof(*d)) : NULL;
 
     if (d == NULL) {
         return fail(ERR_NOMEM, "out of memory for a connection");
@@ -224,6 +198,9 @@ enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *pl
         return e;
     }
     d->socket.ready = socket_ready;
+    d->job.run = run_job;
+    d->job.done = job_done;
+    d->job.release = job_abandoned;
     d->core = c;
     d->plan = *plan;
     d->plan.tls = plan->tls == NULL ? NULL : tls_context_ref(plan->tls);
@@ -231,8 +208,7 @@ enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *pl
         d->transport = *plan->open;
         d->stage = SECURING;
     }
-    list_add_last(&c->outbound->dials, &d->link);
-    submit(d);
+    outbound_job_submit(c, &d->job);
     *out = d;
     return OK;
 }
@@ -240,70 +216,6 @@ enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *pl
 void outbound_dial_cancel(struct outbound_dial *d)
 {
     if (d != NULL) {
-        d->is_cancelled = true;
-        if (!d->is_running) {
-            release(d);
-        }
+        outbound_job_abandon(&d->job);
     }
-}
-
-/* ---- the core's state ---- */
-
-static void free_garbage(struct timer *t)
-{
-    struct outbound_core *oc = CONTAINER_OF(t, struct outbound_core, garbage_timer);
-
-    while (!list_empty(&oc->garbage)) {
-        mem_free(CONTAINER_OF(list_take(&oc->garbage), struct outbound_garbage, link)->memory);
-    }
-}
-
-void outbound_free_later(struct core *c, struct outbound_garbage *g, void *memory)
-{
-    g->memory = memory;
-    list_add_last(&c->outbound->garbage, &g->link);
-    if (!timer_pending(&c->outbound->garbage_timer)) {
-        core_timer(c, &c->outbound->garbage_timer, 0);
-    }
-}
-
-enum err outbound_core_open(struct core *c)
-{
-    if (c->outbound != NULL) {
-        return OK;
-    }
-    struct outbound_core *oc = mem_zalloc(1, sizeof(*oc));
-    if (oc == NULL) {
-        return fail(ERR_NOMEM, "out of memory for outbound connections");
-    }
-    enum err e = env_lane_new(c->env, "outbound", LANE_WIDTH, &oc->lane);
-    if (e != OK) {
-        mem_free(oc);
-        return e;
-    }
-    oc->core = c;
-    oc->garbage_timer.fire = free_garbage;
-    c->outbound = oc;
-    return OK;
-}
-
-void outbound_core_free(struct core *c)
-{
-    struct outbound_core *oc = c->outbound;
-
-    if (oc == NULL) {
-        return;
-    }
-    env_lane_free(c->env, oc->lane);
-    core_jobs_drop(c);
-    list_for_each (&oc->dials, link) {
-        struct outbound_dial *d = CONTAINER_OF(link, struct outbound_dial, link);
-
-        ASSERT(d->is_cancelled);
-        release(d);
-    }
-    timer_wheel_cancel(&c->timers, &oc->garbage_timer);
-    free_garbage(&oc->garbage_timer);
-    mem_free(oc);
-    c->outbound = NULL;
 }

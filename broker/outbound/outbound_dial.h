@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/transport.h"
-#include "broker/core/core.h"
+#include "broker/outbound/outbound_core.h"
 #include "broker/outbound/outbound_security.h"
 
 struct outbound_dial;
@@ -32,19 +32,8 @@ struct outbound_dial_plan {
     void *owner;
 };
 
-/* ERR_NOMEM, or an error of starting threads. */
+/* Call outbound_core_open() first. ERR_NOMEM. */
 enum err outbound_dial_start(struct core *c, const struct outbound_dial_plan *plan,
                              struct outbound_dial **out);
 /* `done` is not called. `d` may be NULL. */
 void outbound_dial_cancel(struct outbound_dial *d);
-
-/* Memory that an event of the current poll may still point to. */
-struct outbound_garbage {
-    struct list_link link;
-    void *memory;
-};
-
-/* Prepares the core for outbound_dial_start() and outbound_free_later(). Errors as outbound_dial_start(). */
-enum err outbound_core_open(struct core *c);
-/* Calls mem_free(memory) after the current events. `g` lies in that memory. */
-void outbound_free_later(struct core *c, struct outbound_garbage *g, void *memory);

@@ -9,6 +9,7 @@
 #include "base/crypto.h"
 #include "broker/config/properties.h"
 #include "broker/outbound/outbound_security.h"
+#include "protocol/registry/client/registry_call.h"
 #include "protocol/sasl/resource.h"
 
 #define FILE_PREFIX "weir.file."
@@ -47,7 +48,7 @@ static enum err out_of_memory(void)
 
 /* ---- parsing ---- */
 
-struct bytes outbound_security_get(const struct outbound_security *s, const char *name)
+static struct bytes get(const struct outbound_security *s, const char *name)
 {
     const struct outbound_setting *setting = s->settings;
 
@@ -59,7 +60,7 @@ struct bytes outbound_security_get(const struct outbound_security *s, const char
 
 static struct bytes find_setting(const void *security, const char *name)
 {
-    return outbound_security_get(security, name);
+    return get(security, name);
 }
 
 static enum err add_setting(struct outbound_security *s, struct bytes name, struct bytes value)
@@ -98,7 +99,7 @@ static enum err read_lines(struct outbound_security *s, struct bytes text)
 
 static enum err read_timeout(const struct outbound_security *s, const char *name, int32_t *ms)
 {
-    struct bytes text = outbound_security_get(s, name);
+    struct bytes text = get(s, name);
     int64_t value = *ms;
 
     if (text.len > 0 &&
@@ -113,7 +114,7 @@ static enum err read_timeout(const struct outbound_security *s, const char *name
 /* Without security.protocol, a certificate or a password would silently go unused, and the records would travel in the clear. */
 static enum err check_protocol_is_set(const struct outbound_security *s)
 {
-    if (outbound_security_get(s, "security.protocol").at != NULL) {
+    if (get(s, "security.protocol").at != NULL) {
         return OK;
     }
     for (const struct outbound_setting *x = s->settings; x != NULL; x = x->next) {
@@ -161,19 +162,18 @@ static enum err read_settings(struct outbound_security *s, struct bytes properti
     TRY(check_protocol_is_set(s));
     TRY(client_security_protocol(lookup, &s->has_tls, &s->has_sasl));
     TRY(s->has_tls ? client_tls_settings(lookup, &s->tls) : OK);
-    s->client_id = outbound_security_get(s, "client.id");
+    s->client_id = get(s, "client.id");
     s->files[OUTBOUND_KEYSTORE].path = s->tls.keystore_location;
     s->files[OUTBOUND_KEY].path = s->tls.key_location;
     s->files[OUTBOUND_TRUSTSTORE].path = s->tls.truststore_location;
     s->files[OUTBOUND_CRL].path = s->tls.crl_location;
-    s->files[OUTBOUND_REGISTRY_CA].path =
-        outbound_security_get(s, file_settings[OUTBOUND_REGISTRY_CA].named_by);
+    s->files[OUTBOUND_REGISTRY_CA].path = get(s, file_settings[OUTBOUND_REGISTRY_CA].named_by);
     return s->has_sasl ? read_sasl(s) : OK;
 }
 
 static enum err decode_file(struct outbound_security *s, enum outbound_file file)
 {
-    struct bytes text = outbound_security_get(s, file_settings[file].content);
+    struct bytes text = get(s, file_settings[file].content);
     enum err e =
         base64_decode(&s->arena, text.len == 0 ? BYTES("") : text, &s->files[file].content);
 
@@ -200,6 +200,16 @@ enum err outbound_security_read(struct outbound_security *s, struct bytes proper
     c->token = s->files[OUTBOUND_OAUTH_TOKEN].content;
     c->token_url = c->token.len > 0 ? BYTES_NULL : c->token_url;
     return OK;
+}
+
+enum err outbound_security_registry_login(struct outbound_security *s, struct bytes *authorization)
+{
+    *authorization = BYTES_NULL;
+    for (const struct outbound_setting *x = s->settings; x != NULL; x = x->next) {
+        TRY(registry_setting_check(x->name, x->value));
+    }
+    TRY(registry_login(&s->arena, (struct sasl_lookup){find_setting, s}, authorization));
+    return s->arena.exhausted ? out_of_memory() : OK;
 }
 
 void outbound_security_deinit(struct outbound_security *s)

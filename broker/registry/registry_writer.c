@@ -309,6 +309,7 @@ static void add_step(struct registry_writer *w, struct write *write)
     step->request.method = write->in->method;
     step->request.target = write->in->target;
     step->request.body = write->in->body;
+    step->request.is_copied = write->in->copied;
     registry_api_response_init(&step->response);
 }
 

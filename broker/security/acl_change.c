@@ -29,3 +29,16 @@ struct acl_refusal acl_change_failure(enum err e)
     return (struct acl_refusal){metadata_error_of(e),
                                 BYTES("The change could not be written to the metadata log.")};
 }
+
+struct uuid acl_id_for_link(struct uuid id, struct uuid link_id)
+{
+    if (!uuid_is_zero(link_id)) {
+        memcpy(id.at, link_id.at, sizeof(id.at) / 2);
+    }
+    return id;
+}
+
+bool acl_id_is_of_link(struct uuid id, struct uuid link_id)
+{
+    return memcmp(id.at, link_id.at, sizeof(id.at) / 2) == 0;
+}

@@ -41,6 +41,11 @@ struct quota_index {
     struct address_quota addresses[];
 };
 
+const char *quota_kind_name(enum quota_kind kind)
+{
+    return (const char *)kinds[kind].key.at;
+}
+
 enum quota_kind quota_kind_find(struct bytes key)
 {
     enum quota_kind kind = 0;

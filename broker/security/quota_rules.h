@@ -23,6 +23,7 @@ enum quota_kind {
 
 /* Looks up a kind by Kafka's name, such as "producer_byte_rate". Returns QUOTA_KIND_COUNT for an unknown name. */
 enum quota_kind quota_kind_find(struct bytes key);
+const char *quota_kind_name(enum quota_kind kind);
 /* Returns the maximum for a kind whose values must be whole numbers, or 0 if any finite number is allowed. */
 double quota_whole_max(enum quota_kind kind);
 /* Returns true for an IPv4 or IPv6 address, and for "localhost", which stands for both loopback addresses. */

@@ -7,7 +7,7 @@ file(GLOB groups_tested CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/coordinator
 file(GLOB groups_config CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/config/*.c)
 set(groups_used coordinators/coordinator core/metrics image/config_view image/group_config image/topic_config image/image
     image/image_tree image/leaders image/broker_loads
-    image/image_records image/schema_store image/validation_settings
+    image/image_records image/cluster_links image/schema_store image/validation_settings
     image/internal_topics security/acl_index security/authorizer)
 list(TRANSFORM groups_used PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM groups_used APPEND .c)

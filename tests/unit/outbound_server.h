@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/mem.h"
 #include "broker/outbound/outbound.h"
 #include "protocol/frame.h"
 #include "schema/api_versions.h"
@@ -21,9 +22,8 @@ struct server_peer {
 
 struct server {
     const char *host, *cluster_id;
-    const char *advertised; /* NULL: `host` */
-    int16_t version_max;    /* above 0: the newest version of every API, apart from the greeting */
-    bool scripts_greeting;  /* `serve` gets ApiVersions and Metadata too */
+    int16_t version_max;   /* above 0: the newest version of every API, apart from the greeting */
+    bool scripts_greeting; /* `serve` gets ApiVersions and Metadata too */
     /* Adds a response to peer->out, or does not. Returns false to close the connection. */
     bool (*serve)(struct server *s, struct server_peer *peer, const struct frame_request *rq);
     void *context;
@@ -67,7 +67,7 @@ static inline void server_greet(struct server *s, struct server_peer *p,
         m.cluster_id = bytes_of(s->cluster_id);
         m.brokers = metadata_response_brokers_new(&s->arena, 1);
         m.brokers.at[0].node_id = SERVER_ID;
-        m.brokers.at[0].host = bytes_of(s->advertised != NULL ? s->advertised : s->host);
+        m.brokers.at[0].host = bytes_of(s->host);
         m.brokers.at[0].port = SERVER_PORT;
         server_respond(s, p, rq, &m);
         return;
@@ -78,7 +78,8 @@ static inline void server_greet(struct server *s, struct server_peer *p,
         bool is_limited = s->version_max > 0 && apis[i].key != API_METADATA;
 
         versions.api_keys.at[i].api_key = apis[i].key;
-        versions.api_keys.at[i].max_version = is_limited ? s->version_max : apis[i].last_stable;
+        versions.api_keys.at[i].max_version =
+            is_limited ? MIN(s->version_max, apis[i].last_stable) : apis[i].last_stable;
     }
     server_respond(s, p, rq, &versions);
 }
@@ -188,11 +189,13 @@ struct bare_core {
     struct core core;
     struct sim_node *machine;
     struct env_thread *thread;
+    uint64_t fails_in; /* above 0: this allocation of the core's loop fails */
 };
 
 static inline bool bare_core_step(void *context)
 {
-    struct core *c = context;
+    struct bare_core *b = context;
+    struct core *c = &b->core;
     struct env_event events[CORE_EVENTS_PER_TURN];
     const struct core *before = core_act_as(c);
     uint64_t next = timer_wheel_next_us(&c->timers), now = env_now_us(c->env);
@@ -200,6 +203,7 @@ static inline bool bare_core_step(void *context)
                          next == UINT64_MAX ? -1 : (int64_t)(MAX(next, now) - now));
 
     c->now_us = now;
+    (void)mem_fail_nth(b->fails_in);
     for (int i = 0; i < count; i++) {
         err_event_begin();
         if (events[i].kind == ENV_EVENT_SOCKET) {
@@ -211,6 +215,7 @@ static inline bool bare_core_step(void *context)
     if (timer_wheel_run(&c->timers, now, CORE_TIMERS_PER_TURN) + count > 0) {
         env_wake(c->env, c->poller); /* the timeout was computed before they ran */
     }
+    b->fails_in = mem_fail_nth(0);
     (void)core_act_as(before);
     return true;
 }
@@ -224,7 +229,7 @@ static inline void bare_core_start(struct bare_core *b, struct sim *sim, const c
     c->now_us = env_now_us(c->env);
     timer_wheel_init(&c->timers, c->now_us);
     ASSERT(env_poller_new(c->env, &c->poller) == OK);
-    ASSERT(env_thread_start(c->env, "core", bare_core_step, c, &b->thread) == OK);
+    ASSERT(env_thread_start(c->env, "core", bare_core_step, b, &b->thread) == OK);
 }
 
 /* Call it before using the core from outside its loop. */

@@ -55,10 +55,12 @@ static void listed(struct outbound_call *call, enum err e)
     struct listing *l = CONTAINER_OF(call, struct listing, call);
 
     CHECK(!l->has_ended && !outbound_is_pending(call));
+    uint64_t fails_in = mem_fail_nth(0); /* spares the test's own arena */
     l->has_ended = true;
     l->err = e;
     l->order = l->stage->ended++;
     l->reason = arena_copy(l->stage->arena, bytes_of(call->reason));
+    (void)mem_fail_nth(fails_in);
     if (l->frees_client) {
         outbound_free(l->stage->client);
         l->stage->client = NULL;
@@ -332,6 +334,31 @@ TEST(outbound_can_be_freed_at_any_moment)
         CHECK(!second->has_ended && !outbound_is_pending(&second->call));
     }
     CHECK(s.ended > 0);
+    stage_free(&s, &server);
+}
+
+TEST(outbound_recovers_from_each_failed_allocation)
+{
+    struct server server;
+    struct stage s = stage_with(arena, &server);
+    uint64_t nth = 0;
+
+    for (bool was_reached = true; was_reached;) {
+        struct listing *l = listing_new(&s);
+        struct buf frame;
+
+        stage_connect(&s, server.host, "client.id=test");
+        buf_init(&frame, CALL_ARENA_BYTES);
+        l->call.frame = &frame;
+        s.core->fails_in = ++nth;
+        (void)await(start(l, SERVER_ID));
+        was_reached = s.core->fails_in == 0;
+        s.core->fails_in = 0;
+        CHECK(was_reached || l->err == OK);
+        CHECK_OK(list(&s, SERVER_ID));
+        buf_deinit(&frame);
+    }
+    CHECK(nth > 5);
     stage_free(&s, &server);
 }
 

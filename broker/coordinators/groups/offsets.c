@@ -227,6 +227,7 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     o->topic_id = value->topic_id;
     o->offset = value->offset;
     o->leader_epoch = value->leader_epoch;
+    o->is_copied = value->weir_copied;
     o->stamp_ms = stamp_ms;
     o->retention_ms = retention_of(value);
     o->metadata_len = (uint32_t)value->metadata.len;

@@ -7,12 +7,16 @@
  *          nothing to commit, the group is not even looked at.
  * VERSIONS Up to 4 a retention may be asked for: the record then has version 1, which knows expire_timestamp and
  *          neither leader epoch nor topic id. Up to 9 topics are named, from 10 on they are ids.
+ * COPIES   With weir_copied, a cluster link commits. A topic that is not a read-only mirror then gets POLICY_VIOLATION, so a late
+ *          copy cannot undo a commit after a failover. An offset below one that a client has committed gets OFFSET_OUT_OF_RANGE.
+ *          An unchanged offset is written only now and then, so that it does not expire.
  * LIMITS   offset.metadata.max.bytes counts UTF-16 units, as Kafka does; REQUEST_RECORDS_BYTES_MAX for all records
  *          of a request, INVALID_COMMIT_OFFSET_SIZE beyond.
  */
 #include "broker/coordinators/groups/classic.h"
 #include "broker/coordinators/groups/consumer.h"
 #include "broker/coordinators/groups/offsets_internal.h"
+#include "broker/image/cluster_links.h"
 #include "schema/offset_commit.h"
 
 enum {
@@ -21,6 +25,7 @@ enum {
     VALUE_VERSION = 4,
     VALUE_VERSION_EXPIRY = 1, /* the only one that has expire_timestamp */
     RECORD_OVERHEAD_BYTES = 128,
+    COPY_REFRESH_MS = 30 * 60 * 1000,
     REQUEST_RECORDS_BYTES_MAX = 32 << 20,
 };
 static_assert((int)REQUEST_RECORDS_BYTES_MAX < (int)COORDINATOR_BATCH_BYTES_MAX,
@@ -59,6 +64,8 @@ static void partition_mark(struct commit *c, int32_t topic, int32_t at)
             c->by.version >= IDS_FROM ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     } else if (in->partition_index < 0 || in->partition_index >= t->partition_count) {
         out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    } else if (c->in->weir_copied && mirror_is_writable(image_mirror(groups_image(c->g), t->id))) {
+        out->error_code = KAFKA_POLICY_VIOLATION;
     } else {
         c->valid++;
         c->records_bytes +=
@@ -186,6 +193,26 @@ static void refuse_valid(struct commit *c, enum kafka_error error)
 
 /* ---- 3. records ---- */
 
+/* Whether a link's commit leaves the partition as it is. */
+static bool skips_copy(struct commit *c, int32_t topic, int32_t at, struct bytes metadata)
+{
+    const struct offset_commit_request_partition *in = &c->in->topics.at[topic].partitions.at[at];
+    const struct image_topic *t = c->topics[topic];
+    const struct committed_offset *old =
+        c->group == NULL ? NULL : offsets_find(c->g, c->group, t->name, in->partition_index);
+
+    if (old == NULL || offsets_of_other_topic(old, t->id)) {
+        return false;
+    }
+    if (!old->is_copied && old->offset > in->committed_offset) {
+        c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_OUT_OF_RANGE;
+        return true;
+    }
+    return old->is_copied && old->offset == in->committed_offset &&
+           bytes_equal(offsets_metadata(old), metadata) &&
+           groups_stamp_ms(c->g) - COPY_REFRESH_MS < old->stamp_ms;
+}
+
 static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
 {
     const struct offset_commit_request_partition *in = &c->in->topics.at[topic].partitions.at[at];
@@ -198,11 +225,15 @@ static enum kafka_error put(struct commit *c, int32_t topic, int32_t at)
         .metadata = in->committed_metadata.at == NULL ? BYTES("") : in->committed_metadata,
         .commit_timestamp = c->now_ms,
         .expire_timestamp = OFFSET_NO_EXPIRY,
+        .weir_copied = c->in->weir_copied,
     };
     bool expires = c->in->retention_time_ms != OFFSET_NO_EXPIRY;
 
     if (is_too_large(c, value.metadata)) {
         c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
+        return KAFKA_NONE;
+    }
+    if (value.weir_copied && skips_copy(c, topic, at, value.metadata)) {
         return KAFKA_NONE;
     }
     if (c->group == NULL) {

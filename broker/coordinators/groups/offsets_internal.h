@@ -27,6 +27,7 @@ struct committed_offset {
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */
     uint32_t metadata_len, metadata_max;
+    bool is_copied; /* by a cluster link */
     uint8_t metadata[];
 };
 

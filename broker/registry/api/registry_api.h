@@ -46,6 +46,7 @@ struct registry_api_request {
     struct bytes target; /* the path and the query, still percent-encoded */
     struct bytes body;
     enum registry_place place;
+    bool is_copied; /* it runs as in IMPORT mode, whatever the mode is */
     struct registry_rights rights;
     struct bytes cluster_id;    /* for /v1/metadata/id */
     struct bytes default_level; /* of compatibility, in capitals; BACKWARD if empty */

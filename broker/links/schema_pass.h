@@ -1,0 +1,35 @@
+/* broker/links/schema_pass.h: reads a link's source registry on a helper thread, and lists the writes that this cluster's registry needs.
+ *
+ * OWNER    The core that started it. The results may be read after done().
+ */
+#pragma once
+
+#include "broker/image/cluster_links.h"
+#include "broker/outbound/outbound.h"
+#include "broker/outbound/outbound_core.h"
+#include "protocol/registry/client/copy_plan.h"
+
+/* One request of the registry's REST API. */
+struct schema_write {
+    const char *method;
+    struct bytes target, body;
+    int32_t stage; /* all writes of earlier stages must have ended; the list is in that order */
+};
+
+struct schema_pass {
+    void (*done)(struct schema_pass *pass); /* set by the caller, like `owner` */
+    void *owner;
+
+    char failure[OUTBOUND_REASON_BYTES]; /* if not empty, the other results are not set */
+    int64_t version_count;               /* of the source */
+    struct copy_problems conflicts;      /* versions that cannot keep their id; they are left out */
+    struct schema_write *writes;
+    size_t write_count;
+};
+
+/* Compares with the registry of c->image. Settings are compared only `with_settings`, because that doubles the requests. ERR_USAGE: the
+ * link's settings for the registry are invalid. ERR_NOMEM. */
+enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
+                           struct schema_pass **out);
+/* At any time; done() is then not called. `pass` may be NULL. */
+void schema_pass_free(struct schema_pass *pass);

@@ -1,0 +1,220 @@
+/* broker/links/sync_acls.c: copies the source's ACLs unchanged, and deletes the copies of those that the source has deleted.
+ *
+ * The id of a copied ACL is marked with its link (acl_id_is_of_link()). So this cluster's own ACLs are never deleted, and a right that
+ * was revoked while no task ran is still revoked here. Additions come first, so that a right that was rewritten does not lapse.
+ */
+#include "broker/links/link_sync.h"
+
+#include "broker/links/sync_call.h"
+#include "broker/security/acl_change.h"
+#include "broker/security/acl_index.h"
+#include "broker/security/authorizer.h"
+#include "schema/apis.h"
+#include "schema/create_acls.h"
+#include "schema/delete_acls.h"
+#include "schema/describe_acls.h"
+
+#include <stdlib.h>
+
+enum { ACLS_PER_REQUEST = 1000 };
+
+struct acl_sync {
+    struct sync_call call;
+    struct describe_acls_request describe;
+    struct describe_acls_response described;
+    struct access_control_entry_record *source; /* sorted */
+    int32_t source_count;
+    const struct acl_index *local; /* of run->image */
+    int32_t next_source, next_local;
+    struct create_acls_request create;
+    struct create_acls_response created;
+    struct delete_acls_response deleted;
+};
+
+static int in_order(const void *a, const void *b)
+{
+    return acl_compare(a, b);
+}
+
+/* ---- deletions ---- */
+
+static void delete_next(struct sync_call *call);
+
+static void deleted(struct sync_call *call)
+{
+    const struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
+
+    for (int32_t i = 0; i < s->deleted.filter_results.len; i++) {
+        const struct delete_acls_response_filter_result *r = &s->deleted.filter_results.at[i];
+
+        if (r->error_code != KAFKA_NONE) {
+            sync_report(call, r->error_code, r->error_message, "Cannot delete a copied ACL");
+        }
+    }
+    delete_next(call);
+}
+
+static void delete_next(struct sync_call *call)
+{
+    struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
+    struct delete_acls_request in;
+
+    delete_acls_request_init(&in);
+    in.filters = delete_acls_request_filters_new(&call->arena, ACLS_PER_REQUEST);
+    int32_t room = in.filters.len;
+    for (in.filters.len = 0; in.filters.len < room && s->next_local < acl_index_count(s->local);) {
+        const struct access_control_entry_record *acl = acl_index_at(s->local, s->next_local++);
+
+        if (acl_id_is_of_link(acl->id, call->run->link->link_id) &&
+            bsearch(acl, s->source, (size_t)s->source_count, sizeof(*acl), in_order) == NULL) {
+            in.filters.at[in.filters.len++] =
+                (struct delete_acls_request_filter){.resource_type_filter = acl->resource_type,
+                                                    .resource_name_filter = acl->resource_name,
+                                                    .pattern_type_filter = acl->pattern_type,
+                                                    .principal_filter = acl->principal,
+                                                    .host_filter = acl->host,
+                                                    .operation = acl->operation,
+                                                    .permission_type = acl->permission_type};
+        }
+    }
+    if (in.filters.len == 0) {
+        sync_finish(call);
+        return;
+    }
+    sync_ask_local(call, BROKER_CALL_ANY,
+                   (struct broker_call){.api = API_DELETE_ACLS, .in = &in, .out = &s->deleted},
+                   deleted);
+}
+
+/* ---- additions ---- */
+
+static void create_next(struct sync_call *call);
+
+static void created(struct sync_call *call)
+{
+    const struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
+
+    for (int32_t i = 0; i < MIN(s->created.results.len, s->create.creations.len); i++) {
+        const struct create_acls_request_creation *acl = &s->create.creations.at[i];
+
+        if (s->created.results.at[i].error_code != KAFKA_NONE) {
+            sync_report(call, s->created.results.at[i].error_code,
+                        s->created.results.at[i].error_message,
+                        "Cannot copy an ACL for %.*s on %s %.*s", SYNC_NAME(acl->principal),
+                        acl_resource_name(acl->resource_type), SYNC_NAME(acl->resource_name));
+        }
+    }
+    (call->failure[0] == 0 ? create_next : sync_finish)(call);
+}
+
+static void create_next(struct sync_call *call)
+{
+    struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
+    struct create_acls_request_creations *to = &s->create.creations;
+
+    create_acls_request_init(&s->create);
+    s->create.weir_link_id = call->run->link->link_id;
+    *to = create_acls_request_creations_new(&call->arena, ACLS_PER_REQUEST);
+    int32_t room = to->len;
+    for (to->len = 0; to->len < room && s->next_source < s->source_count;) {
+        const struct access_control_entry_record *acl = &s->source[s->next_source++];
+
+        if (!acl_index_contains(s->local, acl)) {
+            to->at[to->len++] =
+                (struct create_acls_request_creation){.resource_type = acl->resource_type,
+                                                      .resource_name = acl->resource_name,
+                                                      .resource_pattern_type = acl->pattern_type,
+                                                      .principal = acl->principal,
+                                                      .host = acl->host,
+                                                      .operation = acl->operation,
+                                                      .permission_type = acl->permission_type};
+        }
+    }
+    if (to->len == 0) {
+        delete_next(call);
+        return;
+    }
+    sync_ask_local(
+        call, BROKER_CALL_ANY,
+        (struct broker_call){.api = API_CREATE_ACLS, .in = &s->create, .out = &s->created},
+        created);
+}
+
+/* ---- the source ---- */
+
+/* Returns false if out of memory. */
+static bool sort_source(struct acl_sync *s)
+{
+    const struct describe_acls_response_resources resources = s->described.resources;
+
+    s->source = ARENA_ARRAY(&s->call.arena, struct access_control_entry_record, s->call.run->count);
+    for (int32_t i = 0; s->source != NULL && i < resources.len; i++) {
+        const struct describe_acls_response_resource *r = &resources.at[i];
+
+        for (int32_t k = 0; k < r->acls.len; k++) {
+            s->source[s->source_count++] = (struct access_control_entry_record){
+                .resource_type = r->resource_type,
+                .resource_name = r->resource_name,
+                .pattern_type = r->pattern_type,
+                .principal = r->acls.at[k].principal,
+                .host = r->acls.at[k].host,
+                .operation = r->acls.at[k].operation,
+                .permission_type = r->acls.at[k].permission_type};
+        }
+    }
+    if (s->source != NULL) {
+        qsort(s->source, (size_t)s->source_count, sizeof(*s->source), in_order);
+    }
+    return s->source != NULL;
+}
+
+static void described(struct sync_call *call)
+{
+    struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
+    struct link_run *run = call->run;
+    enum kafka_error error = s->described.error_code;
+
+    for (int32_t i = 0; error == KAFKA_NONE && i < s->described.resources.len; i++) {
+        run->count += s->described.resources.at[i].acls.len;
+    }
+    if (sync_was_unsupported(call) || error == KAFKA_SECURITY_DISABLED) {
+        /* The source has no authorizer, which says nothing about earlier copies. */
+    } else if (error != KAFKA_NONE) {
+        sync_report(call, error, BYTES_NULL,
+                    "Cannot read the source's ACLs, which needs Describe on its cluster");
+    } else if (run->count > ACL_COUNT_MAX) {
+        link_run_note(run, "The source's ACLs are not copied, because there are more than %d.",
+                      ACL_COUNT_MAX);
+    } else if (!access_is_enabled(run->core->config) && run->count > 0) {
+        link_run_note(run,
+                      "The source's ACLs are not copied, because this cluster has no authorizer "
+                      "and allows everything. Set authorizer.class.name.");
+    } else if (access_is_enabled(run->core->config) && !run->is_dry_run) {
+        s->local = acl_index_of(run->image);
+        if (s->local != NULL && sort_source(s)) {
+            create_next(call);
+            return;
+        }
+        sync_fail(call, "The broker has too little memory for the ACLs.");
+    }
+    sync_finish(call);
+}
+
+static void start(struct link_run *run)
+{
+    struct acl_sync *s = sync_begin(run, sizeof(*s));
+
+    if (s != NULL) {
+        s->describe = (struct describe_acls_request){.resource_type_filter = ACL_RESOURCE_ANY,
+                                                     .pattern_type_filter = ACL_PATTERN_ANY,
+                                                     .operation = ACL_OPERATION_ANY,
+                                                     .permission_type = ACL_PERMISSION_ANY};
+        sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
+                        (struct outbound_call){
+                            .api = API_DESCRIBE_ACLS, .in = &s->describe, .out = &s->described},
+                        described);
+    }
+}
+
+const struct link_step link_sync_acls = {
+    .name = "acls", .every = 2, .is_cluster_wide = true, .start = start, .cancel = sync_cancel};

@@ -1,0 +1,457 @@
+/* broker/links/sync_group.c: reads a group's offsets on the source, and writes them as the link's owner.
+ *
+ * The requests carry weir_copied, so that the coordinator itself applies the rules of the header: this broker's image may be old, and a
+ * request may be late. Leader epochs are not copied, because a consumer waits for ever if its epoch is above the partition's.
+ */
+#include "broker/links/sync_group.h"
+
+#include "broker/controller/auto_create.h"
+#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/internal_topics.h"
+#include "broker/image/leaders.h"
+#include "schema/apis.h"
+
+enum {
+    RETRY_US = 100 * US_PER_MS,
+    FETCH_STABLE_FROM = 7,
+    FETCH_GROUPS_FROM = 8,
+    FETCH_NAMES_UNTIL = 9,
+};
+
+static struct group_sync *group_of(struct sync_call *call)
+{
+    return CONTAINER_OF(call, struct group_sync, call);
+}
+
+static void end(struct sync_call *call)
+{
+    call->failed(call);
+}
+
+/* ---- errors ---- */
+
+static void report_source(struct group_sync *g, enum kafka_error error)
+{
+    if (error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND) {
+        sync_report(&g->call, error, BYTES_NULL,
+                    "Cannot read the offsets of group %.*s on the source", SYNC_NAME(g->group.id));
+    }
+}
+
+static bool is_coordinator_error(enum kafka_error error)
+{
+    return error == KAFKA_NOT_COORDINATOR || error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+           error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS || error == KAFKA_UNKNOWN_TOPIC_ID ||
+           error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* its image lacks a new mirror */
+}
+
+static void end_locally(struct group_sync *g, enum kafka_error error)
+{
+    struct link_run *run = g->call.run;
+
+    if (is_coordinator_error(error) && run->core->now_us < g->retry_until_us) {
+        sync_wait(&g->call, RETRY_US, g->send);
+        return;
+    }
+    if (error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP ||
+        error == KAFKA_REBALANCE_IN_PROGRESS || error == KAFKA_STALE_MEMBER_EPOCH) {
+        link_run_note(run, "Group %.*s has members on this cluster, so its offsets are not copied.",
+                      SYNC_NAME(g->group.id));
+    } else if (error == KAFKA_OFFSET_OUT_OF_RANGE) {
+        link_run_note(run,
+                      "Group %.*s is further ahead on this cluster than on the source, and keeps "
+                      "that position. Delete the group here to follow the source again.",
+                      SYNC_NAME(g->group.id));
+    } else if (error == KAFKA_GROUP_ID_NOT_FOUND) {
+        link_run_note(run, "Group %.*s is not copied, because it has another type on this cluster.",
+                      SYNC_NAME(g->group.id));
+    } else if (error != KAFKA_NONE && error != KAFKA_POLICY_VIOLATION) {
+        sync_report(&g->call, error, BYTES_NULL, "Cannot store the offsets of group %.*s",
+                    SYNC_NAME(g->group.id));
+    }
+    end(&g->call);
+}
+
+/* The error to act on, of two for the same group. POLICY_VIOLATION only says that a topic was promoted meanwhile. */
+static enum kafka_error worse(enum kafka_error a, enum kafka_error b)
+{
+    bool is_harmless = a == KAFKA_NONE || a == KAFKA_POLICY_VIOLATION;
+
+    return is_harmless || kafka_error_info(b)->retriable ? b : a;
+}
+
+static void ask_coordinator(struct group_sync *g, struct broker_call how, sync_next *next)
+{
+    struct core *c = g->call.run->core;
+    const struct image_topic *topic = image_topic_by_name(c->image, OFFSETS_TOPIC);
+    int32_t node = -1;
+
+    if (topic == NULL) {
+        internal_topic_create(c, OFFSETS_TOPIC);
+    } else {
+        how.topic_id = topic->id;
+        how.partition = group_partition_of(g->group.id, topic->partition_count);
+        node = leader_of(topic, how.partition).broker;
+    }
+    if (node < 0) {
+        end_locally(g, KAFKA_COORDINATOR_NOT_AVAILABLE);
+    } else {
+        sync_ask_local(&g->call, node, how, next);
+    }
+}
+
+/* ---- which offset ---- */
+
+struct source_offset {
+    int32_t partition;
+    int64_t offset;
+    enum kafka_error error;
+};
+
+/* Returns the offset to store, or -1 for none. */
+static int64_t offset_to_store(struct group_sync *g, const struct link_topic *topic,
+                               struct source_offset from)
+{
+    const struct link_run *run = g->call.run;
+
+    if (from.error != KAFKA_NONE) {
+        report_source(g, from.error);
+        return -1;
+    }
+    if (from.offset < 0 || from.partition < 0 || run->is_dry_run) {
+        return MAX(from.partition < 0 ? -1 : from.offset, -1);
+    }
+    bool exists = from.partition < topic->local->partition_count;
+    if (exists && topic->local_ends[from.partition] >= 0) {
+        return MIN(from.offset, topic->local_ends[from.partition]);
+    }
+    if (exists && run->is_final) {
+        sync_fail(&g->call, "The end of partition %d of topic %.*s is unknown.", from.partition,
+                  BYTES_ARG(topic->name));
+    }
+    g->lacks_end |= exists;
+    return -1;
+}
+
+static const struct link_topic *mirror_named(const struct group_sync *g, struct bytes name)
+{
+    const struct link_topic *topic = sync_find_topic(g->call.run, name);
+
+    return topic != NULL && sync_is_mirror(g->call.run, topic) ? topic : NULL;
+}
+
+/* Goes on with g->send if the group has offsets to store. */
+static void store(struct group_sync *g, bool has_offsets, sync_next *send)
+{
+    g->call.run->count += has_offsets;
+    g->send = send;
+    if (g->lacks_end) {
+        link_run_note(
+            g->call.run,
+            "Some offsets of group %.*s wait until their mirror partitions have a leader.",
+            SYNC_NAME(g->group.id));
+    }
+    if (g->call.arena.exhausted) {
+        sync_fail(&g->call, "Group %.*s has too many offsets.", SYNC_NAME(g->group.id));
+    }
+    (has_offsets && !g->call.run->is_dry_run ? send : end)(&g->call);
+}
+
+/* ---- consumer groups ---- */
+
+static void committed(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+    enum kafka_error error = KAFKA_NONE;
+
+    for (int32_t i = 0; i < g->committed.topics.len; i++) {
+        for (int32_t k = 0; k < g->committed.topics.at[i].partitions.len; k++) {
+            error = worse(error, g->committed.topics.at[i].partitions.at[k].error_code);
+        }
+    }
+    end_locally(g, error);
+}
+
+static void commit(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+
+    ask_coordinator(
+        g, (struct broker_call){.api = API_OFFSET_COMMIT, .in = &g->commit, .out = &g->committed},
+        committed);
+}
+
+/* Makes a response of version 7 look like one of version 8. */
+static void regroup(struct group_sync *g)
+{
+    struct arena *arena = &g->call.arena;
+    const struct offset_fetch_response_topics old = g->fetched.topics;
+
+    g->fetched.groups = offset_fetch_response_groups_new(arena, 1);
+    if (g->fetched.groups.len == 0) {
+        return;
+    }
+    struct offset_fetch_response_group *group = g->fetched.groups.at;
+    group->error_code = g->fetched.error_code;
+    group->topics = offset_fetch_response_group_topics_new(arena, old.len);
+    for (int32_t i = 0; i < group->topics.len; i++) {
+        struct offset_fetch_response_group_topic *to = &group->topics.at[i];
+
+        to->name = old.at[i].name;
+        to->partitions =
+            offset_fetch_response_group_partitions_new(arena, old.at[i].partitions.len);
+        for (int32_t k = 0; k < to->partitions.len; k++) {
+            const struct offset_fetch_response_partition *p = &old.at[i].partitions.at[k];
+
+            to->partitions.at[k].partition_index = p->partition_index;
+            to->partitions.at[k].committed_offset = p->committed_offset;
+            to->partitions.at[k].metadata = p->metadata;
+            to->partitions.at[k].error_code = p->error_code;
+        }
+    }
+}
+
+static void plan_commit(struct group_sync *g, const struct offset_fetch_response_group_topic *from,
+                        struct offset_commit_request_topic *to)
+{
+    const struct link_topic *topic = mirror_named(g, from->name);
+
+    to->partitions = offset_commit_request_partitions_new(&g->call.arena,
+                                                          topic == NULL ? 0 : from->partitions.len);
+    int32_t room = to->partitions.len;
+    to->partitions.len = 0;
+    for (int32_t i = 0; topic != NULL && i < room; i++) {
+        const struct offset_fetch_response_group_partition *p = &from->partitions.at[i];
+        struct offset_commit_request_partition *out = &to->partitions.at[to->partitions.len];
+
+        to->name = topic->name;
+        to->topic_id = topic->local == NULL ? (struct uuid){0} : topic->local->id;
+        out->partition_index = p->partition_index;
+        out->committed_metadata = p->metadata;
+        out->committed_offset = offset_to_store(
+            g, topic,
+            (struct source_offset){p->partition_index, p->committed_offset, p->error_code});
+        to->partitions.len += out->committed_offset >= 0;
+    }
+}
+
+static void fetched(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+
+    if (call->source.version < FETCH_GROUPS_FROM && !sync_was_unsupported(call)) {
+        regroup(g);
+    }
+    if (g->fetched.groups.len != 1) {
+        sync_fail(call, "The source sent no offsets for group %.*s.", SYNC_NAME(g->group.id));
+        end(call);
+        return;
+    }
+    const struct offset_fetch_response_group *from = g->fetched.groups.at;
+    struct offset_commit_request_topics *topics = &g->commit.topics;
+
+    report_source(g, from->error_code);
+    offset_commit_request_init(&g->commit);
+    g->commit.group_id = g->group.id;
+    g->commit.weir_copied = true;
+    *topics = offset_commit_request_topics_new(
+        &call->arena, from->error_code == KAFKA_NONE ? from->topics.len : 0);
+    int32_t room = topics->len;
+    topics->len = 0;
+    for (int32_t i = 0; i < room; i++) {
+        plan_commit(g, &from->topics.at[i], &topics->at[topics->len]);
+        topics->len += topics->at[topics->len].partitions.len > 0;
+    }
+    store(g, topics->len > 0, commit);
+}
+
+/* A transaction's offsets appear after its records. The last run waits for them, or the group would process those records twice. */
+static void prepare_fetch(struct outbound_call *source)
+{
+    struct group_sync *g = CONTAINER_OF(source, struct group_sync, call.source);
+
+    offset_fetch_request_init(&g->fetch);
+    g->fetch.require_stable = g->call.run->is_final;
+    if (source->version < FETCH_GROUPS_FROM) {
+        g->fetch.group_id = g->group.id;
+        g->fetch.topics.len = -1;
+    } else {
+        g->fetched_group = (struct offset_fetch_request_group){
+            .group_id = g->group.id, .member_epoch = -1, .topics.len = -1};
+        g->fetch.groups = (struct offset_fetch_request_groups){&g->fetched_group, 1};
+    }
+}
+
+/* ---- share groups: setting a start offset discards all later state, so only offsets that differ are set ---- */
+
+static void altered(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+    enum kafka_error error = g->altered.error_code;
+
+    for (int32_t i = 0; i < g->altered.responses.len; i++) {
+        for (int32_t k = 0; k < g->altered.responses.at[i].partitions.len; k++) {
+            error = worse(error, g->altered.responses.at[i].partitions.at[k].error_code);
+        }
+    }
+    end_locally(g, error);
+}
+
+/* Removes the partitions whose local start offset is not lower. `local` answers a request for exactly the partitions of `to`. */
+static enum kafka_error keep_behind(struct alter_share_group_offsets_request_topic *to,
+                                    const struct describe_share_group_offsets_response_topic *local,
+                                    bool *is_ahead)
+{
+    enum kafka_error error = KAFKA_NONE;
+    int32_t kept = 0;
+
+    for (int32_t i = 0; i < MIN(to->partitions.len, local->partitions.len); i++) {
+        const struct describe_share_group_offsets_response_partition *p = &local->partitions.at[i];
+
+        error = worse(error, p->error_code);
+        *is_ahead |= p->start_offset > to->partitions.at[i].start_offset;
+        if (p->error_code == KAFKA_NONE && p->start_offset < to->partitions.at[i].start_offset) {
+            to->partitions.at[kept++] = to->partitions.at[i];
+        }
+    }
+    to->partitions.len = kept;
+    return error;
+}
+
+static void plan_shares(struct group_sync *g);
+
+static void described_locally(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+    const struct describe_share_group_offsets_response_group *local = g->local.groups.at;
+    enum kafka_error error =
+        g->local.groups.len == 1 ? local->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
+    struct alter_share_group_offsets_request_topics *topics = &g->alter.topics;
+    bool is_ahead = false;
+
+    if (error == KAFKA_NONE) {
+        int32_t count = MIN(topics->len, local->topics.len);
+
+        topics->len = 0;
+        for (int32_t i = 0; i < count; i++) {
+            topics->at[topics->len] = topics->at[i];
+            error = worse(error,
+                          keep_behind(&topics->at[topics->len], &local->topics.at[i], &is_ahead));
+            topics->len += topics->at[topics->len].partitions.len > 0;
+        }
+    }
+    if ((error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND) || topics->len == 0) {
+        end_locally(g, error == KAFKA_NONE && is_ahead ? KAFKA_OFFSET_OUT_OF_RANGE : error);
+        return;
+    }
+    ask_coordinator(g,
+                    (struct broker_call){
+                        .api = API_ALTER_SHARE_GROUP_OFFSETS, .in = &g->alter, .out = &g->altered},
+                    altered);
+}
+
+static void describe_locally(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+
+    plan_shares(g);
+    struct describe_share_group_offsets_request_topics *topics = &g->described_group.topics;
+    *topics = describe_share_group_offsets_request_topics_new(&call->arena, g->alter.topics.len);
+    for (int32_t i = 0; i < topics->len; i++) {
+        const struct alter_share_group_offsets_request_topic *from = &g->alter.topics.at[i];
+
+        topics->at[i].topic_name = from->topic_name;
+        topics->at[i].partitions = int32_array_new(&call->arena, from->partitions.len);
+        for (int32_t k = 0; k < topics->at[i].partitions.len; k++) {
+            topics->at[i].partitions.at[k] = from->partitions.at[k].partition_index;
+        }
+    }
+    ask_coordinator(g,
+                    (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                         .in = &g->describe,
+                                         .out = &g->local},
+                    described_locally);
+}
+
+static void plan_share_topic(struct group_sync *g,
+                             const struct describe_share_group_offsets_response_topic *from,
+                             struct alter_share_group_offsets_request_topic *to)
+{
+    const struct link_topic *topic = mirror_named(g, from->topic_name);
+
+    to->topic_name = from->topic_name;
+    to->partitions = alter_share_group_offsets_request_partitions_new(
+        &g->call.arena, topic == NULL ? 0 : from->partitions.len);
+    int32_t room = to->partitions.len;
+    to->partitions.len = 0;
+    for (int32_t i = 0; topic != NULL && i < room; i++) {
+        const struct describe_share_group_offsets_response_partition *p = &from->partitions.at[i];
+        struct alter_share_group_offsets_request_partition *out =
+            &to->partitions.at[to->partitions.len];
+
+        out->partition_index = p->partition_index;
+        out->start_offset = offset_to_store(
+            g, topic, (struct source_offset){p->partition_index, p->start_offset, p->error_code});
+        to->partitions.len += out->start_offset >= 0;
+    }
+}
+
+/* Fills g->alter with all of the source's offsets. */
+static void plan_shares(struct group_sync *g)
+{
+    const struct describe_share_group_offsets_response_group *from = g->source.groups.at;
+    struct alter_share_group_offsets_request_topics *topics = &g->alter.topics;
+
+    alter_share_group_offsets_request_init(&g->alter);
+    g->alter.group_id = g->group.id;
+    g->alter.weir_copied = true;
+    *topics = alter_share_group_offsets_request_topics_new(&g->call.arena, from->topics.len);
+    int32_t room = topics->len;
+    topics->len = 0;
+    for (int32_t i = 0; i < room; i++) {
+        plan_share_topic(g, &from->topics.at[i], &topics->at[topics->len]);
+        topics->len += topics->at[topics->len].partitions.len > 0;
+    }
+}
+
+static void described_on_source(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+    enum kafka_error error =
+        g->source.groups.len == 1 ? g->source.groups.at[0].error_code : KAFKA_UNKNOWN_SERVER_ERROR;
+
+    if (error != KAFKA_NONE) {
+        report_source(g, sync_was_unsupported(call) ? KAFKA_UNSUPPORTED_VERSION : error);
+        end(call);
+        return;
+    }
+    plan_shares(g);
+    store(g, g->alter.topics.len > 0, describe_locally);
+}
+
+void group_sync_start(struct group_sync *g)
+{
+    arena_reset(&g->call.arena);
+    g->lacks_end = false;
+    if (!g->group.is_share) {
+        sync_ask_source(&g->call, g->group.coordinator,
+                        (struct outbound_call){.api = API_OFFSET_FETCH,
+                                               .version_min = FETCH_STABLE_FROM,
+                                               .version_max = FETCH_NAMES_UNTIL,
+                                               .in = &g->fetch,
+                                               .prepare = prepare_fetch,
+                                               .out = &g->fetched},
+                        fetched);
+        return;
+    }
+    describe_share_group_offsets_request_init(&g->describe);
+    g->described_group = (struct describe_share_group_offsets_request_group){
+        .group_id = g->group.id, .topics.len = -1};
+    g->describe.groups =
+        (struct describe_share_group_offsets_request_groups){&g->described_group, 1};
+    sync_ask_source(&g->call, g->group.coordinator,
+                    (struct outbound_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                           .in = &g->describe,
+                                           .out = &g->source},
+                    described_on_source);
+}

@@ -1,0 +1,152 @@
+/* broker/links/sync_offsets.c: lists the source's groups broker by broker, and copies the offsets of many groups at a time.
+ *
+ * A failure of one group or broker does not keep the others from being copied. It fails the run at its end.
+ */
+#include "broker/links/link_sync.h"
+
+#include "base/mem.h"
+#include "broker/links/sync_group.h"
+#include "schema/apis.h"
+#include "schema/list_groups.h"
+
+enum {
+    GROUPS_AT_ONCE = 64,
+    GROUP_MEMORY_PART = 32,                 /* of the run's ceiling, for each group at a time */
+    COORDINATOR_WAIT_US = 5000 * US_PER_MS, /* for a whole run */
+};
+
+struct offset_sync {
+    struct sync_call call;
+    struct list_groups_request list;
+    struct list_groups_response listed;
+    int32_t next_broker, next_group; /* in run->source_brokers and `listed` */
+    int busy;
+    int64_t group_count;
+    struct group_sync groups[GROUPS_AT_ONCE];
+};
+
+static void cancel(struct link_run *run)
+{
+    struct offset_sync *s = run->current;
+
+    for (int i = 0; i < GROUPS_AT_ONCE; i++) {
+        sync_call_deinit(&s->groups[i].call);
+    }
+    sync_cancel(run);
+}
+
+/* While its coordinator moves, a group may be in no broker's list. So a promotion does not trust a list that has just shrunk. */
+static void check_group_count(struct offset_sync *s)
+{
+    struct link_run *run = s->call.run;
+
+    run->kept = run->kept != NULL ? run->kept : mem_zalloc(1, sizeof(int64_t));
+    int64_t *before = run->kept;
+    if (before != NULL && s->call.failure[0] == 0) {
+        if (run->is_final && s->group_count < *before) {
+            sync_fail(&s->call, "The source lists fewer groups than before.");
+        }
+        *before = s->group_count;
+    }
+}
+
+static void finish(struct offset_sync *s)
+{
+    if (!s->call.run->is_dry_run) {
+        check_group_count(s);
+    }
+    for (int i = 0; i < GROUPS_AT_ONCE; i++) {
+        sync_call_deinit(&s->groups[i].call);
+    }
+    sync_finish(&s->call);
+}
+
+/* Returns false if the current list has no more groups. */
+static bool start_next_group(struct offset_sync *s, struct group_sync *g)
+{
+    while (s->next_group < s->listed.groups.len) {
+        const struct list_groups_response_group *from = &s->listed.groups.at[s->next_group++];
+
+        if (link_run_wants_group(s->call.run, from->group_id)) {
+            g->group = (struct source_group){
+                .id = from->group_id,
+                .coordinator = s->call.run->source_brokers[s->next_broker - 1],
+                .is_share = bytes_equal_ignoring_case(from->group_type, BYTES("share"))};
+            s->group_count++;
+            group_sync_start(g);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void list_next_broker(struct sync_call *call);
+
+static void group_ended(struct sync_call *call)
+{
+    struct offset_sync *s = call->run->current;
+
+    if (call->failure[0] != 0) {
+        sync_fail(&s->call, "%s", call->failure);
+        call->failure[0] = 0;
+    }
+    if (call->was_unanswered) { /* each further group could wait for a timeout too */
+        s->next_group = s->listed.groups.len;
+    }
+    if (!start_next_group(s, CONTAINER_OF(call, struct group_sync, call)) && --s->busy == 0) {
+        list_next_broker(&s->call);
+    }
+}
+
+static void listed(struct sync_call *call)
+{
+    struct offset_sync *s = CONTAINER_OF(call, struct offset_sync, call);
+
+    if (s->listed.error_code != KAFKA_NONE) {
+        sync_report(call, s->listed.error_code, BYTES_NULL,
+                    "Cannot list the groups of source broker %d",
+                    call->run->source_brokers[s->next_broker - 1]);
+    }
+    s->next_group = 0;
+    while (s->busy < GROUPS_AT_ONCE && start_next_group(s, &s->groups[s->busy])) {
+        s->busy++;
+    }
+    if (s->busy == 0) {
+        list_next_broker(call);
+    }
+}
+
+static void list_next_broker(struct sync_call *call)
+{
+    struct offset_sync *s = CONTAINER_OF(call, struct offset_sync, call);
+
+    arena_reset(&call->arena);
+    if (s->next_broker == call->run->source_broker_count) {
+        finish(s);
+        return;
+    }
+    list_groups_request_init(&s->list);
+    sync_ask_source(
+        call, call->run->source_brokers[s->next_broker++],
+        (struct outbound_call){.api = API_LIST_GROUPS, .in = &s->list, .out = &s->listed}, listed);
+}
+
+static void start(struct link_run *run)
+{
+    struct offset_sync *s = sync_begin(run, sizeof(*s));
+
+    if (s == NULL) {
+        return;
+    }
+    s->call.failed = list_next_broker;
+    for (int i = 0; i < GROUPS_AT_ONCE; i++) {
+        sync_call_init(&s->groups[i].call, run);
+        s->groups[i].call.arena.bytes_max /= GROUP_MEMORY_PART;
+        s->groups[i].call.failed = group_ended;
+        s->groups[i].retry_until_us = run->core->now_us + COORDINATOR_WAIT_US;
+    }
+    list_next_broker(&s->call);
+}
+
+const struct link_step link_sync_offsets = {
+    .name = "offsets", .every = 1, .start = start, .cancel = cancel, .free = mem_free};

@@ -1,0 +1,279 @@
+/* broker/links/sync_quotas.c: copies the source's client quotas.
+ *
+ * A quota is removed here if the previous run saw it on the source, and it still has that value here. That memory is lost when the task
+ * moves to another broker; the quota then stays. This cluster's own quotas are never removed.
+ */
+#include "broker/links/link_sync.h"
+
+#include "base/mem.h"
+#include "broker/links/sync_call.h"
+#include "broker/security/quota_rules.h"
+#include "schema/alter_client_quotas.h"
+#include "schema/apis.h"
+#include "schema/describe_client_quotas.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+enum { PARTS_MAX = 2, ENTITIES_PER_REQUEST = 1000, ENTITIES_MAX = 100 * 1000 };
+
+/* The quotas of one entity. */
+struct quotas {
+    struct client_quota_record_entity parts[PARTS_MAX]; /* in the order of the image */
+    int32_t part_count;
+    double values[QUOTA_KIND_COUNT]; /* 0: none */
+};
+
+/* The source's quotas, sorted by entity. It is also what the step keeps. */
+struct quota_list {
+    struct arena arena;
+    struct quotas *at;
+    int32_t len;
+};
+
+struct quota_sync {
+    struct sync_call call;
+    struct describe_client_quotas_request describe;
+    struct describe_client_quotas_response described;
+    struct alter_client_quotas_response altered;
+    struct quota_list *now;
+    int32_t next_now, next_before;
+};
+
+static int by_entity(const void *a, const void *b)
+{
+    const struct quotas *x = a, *y = b;
+    int order = x->part_count - y->part_count;
+
+    for (int32_t i = 0; order == 0 && i < x->part_count; i++) {
+        struct bytes first = x->parts[i].entity_name, second = y->parts[i].entity_name;
+
+        order = bytes_compare(x->parts[i].entity_type, y->parts[i].entity_type);
+        order = order != 0 ? order : (first.at != NULL) - (second.at != NULL);
+        order = order != 0 ? order : bytes_compare(first, second);
+    }
+    return order;
+}
+
+static void free_list(void *list)
+{
+    if (list != NULL) {
+        arena_deinit(&((struct quota_list *)list)->arena);
+        mem_free(list);
+    }
+}
+
+static void cancel(struct link_run *run)
+{
+    free_list(((struct quota_sync *)run->current)->now);
+    sync_cancel(run);
+}
+
+/* After a failure the older list is kept, so that its removals are tried again. */
+static void finish(struct sync_call *call)
+{
+    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
+
+    if (s->now != NULL && call->failure[0] == 0 && !call->arena.exhausted &&
+        !call->run->is_dry_run) {
+        free_list(call->run->kept);
+        call->run->kept = s->now;
+    } else {
+        free_list(s->now);
+    }
+    sync_finish(call);
+}
+
+/* ---- this cluster ---- */
+
+static bool is_same(double a, double b)
+{
+    return !(a < b) && !(a > b);
+}
+
+/* Fills `out` with what must change. One of `before` and `now` may be NULL. */
+static void plan_entity(struct sync_call *call, struct quotas *before, struct quotas *now,
+                        struct alter_client_quotas_request_entry *out)
+{
+    struct quotas *q = now != NULL ? now : before;
+    struct alter_client_quotas_request_op ops[QUOTA_KIND_COUNT];
+    int32_t count = 0;
+
+    for (enum quota_kind kind = 0; kind < QUOTA_KIND_COUNT; kind++) {
+        const struct client_quota_record probe = {.entity = {q->parts, q->part_count},
+                                                  .key = bytes_of(quota_kind_name(kind))};
+        const struct client_quota_record *local =
+            image_record_find(call->run->core->image, RECORDS_QUOTA, &probe);
+        double wanted = now == NULL ? 0 : now->values[kind];
+
+        if (wanted > 0
+                ? local == NULL || !is_same(local->value, wanted)
+                : local != NULL && before != NULL && is_same(local->value, before->values[kind])) {
+            ops[count++] = (struct alter_client_quotas_request_op){
+                .key = probe.key, .value = wanted, .remove = wanted <= 0};
+        }
+    }
+    out->ops = alter_client_quotas_request_ops_new(&call->arena, count);
+    out->entity =
+        alter_client_quotas_request_entities_new(&call->arena, count > 0 ? q->part_count : 0);
+    for (int32_t i = 0; i < out->ops.len; i++) {
+        out->ops.at[i] = ops[i];
+    }
+    for (int32_t i = 0; i < out->entity.len; i++) {
+        out->entity.at[i].entity_type = q->parts[i].entity_type;
+        out->entity.at[i].entity_name = q->parts[i].entity_name;
+    }
+}
+
+static void alter_next(struct sync_call *call);
+
+static void altered(struct sync_call *call)
+{
+    const struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
+
+    for (int32_t i = 0; i < s->altered.entries.len; i++) {
+        const struct alter_client_quotas_response_entry *r = &s->altered.entries.at[i];
+
+        if (r->error_code != KAFKA_NONE && r->entity.len > 0) {
+            struct bytes name = r->entity.at[0].entity_name;
+
+            name = name.at == NULL ? BYTES("(default)") : name;
+            sync_report(call, r->error_code, r->error_message,
+                        "Cannot copy the quotas of %.*s %.*s",
+                        SYNC_NAME(r->entity.at[0].entity_type), SYNC_NAME(name));
+        }
+    }
+    alter_next(call);
+}
+
+/* Merges the two sorted lists. */
+static void alter_next(struct sync_call *call)
+{
+    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
+    const struct quota_list *kept = call->run->kept;
+    struct alter_client_quotas_request in;
+
+    arena_reset(&call->arena);
+    alter_client_quotas_request_init(&in);
+    in.entries = alter_client_quotas_request_entries_new(&call->arena, ENTITIES_PER_REQUEST);
+    int32_t room = in.entries.len;
+    for (in.entries.len = 0; in.entries.len < room;) {
+        struct quotas *before =
+            kept != NULL && s->next_before < kept->len ? &kept->at[s->next_before] : NULL;
+        struct quotas *now = s->next_now < s->now->len ? &s->now->at[s->next_now] : NULL;
+
+        if (before == NULL && now == NULL) {
+            break;
+        }
+        int order = before == NULL ? 1 : now == NULL ? -1 : by_entity(before, now);
+        plan_entity(call, order <= 0 ? before : NULL, order >= 0 ? now : NULL,
+                    &in.entries.at[in.entries.len]);
+        in.entries.len += in.entries.at[in.entries.len].ops.len > 0;
+        s->next_before += order <= 0;
+        s->next_now += order >= 0;
+    }
+    if (in.entries.len == 0) {
+        finish(call);
+        return;
+    }
+    sync_ask_local(
+        call, BROKER_CALL_ANY,
+        (struct broker_call){.api = API_ALTER_CLIENT_QUOTAS, .in = &in, .out = &s->altered},
+        altered);
+}
+
+/* ---- the source ---- */
+
+static void take_entry(struct quota_sync *s,
+                       const struct describe_client_quotas_response_entry *from)
+{
+    struct quotas *q = &s->now->at[s->now->len];
+
+    if (from->entity.len < 1 || from->entity.len > PARTS_MAX) {
+        link_run_note(s->call.run, "A quota is not copied, because its entity has %d parts.",
+                      from->entity.len);
+        return;
+    }
+    bool swaps = from->entity.len == PARTS_MAX &&
+                 bytes_equal(from->entity.at[0].entity_type, QUOTA_CLIENT_ID);
+    for (; q->part_count < from->entity.len; q->part_count++) {
+        const struct describe_client_quotas_response_entity *part =
+            &from->entity.at[swaps ? 1 - q->part_count : q->part_count];
+
+        q->parts[q->part_count].entity_type = arena_copy(&s->now->arena, part->entity_type);
+        q->parts[q->part_count].entity_name = arena_copy(&s->now->arena, part->entity_name);
+    }
+    for (int32_t i = 0; i < from->values.len; i++) {
+        enum quota_kind kind = quota_kind_find(from->values.at[i].key);
+        double value = from->values.at[i].value;
+
+        if (kind == QUOTA_KIND_COUNT || !isfinite(value) || value <= 0) {
+            link_run_note(s->call.run,
+                          "The quota %.*s of %g is not copied, because Weir does not support it.",
+                          SYNC_NAME(from->values.at[i].key), value);
+        } else {
+            q->values[kind] = value;
+            s->call.run->count++;
+        }
+    }
+    s->now->len++;
+}
+
+/* Returns false if there are too many. */
+static bool take_entries(struct quota_sync *s)
+{
+    int32_t count = MAX(s->described.entries.len, 0);
+
+    s->now = count > ENTITIES_MAX ? NULL : mem_zalloc(1, sizeof(*s->now));
+    if (s->now == NULL) {
+        return false;
+    }
+    arena_init(&s->now->arena, s->call.arena.bytes_max);
+    s->now->at = ARENA_ARRAY(&s->now->arena, struct quotas, count);
+    for (int32_t i = 0; s->now->at != NULL && i < count; i++) {
+        take_entry(s, &s->described.entries.at[i]);
+    }
+    if (s->now->at == NULL || s->now->arena.exhausted) {
+        return false;
+    }
+    qsort(s->now->at, (size_t)s->now->len, sizeof(*s->now->at), by_entity);
+    return true;
+}
+
+static void described(struct sync_call *call)
+{
+    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
+
+    if (s->described.error_code != KAFKA_NONE) {
+        sync_report(call, s->described.error_code, BYTES_NULL,
+                    "Cannot read the source's quotas, which needs DescribeConfigs on its cluster");
+    } else if (!take_entries(s)) {
+        sync_fail(call, "The source has more quotas than this broker can compare.");
+    } else if (!call->run->is_dry_run) {
+        alter_next(call);
+        return;
+    }
+    finish(call);
+}
+
+static void start(struct link_run *run)
+{
+    struct quota_sync *s = sync_begin(run, sizeof(*s));
+
+    if (s != NULL) {
+        s->call.failed = finish;
+        describe_client_quotas_request_init(&s->describe);
+        sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
+                        (struct outbound_call){.api = API_DESCRIBE_CLIENT_QUOTAS,
+                                               .in = &s->describe,
+                                               .out = &s->described},
+                        described);
+    }
+}
+
+const struct link_step link_sync_quotas = {.name = "quotas",
+                                           .every = 6,
+                                           .is_cluster_wide = true,
+                                           .start = start,
+                                           .cancel = cancel,
+                                           .free = free_list};

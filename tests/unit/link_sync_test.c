@@ -1,0 +1,556 @@
+/* tests/unit/link_sync_test.c: the steps that copy settings, offsets, ACLs and quotas. Each test runs a step by itself, so that it
+ * chooses the moment and the ends of the mirrors. tests/clients/link_schemas_test.py covers schemas. */
+#include "broker/links/link_sync.h"
+
+#include "broker/image/config_view.h"
+#include "broker/links/link_steps.h"
+#include "broker/security/acl_index.h"
+#include "broker/security/owner.h"
+#include "broker/security/quota_rules.h"
+#include "schema/alter_client_quotas.h"
+#include "schema/alter_user_scram_credentials.h"
+#include "schema/create_acls.h"
+#include "schema/delete_acls.h"
+#include "schema/describe_configs.h"
+#include "schema/describe_share_group_offsets.h"
+#include "schema/join_group.h"
+#include "schema/list_groups.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
+#include "tests/sim/link_stage.h"
+#include "tests/sim/share_requests.h"
+#include "tests/unit/outbound_server.h"
+
+#define SECURED "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+#define OPEN    SECURED, "super.users", "User:ANONYMOUS"
+
+struct stage {
+    struct trio source, target;
+    struct link_runner runner;
+    struct link_filter filter;
+    struct outbound *client;
+    struct caller owner;
+    int32_t source_broker;
+    int64_t end; /* of the mirror */
+    bool is_dry_run, is_final, is_done;
+    /* Of the last run. */
+    struct bytes failure, notes;
+    int64_t count;
+};
+
+static void connect_to(struct stage *s, struct bytes address)
+{
+    struct core *c = trio_enter(&s->target, 0, 0);
+
+    outbound_free(s->client);
+    CHECK_OK(outbound_new(c, &(struct outbound_options){.bootstrap = address}, &s->client));
+    trio_leave(c);
+}
+
+/* The link of the target mirrors JOBS, and runs no step of its own. */
+static struct stage *stage_new(struct arena *arena, const char *const *source,
+                               const char *const *target)
+{
+    struct stage *s = ARENA_NEW(arena, struct stage);
+    struct create_link_request in = link_request(SOURCE_ADDRESS);
+
+    s->source = (struct trio){.count = 1, .settings = source, .arena = arena};
+    s->target = (struct trio){.count = 1, .settings = target, .arena = arena, .beside = &s->source};
+    trio_start(&s->source);
+    trio_start(&s->target);
+    stage_create(&s->source, JOBS, NULL);
+    stage_produce(&s->source, (struct stage_batch){.count = 100});
+    stage_find_coordinator(&s->source);
+    in.skipped_steps = string_array_new(arena, LINK_STEPS_MAX);
+    for (in.skipped_steps.len = 0; link_steps[in.skipped_steps.len] != NULL;
+         in.skipped_steps.len++) {
+        in.skipped_steps.at[in.skipped_steps.len] =
+            bytes_of(link_steps[in.skipped_steps.len]->name);
+    }
+    CHECK_EQ(link_create(&s->target, NULL, in).error_code, KAFKA_NONE);
+    AWAIT(&s->target, stage_topic(&s->target, JOBS) != NULL);
+    stage_run_ms(&s->target, 2000);
+    struct core *c = trio_enter(&s->target, 0, 0);
+    link_runner_init(&s->runner, c);
+    owner_of(c->config, image_link_by_name(c->image, LINK)->owner, &s->owner);
+    s->owner.principal = arena_copy(arena, s->owner.principal);
+    trio_leave(c);
+    connect_to(s, SOURCE_ADDRESS);
+    s->end = 100;
+    return s;
+}
+
+static void stage_free(struct stage *s)
+{
+    struct core *c = trio_enter(&s->target, 0, 0);
+
+    link_runner_deinit(&s->runner);
+    outbound_free(s->client);
+    trio_leave(c);
+    trio_free(&s->target);
+    trio_free(&s->source);
+}
+
+static void ran(struct link_runner *r)
+{
+    CONTAINER_OF(r, struct stage, runner)->is_done = true;
+}
+
+/* Returns the step's row, and in *image a reference to drop after the run. */
+static int begin(struct stage *s, const struct link_step *step, const struct image **image)
+{
+    struct arena *arena = s->target.arena;
+    struct core *c = trio_enter(&s->target, 0, 0);
+    struct link_record *link = ARENA_NEW(arena, struct link_record);
+    struct link_topic *topic = ARENA_NEW(arena, struct link_topic);
+    int row = 0;
+
+    *image = image_ref(c->image);
+    *link = *image_link_by_name(*image, LINK);
+    link->skipped_steps = string_array_new(arena, link->skipped_steps.len);
+    for (int i = 0; i < link->skipped_steps.len; i++) {
+        link->skipped_steps.at[i] = bytes_of(link_steps[i] == step ? "" : link_steps[i]->name);
+        row = link_steps[i] == step ? i : row;
+    }
+    *topic = (struct link_topic){.name = JOBS,
+                                 .partition_count = 1,
+                                 .local = s->is_dry_run ? NULL : image_topic_by_name(*image, JOBS),
+                                 .local_ends = s->is_dry_run ? NULL : &s->end};
+    s->is_done = false;
+    link_runner_hurry(&s->runner);
+    link_runner_start(&s->runner,
+                      &(struct link_run){.core = c,
+                                         .image = *image,
+                                         .link = link,
+                                         .owner = s->owner,
+                                         .source = s->client,
+                                         .source_brokers = &s->source_broker,
+                                         .source_broker_count = 1,
+                                         .topics = topic,
+                                         .topic_count = 1,
+                                         .is_dry_run = s->is_dry_run,
+                                         .is_final = s->is_final},
+                      &s->filter, ran);
+    trio_leave(c);
+    return row;
+}
+
+/* Returns whether the run succeeded. */
+static bool run(struct stage *s, const struct link_step *step)
+{
+    const struct image *image;
+    const struct link_report *report = &s->runner.states[begin(s, step, &image)].report;
+
+    CHECK(sim_run_until(s->target.sim, trio_is_true, &s->is_done, 3 * (uint64_t)TRIO_PATIENCE_US));
+    image_unref(image);
+    s->failure = arena_copy(s->target.arena, bytes_of(report->failure));
+    s->notes = arena_copy(s->target.arena, buf_view(&report->notes));
+    s->count = report->count;
+    stage_run_ms(&s->target, 100);
+    return s->failure.len == 0;
+}
+
+static void check_run(struct stage *s, const struct link_step *step, const char *note)
+{
+    CHECK_SAYS(run(s, step), "%.*s", BYTES_ARG(s->failure));
+    CHECK_SAYS(note == NULL ? s->notes.len == 0 : text_has(s->notes, note), "notes: %.*s",
+               BYTES_ARG(s->notes.len == 0 ? BYTES("none") : s->notes));
+}
+
+/* ---- settings ---- */
+
+static struct bytes setting(struct stage *s, const char *name)
+{
+    const struct image_topic *t = stage_topic(&s->target, JOBS);
+
+    return own_config((struct own_configs){t->configs, t->config_count}, bytes_of(name));
+}
+
+TEST(link_sync_follows_the_settings_of_a_topic)
+{
+    struct stage *s =
+        stage_new(arena, PAIRS("message.max.bytes", "5000000", "log.roll.ms", "999999"), NULL);
+
+    stage_configure(
+        &s->source, RESOURCE_TOPIC, JOBS,
+        PAIRS("retention.ms", "-1", "compression.type", "zstd", "weir.durability", "relaxed"));
+    stage_configure(&s->target, RESOURCE_TOPIC, JOBS,
+                    PAIRS("segment.bytes", "2000000", "unclean.leader.election.enable", "true"));
+    s->is_dry_run = true;
+    check_run(s, &link_sync_settings, "weir.durability is not copied");
+    CHECK(s->count == 1 && setting(s, "compression.type").at == NULL);
+    s->is_dry_run = false;
+    check_run(s, &link_sync_settings, NULL);
+    CHECK_BYTES_EQ(setting(s, "retention.ms"), BYTES("-1"));
+    CHECK_BYTES_EQ(setting(s, "compression.type"), BYTES("zstd"));
+    CHECK_BYTES_EQ(setting(s, "max.message.bytes"), BYTES("5000000"));
+    CHECK_BYTES_EQ(setting(s, "unclean.leader.election.enable"), BYTES("true"));
+    CHECK_EQ(stage_topic(&s->target, JOBS)->config_count, 4);
+    int64_t version = image_version(trio_image(&s->target, 0));
+    check_run(s, &link_sync_settings, NULL);
+    CHECK_EQ(image_version(trio_image(&s->target, 0)), version);
+    CHECK_EQ(link_act(&s->target, "failover", "jobs"), KAFKA_NONE);
+    stage_configure(&s->source, RESOURCE_TOPIC, JOBS, PAIRS("retention.ms", "1"));
+    check_run(s, &link_sync_settings, NULL);
+    CHECK_BYTES_EQ(setting(s, "retention.ms"), BYTES("-1"));
+    stage_free(s);
+}
+
+/* ---- offsets ---- */
+
+static enum kafka_error commit(struct trio *t, struct bytes group, int64_t offset, bool is_copied)
+{
+    struct offset_commit_request_partition partition = {
+        .committed_offset = offset, .committed_leader_epoch = 50, .committed_metadata = BYTES("m")};
+    struct offset_commit_request_topic topic = {.topic_id = stage_topic(t, JOBS)->id,
+                                                .partitions = {&partition, 1}};
+    const struct offset_commit_request in = {.group_id = group,
+                                             .generation_id_or_member_epoch = -1,
+                                             .member_id = BYTES(""),
+                                             .retention_time_ms = -1,
+                                             .topics = {&topic, 1},
+                                             .weir_copied = is_copied};
+    struct offset_commit_response out;
+
+    link_call(t, NULL, API_OFFSET_COMMIT, &in, &out);
+    return out.topics.at[0].partitions.at[0].error_code;
+}
+
+static struct offset_fetch_response_group_partition committed(struct trio *t, struct bytes group)
+{
+    int32_t index = 0;
+    struct offset_fetch_request_group_topic topic = {.topic_id = stage_topic(t, JOBS)->id,
+                                                     .partition_indexes = {&index, 1}};
+    struct offset_fetch_request_group asked = {
+        .group_id = group, .member_epoch = -1, .topics = {&topic, 1}};
+    const struct offset_fetch_request in = {.group_id = BYTES(""), .groups = {&asked, 1}};
+    struct offset_fetch_response out;
+
+    link_call(t, NULL, API_OFFSET_FETCH, &in, &out);
+    CHECK_EQ(out.groups.at[0].error_code, KAFKA_NONE);
+    return out.groups.at[0].topics.at[0].partitions.at[0];
+}
+
+/* Commits on the source, copies, and checks the offset on the target. */
+static void check_copy(struct stage *s, int64_t source, int64_t target, const char *note)
+{
+    CHECK_EQ(commit(&s->source, GROUP, source, false), KAFKA_NONE);
+    check_run(s, &link_sync_offsets, note);
+    CHECK_EQ(committed(&s->target, GROUP).committed_offset, target);
+}
+
+TEST(link_sync_copies_offsets_but_never_beyond_the_mirror_or_over_a_client)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+
+    check_copy(s, 40, 40, NULL);
+    CHECK_EQ(committed(&s->target, GROUP).committed_leader_epoch, -1);
+    CHECK_BYTES_EQ(committed(&s->target, GROUP).metadata, BYTES("m"));
+    s->end = 60;
+    check_copy(s, 90, 60, NULL);
+    trio_stop(&s->source, 0);
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "ListGroups failed on the source"));
+    trio_up(&s->source, 0);
+    stage_run_ms(&s->source, 5000);
+    check_copy(s, 10, 10, NULL); /* a reset on the source */
+    s->end = -1;
+    check_copy(s, 20, 10, "have a leader");
+    s->is_final = true;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "is unknown"));
+    s->end = 100;
+    CHECK_EQ(commit(&s->target, GROUP, 70, false), KAFKA_NONE);
+    check_copy(s, 30, 70, "further ahead");
+    check_copy(s, 80, 80, NULL);
+    CHECK_EQ(link_act(&s->target, "failover", "jobs"), KAFKA_NONE);
+    check_copy(s, 95, 80, NULL);
+    CHECK_EQ(commit(&s->target, GROUP, 95, true), KAFKA_POLICY_VIOLATION); /* a late request */
+    stage_free(s);
+}
+
+TEST(link_sync_copies_many_groups_and_leaves_an_active_one_alone)
+{
+    enum { GROUPS = 150 };
+    struct stage *s = stage_new(arena, NULL, PAIRS("group.initial.rebalance.delay.ms", "0"));
+    struct join_group_request_protocol protocol = {.name = BYTES("range"), .metadata = BYTES("")};
+    const struct join_group_request join = {.group_id = BYTES("g7"),
+                                            .session_timeout_ms = 300000,
+                                            .rebalance_timeout_ms = 300000,
+                                            .member_id = BYTES(""),
+                                            .group_instance_id = BYTES("static"),
+                                            .protocol_type = BYTES("consumer"),
+                                            .protocols = {&protocol, 1}};
+    struct join_group_response joined;
+    const struct image *image;
+
+    for (int i = 0; i < GROUPS; i++) {
+        CHECK_EQ(commit(&s->source, arena_format(arena, "g%d", i), i % 100, false), KAFKA_NONE);
+    }
+    stage_find_coordinator(&s->target);
+    link_call(&s->target, NULL, API_JOIN_GROUP, &join, &joined);
+    CHECK_EQ(joined.error_code, KAFKA_NONE);
+    s->is_dry_run = true;
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK(s->count == GROUPS && committed(&s->target, BYTES("g9")).committed_offset == -1);
+    s->is_dry_run = false;
+    for (int steps = 1; steps < 1000; steps += steps / 2 + 1) {
+        (void)begin(s, &link_sync_offsets, &image);
+        for (int i = 0; i < steps; i++) {
+            CHECK(sim_step(s->target.sim));
+        }
+        struct core *c = trio_enter(&s->target, 0, 0);
+        link_runner_cancel(&s->runner);
+        trio_leave(c);
+        image_unref(image);
+    }
+    check_run(s, &link_sync_offsets, "Group g7 has members");
+    for (int i = 0; i < GROUPS; i++) {
+        CHECK_EQ(committed(&s->target, arena_format(arena, "g%d", i)).committed_offset,
+                 i == 7 ? -1 : i % 100);
+    }
+    stage_free(s);
+}
+
+static int64_t share_start(struct trio *t)
+{
+    struct describe_share_group_offsets_request_group group = {.group_id = GROUP, .topics.len = -1};
+    const struct describe_share_group_offsets_request in = {.groups = {&group, 1},
+                                                            .weir_records_max = -1};
+    struct describe_share_group_offsets_response out;
+
+    link_call(t, NULL, API_DESCRIBE_SHARE_GROUP_OFFSETS, &in, &out);
+    CHECK_EQ(out.groups.at[0].topics.len, 1);
+    return out.groups.at[0].topics.at[0].partitions.at[0].start_offset;
+}
+
+TEST(link_sync_copies_the_start_of_a_share_group)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct alter_share_group_offsets_request_partition partition = {.start_offset = 1};
+    struct alter_share_group_offsets_request_topic topic = {.topic_name = JOBS,
+                                                            .partitions = {&partition, 1}};
+    const struct alter_share_group_offsets_request late = {
+        .group_id = GROUP, .topics = {&topic, 1}, .weir_copied = true};
+    struct alter_share_group_offsets_response out;
+
+    CHECK_EQ(stage_seek(&s->source, NULL, 80), KAFKA_NONE);
+    s->end = 30;
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK_EQ(share_start(&s->target), 30);
+    s->end = 100;
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK_EQ(stage_seek(&s->source, NULL, 50), KAFKA_NONE);
+    check_run(s, &link_sync_offsets, "further ahead");
+    CHECK_EQ(link_act(&s->target, "failover", "jobs"), KAFKA_NONE);
+    link_call(&s->target, NULL, API_ALTER_SHARE_GROUP_OFFSETS, &late, &out);
+    CHECK_EQ(out.responses.at[0].partitions.at[0].error_code, KAFKA_POLICY_VIOLATION);
+    CHECK_EQ(share_start(&s->target), 80);
+    stage_free(s);
+}
+
+/* ---- Kafka 2.8, which has OffsetFetch up to version 7, and settings that Weir lacks ---- */
+
+struct old_kafka {
+    int32_t group_count;
+    bool is_unstable;
+};
+
+static void fetch_old_offsets(struct server *s, struct server_peer *p,
+                              const struct frame_request *rq)
+{
+    const struct old_kafka *kafka = s->context;
+    struct wire_reader r = wire_reader_of(rq->body);
+    struct offset_fetch_request in;
+    struct offset_fetch_response_partition partitions[] = {
+        {.committed_offset = 42}, {.partition_index = 9}, {.partition_index = -4}};
+    struct offset_fetch_response_topic topics[] = {
+        {.name = JOBS, .partitions = {partitions, 3}},
+        {.name = BYTES("other"), .partitions = {partitions, 1}}};
+
+    CHECK_OK(message_read(&r, &s->arena, rq->api->request, 7, &in));
+    if (kafka->is_unstable && in.require_stable) {
+        partitions[0].error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
+    }
+    server_respond(s, p, rq, &(struct offset_fetch_response){.topics = {topics, 2}});
+}
+
+static bool serve_as_old_kafka(struct server *s, struct server_peer *p,
+                               const struct frame_request *rq)
+{
+    const struct old_kafka *kafka = s->context;
+    struct list_groups_response_group groups[] = {{.group_id = GROUP}, {.group_id = BYTES("g2")}};
+    struct describe_configs_response_config configs[] = {
+        {.name = BYTES("message.format.version"), .value = BYTES("2.8"), .config_source = 1},
+        {.name = BYTES("segment.bytes"), .value = BYTES("14"), .config_source = 1},
+        {.name = BYTES("segment.ms"), .value = BYTES("5000"), .config_source = 1}};
+    struct describe_configs_response_result result = {.resource_name = JOBS,
+                                                      .configs = {configs, 3}};
+
+    if (rq->key == API_OFFSET_FETCH) {
+        fetch_old_offsets(s, p, rq);
+    } else if (rq->key == API_LIST_GROUPS) {
+        server_respond(s, p, rq,
+                       &(struct list_groups_response){.groups = {groups, kafka->group_count}});
+    } else if (rq->key == API_DESCRIBE_CONFIGS) {
+        server_respond(s, p, rq, &(struct describe_configs_response){.results = {&result, 1}});
+    } else {
+        server_respond_bytes(p, rq, BYTES("nonsense"));
+    }
+    return true;
+}
+
+TEST(link_sync_reads_an_old_kafka_and_waits_for_its_transactions)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct old_kafka kafka = {.group_count = 2, .is_unstable = true};
+    struct server server = {.host = "10.0.2.1",
+                            .cluster_id = "old",
+                            .version_max = 7,
+                            .serve = serve_as_old_kafka,
+                            .context = &kafka};
+
+    server_start(&server, s->target.sim);
+    connect_to(s, bytes_of(server.host));
+    s->source_broker = SERVER_ID;
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK_EQ(committed(&s->target, GROUP).committed_offset, 42);
+    check_run(s, &link_sync_settings, "message.format.version is not copied");
+    CHECK(text_has(s->notes, "segment.bytes is not copied"));
+    CHECK_BYTES_EQ(setting(s, "segment.ms"), BYTES("5000"));
+    CHECK(!run(s, &link_sync_acls) && !run(s, &link_sync_quotas) && !run(s, &link_sync_users));
+    s->is_final = true;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "UNSTABLE_OFFSET_COMMIT"));
+    kafka = (struct old_kafka){.group_count = 1};
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "fewer groups"));
+    check_run(s, &link_sync_offsets, NULL);
+    server_free(&server);
+    stage_free(s);
+}
+
+/* ---- ACLs, quotas and users ---- */
+
+static void allow(struct trio *t, const char *principal)
+{
+    struct create_acls_request_creation acl = {.resource_type = ACL_TOPIC,
+                                               .resource_name = JOBS,
+                                               .resource_pattern_type = ACL_PREFIXED,
+                                               .principal = bytes_of(principal),
+                                               .host = ACL_WILDCARD,
+                                               .operation = ACL_WRITE,
+                                               .permission_type = ACL_ALLOW};
+    struct create_acls_response out;
+
+    link_call(t, NULL, API_CREATE_ACLS, &(struct create_acls_request){.creations = {&acl, 1}},
+              &out);
+    CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
+}
+
+static int32_t acl_count(struct trio *t)
+{
+    return image_record_count(trio_image(t, 0), RECORDS_ACL);
+}
+
+TEST(link_sync_revokes_the_acls_that_it_copied_and_no_others)
+{
+    struct stage *s = stage_new(arena, PAIRS(OPEN), PAIRS(SECURED));
+    const struct caller node = s->owner;
+    struct delete_acls_request_filter all = {.resource_type_filter = ACL_RESOURCE_ANY,
+                                             .pattern_type_filter = ACL_PATTERN_ANY,
+                                             .operation = ACL_OPERATION_ANY,
+                                             .permission_type = ACL_PERMISSION_ANY};
+    struct delete_acls_response deleted;
+
+    allow(&s->source, "User:ann");
+    allow(&s->source, "User:both");
+    allow(&s->target, "User:both");
+    allow(&s->target, "User:local");
+    s->is_dry_run = true;
+    check_run(s, &link_sync_acls, NULL);
+    s->is_dry_run = false;
+    owner_of(s->target.at[0].config, BYTES("client 10.0.0.9 User:nobody"), &s->owner);
+    check_run(s, &link_sync_acls, "CLUSTER_AUTHORIZATION_FAILED");
+    CHECK_EQ(acl_count(&s->target), 2);
+    s->owner = node;
+    check_run(s, &link_sync_acls, NULL);
+    CHECK(s->count == 2 && acl_count(&s->target) == 3);
+    link_call(&s->source, NULL, API_DELETE_ACLS,
+              &(struct delete_acls_request){.filters = {&all, 1}}, &deleted);
+    check_run(s, &link_sync_acls, NULL);
+    CHECK_EQ(acl_count(&s->target), 2);
+    for (int i = 0; i < 2; i++) {
+        CHECK(
+            !text_has(acl_index_at(acl_index_of(trio_image(&s->target, 0)), i)->principal, "ann"));
+    }
+    stage_free(s);
+}
+
+TEST(link_sync_says_which_rights_and_features_are_missing)
+{
+    struct stage *s = stage_new(arena, PAIRS(OPEN), NULL);
+    struct trio *source = &s->source;
+    uint8_t key[32] = {0};
+    struct alter_user_scram_credentials_request_upsertion user = {
+        .name = BYTES("ann"),
+        .mechanism = 1,
+        .iterations = 4096,
+        .salt = BYTES("salt"),
+        .salted_password = {key, sizeof(key)}};
+    struct alter_user_scram_credentials_response out;
+
+    allow(source, "User:ANONYMOUS");
+    link_call(source, NULL, API_ALTER_USER_SCRAM_CREDENTIALS,
+              &(struct alter_user_scram_credentials_request){.upsertions = {&user, 1}}, &out);
+    check_run(s, &link_sync_users, "User ann has no SCRAM-SHA-256 password");
+    check_run(s, &link_sync_acls, "this cluster has no authorizer");
+    trio_stop(source, 0);
+    trio_set(source->at[0].config, "super.users", "User:admin");
+    trio_up(source, 0);
+    stage_run_ms(source, 5000);
+    check_run(s, &link_sync_acls, "needs Describe on its cluster");
+    check_run(s, &link_sync_users, "needs Describe on its cluster");
+    check_run(s, &link_sync_quotas, "needs DescribeConfigs on its cluster");
+    check_run(s, &link_sync_settings, "needs DescribeConfigs");
+    stage_free(s);
+}
+
+/* Of the default client id of a user. A rate of 0 removes the quota. */
+static void set_quota(struct trio *t, const char *user, double rate)
+{
+    struct alter_client_quotas_request_entity entity[] = {
+        {.entity_type = QUOTA_CLIENT_ID},
+        {.entity_type = QUOTA_USER, .entity_name = bytes_of(user)}};
+    struct alter_client_quotas_request_op op = {
+        .key = BYTES("producer_byte_rate"), .value = rate, .remove = rate <= 0};
+    struct alter_client_quotas_request_entry entry = {.entity = {entity, 2}, .ops = {&op, 1}};
+    struct alter_client_quotas_response out;
+
+    link_call(t, NULL, API_ALTER_CLIENT_QUOTAS,
+              &(struct alter_client_quotas_request){.entries = {&entry, 1}}, &out);
+    CHECK_EQ(out.entries.at[0].error_code, KAFKA_NONE);
+}
+
+static int64_t quota(struct stage *s, const char *user)
+{
+    return (int64_t)quota_of_client(trio_image(&s->target, 0), QUOTA_PRODUCE, bytes_of(user),
+                                    BYTES("c"))
+        .rate;
+}
+
+TEST(link_sync_copies_quotas_and_removes_only_its_own)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+
+    set_quota(&s->source, "changed", 1000);
+    set_quota(&s->source, "removed", 2000);
+    set_quota(&s->source, "taken over", 3000);
+    set_quota(&s->target, "local", 4000);
+    check_run(s, &link_sync_quotas, NULL);
+    CHECK(s->count == 3 && quota(s, "changed") == 1000 && quota(s, "removed") == 2000);
+    set_quota(&s->source, "changed", 1500);
+    set_quota(&s->source, "removed", 0);
+    set_quota(&s->source, "taken over", 0);
+    set_quota(&s->target, "taken over", 3500);
+    check_run(s, &link_sync_quotas, NULL);
+    CHECK(quota(s, "changed") == 1500 && quota(s, "removed") == 0);
+    CHECK(quota(s, "taken over") == 3500 && quota(s, "local") == 4000);
+    stage_free(s);
+}
