@@ -10,6 +10,7 @@
 #include "broker/links/mirror_internal.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
+#include "broker/partition/remote_log.h"
 #include "storage/plog_raft.h"
 
 enum {
@@ -57,14 +58,30 @@ static void partition_state_free(struct mirror_partition *m)
 
 /* ---- following the image ---- */
 
+static bool may_move_start(const struct mirror_partition *m)
+{
+    const struct partition *p = m->partition;
+
+    return m->source_start > partition_log_start_min(p) &&
+           m->source_start <= replica_promised(&p->replica);
+}
+
+/* As for DeleteRecords, the local start of a tiered partition moves only after the start of its objects. */
 void mirror_follow_start(struct mirror_partition *m)
 {
     struct partition *p = m->partition;
+    struct partition_observer *remote = observers_remote(p);
     uint64_t mark;
 
-    if (m->source_start <= MAX(plog_start(p->log), plog_start_said(p->log)) ||
-        m->source_start > replica_promised(&p->replica) ||
-        plog_mirror(p->log, NULL).mode != MIRROR_LOG_COPYING) {
+    if (!may_move_start(m) || plog_mirror(p->log, NULL).mode != MIRROR_LOG_COPYING) {
+        return;
+    }
+    if (remote != NULL ? !remote->hooks->remote_trim(remote, m->source_start)
+                       : p->settings.remote.enabled) {
+        retry_later(m, ERR_AGAIN);
+        return;
+    }
+    if (m->source_start <= MAX(plog_start(p->log), plog_start_said(p->log))) {
         return;
     }
     observers_start_may_move(p, false);
@@ -197,12 +214,11 @@ static void follow(struct mirror_partition *m)
 static void moved(struct partition_observer *o, enum err e)
 {
     struct mirror_partition *m = CONTAINER_OF(o, struct mirror_partition, observer);
-    const struct plog *log = m->partition->log;
 
     if (e != OK) { /* the log may have lost its end, and with it any mirror entry */
         mirror_client_leave(m);
         make_due(m);
-    } else if (m->client != NULL && m->source_start > MAX(plog_start(log), plog_start_said(log))) {
+    } else if (m->client != NULL && may_move_start(m)) {
         make_due(m);
     }
 }
@@ -281,6 +297,9 @@ static void record_changed(void *core, const void *old, const void *now)
 
 void mirrors_image_changed(struct core *c, const struct image *old)
 {
+    if (c->mirrors == NULL) {
+        return;
+    }
     image_records_changed(old, c->image, RECORDS_MIRROR, record_changed, c);
     if (old == NULL ||
         image_records_of(old, RECORDS_LINK) != image_records_of(c->image, RECORDS_LINK) ||

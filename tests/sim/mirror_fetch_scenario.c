@@ -76,7 +76,7 @@ static void fail_over(struct fetch_stage *s)
 
 SCENARIO(mirror_copies_its_source_in_spite_of_faults, 0)
 {
-    struct fetch_stage s = {0};
+    struct fetch_stage s = {.is_tiered = run->seed % 3 == 0};
 
     fetch_stage_begin(&s, run);
     cluster_stage_check(&s.cluster);

@@ -5,8 +5,10 @@
 #include "tests/sim/mirror_fetch_stage.h"
 
 #include "broker/metadata/metadata.h"
+#include "broker/partition/remote_log.h"
 #include "schema/list_offsets.h"
 #include "tests/sim/scenario_core.h"
+#include "tests/sim/tiered_model.h"
 
 enum { POLL_US = 50 * 1000, POLLS_MAX = 4000, WRITE_US = 60 * 1000 * 1000, EARLIEST = -2 };
 
@@ -257,15 +259,24 @@ void fetch_stage_write(struct fetch_stage *s)
 void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
 {
     static const int16_t versions[] = {0, 12};
+    static const char *const tiered[] = {TIERED_SETTINGS, "weir.remote.object.bytes",
+                                         "4096",          "log.retention.check.interval.ms",
+                                         "300",           NULL};
 
     s->cluster = (struct cluster_stage){.run = run, .count = FETCH_STAGE_BROKERS};
+    if (s->is_tiered) {
+        s->cluster.settings = tiered;
+        s->cluster.bucket = bucket_new(run->sim);
+    }
     s->client = script_client_begin(&s->cluster);
     s->replicas = draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
-    script_create(s->client, &(struct script_topic){FETCH_STAGE_TOPIC,
-                                                    FETCH_STAGE_PARTITIONS,
-                                                    {0, 1, 2},
-                                                    s->replicas,
-                                                    {"max.message.bytes", "1000", NULL}});
+    script_create(s->client,
+                  &(struct script_topic){FETCH_STAGE_TOPIC,
+                                         FETCH_STAGE_PARTITIONS,
+                                         {0, 1, 2},
+                                         s->replicas,
+                                         {"max.message.bytes", "1000", "remote.storage.enable",
+                                          s->is_tiered ? "true" : "false", NULL}});
     for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
         s->partitions[i].log = mirror_source_make(run, FETCH_STAGE_BATCHES);
         s->partitions[i].start = mirror_source_end(&s->partitions[i].log, 0);
@@ -309,7 +320,8 @@ static bool is_copied(struct fetch_stage *s, int32_t partition)
         const struct partition *p = script_replica(s->client, i, FETCH_STAGE_TOPIC, partition);
 
         if (p == NULL || partition_high_watermark(p) != end_of(source) ||
-            plog_start(p->log) != source->start) {
+            plog_start(p->log) != source->start ||
+            (p->replica.role.serving && partition_log_start(p) != source->start)) {
             return false;
         }
     }

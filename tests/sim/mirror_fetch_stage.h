@@ -28,6 +28,7 @@ struct source_partition {
 struct fetch_stage {
     struct cluster_stage cluster;
     struct script_client *client;
+    bool is_tiered; /* set before fetch_stage_begin() */
     int32_t replicas;
     struct link_record link;
     struct mirror_record mirror;
