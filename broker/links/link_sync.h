@@ -4,7 +4,8 @@
 #include "broker/links/link_task.h"
 
 extern const struct link_step link_sync_settings; /* of the mirrored topics */
-extern const struct link_step link_sync_offsets;  /* of consumer and share groups */
+extern const struct link_step link_sync_group_settings;
+extern const struct link_step link_sync_offsets; /* of consumer and share groups */
 extern const struct link_step link_sync_acls;
 extern const struct link_step link_sync_quotas;
 extern const struct link_step link_sync_users; /* only reports the SCRAM users that are missing */

@@ -160,6 +160,35 @@ void sync_finish(struct sync_call *call)
     link_run_finish(call->run, call->failure[0] == 0 ? NULL : call->failure);
 }
 
+/* ---- settings ---- */
+
+void sync_plan_setting(struct incremental_alter_configs_request_configs *configs, struct bytes name,
+                       struct bytes now, struct bytes wanted)
+{
+    enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
+
+    if ((wanted.at == NULL) != (now.at == NULL) || !bytes_equal(wanted, now)) {
+        configs->at[configs->len++] = (struct incremental_alter_configs_request_config){
+            .name = name,
+            .config_operation = wanted.at == NULL ? OPERATION_DELETE : OPERATION_SET,
+            .value = wanted};
+    }
+}
+
+void sync_report_settings(struct sync_call *call,
+                          const struct incremental_alter_configs_response *response,
+                          const char *kind)
+{
+    for (int32_t i = 0; i < response->responses.len; i++) {
+        const struct incremental_alter_configs_response_resource *r = &response->responses.at[i];
+
+        if (r->error_code != KAFKA_NONE) {
+            sync_report(call, r->error_code, r->error_message,
+                        "Cannot change the settings of %s %.*s", kind, SYNC_NAME(r->resource_name));
+        }
+    }
+}
+
 /* ---- topics ---- */
 
 bool sync_is_mirror(const struct link_run *run, const struct link_topic *topic)

@@ -7,6 +7,7 @@
 #include "broker/calls/broker_call.h"
 #include "broker/links/link_task.h"
 #include "schema/errors.h"
+#include "schema/incremental_alter_configs.h"
 
 enum { SYNC_FAILURE_BYTES = 500, SYNC_NAME_BYTES = 250 };
 
@@ -59,6 +60,14 @@ void sync_fail(struct sync_call *call, const char *format, ...) PRINTF_LIKE(2, 3
 /* Reports a Kafka error, after a sentence about what failed. An error that may pass is a failure; any other is a note. */
 void sync_report(struct sync_call *call, enum kafka_error error, struct bytes message,
                  const char *format, ...) PRINTF_LIKE(4, 5);
+
+/* Adds a change to `configs`, which has room for it, if the two values differ. Null means that the setting is not overridden. */
+void sync_plan_setting(struct incremental_alter_configs_request_configs *configs, struct bytes name,
+                       struct bytes now, struct bytes wanted);
+/* Reports each error of the response. `kind` is "topic" or "group". */
+void sync_report_settings(struct sync_call *call,
+                          const struct incremental_alter_configs_response *response,
+                          const char *kind);
 
 /* Whether the topic is still a read-only mirror of this link, by the newest image. True in a dry run. */
 bool sync_is_mirror(const struct link_run *run, const struct link_topic *topic);

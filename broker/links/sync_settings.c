@@ -14,9 +14,7 @@
 
 enum {
     TOPICS_PER_REQUEST = 200,
-    SOURCE_TOPIC = 1, /* the protocol's numbers */
-    OPERATION_SET = 0,
-    OPERATION_DELETE = 1,
+    SOURCE_TOPIC = 1, /* the protocol's number */
     NOTED_NAMES_MAX = 64,
 };
 
@@ -127,16 +125,10 @@ static void plan_topic(struct settings_sync *s, const struct link_topic *topic,
     int32_t room = out->configs.len;
     out->configs.len = 0;
     for (int32_t i = 0; i < room; i++) {
-        struct bytes name = from->configs.at[i].name, now = own_config(own, name), wanted;
+        struct bytes name = from->configs.at[i].name, wanted;
 
-        if (decide(s, topic, &from->configs.at[i], &wanted) &&
-            ((wanted.at == NULL) != (now.at == NULL) || !bytes_equal(wanted, now))) {
-            struct incremental_alter_configs_request_config *to =
-                &out->configs.at[out->configs.len++];
-
-            to->name = name;
-            to->config_operation = wanted.at == NULL ? OPERATION_DELETE : OPERATION_SET;
-            to->value = wanted;
+        if (decide(s, topic, &from->configs.at[i], &wanted)) {
+            sync_plan_setting(&out->configs, name, own_config(own, name), wanted);
         }
     }
 }
@@ -147,14 +139,7 @@ static void altered(struct sync_call *call)
 {
     const struct settings_sync *s = CONTAINER_OF(call, struct settings_sync, call);
 
-    for (int32_t i = 0; i < s->altered.responses.len; i++) {
-        const struct incremental_alter_configs_response_resource *r = &s->altered.responses.at[i];
-
-        if (r->error_code != KAFKA_NONE) {
-            sync_report(call, r->error_code, r->error_message,
-                        "Cannot change the settings of topic %.*s", BYTES_ARG(r->resource_name));
-        }
-    }
+    sync_report_settings(call, &s->altered, "topic");
     describe_next(call);
 }
 

@@ -196,6 +196,27 @@ TEST(link_sync_follows_the_settings_of_a_topic)
     stage_free(s);
 }
 
+TEST(link_sync_follows_the_settings_of_a_group)
+{
+    struct stage *s =
+        stage_new(arena, PAIRS("group.consumer.max.session.timeout.ms", "900000"), NULL);
+    struct own_configs own;
+
+    stage_configure(
+        &s->source, RESOURCE_GROUP, GROUP,
+        PAIRS("share.auto.offset.reset", "earliest", "consumer.session.timeout.ms", "800000"));
+    stage_configure(&s->target, RESOURCE_GROUP, GROUP,
+                    PAIRS("share.isolation.level", "read_committed"));
+    stage_configure(&s->target, RESOURCE_GROUP, BYTES("local"),
+                    PAIRS("share.auto.offset.reset", "earliest"));
+    check_run(s, &link_sync_group_settings, "consumer.session.timeout.ms of group workers");
+    own.at = image_group_configs(trio_image(&s->target, 0), GROUP, &own.len);
+    CHECK_BYTES_EQ(own_config(own, BYTES("share.auto.offset.reset")), BYTES("earliest"));
+    CHECK(s->count == 1 && own_config(own, BYTES("share.isolation.level")).at == NULL);
+    CHECK_EQ(image_resource_count(trio_image(&s->target, 0)), 2);
+    stage_free(s);
+}
+
 /* ---- offsets ---- */
 
 static enum kafka_error commit(struct trio *t, struct bytes group, int64_t offset, bool is_copied)
@@ -508,6 +529,7 @@ TEST(link_sync_says_which_rights_and_features_are_missing)
     check_run(s, &link_sync_acls, "needs Describe on its cluster");
     check_run(s, &link_sync_users, "needs Describe on its cluster");
     check_run(s, &link_sync_quotas, "needs DescribeConfigs on its cluster");
+    check_run(s, &link_sync_group_settings, "needs DescribeConfigs on its cluster");
     check_run(s, &link_sync_settings, "needs DescribeConfigs");
     stage_free(s);
 }
