@@ -33,7 +33,8 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "metrics": "links", "http": "metrics",
              "handlers": "links"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
-               "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|config/(config|config_value|properties))\.h"}  # `weir broker`
+               "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|outbound/outbound_settings|"
+                        r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
 ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log))\.[ch]"  # image: any core counts

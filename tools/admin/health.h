@@ -9,6 +9,7 @@
  *     storage     replicas on a node are corrupt, or cannot be written
  *     queue       share groups are stopped or lose dead letters; the finding begins with the reason (protocol/queue_stop.h)
  *     tls         a node has rejected new TLS files, or has an expired revocation list (tls_health.h)
+ *     link        a cluster link cannot copy, or a mirror topic has stopped (tools/links/link_health.h)
  *     leader      partitions have no leader
  *     min_isr     partitions refuse acks=all
  *     replica     replicas are out of sync

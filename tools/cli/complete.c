@@ -13,6 +13,7 @@
 #include "tools/admin/txn_view.h"
 #include "tools/cli/cli_internal.h"
 #include "tools/cli/profile.h"
+#include "tools/links/link_view.h"
 #include "tools/registry/registry_address.h"
 #include "tools/registry/registry_client.h"
 
@@ -297,6 +298,20 @@ static void offer_value(struct cli *c, const struct line *l)
     }
 }
 
+static void offer_links(struct cli *c, const struct line *l)
+{
+    struct describe_links_response rs;
+    bool is_supported;
+
+    if (!reach_broker(c) || link_is_supported(c, &is_supported) != OK || !is_supported ||
+        link_query(c, c->arena, BYTES_NULL, false, &rs) != OK) {
+        return;
+    }
+    for (int32_t i = 0; i < rs.links.len; i++) {
+        offer_name(l, rs.links.at[i].name);
+    }
+}
+
 static void offer_argument(struct cli *c, const struct line *l, const struct cli_command *command)
 {
     const char *takes = command->arguments;
@@ -306,6 +321,8 @@ static void offer_argument(struct cli *c, const struct line *l, const struct cli
     }
     if (bytes_equal(l->noun, BYTES("txn"))) {
         offer_transactions(c, l);
+    } else if (strstr(takes, "LINK") != NULL) {
+        offer_links(c, l);
     } else if (strstr(takes, "SUBJECT") != NULL || command->run == command_schema_list) {
         offer_subjects(c, l);
     } else if (strstr(takes, "GROUP") != NULL || bytes_equal(l->noun, BYTES("group"))) {

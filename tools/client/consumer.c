@@ -34,6 +34,7 @@ struct consumer {
     int32_t turn;    /* partition that comes first in the next request */
     bool handed;     /* a record since the last fetch */
     bool unsettled;  /* a partition must be asked again after fresh metadata */
+    bool shows_markers;
     struct consumer_refusal refusal;
 
     /* the cursor */
@@ -299,7 +300,7 @@ static enum err next_batch(struct consumer *c)
         if (batch_next_offset(h) <= c->now->at) {
             continue;
         }
-        if (!batch_is_control(h) && !aborted) {
+        if ((!batch_is_control(h) || c->shows_markers) && !aborted) {
             return open_batch(c);
         }
         c->now->at = batch_next_offset(h);
@@ -345,7 +346,8 @@ static enum err next_record(struct consumer *c, struct consumed *out)
                               r.key,
                               r.value,
                               r.headers,
-                              r.header_count};
+                              r.header_count,
+                              h};
         c->now->at = offset + 1;
         return OK;
     }
@@ -380,6 +382,11 @@ void topic_reader_set_wait(struct consumer *c, int32_t ms)
 {
     ASSERT(ms > 0);
     c->wait_ms = ms;
+}
+
+void topic_reader_show_markers(struct consumer *c)
+{
+    c->shows_markers = true;
 }
 
 const struct consumer_refusal *topic_reader_refused(const struct consumer *c)

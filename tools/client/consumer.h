@@ -28,6 +28,7 @@ struct consumed {
     struct bytes key, value; /* may be null */
     struct bytes headers;    /* as encoded: record_header_next() */
     int32_t header_count;
+    const struct batch_header *batch; /* NULL unless it comes from topic_reader_next() */
 };
 
 /* The record's headers as an array in the arena. NULL: out of memory. */
@@ -50,6 +51,8 @@ void topic_reader_free(struct consumer *c);
 
 /* How long each leader may wait for records from now on, instead of CONSUMER_WAIT_MS. More than 0. */
 void topic_reader_set_wait(struct consumer *c, int32_t ms);
+/* From now on, also returns the records of control batches. */
+void topic_reader_show_markers(struct consumer *c);
 
 /* The views are valid until the next call. ERR_NOT_FOUND: every partition has reached its `to`. ERR_AGAIN: a response
  * has been used up, or no leader had a record; a good moment to flush output. ERR_CORRUPT: a batch fails its checksum.

@@ -11,6 +11,7 @@
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
 #include "tools/admin/tls_health.h"
+#include "tools/links/link_health.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/findings.h"
 
@@ -156,6 +157,7 @@ int command_cluster_health(struct cli *c)
     health_check_partitions(&f, &n);
     health_check_placement(&f, &n);
     tls_health_check(&f, &n);
+    link_health_check(&f);
     if (f.wrong == 0 && f.table == NULL && n.denied) {
         (void)puts("unknown: no problem was found, but some checks could not run");
     } else if (f.wrong == 0 && f.table == NULL) {

@@ -11,6 +11,7 @@
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/configs.h"
 #include "tools/cli/cli_advice.h"
+#include "tools/links/link_health.h"
 #include "tools/records/json_text.h"
 
 #include <stdio.h>
@@ -20,6 +21,7 @@ struct description {
     const struct cluster_offset *starts, *ends; /* by partition; NULL: unknown */
     struct cluster_sizes sizes;
     struct describe_configs_response_configs configs;
+    struct topic_mirror mirror;
     bool is_incomplete;
 };
 
@@ -133,6 +135,7 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
     d->sizes = cluster_sizes_of_topic(c, &d->topic);
     if (c->format != CLI_CSV && c->format != CLI_NAME) {
         ask_configs(c, d);
+        d->mirror = link_mirror_of_topic(c, name);
     }
     return CLI_OK;
 }
@@ -189,6 +192,12 @@ static void print_summary(const struct description *d)
         (void)printf(", id %s", id);
     }
     (void)puts(d->topic.is_internal ? ", internal" : "");
+    if (d->mirror.is_read_only) {
+        (void)printf("  read-only mirror of %.*s, by link %.*s: %.*s%s%.*s\n",
+                     BYTES_ARG(d->mirror.source), BYTES_ARG(d->mirror.link),
+                     BYTES_ARG(d->mirror.state), d->mirror.reason.len > 0 ? ", " : "",
+                     BYTES_ARG(d->mirror.reason));
+    }
     for (int32_t i = 0; i < d->configs.len; i++) {
         const struct describe_configs_response_config *k = &d->configs.at[i];
         struct bytes value = k->value.at == NULL ? BYTES("-") : k->value;
@@ -265,7 +274,15 @@ static void print_object(FILE *out, const struct description *d)
     for (int32_t i = 0; i < d->topic.partitions.len; i++) {
         print_partition(out, d, i);
     }
-    (void)fputs("]}", out);
+    (void)fputc(']', out);
+    if (d->mirror.link.at != NULL) {
+        (void)fputs(",\"mirror\":{\"link\":", out);
+        json_text_print(out, d->mirror.link);
+        (void)fputs(",\"state\":", out);
+        json_text_print(out, d->mirror.state);
+        (void)fprintf(out, ",\"read_only\":%s}", d->mirror.is_read_only ? "true" : "false");
+    }
+    (void)fputc('}', out);
 }
 
 /* ---- the command ---- */

@@ -1,0 +1,134 @@
+/* tools/commands/cmd_link.c: `weir link pause`, `resume` and `delete`.
+ *
+ * Pausing a link is one flag of the link. Resuming it also resumes its topics, so that one command undoes any pause.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/delete_link.h"
+#include "tools/links/link_view.h"
+
+static struct cli_table *begin_results(struct cli *c)
+{
+    static const struct cli_column columns[] = {
+        {"LINK", "link", CLI_TEXT}, {"TOPIC", "topic", CLI_TEXT}, {"RESULT", "result", CLI_TEXT}};
+
+    return cli_table_begin(c, columns, COUNT_OF(columns));
+}
+
+static int print_link_result(struct cli *c, const char *result)
+{
+    struct cli_table *t = begin_results(c);
+
+    cli_cell(t, c->arguments[0]);
+    cli_cell_none(t);
+    cli_cell(t, bytes_of(result));
+    return cli_table_end(t);
+}
+
+static int set_paused(struct cli *c, bool paused)
+{
+    struct alter_link_request rq;
+
+    alter_link_request_init(&rq);
+    rq.name = c->arguments[0];
+    rq.paused = (int8_t)paused;
+    return link_alter(c, &rq);
+}
+
+static int alter_topics(struct cli *c, const struct alter_mirrors_request *rq)
+{
+    struct alter_mirrors_response_topics done;
+    const int exit = link_alter_mirrors(c, rq, &done);
+
+    if (exit != CLI_OK && exit != CLI_PARTLY) {
+        return exit;
+    }
+    struct cli_table *t = begin_results(c);
+    for (int32_t i = 0; i < done.len; i++) {
+        cli_cell(t, rq->name);
+        cli_cell(t, done.at[i].name);
+        cli_cell(t, done.at[i].state);
+    }
+    return cli_table_end_partly(t, 1, exit != CLI_OK, exit);
+}
+
+int command_link_pause(struct cli *c)
+{
+    const struct alter_mirrors_request rq = link_mirrors_request(c, "pause");
+    int exit = link_connect(c);
+
+    if (exit != CLI_OK || c->argument_count > 1) {
+        return exit == CLI_OK ? alter_topics(c, &rq) : exit;
+    }
+    exit = set_paused(c, true);
+    return exit == CLI_OK ? print_link_result(c, "paused") : exit;
+}
+
+int command_link_resume(struct cli *c)
+{
+    struct alter_mirrors_request rq = link_mirrors_request(c, "resume");
+    struct alter_mirrors_response_topics done;
+    struct describe_links_response rs;
+    int exit = link_connect(c);
+
+    rq.accept_loss = cli_has(c, CLI_OPT_ACCEPT_LOSS);
+    if (exit == CLI_OK && c->argument_count > 1) {
+        if (link_query(c, c->arena, rq.name, false, &rs) == OK && rs.links.len == 1 &&
+            rs.links.at[0].paused) {
+            (void)cli_fail(c, CLI_OK,
+                           "warning: the whole link stays paused until 'weir link resume %.*s'",
+                           BYTES_ARG(rq.name));
+        }
+        return alter_topics(c, &rq);
+    }
+    exit = exit == CLI_OK ? set_paused(c, false) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    const bool is_whole = link_alter_mirrors(c, &rq, &done) == CLI_OK;
+    exit = print_link_result(c, "resumed");
+    return is_whole ? exit : CLI_PARTLY;
+}
+
+static int confirm_deletion(struct cli *c, const struct describe_links_response_link *link)
+{
+    int32_t read_only = 0;
+
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        read_only += !link_mirror_has_ended(&link->mirrors.at[i]);
+    }
+    if (read_only > 0 && !cli_has(c, CLI_OPT_FAILOVER)) {
+        return cli_fail(c, CLI_REFUSED,
+                        "link %.*s still has %d read-only topic%s\n  promote or delete them first, "
+                        "or add --failover to make them writable as they are",
+                        BYTES_ARG(link->name), read_only, read_only == 1 ? "" : "s");
+    }
+    return cli_has(c, CLI_OPT_DRY_RUN)
+               ? CLI_OK
+               : cli_confirm(c, "Delete the link, after which its topics cannot be reversed");
+}
+
+int command_link_delete(struct cli *c)
+{
+    struct describe_links_response_link link;
+    struct describe_links_response found;
+    struct delete_link_response rs = {0};
+    int exit = link_connect(c);
+
+    if (exit == CLI_OK && cli_has(c, CLI_OPT_IF_EXISTS) &&
+        link_query(c, c->arena, c->arguments[0], false, &found) == OK &&
+        found.error_code == KAFKA_RESOURCE_NOT_FOUND) {
+        return print_link_result(c, "not found");
+    }
+    exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
+    exit = exit == CLI_OK ? confirm_deletion(c, &link) : exit;
+    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
+        return exit == CLI_OK ? print_link_result(c, "would be deleted") : exit;
+    }
+    const struct delete_link_request rq = {
+        .name = link.name, .link_id = link.link_id, .fail_over = cli_has(c, CLI_OPT_FAILOVER)};
+    exit = link_request(
+        c, (struct client_call){.api = API_DELETE_LINK, .request = &rq, .response = &rs},
+        &rs.error_code, &rs.error_message);
+    return exit == CLI_OK ? print_link_result(c, "deleted") : exit;
+}

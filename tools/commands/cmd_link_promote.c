@@ -1,0 +1,215 @@
+/* tools/commands/cmd_link_promote.c: `weir link promote` and `weir link failover`.
+ *
+ * The cluster does the work. These commands only request it and wait, so interrupting them changes nothing.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "base/env_linux.h"
+#include "tools/links/link_wait.h"
+
+enum {
+    QUIET_MS = 5000,
+    QUIET_MS_MAX = 60 * 60 * 1000,
+    STALE_MS = 5000, /* how long a broker may still report the state from before the request */
+    FAILOVER_WAIT_MS = 30000,
+};
+
+struct cutover {
+    struct link_wait wait;
+    struct alter_mirrors_response_topics accepted;
+    bool
+        waits_for_link; /* until it has ended, because the source may have topics without a mirror */
+    bool was_cancelled;
+};
+
+static bool is_writable(const struct describe_links_response_mirror *m)
+{
+    for (int32_t i = 0; i < m->partitions.len; i++) {
+        if (!m->partitions.at[i].is_writable) {
+            return false;
+        }
+    }
+    return link_mirror_has_ended(m);
+}
+
+static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
+                                   const struct describe_links_response_link *link)
+{
+    struct cutover *u = CONTAINER_OF(w, struct cutover, wait);
+    const struct describe_links_response_mirror *shown = NULL;
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < u->accepted.len; i++) {
+        const struct describe_links_response_mirror *m =
+            link_find_mirror(link, u->accepted.at[i].name);
+
+        if (m == NULL || is_writable(m)) {
+            continue;
+        }
+        if (!link_mirror_is(m, "promoting") && !link_mirror_has_ended(m) &&
+            (w->waited_ms > STALE_MS || link_mirror_is(m, "stopped"))) {
+            u->was_cancelled = true;
+            return BYTES_NULL;
+        }
+        count++;
+        /* Prefer a topic that is not just waiting for another. */
+        shown =
+            shown == NULL || bytes_starts_with(shown->message, BYTES("It is promoted")) ? m : shown;
+    }
+    if (shown != NULL) {
+        struct bytes why = link_mirror_message(arena, shown);
+
+        return arena_format(
+            arena, "%d of %d topics are read-only. %.*s: %.*s", count, u->accepted.len,
+            BYTES_ARG(shown->name),
+            BYTES_ARG(why.len > 0 ? why : BYTES("Its leaders have not reported yet.")));
+    }
+    for (int32_t i = 0; u->waits_for_link && i < link->mirrors.len; i++) {
+        if (link_mirror_is(&link->mirrors.at[i], "promoting")) {
+            return arena_format(arena, "%.*s: %.*s", BYTES_ARG(link->mirrors.at[i].name),
+                                BYTES_ARG(link->mirrors.at[i].message));
+        }
+    }
+    if (u->waits_for_link && !link->ended) {
+        u->was_cancelled = w->waited_ms > STALE_MS && bytes_equal(link->state, BYTES("active"));
+        return u->was_cancelled
+                   ? BYTES_NULL
+                   : arena_format(arena, "the source may have topics without a mirror. %.*s",
+                                  BYTES_ARG(link->message));
+    }
+    return BYTES_NULL;
+}
+
+static int print_topics(struct cli *c, const struct describe_links_response_link *link)
+{
+    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
+                                                {"STATE", "state", CLI_TEXT},
+                                                {"NOT-COPIED", "not_copied", CLI_NUMBER},
+                                                {"LAST-CONTACT", "contact_age_ms", CLI_DURATION},
+                                                {"MESSAGE", "message", CLI_TEXT}};
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        const struct describe_links_response_mirror *m = &link->mirrors.at[i];
+        const struct link_lag lag = link_mirror_lag(m);
+
+        cli_cell(t, m->name);
+        cli_cell(t, m->state);
+        link_cell_number(t, lag.records);
+        link_cell_number(t, lag.contact_age_ms);
+        link_cell_text(t, link_mirror_message(c->arena, m));
+    }
+    return cli_table_end(t);
+}
+
+/* Prints the topics that the command names, as they are now. */
+static int print_current(struct cli *c)
+{
+    struct describe_links_response_link link;
+    int exit = link_describe(c, c->arena, c->arguments[0], &link);
+
+    exit = exit == CLI_OK ? link_select_mirrors(c, &link) : exit;
+    return exit == CLI_OK ? print_topics(c, &link) : exit;
+}
+
+static int print_accepted(struct cli *c, const struct cutover *u,
+                          struct describe_links_response_link link)
+{
+    struct describe_links_response_link shown = {
+        .mirrors = describe_links_response_mirrors_new(c->arena, u->accepted.len)};
+
+    if (c->argument_count == 1 || shown.mirrors.len < u->accepted.len) {
+        return print_topics(c, &link);
+    }
+    shown.mirrors.len = 0;
+    for (int32_t i = 0; i < u->accepted.len; i++) {
+        const struct describe_links_response_mirror *m =
+            link_find_mirror(&link, u->accepted.at[i].name);
+
+        if (m != NULL) {
+            shown.mirrors.at[shown.mirrors.len++] = *m;
+        }
+    }
+    return print_topics(c, &shown);
+}
+
+static int request_and_wait(struct cli *c, const struct alter_mirrors_request *rq,
+                            struct cutover *u)
+{
+    struct describe_links_response_link link;
+    const int requested = link_alter_mirrors(c, rq, &u->accepted);
+
+    if (requested != CLI_OK && requested != CLI_PARTLY) {
+        return requested;
+    }
+    u->wait.pending = pending_topics;
+    u->waits_for_link = c->argument_count == 1 && requested == CLI_OK;
+    const int waited = u->wait.limit_ms == 0 ? link_describe(c, c->arena, rq->name, &link)
+                                             : link_wait(c, &u->wait, &link);
+    if (waited != CLI_OK && waited != CLI_CHECK) {
+        return waited;
+    }
+    const int printed = print_accepted(c, u, link);
+    if (u->was_cancelled) {
+        return cli_fail(c, CLI_REFUSED, "the promotion was cancelled, or a topic has stopped");
+    }
+    return printed != CLI_OK ? printed : waited != CLI_OK ? waited : requested;
+}
+
+int command_link_promote(struct cli *c)
+{
+    struct alter_mirrors_request rq = link_mirrors_request(c, "promote");
+    struct cutover u = {0};
+    int64_t quiet_ms;
+
+    if (!cli_duration(c, CLI_OPT_QUIET_TIME, QUIET_MS, &quiet_ms) ||
+        !cli_duration(c, CLI_OPT_WAIT, c->embedding == NULL ? -1 : 0, &u.wait.limit_ms)) {
+        return CLI_USAGE;
+    }
+    if (quiet_ms > QUIET_MS_MAX) {
+        return cli_fail(c, CLI_USAGE, "--quiet-time can be at most 1h");
+    }
+    rq.quiet_ms = (int32_t)quiet_ms;
+    int exit = link_connect(c);
+    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
+        exit = exit == CLI_OK ? print_current(c) : exit;
+        return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
+    }
+    if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
+        return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
+    }
+    exit = request_and_wait(c, &rq, &u);
+    if (exit == CLI_CHECK || exit == CLI_INTERRUPTED) {
+        (void)cli_fail(c, exit,
+                       "the cluster continues the promotion\n  run this command again to wait for "
+                       "it, or cancel it with 'weir link resume %.*s'",
+                       BYTES_ARG(rq.name));
+    }
+    return exit;
+}
+
+int command_link_failover(struct cli *c)
+{
+    const struct alter_mirrors_request rq = link_mirrors_request(c, "failover");
+    struct cutover u = {.wait.limit_ms = c->embedding == NULL ? FAILOVER_WAIT_MS : 0};
+    int exit = link_connect(c);
+
+    if (exit == CLI_OK &&
+        (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
+        exit = print_current(c);
+    }
+    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
+        return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
+    }
+    exit = cli_confirm(c,
+                       "Stop copying for good, and make the topics writable without the records "
+                       "that are not copied yet");
+    exit = exit == CLI_OK ? request_and_wait(c, &rq, &u) : exit;
+    if (exit == CLI_OK || exit == CLI_PARTLY || exit == CLI_CHECK) {
+        (void)cli_fail(c, CLI_OK,
+                       "records that the source received after the last contact are missing too, "
+                       "and transactions that were open are aborted\n  if the source is a Weir "
+                       "cluster and comes back, 'weir link reverse' saves them");
+    }
+    return exit;
+}

@@ -1,0 +1,129 @@
+/* tools/links/link_health.c: findings about links, and the link of one topic.
+ *
+ * The status of a link asks every broker, so it is requested only if the cluster has a link.
+ */
+#include "tools/links/link_health.h"
+
+#include "tools/links/link_view.h"
+
+enum { STOPPED_SHOWN_MAX = 10 };
+
+/* A cluster without links has an empty list. */
+static enum err query_all(struct cli *c, bool with_status, struct describe_links_response *out)
+{
+    bool is_supported;
+
+    *out = (struct describe_links_response){0};
+    TRY(link_is_supported(c, &is_supported));
+    return is_supported ? link_query(c, c->arena, BYTES_NULL, with_status, out) : OK;
+}
+
+static void add_problem(struct findings *f, const struct describe_links_response_link *link,
+                        struct bytes what, int64_t since_ms)
+{
+    struct arena *arena = f->cli->arena;
+
+    finding_add(
+        f, &(struct finding){
+               .check = "link",
+               .wrong = true,
+               .what = arena_format(arena, "link %.*s: %.*s", BYTES_ARG(link->name),
+                                    BYTES_ARG(cli_plain(arena, what))),
+               .advice = arena_format(arena, "see 'weir link status %.*s'", BYTES_ARG(link->name)),
+               .since_ms = since_ms});
+}
+
+static void check_mirrors(struct findings *f, const struct describe_links_response_link *link,
+                          bool is_active)
+{
+    struct arena *arena = f->cli->arena;
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        const struct describe_links_response_mirror *m = &link->mirrors.at[i];
+        const bool is_stopped = link_mirror_is(m, "stopped");
+        const struct bytes message = link_mirror_message(arena, m);
+
+        if ((is_stopped || (is_active && link_mirror_is(m, "copying") && message.len > 0)) &&
+            ++count <= STOPPED_SHOWN_MAX) {
+            add_problem(f, link,
+                        arena_format(arena, "topic %.*s %s. %.*s", BYTES_ARG(m->name),
+                                     is_stopped ? "has stopped" : "is not being copied",
+                                     BYTES_ARG(message)),
+                        is_stopped ? m->state_ms : 0);
+        }
+    }
+    if (count > STOPPED_SHOWN_MAX) {
+        add_problem(
+            f, link,
+            arena_format(arena, "%d more topics are not being copied", count - STOPPED_SHOWN_MAX),
+            0);
+    }
+}
+
+static void check_link(struct findings *f, const struct describe_links_response_link *link)
+{
+    struct arena *arena = f->cli->arena;
+    const bool is_active =
+        bytes_equal(link->state, BYTES("active")) || bytes_equal(link->state, BYTES("promoting"));
+
+    if (!is_active && !link->paused && !bytes_equal(link->state, BYTES("ended"))) {
+        add_problem(f, link,
+                    arena_format(arena, "its state is %.*s. %.*s", BYTES_ARG(link->state),
+                                 BYTES_ARG(link->message)),
+                    0);
+    }
+    for (int32_t i = 0; is_active && i < link->steps.len; i++) {
+        const struct describe_links_response_step *step = &link->steps.at[i];
+
+        if (step->failure.len > 0) {
+            add_problem(f, link,
+                        arena_format(arena, "copying %.*s fails. %.*s", BYTES_ARG(step->name),
+                                     BYTES_ARG(step->failure)),
+                        step->succeeded_ms);
+        }
+    }
+    check_mirrors(f, link, is_active);
+}
+
+void link_health_check(struct findings *f)
+{
+    struct describe_links_response rs;
+
+    /* The other checks report a node that does not respond, and a user who may not describe the cluster. */
+    if (query_all(f->cli, false, &rs) != OK || rs.links.len <= 0) {
+        return;
+    }
+    if (link_query(f->cli, f->cli->arena, BYTES_NULL, true, &rs) != OK) {
+        finding_add(f, &(struct finding){.check = "link",
+                                         .wrong = true,
+                                         .what = BYTES("the state of the links is unknown"),
+                                         .advice = BYTES("see 'weir link list'")});
+        return;
+    }
+    for (int32_t i = 0; i < rs.links.len; i++) {
+        check_link(f, &rs.links.at[i]);
+    }
+}
+
+struct topic_mirror link_mirror_of_topic(struct cli *c, struct bytes topic)
+{
+    struct describe_links_response rs;
+
+    if (query_all(c, false, &rs) != OK) {
+        return (struct topic_mirror){0};
+    }
+    for (int32_t i = 0; i < rs.links.len; i++) {
+        const struct describe_links_response_link *link = &rs.links.at[i];
+        const struct describe_links_response_mirror *m = link_find_mirror(link, topic);
+
+        if (m != NULL) {
+            return (struct topic_mirror){.link = link->name,
+                                         .source = link->bootstrap_servers,
+                                         .state = m->state,
+                                         .reason = m->stop_reason,
+                                         .is_read_only = !link_mirror_has_ended(m)};
+        }
+    }
+    return (struct topic_mirror){0};
+}

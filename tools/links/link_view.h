@@ -1,0 +1,60 @@
+/* tools/links/link_view.h: requests about cluster links, and the figures that several commands derive from the responses.
+ *
+ * Functions that return int print their errors and return an exit code. In every figure, -1 means unknown.
+ */
+#pragma once
+
+#include "schema/alter_link.h"
+#include "schema/alter_mirrors.h"
+#include "schema/describe_links.h"
+#include "tools/cli/cli.h"
+
+/* Does the connected cluster have the feature level for links? Kafka and older versions of Weir would close the connection. */
+enum err link_is_supported(struct cli *c, bool *out);
+/* Connects, and fails unless the cluster supports links. */
+int link_connect(struct cli *c);
+
+/* Describes one link, or all if `name` is null. Prints nothing. A refusal is in out->error_code. */
+enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool with_status,
+                    struct describe_links_response *out);
+/* Describes a link that must exist, with its status. */
+int link_describe(struct cli *c, struct arena *arena, struct bytes name,
+                  struct describe_links_response_link *out);
+/* Sends a request to any broker, and reports a failure or `*error` under the name of the link. The last two point into `response`. */
+int link_request(struct cli *c, struct client_call call, const enum kafka_error *error,
+                 const struct bytes *message);
+int link_alter(struct cli *c, const struct alter_link_request *rq);
+
+/* An AlterMirrors request for the link and the topics in the command's arguments. Without topics it applies to all. */
+struct alter_mirrors_request link_mirrors_request(struct cli *c, const char *action);
+/* Sends it, and prints each refused topic. Only the accepted topics remain in *out. CLI_PARTLY: some were refused. */
+int link_alter_mirrors(struct cli *c, const struct alter_mirrors_request *rq,
+                       struct alter_mirrors_response_topics *out);
+
+/* Returns NULL if the link has no such mirror. */
+const struct describe_links_response_mirror *
+link_find_mirror(const struct describe_links_response_link *link, struct bytes topic);
+/* Removes the mirrors that the command's arguments after the first do not name, if it names any. Fails if one is missing. */
+int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link);
+
+bool link_mirror_is(const struct describe_links_response_mirror *m, const char *state);
+/* Was it promoted or failed over? */
+bool link_mirror_has_ended(const struct describe_links_response_mirror *m);
+
+/* Of a topic or a link. A figure is unknown if it is unknown for any partition. */
+struct link_lag {
+    int64_t records;        /* the sum */
+    int64_t ms;             /* the maximum */
+    int64_t contact_age_ms; /* the maximum */
+};
+
+struct link_lag link_mirror_lag(const struct describe_links_response_mirror *m);
+/* Of the mirrors that have not ended. */
+struct link_lag link_total_lag(const struct describe_links_response_link *link);
+/* The mirror's message, or else that of the first partition that has one. May be empty. */
+struct bytes link_mirror_message(struct arena *arena,
+                                 const struct describe_links_response_mirror *m);
+
+/* Table cells that are empty for a negative number or an empty text. */
+void link_cell_number(struct cli_table *t, int64_t number);
+void link_cell_text(struct cli_table *t, struct bytes text);
