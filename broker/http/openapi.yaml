@@ -544,6 +544,125 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Aborted"}}}}}}}
         default: {$ref: "#/components/responses/Error"}
+  /links:
+    get:
+      summary: Cluster links
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/Link"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Create a link, or report what it would copy
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                link: {type: string}
+                source: {type: string}
+                properties: {type: string, description: "Kafka client properties for the source. They must name no file, and are never returned"}
+                source_registry: {type: string}
+                topics: {type: string}
+                exclude_topics: {type: string}
+                groups: {type: string}
+                skip: {type: string}
+                replicas: {type: integer}
+                throttle: {type: string}
+                dry_run: {type: boolean}
+                paused: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkCreated"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /links/{link}:
+    parameters: [{name: link, in: path, required: true, schema: {type: string}}]
+    get:
+      summary: One link with its steps, topics and partitions
+      parameters:
+        - {name: topic, in: query, schema: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkStatus"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      summary: Change a link
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                source: {type: string}
+                properties: {type: string, description: "Kafka client properties for the source. They must name no file, and are never returned"}
+                source_registry: {type: string}
+                topics: {type: string}
+                exclude_topics: {type: string}
+                groups: {type: string}
+                skip: {type: string}
+                replicas: {type: integer}
+                throttle: {type: string}
+                dry_run: {type: boolean}
+                take_ownership: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete a link
+      parameters:
+        - {name: failover, in: query, schema: {type: boolean}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /links/{link}/pause:
+    parameters: [{name: link, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Pause a link or some of its topics
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: array, items: {type: string}, description: "Default: the whole link"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /links/{link}/resume:
+    parameters: [{name: link, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Resume a link or some of its topics, or cancel a promotion
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: array, items: {type: string}, description: "Default: the whole link"}
+                accept_loss: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkResult"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /links/{link}/promote:
+    parameters: [{name: link, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Start a promotion; the link's status shows its progress
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: array, items: {type: string}, description: "Default: the whole link"}
+                quiet_time: {type: string}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkCutover"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /links/{link}/failover:
+    parameters: [{name: link, in: path, required: true, schema: {type: string}}]
+    post:
+      summary: Make mirror topics writable at once
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                topic: {type: array, items: {type: string}, description: "Default: the whole link"}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Page", properties: {items: {items: {$ref: "#/components/schemas/LinkCutover"}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /users:
     get:
       summary: SCRAM users
@@ -899,6 +1018,9 @@ components:
         internal: {type: boolean}
         configs: {type: array, items: {$ref: "#/components/schemas/TopicSetting"}}
         partitions: {type: array, items: {$ref: "#/components/schemas/TopicPartition"}}
+        mirror:
+          description: Present if a link copies or has copied the topic, and the user may describe the cluster
+          properties: {link: {type: string}, state: {type: string}, read_only: {type: boolean}}
     TopicCreated:
       required: [topic, result, partitions, replicas, id]
       properties:
@@ -1268,6 +1390,107 @@ components:
         resource_name: {type: string}
         pattern_type: {type: string}
         host: {type: string}
+    Link:
+      required: [link, source, state, topics, stopped, writable, lag, lag_ms, message]
+      properties:
+        link: {type: string}
+        source: {type: string}
+        state: {type: string}
+        topics: {type: integer}
+        stopped: {type: integer}
+        writable: {type: integer}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        message: {type: [string, "null"]}
+    LinkStatus:
+      required: [link, state, source, lag, lag_ms, steps, topics]
+      properties:
+        link: {type: string}
+        state: {type: string}
+        message: {type: [string, "null"]}
+        source: {type: string}
+        source_cluster_id: {type: [string, "null"]}
+        security: {type: string}
+        source_registry: {type: [string, "null"]}
+        topic_pattern: {type: [string, "null"]}
+        excluded_topic_pattern: {type: [string, "null"]}
+        group_pattern: {type: [string, "null"]}
+        skipped: {type: array, items: {type: string}}
+        replicas: {type: [integer, "null"]}
+        throttle: {type: [integer, "null"]}
+        owner: {type: string}
+        created_ms: {type: integer}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        contact_age_ms: {type: [integer, "null"]}
+        steps: {type: array, items: {$ref: "#/components/schemas/LinkStep"}}
+        topics: {type: array, items: {$ref: "#/components/schemas/Mirror"}}
+    LinkStep:
+      required: [step, count, failure, notes]
+      properties:
+        step: {type: string}
+        count: {type: [integer, "null"]}
+        succeeded_ms: {type: [integer, "null"]}
+        failure: {type: [string, "null"]}
+        notes: {type: array, items: {type: string}}
+    Mirror:
+      required: [topic, state, state_ms, reason, message, lag, lag_ms, contact_age_ms, partitions]
+      properties:
+        topic: {type: string}
+        state: {type: string}
+        state_ms: {type: integer}
+        reason: {type: [string, "null"]}
+        message: {type: [string, "null"]}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        contact_age_ms: {type: [integer, "null"]}
+        partitions: {type: array, items: {$ref: "#/components/schemas/MirrorPartition"}}
+    MirrorPartition:
+      description: lost_to is exclusive
+      required: [partition, leader, end, source_end, lag, lag_ms, contact_age_ms, copy_end, lost_from, lost_to, message]
+      properties:
+        partition: {type: integer}
+        leader: {type: [integer, "null"]}
+        end: {type: [integer, "null"]}
+        source_end: {type: [integer, "null"]}
+        lag: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        contact_age_ms: {type: [integer, "null"]}
+        copy_end: {type: [integer, "null"]}
+        lost_from: {type: [integer, "null"]}
+        lost_to: {type: [integer, "null"]}
+        message: {type: [string, "null"]}
+    LinkCreated:
+      description: A dry run has the last three members instead of the first two
+      properties:
+        link: {type: string}
+        result: {type: string}
+        source_cluster_id: {type: [string, "null"]}
+        steps: {type: array, items: {$ref: "#/components/schemas/LinkStep"}}
+        topics: {type: array, items: {$ref: "#/components/schemas/PlannedMirror"}}
+    PlannedMirror:
+      required: [topic, partitions, replicas, records, bytes, problem]
+      properties:
+        topic: {type: string}
+        partitions: {type: [integer, "null"]}
+        replicas: {type: [integer, "null"]}
+        records: {type: [integer, "null"]}
+        bytes: {type: [integer, "null"]}
+        problem: {type: [string, "null"]}
+    LinkResult:
+      required: [link, result]
+      properties:
+        link: {type: string}
+        topic: {type: [string, "null"]}
+        result: {type: string}
+    LinkCutover:
+      required: [topic, state, not_copied, contact_age_ms, message]
+      properties:
+        topic: {type: string}
+        state: {type: string}
+        not_copied: {type: [integer, "null"]}
+        contact_age_ms: {type: [integer, "null"]}
+        message: {type: [string, "null"]}
     Quota:
       required: [user, client_id, ip, key, value]
       properties:

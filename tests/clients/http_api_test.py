@@ -13,6 +13,7 @@ from batch import batch, record
 from cli import rows
 from cluster import Cluster
 from http_api import ROOT, SEEN, SPEC, Api, operations, quote, with_console
+from links import produce, small_node
 from node import CLI, Node, Tests, free_port, run, until
 from transaction_client import Producer
 
@@ -378,6 +379,26 @@ def schemas_are_managed_and_encode_records(api):
     assert [row["version"] for row in api.delete("/subjects/prices-value", version=1)] == [1]
 
 
+def links_are_managed(api):
+    with small_node() as source:
+        produce(source.at, "linked", "a")
+        link = {"link": "old", "source": source.at, "skip": "acls,quotas"}
+        status, answer = api.ask("POST", "/links", **link, properties=f"security.protocol=SSL\nssl.truststore.location={source.data}/log")
+        assert status == 409 and "the brokers do not read" in answer["error"], answer
+        assert api.post("/links", **link, dry_run=True)[0]["topics"][0]["records"] == 1
+        api.post("/links", **link)
+        until(lambda: api.get("/links")[0]["lag"] == 0, "the copy")
+        assert api.get("/topics/linked")[0]["mirror"]["read_only"]
+        api.post("/links/old", throttle="1MiB")
+        assert api.post("/links/old/pause", topic=["linked"])[0]["result"] == "paused"
+        api.post("/links/old/resume")
+        assert api.post("/links/old/promote", quiet_time="1h")[0]["topic"] == "linked"
+        assert api.status("DELETE", "/links/old") == 409
+        api.post("/links/old/failover")
+        until(lambda: api.get("/links/old", topic="linked")[0]["topics"][0]["state"] == "failed-over", "the failover")
+        api.delete("/links/old")
+
+
 def every_operation_has_answered_with_an_item():
     # The session is in http_login_test.py, changing a quota gives no items, and neither does an election if the cluster was quicker.
     missing = {(method, path) for method, path in set(operations()) - SEEN if path not in ("/session", "/partitions/elect")}
@@ -403,6 +424,7 @@ def main():
                      a_queue_is_created_and_chosen_dead_letters_are_redriven):
             tests.test(test, node, api)
         tests.test(schemas_are_managed_and_encode_records, api)
+        tests.test(links_are_managed, api)
         tests.test(many_groups_on_many_topics_fit_into_memory, api)
         tests.test(an_interrupted_redrive_duplicates_nothing, api)
         tests.test(commands_print_nothing_into_the_brokers_output, node)

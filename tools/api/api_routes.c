@@ -1,6 +1,7 @@
 /* tools/api/api_routes.c: every route of the HTTP API, with the command that it runs. broker/http/openapi.yaml describes them.
  *
- * A request parameter maps only to the command-line option listed here, so a request cannot name a file, a profile or another cluster.
+ * A request parameter maps only to the command-line option listed here, so a request cannot name a file or a profile. Only the brokers
+ * connect to the source of a link.
  * Before adding a route, check that its command follows the rules of struct cli_embedding.
  */
 #include "tools/api/api_internal.h"
@@ -22,6 +23,9 @@
             P("prefixed", PREFIXED), P("operation", OPERATION), P("role", ROLE), P("host", HOST), P("deny", DENY), DRY_RUN
 #define QUOTA P("user", USER), P("user_defaults", USER_DEFAULTS), P("client_id", CLIENT_ID), \
               P("client_defaults", CLIENT_DEFAULTS), P("ip", IP), P("ip_defaults", IP_DEFAULTS)
+#define LINK P("source", SOURCE), {"properties", API_PASSWORD, NULL}, P("source_registry", SOURCE_REGISTRY), P("topics", TOPICS), \
+             P("exclude_topics", EXCLUDE_TOPICS), P("groups", GROUPS), P("skip", SKIP), P("replicas", REPLICAS), \
+             P("throttle", THROTTLE), DRY_RUN
 
 #define COMMAND(method, path, access, command, ...) {#method, path, API_##access, command_##command, {__VA_ARGS__}, NULL}
 #define FUNCTION(method, path, access, function, ...) {#method, path, API_##access, NULL, {__VA_ARGS__}, api_##function}
@@ -86,6 +90,16 @@ const struct api_route api_routes[] = {
     COMMAND(GET, "/transactions", VIEW, txn_list, P("hanging", HANGING)),
     COMMAND(GET, "/transactions/*", VIEW, txn_describe, NONE),
     COMMAND(POST, "/transactions/*/abort", CHANGE, txn_abort, NONE),
+
+    COMMAND(GET, "/links", VIEW, link_list, NONE),
+    COMMAND(POST, "/links", CHANGE, link_create, NEEDS("link"), LINK, P("paused", PAUSED)),
+    COMMAND(GET, "/links/*", VIEW, link_status, MAY("topic")),
+    COMMAND(POST, "/links/*", CHANGE, link_alter, LINK, P("take_ownership", TAKE_OWNERSHIP)),
+    COMMAND(DELETE, "/links/*", CHANGE, link_delete, P("failover", FAILOVER)),
+    COMMAND(POST, "/links/*/pause", CHANGE, link_pause, MAY("topic")),
+    COMMAND(POST, "/links/*/resume", CHANGE, link_resume, MAY("topic"), P("accept_loss", ACCEPT_LOSS)),
+    COMMAND(POST, "/links/*/promote", CHANGE, link_promote, MAY("topic"), P("quiet_time", QUIET_TIME)),
+    COMMAND(POST, "/links/*/failover", CHANGE, link_failover, MAY("topic")),
 
     COMMAND(GET, "/users", VIEW, user_list, NONE),
     COMMAND(POST, "/users", CHANGE, user_create, NEEDS("user"), PASSWORD, P("mechanism", MECHANISM)),

@@ -5,6 +5,7 @@ import { clusterScreen } from "./cluster.js";
 import { toast } from "./dialog.js";
 import { h, render } from "./dom.js";
 import { groupScreen, groupsScreen } from "./groups.js";
+import { linkScreen, linksScreen } from "./links.js";
 import { loginScreen } from "./login.js";
 import { overviewScreen } from "./overview.js";
 import { queueScreen, queuesScreen } from "./queues.js";
@@ -20,6 +21,7 @@ const SECTIONS = new Map([
   ["groups", { title: "Groups", symbol: "groups", open: (name, tab) => (name ? groupScreen(name, tab) : groupsScreen()) }],
   ["queues", { title: "Queues", symbol: "inbox", open: (name, tab) => (name ? queueScreen(name, tab) : queuesScreen()) }],
   ["schemas", { title: "Schemas", symbol: "schemas", open: (name, tab) => (name ? subjectScreen(name, tab) : schemasScreen()) }],
+  ["links", { title: "Links", symbol: "links", open: (name, topic) => (name ? linkScreen(name, topic) : linksScreen()) }],
   ["cluster", { title: "Cluster", symbol: "cluster", open: clusterScreen }],
 ]);
 const THEME_KEY = "weir-theme";
