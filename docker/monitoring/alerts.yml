@@ -166,6 +166,48 @@ groups:
           summary: "Partitions that a hanging transaction blocks: {{ $value }}."
           runbook_url: docs/monitoring.md#weirhangingtransaction
 
+  - name: weir-links
+    rules:
+      - alert: WeirLinkDown
+        expr: max by (job, link) (weir_link_source_up == 0 or weir_link_authorized == 0) unless on (job, link) weir_link_paused == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Link {{ $labels.link }} cannot copy from its source."
+          runbook_url: docs/monitoring.md#weirlinkdown
+
+      - alert: WeirLinkLag
+        expr: max by (job, link, topic) (weir_mirror_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.topic }} of link {{ $labels.link }} is {{ $value | humanizeDuration }} behind."
+          runbook_url: docs/monitoring.md#weirlinklag
+
+      - alert: WeirLinkLagUnknown
+        expr: sum by (job, link) (weir_mirror_unmeasured_partitions) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions of link {{ $labels.link }} whose lag is unknown: {{ $value }}."
+          runbook_url: docs/monitoring.md#weirlinklagunknown
+
+      - alert: WeirMirrorStopped
+        expr: max by (job, link, topic, reason) (weir_mirror_state{state="stopped"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.topic }} of link {{ $labels.link }} has stopped: {{ $labels.reason }}."
+          runbook_url: docs/monitoring.md#weirmirrorstopped
+
+      - alert: WeirLinkStepFailing
+        expr: max by (job, link, step) (weir_link_step_failing) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Link {{ $labels.link }} cannot copy {{ $labels.step }}."
+          runbook_url: docs/monitoring.md#weirlinkstepfailing
+
   - name: weir-security
     rules:
       - alert: WeirAuthenticationFailures

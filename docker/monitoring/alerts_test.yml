@@ -423,3 +423,79 @@ tests:
             exp_annotations:
               summary: "Audit records that cannot be copied to the audit topic: 7."
               runbook_url: docs/monitoring.md#weirauditrecordswaiting
+
+  # A paused link is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_link_source_up{job="a", instance="n1", link="dr"}', values: 1x9 0x20}
+      - {series: 'weir_link_authorized{job="a", instance="n1", link="dr"}', values: 1x30}
+      - {series: 'weir_link_source_up{job="a", instance="n1", link="old"}', values: 0x30}
+      - {series: 'weir_link_paused{job="a", instance="n1", link="old"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: WeirLinkDown, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirLinkDown
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, link: dr}
+            exp_annotations:
+              summary: "Link dr cannot copy from its source."
+              runbook_url: docs/monitoring.md#weirlinkdown
+
+  # The slowest partition counts.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_mirror_lag_seconds{job="a", instance="n1", link="dr", topic="orders", partition="0"}', values: 0x9 90x20}
+      - {series: 'weir_mirror_lag_seconds{job="a", instance="n1", link="dr", topic="orders", partition="1"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: WeirLinkLag, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirLinkLag
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, link: dr, topic: orders}
+            exp_annotations:
+              summary: "Mirror orders of link dr is 1m 30s behind."
+              runbook_url: docs/monitoring.md#weirlinklag
+
+  # Unknown lag has no series, so WeirLinkLag cannot see it.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_mirror_unmeasured_partitions{job="a", instance="n1", link="dr", topic="orders"}', values: 0x9 2x20}
+    alert_rule_test:
+      - {alertname: WeirLinkLagUnknown, eval_time: 24m, exp_alerts: []}
+      - alertname: WeirLinkLagUnknown
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, link: dr}
+            exp_annotations:
+              summary: "Partitions of link dr whose lag is unknown: 2."
+              runbook_url: docs/monitoring.md#weirlinklagunknown
+
+  # Other states are quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_mirror_state{job="a", instance="n1", link="dr", topic="orders", state="stopped", reason="diverged"}', values: _x10 1x20}
+      - {series: 'weir_mirror_state{job="a", instance="n1", link="dr", topic="users", state="copying"}', values: 1x30}
+    alert_rule_test:
+      - {alertname: WeirMirrorStopped, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirMirrorStopped
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, link: dr, topic: orders, reason: diverged}
+            exp_annotations:
+              summary: "Mirror orders of link dr has stopped: diverged."
+              runbook_url: docs/monitoring.md#weirmirrorstopped
+
+  # A step that fails briefly is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_link_step_failing{job="a", instance="n1", link="dr", step="offsets"}', values: 0x9 1x20}
+      - {series: 'weir_link_step_failing{job="a", instance="n1", link="dr", step="acls"}', values: 0x9 1x2 0x18}
+    alert_rule_test:
+      - {alertname: WeirLinkStepFailing, eval_time: 19m, exp_alerts: []}
+      - alertname: WeirLinkStepFailing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, link: dr, step: offsets}
+            exp_annotations:
+              summary: "Link dr cannot copy offsets."
+              runbook_url: docs/monitoring.md#weirlinkstepfailing

@@ -17,6 +17,7 @@ from ask import Client, Refused
 from batch import batch
 from cli import Running, retry
 from cluster import NODES, Cluster, create
+from links import produce, small_node
 from metrics import listen, numbers
 from node import WAIT_S, Tests, free_port, missing, run, until
 from tls_node import connect, read_to_end
@@ -136,6 +137,15 @@ def work(cluster):
         client.call("metadata", 12, topics=[{"name": "missing"}], allow_auto_topic_creation=False)
 
 
+@contextlib.contextmanager
+def linked(cluster):
+    with small_node() as source:
+        produce(source.at, "copied", "a")
+        retry(cluster.at, "link", "create", "dr", "--source", source.at, "--if-not-exists")
+        yield
+        retry(cluster.at, "link", "delete", "dr", "--failover", "--yes", "--if-exists")
+
+
 def every_query_returns_data(cluster, prometheus):
     queries = [target["expr"] for panel in DASHBOARD["panels"] for target in panel.get("targets", ())]
     queries = [re.sub(r"\$\w+", lambda name: VARIABLES[name[0]], query) for query in queries]
@@ -212,7 +222,8 @@ def with_a_cluster(tests):
         retry(cluster.at, "share", "create", "workers", "jobs")
         work(cluster)
         until(prometheus.is_scraping, "two scrapes of every node")
-        tests.test(every_query_returns_data, cluster, prometheus)
+        with linked(cluster):
+            tests.test(every_query_returns_data, cluster, prometheus)
         tests.test(a_healthy_cluster_raises_no_alert, cluster, prometheus)
         tests.test(stalled_consumers_and_dead_letters_raise_alerts, cluster, prometheus)
         tests.test(bad_clients_and_certificates_raise_alerts, cluster, prometheus, authority)
