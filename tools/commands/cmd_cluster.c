@@ -11,9 +11,9 @@
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
 #include "tools/admin/tls_health.h"
-#include "tools/links/link_health.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/findings.h"
+#include "tools/links/link_health.h"
 
 #include <stdio.h>
 
