@@ -223,6 +223,8 @@ static void step(struct timer *timer)
         } else {
             tiered_log_wake(t, wait_us);
         }
+    } else if (s != NULL && s->phase == TIERED_RESUMING) {
+        tiered_session_resume(t);
     } else if (s != NULL && s->job == NULL &&
                (s->phase == TIERED_LOADED || s->phase == TIERED_IMPORTING)) {
         start_next(t);
@@ -237,7 +239,8 @@ static void moved(struct partition_observer *o, enum err e)
 
     (void)e;
     if (t->partition->replica.role.serving) {
-        tiered_log_wake(t, APPEND_CHECK_US);
+        tiered_log_wake(
+            t, t->session != NULL && t->session->phase == TIERED_RESUMING ? 0 : APPEND_CHECK_US);
     }
 }
 
@@ -267,6 +270,29 @@ static void closed(struct partition_observer *o)
 static bool is_loaded(const struct tiered_log *t)
 {
     return t->session != NULL && t->session->phase == TIERED_LOADED;
+}
+
+/* The only replica of a partition comes back empty if its broker has lost its disk. It must not give out the offsets of the objects
+ * again. A partition that was tiered after this process had registered cannot have lost anything. */
+static bool may_have_lost_all(const struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    const struct image_broker *self = image_broker_find(p->core->image, p->core->node->broker_id);
+
+    return t->generation != 0 && !replica_is_replicated(&p->replica) && self != NULL &&
+           self->epoch >= t->generation && tiered_log_is_blank(t);
+}
+
+static enum kafka_error admit(struct partition_observer *o, const char **message)
+{
+    const struct tiered_log *t = log_of(o);
+    enum tiered_phase phase = t->session == NULL ? TIERED_LOADING : t->session->phase;
+
+    if (phase == TIERED_RESUMING || (phase < TIERED_RESUMING && may_have_lost_all(t))) {
+        *message = "The partition is empty, and its list of objects is still loading.";
+        return KAFKA_LEADER_NOT_AVAILABLE;
+    }
+    return KAFKA_NONE;
 }
 
 static int64_t retain(struct partition_observer *o, const struct plog_retention *total,
@@ -322,6 +348,7 @@ static const struct partition_hooks hooks = {
     .moved = moved,
     .role_changed = role_changed,
     .closed = closed,
+    .admit = admit,
     .remote_retain = retain,
     .remote_trim = trim,
     .remote_log = remote_log,

@@ -18,7 +18,8 @@
 enum tiered_phase {
     TIERED_LOADING,   /* the map */
     TIERED_IMPORTING, /* the map may know less than the bucket */
-    TIERED_STORING,   /* the first state of this session is not committed yet */
+    TIERED_RESUMING, /* the local log has no records, and is being moved to the end of the objects */
+    TIERED_STORING,  /* the first state of this session is not committed yet */
     TIERED_LOADED,
     TIERED_DROPPING, /* tiering was disabled, and the map is being emptied */
 };
@@ -103,6 +104,11 @@ void tiered_session_drop(struct tiered_log *t);
 /* Ends the import. If the bucket has more than the map, takes over the list, which becomes empty. `found` may be NULL. */
 void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,
                           struct remote_list *list);
+
+/* Continues TIERED_RESUMING. */
+void tiered_session_resume(struct tiered_log *t);
+/* True if the local log starts at 0 and has no records. It may have the empty batches of an interrupted TIERED_RESUMING. */
+bool tiered_log_is_blank(const struct tiered_log *t);
 
 void tiered_log_save(struct tiered_log *t);
 /* Stores the page of entry `i` of the list. */

@@ -5,7 +5,8 @@
  * LOST MAP   The local start never passes the manifest's end, except with the log start. So if the map ends before the local start, the
  *            map has lost changes, and the list is imported from the bucket.
  * LOST LOG   If the log has lost committed records, their offsets will be reused. The list is truncated and a new history begins. The
- *            sweep leaves other histories alone, since they may be the only copy.
+ *            sweep leaves other histories alone, since they may be the only copy. A log that has lost all its records
+ *            continues at the end of the objects instead.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -13,10 +14,16 @@
 #include "base/mem.h"
 #include "broker/image/internal_topics.h"
 #include "broker/maps/durable_map.h"
+#include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
 #include "protocol/wire.h"
 
-enum { GROUP_BYTES = 8, PAGES_BYTES_MAX = 1 << 30 };
+enum {
+    GROUP_BYTES = 8,
+    PAGES_BYTES_MAX = 1 << 30,
+    RESUME_US = 1000 * 1000,
+    BLANK_BYTES_MAX = 64 << 10
+};
 
 static struct bytes group_of(int64_t generation, uint8_t room[GROUP_BYTES])
 {
@@ -274,7 +281,7 @@ static void skip_missing(struct tiered_log *t)
 }
 
 /* Reconciles the state with the log, and commits it. */
-static void finish_loading(struct tiered_log *t)
+static void reconcile(struct tiered_log *t)
 {
     struct partition *p = t->partition;
     struct tiered_session *s = t->session;
@@ -308,6 +315,46 @@ static void finish_loading(struct tiered_log *t)
     s->has_shortened = true;
     s->phase = TIERED_STORING;
     store(t);
+}
+
+bool tiered_log_is_blank(const struct tiered_log *t)
+{
+    const struct plog *log = t->partition->log;
+
+    return plog_start(log) == 0 && plog_max_timestamp(log) == BATCH_NO_TIMESTAMP &&
+           plog_bytes(log) < BLANK_BYTES_MAX;
+}
+
+void tiered_session_resume(struct tiered_log *t)
+{
+    struct partition *p = t->partition;
+    struct tiered_session *s = t->session;
+    enum err e = partition_start_at(p, s->next.range.end);
+
+    if (e == OK) {
+        log_warn("the local log was empty, and continues after the uploaded records",
+                 "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
+                 s->next.range.end);
+        s->valid_end = s->next.range.end;
+    }
+    if (e == OK || e == ERR_USAGE) {
+        reconcile(t);
+    } else {
+        tiered_log_wake(t, RESUME_US);
+    }
+}
+
+static void finish_loading(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+    int64_t end = s->has_state ? s->next.range.end : 0;
+
+    if (end > 0 && plog_end(t->partition->log) <= end && tiered_log_is_blank(t)) {
+        s->phase = TIERED_RESUMING;
+        tiered_log_wake(t, 0);
+    } else {
+        reconcile(t);
+    }
 }
 
 void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,

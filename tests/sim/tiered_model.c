@@ -24,6 +24,11 @@ static uint64_t below(const struct tiered_model *m, uint64_t limit)
     return sim_random_range(m->stage->random, 0, limit - 1);
 }
 
+static int any_broker(const struct tiered_model *m)
+{
+    return (int)below(m, (uint64_t)m->stage->count);
+}
+
 static struct bytes value_of(const struct tiered_model *m, int32_t serial)
 {
     return arena_format(script_client_arena(m->client), "record %-*d.", VALUE_BYTES, serial);
@@ -124,12 +129,11 @@ enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t 
     return got->error_code;
 }
 
-enum kafka_error tiered_alter(struct tiered_model *m, const char *const *settings)
+enum kafka_error tiered_alter(struct tiered_model *m, const char *name, const char *const *settings)
 {
     struct incremental_alter_configs_request_config configs[SCRIPT_SETTINGS_MAX];
-    struct incremental_alter_configs_request_resource topic = {.resource_type = RESOURCE_TOPIC,
-                                                               .resource_name = BYTES(TIERED_TOPIC),
-                                                               .configs = {configs, 0}};
+    struct incremental_alter_configs_request_resource topic = {
+        .resource_type = RESOURCE_TOPIC, .resource_name = bytes_of(name), .configs = {configs, 0}};
     struct incremental_alter_configs_request rq = {.resources = {&topic, 1}};
     struct incremental_alter_configs_response rs;
 
@@ -137,8 +141,7 @@ enum kafka_error tiered_alter(struct tiered_model *m, const char *const *setting
         configs[topic.configs.len++] = (struct incremental_alter_configs_request_config){
             .name = bytes_of(settings[0]), .value = bytes_of(settings[1])};
     }
-    return script_call(m->client, script_controller(m->client), API_INCREMENTAL_ALTER_CONFIGS, &rq,
-                       &rs)
+    return script_try(m->client, any_broker(m), API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs)
                ? rs.responses.at[0].error_code
                : KAFKA_NETWORK_EXCEPTION;
 }
@@ -149,7 +152,7 @@ enum kafka_error tiered_delete(struct tiered_model *m)
     struct delete_topics_request rq = {.topics = {&topic, 1}, .timeout_ms = TIMEOUT_MS};
     struct delete_topics_response rs;
 
-    return script_call(m->client, script_controller(m->client), API_DELETE_TOPICS, &rq, &rs)
+    return script_try(m->client, any_broker(m), API_DELETE_TOPICS, &rq, &rs)
                ? rs.responses.at[0].error_code
                : KAFKA_NETWORK_EXCEPTION;
 }

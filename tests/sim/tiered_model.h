@@ -39,8 +39,9 @@ struct bucket_faults tiered_faults(void);
 /* These make one attempt each. tiered_write() returns true if the batch was acknowledged. */
 bool tiered_write(struct tiered_model *m, int32_t partition, int32_t records);
 enum kafka_error tiered_trim(struct tiered_model *m, int32_t partition, int64_t offset);
-/* `settings` is name, value, ..., NULL. */
-enum kafka_error tiered_alter(struct tiered_model *m, const char *const *settings);
+/* For any topic. `settings` is name, value, ..., NULL. */
+enum kafka_error tiered_alter(struct tiered_model *m, const char *name,
+                              const char *const *settings);
 enum kafka_error tiered_delete(struct tiered_model *m);
 /* Writes, reads and sometimes trims, and then calls tiered_check_bucket(). Any node may be down. */
 void tiered_act(struct tiered_model *m);

@@ -1,16 +1,25 @@
 /* tests/sim/everything/tiering.c: a tiered topic with a short local retention, and a store that may be faulty or down.
  *
- * CHECKED  The promises of tests/sim/tiered_model.h.
+ * CHECKED  The promises of tests/sim/tiered_model.h. The topics of transactions and links may become tiered too, and their own models
+ *          must not notice.
  */
 #include "tests/sim/everything/replicas.h"
+#include "tests/sim/ledger.h"
 #include "tests/sim/tiered_model.h"
 
-enum { LEVEL_TRIES = 20, OUTAGE_PERCENT = 5, RECOVERY_PERCENT = 20, PENDING_SECONDS = 150 };
+enum {
+    LEVEL_TRIES = 20,
+    SPREAD_PERCENT = 30,
+    OUTAGE_PERCENT = 5,
+    RECOVERY_PERCENT = 20,
+    PENDING_SECONDS = 150
+};
 
 struct tiering_part {
     struct tiered_model model;
     int64_t local_ms, lag_ms;
     bool is_active; /* the feature level allowed the topic */
+    bool spreads;
     bool has_faults, has_outages, is_down;
 };
 
@@ -25,6 +34,7 @@ static void draw(struct world *w, void *state)
     world_pick_setting(w, "weir.remote.object.bytes", 1024, 8192, 1 << 20);
     t->local_ms = world_pick(w, "archive_local_ms", 1, 2000);
     t->lag_ms = world_pick(w, "archive_lag_ms", 0, 1000, 600000);
+    t->spreads = world_option(w, "others_tiered", 60);
     t->has_faults = world_option(w, "faulty_store", 60);
     t->has_outages = world_option(w, "store_outages", 40);
     t->model = (struct tiered_model){
@@ -55,6 +65,18 @@ static void set_up(struct world *w, void *state)
                                           "weir.remote.lag.max.ms", world_number(w, t->lag_ms)}});
 }
 
+static void spread(struct world *w, struct tiering_part *t)
+{
+    static const char *const topics[] = {LEDGER_TOPIC, "mirrored"};
+    static const char *const settings[] = {"remote.storage.enable", "true", "local.retention.ms",
+                                           "1", NULL};
+
+    if (t->is_active && t->spreads && world_chance(w, SPREAD_PERCENT)) {
+        (void)tiered_alter(&t->model, topics[world_below(w, COUNT_OF(topics))],
+                           settings); /* it may not exist */
+    }
+}
+
 static void act(struct world *w, void *state)
 {
     struct tiering_part *t = state;
@@ -65,6 +87,7 @@ static void act(struct world *w, void *state)
     faults.is_down = t->is_down;
     bucket_faults_set(t->model.bucket, faults);
     tiered_act(&t->model);
+    spread(w, t);
 }
 
 static void calm(struct world *w, void *state)
