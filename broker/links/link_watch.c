@@ -18,6 +18,16 @@ static const struct link_status_response_partition *report_of(const struct surve
     return status != NULL && status->revision == m->record->revision ? status : NULL;
 }
 
+/* For a partition that is known to have one. */
+static const struct link_status_response_partition *known_report(const struct surveyed_mirror *m,
+                                                                 int32_t partition)
+{
+    const struct link_status_response_partition *status = report_of(m, partition);
+
+    ASSERT(status != NULL);
+    return status;
+}
+
 static bool has_new_loss(const struct surveyed_mirror *m, int32_t partition)
 {
     const struct link_status_response_partition *status = report_of(m, partition);
@@ -41,8 +51,8 @@ static struct update_mirrors_request_change *change_with_offsets(struct link_pas
         change->partitions.at[i] = (struct update_mirrors_request_partition){
             .end_offset = stored.end_offset,
             .source_end_offset = stored.source_end_offset,
-            .lost_from = is_new ? report_of(m, i)->lost_from : stored.lost_from,
-            .lost_to = is_new ? report_of(m, i)->lost_to : stored.lost_to};
+            .lost_from = is_new ? known_report(m, i)->lost_from : stored.lost_from,
+            .lost_to = is_new ? known_report(m, i)->lost_to : stored.lost_to};
     }
     return change;
 }
@@ -118,7 +128,7 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
     }
     int8_t reason = MIRROR_STOP_DIVERGED;
     for (int32_t i = 0; i < m->topic->partition_count; i++) {
-        if (report_of(m, i)->end_offset > mirror_partition_offsets(m->record, i).end_offset) {
+        if (known_report(m, i)->end_offset > mirror_partition_offsets(m->record, i).end_offset) {
             reason = MIRROR_STOP_EXTRA_RECORDS;
         }
     }
@@ -127,7 +137,7 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
                       "Partition %d ends at offset %" PRId64 ", but the other cluster copied it up "
                       "to offset %" PRId64 ". Save the records that only this cluster has. Then "
                       "delete the topic here, and the link copies it again.",
-                      differing, report_of(m, differing)->end_offset,
+                      differing, known_report(m, differing)->end_offset,
                       MAX(mirror_partition_offsets(m->record, differing).end_offset, (int64_t)0)));
     return false;
 }
@@ -147,7 +157,7 @@ static bool review_writable(struct link_pass *p, const struct surveyed_mirror *m
     struct update_mirrors_request_change *change = change_with_offsets(p, m);
 
     for (int32_t i = 0; i < change->partitions.len; i++) {
-        const struct link_status_response_partition *status = report_of(m, i);
+        const struct link_status_response_partition *status = known_report(m, i);
         struct update_mirrors_request_partition *to = &change->partitions.at[i];
 
         to->end_offset = MAX(status->copy_end_offset, (int64_t)0);
