@@ -30,7 +30,7 @@ struct mirror_world {
     struct mirror_source source;
     int available; /* batches that the source has so far */
     int64_t start; /* its log start offset */
-    bool is_promoted;
+    bool is_compacted, is_promoted;
     int64_t committed; /* the most that a leader has committed while it was copying */
 };
 
@@ -132,7 +132,8 @@ static struct script_ack produce(struct mirror_world *w)
 
 static void begin(struct mirror_world *w)
 {
-    static const char *const settings[] = {"log.retention.check.interval.ms", "500", NULL};
+    static const char *const settings[] = {"log.retention.check.interval.ms", "500",
+                                           "log.cleaner.backoff.ms", "200", NULL};
 
     w->stage.settings = settings;
     w->client = script_client_begin(&w->stage);
@@ -142,9 +143,12 @@ static void begin(struct mirror_world *w)
         1,
         {0, 1, 2},
         draw(w, 0, 2) == 0 ? 1 : BROKERS,
-        {"segment.bytes", "1048576", "segment.ms", "1000", "file.delete.delay.ms", "0", NULL}};
+        {"segment.bytes", "1048576", "segment.ms", "1000", "file.delete.delay.ms", "0",
+         "cleanup.policy", w->is_compacted ? "compact" : "delete", "min.cleanable.dirty.ratio",
+         "0.01", "delete.retention.ms", "0", NULL}};
     script_create(w->client, &w->topic);
     w->source = mirror_source_make(w->stage.run, BATCHES);
+    w->source.is_compacted = w->is_compacted;
 }
 
 static void check_promoted(struct mirror_world *w)
@@ -167,7 +171,8 @@ static void check_promoted(struct mirror_world *w)
 
 SCENARIO(mirror_log_keeps_offsets_and_ends_once, 0)
 {
-    struct mirror_world w = {.stage = {.run = run, .count = BROKERS}};
+    struct mirror_world w = {.stage = {.run = run, .count = BROKERS},
+                             .is_compacted = run->seed % 2 == 0};
 
     begin(&w);
     struct nemesis *nemesis = cluster_stage_nemesis(&w.stage, SECOND_US, SECOND_US);
@@ -188,7 +193,9 @@ SCENARIO(mirror_log_keeps_offsets_and_ends_once, 0)
     cluster_stage_blackout(&w.stage);
     settle(&w, MIRROR_LOG_PROMOTED);
     check_promoted(&w);
-    SCENARIO_CHECK(produce(&w).error == KAFKA_NONE, "the promoted partition refuses producers");
+    /* The script's records have no keys. */
+    SCENARIO_CHECK(w.is_compacted || produce(&w).error == KAFKA_NONE,
+                   "the promoted partition refuses producers");
     script_client_end(w.client);
 }
 

@@ -94,7 +94,8 @@ static void add_batch(struct making *m)
 struct mirror_source mirror_source_make(struct scenario_run *run, int count)
 {
     struct making m = {.run = run, .random = sim_random(run->sim), .epoch = FIRST_EPOCH};
-    struct mirror_source s = {ARENA_ARRAY(run->arena, struct batch, count), count};
+    struct mirror_source s = {.batches = ARENA_ARRAY(run->arena, struct batch, count),
+                              .count = count};
 
     buf_init(&m.all, SOURCE_BYTES_MAX);
     SCENARIO_CHECK(compression_new(&m.compression) == OK, "no codec");
@@ -153,9 +154,14 @@ static bool is_true(void *flag)
     return *(const bool *)flag;
 }
 
-static int skip_empty(const struct mirror_source *s, int i)
+static bool is_compared(const struct mirror_source *s, const struct batch_header *h)
 {
-    while (i < s->count && s->batches[i].header.record_count == 0) {
+    return h->record_count > 0 && !(s->is_compacted && batch_is_transactional(h));
+}
+
+static int skip_others(const struct mirror_source *s, int i)
+{
+    while (i < s->count && !is_compared(s, &s->batches[i].header)) {
         i++;
     }
     return i;
@@ -168,10 +174,10 @@ static int compare(const struct mirror_source *s, int i, struct bytes rest)
 
     while (batch_next(&rest, &b) == OK) {
         SCENARIO_CHECK(b.header.leader_epoch < FIRST_EPOCH, "the source's leader epoch was kept");
-        if (b.header.record_count == 0) {
+        if (!is_compared(s, &b.header)) {
             continue;
         }
-        i = skip_empty(s, i);
+        i = skip_others(s, i);
         SCENARIO_CHECK(i < s->count && b.header.base_offset == s->batches[i].header.base_offset &&
                            bytes_equal(bytes_slice(b.bytes, BATCH_CRC_FROM, SIZE_MAX),
                                        bytes_slice(s->batches[i].bytes, BATCH_CRC_FROM, SIZE_MAX)),
@@ -212,7 +218,7 @@ void mirror_source_check(const struct mirror_source *s, struct scenario_run *run
         plog_read_release(&r);
         scenario_core_leave(p->core);
     }
-    next = skip_empty(s, next);
+    next = skip_others(s, next);
     SCENARIO_CHECK(next == s->count || s->batches[next].header.base_offset >= end,
                    "batch %d of the source is missing", next);
 }

@@ -13,6 +13,8 @@ enum { MIRROR_SOURCE_PRODUCERS = 3 }; /* with the ids from 0 on, which the local
 struct mirror_source {
     struct batch *batches; /* in the scenario's arena */
     int count;
+    bool
+        is_compacted; /* by the mirror; all keys differ, so the check only leaves out transactions */
 };
 
 struct mirror_source mirror_source_make(struct scenario_run *run, int count);
