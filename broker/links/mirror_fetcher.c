@@ -18,6 +18,7 @@ enum {
     CHANNELS_MAX = 4,
     CHANNEL_BYTES_MIN = 4 << 20, /* of the core's memory for fetches */
     FETCH_BYTES_MIN = 16 << 10,
+    PARTITION_BYTES_MIN = 4 << 10,
     USUAL_BATCH_BYTES_MAX = (1 << 20) + (64 << 10),
     PARTITION_RESPONSE_BYTES = 400, /* without records, but with a topic name */
     FRAME_KEPT_BYTES = 64 << 10,    /* by a fetcher that gets no records */
@@ -64,10 +65,10 @@ static void timer_fired(struct timer *t)
 struct mirror_position mirror_position_of(const struct mirror_partition *m)
 {
     const struct plog *log = m->partition->log;
-    int32_t epoch = plog_mirror_source_epoch(log);
+    const int64_t offset = MAX(m->skip_to, plog_end(log));
+    const int32_t epoch = offset > plog_end(log) ? -1 : plog_mirror_source_epoch(log);
 
-    return m->skip_to > plog_end(log) ? (struct mirror_position){m->skip_to, -1}
-                                      : (struct mirror_position){plog_end(log), MAX(epoch, -1)};
+    return (struct mirror_position){offset, MAX(epoch, -1), m->source_end > offset};
 }
 
 void mirror_fetcher_touch(struct mirror_partition *m)
@@ -294,6 +295,16 @@ static void end_response(struct mirror_fetcher *f)
 
 /* ---- the request ---- */
 
+/* Weir reserves each partition's limit from the request's while it visits the partition. With large limits it would visit thousands of
+ * idle partitions one after the other, so those that are not behind share the request's limit. */
+static int32_t partition_bytes(const struct mirror_fetcher *f, bool is_behind)
+{
+    size_t bytes = (size_t)config_i64(core_of(f)->config, CONFIG_WEIR_LINK_FETCH_MAX_BYTES);
+
+    return (int32_t)(is_behind ? bytes
+                               : MAX(bytes / f->partitions.len, (size_t)PARTITION_BYTES_MIN));
+}
+
 static void add_partition(struct mirror_fetcher *f, struct mirror_partition *m,
                           struct fetch_request_partition *out)
 {
@@ -308,8 +319,7 @@ static void add_partition(struct mirror_fetcher *f, struct mirror_partition *m,
     out->current_leader_epoch = m->leader_epoch;
     out->fetch_offset = m->sent.offset;
     out->last_fetched_epoch = m->sent.last_epoch;
-    out->partition_max_bytes =
-        (int32_t)config_i64(core_of(f)->config, CONFIG_WEIR_LINK_FETCH_MAX_BYTES);
+    out->partition_max_bytes = partition_bytes(f, m->sent.is_behind);
     if (topics->len == 0 || !bytes_equal(topics->at[topics->len - 1].topic, m->partition->topic)) {
         struct fetch_request_topic *topic = &topics->at[topics->len++];
 

@@ -28,6 +28,7 @@ struct mirror_core {
 struct mirror_position {
     int64_t offset;
     int32_t last_epoch;
+    bool is_behind; /* the source is known to have records there */
 };
 
 /* Exists on every replica of a topic with a mirror record. */

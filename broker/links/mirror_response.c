@@ -231,8 +231,11 @@ static enum err end_partition(struct mirror_partition *m, const struct fetch_res
     }
     const struct mirror_position now = mirror_position_of(m);
 
-    if (now.offset != m->sent.offset || now.last_epoch != m->sent.last_epoch) {
+    if (now.offset != m->sent.offset || now.last_epoch != m->sent.last_epoch ||
+        now.is_behind != m->sent.is_behind) {
         mirror_fetcher_touch(m);
+    }
+    if (now.offset != m->sent.offset) {
         list_remove(&m->fetcher->partitions, &m->place);
         list_add_last(&m->fetcher->partitions, &m->place);
     }
