@@ -12,7 +12,7 @@
 #include "schema/metadata.h"
 #include "tests/sim/env_sim.h"
 
-enum { SERVER_PORT = 9092, SERVER_ID = 7, SERVER_PEERS = 8, SERVER_BYTES_MAX = 16 << 20 };
+enum { SERVER_PORT = 9092, SERVER_ID = 7, SERVER_PEERS = 32, SERVER_BYTES_MAX = 16 << 20 };
 
 struct server_peer {
     int socket; /* -1: unused */
