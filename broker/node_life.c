@@ -69,6 +69,7 @@
 #include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
+#include "broker/restore/cluster_backup.h"
 #include "broker/security/audit.h"
 #include "broker/security/credential_maintenance.h"
 #include "broker/security/entry.h"
@@ -177,6 +178,9 @@ static const struct core_module parts[] = {
      .image_changed = link_tasks_image_changed,
      .stop = link_tasks_stop,
      .release = link_tasks_stop},
+    {.open = cluster_backup_open,
+     .image_changed = cluster_backup_image_changed,
+     .release = cluster_backup_release},
     {.release = broker_calls_free},
     {.free = quota_buckets_free},
     {.open = admission_open, .stop = admission_stop},

@@ -149,6 +149,8 @@ struct core {
     struct list durable_maps;              /* maps/durable_map.c */
     struct tiering *tiering;               /* tiering/tiering.h; NULL until needed */
     struct remote_cache *remote_cache;     /* partition/remote_cache.h; likewise */
+    struct cluster_backup
+        *cluster_backup;       /* restore/cluster_backup.h; on core 0, if there is a store */
     struct list markings;      /* coordinators/marking.h: ends of transactions under way */
     struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
     struct list

@@ -10,6 +10,7 @@
 #include "broker/core/node.h"
 #include "broker/image/image_records.h"
 #include "broker/objects/object_store.h"
+#include "broker/restore/cluster_backup.h"
 #include "broker/tiering/tiering.h"
 
 enum { PARTITIONS_PER_TURN = 256 };
@@ -84,6 +85,9 @@ static bool visit(struct core *on, struct core_collect *collect)
     }
     if (on->index == 0 && d->shows_deletions && tiering_purge_failure(on) != NULL) {
         d->out->delete_failure = arena_copy(d->rq->arena, bytes_of(tiering_purge_failure(on)));
+    }
+    if (d->shows_deletions && cluster_backup_failure(on) != NULL) {
+        d->out->backup_failure = arena_copy(d->rq->arena, bytes_of(cluster_backup_failure(on)));
     }
     d->topic = 0;
     return false;

@@ -1010,6 +1010,20 @@ components:
         end: {type: [integer, "null"]}
         next_deletion_ms: {type: [integer, "null"]}
         next_deletion_by: {type: [string, "null"]}
+        remote: {$ref: "#/components/schemas/RemoteLog"}
+    RemoteLog:
+      required: [state, failure, local_start, local_bytes, remote_end, remote_bytes, objects, lag_bytes, lag_ms, missing_offsets]
+      properties:
+        state: {type: [string, "null"]}
+        failure: {type: [string, "null"]}
+        local_start: {type: [integer, "null"]}
+        local_bytes: {type: [integer, "null"]}
+        remote_end: {type: [integer, "null"]}
+        remote_bytes: {type: [integer, "null"]}
+        objects: {type: [integer, "null"]}
+        lag_bytes: {type: [integer, "null"]}
+        lag_ms: {type: [integer, "null"]}
+        missing_offsets: {type: [integer, "null"]}
     TopicDetail:
       required: [topic, id, internal, configs, partitions]
       properties:

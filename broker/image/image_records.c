@@ -70,6 +70,13 @@ static int quota_compare(const struct image_block *b, const void *key)
     return order != 0 ? order : bytes_compare(x->key, y->key);
 }
 
+static int restored_topic_compare(const struct image_block *b, const void *key)
+{
+    const struct restored_topic_record *x = record_of(b), *y = key;
+
+    return uuid_compare(x->topic_id, y->topic_id);
+}
+
 static int remote_folder_compare(const struct image_block *b, const void *key)
 {
     const struct remote_folder_record *x = record_of(b), *y = key;
@@ -108,6 +115,8 @@ static const struct {
     [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},
     [RECORDS_QUOTA] = {&client_quota_record_message, {record_of, quota_compare}},
     [RECORDS_REMOTE_FOLDER] = {&remote_folder_record_message, {record_of, remote_folder_compare}},
+    [RECORDS_RESTORED_TOPIC] = {&restored_topic_record_message,
+                                {record_of, restored_topic_compare}},
     [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
     [RECORDS_LINK] = {&link_record_message, {record_of, link_compare}},
     [RECORDS_MIRROR] = {&mirror_record_message, {record_of, mirror_compare}},

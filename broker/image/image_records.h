@@ -22,6 +22,7 @@ enum image_record_set {
     RECORDS_MIRROR, /* struct mirror_record, by topic_id */
     /* struct remote_folder_record, by topic_id, then generation */
     RECORDS_REMOTE_FOLDER,
+    RECORDS_RESTORED_TOPIC, /* struct restored_topic_record, by topic_id */
     RECORD_SET_COUNT,
 };
 

@@ -337,6 +337,11 @@ static enum err apply_remove(struct metadata_applier *a, const void *record)
     }
     image_edit_topic_remove(a->edit, r->topic_id);
     mirror_removal_apply(a->edit, r->topic_id);
+    const struct restored_topic_record probe = {.topic_id = r->topic_id};
+
+    if (image_record_find(image_edit_image(a->edit), RECORDS_RESTORED_TOPIC, &probe) != NULL) {
+        image_edit_record_remove(a->edit, RECORDS_RESTORED_TOPIC, &probe);
+    }
     return OK;
 }
 
@@ -463,6 +468,12 @@ static enum err apply_remote_folder(struct metadata_applier *a, const void *reco
     return OK;
 }
 
+static enum err apply_restored_topic(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_RESTORED_TOPIC, record);
+    return OK;
+}
+
 static enum err apply_remote_folder_removal(struct metadata_applier *a, const void *record)
 {
     const struct remove_remote_folder_record *r = record;
@@ -550,6 +561,7 @@ static const struct metadata_kind {
     {&remote_folder_record_message, FEATURE_LEVEL_3, apply_remote_folder,
      metadata_state_remote_folders},
     {&remove_remote_folder_record_message, FEATURE_LEVEL_3, apply_remote_folder_removal, NULL},
+    {&restored_topic_record_message, FEATURE_LEVEL_3, apply_restored_topic, NULL},
     {&audit_record_message, FEATURE_LEVEL_2, apply_audit, metadata_state_audit},
     {&remove_audit_record_message, FEATURE_LEVEL_2, apply_audit_removal, NULL},
     {&schema_record_message, FEATURE_LEVEL_2, apply_schema, metadata_state_schemas},

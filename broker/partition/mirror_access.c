@@ -5,6 +5,7 @@
 #include "broker/partition/mirror_access.h"
 
 #include "broker/image/cluster_links.h"
+#include "broker/image/restored_topics.h"
 #include "storage/plog_mirror.h"
 
 int64_t mirror_promotion_due(const struct partition *p)
@@ -26,11 +27,21 @@ int64_t mirror_promotion_due(const struct partition *p)
     return mirror_is_writable(record) && is_behind ? record->epoch : 0;
 }
 
+int64_t restored_start_due(const struct partition *p)
+{
+    int64_t end = image_restored_end(p->core->image, p->key.topic_id, p->key.partition);
+
+    return end > 0 && plog_start(p->log) < end && plog_end(p->log) <= end ? end : 0;
+}
+
 enum mirror_access mirror_access(const struct partition *p)
 {
     const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
     const struct mirror_entry log = plog_mirror(p->log, NULL);
 
+    if (restored_start_due(p) != 0) {
+        return MIRROR_WRITABLE_SOON;
+    }
     if (log.mode == MIRROR_LOG_NEVER && record == NULL) {
         return MIRROR_WRITABLE;
     }

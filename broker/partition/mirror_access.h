@@ -20,3 +20,6 @@ enum mirror_access {
 enum mirror_access mirror_access(const struct partition *p);
 /* Returns the generation with which the leader must call mirror_log_end() now, or 0. */
 int64_t mirror_promotion_due(const struct partition *p);
+/* For a partition that was just restored from the object store, returns the offset with which the leader must call
+ * partition_start_at() now; otherwise 0. Until then the partition is MIRROR_WRITABLE_SOON. */
+int64_t restored_start_due(const struct partition *p);

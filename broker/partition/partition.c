@@ -21,6 +21,7 @@
 #include "broker/core/module.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
+#include "broker/image/restored_topics.h"
 #include "broker/partition/append.h"
 #include "broker/partition/fetch_part.h"
 #include "broker/partition/in_sync.h"
@@ -265,7 +266,10 @@ static struct plog_settings log_settings(const struct topic_settings *s)
 /* It rises with every end of this node that may have cost records. */
 static int32_t epoch_of(const struct core *c, const struct image_topic *topic, int32_t partition)
 {
-    return topic->partitions[partition].leader_epoch + c->node->unclean_ends;
+    int32_t floor = image_restored_partition(c->image, topic->id, partition).epoch_floor;
+
+    return topic->partitions[partition].leader_epoch + c->node->unclean_ends +
+           (floor > 0 ? floor + 1 : 0);
 }
 
 static void tell_leader(struct partition *p, const struct image_topic *topic)
@@ -399,16 +403,18 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
 
     const struct machine_kind *kind = machine_of(c->node, p->topic);
     uint64_t members[RAFT_MEMBER_MAX];
-    struct replica_config config = {.key = p->key,
-                                    .topic = p->topic,
-                                    .settings = log_settings(&p->settings),
-                                    .role = kind == NULL ? PLOG_RECORDS : kind->role,
-                                    .epoch = epoch_of(c, topic, partition),
-                                    .is_new = is_new,
-                                    .moved = log_moved,
-                                    .role_changed = role_changed,
-                                    .throttle = throttle,
-                                    .context = p};
+    struct replica_config config = {
+        .key = p->key,
+        .topic = p->topic,
+        .settings = log_settings(&p->settings),
+        .role = kind == NULL ? PLOG_RECORDS : kind->role,
+        .epoch = epoch_of(c, topic, partition),
+        .epoch_floor = image_restored_partition(c->image, topic->id, partition).epoch_floor,
+        .is_new = is_new,
+        .moved = log_moved,
+        .role_changed = role_changed,
+        .throttle = throttle,
+        .context = p};
 
     name_replicas(c, &topic->partitions[partition], &config, members);
     enum err e = replica_open(&p->replica, c, &config);

@@ -11,6 +11,8 @@
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/remote_folders.h"
+#include "broker/partition/mirror_access.h"
+#include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/trim.h"
 #include "storage/retention.h"
@@ -202,6 +204,17 @@ static void log_free(struct tiered_log *t)
     mem_free(t);
 }
 
+/* A restored partition's local log first moves to the end of its objects. The session then finds that its map lacks them, and imports them. */
+static void start_restored_log(struct tiered_log *t)
+{
+    enum err e = partition_start_at(t->partition, restored_start_due(t->partition));
+
+    if (e != OK && e != ERR_AGAIN) {
+        tiered_log_note(t, WORK_LOAD, "start the restored log", err_cause(e));
+    }
+    tiered_log_wake(t, e == OK ? 0 : APPEND_CHECK_US);
+}
+
 static void step(struct timer *timer)
 {
     struct tiered_log *t = CONTAINER_OF(timer, struct tiered_log, timer);
@@ -215,6 +228,8 @@ static void step(struct timer *timer)
     }
     if (s == NULL && t->generation == 0) {
         log_free(t);
+    } else if (s == NULL && p->replica.role.serving && restored_start_due(p) != 0) {
+        start_restored_log(t);
     } else if (s == NULL && p->replica.role.serving && plog_is_known(p->log)) {
         uint64_t wait_us = tiered_until_us(t, t->troubles[WORK_LOAD].retry_us);
 

@@ -107,7 +107,7 @@ void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found
 
 /* Continues TIERED_RESUMING. */
 void tiered_session_resume(struct tiered_log *t);
-/* True if the local log starts at 0 and has no records. It may have the empty batches of an interrupted TIERED_RESUMING. */
+/* True if the local log starts at 0, or where it was restored, and has no records. It may have the empty batches of an interrupted TIERED_RESUMING. */
 bool tiered_log_is_blank(const struct tiered_log *t);
 
 void tiered_log_save(struct tiered_log *t);

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/image/internal_topics.h"
+#include "broker/image/restored_topics.h"
 #include "broker/maps/durable_map.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
@@ -319,10 +320,12 @@ static void reconcile(struct tiered_log *t)
 
 bool tiered_log_is_blank(const struct tiered_log *t)
 {
-    const struct plog *log = t->partition->log;
+    const struct partition *p = t->partition;
+    const struct plog *log = p->log;
 
-    return plog_start(log) == 0 && plog_max_timestamp(log) == BATCH_NO_TIMESTAMP &&
-           plog_bytes(log) < BLANK_BYTES_MAX;
+    return plog_start(log) <=
+               image_restored_end(p->core->image, p->key.topic_id, p->key.partition) &&
+           plog_max_timestamp(log) == BATCH_NO_TIMESTAMP && plog_bytes(log) < BLANK_BYTES_MAX;
 }
 
 void tiered_session_resume(struct tiered_log *t)
@@ -349,7 +352,8 @@ static void finish_loading(struct tiered_log *t)
     struct tiered_session *s = t->session;
     int64_t end = s->has_state ? s->next.range.end : 0;
 
-    if (end > 0 && plog_end(t->partition->log) <= end && tiered_log_is_blank(t)) {
+    if (end > plog_start(t->partition->log) && plog_end(t->partition->log) <= end &&
+        tiered_log_is_blank(t)) {
         s->phase = TIERED_RESUMING;
         tiered_log_wake(t, 0);
     } else {

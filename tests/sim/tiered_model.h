@@ -13,7 +13,7 @@
 /* Broker settings. The timeout scales the sweeps, the last of which comes after 20 s. */
 #define TIERED_SETTINGS                                                               \
     "weir.remote.url", "file:///simulated", "weir.remote.request.timeout.ms", "1000", \
-        "weir.remote.state.topic.num.partitions", "2"
+        "weir.remote.state.topic.num.partitions", "2", "weir.remote.heartbeat.interval.ms", "0"
 
 enum { TIERED_PARTITIONS_MAX = 2, TIERED_OFFSETS_MAX = 8192 };
 

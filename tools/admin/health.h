@@ -10,6 +10,7 @@
  *     queue       share groups are stopped or lose dead letters; the finding begins with the reason (protocol/queue_stop.h)
  *     tls         a node has rejected new TLS files, or has an expired revocation list (tls_health.h)
  *     link        a cluster link cannot copy, or a mirror topic has stopped (tools/links/link_health.h)
+ *     remote      tiered storage fails on a node, or records are in neither tier (remote_logs.h)
  *     leader      partitions have no leader
  *     min_isr     partitions refuse acks=all
  *     replica     replicas are out of sync

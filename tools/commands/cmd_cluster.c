@@ -10,6 +10,7 @@
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
+#include "tools/admin/remote_logs.h"
 #include "tools/admin/tls_health.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/findings.h"
@@ -158,6 +159,7 @@ int command_cluster_health(struct cli *c)
     health_check_placement(&f, &n);
     tls_health_check(&f, &n);
     link_health_check(&f);
+    remote_logs_check(&f, &n);
     if (f.wrong == 0 && f.table == NULL && n.denied) {
         (void)puts("unknown: no problem was found, but some checks could not run");
     } else if (f.wrong == 0 && f.table == NULL) {

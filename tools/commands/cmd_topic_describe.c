@@ -10,6 +10,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/cluster_sizes.h"
 #include "tools/admin/configs.h"
+#include "tools/admin/remote_logs.h"
 #include "tools/cli/cli_advice.h"
 #include "tools/links/link_health.h"
 #include "tools/records/json_text.h"
@@ -22,6 +23,8 @@ struct description {
     struct cluster_sizes sizes;
     struct describe_configs_response_configs configs;
     struct topic_mirror mirror;
+    const struct describe_remote_logs_response_partition
+        *remote; /* by partition; NULL: not tiered */
     bool is_incomplete;
 };
 
@@ -115,6 +118,16 @@ static const struct cluster_offset *query_offsets(struct cli *c, struct descript
     return answers;
 }
 
+static bool is_tiered(const struct description *d)
+{
+    for (int32_t i = 0; i < d->configs.len; i++) {
+        if (bytes_equal(d->configs.at[i].name, BYTES("remote.storage.enable"))) {
+            return bytes_equal_ignoring_case(bytes_trim(d->configs.at[i].value), BYTES("true"));
+        }
+    }
+    return false;
+}
+
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
 {
     int exit = cluster_topic(c, c->arena, name, &d->topic);
@@ -137,6 +150,7 @@ static int ask_all(struct cli *c, struct bytes name, struct description *d)
         ask_configs(c, d);
         d->mirror = link_mirror_of_topic(c, name);
     }
+    d->remote = is_tiered(d) ? remote_logs_of_topic(c, &d->topic) : NULL;
     return CLI_OK;
 }
 
@@ -250,6 +264,10 @@ static void print_partition(FILE *out, const struct description *d, int32_t i)
             out, ",\"next_deletion_ms\":%" PRId64 ",\"next_deletion_by\":", next->next_deletion_ms);
         json_text_print(out, next->next_deletion_by);
     }
+    if (d->remote != NULL) {
+        (void)fputs(",\"remote\":", out);
+        remote_log_print_json(out, &d->remote[i]);
+    }
     (void)fputc('}', out);
 }
 
@@ -317,7 +335,11 @@ static int print_one(struct cli *c, const struct description *d, int at)
     print_summary(d);
     struct cli_table *t = begin(c);
     add_rows(c, t, d);
-    return cli_table_end(t);
+    int exit = cli_table_end(t);
+
+    return exit == CLI_OK && d->remote != NULL
+               ? remote_logs_print(c, d->remote, d->topic.partitions.len)
+               : exit;
 }
 
 int command_topic_describe(struct cli *c)

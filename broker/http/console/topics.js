@@ -97,6 +97,25 @@ function throughputTab(topic) {
 /** Null if the partition has no leader. Offsets may be strings, which subtraction would round. */
 export const offsetsRetained = ({ start, end }) => (start === null || end === null ? null : Number(BigInt(end) - BigInt(start)));
 
+function tieringBadge({ remote }) {
+  if (remote.state === null) return UNKNOWN;
+  if (remote.failure !== null) return badge("bad", "Failing", remote.failure);
+  if (remote.missing_offsets > 0) return badge("bad", `${count(remote.missing_offsets)} offsets missing`, "They are neither on disk nor in the object store");
+  return remote.state === "active" ? badge("good", "Active") : badge("warn", remote.state === "paused" ? "Paused" : "Loading");
+}
+
+const TIERED_COLUMNS = [
+  { title: "Local size", number: true, minor: true, cell: (row) => bytes(row.remote.local_bytes) },
+  { title: "Remote size", number: true, minor: true, cell: (row) => bytes(row.remote.remote_bytes) },
+  { title: "Upload lag", number: true, minor: true, cell: (row) => duration(row.remote.lag_ms) },
+  { title: "Tiering", cell: tieringBadge },
+];
+
+function tieredFigures(partitions) {
+  const total = (name) => bytes(sum(partitions.map((row) => row.remote), name));
+  return { "Local size": total("local_bytes"), "Remote size": total("remote_bytes"), "Not uploaded": total("lag_bytes") };
+}
+
 function partitionsTab(topic) {
   const isOffline = (row) => row.leader === null || row.end === null;
   const columns = [
@@ -118,10 +137,11 @@ function partitionsTab(topic) {
         Offline: count(partitions.filter(isOffline).length),
         "Under-replicated": count(partitions.filter((row) => !isOffline(row) && row.isr.length < row.replicas.length).length),
         Records: h("span", { title: RECORDS_HINT }, count(sum(partitions.map((row) => ({ retained: offsetsRetained(row) })), "retained"))),
+        ...(partitions[0]?.remote ? tieredFigures(partitions) : {}),
       }),
       listing({
         label: "Partitions",
-        columns,
+        columns: partitions[0]?.remote ? [...columns, ...TIERED_COLUMNS] : columns,
         key: (row) => row.partition,
         tools: action("Add partitions", [["Alter", "topic", topic]], () => openAddPartitions(topic, partitions.length)),
         ...pageOf(partitions, (row) => String(row.partition)),

@@ -1,0 +1,164 @@
+/* broker/handlers/list_remote_topics.c: ListRemoteTopics, one of Weir's own requests: what a restore would find in the object store.
+ *
+ * A topic is described by the manifest of its partition 0, which takes two requests to the store. So a page has few topics.
+ */
+#include "schema/list_remote_topics.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/image/remote_folders.h"
+#include "broker/image/restored_topics.h"
+#include "broker/restore/folder_reader.h"
+
+enum { PAGE_TOPICS = 100 };
+
+struct listing {
+    struct folder_reader reader;
+    struct request *rq;
+    const struct list_remote_topics_request *in;
+    struct list_remote_topics_response *out;
+    uint32_t entry_at;
+    int32_t read_count;
+    struct bytes folder;
+};
+
+static struct listing *listing_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(folder_reader_of(t), struct listing, reader);
+}
+
+static void respond(struct bucket_task *t)
+{
+    struct listing *l = listing_of(t);
+
+    l->out->error_code = bucket_task_error(t, &l->out->error_message);
+    bucket_task_respond(t);
+}
+
+/* A long name is incomplete in its folder's name, so until the manifest is read, a match of the beginning must do. */
+static bool is_wanted(const struct listing *l, struct bytes name, bool is_whole)
+{
+    for (int32_t i = 0; i < l->in->names.len; i++) {
+        if (is_whole ? bytes_equal(l->in->names.at[i], name)
+                     : bytes_starts_with(l->in->names.at[i], name)) {
+            return true;
+        }
+    }
+    return l->in->names.len < 0;
+}
+
+static struct list_remote_topics_response_topic describe(struct listing *l)
+{
+    const struct folder_reader *r = &l->reader;
+    struct bucket_task *t = &l->reader.clusters.task;
+    const struct remote_folder_record *own = remote_folder_of(l->rq->image, r->folder.topic_id);
+    const struct restored_topic_record *restored =
+        image_restored_topic(l->rq->image, r->folder.topic_id);
+    struct folder_user user = other_clusters_user(
+        &r->clusters, &r->folder, r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
+    struct list_remote_topics_response_topic out = {
+        .name =
+            r->has_manifest ? arena_copy(&t->arena, r->manifest.topic_name) : r->folder.topic_name,
+        .folder = l->folder,
+        .cluster = user.cluster == NULL ? BYTES("") : user.cluster->name,
+        .partition_count = r->has_manifest ? r->manifest.partition_count : -1,
+        .updated_ms = r->has_manifest ? r->manifest.revision : -1};
+
+    if (own != NULL && own->folder_id == r->folder.folder_id) {
+        out.state = restored != NULL ? BYTES("restored") : BYTES("local");
+        out.cluster = restored != NULL ? restored->source : BYTES("");
+    } else if (user.has_deleted || folder_is_deleted_here(l->rq->image, &r->folder)) {
+        out.state = BYTES("deleted");
+    } else if (other_cluster_alive_ms(user.cluster, t->core->wall_ms) > 0) {
+        out.state = BYTES("in-use");
+    } else {
+        out.state = r->has_manifest ? BYTES("restorable") : BYTES("damaged");
+    }
+    return out;
+}
+
+static void manifest_read(struct bucket_task *t);
+
+static void read_next(struct listing *l)
+{
+    struct bucket_task *t = &l->reader.clusters.task;
+    size_t prefix_len = BYTES(REMOTE_TOPICS_FOLDER).len;
+
+    while (t->err == OK && !t->arena.exhausted && l->entry_at < t->entry_count &&
+           !request_abandoned(l->rq)) {
+        struct bytes key = t->entries[l->entry_at++].key;
+
+        if (l->read_count == PAGE_TOPICS) {
+            l->out->next = t->entries[l->entry_at - 2].key;
+            break;
+        }
+        l->folder = bytes_slice(key, prefix_len, key.len - prefix_len - 1);
+        if (bytes_compare(key, l->in->after) > 0 && key.at[key.len - 1] == '/' &&
+            folder_reader_select(&l->reader, l->folder) &&
+            is_wanted(l, l->reader.folder.topic_name, false) &&
+            access_visible(l->rq, ACL_DESCRIBE, ACL_TOPIC, l->reader.folder.topic_name)) {
+            l->read_count++;
+            folder_reader_read(&l->reader, 0, false, manifest_read);
+            return;
+        }
+    }
+    respond(t);
+}
+
+static void manifest_read(struct bucket_task *t)
+{
+    struct listing *l = listing_of(t);
+
+    if (t->err == OK || t->err == ERR_CORRUPT || t->err == ERR_UNSUPPORTED) {
+        struct list_remote_topics_response_topic topic = describe(l);
+
+        t->err = OK;
+        if (is_wanted(l, topic.name, true) &&
+            access_visible(l->rq, ACL_DESCRIBE, ACL_TOPIC, topic.name)) {
+            l->out->topics.at[l->out->topics.len++] = topic;
+        }
+    }
+    read_next(l);
+}
+
+static void folders_listed(struct bucket_task *t)
+{
+    read_next(listing_of(t));
+}
+
+static void clusters_read(struct bucket_task *t)
+{
+    struct listing *l = listing_of(t);
+    const struct other_clusters *all = &l->reader.clusters;
+
+    if (t->err != OK) {
+        respond(t);
+        return;
+    }
+    l->out->clusters = list_remote_topics_response_clusters_new(&t->arena, all->count);
+    for (int32_t i = 0; i < l->out->clusters.len; i++) {
+        l->out->clusters.at[i] = (struct list_remote_topics_response_cluster){
+            .name = all->at[i].name,
+            .heartbeat_ms = all->at[i].has_heartbeat ? all->at[i].heartbeat.written_ms : -1,
+            .alive_ms = other_cluster_alive_ms(&all->at[i], t->core->wall_ms)};
+    }
+    l->out->topics.at = list_remote_topics_response_topics_new(&t->arena, PAGE_TOPICS).at;
+    if (l->in->names.len == 0) {
+        respond(t);
+    } else {
+        bucket_task_list(t, BYTES(REMOTE_TOPICS_FOLDER), folders_listed);
+    }
+}
+
+void handle_list_remote_topics(struct request *rq, const struct list_remote_topics_request *in,
+                               struct list_remote_topics_response *out)
+{
+    struct listing *l = ARENA_NEW(rq->arena, struct listing);
+
+    if (l != NULL) {
+        l->rq = rq;
+        l->in = in;
+        l->out = out;
+        folder_reader_serve(&l->reader, rq);
+        other_clusters_read(&l->reader.clusters, clusters_read);
+    }
+}

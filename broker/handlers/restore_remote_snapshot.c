@@ -1,0 +1,231 @@
+/* broker/handlers/restore_remote_snapshot.c: RestoreRemoteSnapshot, one of Weir's own requests.
+ *
+ * The newest snapshot that is not corrupt is used. Its metadata goes to the controller in chunks, in the snapshot's order. Its offsets are
+ * only returned: the client commits them with Kafka's requests, which refuse a group that is active.
+ */
+#include "schema/restore_remote_snapshot.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/image/restored_topics.h"
+#include "broker/restore/backup_records.h"
+#include "broker/restore/bucket_task.h"
+#include "broker/restore/cluster_files.h"
+#include "schema/apply_restore.h"
+
+enum { CHUNK_BYTES = 512 << 10, RECORD_ARENA_BYTES = 16 << 20 };
+
+struct snapshot_restore {
+    struct bucket_task task;
+    struct request *rq;
+    const struct restore_remote_snapshot_request *in;
+    struct restore_remote_snapshot_response *out;
+    uint32_t entry_at; /* counts down */
+    bool is_second_read;
+    struct bytes rest;    /* the records that are still to be sent */
+    struct arena scratch; /* for one record */
+    struct apply_restore_response applied;
+};
+
+static struct snapshot_restore *restore_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(t, struct snapshot_restore, task);
+}
+
+static void respond(struct bucket_task *t)
+{
+    struct restore_remote_snapshot_response *out = restore_of(t)->out;
+
+    if (t->err != OK) {
+        out->error_code = bucket_task_error(t, &out->error_message);
+    }
+    bucket_task_respond(t);
+}
+
+static enum err next_record(struct snapshot_restore *s, struct bytes *rest,
+                            struct backup_record *out)
+{
+    arena_reset(&s->scratch);
+    return backup_record_next(rest, &s->scratch, out);
+}
+
+/* ---- metadata ---- */
+
+/* Sends a run of records, and skips the kinds that were refused. */
+static void send_chunk(struct bucket_task *t)
+{
+    struct snapshot_restore *s = restore_of(t);
+    struct apply_restore_request in;
+    struct backup_record r;
+
+    if (t->err != OK || s->applied.error_code != KAFKA_NONE) {
+        s->out->error_code = s->applied.error_code;
+        s->out->error_message = s->applied.error_message;
+        respond(t);
+        return;
+    }
+    apply_restore_request_init(&in);
+    for (struct bytes rest = s->rest; rest.len > 0 && in.records.len < CHUNK_BYTES;
+         s->rest = rest) {
+        if (next_record(s, &rest, &r) != OK) {
+            bucket_task_fail(t, ERR_NOMEM, "out of memory for a record of the snapshot");
+            respond(t);
+            return;
+        }
+        if (s->out->kinds.at[r.kind].refusal.at == NULL) {
+            in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
+                                        in.records.len + r.encoded.len};
+        } else if (in.records.len > 0) {
+            break;
+        }
+    }
+    if (in.records.len == 0) {
+        respond(t);
+    } else {
+        bucket_task_call(
+            t, BROKER_CALL_ANY,
+            (struct broker_call){.api = API_APPLY_RESTORE, .in = &in, .out = &s->applied},
+            send_chunk);
+    }
+}
+
+static void count_record(struct snapshot_restore *s, const struct backup_record *r)
+{
+    struct restore_remote_snapshot_response_kind *kind = &s->out->kinds.at[r->kind];
+    enum backup_verdict verdict = backup_record_compare(s->rq->image, r);
+
+    if (r->kind != BACKUP_SCHEMAS || r->type == &schema_record_message) {
+        kind->added += verdict == BACKUP_MISSING;
+        kind->present += verdict == BACKUP_PRESENT;
+    }
+    if (verdict == BACKUP_CONFLICT) {
+        kind->refusal = BYTES(
+            "This cluster has other schemas under the same ids or versions. Restore into a cluster "
+            "without schemas.");
+    } else if (r->kind == BACKUP_ACLS && !access_is_enabled(s->task.core->config)) {
+        kind->refusal = BYTES(
+            "This cluster has no authorizer, so it would not enforce them. Set "
+            "authorizer.class.name.");
+    }
+}
+
+static enum err read_metadata(struct snapshot_restore *s)
+{
+    static const char *const names[BACKUP_KIND_COUNT] = {"acls", "quotas", "group-settings",
+                                                         "schemas"};
+    struct metadata_backup backup;
+    struct backup_record r;
+
+    s->out->kinds = restore_remote_snapshot_response_kinds_new(&s->task.arena, BACKUP_KIND_COUNT);
+    if (s->task.arena.exhausted) {
+        return fail(ERR_NOMEM, "out of memory");
+    }
+    for (int i = 0; i < BACKUP_KIND_COUNT; i++) {
+        s->out->kinds.at[i].name = bytes_of(names[i]);
+    }
+    TRY(cluster_file_read(s->task.content, &s->task.arena, &metadata_backup_message, &backup));
+    for (struct bytes rest = backup.records; rest.len > 0;) {
+        TRY(next_record(s, &rest, &r));
+        count_record(s, &r);
+    }
+    s->rest = s->in->validate_only ? BYTES("") : backup.records;
+    return OK;
+}
+
+/* ---- offsets ---- */
+
+/* A group may have read records that never reached the store. New records will get their offsets. */
+static enum err read_offsets(struct snapshot_restore *s)
+{
+    struct offsets_backup backup;
+
+    TRY(cluster_file_read(s->task.content, &s->task.arena, &offsets_backup_message, &backup));
+    for (int32_t i = 0; i < backup.groups.len; i++) {
+        struct offsets_backup_offsets *offsets = &backup.groups.at[i].offsets;
+        int32_t kept = 0;
+
+        for (int32_t k = 0; k < offsets->len; k++) {
+            struct offsets_backup_offset o = offsets->at[k];
+            const struct restored_topic_record *topic =
+                image_restored_topic(s->task.core->image, o.topic_id);
+
+            if (topic != NULL && bytes_equal(topic->source, s->in->cluster) &&
+                o.partition_index >= 0 && o.partition_index < topic->partitions.len) {
+                o.offset = MIN(o.offset, topic->partitions.at[o.partition_index].end_offset);
+                offsets->at[kept++] = o;
+            }
+        }
+        offsets->len = kept;
+    }
+    s->out->offsets = message_bytes(&s->task.arena, &offsets_backup_message, 0, &backup);
+    return OK;
+}
+
+/* ---- finding the snapshot ---- */
+
+static void snapshot_read(struct bucket_task *t);
+
+static void read_newest(struct snapshot_restore *s)
+{
+    struct bucket_task *t = &s->task;
+
+    for (; t->err == OK && s->entry_at > 0; s->entry_at--) {
+        s->out->written_ms =
+            cluster_backup_time(t->entries[s->entry_at - 1].key,
+                                s->in->reads_offsets ? BACKUP_OFFSETS : BACKUP_METADATA);
+        if (s->out->written_ms >= 0) {
+            bucket_task_get(t, t->entries[s->entry_at - 1].key, snapshot_read);
+            return;
+        }
+    }
+    s->out->written_ms = -1;
+    s->out->kinds.len = 0;
+    respond(t);
+}
+
+static void snapshot_read(struct bucket_task *t)
+{
+    struct snapshot_restore *s = restore_of(t);
+    enum err e = t->err != OK ? OK : s->in->reads_offsets ? read_offsets(s) : read_metadata(s);
+
+    if (e == ERR_CORRUPT) {
+        s->is_second_read = !s->is_second_read; /* the network may have caused it */
+        s->out->corrupt_count += !s->is_second_read;
+        s->entry_at -= !s->is_second_read;
+        read_newest(s);
+        return;
+    }
+    if (e != OK) {
+        bucket_task_fail(t, e, "the snapshot cannot be read: %s", err_cause(e));
+    }
+    send_chunk(t);
+}
+
+static void listed(struct bucket_task *t)
+{
+    restore_of(t)->entry_at = t->entry_count;
+    read_newest(restore_of(t));
+}
+
+static void deinit(struct bucket_task *t)
+{
+    arena_deinit(&restore_of(t)->scratch);
+}
+
+void handle_restore_remote_snapshot(struct request *rq,
+                                    const struct restore_remote_snapshot_request *in,
+                                    struct restore_remote_snapshot_response *out)
+{
+    struct snapshot_restore *s = ARENA_NEW(rq->arena, struct snapshot_restore);
+
+    if (!object_key_is_valid(in->cluster) || bytes_find(in->cluster, '/') >= 0 ||
+        (in->reads_offsets && !in->validate_only)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message =
+            BYTES("The cluster's name is invalid, or reads_offsets is set without validate_only.");
+    } else if (s != NULL) {
+        *s = (struct snapshot_restore){.rq = rq, .in = in, .out = out};
+        arena_init(&s->scratch, RECORD_ARENA_BYTES);
+        bucket_task_serve(&s->task, rq, deinit);
+        bucket_task_list(&s->task, cluster_folder(&s->task.arena, in->cluster), listed);
+    }
+}

@@ -1,0 +1,231 @@
+/* broker/handlers/restore_remote_topic.c: RestoreRemoteTopic, one of Weir's own requests.
+ *
+ * FLOW  Read the heartbeats, list the folder, read each partition, let the controller validate the topic, write the owner file, and let
+ *       the controller create the topic. Only the last two steps change anything, and both can be repeated. The partitions' leaders do
+ *       the rest on their own (broker/restore/README.md).
+ */
+#include "schema/restore_remote_topic.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/controller/auto_create.h"
+#include "broker/image/internal_topics.h"
+#include "broker/image/remote_folders.h"
+#include "broker/image/restored_topics.h"
+#include "broker/restore/topic_draft.h"
+
+struct restore {
+    struct folder_reader reader;
+    struct request *rq;
+    const struct restore_remote_topic_request *in;
+    struct restore_remote_topic_response *out;
+    struct topic_draft draft;
+    int32_t partition;
+    struct remote_key key;
+    char owner[REMOTE_OWNER_BYTES + 1];
+    struct apply_restore_response applied;
+};
+
+static struct restore *restore_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(folder_reader_of(t), struct restore, reader);
+}
+
+static void respond(struct restore *r, enum kafka_error error, struct bytes message)
+{
+    r->out->error_code = error;
+    r->out->error_message = message;
+    bucket_task_respond(&r->reader.clusters.task);
+}
+
+/* Responds if the last step has failed, or if `e` is an error. */
+static bool has_failed(struct bucket_task *t, enum err e)
+{
+    struct bytes message = BYTES_NULL;
+
+    if (t->err == OK && e != OK) {
+        bucket_task_fail(t, e, "%s", err_cause(e));
+    }
+    enum kafka_error error = bucket_task_error(t, &message);
+
+    if (error != KAFKA_NONE) {
+        respond(restore_of(t), error, message);
+    }
+    return error != KAFKA_NONE;
+}
+
+static void apply(struct bucket_task *t, bool validate_only, bucket_step *then)
+{
+    struct restore *r = restore_of(t);
+
+    r->draft.request.validate_only = validate_only;
+    bucket_task_call(
+        t, BROKER_CALL_ANY,
+        (struct broker_call){.api = API_APPLY_RESTORE, .in = &r->draft.request, .out = &r->applied},
+        then);
+}
+
+static void created(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (!has_failed(t, OK)) {
+        respond(r, r->applied.error_code, r->applied.error_message);
+    }
+}
+
+static void owner_written(struct bucket_task *t)
+{
+    if (!has_failed(t, OK)) {
+        apply(t, false, created);
+    }
+}
+
+static void validated(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (t->err != OK || r->applied.error_code != KAFKA_NONE || r->in->validate_only) {
+        created(t);
+        return;
+    }
+    r->draft.request.owner_id = cluster_owner_id(r->rq->image);
+    remote_owner_key(&r->reader.folder, &r->key);
+    bucket_task_put(t, remote_key_view(&r->key),
+                    remote_owner_text(r->draft.request.owner_id, r->owner), owner_written);
+}
+
+static void folder_read(struct restore *r)
+{
+    struct bucket_task *t = &r->reader.clusters.task;
+    struct topic_draft *d = &r->draft;
+    struct folder_user user =
+        other_clusters_user(&r->reader.clusters, &r->reader.folder, d->cluster_id);
+
+    if (d->cluster_id.at == NULL) {
+        respond(r, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                BYTES("The folder has no manifest, so the topic's settings are unknown."));
+        return;
+    }
+    if (user.has_deleted || folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
+        respond(r, KAFKA_POLICY_VIOLATION,
+                BYTES("The topic was deleted, or its tiering was disabled."));
+        return;
+    }
+    if (!r->in->ignores_heartbeat && other_cluster_alive_ms(user.cluster, t->core->wall_ms) > 0) {
+        respond(r, KAFKA_POLICY_VIOLATION,
+                arena_format(&t->arena,
+                             "The cluster %.*s is running and uses this topic. Stop it first.",
+                             BYTES_ARG(user.cluster->name)));
+        return;
+    }
+    r->out->partitions = d->partitions;
+    if (d->missing_offsets > 0 && !r->in->accepts_loss) {
+        respond(r, KAFKA_STORAGE_ERROR,
+                arena_format(&t->arena,
+                             "The objects of %" PRId64 " offsets are missing or incomplete.",
+                             d->missing_offsets));
+        return;
+    }
+    topic_draft_finish(d, t->core, user.cluster, r->in->replication_factor);
+    d->request.topic_id = r->reader.folder.topic_id;
+    d->request.folder_id = r->reader.folder.folder_id;
+    d->request.records = BYTES("");
+    r->out->notes = d->notes;
+    apply(t, true, validated);
+}
+
+static void partition_read(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (has_failed(t, t->err != OK ? OK : topic_draft_add(&r->draft, &r->reader, r->partition))) {
+        return;
+    }
+    if (request_abandoned(r->rq)) {
+        bucket_task_respond(t);
+    } else if (++r->partition < r->draft.partitions.len) {
+        folder_reader_read(&r->reader, r->partition, true, partition_read);
+    } else {
+        folder_read(r);
+    }
+}
+
+/* A partition that was just added may have objects that no manifest knows of. */
+static void folder_listed(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
+    int64_t count = 1, number;
+
+    for (uint32_t i = 0; t->err == OK && i < t->entry_count; i++) {
+        struct bytes name = bytes_slice(t->entries[i].key, r->key.len, t->entries[i].key.len);
+
+        if (name.len > 1 && name.at[name.len - 1] == '/' &&
+            bytes_to_i64(bytes_slice(name, 0, name.len - 1), &number) == OK) {
+            count = MAX(count, MIN(number, INT32_MAX) + 1);
+        }
+    }
+    if (!has_failed(t, topic_draft_grow(&r->draft, count))) {
+        folder_reader_read(&r->reader, 0, true, partition_read);
+    }
+}
+
+static void clusters_read(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (has_failed(t, OK)) {
+        return;
+    }
+    if (!r->in->validate_only && access_checked_topic(r->rq->image, REMOTE_STATE_TOPIC) == NULL) {
+        topic_auto_create(t->core, REMOTE_STATE_TOPIC);
+        respond(r, KAFKA_COORDINATOR_NOT_AVAILABLE,
+                BYTES("The topic __remote_log_state does not exist yet."));
+        return;
+    }
+    remote_topic_folder(&r->reader.folder, &r->key);
+    bucket_task_list(t, remote_key_view(&r->key), folder_listed);
+}
+
+static void describe_restored(struct restore *r, const struct restored_topic_record *record)
+{
+    r->out->existed = true;
+    r->out->partitions = restore_remote_topic_response_partitions_new(
+        &r->reader.clusters.task.arena, record->partitions.len);
+    for (int32_t i = 0; i < r->out->partitions.len; i++) {
+        r->out->partitions.at[i].end_offset = record->partitions.at[i].end_offset;
+    }
+    respond(r, KAFKA_NONE, BYTES_NULL);
+}
+
+void handle_restore_remote_topic(struct request *rq, const struct restore_remote_topic_request *in,
+                                 struct restore_remote_topic_response *out)
+{
+    struct restore *r = ARENA_NEW(rq->arena, struct restore);
+
+    if (r == NULL) {
+        return;
+    }
+    r->rq = rq;
+    r->in = in;
+    r->out = out;
+    folder_reader_serve(&r->reader, rq);
+    r->draft.arena = &r->reader.clusters.task.arena;
+    if (!folder_reader_select(&r->reader, in->folder)) {
+        respond(r, KAFKA_INVALID_REQUEST, BYTES("This is not the name of a topic's folder."));
+        return;
+    }
+    const struct restored_topic_record *record =
+        image_restored_topic(rq->image, r->reader.folder.topic_id);
+    const struct remote_folder_record *own = remote_folder_of(rq->image, r->reader.folder.topic_id);
+
+    if (!image_allows(rq->image, FEATURE_LEVEL_3)) {
+        respond(r, KAFKA_UNSUPPORTED_VERSION,
+                BYTES("Topics cannot be restored yet: " FEATURE_LEVEL_ADVICE "."));
+    } else if (record != NULL && own != NULL && own->folder_id == r->reader.folder.folder_id) {
+        describe_restored(r, record);
+    } else if (access_checked_topic_id(rq->image, r->reader.folder.topic_id) != NULL) {
+        respond(r, KAFKA_TOPIC_ALREADY_EXISTS, BYTES("This cluster has the topic already."));
+    } else {
+        other_clusters_read(&r->reader.clusters, clusters_read);
+    }
+}

@@ -1,0 +1,9 @@
+/* broker/metadata/producer_id_floor.h: carries the range of used producer ids from one cluster to its restored successor. Core 0. */
+#pragma once
+
+#include "broker/metadata/metadata.h"
+
+/* All producer ids that were allocated, as far as this node knows, are below the result. */
+int64_t metadata_producer_id_end(const struct metadata *m);
+/* Inside decide(): ids below `floor` are no longer allocated. */
+void metadata_put_producer_id_floor(struct metadata *m, int64_t floor);

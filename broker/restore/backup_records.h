@@ -1,0 +1,41 @@
+/* broker/restore/backup_records.h: the metadata that a cluster backs up: ACLs, quotas, group settings and the schema registry.
+ *
+ * A backup is a sequence of metadata records. Each is an int16 key, an int16 version, a uint32 length and the record. Users, tokens,
+ * cluster links and broker settings are left out, because they hold secrets.
+ *
+ * Restoring only adds what is missing, so it can be repeated, and never undoes a setting of the new cluster.
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "protocol/message.h"
+
+enum backup_kind {
+    BACKUP_ACLS,
+    BACKUP_QUOTAS,
+    BACKUP_GROUP_SETTINGS,
+    BACKUP_SCHEMAS,
+    BACKUP_KIND_COUNT
+};
+
+struct backup_record {
+    enum backup_kind kind;
+    const struct message_info *type;
+    void *record;
+    struct bytes encoded; /* with its key, version and length */
+};
+
+/* Whether the backups of two images can differ. The cost is proportional to the change and to the groups with settings. */
+bool backup_records_differ(const struct image *a, const struct image *b);
+/* ERR_NOMEM or ERR_LIMIT. */
+enum err backup_records_write(const struct image *image, struct buf *out);
+/* Takes the first record off *rest, which must not be empty. ERR_CORRUPT also for a type that no backup has; ERR_NOMEM. */
+enum err backup_record_next(struct bytes *rest, struct arena *arena, struct backup_record *out);
+
+enum backup_verdict {
+    BACKUP_MISSING,
+    BACKUP_PRESENT,
+    BACKUP_CONFLICT, /* the image has another schema under this id or version */
+};
+
+enum backup_verdict backup_record_compare(const struct image *image, const struct backup_record *r);

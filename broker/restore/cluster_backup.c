@@ -1,0 +1,357 @@
+/* broker/restore/cluster_backup.c: two independent cycles, so that a slow snapshot never delays a heartbeat.
+ *
+ *     heartbeat    put
+ *     snapshot     for each series: encode, and if the content has changed, put, list, and delete the older generations
+ *
+ * When the last tiered topic is gone, the snapshot cycle empties the cluster's folder. No step needs fencing: a deposed writer can only
+ * add a slightly older snapshot, and never deletes one of the newest.
+ */
+#include "broker/restore/cluster_backup.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/image/config_view.h"
+#include "broker/image/image_records.h"
+#include "broker/image/internal_topics.h"
+#include "broker/image/leaders.h"
+#include "broker/metadata/producer_id_floor.h"
+#include "broker/restore/backup_records.h"
+#include "broker/restore/cluster_files.h"
+#include "broker/restore/offsets_collector.h"
+
+#include <stdio.h>
+
+enum { GENERATIONS = 3, SOON_MS = 500, WRITER_CHECK_MS = 2000, RETRY_MS = 5000 };
+
+struct cycle {
+    struct timer timer;
+    uint64_t due_us;
+    bool is_running, is_outdated;   /* outdated: the metadata has changed while it ran */
+    char failure[OBJECT_WHY_BYTES]; /* empty: the last run succeeded */
+};
+
+struct cluster_backup {
+    struct core *core;
+    struct cycle heartbeat, snapshot;
+    struct bucket_task heartbeat_task;
+    struct offsets_collector collector; /* its task serves the whole snapshot cycle */
+
+    const struct image *image; /* of the running snapshot */
+    struct bytes name;
+    enum backup_series series;
+    uint64_t hash, written_hashes[BACKUP_SERIES_COUNT]; /* 0: unknown */
+    bool is_metadata_current;
+    bool is_folder_empty;
+    int64_t written_ms;
+};
+
+static bool has_folders(const struct image *image)
+{
+    return image_record_count(image, RECORDS_REMOTE_FOLDER) > 0;
+}
+
+static bool is_writer(const struct core *c)
+{
+    const struct image_topic *state = image_topic_by_name(c->image, REMOTE_STATE_TOPIC);
+
+    return state != NULL && leader_of(state, 0).broker == c->node->broker_id;
+}
+
+static void schedule(struct cluster_backup *b, struct cycle *cycle, int64_t ms)
+{
+    struct core *c = b->core;
+    uint64_t us = (uint64_t)ms * US_PER_MS;
+
+    if (cycle->is_running) {
+        cycle->is_outdated = true;
+    } else if (!timer_pending(&cycle->timer) || c->now_us + us < cycle->due_us) {
+        timer_wheel_cancel(&c->timers, &cycle->timer);
+        cycle->due_us = c->now_us + us;
+        core_timer(c, &cycle->timer, us);
+    }
+}
+
+static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket_task *t,
+                    enum config_key interval)
+{
+    int64_t ms = config_i64(b->core->config, interval);
+    bool has_failed = t->err != OK;
+
+    if (has_failed && cycle->failure[0] == '\0') {
+        log_warn("cannot back up the cluster's state to the object store, retrying", "cause=\"%s\"",
+                 t->why);
+    }
+    (void)snprintf(cycle->failure, sizeof(cycle->failure), "%s", has_failed ? t->why : "");
+    bucket_task_clear(t);
+    cycle->is_running = false;
+    if (has_failed || !is_writer(b->core)) { /* a change of leader does not change the image */
+        ms = MIN(ms, has_failed ? RETRY_MS : WRITER_CHECK_MS);
+    }
+    if (has_failed || cycle->is_outdated || has_folders(b->core->image)) {
+        schedule(b, cycle, cycle->is_outdated ? MIN(ms, SOON_MS) : ms);
+    }
+    cycle->is_outdated = false;
+}
+
+/* ---- the heartbeat ---- */
+
+static void heartbeat_written(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    end_run(b, &b->heartbeat, t, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
+}
+
+static void write_heartbeat(struct timer *timer)
+{
+    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
+    struct bucket_task *t = &b->heartbeat_task;
+    struct core *c = b->core;
+    struct config_view view = config_view_of(c->config, c->image);
+    struct topic_settings defaults;
+
+    if (!is_writer(c) || !has_folders(c->image)) {
+        heartbeat_written(t);
+        return;
+    }
+    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &defaults);
+    struct cluster_heartbeat h = {
+        .written_ms = c->wall_ms,
+        .interval_ms = (int32_t)config_i64(c->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS),
+        .cluster_id = image_cluster_id(c->image),
+        .next_producer_id = metadata_producer_id_end(c->metadata),
+        .retention_ms = defaults.retention_ms,
+        .retention_bytes = defaults.retention_bytes,
+        .folders = cluster_heartbeat_folders_new(
+            &t->arena, image_record_count(c->image, RECORDS_REMOTE_FOLDER))};
+
+    for (int32_t i = 0; i < h.folders.len; i++) {
+        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
+
+        h.folders.at[i] = (struct cluster_heartbeat_folder){
+            .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
+    }
+    b->heartbeat.is_running = true;
+    b->is_folder_empty = false;
+    bucket_task_put(t, cluster_heartbeat_key(&t->arena, cluster_own_name(c->image, &t->arena)),
+                    cluster_file_write(&t->arena, &cluster_heartbeat_message, &h),
+                    heartbeat_written);
+}
+
+/* ---- snapshots ---- */
+
+static void end_snapshot(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    if (b->image != NULL) {
+        image_unref(b->image);
+        b->image = NULL;
+    }
+    if (t->err != OK) {
+        b->is_metadata_current = b->is_folder_empty = false;
+    }
+    end_run(b, &b->snapshot, t, CONFIG_WEIR_REMOTE_SNAPSHOT_INTERVAL_MS);
+}
+
+static void offsets_collected(struct bucket_task *t);
+
+static void series_done(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    if (t->err == OK && b->series == BACKUP_METADATA) {
+        offsets_collect(&b->collector, b->image, offsets_collected);
+    } else {
+        end_snapshot(t);
+    }
+}
+
+/* Deletes the listed objects, except the newest generations and the heartbeat while there are tiered topics. */
+static void delete_old(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+    struct bytes *keys = ARENA_ARRAY(&t->arena, struct bytes, OBJECT_DELETE_KEYS_MAX);
+    bool keeps = has_folders(b->image);
+    uint32_t count = 0, seen = 0;
+
+    for (uint32_t i = t->entry_count;
+         t->err == OK && keys != NULL && i > 0 && count < OBJECT_DELETE_KEYS_MAX; i--) {
+        struct bytes key = t->entries[i - 1].key;
+        int64_t ms = cluster_backup_time(key, b->series);
+
+        if (ms >
+            b->written_ms) { /* from a clock that was ahead; the next generation must sort after it */
+            b->written_ms = ms;
+            b->written_hashes[b->series] = 0;
+            b->is_metadata_current = false;
+        }
+        if (object_key_is_valid(key) && (!keeps || (ms >= 0 && ++seen > GENERATIONS))) {
+            keys[count++] = key;
+        }
+    }
+    if (count > 0) {
+        bucket_task_delete(t, keys, count, series_done);
+    } else {
+        series_done(t);
+    }
+}
+
+static void backup_written(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    b->written_hashes[b->series] = t->err == OK ? b->hash : 0;
+    if (t->err == OK) {
+        bucket_task_list(t, cluster_folder(&t->arena, b->name), delete_old);
+    } else {
+        end_snapshot(t);
+    }
+}
+
+static void write_if_changed(struct cluster_backup *b, enum backup_series series, struct bytes file)
+{
+    struct bucket_task *t = &b->collector.task;
+
+    b->series = series;
+    b->hash = file.at == NULL ? 0 : bytes_hash(file, 0);
+    if (b->hash != 0 && b->hash == b->written_hashes[series]) {
+        series_done(t);
+        return;
+    }
+    b->written_ms = MAX(b->written_ms + 1, b->core->wall_ms);
+    bucket_task_put(t, cluster_backup_key(&t->arena, b->name, series, b->written_ms), file,
+                    backup_written);
+}
+
+static void offsets_collected(struct bucket_task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    if (t->err == OK) {
+        write_if_changed(
+            b, BACKUP_OFFSETS,
+            cluster_file_write(&t->arena, &offsets_backup_message, &b->collector.backup));
+    } else {
+        end_snapshot(t);
+    }
+}
+
+static void back_up_metadata(struct cluster_backup *b)
+{
+    struct bucket_task *t = &b->collector.task;
+    struct bytes file = BYTES_NULL;
+    struct buf records;
+
+    buf_init(&records, t->arena.bytes_max);
+    if (backup_records_write(b->image, &records) == OK) {
+        struct metadata_backup m = {.records = records.len == 0 ? BYTES("") : buf_view(&records)};
+
+        file = cluster_file_write(&t->arena, &metadata_backup_message, &m);
+    }
+    buf_deinit(&records);
+    t->arena.exhausted = t->arena.exhausted || file.at == NULL;
+    b->is_metadata_current = true;
+    write_if_changed(b, BACKUP_METADATA, file);
+}
+
+static void take_snapshot(struct timer *timer)
+{
+    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, snapshot.timer);
+    struct bucket_task *t = &b->collector.task;
+    struct core *c = b->core;
+
+    if (!is_writer(c) ||
+        !has_folders(c->image)) { /* the next writer, or the deletion below, outdates them */
+        memset(b->written_hashes, 0, sizeof(b->written_hashes));
+        b->is_metadata_current = false;
+    }
+    if (!is_writer(c) || (!has_folders(c->image) && b->is_folder_empty)) {
+        end_snapshot(t);
+        return;
+    }
+    b->snapshot.is_running = true;
+    b->image = image_ref(c->image);
+    b->name = cluster_own_name(b->image, &t->arena);
+    b->is_folder_empty = !has_folders(b->image) && !b->heartbeat.is_running;
+    if (!has_folders(b->image)) {
+        b->series = BACKUP_OFFSETS; /* the last one */
+        b->snapshot.is_outdated = b->heartbeat.is_running;
+        bucket_task_list(t, cluster_folder(&t->arena, b->name), delete_old);
+    } else if (b->is_metadata_current) {
+        offsets_collect(&b->collector, b->image, offsets_collected);
+    } else {
+        back_up_metadata(b);
+    }
+}
+
+/* ---- hooks ---- */
+
+const char *cluster_backup_failure(const struct core *c)
+{
+    const struct cluster_backup *b = c->cluster_backup;
+
+    if (b == NULL || (b->heartbeat.failure[0] == '\0' && b->snapshot.failure[0] == '\0')) {
+        return NULL;
+    }
+    return b->heartbeat.failure[0] != '\0' ? b->heartbeat.failure : b->snapshot.failure;
+}
+
+void cluster_backup_image_changed(struct core *c, const struct image *old)
+{
+    struct cluster_backup *b = c->cluster_backup;
+
+    if (b == NULL || c->image == NULL ||
+        image_topic_by_name(c->image, REMOTE_STATE_TOPIC) == NULL) {
+        return;
+    }
+    bool has_other_folders = old == NULL || image_topic_by_name(old, REMOTE_STATE_TOPIC) == NULL ||
+                             image_records_of(old, RECORDS_REMOTE_FOLDER) !=
+                                 image_records_of(c->image, RECORDS_REMOTE_FOLDER);
+
+    b->is_metadata_current =
+        b->is_metadata_current && old != NULL && !backup_records_differ(old, c->image);
+    if (has_other_folders) {
+        schedule(b, &b->heartbeat, SOON_MS);
+        schedule(b, &b->snapshot, SOON_MS);
+    }
+}
+
+enum err cluster_backup_open(struct core *c)
+{
+    if (c->index != 0 || !object_store_exists(c->node) ||
+        config_i64(c->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS) == 0) {
+        return OK;
+    }
+    struct cluster_backup *b = mem_zalloc(1, sizeof(*b));
+
+    if (b == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the cluster's backup");
+    }
+    b->core = c;
+    b->heartbeat.timer.fire = write_heartbeat;
+    b->snapshot.timer.fire = take_snapshot;
+    bucket_task_init(&b->heartbeat_task, c);
+    bucket_task_init(&b->collector.task, c);
+    c->cluster_backup = b;
+    cluster_backup_image_changed(c, NULL);
+    return OK;
+}
+
+void cluster_backup_release(struct core *c)
+{
+    struct cluster_backup *b = c->cluster_backup;
+
+    if (b != NULL) {
+        timer_wheel_cancel(&c->timers, &b->heartbeat.timer);
+        timer_wheel_cancel(&c->timers, &b->snapshot.timer);
+        bucket_task_clear(&b->heartbeat_task);
+        bucket_task_clear(&b->collector.task);
+        if (b->image != NULL) {
+            image_unref(b->image);
+        }
+        mem_free(b);
+        c->cluster_backup = NULL;
+    }
+}

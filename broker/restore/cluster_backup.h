@@ -1,0 +1,15 @@
+/* broker/restore/cluster_backup.h: writes the cluster's heartbeat and snapshots to the object store (cluster_files.h).
+ *
+ * The leader of partition 0 of __remote_log_state does so, on core 0, while the cluster has a tiered topic. These are the hooks of
+ * broker/core/module.h.
+ */
+#pragma once
+
+#include "broker/core/core.h"
+
+enum err cluster_backup_open(struct core *c);
+void cluster_backup_image_changed(struct core *c, const struct image *old);
+void cluster_backup_release(struct core *c);
+
+/* Why this node's last attempt failed, or NULL. On core 0. */
+const char *cluster_backup_failure(const struct core *c);

@@ -1,0 +1,108 @@
+/* broker/restore/cluster_files.c: names, encodes and decodes a cluster's own objects.
+ *
+ * Times in keys have 20 digits, so a listing is in their order.
+ */
+#include "broker/restore/cluster_files.h"
+
+#include "base/crc32c.h"
+#include "broker/image/internal_topics.h"
+
+#include <ctype.h>
+
+enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, ID_BYTES_MAX = 64, TIME_DIGITS = 20 };
+
+static const char *const prefixes[BACKUP_SERIES_COUNT] = {"/metadata-", "/offsets-"};
+
+struct bytes cluster_own_name(const struct image *image, struct arena *arena)
+{
+    const struct image_topic *state = image_topic_by_name(image, REMOTE_STATE_TOPIC);
+    struct bytes id = bytes_slice(image_cluster_id(image), 0, ID_BYTES_MAX);
+    char plain[ID_BYTES_MAX + 1] = "", random[UUID_TEXT_BYTES + 1];
+
+    if (state == NULL) {
+        return BYTES_NULL;
+    }
+    for (size_t i = 0; i < id.len; i++) {
+        plain[i] = (char)(isalnum(id.at[i]) || id.at[i] == '-' ? id.at[i] : '_');
+    }
+    uuid_text(state->id, random);
+    return arena_format(arena, "%s-%s", plain, random);
+}
+
+int64_t cluster_owner_id(const struct image *image)
+{
+    const struct uuid id = image_topic_by_name(image, REMOTE_STATE_TOPIC)->id;
+
+    return (int64_t)(wire_load_u64(id.at) ^ wire_load_u64(id.at + sizeof(uint64_t)));
+}
+
+struct bytes cluster_folder(struct arena *arena, struct bytes name)
+{
+    return arena_format(arena, "%.*s%.*s/", BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name));
+}
+
+struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name)
+{
+    return arena_format(arena, "%.*s%.*s/heartbeat", BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name));
+}
+
+struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum backup_series series,
+                                int64_t ms)
+{
+    return arena_format(arena, "%.*s%.*s%s%0*" PRId64, BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name),
+                        prefixes[series], TIME_DIGITS, ms);
+}
+
+int64_t cluster_backup_time(struct bytes key, enum backup_series series)
+{
+    struct bytes prefix = bytes_of(prefixes[series]);
+    int64_t ms;
+
+    if (key.len < prefix.len + TIME_DIGITS ||
+        !bytes_starts_with(bytes_slice(key, key.len - TIME_DIGITS - prefix.len, key.len), prefix) ||
+        bytes_to_i64(bytes_slice(key, key.len - TIME_DIGITS, TIME_DIGITS), &ms) != OK) {
+        return -1;
+    }
+    return ms < 0 || ms > INT64_MAX / 2 ? -1 : ms;
+}
+
+struct bytes cluster_file_write(struct arena *arena, const struct message_info *type,
+                                const void *message)
+{
+    size_t len = HEADER_BYTES + message_size(type, type->last, message) + CRC_BYTES;
+    uint8_t *at = arena_alloc(arena, len);
+
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
+    struct wire_writer w = wire_writer_of(at, len);
+
+    wire_put_u32(&w, MAGIC);
+    wire_put_u32(&w, (uint32_t)type->last);
+    message_write(&w, type, type->last, message);
+    wire_put_u32(&w, crc32c(0, (struct bytes){at, len - CRC_BYTES}));
+    return (struct bytes){at, len};
+}
+
+enum err cluster_file_read(struct bytes file, struct arena *arena, const struct message_info *type,
+                           void *out)
+{
+    if (file.len < HEADER_BYTES + CRC_BYTES || wire_load_u32(file.at) != MAGIC ||
+        crc32c(0, bytes_slice(file, 0, file.len - CRC_BYTES)) !=
+            wire_load_u32(file.at + file.len - CRC_BYTES)) {
+        return fail(ERR_CORRUPT, "it has a wrong checksum");
+    }
+    struct wire_reader r = wire_reader_of(bytes_slice(file, 0, file.len - CRC_BYTES));
+
+    (void)wire_u32(&r);
+    uint32_t version = wire_u32(&r);
+
+    if (version > (uint32_t)type->last) {
+        return fail(ERR_UNSUPPORTED, "it was written by a newer version of Weir");
+    }
+    if (message_read(&r, arena, type, (int16_t)version, out) != OK) {
+        return arena->exhausted ? fail(ERR_NOMEM, "it does not fit into memory")
+                                : fail(ERR_CORRUPT, "it is malformed");
+    }
+    return OK;
+}

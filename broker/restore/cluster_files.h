@@ -1,0 +1,38 @@
+/* broker/restore/cluster_files.h: the objects in which a cluster describes itself. Their messages are in remote_snapshots.json.
+ *
+ *     clusters/NAME/heartbeat        ClusterHeartbeat, overwritten at intervals
+ *     clusters/NAME/metadata-TIME    MetadataBackup
+ *     clusters/NAME/offsets-TIME     OffsetsBackup
+ *
+ * NAME is the cluster id and the topic id of __remote_log_state, which is random. So two clusters with one cluster id have two folders.
+ * An object is "WCLU", a u32 version, the message, and a CRC-32C of all that. No I/O; any thread.
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "broker/objects/object_store.h"
+#include "schema/remote_snapshots.h"
+
+#define CLUSTERS_FOLDER BYTES("clusters/")
+
+enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_SERIES_COUNT };
+
+/* BYTES_NULL until __remote_log_state exists. */
+struct bytes cluster_own_name(const struct image *image, struct arena *arena);
+/* The id with which this cluster takes over folders. It never changes, so a late write of an owner file is harmless.
+ * __remote_log_state must exist. */
+int64_t cluster_owner_id(const struct image *image);
+
+struct bytes cluster_folder(struct arena *arena, struct bytes name);
+struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name);
+struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum backup_series series,
+                                int64_t ms);
+/* The time in the key of a backup of this series, or -1 for any other key. */
+int64_t cluster_backup_time(struct bytes key, enum backup_series series);
+
+/* BYTES_NULL if the arena is exhausted. */
+struct bytes cluster_file_write(struct arena *arena, const struct message_info *type,
+                                const void *message);
+/* `file` is untrusted, and *out points into it. ERR_CORRUPT, ERR_NOMEM, or ERR_UNSUPPORTED for a newer format. */
+enum err cluster_file_read(struct bytes file, struct arena *arena, const struct message_info *type,
+                           void *out);

@@ -1,0 +1,154 @@
+/* broker/restore/folder_reader.c: lists a partition's folder, and then reads its newest manifest.
+ *
+ * Both are repeated if the manifest is gone, because a running cluster replaces it, or if it seems corrupt, which the network can cause.
+ */
+#include "broker/restore/folder_reader.h"
+
+#include "broker/image/image_records.h"
+
+enum {
+    ATTEMPTS_MAX = 3,
+    MANIFEST_ARENA_BYTES = 64 << 10,
+    FOLDER_ID_DIGITS = 8,
+    SUFFIX_BYTES = 1 + UUID_TEXT_BYTES + 1 + FOLDER_ID_DIGITS,
+};
+
+static void deinit(struct bucket_task *t)
+{
+    buf_deinit(&folder_reader_of(t)->entries);
+    arena_deinit(&folder_reader_of(t)->manifest_arena);
+}
+
+void folder_reader_serve(struct folder_reader *r, struct request *rq)
+{
+    bucket_task_serve(&r->clusters.task, rq, deinit);
+    buf_init(&r->entries, r->clusters.task.arena.bytes_max);
+    arena_init(&r->manifest_arena, MANIFEST_ARENA_BYTES);
+}
+
+bool folder_reader_select(struct folder_reader *r, struct bytes name)
+{
+    struct remote_key again;
+    uint32_t id = 0;
+
+    if (name.len <= SUFFIX_BYTES || !object_key_is_valid(name) || bytes_find(name, '/') >= 0) {
+        return false;
+    }
+    for (size_t i = name.len - FOLDER_ID_DIGITS; i < name.len; i++) {
+        id = id << 4 | (uint8_t)(name.at[i] >= 'a' ? name.at[i] - 'a' + 10 : name.at[i] - '0');
+    }
+    r->folder = (struct remote_folder_record){
+        .topic_name = bytes_slice(name, 0, name.len - SUFFIX_BYTES), .folder_id = (int32_t)id};
+    if (uuid_parse(bytes_slice(name, r->folder.topic_name.len + 1, UUID_TEXT_BYTES),
+                   &r->folder.topic_id) != OK) {
+        return false;
+    }
+    size_t prefix_len = BYTES(REMOTE_TOPICS_FOLDER).len;
+
+    remote_topic_folder(&r->folder, &again);
+    return !uuid_is_zero(r->folder.topic_id) &&
+           bytes_equal(
+               name, bytes_slice(remote_key_view(&again), prefix_len, again.len - prefix_len - 1));
+}
+
+static void list(struct folder_reader *r);
+
+static void manifest_read(struct bucket_task *t)
+{
+    struct folder_reader *r = folder_reader_of(t);
+    const struct remote_manifest *m = &r->manifest;
+
+    if (t->err != OK && t->err != ERR_NOT_FOUND) {
+        r->then(t);
+        return;
+    }
+    arena_reset(&r->manifest_arena);
+    enum err e = t->err != OK
+                     ? fail(ERR_AGAIN, "the manifest is replaced faster than it can be read")
+                     : remote_manifest_parse(t->content, &r->manifest_arena, &r->manifest);
+
+    if (e == OK &&
+        (!uuid_equal(m->topic_id, r->folder.topic_id) || m->folder_id != r->folder.folder_id ||
+         m->partition != r->partition || m->revision != r->newest.revision ||
+         !bytes_starts_with(m->topic_name, r->folder.topic_name))) {
+        e = fail(ERR_CORRUPT, "the manifest belongs to another partition");
+    }
+    if (e != OK && ++r->attempts < ATTEMPTS_MAX) {
+        list(r);
+        return;
+    }
+    r->has_manifest = e == OK;
+    if (e != OK) {
+        bucket_task_fail(
+            t, e, "partition %d: %s%s", r->partition, err_cause(e),
+            e == ERR_CORRUPT
+                ? "; delete its newest manifest from the store to restore it from the objects alone"
+                : "");
+    }
+    r->then(t);
+}
+
+static void visit(struct bucket_task *t, const struct object_entry *entry)
+{
+    struct folder_reader *r = folder_reader_of(t);
+    struct remote_name name =
+        remote_name_parse(bytes_slice(entry->key, r->key.len, entry->key.len));
+
+    if (name.kind == REMOTE_NAME_MANIFEST) {
+        r->newest = name.manifest;
+    } else if (name.kind == REMOTE_NAME_ENTRY &&
+               entry->bytes == remote_object_bytes(&name.entry.summary) &&
+               buf_add(&r->entries,
+                       (struct bytes){(const uint8_t *)&name.entry, sizeof(name.entry)}) != OK) {
+        t->arena.exhausted = true;
+    }
+}
+
+static void listed(struct bucket_task *t)
+{
+    struct folder_reader *r = folder_reader_of(t);
+
+    if (t->err != OK || r->newest.revision == 0) {
+        r->then(t);
+        return;
+    }
+    remote_key_add_manifest(&r->key, r->newest);
+    bucket_task_get(t, remote_key_view(&r->key), manifest_read);
+}
+
+static void list(struct folder_reader *r)
+{
+    buf_reset(&r->entries);
+    r->newest.revision = 0;
+    remote_partition_folder(&r->folder, r->partition, &r->key);
+    r->after = r->key;
+    remote_key_add_offset(&r->after, INT64_MAX);
+    bucket_task_scan(&r->clusters.task, remote_key_view(&r->key),
+                     r->wants_entries ? BYTES("") : remote_key_view(&r->after), visit, listed);
+}
+
+void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
+                        bucket_step *then)
+{
+    r->partition = partition;
+    r->wants_entries = wants_entries;
+    r->then = then;
+    r->has_manifest = false;
+    r->attempts = 0;
+    list(r);
+}
+
+bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder)
+{
+    const struct remote_folder_record probe = {.topic_id = folder->topic_id};
+
+    for (int32_t i = image_record_lower_bound(image, RECORDS_REMOTE_FOLDER, &probe);
+         i < image_record_count(image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *own = image_record_at(image, RECORDS_REMOTE_FOLDER, i);
+
+        if (!uuid_equal(own->topic_id, folder->topic_id) || own->folder_id == folder->folder_id) {
+            return uuid_equal(own->topic_id, folder->topic_id) && own->deleted;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,41 @@
+/* broker/restore/folder_reader.h: reads a topic's folder in the object store, one partition at a time. It downloads no records. */
+#pragma once
+
+#include "broker/restore/other_clusters.h"
+#include "broker/tiering/remote_list.h"
+
+struct folder_reader {
+    struct other_clusters clusters; /* has the task */
+    struct remote_folder_record folder;
+
+    /* The results for one partition, valid until the next read. */
+    bool has_manifest;
+    struct remote_manifest manifest;
+    struct buf entries; /* struct remote_entry */
+
+    /* Private. */
+    bucket_step *then;
+    int32_t partition;
+    struct remote_key key, after;
+    struct remote_manifest_name newest;
+    struct arena manifest_arena;
+    bool wants_entries;
+    int attempts;
+};
+
+static inline struct folder_reader *folder_reader_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(t, struct folder_reader, clusters.task);
+}
+
+/* As bucket_task_serve(). `r` is zeroed. */
+void folder_reader_serve(struct folder_reader *r, struct request *rq);
+/* Sets r->folder from a folder's name, which has no slashes and must stay valid. A long topic name is incomplete in it. Returns false if
+ * Weir does not write such names. */
+bool folder_reader_select(struct folder_reader *r, struct bytes name);
+/* Reads the partition's newest manifest, and if `wants_entries`, the names of all its objects. The task fails with ERR_CORRUPT or
+ * ERR_UNSUPPORTED if that manifest cannot be used. */
+void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
+                        bucket_step *then);
+/* Has this cluster deleted the folder's topic, and not yet emptied the folder? */
+bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder);

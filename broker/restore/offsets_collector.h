@@ -1,0 +1,26 @@
+/* broker/restore/offsets_collector.h: gathers the offsets that all consumer groups and share groups have in tiered topics. */
+#pragma once
+
+#include "broker/restore/bucket_task.h"
+#include "schema/describe_share_group_offsets.h"
+#include "schema/list_groups.h"
+#include "schema/offset_fetch.h"
+#include "schema/remote_snapshots.h"
+
+struct offsets_collector {
+    struct bucket_task task;
+    struct offsets_backup backup; /* the result, in the task's arena */
+
+    /* Private. */
+    bucket_step *then;
+    const struct image *image;
+    int32_t broker_at, group_at;
+    struct list_groups_response listed;
+    struct offset_fetch_response fetched;
+    struct describe_share_group_offsets_response described;
+    int32_t group_room;
+};
+
+/* Asks every live broker of `image`, which must stay valid until `then`. The result is complete or c->task.err is set: a partial result
+ * would replace a complete backup. */
+void offsets_collect(struct offsets_collector *c, const struct image *image, bucket_step *then);

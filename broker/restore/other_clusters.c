@@ -1,0 +1,132 @@
+/* broker/restore/other_clusters.c: reads one heartbeat after the other.
+ *
+ * A heartbeat that seems corrupt is read a second time, because its cluster would otherwise count as gone.
+ */
+#include "broker/restore/other_clusters.h"
+
+/* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
+enum { ALIVE_HALF_INTERVALS = 5 };
+
+static struct other_clusters *clusters_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(t, struct other_clusters, task);
+}
+
+static void heartbeat_read(struct bucket_task *t);
+
+static void read_next(struct other_clusters *o)
+{
+    struct bucket_task *t = &o->task;
+    struct bytes own = cluster_own_name(t->core->image, &t->arena);
+
+    for (; o->at != NULL && o->entry_at < t->entry_count; o->entry_at++) {
+        struct bytes key = t->entries[o->entry_at].key;
+        struct bytes name =
+            bytes_slice(key, CLUSTERS_FOLDER.len, key.len - CLUSTERS_FOLDER.len - 1);
+
+        if (key.at[key.len - 1] == '/' && !bytes_equal(name, own)) {
+            o->at[o->count].name = name;
+            bucket_task_get(t, cluster_heartbeat_key(&t->arena, name), heartbeat_read);
+            return;
+        }
+    }
+    o->then(t);
+}
+
+static void heartbeat_read(struct bucket_task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+    struct other_cluster *c = &o->at[o->count];
+
+    if (t->err != OK && t->err != ERR_NOT_FOUND) {
+        o->then(t);
+        return;
+    }
+    c->has_heartbeat =
+        t->err == OK && cluster_file_read(arena_copy(&t->arena, t->content), &t->arena,
+                                          &cluster_heartbeat_message, &c->heartbeat) == OK;
+    o->is_second_read = t->err == OK && !c->has_heartbeat && !o->is_second_read;
+    if (!o->is_second_read) {
+        o->count++;
+        o->entry_at++;
+    }
+    t->err = OK;
+    read_next(o);
+}
+
+static void listed(struct bucket_task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+
+    o->at = t->err == OK ? ARENA_ARRAY(&t->arena, struct other_cluster, t->entry_count) : NULL;
+    read_next(o);
+}
+
+void other_clusters_read(struct other_clusters *o, bucket_step *then)
+{
+    o->then = then;
+    if (object_store_exists(o->task.core->node)) {
+        bucket_task_list(&o->task, CLUSTERS_FOLDER, listed);
+    } else {
+        bucket_task_fail(&o->task, ERR_USAGE,
+                         "This broker has no object store. Set weir.remote.url, and restart it.");
+        then(&o->task);
+    }
+}
+
+int64_t other_cluster_alive_ms(const struct other_cluster *cluster, int64_t now_ms)
+{
+    if (cluster == NULL || !cluster->has_heartbeat) {
+        return 0;
+    }
+    int64_t age_ms = now_ms - MAX(MIN(cluster->heartbeat.written_ms, now_ms), 0);
+
+    return MAX((int64_t)cluster->heartbeat.interval_ms * ALIVE_HALF_INTERVALS / 2 - age_ms, 0);
+}
+
+static const struct cluster_heartbeat_folder *find_folder(const struct cluster_heartbeat *h,
+                                                          const struct remote_folder_record *folder)
+{
+    int32_t low = 0, high = h->folders.len;
+
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+
+        if (uuid_compare(h->folders.at[middle].topic_id, folder->topic_id) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    for (; low < h->folders.len && uuid_equal(h->folders.at[low].topic_id, folder->topic_id);
+         low++) {
+        if (h->folders.at[low].folder_id == folder->folder_id) {
+            return &h->folders.at[low];
+        }
+    }
+    return NULL;
+}
+
+struct folder_user other_clusters_user(const struct other_clusters *o,
+                                       const struct remote_folder_record *folder,
+                                       struct bytes cluster_id)
+{
+    struct folder_user best = {0};
+    bool is_named = false;
+
+    for (const struct other_cluster *c = o->at; c != NULL && c < o->at + o->count; c++) {
+        const struct cluster_heartbeat_folder *f =
+            c->has_heartbeat ? find_folder(&c->heartbeat, folder) : NULL;
+
+        if (f == NULL &&
+            (is_named || !c->has_heartbeat || !bytes_equal(c->heartbeat.cluster_id, cluster_id))) {
+            continue;
+        }
+        if (best.cluster == NULL || (f != NULL) != is_named ||
+            c->heartbeat.written_ms > best.cluster->heartbeat.written_ms) {
+            best = (struct folder_user){c, f != NULL && f->deleted};
+            is_named = f != NULL;
+        }
+    }
+    return best;
+}

@@ -1,0 +1,38 @@
+/* broker/restore/other_clusters.h: reads the heartbeats of the other clusters in the object store, and finds a topic's owner in them. */
+#pragma once
+
+#include "broker/restore/bucket_task.h"
+#include "broker/restore/cluster_files.h"
+#include "schema/metadata_records.h"
+
+struct other_cluster {
+    struct bytes name;
+    bool has_heartbeat; /* false: it is missing or corrupt */
+    struct cluster_heartbeat heartbeat;
+};
+
+struct other_clusters {
+    struct bucket_task task;
+    struct other_cluster *at; /* in the task's arena */
+    int32_t count;
+
+    /* Private. */
+    bucket_step *then;
+    uint32_t entry_at;
+    bool is_second_read;
+};
+
+/* Fails with ERR_USAGE, and says why, if this node has no store. `then` may be called from inside. */
+void other_clusters_read(struct other_clusters *o, bucket_step *then);
+/* For how much longer the cluster counts as running if it writes no further heartbeat. `cluster` may be NULL. */
+int64_t other_cluster_alive_ms(const struct other_cluster *cluster, int64_t now_ms);
+
+struct folder_user {
+    const struct other_cluster *cluster; /* NULL: unknown */
+    bool has_deleted;                    /* the topic, and had not yet emptied the folder */
+};
+
+/* Of the clusters that name the folder, or else have the manifest's cluster id, returns the one that ran last. */
+struct folder_user other_clusters_user(const struct other_clusters *o,
+                                       const struct remote_folder_record *folder,
+                                       struct bytes cluster_id);

@@ -1,0 +1,81 @@
+/* tools/admin/remote_topics.c: joins the pages of ListRemoteTopics.
+ *
+ * These requests get a long timeout, because the broker's time for one grows with the number of partitions and objects.
+ */
+#include "tools/admin/remote_topics.h"
+
+enum { STORE_WAIT_MS = 10 * 60 * 1000 };
+
+int remote_call(struct cli *c, int16_t api, const void *request, void *response)
+{
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = api,
+                               .request = request,
+                               .response = response,
+                               .wait_ms = STORE_WAIT_MS,
+                               .changes_nothing = api == API_LIST_REMOTE_TOPICS};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK && client_was_dropped(c->client)) {
+        return cli_fail(c, CLI_NO_SERVER,
+                        "the broker closed the connection; it has stopped, or it is not a Weir "
+                        "with tiered storage");
+    }
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "reading the object store");
+}
+
+static void append(struct arena *arena, struct list_remote_topics_response_topics *all,
+                   int32_t *room, const struct list_remote_topics_response_topics *page)
+{
+    if (all->len + page->len > *room) {
+        struct list_remote_topics_response_topics larger =
+            list_remote_topics_response_topics_new(arena, 2 * *room + page->len);
+
+        if (arena->exhausted) {
+            return;
+        }
+        for (int32_t i = 0; i < all->len; i++) {
+            larger.at[i] = all->at[i];
+        }
+        all->at = larger.at;
+        *room = larger.len;
+    }
+    for (int32_t i = 0; i < page->len; i++) {
+        all->at[all->len++] = page->at[i];
+    }
+}
+
+int remote_topics_load(struct cli *c, struct string_array names,
+                       struct list_remote_topics_response *out)
+{
+    struct list_remote_topics_request request = {.names = names, .after = BYTES("")};
+    struct list_remote_topics_response_topics all = {NULL, 0};
+    int32_t room = 0;
+
+    do {
+        int exit = remote_call(c, API_LIST_REMOTE_TOPICS, &request, out);
+
+        if (exit != CLI_OK) {
+            return exit;
+        }
+        if (out->error_code != KAFKA_NONE) {
+            return cli_fail_kafka(c, BYTES("object store"), out->error_code, out->error_message);
+        }
+        append(c->arena, &all, &room, &out->topics);
+        request.after = out->next;
+    } while (out->next.at != NULL && !c->arena->exhausted);
+    out->topics = all;
+    return c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory for the list of topics")
+                               : CLI_OK;
+}
+
+const struct list_remote_topics_response_cluster *
+remote_cluster_find(const struct list_remote_topics_response *list, struct bytes name)
+{
+    for (int32_t i = 0; i < list->clusters.len; i++) {
+        if (bytes_equal(list->clusters.at[i].name, name)) {
+            return &list->clusters.at[i];
+        }
+    }
+    return NULL;
+}

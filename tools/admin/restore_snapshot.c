@@ -1,0 +1,240 @@
+/* tools/admin/restore_snapshot.c: sends RestoreRemoteSnapshot, and commits the offsets that it returns.
+ *
+ * An offset is committed without a leader epoch, and only where the group has none. So a second restore never moves a group back.
+ */
+#include "tools/admin/restore_snapshot.h"
+
+#include "schema/offset_fetch.h"
+#include "schema/remote_snapshots.h"
+#include "schema/restore_remote_snapshot.h"
+#include "tools/admin/remote_topics.h"
+#include "tools/admin/share_group.h"
+
+#include <stdlib.h>
+
+enum { FETCH_BY_NAME_VERSION = 9, GROUP_ARENA_BYTES = 256 << 20, MS_PER_SECOND = 1000 };
+
+static int ask(struct restore_report *r, struct bytes cluster, bool reads_offsets,
+               struct restore_remote_snapshot_response *out)
+{
+    struct cli *c = r->cli;
+    const char *what = reads_offsets ? "group offsets" : "ACLs, quotas, group settings and schemas";
+    struct restore_remote_snapshot_request request = {.cluster = cluster,
+                                                      .reads_offsets = reads_offsets,
+                                                      .validate_only =
+                                                          reads_offsets || r->is_dry_run};
+    int exit = remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, out);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (out->error_code != KAFKA_NONE) {
+        return cli_fail_kafka(c, bytes_of(what), out->error_code, out->error_message);
+    }
+    if (out->corrupt_count > 0) {
+        restore_report_count(r, cli_fail(c, CLI_PARTLY, "the newest %d snapshots of %s are corrupt",
+                                         out->corrupt_count, what));
+    }
+    if (out->written_ms < 0) {
+        return cli_fail(c, CLI_NOT_FOUND, "the store has no snapshot of %s", what);
+    }
+    (void)fprintf(cli_err(c), "%s: from a snapshot that was written %" PRId64 " s ago\n", what,
+                  MAX(env_wall_ms(c->env) - out->written_ms, 0) / MS_PER_SECOND);
+    return CLI_OK;
+}
+
+bool restore_metadata(struct restore_report *r, struct bytes cluster)
+{
+    struct restore_remote_snapshot_response response;
+    int exit = ask(r, cluster, false, &response);
+
+    if (exit != CLI_OK) {
+        restore_report_count(r, exit);
+        return exit == CLI_NOT_FOUND;
+    }
+    for (int32_t i = 0; i < response.kinds.len; i++) {
+        const struct restore_remote_snapshot_response_kind *kind = &response.kinds.at[i];
+        struct restore_row row = RESTORE_ROW("metadata", kind->name);
+
+        row.is_refused = kind->refusal.at != NULL;
+        row.existed = kind->added == 0;
+        row.count = row.is_refused ? 0 : kind->added;
+        if (row.is_refused || kind->added + kind->present > 0) {
+            restore_report_add(r, &row);
+            restore_report_count(
+                r, row.is_refused ? cli_fail(r->cli, CLI_REFUSED, "%.*s are not restored: %.*s",
+                                             BYTES_ARG(kind->name), BYTES_ARG(kind->refusal))
+                                  : CLI_OK);
+        }
+    }
+    return true;
+}
+
+/* ---- offsets ---- */
+
+static int by_id(const void *a, const void *b)
+{
+    return uuid_compare(((const struct metadata_response_topic *)a)->topic_id,
+                        ((const struct metadata_response_topic *)b)->topic_id);
+}
+
+/* Waits for a coordinator that is loading or has moved. */
+static enum err fetch_committed(struct cli *c, struct group_plan *p,
+                                struct offset_fetch_response_group *out)
+{
+    struct client_retry retry = {0};
+    struct offset_fetch_request request;
+    struct offset_fetch_response response;
+    struct offset_fetch_request_group group = {
+        .group_id = p->group, .member_epoch = -1, .topics.len = -1};
+
+    offset_fetch_request_init(&request);
+    request.groups = (struct offset_fetch_request_groups){&group, 1};
+    do {
+        TRY(group_find_coordinator(c, p->group, &p->coordinator));
+        struct client_call call = {.broker = p->coordinator,
+                                   .api = API_OFFSET_FETCH,
+                                   .version_max = FETCH_BY_NAME_VERSION,
+                                   .request = &request,
+                                   .response = &response};
+
+        TRY(client_do(c->client, &call, c->arena));
+        if (response.groups.len != 1) {
+            return fail(ERR_MALFORMED, "the coordinator did not respond for this group");
+        }
+        *out = response.groups.at[0];
+    } while (out->error_code != KAFKA_NONE && kafka_error_info(out->error_code)->retriable &&
+             client_retry(c->client, &retry));
+    return out->error_code == KAFKA_NONE
+               ? OK
+               : client_refused(c->client, "reading its offsets", out->error_code, BYTES_NULL);
+}
+
+static bool has_committed(const struct offset_fetch_response_group *g, struct bytes topic,
+                          int32_t partition)
+{
+    for (int32_t i = 0; i < g->topics.len; i++) {
+        for (int32_t k = 0;
+             bytes_equal(g->topics.at[i].name, topic) && k < g->topics.at[i].partitions.len; k++) {
+            if (g->topics.at[i].partitions.at[k].partition_index == partition) {
+                return g->topics.at[i].partitions.at[k].committed_offset >= 0;
+            }
+        }
+    }
+    return false;
+}
+
+static enum err plan_group(struct cli *c, const struct metadata_response_topics *topics,
+                           const struct offsets_backup_group *g, struct group_plan *p)
+{
+    struct offset_fetch_response_group committed = {0};
+    struct describe_share_group_offsets_response_topics started = {NULL, 0};
+
+    TRY(g->is_share ? share_group_describe(c, g->group_id, -1, &started)
+                    : fetch_committed(c, p, &committed));
+    for (int32_t i = 0; i < g->offsets.len; i++) {
+        const struct offsets_backup_offset *o = &g->offsets.at[i];
+        const struct metadata_response_topic probe = {.topic_id = o->topic_id};
+        const struct metadata_response_topic *topic =
+            bsearch(&probe, topics->at, (size_t)topics->len, sizeof(probe), by_id);
+        int64_t start = -1;
+
+        if (topic == NULL) {
+            return fail(ERR_NOT_FOUND, "one of its topics was deleted, or you may not describe it");
+        }
+        enum kafka_error error =
+            share_group_start(&started, topic->name, o->partition_index, &start);
+
+        if (error != KAFKA_NONE) {
+            return client_refused(c->client, "reading its start offsets", error, BYTES_NULL);
+        }
+        if (start < 0 && !has_committed(&committed, topic->name, o->partition_index)) {
+            TRY(group_plan_add(c->arena, p,
+                               &(struct group_move){.topic = topic->name,
+                                                    .partition = o->partition_index,
+                                                    .old = -1,
+                                                    .to = o->offset,
+                                                    .to_metadata = o->metadata}));
+        }
+    }
+    return g->is_share ? group_find_coordinator(c, p->group, &p->coordinator) : OK;
+}
+
+static int restore_group(struct cli *c, const struct metadata_response_topics *topics,
+                         const struct offsets_backup_group *g, struct restore_row *row)
+{
+    struct group_plan plan = {.group = g->group_id, .share = g->is_share};
+    struct bytes what =
+        arena_format(c->arena, "group %.*s", BYTES_ARG(cli_plain(c->arena, g->group_id)));
+    enum err e = plan_group(c, topics, g, &plan);
+
+    e = e == OK && plan.count > 0 && !cli_has(c, CLI_OPT_DRY_RUN) ? group_plan_apply(c, &plan) : e;
+    if (e != OK) {
+        return cli_fail_err(c, e, cli_cstr(c->arena, what));
+    }
+    for (int32_t i = 0; i < plan.count; i++) {
+        enum kafka_error error = plan.moves[i].error;
+
+        if (error != KAFKA_NONE) {
+            bool is_active = error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP;
+
+            return cli_fail_kafka(
+                c, what, error,
+                is_active ? BYTES("The group has members. Stop them, and restore again.")
+                          : BYTES_NULL);
+        }
+    }
+    row->count = plan.count;
+    row->existed = plan.count == 0;
+    return CLI_OK;
+}
+
+/* Each group gets an arena of its own, because there may be very many. */
+static void restore_groups(struct restore_report *r, const struct metadata_response_topics *topics,
+                           const struct offsets_backup *backup)
+{
+    struct cli *c = r->cli;
+    struct arena *whole = c->arena, own;
+
+    arena_init(&own, GROUP_ARENA_BYTES);
+    for (int32_t i = 0; i < backup->groups.len && r->exit != CLI_NO_SERVER; i++) {
+        const struct offsets_backup_group *g = &backup->groups.at[i];
+        struct restore_row row = RESTORE_ROW(g->is_share ? "share-group" : "group", g->group_id);
+
+        if (g->offsets.len > 0) {
+            c->arena = &own;
+            int exit = restore_group(c, topics, g, &row);
+
+            c->arena = whole;
+            arena_reset(&own);
+            row.is_refused = exit != CLI_OK;
+            restore_report_add(r, &row);
+            restore_report_count(r, exit);
+        }
+    }
+    arena_deinit(&own);
+}
+
+void restore_offsets(struct restore_report *r, struct bytes cluster)
+{
+    struct cli *c = r->cli;
+    struct restore_remote_snapshot_response response;
+    struct metadata_response metadata;
+    struct offsets_backup backup;
+    int exit = ask(r, cluster, true, &response);
+
+    if (exit != CLI_OK) {
+        restore_report_count(r, exit);
+        return;
+    }
+    struct wire_reader reader = wire_reader_of(response.offsets);
+    enum err e = message_read(&reader, c->arena, &offsets_backup_message, 0, &backup);
+
+    e = e == OK ? client_metadata(c->client, c->arena, NULL, 0, &metadata) : e;
+    if (e != OK) {
+        restore_report_count(r, cli_fail_err(c, e, "reading the group offsets"));
+    } else if (metadata.topics.len > 0) {
+        qsort(metadata.topics.at, (size_t)metadata.topics.len, sizeof(*metadata.topics.at), by_id);
+        restore_groups(r, &metadata.topics, &backup);
+    }
+}

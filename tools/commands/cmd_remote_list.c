@@ -1,0 +1,48 @@
+/* tools/commands/cmd_remote_list.c: `weir remote list`.
+ *
+ * The broker reads only one manifest for each topic, so the list has no offsets or sizes.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "tools/admin/cluster.h"
+#include "tools/admin/remote_topics.h"
+
+static void cell_known(struct cli_table *t, int64_t number)
+{
+    if (number >= 0) {
+        cli_cell_number(t, number);
+    } else {
+        cli_cell_none(t);
+    }
+}
+
+int command_remote_list(struct cli *c)
+{
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic", CLI_TEXT},     {"PARTITIONS", "partitions", CLI_NUMBER},
+        {"STATE", "state", CLI_TEXT},     {"UPDATED", "updated_ms", CLI_TIME},
+        {"CLUSTER", "cluster", CLI_TEXT}, {"FOLDER", "folder", CLI_TEXT},
+    };
+    struct list_remote_topics_response list;
+    int exit = cli_connect(c);
+
+    exit = exit == CLI_OK ? remote_topics_load(c, (struct string_array){NULL, -1}, &list) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
+
+    for (int32_t i = 0; i < list.topics.len; i++) {
+        const struct list_remote_topics_response_topic *topic = &list.topics.at[i];
+
+        if (cluster_topic_is_named(c, topic->name)) {
+            cli_cell(t, topic->name);
+            cell_known(t, topic->partition_count);
+            cli_cell(t, topic->state);
+            cell_known(t, topic->updated_ms);
+            cli_cell(t, topic->cluster.len == 0 ? BYTES_NULL : topic->cluster);
+            cli_cell(t, topic->folder);
+        }
+    }
+    return cli_table_end(t);
+}

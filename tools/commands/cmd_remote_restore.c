@@ -1,0 +1,322 @@
+/* tools/commands/cmd_remote_restore.c: `weir remote restore`.
+ *
+ * ORDER  ACLs come before the topics that they protect, and offsets after the topics that they point into. Each step only adds what is
+ *        missing, so the command can be interrupted and run again.
+ * ALIVE  A cluster that was just lost has a recent heartbeat, like one that runs. So the command waits until it either changes or expires.
+ */
+#include "tools/cli/cli_internal.h"
+
+#include "schema/restore_remote_topic.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/remote_logs.h"
+#include "tools/admin/remote_topics.h"
+#include "tools/admin/restore_snapshot.h"
+
+enum { HEARTBEAT_POLL_MS = 500, MS_PER_SECOND = 1000 };
+
+struct restore {
+    struct cli *cli;
+    struct list_remote_topics_response list;
+    struct list_remote_topics_response_topic *chosen;
+    int32_t count;
+    int64_t replicas;
+    struct restore_report report;
+};
+
+static bool is(const struct list_remote_topics_response_topic *t, const char *state)
+{
+    return bytes_equal(t->state, bytes_of(state));
+}
+
+/* ---- choosing the topics ---- */
+
+static bool is_from(const struct restore *r, const struct list_remote_topics_response_topic *t)
+{
+    return !cli_has(r->cli, CLI_OPT_FROM) ||
+           bytes_starts_with(t->cluster, cli_value(r->cli, CLI_OPT_FROM));
+}
+
+static int choose_named(struct restore *r, struct bytes name)
+{
+    const struct list_remote_topics_response_topic *found = NULL, *unusable = NULL;
+
+    for (int32_t i = 0; i < r->list.topics.len; i++) {
+        const struct list_remote_topics_response_topic *t = &r->list.topics.at[i];
+
+        if ((!bytes_equal(t->name, name) && !bytes_equal(t->folder, name)) || !is_from(r, t)) {
+            continue;
+        }
+        if (is(t, "local") || is(t, "deleted")) {
+            unusable = t;
+        } else if (found != NULL) {
+            return cli_fail(r->cli, CLI_USAGE,
+                            "the store has several topics named %.*s\n  name one by its FOLDER in "
+                            "'weir remote list'",
+                            BYTES_ARG(name));
+        } else {
+            found = t;
+        }
+    }
+    if (found == NULL && unusable == NULL) {
+        return cli_fail(r->cli, CLI_NOT_FOUND,
+                        "the store has no topic %.*s\n  'weir remote list' shows its topics",
+                        BYTES_ARG(name));
+    }
+    r->chosen[r->count++] =
+        found != NULL ? *found : *unusable; /* the broker says why it cannot be restored */
+    return CLI_OK;
+}
+
+static int choose_all(struct restore *r, struct bytes *cluster)
+{
+    for (int32_t i = 0; i < r->list.topics.len; i++) {
+        const struct list_remote_topics_response_topic *t = &r->list.topics.at[i];
+
+        if (is(t, "local") || is(t, "deleted") || !is_from(r, t)) {
+            continue;
+        }
+        if (cluster->len > 0 && t->cluster.len > 0 && !bytes_equal(*cluster, t->cluster)) {
+            return cli_fail(r->cli, CLI_USAGE,
+                            "the store has topics of several clusters, such as %.*s and %.*s\n  "
+                            "choose one with --from",
+                            BYTES_ARG(*cluster), BYTES_ARG(t->cluster));
+        }
+        *cluster = t->cluster.len > 0 ? t->cluster : *cluster;
+        r->chosen[r->count++] = *t;
+    }
+    return r->count > 0 ? CLI_OK
+                        : cli_fail(r->cli, CLI_NOT_FOUND,
+                                   "the store has no topic to restore\n  see 'weir remote list', "
+                                   "and compare weir.remote.url with the old cluster's");
+}
+
+/* ---- is the other cluster gone? ---- */
+
+static int await_expiry(struct cli *c, const struct list_remote_topics_response_cluster *first)
+{
+    uint64_t until_us =
+        env_now_us(c->env) + (uint64_t)(first->alive_ms + MS_PER_SECOND) * US_PER_MS;
+    struct list_remote_topics_response list;
+
+    (void)fprintf(cli_err(c),
+                  "cluster %.*s ran a moment ago; waiting up to %" PRId64
+                  " s to be sure that it has stopped (--force skips this)\n",
+                  BYTES_ARG(first->name), first->alive_ms / MS_PER_SECOND + 1);
+    while (env_now_us(c->env) < until_us) {
+        int exit = remote_topics_load(c, (struct string_array){NULL, 0}, &list);
+        const struct list_remote_topics_response_cluster *now =
+            exit == CLI_OK ? remote_cluster_find(&list, first->name) : NULL;
+
+        if (now == NULL || now->alive_ms == 0) {
+            return exit;
+        }
+        if (now->heartbeat_ms != first->heartbeat_ms) {
+            break;
+        }
+        if (!client_wait(c->client, HEARTBEAT_POLL_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    }
+    return cli_fail(c, CLI_REFUSED,
+                    "cluster %.*s is running, so nothing was restored\n  stop it first; --force "
+                    "takes its topics' objects away from it, and ends its uploads",
+                    BYTES_ARG(first->name));
+}
+
+static int check_clusters(struct restore *r)
+{
+    int exit = CLI_OK;
+
+    for (int32_t k = 0;
+         k < r->list.clusters.len && exit == CLI_OK && !cli_has(r->cli, CLI_OPT_FORCE); k++) {
+        const struct list_remote_topics_response_cluster *cluster = &r->list.clusters.at[k];
+        bool is_used = false;
+
+        for (int32_t i = 0; i < r->count; i++) {
+            is_used = is_used || (is(&r->chosen[i], "in-use") &&
+                                  bytes_equal(r->chosen[i].cluster, cluster->name));
+        }
+        if (is_used && cli_has(r->cli, CLI_OPT_DRY_RUN)) {
+            (void)cli_fail(
+                r->cli, CLI_OK,
+                "warning: cluster %.*s ran a moment ago; a restore is refused while it runs",
+                BYTES_ARG(cluster->name));
+        } else if (is_used) {
+            exit = await_expiry(r->cli, cluster);
+        }
+    }
+    return exit;
+}
+
+/* ---- topics ---- */
+
+static void report_partitions(struct restore *r, struct bytes topic,
+                              const struct restore_remote_topic_response *response)
+{
+    struct cli *c = r->cli;
+
+    for (int32_t i = 0; i < response->partitions.len; i++) {
+        const struct restore_remote_topic_response_partition *p = &response->partitions.at[i];
+
+        restore_report_add(&r->report, &(struct restore_row){topic, "topic", i, p->start_offset,
+                                                             p->end_offset, p->bytes, p->objects,
+                                                             p->missing_offsets, response->existed,
+                                                             response->error_code != KAFKA_NONE});
+        if (p->missing_offsets > 0) {
+            (void)cli_fail(
+                c, CLI_OK,
+                "%.*s[%d]: %" PRId64 " offsets from %" PRId64 " to %" PRId64
+                " have no object\n  %s",
+                BYTES_ARG(topic), i, p->missing_offsets, p->missing_from, p->missing_to - 1,
+                cli_has(c, CLI_OPT_ACCEPT_LOSS)
+                    ? "consumers stop at the gap until you move them past it, or trim the partition"
+                    : "put the objects back, or restore the rest with --accept-loss");
+        }
+    }
+    for (int32_t i = 0; response->error_code == KAFKA_NONE && i < response->notes.len; i++) {
+        (void)cli_fail(c, CLI_OK, "warning: %.*s: %.*s", BYTES_ARG(topic),
+                       BYTES_ARG(response->notes.at[i]));
+    }
+}
+
+static int restore_topic(struct restore *r, const struct list_remote_topics_response_topic *t)
+{
+    struct cli *c = r->cli;
+    struct restore_remote_topic_request request = {.folder = t->folder,
+                                                   .replication_factor = (int16_t)r->replicas,
+                                                   .ignores_heartbeat = cli_has(c, CLI_OPT_FORCE) ||
+                                                                        r->report.is_dry_run,
+                                                   .accepts_loss = cli_has(c, CLI_OPT_ACCEPT_LOSS),
+                                                   .validate_only = r->report.is_dry_run};
+    struct restore_remote_topic_response response;
+    struct client_retry retry = {0};
+    int exit;
+
+    do {
+        exit = remote_call(c, API_RESTORE_REMOTE_TOPIC, &request, &response);
+    } while (exit == CLI_OK &&
+             (response.error_code == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+              response.error_code == KAFKA_NOT_CONTROLLER ||
+              response.error_code == KAFKA_REQUEST_TIMED_OUT) &&
+             client_retry(c->client, &retry));
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    report_partitions(r, t->name, &response);
+    return response.error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, t->name, response.error_code, response.error_message);
+}
+
+/* The leaders load the lists of objects on their own. The timeout starts again whenever one more has finished. */
+static int await_readable(struct cli *c, struct bytes name)
+{
+    struct client_retry retry = {0};
+    struct metadata_response_topic topic;
+    struct bytes cause;
+    int32_t most = 0;
+
+    cluster_await_topic(c, name);
+    do {
+        int exit = cluster_topic(c, c->arena, name, &topic);
+        const struct describe_remote_logs_response_partition *logs =
+            exit == CLI_OK ? remote_logs_of_topic(c, &topic) : NULL;
+        int32_t loaded = 0;
+
+        if (logs == NULL) {
+            return exit != CLI_OK ? exit : cli_fail(c, CLI_REFUSED, "out of memory");
+        }
+        cause = BYTES("its leaders are still loading the lists of objects");
+        for (int32_t i = 0; i < topic.partitions.len; i++) {
+            loaded += logs[i].log_start_offset >= 0;
+            cause = logs[i].failure.at != NULL ? logs[i].failure : cause;
+        }
+        if (loaded == topic.partitions.len) {
+            return CLI_OK;
+        }
+        retry = loaded > most ? (struct client_retry){0} : retry;
+        most = MAX(most, loaded);
+    } while (client_retry(c->client, &retry));
+    return cli_fail(c, CLI_NO_SERVER,
+                    "%.*s is restored, but cannot be read yet: %.*s\n  run this command again",
+                    BYTES_ARG(name), BYTES_ARG(cause));
+}
+
+static void restore_topics(struct restore *r)
+{
+    int32_t created = 0;
+
+    for (int32_t i = 0; i < r->count && r->report.exit != CLI_NO_SERVER; i++) {
+        (void)fprintf(cli_err(r->cli), "topic %d of %d: %.*s\n", i + 1, r->count,
+                      BYTES_ARG(r->chosen[i].name));
+        int exit = restore_topic(r, &r->chosen[i]);
+
+        if (exit == CLI_OK && !r->report.is_dry_run) {
+            r->chosen[created++] = r->chosen[i];
+        } else {
+            restore_report_count(&r->report, exit);
+        }
+    }
+    for (int32_t i = 0; i < created; i++) {
+        restore_report_count(&r->report, r->report.exit == CLI_NO_SERVER
+                                             ? CLI_NO_SERVER
+                                             : await_readable(r->cli, r->chosen[i].name));
+    }
+}
+
+/* ---- the command ---- */
+
+static int choose(struct restore *r, struct bytes *cluster)
+{
+    struct cli *c = r->cli;
+    int exit = remote_topics_load(c, (struct string_array){NULL, -1}, &r->list);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    r->chosen = ARENA_ARRAY(c->arena, struct list_remote_topics_response_topic,
+                            r->list.topics.len + c->argument_count);
+    if (r->chosen == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory for the list of topics");
+    }
+    for (int i = 0; i < c->argument_count && exit == CLI_OK; i++) {
+        exit = choose_named(r, c->arguments[i]);
+    }
+    return c->argument_count == 0 ? choose_all(r, cluster) : exit;
+}
+
+int command_remote_restore(struct cli *c)
+{
+    struct restore r = {.cli = c};
+    struct bytes cluster = BYTES_NULL;
+
+    if (cli_has(c, CLI_OPT_ALL) == (c->argument_count > 0)) {
+        return cli_fail(c, CLI_USAGE, "name the topics to restore, or use --all");
+    }
+    if (!cli_number(c, CLI_OPT_REPLICAS, -1, &r.replicas)) {
+        return CLI_USAGE;
+    }
+    if (cli_has(c, CLI_OPT_REPLICAS) && (r.replicas < 1 || r.replicas > INT16_MAX)) {
+        return cli_fail(c, CLI_USAGE, "--replicas must be from 1 to %d", INT16_MAX);
+    }
+    int exit = cli_connect(c);
+
+    exit = exit == CLI_OK ? choose(&r, &cluster) : exit;
+    exit = exit == CLI_OK ? check_clusters(&r) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    restore_report_begin(&r.report, c);
+    if (cluster.len == 0 || restore_metadata(&r.report, cluster)) {
+        restore_topics(&r);
+    }
+    if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {
+        restore_offsets(&r.report, cluster);
+    } else if (cluster.len == 0 && cli_has(c, CLI_OPT_ALL)) {
+        restore_report_count(&r.report,
+                             cli_fail(c, CLI_NOT_FOUND,
+                                      "the store has no snapshot of the topics' cluster, so no "
+                                      "group offsets, schemas or ACLs are restored"));
+    }
+    return restore_report_end(&r.report);
+}
