@@ -567,10 +567,12 @@ static struct chunk *room_for(struct plog *l, const struct appending *a)
 {
     struct chunk *c = a->rolls ? NULL : tail(l);
 
-    if (c != NULL && c->bytes - c->used >= a->bytes) {
+    /* Over the limit, as little as possible becomes dirty. */
+    if (c != NULL && c->bytes - c->used >= a->bytes && (c->dirty || !a->is_over_limit)) {
         return c;
     }
-    c = chunk_new(l->store->chunks, MAX(chunk_bytes(l), a->bytes));
+    c = chunk_new(l->store->chunks,
+                  MAX(a->is_over_limit ? (size_t)CHUNK_BYTES_MIN : chunk_bytes(l), a->bytes));
     if (c == NULL) {
         return NULL;
     }
@@ -659,7 +661,8 @@ static enum err append_to(struct plog *l, const struct appending *a, struct byte
                                                    .position = g->summary.bytes - a->bytes,
                                                    .offset = base,
                                                    .append_ms = g->summary.append_ms,
-                                                   .payload = {at, a->bytes}});
+                                                   .payload = {at, a->bytes},
+                                                   .is_urgent = a->is_urgent});
 }
 
 static enum err append_with(struct plog *l, struct appending *a, struct buf *header)
@@ -699,6 +702,16 @@ static int64_t stamp_for(const struct plog *l, const struct appending *a)
     return a->copy ? expiry_stamp_checked(now, MAX(a->time_ms, 0)) : MAX(a->time_ms, now.latest_ms);
 }
 
+/* A log whose own entries have filled a whole chunk gets no further one, so that the excess stays bounded. */
+static bool may_exceed_limit(const struct plog *l, const struct appending *a)
+{
+    const struct chunk *c = tail(l);
+    bool has_filled_chunk = c != NULL && c->dirty && c->base_offset == l->end.offset &&
+                            c->bytes - c->used < a->batches.len;
+
+    return a->is_urgent && !l->store->journal_errors.switching && (a->copy || !has_filled_chunk);
+}
+
 enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_appended *out)
 {
     struct store *s = l->store;
@@ -711,7 +724,8 @@ enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_a
         return fail(ERR_USAGE, "leader epoch %" PRId32 " after %" PRId32, a->epoch, plog_epoch(l));
     }
     TRY(plog_append_refusal(l, a));
-    if (!plog_has_room(l, a->batches.len)) {
+    a->is_over_limit = !plog_has_room(l, a->batches.len);
+    if (a->is_over_limit && !may_exceed_limit(l, a)) {
         return ERR_LIMIT;
     }
     a->time_ms = stamp_for(l, a);

@@ -204,11 +204,14 @@ enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
     buf_init(&batch, len + SEGMENT_HEADER_BATCH_BYTES_MAX);
     enum err e = build_entry(l, entry, &batch);
     if (e == OK) {
-        e = plog_append_measured(l,
-                                 &(struct appending){.batches = buf_view(&batch),
-                                                     .epoch = entry->term,
-                                                     .time_ms = entry->wall_ms},
-                                 out);
+        e = plog_append_measured(
+            l,
+            &(struct appending){.batches = buf_view(&batch),
+                                .epoch = entry->term,
+                                .time_ms = entry->wall_ms,
+                                .is_urgent = entry->kind == INTERNAL_TERM_START ||
+                                             entry->kind == INTERNAL_CONFIGURATION},
+            out);
     }
     buf_deinit(&batch);
     return e;
@@ -286,13 +289,17 @@ static enum err check_batch(const struct batch *b, struct copying *c)
     return OK;
 }
 
-enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
-                          struct plog_appended *out)
+static enum err append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
+                            bool is_urgent, struct plog_appended *out)
 {
     /* Term 1 includes batches of leader epoch 0. */
     int32_t epoch = l->epoch_count > 0 ? plog_epoch(l) : l->first_term;
     struct copying c = {l->end.offset, l->end.delta, l->epoch_count == 0 && epoch <= 1 ? 0 : epoch};
-    struct appending a = {.batches = batches, .epoch = -1, .time_ms = append_time_ms, .copy = true};
+    struct appending a = {.batches = batches,
+                          .epoch = -1,
+                          .time_ms = append_time_ms,
+                          .copy = true,
+                          .is_urgent = is_urgent};
     struct bytes rest = batches;
     struct batch b;
     enum err e;
@@ -305,6 +312,18 @@ enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_t
         return fail(ERR_MALFORMED, "the entries do not consist of complete batches");
     }
     return plog_append_measured(l, &a, out);
+}
+
+enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
+                          struct plog_appended *out)
+{
+    return append_copy(l, batches, append_time_ms, false, out);
+}
+
+enum err plog_append_admitted_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
+                                   struct plog_appended *out)
+{
+    return append_copy(l, batches, append_time_ms, true, out);
 }
 
 bool plog_note_is_missing(const struct plog *l)

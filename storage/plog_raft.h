@@ -44,6 +44,7 @@ struct plog_internal {
     int64_t wall_ms;
 };
 /* Appends an internal entry. It takes no offset, so out->base_offset is the next record's offset and out->last_offset is one less.
+ * A term start or a configuration is accepted although plog_has_room() is false, and then takes one chunk of the smallest size.
  * Returns the errors of plog_append(), or ERR_LIMIT if the payload is too large. */
 enum err plog_append_internal(struct plog *l, const struct plog_internal *entry,
                               struct plog_appended *out);
@@ -60,6 +61,10 @@ int64_t plog_start_said(const struct plog *l);
  * term returns ERR_MALFORMED. The other errors are those of plog_append(). On error nothing was appended. */
 enum err plog_append_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
                           struct plog_appended *out);
+/* Like plog_append_copy(), for entries that plog_has_room() has admitted in this same Raft step. The step's vote or truncation may
+ * have used up that room since, so it is not required again. */
+enum err plog_append_admitted_copy(struct plog *l, struct bytes batches, int64_t append_time_ms,
+                                   struct plog_appended *out);
 
 /* Truncates the log to this index, which must not be below the commit index. Producers that lose all their remembered batches are
  * forgotten (KIP-360). Returns ERR_USAGE if the index is inside an entry or has been compacted. Returns ERR_AGAIN if the index's file

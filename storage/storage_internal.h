@@ -430,7 +430,9 @@ struct appending {
     int32_t epoch;        /* of the first one */
     int64_t time_ms;      /* replaced by the stamp that the segment gets */
     bool copy;            /* offsets and epochs stand in the batches */
+    bool is_urgent;       /* the Raft core cannot postpone it: see plog_raft.h */
     bool rolls;           /* from here on plog.c's own */
+    bool is_over_limit;   /* urgent, and plog_has_room() is false */
     size_t bytes;         /* with the header of a new segment */
 };
 /* The rest of plog_append(), and its errors. */

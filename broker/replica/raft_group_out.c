@@ -143,7 +143,7 @@ static enum err append_entries(struct raft_group *g, const struct raft_out *out)
 
     if (out->append.source == RAFT_ENTRY_MESSAGE) {
         TRY(part_after(g, out->append.from, &entries));
-        return plog_append_copy(g->log, entries, g->body_append_ms, &at);
+        return plog_append_admitted_copy(g->log, entries, g->body_append_ms, &at);
     }
 
     uint8_t memory[RAFT_WIRE_BYTES_MAX];

@@ -151,9 +151,22 @@ static bool has_room(struct journal *j, size_t payload, uint64_t beside)
     return room;
 }
 
+/* The room that journal_wants() leaves: for SYNCED entries, and half as much for urgent ones. */
+static uint64_t spared_bytes(const struct journal *j)
+{
+    return journal_kept_bytes(j) + journal_padded(journal_kept_bytes(j) / 2);
+}
+
 bool journal_wants(struct journal *j, size_t payload)
 {
-    return group_takes(j, payload) && has_room(j, payload, journal_kept_bytes(j));
+    return group_takes(j, payload) && has_room(j, payload, spared_bytes(j));
+}
+
+/* The Raft core cannot postpone a vote, a truncation, a snapshot or its own entries. A replica that is refused one has to restart. */
+static bool is_urgent(const struct journal_entry *entry)
+{
+    return entry->is_urgent || entry->kind == JOURNAL_NOTE || entry->kind == JOURNAL_TRUNCATE ||
+           entry->kind == JOURNAL_RESET;
 }
 
 static enum err buffer_reserve(struct journal_buffer *b, size_t need)
@@ -188,8 +201,7 @@ enum err journal_add(struct journal *j, const struct journal_entry *entry)
         return fail(ERR_LIMIT, "an append of %zu bytes is too large for the journal",
                     entry->payload.len);
     }
-    /* A note is small, and has a replica's vote, which cannot wait for the next group. */
-    if (entry->kind != JOURNAL_NOTE && !group_takes(j, entry->payload.len)) {
+    if (!is_urgent(entry) && !group_takes(j, entry->payload.len)) {
         return ERR_LIMIT;
     }
     if (!has_room(j, entry->payload.len,
@@ -311,9 +323,12 @@ enum err journal_begin(struct journal *j, bool *begun)
         return OK;
     }
     if (j->current == NULL || j->position + need > j->current->bytes) {
-        size_t wanted = need + (j->sparing ? 0 : journal_kept_bytes(j));
+        size_t wanted = need + (j->sparing ? 0 : spared_bytes(j));
 
-        /* It may be the last file that can be made, so the room for SYNCED entries must be in it. */
+        /* It may be the last file that can be made, so the room for SYNCED and urgent entries must be in it. */
+        if (!j->sparing && !next_file_fits(j, wanted)) {
+            wanted = need + journal_kept_bytes(j);
+        }
         TRY(next_file(j, next_file_fits(j, wanted) ? wanted : need));
         fresh = true;
     }

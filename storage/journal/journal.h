@@ -101,7 +101,8 @@ static inline uint64_t journal_kept_bytes(const struct journal *j)
            JOURNAL_BLOCK_BYTES;
 }
 
-/* Room for it now? If not for lack of a free file, j->wanted says so until files are recycled. */
+/* Is there room for an entry that can wait? That leaves some room for those that cannot. If a free file is lacking, j->wanted says so
+ * until files are recycled. */
 bool journal_wants(struct journal *j, size_t payload);
 /* ERR_LIMIT: no room, for lack of a free file or because the group is full; ERR_NOMEM. Nothing changed then. */
 enum err journal_add(struct journal *j, const struct journal_entry *entry);

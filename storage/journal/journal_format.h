@@ -48,6 +48,7 @@ struct journal_entry {
     int64_t append_ms;    /* APPEND, SYNCED: of the segment's last client append; 0: unknown */
     struct bytes payload; /* APPEND: batches; NOTE: what plog_note_set() was given; RESET: a
                            * checkpoint, which says where the log begins now */
+    bool is_urgent;       /* APPEND: it cannot wait for the next group; not stored */
 };
 
 struct journal_group {

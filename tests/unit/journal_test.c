@@ -236,6 +236,25 @@ TEST(a_full_group_still_takes_the_state_of_a_replica)
     CHECK_ERR(journal_add(&b.journal, &note), ERR_LIMIT);
     note.kind = JOURNAL_NOTE;
     CHECK_OK(journal_add(&b.journal, &note));
+    CHECK_OK(journal_add(&b.journal, &(struct journal_entry){.kind = JOURNAL_TRUNCATE}));
+    note.kind = JOURNAL_RESET;
+    CHECK_OK(journal_add(&b.journal, &note));
+    CHECK(commit(&b));
+    end(&b);
+}
+
+TEST(records_leave_room_in_the_last_file_for_the_state_of_a_replica)
+{
+    struct bench b;
+    struct journal_entry note = entry_of(1, BYTES("term and vote"));
+
+    begin(&b);
+    while (journal_wants(&b.journal, 100)) {
+        CHECK_OK(add(&b, 100));
+        CHECK(commit(&b));
+    }
+    note.kind = JOURNAL_NOTE;
+    CHECK_OK(journal_add(&b.journal, &note));
     CHECK(commit(&b));
     end(&b);
 }
