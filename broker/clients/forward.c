@@ -126,7 +126,8 @@ bool forward_request(struct exchange *e, struct bytes frame)
         return false;
     }
     struct forwarded *f = ARENA_NEW(&e->arena, struct forwarded);
-    struct bytes head = controller_head(&e->arena, &e->rq.caller);
+    struct bytes head = controller_head_with_id(&e->arena, e->rq.core->env,
+                                                controller_head(&e->arena, &e->rq.caller));
     if (f == NULL || head.at == NULL) {
         return false; /* out of memory: the connection will be closed */
     }

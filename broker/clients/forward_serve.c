@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
+#include "broker/clients/kept_responses.h"
 #include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
 #include "broker/metadata/metadata.h"
@@ -24,6 +25,8 @@ struct served {
     struct arena arena;
     const struct dispatch_row *row;
     struct peer_request *peer_request;
+    int32_t node; /* the sender */
+    uint64_t id;  /* controller_head_id() */
     size_t charged;
     bool appends_version; /* append the metadata version after the response frame */
 };
@@ -85,6 +88,9 @@ static void served_done(struct request *rq)
         answer_status(rq->core, s->peer_request, CONTROLLER_REFUSED);
     } else {
         peers_respond(rq->core, s->peer_request, answer);
+        if (s->id != 0) {
+            kept_responses_add(rq->core, s->node, s->id, answer);
+        }
     }
     served_free(rq->core, s);
 }
@@ -176,6 +182,8 @@ static void serve(struct core *c, const struct peer_message *m, struct peer_requ
         s->charged = held;
     }
     s->appends_version = m->kind == PEER_CONTROLLER && m->head.len > 0;
+    s->node = m->node;
+    s->id = m->kind == PEER_CONTROLLER ? controller_head_id(m->head) : 0;
     s->rq.holds = 1;
     request_enter(&s->rq, s->row);
     request_release(&s->rq);
@@ -192,10 +200,29 @@ static bool can_relay(const struct core *zero, const struct peer_message *m)
            f.key == API_INIT_PRODUCER_ID;
 }
 
+static bool is_in_progress(const struct core *zero, int32_t node, uint64_t id)
+{
+    list_for_each (&zero->forwarded, link) {
+        const struct served *s = CONTAINER_OF(link, struct served, link);
+
+        if (s->node == node && s->id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void forward_serve_controller(struct core *zero, const struct peer_message *m,
                               struct peer_request *q)
 {
-    if ((metadata_decides(zero) && !controller_is_elsewhere(zero)) || can_relay(zero, m)) {
+    uint64_t id = controller_head_id(m->head);
+    struct bytes kept = id == 0 ? BYTES_NULL : kept_responses_find(zero, m->node, id);
+    bool may_serve =
+        (metadata_decides(zero) && !controller_is_elsewhere(zero)) || can_relay(zero, m);
+
+    if (kept.at != NULL) {
+        peers_respond(zero, q, kept);
+    } else if (may_serve && (id == 0 || !is_in_progress(zero, m->node, id))) {
         serve(zero, m, q);
     } else {
         answer_status(zero, q, CONTROLLER_ELSEWHERE);
@@ -212,4 +239,5 @@ void forward_free(struct core *c)
     while (!list_empty(&c->forwarded)) {
         served_free(c, CONTAINER_OF(list_first(&c->forwarded), struct served, link));
     }
+    kept_responses_free(c);
 }

@@ -52,6 +52,33 @@ struct bytes controller_head(struct arena *arena, const struct caller *caller)
     return (struct bytes){at, total};
 }
 
+struct bytes controller_head_with_id(struct arena *arena, struct env *env, struct bytes head)
+{
+    size_t total = head.len + sizeof(uint64_t);
+    uint8_t *at = head.at == NULL ? NULL : arena_alloc(arena, total);
+
+    if (at == NULL) {
+        return BYTES_NULL;
+    }
+    struct wire_writer w = wire_writer_of(at, total);
+    wire_put_bytes(&w, head);
+    wire_put_u64(&w, env_random(env) | 1);
+    return (struct bytes){at, total};
+}
+
+uint64_t controller_head_id(struct bytes head)
+{
+    struct caller caller;
+
+    if (!bytes_starts_with(head, CONTROLLER_CALLER_HEAD)) {
+        return 0;
+    }
+    struct wire_reader r = wire_reader_of(bytes_slice(head, CONTROLLER_CALLER_HEAD.len, head.len));
+    uint64_t id = caller_read(&r, &caller) ? wire_u64(&r) : 0;
+
+    return r.err == OK ? id : 0;
+}
+
 bool controller_head_read(struct bytes head, struct caller *out)
 {
     if (bytes_starts_with(head, CONTROLLER_CALLER_HEAD)) {

@@ -1,7 +1,8 @@
 /* broker/controller/controller_call.h: sends a Kafka request to the controller, with retries.
  *
  * The request and its response travel as ordinary Kafka frames. If the controller changes or is unreachable, the request is resent
- * until CONTROLLER_CALL_US has passed. So a change may have been applied although its response was lost, as with any client retry.
+ * until CONTROLLER_CALL_US has passed. A controller executes a request with an id only once, however often it arrives. Without an id,
+ * or if the controller has changed or restarted, a resent request may find its own change applied, as with any client retry.
  * A single node never uses this.
  *
  * The controller serves such a request like a client's: broker/clients/forward_serve.c.
@@ -22,14 +23,16 @@ enum {
  * (see below), the reply ends with the i64 version of the controller's metadata. Older builds neither request nor send the version. */
 enum controller_status {
     CONTROLLER_ANSWERED = 0,
-    CONTROLLER_ELSEWHERE = 1, /* the node is not the controller, or is overloaded: retry */
-    CONTROLLER_REFUSED = 2,   /* the request cannot be served: do not retry */
+    CONTROLLER_ELSEWHERE =
+        1, /* not the controller, overloaded, or still serving the request: retry */
+    CONTROLLER_REFUSED = 2, /* the request cannot be served: do not retry */
 };
 
 /* A head is sent along with the request frame and identifies the caller. Older builds send "v" or no head, and ignore any bytes after
  * the "v". */
-#define CONTROLLER_NODE_HEAD   BYTES("vn") /* the caller is the sending node itself */
-#define CONTROLLER_CALLER_HEAD BYTES("vc") /* followed by caller_write() */
+#define CONTROLLER_NODE_HEAD BYTES("vn") /* the caller is the sending node itself */
+#define CONTROLLER_CALLER_HEAD \
+    BYTES("vc") /* followed by caller_write(), and optionally a u64 request id */
 /* With this head, the caller is the sending node itself, and the receiver should relay the request to the controller. Older builds do
  * not relay, and return CONTROLLER_ELSEWHERE. */
 #define CONTROLLER_RELAY_HEAD BYTES("r")
@@ -56,6 +59,10 @@ struct controller_call {
 struct bytes controller_frame(struct arena *arena, int16_t api_key, const void *request);
 /* Returns the head for a request that is forwarded on behalf of `caller`, or null if the arena is exhausted. */
 struct bytes controller_head(struct arena *arena, const struct caller *caller);
+/* Returns a copy of a controller_head() with a random request id, or null if the arena is exhausted. Older builds ignore the id. */
+struct bytes controller_head_with_id(struct arena *arena, struct env *env, struct bytes head);
+/* Returns the request id in a head, or 0 if it has none. */
+uint64_t controller_head_id(struct bytes head);
 /* Decodes the caller from a head. The strings in *out point into the head. If the head names no caller, sets *out to CALLER_UNKNOWN
  * and returns false. */
 bool controller_head_read(struct bytes head, struct caller *out);

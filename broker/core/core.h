@@ -179,6 +179,7 @@ struct core {
         *formation_state;        /* core 0 only: formation_answer.c; NULL until needed */
     struct formation *formation; /* core 0 only: formation.h; NULL: the cluster is there */
     struct list forwarded;       /* clients/forward_serve.c */
+    struct list kept_responses;  /* clients/kept_responses.c */
     struct list broker_calls;    /* calls/broker_call.h: requests that are being served here */
     struct audit *audit;         /* security/audit.c; NULL: there is no audit trail */
     struct rejoin *rejoin;       /* core 0 only: rejoin.c; NULL until needed */

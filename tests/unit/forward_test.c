@@ -1,4 +1,5 @@
 /* tests/unit/forward_test.c: a node forwards its client's requests to the controller. */
+#include "broker/clients/kept_responses.h"
 #include "broker/controller/auto_create.h"
 #include "broker/controller/controller_call.h"
 #include "broker/controller/topic_plan.h"
@@ -249,6 +250,55 @@ TEST(a_controller_that_comes_back_in_time_is_asked_again)
     CHECK_EQ(out.topics.at[0].error_code, KAFKA_NONE);
     CHECK(knows(p, CONTROLLER, BYTES("t")));
     place_free(p);
+}
+
+static bool is_being_served(void *place)
+{
+    const struct place *p = place;
+
+    return !list_empty(&node_core(p->at[CONTROLLER].node, 0)->forwarded);
+}
+
+TEST(a_request_that_is_resent_to_the_same_controller_is_executed_once)
+{
+    /* The resent request arrives after the first has finished, or while that waits for the disk. */
+    for (uint32_t is_slow = 0; is_slow < 2; is_slow++) {
+        struct place *p = ARENA_NEW(arena, struct place);
+        struct create_topics_request in = creation(arena, BYTES("t"));
+        struct create_topics_response out;
+
+        place_init(p, arena);
+        struct sim_profile profile = *sim_profile_of(p->sim);
+        profile.sync_us_min = profile.sync_us_max = is_slow ? 3 * SECOND_US : 1000;
+        sim_profile_set(p->sim, &profile);
+        ask(p, API_CREATE_TOPICS, &in, &out);
+        CHECK(sim_run_until(p->sim, is_being_served, p, SECOND_US));
+        sim_net_cut(p->at[CONTROLLER].machine, p->at[FIRST].machine);
+        run(p, SECOND_US);
+        sim_net_heal_all(p->sim);
+        run(p, 19 * SECOND_US);
+        CHECK_EQ(p->answers, 1);
+        CHECK_EQ(out.topics.at[0].error_code, KAFKA_NONE);
+        place_free(p);
+    }
+}
+
+TEST(kept_responses_are_limited_in_number_and_size)
+{
+    struct core *c = ARENA_NEW(arena, struct core);
+    uint8_t *large =
+        memset(arena_alloc(arena, KEPT_RESPONSES_BYTES_MAX + 1), 0, KEPT_RESPONSES_BYTES_MAX + 1);
+
+    for (uint64_t id = 1; id <= KEPT_RESPONSES_MAX + 1; id++) {
+        kept_responses_add(c, FIRST, id, BYTES("response"));
+    }
+    kept_responses_add(c, FIRST, 1, (struct bytes){large, KEPT_RESPONSES_BYTES_MAX + 1});
+    CHECK(kept_responses_find(c, FIRST, 1).at == NULL);
+    CHECK(kept_responses_find(c, CONTROLLER, 2).at == NULL);
+    CHECK_BYTES_EQ(kept_responses_find(c, FIRST, 2), BYTES("response"));
+    kept_responses_add(c, FIRST, 1, (struct bytes){large, KEPT_RESPONSES_BYTES_MAX});
+    CHECK_EQ(c->kept_responses.len, 1);
+    kept_responses_free(c);
 }
 
 TEST(a_node_that_stops_gives_up_what_it_has_asked_the_controller)
