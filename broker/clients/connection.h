@@ -130,6 +130,8 @@ struct connection {
     uint64_t active_us, half_closed_us;
     uint64_t moved, moved_seen; /* bytes in and out */
     uint64_t fetch_queued_us;   /* of its last completed request */
+    uint64_t output_due_us;     /* `output` counts as sent quickly until then */
+    bool drains_quickly;        /* its last response with records was sent quickly */
 };
 
 struct connections {

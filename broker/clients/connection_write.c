@@ -20,6 +20,9 @@ enum { SMALL_REPLY_BYTES = 2048, SMALL_BYTES_MIN = 1024 };
 /* A connection that has sent this much lets the core serve others. A socket may take many megabytes at once. */
 enum { TURN_BYTES = 1 << 20 };
 
+/* A response is sent quickly if it takes at most QUICK_US, plus the time for its bytes at this rate (4 MB/s). */
+enum { QUICK_US = 500 * 1000, QUICK_BYTES_PER_US = 4 };
+
 static size_t reply_bytes(const struct exchange *e)
 {
     size_t sum = 0;
@@ -118,6 +121,10 @@ static void first_done(struct connection *c, struct exchange *e)
         if (small_add(c, e)) {
             break;
         }
+        if (list_empty(&c->output)) {
+            c->output_due_us = c->core->now_us + QUICK_US;
+        }
+        c->output_due_us += reply_bytes(e) / QUICK_BYTES_PER_US;
         list_add_last(&c->output, &e->link);
         c->output_memory += e->charged;
         return;
@@ -181,6 +188,9 @@ static void output_sent(struct connection *c, size_t sent)
             return;
         }
         if (++e->slice_at == e->slice_count) {
+            if (e->slice_count > 1) { /* it has records */
+                c->drains_quickly = c->core->now_us <= c->output_due_us;
+            }
             list_remove(&c->output, &e->link);
             c->output_memory -= e->charged;
             exchange_free(e);

@@ -91,6 +91,8 @@ struct exchange *exchange_new(struct connection *on, struct bytes frame, uint8_t
                              .to_controller = on->to_controller,
                              .received_us = on->core->now_us,
                              .fetch_queued_us = on->fetch_queued_us,
+                             .drains_quickly = on->drains_quickly && list_empty(&on->exchanges) &&
+                                               list_empty(&on->output),
                              .close_watches = &on->close_watches,
                              .frame_bytes = frame.len};
     list_add_last(&cs->running, &e->running);

@@ -51,6 +51,12 @@ static size_t with_margin(size_t bytes)
     return bytes + MAX(bytes / 2, (size_t)ALLOWANCES_MIN * FETCH_ALLOWANCE_BYTES);
 }
 
+/* Half of the margin. */
+static size_t express_pool_bytes(const struct fetch_memory *m)
+{
+    return (with_margin(m->limit_bytes) - m->limit_bytes) / 2;
+}
+
 static size_t allowance_bytes(const struct core *c)
 {
     const struct fetch_memory *m = &c->fetch_memory;
@@ -78,11 +84,25 @@ bool fetch_memory_may_keep(const struct core *c, const struct fetch_claim *claim
 static bool is_full(const struct core *c)
 {
     const struct fetch_memory *m = &c->fetch_memory;
-    size_t max = m->limit_bytes;
+    size_t max = m->limit_bytes, pool = express_pool_bytes(m);
 
-    return max > 0 && (held_bytes(c) >= with_margin(max) ||
+    return max > 0 && (held_bytes(c) >= with_margin(max) - pool ||
                        m->lent_bytes + m->allowance_count * allowance_bytes(c) >=
-                           with_margin(MAX(max, free_share(m))));
+                           with_margin(MAX(max, free_share(m))) - pool);
+}
+
+/* A batch that is larger than the pool has it alone. */
+static bool express_has_room(const struct core *c)
+{
+    const struct fetch_memory *m = &c->fetch_memory;
+
+    return m->express_bytes == 0 || m->express_bytes + allowance_bytes(c) <= express_pool_bytes(m);
+}
+
+static void express_set(struct core *c, struct fetch_claim *claim, size_t bytes)
+{
+    c->fetch_memory.express_bytes = c->fetch_memory.express_bytes - claim->express_bytes + bytes;
+    claim->express_bytes = bytes;
 }
 
 bool fetch_memory_is_exhausted(const struct core *c)
@@ -101,8 +121,16 @@ static void grant(struct core *c, struct fetch_claim *claim)
 
 bool fetch_memory_take(struct core *c, struct fetch_claim *claim)
 {
-    if (!claim->has_allowance && list_empty(&c->fetch_memory.queue) && !is_full(c)) {
+    if (claim->has_allowance || list_linked(&claim->link)) {
+        return claim->has_allowance;
+    }
+    fetch_memory_release(c, claim); /* what an earlier read has left in the express pool */
+    if (list_empty(&c->fetch_memory.queue) && !is_full(c)) {
         grant(c, claim);
+    } else if (claim->is_express && list_empty(&c->fetch_memory.express_queue) &&
+               express_has_room(c)) {
+        grant(c, claim);
+        express_set(c, claim, claim->counted_bytes);
     }
     return claim->has_allowance;
 }
@@ -122,23 +150,31 @@ size_t fetch_memory_room(const struct core *c, const struct fetch_claim *claim, 
 static void dequeue(struct core *c, struct fetch_claim *claim)
 {
     list_remove(&c->fetch_memory.queue, &claim->link);
+    if (claim->is_express) {
+        list_remove(&c->fetch_memory.express_queue, &claim->express_link);
+    }
     timer_wheel_cancel(&c->timers, &claim->timer);
 }
 
 static bool can_resume(const struct core *c)
 {
-    return !list_empty(&c->fetch_memory.queue) && !is_full(c);
+    return (!list_empty(&c->fetch_memory.queue) && !is_full(c)) ||
+           (!list_empty(&c->fetch_memory.express_queue) && express_has_room(c));
 }
 
 static void wake(struct core *c, struct message *m)
 {
     ASSERT(m == &c->fetch_memory.wake);
     for (int i = 0; i < RESUMES_PER_TURN && can_resume(c); i++) {
+        bool is_express = is_full(c);
         struct fetch_claim *claim =
-            CONTAINER_OF(list_first(&c->fetch_memory.queue), struct fetch_claim, link);
+            is_express ? CONTAINER_OF(list_first(&c->fetch_memory.express_queue),
+                                      struct fetch_claim, express_link)
+                       : CONTAINER_OF(list_first(&c->fetch_memory.queue), struct fetch_claim, link);
 
         dequeue(c, claim);
         grant(c, claim);
+        express_set(c, claim, is_express ? claim->counted_bytes : 0);
         claim->resume(claim);
     }
     c->fetch_memory.is_waking = false;
@@ -192,11 +228,18 @@ void fetch_memory_wait(struct core *c, struct fetch_claim *claim,
     claim->timer.fire = wait_expired;
     core_timer(c, &claim->timer, FETCH_MEMORY_WAIT_US);
     enqueue(&c->fetch_memory.queue, claim);
+    if (claim->is_express) {
+        list_add_last(&c->fetch_memory.express_queue, &claim->express_link);
+    }
     wake_soon(c);
 }
 
-void fetch_memory_release(struct core *c, struct fetch_claim *claim)
+void fetch_memory_finish(struct core *c, struct fetch_claim *claim, size_t bytes)
 {
+    if (claim->express_bytes > 0) {
+        express_set(c, claim, bytes);
+        wake_soon(c);
+    }
     if (list_linked(&claim->link)) {
         dequeue(c, claim);
     } else if (claim->has_allowance) {
@@ -204,6 +247,11 @@ void fetch_memory_release(struct core *c, struct fetch_claim *claim)
         c->fetch_memory.allowance_count--;
         wake_soon(c);
     }
+}
+
+void fetch_memory_release(struct core *c, struct fetch_claim *claim)
+{
+    fetch_memory_finish(c, claim, 0);
 }
 
 void fetch_memory_lend(struct core *c, size_t bytes)

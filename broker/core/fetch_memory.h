@@ -5,8 +5,10 @@
  * - Below limit_bytes, a fetch may read whatever room is left.
  * - Above it, a fetch may still read FETCH_ALLOWANCE_BYTES, or one batch if that is larger. So a few stalled clients with large
  *   responses do not stop the others.
- * - At one and a half times the limit there are no more allowances. Fetches queue, and stalled connections are closed.
+ * - At one and a quarter times the limit there are no more ordinary allowances. Fetches queue, and stalled connections are closed.
  *   Reads in progress count toward that only if the limit is the core's whole share of the memory.
+ * - Another quarter of the limit is the express pool. Its allowances are only for connections whose last records left quickly, and
+ *   they pass the queue. So those connections do not take turns with slow ones.
  * - After a larger batch was read, allowances count as that size for a while. A fetch whose allowance counted as much less than its
  *   batch may have to give the batch back and queue again.
  *
@@ -34,7 +36,9 @@ struct fetch_memory {
     size_t share_bytes;    /* the core's share of the memory limit */
     size_t cache_bytes;    /* the part of that share that holds downloads from the object store */
     struct list queue;     /* struct fetch_claim, ordered by since_us */
-    size_t large_batch_bytes; /* what an allowance counts as until large_batch_until_us */
+    struct list express_queue; /* the claims in `queue` that may use the express pool */
+    size_t express_bytes;      /* the used part of the express pool */
+    size_t large_batch_bytes;  /* what an allowance counts as until large_batch_until_us */
     uint64_t large_batch_until_us;
     struct message wake;
     bool is_waking;
@@ -45,12 +49,14 @@ struct fetch_claim {
     /* When the client began to wait, possibly in an earlier request. 0 once it has got an allowance. */
     uint64_t since_us;
     bool has_allowance;
+    bool is_express; /* set by the owner: it may use the express pool */
 
     /* Private to fetch_memory.c. */
     size_t counted_bytes; /* what its allowance counted as when it was granted */
     void (*resume)(struct fetch_claim *claim);
     struct core *core;
-    struct list_link link;
+    size_t express_bytes; /* its part of the express pool */
+    struct list_link link, express_link;
     struct timer timer;
 };
 
@@ -59,13 +65,15 @@ void fetch_memory_limit_set(struct core *c, size_t share_bytes);
 /* Sets cache_bytes, and lowers the limit if the share needs it. */
 void fetch_memory_cache_set(struct core *c, size_t bytes);
 
-/* True if the claim has an allowance now. It never overtakes the queue. */
+/* True if the claim has an allowance now. Only an express claim overtakes the queue. */
 bool fetch_memory_take(struct core *c, struct fetch_claim *claim);
 /* Queues a claim that has no allowance, unless it is queued already. resume() is called later, with an allowance or, when the wait
  * is over, without one. */
 void fetch_memory_wait(struct core *c, struct fetch_claim *claim,
                        void (*resume)(struct fetch_claim *claim));
-/* Gives up the allowance or the place in the queue, if the claim has either. */
+/* Gives up the allowance. The `bytes` that were read with it still count toward the express pool until fetch_memory_release(). */
+void fetch_memory_finish(struct core *c, struct fetch_claim *claim, size_t bytes);
+/* Gives up the allowance, the place in the queue and the part of the express pool, if the claim has any. */
 void fetch_memory_release(struct core *c, struct fetch_claim *claim);
 
 /* How many more bytes a fetch may read that has read or reserved `used_bytes`. */

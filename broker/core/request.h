@@ -49,6 +49,8 @@ struct request {
     size_t frame_bytes;
     /* fetch_claim.since_us, which the connection carries from one request to the next. */
     uint64_t fetch_queued_us;
+    /* The connection's last records left quickly, and no earlier response is outstanding: fetch_claim.is_express. */
+    bool drains_quickly;
     /* The connection's (broker/core/close_watch.h), unless the request is abandoned. NULL: it has no connection. */
     struct list *close_watches;
     struct client_state client_state; /* set by the handler */

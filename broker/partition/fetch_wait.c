@@ -258,7 +258,7 @@ static void decide(struct fetch *f)
         fetch_memory_wait(rq->core, &f->claim, memory_wait_ended);
         return;
     }
-    fetch_memory_release(rq->core, &f->claim);
+    fetch_memory_finish(rq->core, &f->claim, f->bytes);
     extend_for_downloads(f);
     if (!f->urgent && f->live > 0 && f->bytes < f->bytes_min && rq->core->now_us < f->deadline_us &&
         available_bytes(f) < f->bytes_min) {
@@ -272,6 +272,7 @@ void fetch_start(struct fetch *f)
 {
     f->deadline_us = f->rq->core->now_us + f->wait_us;
     f->claim.since_us = f->rq->fetch_queued_us;
+    f->claim.is_express = f->rq->drains_quickly;
     f->live = 0;
     for (int32_t i = 0; i < f->count; i++) {
         struct fetch_part *part = &f->parts[i];

@@ -271,7 +271,7 @@ static void advance(struct share_call *call)
     if (needs_memory) {
         fetch_memory_wait(call->core, &call->claim, memory_wait_ended);
     } else if (!call->is_acquiring) {
-        fetch_memory_release(call->core, &call->claim);
+        fetch_memory_finish(call->core, &call->claim, call->bytes);
         if (!call->has_recalled && (call->is_over || !keeps_waiting(call))) {
             call->is_over = true;
             recall_all(call);

@@ -110,6 +110,34 @@ TEST(without_memory_a_fetch_reports_errors_at_once_and_ends_empty_after_a_second
     rig_end(rig);
 }
 
+static struct served *express_fetch(struct rig *rig)
+{
+    rig->drains_quickly = true;
+    struct served *s = fetch_from(rig, 0);
+    rig->drains_quickly = false;
+    return s;
+}
+
+TEST(fast_connections_pass_the_queue_within_the_same_bound)
+{
+    struct rig *rig = rig_with_backlog(arena);
+    struct served *slow[CLIENTS], *fast[CLIENTS];
+
+    for (int i = 0; i < CLIENTS; i++) {
+        slow[i] = fetch_from(rig, 0);
+    }
+    size_t queued = rig->cores[0].fetch_memory.queue.len;
+    for (int i = 0; i < CLIENTS; i++) {
+        fast[i] = express_fetch(rig);
+    }
+    CHECK(queued > 0 && !fast[2]->finished);
+    end_all(rig, fast, CLIENTS);
+    CHECK_EQ(rig->cores[0].fetch_memory.queue.len, queued);
+    CHECK_EQ(rig->cores[0].fetch_memory.express_bytes, 0);
+    end_all(rig, slow, CLIENTS);
+    rig_end(rig);
+}
+
 TEST(an_error_in_one_partition_does_not_keep_the_others_out_of_the_queue)
 {
     struct rig *rig = rig_with_backlog(arena);
@@ -161,7 +189,7 @@ TEST(a_client_that_asks_again_keeps_its_place_in_the_queue)
     const int order[] = {1, 3, 2, 0};
 
     c->fetch_memory.limit_bytes = LIMIT_BYTES;
-    c->fetch_memory.lent_bytes = 2 * LIMIT_BYTES;
+    c->fetch_memory.lent_bytes = LIMIT_BYTES + 2 * MIB;
     for (int i = 0; i < 4; i++) {
         fetch_memory_wait(c, &claims[i], resumed);
     }

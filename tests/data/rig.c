@@ -274,6 +274,7 @@ static struct served *begin(struct rig *rig, int core, int16_t version)
                              .client_id = BYTES("test"),
                              .local = {.host = "10.0.0.1", .port = 1234},
                              .caller.listener = BYTES("IN"),
+                             .drains_quickly = rig->drains_quickly,
                              .holds = 1,
                              .finish = finished};
     return s;

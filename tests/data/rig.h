@@ -50,6 +50,7 @@ struct rig {
         int to;
         struct rig_message *next;
     } * first, *last;
+    bool drains_quickly; /* of the requests that start from now on */
     uint64_t random;
     uint64_t
         fail_nth; /* from the start of each handler on, this allocation fails; then mem_fail_nth(0) */

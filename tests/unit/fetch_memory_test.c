@@ -69,6 +69,49 @@ TEST(stalled_connections_with_records_are_closed_when_fetches_wait_for_memory)
     engine_stop(&e);
 }
 
+/* What the connection's next request is told. */
+static bool drains_quickly(struct engine *e, struct client *c)
+{
+    int at = engine_seen()->held_count;
+
+    client_send(c, engine_later(e, 1));
+    engine_run(e, 20000);
+    CHECK_EQ(engine_seen()->held_count, at + 1);
+    bool is_quick = engine_seen()->held[at]->drains_quickly;
+    engine_release(e, at);
+    engine_run(e, 20000);
+    return is_quick;
+}
+
+TEST(a_connection_is_fast_while_its_last_records_left_quickly)
+{
+    struct engine e = engine_start(arena, &(struct engine_options){0});
+    struct client c = client_connect(&e);
+    struct fetch_request in;
+
+    fetch_request_init(&in);
+
+    struct bytes fetch = engine_frame(arena, API_FETCH, 4, 1, fetch_request_bytes(arena, &in, 4));
+
+    CHECK(!drains_quickly(&e, &c));
+    client_send(&c, fetch);
+    engine_run(&e, 20000);
+    CHECK(drains_quickly(&e, &c));
+    for (int sent = engine_seen()->sent; sent == engine_seen()->sent;
+         sent++) { /* until the socket is full */
+        CHECK(sent < 100000 && client_send_some(&c, fetch) == fetch.len);
+        engine_run(&e, 100000);
+    }
+    engine_run(&e, 2 * SECOND_US);
+    for (int i = 0; i < 10; i++) {
+        client_receive(&c);
+        engine_run(&e, 20000);
+    }
+    CHECK(!drains_quickly(&e, &c));
+    client_close(&c);
+    engine_stop(&e);
+}
+
 static void keep_records(struct share_call *call)
 {
     CONTAINER_OF(call, struct stage_call, call)->ended = true;
@@ -111,7 +154,7 @@ TEST(share_fetches_that_wait_together_stay_within_the_memory_limit)
         for (int i = 0; i < STALLED; i++) {
             served += calls[i]->ended;
         }
-        CHECK_EQ(served, 2 * LIMIT_BYTES / BATCH_BYTES + 1);
+        CHECK_EQ(served, (LIMIT_BYTES + 2 * MIB) / BATCH_BYTES + 1);
         end_call(&t, calls[0]);
         stage_run_ms(&t, 100);
         CHECK_EQ(calls[served]->part.acquired_count, 1);

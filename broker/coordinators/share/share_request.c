@@ -192,6 +192,7 @@ static void start_call(struct share_request *r, struct share_session *session)
     r->call.bytes_max =
         MIN(r->call.bytes_max, (size_t)config_i64(rq->core->config, CONFIG_FETCH_MAX_BYTES));
     r->call.claim.since_us = rq->fetch_queued_us;
+    r->call.claim.is_express = rq->drains_quickly;
     r->call.wait_us = rq->core->stopping ? 0 : r->call.wait_us;
     r->call.may_create = true;
     r->call.done = called;

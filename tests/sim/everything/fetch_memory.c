@@ -129,8 +129,14 @@ static void check_core(const struct fetch_memory *f, size_t highest_limit, int b
     SCENARIO_CHECK(f->lent_bytes <= with_margin(highest_limit) + MIB + LARGE_VALUE_BYTES,
                    "a core of broker %d lends %zu bytes with a budget of %zu", broker,
                    f->lent_bytes, highest_limit);
+    size_t pool_bytes = (with_margin(f->limit_bytes) - f->limit_bytes) / 2;
+
+    SCENARIO_CHECK(
+        list_empty(&f->express_queue) || f->is_waking || f->express_bytes + MIB > pool_bytes,
+        "fast consumers on broker %d wait for memory, although their pool has room", broker);
     SCENARIO_CHECK(list_empty(&f->queue) || f->is_waking ||
-                       f->lent_bytes + f->allowance_count * MIB >= with_margin(f->limit_bytes),
+                       f->lent_bytes + f->allowance_count * MIB >=
+                           with_margin(f->limit_bytes) - pool_bytes,
                    "fetches on broker %d wait for memory and are not woken, although only %zu "
                    "bytes are lent with a budget of %zu",
                    broker, f->lent_bytes, f->limit_bytes);
@@ -185,7 +191,7 @@ static struct totals totals_of(const struct node *n)
 
         t.counted_bytes += c->fetch_memory.lent_bytes;
         t.claims += c->fetch_memory.allowance_count + c->fetch_memory.queue.len +
-                    (c->fetch_memory.reserved_bytes > 0);
+                    (c->fetch_memory.reserved_bytes > 0) + (c->fetch_memory.express_bytes > 0);
         list_for_each (&c->fetches_out, link) {
             t.real_bytes += CONTAINER_OF(link, struct fetch_data, out)->source.read.bytes;
         }
