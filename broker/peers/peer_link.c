@@ -89,6 +89,16 @@ void peer_load_free(struct core *c, struct peer_load *load)
     }
 }
 
+/* Sets the link's incomplete frame. NULL: it has none any more. */
+static void arriving_set(struct peer_link *l, struct peer_load *load)
+{
+    if (l->channel == PEER_BULK) {
+        l->core->peers->arriving_bytes -= l->in.load == NULL ? 0 : l->in.load->size;
+        l->core->peers->arriving_bytes += load == NULL ? 0 : load->size;
+    }
+    l->in.load = load;
+}
+
 /* ---- closing ---- */
 
 void peer_link_leave(struct peer_link *l)
@@ -128,7 +138,10 @@ void peer_link_end(struct peer_link *l, const char *why)
     l->state = PEER_LINK_CLOSED;
     peer_output_drop(&l->out);
     if (l->in.load != NULL) {
-        peer_load_free(l->core, l->in.load);
+        struct peer_load *load = l->in.load;
+
+        arriving_set(l, NULL);
+        peer_load_free(l->core, load);
     }
     l->in = (struct peer_input){0};
     l->user->ended(l, reason);
@@ -305,7 +318,7 @@ static void receive_load(struct peer_link *l)
         left -= got;
     }
     if (load->have == load->size) {
-        l->in.load = NULL;
+        arriving_set(l, NULL);
         take_frame(l, l->in.head, (struct bytes){load->at, load->size}, load);
     }
 }
@@ -322,7 +335,7 @@ static void begin_load(struct peer_link *l, struct bytes in, size_t length)
     load->have = in.len - PEER_FRAME_HEAD_BYTES;
     memcpy(l->in.head, in.at, PEER_FRAME_HEAD_BYTES);
     memcpy(load->at, in.at + PEER_FRAME_HEAD_BYTES, load->have);
-    l->in.load = load;
+    arriving_set(l, load);
 }
 
 /* Processes the complete frames in `in`, and copies any remainder out of it. */
@@ -350,12 +363,14 @@ static void take_frames(struct peer_link *l, struct bytes in)
     l->in.head_len = in.len;
 }
 
-/* The control channel may use twice the memory limit. It still needs a limit, in case a local core stops consuming frames. */
+/* The control channel may use twice the memory limit. It still needs a limit, in case a local core stops consuming frames.
+ * Incomplete bulk frames do not count for it: one large batch would stop all heartbeats until it has arrived. */
 static bool has_room(const struct peer_link *l)
 {
     const struct peers *p = l->core->peers;
 
-    return p->load_bytes <= p->load_bytes_max * (l->channel == PEER_CONTROL ? 2 : 1);
+    return l->channel == PEER_CONTROL ? p->load_bytes - p->arriving_bytes <= 2 * p->load_bytes_max
+                                      : p->load_bytes <= p->load_bytes_max;
 }
 
 static void receive_frames(struct peer_link *l)

@@ -129,8 +129,9 @@ struct peers {
     struct env_lane *names;  /* NULL until a name is looked up */
     uint8_t *scratch;        /* NULL until the first read */
     size_t load_bytes, load_bytes_max;
-    struct list paused; /* links that are not read until load_bytes drops */
-    struct list loads;  /* received frames that other cores are reading */
+    size_t arriving_bytes; /* the part of load_bytes that is for incomplete bulk frames */
+    struct list paused;    /* links that are not read until load_bytes drops */
+    struct list loads;     /* received frames that other cores are reading */
     struct list inbound_allocated, inbound_admitted, inbound;
     struct list
         inbound_moving; /* inbound connections to pass to another core at the end of this iteration */

@@ -229,6 +229,29 @@ TEST(a_message_that_the_other_node_has_no_memory_for_is_refused_here)
 
 /* ---- liveness ---- */
 
+TEST(heartbeats_are_read_while_a_message_larger_than_the_receive_memory_arrives)
+{
+    struct peers_stage s = stage_of(2, 1);
+    struct bytes body = {memset(arena_alloc(arena, 3 << 20), 0, 3 << 20), 3 << 20};
+    struct peer_message m = {.node = 1, .kind = PEER_RAFT, .body = &body, .body_count = 1};
+    struct sim_profile profile = *sim_profile_of(s.sim);
+
+    profile.buffer_bytes_min = profile.buffer_bytes_max = 64 << 10;
+    sim_profile_set(s.sim, &profile);
+    sim_net_latency_set(s.nodes[0].machine, s.nodes[1].machine, 50000, 50000);
+    stage_meet(&s);
+    sim_run_for(s.sim, SECOND_US);
+    struct core *c = stage_enter(&s, 0, 0);
+    CHECK_OK(peers_send(c, PEER_BULK, &m));
+    stage_leave(c);
+    sim_run_for(s.sim, 2 * SECOND_US);
+    CHECK_EQ(seen.count, 0); /* it is still on its way */
+    sim_run_for(s.sim, 20 * SECOND_US);
+    CHECK_EQ(seen.gone, 0);
+    CHECK_EQ(seen.count, 1);
+    stage_end(&s);
+}
+
 TEST(a_dead_node_is_noticed_and_found_again)
 {
     struct peers_stage s = stage_of(3, 2);
