@@ -15,7 +15,7 @@ enum { VISITS_PER_TURN = 1024 };
 struct status_collection {
     struct core_collect collect;
     struct request *rq;
-    struct uuid link_id;
+    const struct link_status_request *in;
     struct link_status_response *out;
     const struct image_topic **topics; /* the link's mirrors */
     int32_t topic_count;
@@ -32,12 +32,17 @@ static void add_partition(struct status_collection *c, struct core *on, const st
         return;
     }
     const bool has_loss = s.lost_end > s.lost_from;
+    const struct mirror_record *record = image_mirror(on->image, *topic_id);
 
+    if (c->in->omit_steady && record->state == MIRROR_COPYING && !record->accepts_loss &&
+        s.stop == MIRROR_STOP_NONE && !has_loss) {
+        return;
+    }
     c->out->partitions.at[c->out->partitions.len++] = (struct link_status_response_partition){
         .topic_id = *topic_id,
         .partition_index = index,
         .leader_epoch = p->replica.role.epoch,
-        .revision = image_mirror(on->image, *topic_id)->revision,
+        .revision = record->revision,
         .is_read_only = s.is_copying && s.end == plog_end(p->log),
         .is_writable = s.is_promoted,
         .end_offset = s.end,
@@ -60,7 +65,7 @@ static bool visit(struct core *on, struct core_collect *collect)
     for (int i = 0; i < VISITS_PER_TURN; i++) {
         if (c->topic == c->topic_count) {
             if (on->index == 0) {
-                link_task_describe(on, c->link_id, c->rq->arena, c->out);
+                link_task_describe(on, c->in->link_id, c->rq->arena, c->out);
             }
             c->topic = 0;
             return false;
@@ -105,7 +110,7 @@ void handle_link_status(struct request *rq, const struct link_status_request *in
     }
     *c = (struct status_collection){.collect = {.visit = visit, .done = done},
                                     .rq = rq,
-                                    .link_id = in->link_id,
+                                    .in = in,
                                     .out = out,
                                     .topics = topics,
                                     .topic_count = count};

@@ -56,22 +56,29 @@ static bool is_new(struct link_task *t, const struct source_topic *topic)
     return problem == NULL;
 }
 
+/* If there are too many for one round, the next round goes on after them, so that refused topics do not block the rest. */
 static void select_new_topics(struct link_task *t)
 {
-    int32_t seen = 0, selected = 0;
+    const int32_t count = t->query.topic_count, first = t->first_creation;
+    int32_t selected = 0;
     int64_t partitions = 0;
 
-    for (int32_t i = 0; i < t->query.topic_count; i++) {
-        struct source_topic *topic = &t->query.topics[i];
+    t->first_creation = 0;
+    for (int32_t i = 0; i < count; i++) {
+        const int32_t at = (first + i) % count;
+        struct source_topic *topic = &t->query.topics[at];
 
-        if (is_new(t, topic) && seen++ >= t->creation_skip && selected < CREATIONS_MAX &&
-            partitions < TOPIC_PARTITIONS_MAX) {
+        if (!is_new(t, topic)) {
+            continue;
+        }
+        if (selected < CREATIONS_MAX && partitions < TOPIC_PARTITIONS_MAX) {
             topic->is_selected = true;
             selected++;
             partitions += topic->partition_count;
+        } else if (t->first_creation == 0) {
+            t->first_creation = at;
         }
     }
-    t->creation_skip = t->creation_skip + selected < seen ? t->creation_skip + selected : 0;
 }
 
 static void stored(struct link_pass *p, const char *failure)

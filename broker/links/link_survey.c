@@ -85,10 +85,12 @@ static struct surveyed_mirror *find(const struct link_survey *s, struct uuid top
 
 static void take_response(struct link_survey *s, const struct survey_call *c)
 {
+    struct surveyed_mirror *m = NULL;
+
     for (int32_t i = 0; i < c->out.partitions.len; i++) {
         const struct link_status_response_partition *status = &c->out.partitions.at[i];
-        struct surveyed_mirror *m = find(s, status->topic_id);
 
+        m = m != NULL && uuid_equal(m->topic->id, status->topic_id) ? m : find(s, status->topic_id);
         if (m == NULL || status->partition_index < 0 ||
             status->partition_index >= m->topic->partition_count) {
             continue;
@@ -103,8 +105,7 @@ static void take_response(struct link_survey *s, const struct survey_call *c)
     }
     s->task = &c->out;
     for (int32_t i = 0; i < c->out.waits.len; i++) {
-        struct surveyed_mirror *m = find(s, c->out.waits.at[i].topic_id);
-
+        m = find(s, c->out.waits.at[i].topic_id);
         if (m != NULL) {
             m->wait = c->out.waits.at[i].message;
         }
@@ -129,6 +130,7 @@ void link_survey_start(struct link_survey *s, void (*done)(struct link_survey *s
 {
     ASSERT(list_empty(&s->calls));
     s->done = done;
+    s->request.omit_steady = s->omits_steady;
     for (int32_t i = 0; i < image_broker_count(s->image); i++) {
         const struct image_broker *b = image_broker_at(s->image, i);
         struct survey_call *c =

@@ -25,6 +25,7 @@ struct link_survey {
     int32_t mirror_count;
     const struct link_status_response *task; /* from the broker with the task; NULL: unknown */
     int32_t task_broker;                     /* -1: no broker is alive */
+    bool omits_steady; /* set it before the start; see the request LinkStatus */
 
     /* Private from here on. */
     struct core *core;

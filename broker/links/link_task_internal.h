@@ -64,8 +64,8 @@ struct link_task {
     struct link_runner runner;
 
     struct link_report topics, topics_run; /* of discovery: the last run and the current one */
-    int32_t creation_skip; /* new topics to pass over, so that refused ones do not block the rest */
-    int32_t unmirrored;    /* wanted topics or partitions that have no mirror yet, in this round */
+    int32_t first_creation; /* where in the source's list the search for new topics begins */
+    int32_t unmirrored;     /* wanted topics or partitions that have no mirror yet, in this round */
 
     struct promotion_wait *waits; /* sorted by topic id */
     int32_t wait_count;

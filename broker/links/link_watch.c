@@ -215,6 +215,7 @@ void link_watch_start(struct timer *timer)
     }
     for (int32_t i = 0; i < p->survey.mirror_count; i++) {
         if (is_watched(p->link, p->survey.mirrors[i].record)) {
+            p->survey.omits_steady = true;
             link_survey_start(&p->survey, surveyed);
             return;
         }

@@ -312,7 +312,7 @@ static void create_many(struct trio *t, int count)
 
 TEST(link_fails_over_many_topics_at_once_and_survives_a_restart)
 {
-    enum { TOPICS = 260 }; /* more than one round creates */
+    enum { TOPICS = 500 }; /* two rounds create them */
     struct link_stage s;
     struct trio *t = &s.target;
     struct delete_link_request deletion = {.name = LINK};
@@ -322,7 +322,8 @@ TEST(link_fails_over_many_topics_at_once_and_survives_a_restart)
                      PAIRS("metadata.log.max.record.bytes.between.snapshots", "4096"));
     create_many(&s.source, TOPICS);
     CHECK_EQ(link_create(t, NULL, link_request(SOURCE_ADDRESS)).error_code, KAFKA_NONE);
-    AWAIT(t, image_record_count(trio_image(t, 0), RECORDS_MIRROR) == TOPICS);
+    stage_run_ms(t, 3000); /* less than the interval between regular rounds */
+    CHECK_EQ(image_record_count(trio_image(t, 0), RECORDS_MIRROR), TOPICS);
     link_call(t, NULL, API_DELETE_LINK, &deletion, &deleted);
     CHECK_EQ(deleted.error_code, KAFKA_POLICY_VIOLATION);
 
