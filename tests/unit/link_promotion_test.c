@@ -164,6 +164,29 @@ TEST(link_promotion_waits_for_an_open_transaction)
     link_stage_free(&s);
 }
 
+static const struct dispatch_row *find_all_but_groups(int16_t key)
+{
+    return key == API_LIST_GROUPS ? NULL : dispatch_find(key);
+}
+
+TEST(link_promotion_waits_for_a_failing_step_unless_it_is_skipped)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+    struct alter_link_request change = link_alteration();
+    struct bytes step = BYTES("offsets");
+
+    start_copied(&s, arena, 1);
+    s.source.at[0].node->options.api_find = find_all_but_groups;
+    CHECK_EQ(link_act(t, "promote", "jobs"), KAFKA_NONE);
+    AWAIT(t, text_has(link_mirror(t, "jobs").message, "The step 'offsets' must succeed"));
+    CHECK(metrics_have(t, "weir_link_step_failing{link=\"old\",step=\"offsets\"} 1"));
+    change.skipped_steps = (struct string_array){&step, 1};
+    CHECK_EQ(link_alter(t, NULL, change), KAFKA_NONE);
+    AWAIT(t, mirror_is(t, "jobs", "promoted"));
+    link_stage_free(&s);
+}
+
 /* Makes the old cluster's topic a mirror of the new one's, as the command does. */
 static void reverse(struct link_stage *s)
 {
