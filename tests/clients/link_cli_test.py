@@ -3,6 +3,7 @@
 
     link_cli_test.py [part of a test's name]
 """
+import contextlib
 import json
 import pathlib
 import shutil
@@ -27,6 +28,7 @@ from cli import (
     rows,
     weir,
 )
+from cluster import Cluster
 from links import (
     by_topic,
     catch_up,
@@ -51,6 +53,10 @@ def link(old, new, name, *options):
     """A link for the topics whose names begin with the link's."""
     weir(new.at, "link", "create", name, "--source", old.at, "--topics", f"{name}.*", *options)
     return catch_up(new.at, name)
+
+
+def findings(node):
+    return [row["what"] for row in json.loads(attempt(node.at, "cluster", "health", "-o", "json").stdout) if row["check"] == "link"]
 
 
 def mistakes_are_explained(old, new, _):
@@ -91,7 +97,7 @@ def a_link_is_paused_altered_and_deleted(old, new, _):
     assert "read-only mirror" in weir(new.at, "topic", "describe", "life")[0]
     assert "life" in weir(None, "__complete", "--", "link", "status", "-b", new.at, "li")[0]
     weir(new.at, "link", "pause", "life")
-    weir(new.at, "cluster", "health")
+    assert findings(new) == []
     assert "paused" in weir(new.at, "link", "status", "life", "--wait", "0", expect=CHECK)[1]
     assert "paused" in weir(new.at, "link", "promote", "life", expect=REFUSED)[1]
     before = status(new.at, "life")
@@ -101,12 +107,24 @@ def a_link_is_paused_altered_and_deleted(old, new, _):
     weir(new.at, "link", "alter", "life", expect=USAGE)
     weir(new.at, "link", "resume", "life")
     produce(old.at, "life", "b")
-    assert catch_up(new.at, "life", "life")["topics"][0]["partitions"][0]["end"] == 2
+    until(lambda: mirror(new.at, "life", "life")["partitions"][0]["end"] == 2)
     assert "read-only topic" in weir(new.at, "link", "delete", "life", "--yes", expect=REFUSED)[1]
     weir(new.at, "link", "delete", "life", "--failover", expect=USAGE)
     weir(new.at, "link", "delete", "life", "--failover", "--yes")
     until(lambda: attempt(new.at, "produce", "life", "c").returncode == 0)
     assert values(new.at, "life") == ["a", "b", "c"]
+
+
+def compaction_on_one_side_is_no_difference(old, new, _):
+    produce(old.at, "table", "a", "b", "c", options=("-k", "key"))
+    link(old, new, "table", "--skip", "settings")
+    weir(old.at, "topic", "alter", "table", "-c", "cleanup.policy=compact", "-c", "max.compaction.lag.ms=1")
+    until(lambda: values(old.at, "table") == ["c"])
+    [row] = rows(new.at, "link", "verify", "table")
+    assert (row["compared"], row["one_sided"]) == (1, 2)
+    weir(old.at, "topic", "alter", "table", "-c", "cleanup.policy=delete")
+    assert "offset 0: the record is only on this cluster" in weir(new.at, "link", "verify", "table", expect=CHECK)[0]
+    weir(new.at, "link", "delete", "table", "--failover", "--yes")
 
 
 def stop_copying(new, name, topic):
@@ -129,7 +147,7 @@ def stopped_topics_are_reported(old, new, _):
     weir(new.at, "link", "resume", "stop", "stop-lost")
     until(lambda: set(by_topic(status(new.at, "stop")["topics"], "state").values()) == {"stopped"})
     assert "1-2" in weir(new.at, "link", "status", "stop", "stop-lost")[0]
-    assert [row["check"] for row in rows(new.at, "cluster", "health", expect=CHECK)] == ["link", "link"]
+    assert len([what for what in findings(new) if "has stopped" in what]) == 2
     assert "has stopped" in weir(new.at, "link", "status", "stop", "--wait", "1m", expect=CHECK)[1]
     assert by_topic(rows(new.at, "link", "verify", "stop", expect=CHECK), "result") == {"stop-lost": "different", "stop-new": "different"}
     weir(new.at, "link", "resume", "stop", "stop-lost", expect=REFUSED)
@@ -214,6 +232,22 @@ def a_source_that_was_restored_from_a_backup_differs(folder):
         assert values(old.at, "log") == ["a", "b"]
 
 
+def a_new_cluster_is_waited_for(_):
+    cluster = Cluster().set({"weir.cores": 1})
+    first, *others = cluster.members
+    with contextlib.ExitStack() as stack:
+        stack.callback(shutil.rmtree, cluster.folder, ignore_errors=True)
+        first.start()
+        stack.callback(first.end, signal.SIGKILL)
+        listing = stack.enter_context(Running(command(first.at, "link", "list", "--timeout", str(WAIT_S))))
+        for member in others:
+            member.start()
+            stack.callback(member.end, signal.SIGKILL)
+        assert listing.process.wait(WAIT_S) == 0, listing.errors()
+    with small_node("weir.feature.level.max=2") as node:
+        assert "feature level 3" in weir(node.at, "link", "list", "--timeout", "1", expect=REFUSED)[1]
+
+
 def secured_source(authority):
     node = with_registry(small_node(*ACLS, "sasl.enabled.mechanisms=SCRAM-SHA-512",
                                     *(f"{k}={v}" for k, v in certificates.broker_settings(authority.issue("broker")).items())))
@@ -231,7 +265,7 @@ def a_secured_source_needs_only_the_documented_rights(folder):
     authority = certificates.Authority(folder)
     with secured_source(authority) as old, small_node(*ACLS) as new:
         weir(old.at, "user", "create", "mirror", stdin=SECRET)
-        grant(old.at, "mirror", ((("--topic", "*"), ("Read", "DescribeConfigs")), (("--group", "*"), ("Describe",)),
+        grant(old.at, "mirror", ((("--topic", "*"), ("Read", "DescribeConfigs")), (("--group", "*"), ("Describe", "DescribeConfigs")),
                                  (("--cluster",), ("Describe", "DescribeConfigs"))))
         produce(old.at, "orders", "a", "b")
         weir(old.at, "group", "seek", "billing", "--topic", "orders", "--to", "1", "--yes")
@@ -273,13 +307,14 @@ def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
     with tempfile.TemporaryDirectory(prefix="weir-test-") as name:
         folder = pathlib.Path(name)
-        with small_node() as old, small_node() as new:
+        with small_node("log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100") as old, small_node() as new:
             for test in (mistakes_are_explained, a_dry_run_reports_a_taken_name, a_link_is_paused_altered_and_deleted,
-                         stopped_topics_are_reported, a_promotion_waits_and_survives_its_command,
+                         compaction_on_one_side_is_no_difference, stopped_topics_are_reported, a_promotion_waits_and_survives_its_command,
                          a_reversal_deletes_nothing_before_it_is_saved):
                 if wanted in test.__name__:
                     tests.test(test, old, new, folder)
-        for alone in (a_source_that_was_restored_from_a_backup_differs, a_secured_source_needs_only_the_documented_rights):
+        for alone in (a_source_that_was_restored_from_a_backup_differs, a_new_cluster_is_waited_for,
+                      a_secured_source_needs_only_the_documented_rights):
             if wanted in alone.__name__:
                 tests.test(alone, folder)
     tests.end()

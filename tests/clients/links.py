@@ -10,7 +10,7 @@ from node import CLI, WAIT_S, Node
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 SMALL = ("weir.cores=1", "weir.link.sync.interval.ms=100", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-         "share.coordinator.state.topic.num.partitions=1")
+         "share.coordinator.state.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
 # The page's commands run as they are, but a promotion waits only briefly for a quiet source.
 PRELUDE = 'weir() { if [ "$1 $2" = "link promote" ]; then "$WEIR" "$@" --quiet-time 100ms; else "$WEIR" "$@"; fi; }\n'
 

@@ -27,6 +27,7 @@ enum action {
 struct reversed_topic {
     const struct describe_links_response_mirror *mirror; /* on the new cluster */
     enum action action;
+    bool is_longer; /* a partition ends after the copy did */
     int64_t extra;
     struct bytes file;
 };
@@ -160,6 +161,10 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
     }
     TRY(e);
     TRY(extra_records_can_continue(&x, &can_continue));
+    for (int32_t i = 0; i < MIN(x.old.topic.partitions.len, t->mirror->partitions.len); i++) {
+        t->is_longer |=
+            x.old.ends[i].offset > MAX(t->mirror->partitions.at[i].copy_end_offset, (int64_t)0);
+    }
     t->action =
         can_continue && !(is_pair && link_mirror_is(own, "stopped")) ? CONTINUE : COPY_AGAIN;
     return t->action == CONTINUE ? OK : extra_records_count(&x, &t->extra);
@@ -291,7 +296,7 @@ static int make_read_only(struct reversal *r)
             .end_offsets = int64_array_new(arena, m->partitions.len)};
         /* The broker compares only offsets. Zeros make it stop a topic whose records differ at equal offsets. */
         for (int32_t k = 0; k < topic->end_offsets.len; k++) {
-            topic->end_offsets.at[k] = r->topics[i].action == CONTINUE
+            topic->end_offsets.at[k] = r->topics[i].action == CONTINUE || r->topics[i].is_longer
                                            ? MAX(m->partitions.at[k].copy_end_offset, (int64_t)0)
                                            : 0;
         }

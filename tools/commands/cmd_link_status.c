@@ -281,8 +281,8 @@ static struct bytes pending_copy(struct link_wait *w, struct arena *arena,
                             link_total_lag(link).records, count);
     }
     if (late != NULL) {
-        return arena_format(arena, "the lag of %.*s is not known yet. %.*s", BYTES_ARG(late->name),
-                            BYTES_ARG(link_mirror_message(arena, late)));
+        return arena_format(arena, "the source has not confirmed the end of %.*s yet. %.*s",
+                            BYTES_ARG(late->name), BYTES_ARG(link_mirror_message(arena, late)));
     }
     return u->cli->argument_count == 1 ? pending_step(arena, link) : BYTES_NULL;
 }

@@ -14,37 +14,63 @@ enum { LEVEL_WITH_LINKS = 3 };
 
 /* ---- requests ---- */
 
-enum err link_is_supported(struct cli *c, bool *out)
+/* *may_follow: the node has not joined its cluster yet, or the cluster may be about to raise its level. */
+static enum err query_level(struct cli *c, bool *is_supported, bool *may_follow)
 {
     struct api_versions_request rq;
     struct api_versions_response rs;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
 
-    *out = c->embedding != NULL;
-    if (*out) {
+    *is_supported = c->embedding != NULL;
+    *may_follow = false;
+    if (*is_supported) {
         return OK;
     }
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");
     rq.client_software_version = BYTES("1");
     TRY(client_do(c->client, &call, c->arena));
+    *may_follow = rs.supported_features.len <= 0;
+    for (int32_t i = 0; i < rs.supported_features.len; i++) {
+        *may_follow |= bytes_equal(rs.supported_features.at[i].name, LEVEL_FEATURE) &&
+                       rs.supported_features.at[i].max_version >= LEVEL_WITH_LINKS;
+    }
     for (int32_t i = 0; i < rs.finalized_features.len; i++) {
-        *out = *out || (bytes_equal(rs.finalized_features.at[i].name, LEVEL_FEATURE) &&
-                        rs.finalized_features.at[i].max_version_level >= LEVEL_WITH_LINKS);
+        *is_supported |= bytes_equal(rs.finalized_features.at[i].name, LEVEL_FEATURE) &&
+                         rs.finalized_features.at[i].max_version_level >= LEVEL_WITH_LINKS;
     }
     return OK;
 }
 
+enum err link_is_supported(struct cli *c, bool *out)
+{
+    bool may_follow;
+
+    return query_level(c, out, &may_follow);
+}
+
 int link_connect(struct cli *c)
 {
-    bool is_supported;
+    struct client_retry retry = {0};
+    bool is_supported, may_follow;
+    enum err e;
     int exit = cli_connect(c);
 
     if (exit != CLI_OK) {
         return exit;
     }
-    enum err e = link_is_supported(c, &is_supported);
+    do {
+        e = query_level(c, &is_supported, &may_follow);
+    } while ((e == ERR_CLOSED || (e == OK && !is_supported && may_follow)) &&
+             client_retry(c->client, &retry));
+    if (e == OK && !is_supported && may_follow) {
+        return cli_fail(
+            c, CLI_REFUSED,
+            "the cluster at %.*s has not reached feature level 3, which links need\n"
+            "  all its nodes must have joined and run this version; see 'weir cluster status'",
+            BYTES_ARG(cli_bootstrap(c)));
+    }
     if (e != OK) {
         return cli_fail_err(c, e, "the broker does not respond");
     }

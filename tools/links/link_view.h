@@ -11,7 +11,7 @@
 
 /* Does the connected cluster have the feature level for links? Kafka and older versions of Weir would close the connection. */
 enum err link_is_supported(struct cli *c, bool *out);
-/* Connects, and fails unless the cluster supports links. */
+/* Connects, and fails unless the cluster supports links. It waits for a cluster that has just started. */
 int link_connect(struct cli *c);
 
 /* Describes one link, or all if `name` is null. Prints nothing. A refusal is in out->error_code. */
