@@ -268,7 +268,7 @@ def a_secured_source_needs_only_the_documented_rights(folder):
         grant(old.at, "mirror", ((("--topic", "*"), ("Read", "DescribeConfigs")), (("--group", "*"), ("Describe", "DescribeConfigs")),
                                  (("--cluster",), ("Describe", "DescribeConfigs"))))
         produce(old.at, "orders", "a", "b")
-        weir(old.at, "group", "seek", "billing", "--topic", "orders", "--to", "1", "--yes")
+        weir(old.at, "group", "seek", "billing", "--topic", "orders", "--to", "1", "--yes", folder=folder)
         weir(old.at, "quota", "set", "producer_byte_rate=1MiB", "--user", "ann")
         (folder / "order.avsc").write_text('"string"')
         weir(old.at, "schema", "add", "orders-value", str(folder / "order.avsc"))

@@ -36,13 +36,13 @@ def weir_source():
         yield node.at
 
 
-def fill(at):
+def fill(at, folder):
     """Compressed records, a committed and an aborted transaction, a log start above zero, and a group in the middle."""
     retry(at, "topic", "create", "orders", "-p", "2", "-c", "retention.ms=30d")
     retry(at, "produce", "orders", "a", "b", "c", "-p", "0", "-z", "zstd", "-k", "key", "-H", "trace=1")
     retry(at, "produce", "orders", "trimmed", "d", "-p", "1")
     weir(at, "topic", "trim", "orders", "-p", "1", "--to", "1", "--yes")
-    retry(at, "group", "seek", "billing", "--topic", "orders", "--to", "+1", "--yes")
+    retry(at, "group", "seek", "billing", "--topic", "orders", "--to", "+1", "--yes", folder=folder)  # it leaves an undo file
     with Client(at) as client:
         producer = Producer(client, "shop")
         for value, commit in ((b"aborted", False), (b"e", True)):
@@ -54,7 +54,7 @@ def fill(at):
 def a_migration_and_the_way_back(source):
     with source() as old, small_node() as new, tempfile.TemporaryDirectory() as folder:
         page = Page("migrate.md", folder, {"kafka": old, "weir": new.at}, new.at)
-        fill(old)
+        fill(old, folder)
         assert "orders" in page.follow("1. See what would be copied") and rows(new.at, "link", "list") == []
         assert "equal" in page.follow("2. Copy")
         assert records(new.at, "orders") == records(old, "orders")
@@ -74,7 +74,7 @@ def a_migration_and_the_way_back(source):
 def a_disaster_and_the_return():
     with small_node() as east, small_node() as west, tempfile.TemporaryDirectory() as folder:
         page = Page("disaster-recovery.md", folder, {"east": east.at, "west": west.at})
-        fill(east.at)
+        fill(east.at, folder)
         produce(east.at, "calm", "only")
         page.follow("Prepare")
         with Client(east.at) as client:  # the link copies this transaction's record, but not its commit
