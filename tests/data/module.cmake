@@ -6,18 +6,22 @@ set(data_tested core/fetch_memory core/memory_held core/request replica/replica 
     partition/append partition/fetch_part partition/fetch_session partition/fetch_wait partition/machine partition/marker partition/marker_call
     partition/partition_read partition/remote_log partition/remote_cache partition/remote_download partition/remote_memory partition/remote_search
     security/quota_buckets ../storage/remote_object
-    partition/mirror_access image/cluster_links
+    partition/mirror_access
     partition/in_sync partition/partition partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
     coordinators/transactions/marker_sender
-    image/config_view image/topic_config image/image image/image_tree
-    image/cluster_view image/own_endpoints image/leaders image/broker_loads
-    image/schema_store image/validation_settings
-    image/image_records image/internal_topics security/access security/acl_index security/authorizer partition/partition_observer partition/traffic core/metrics)
+    security/access security/acl_index security/authorizer partition/partition_observer partition/traffic core/metrics)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM data_tested APPEND .c)
-file(GLOB data_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/config/*.c ${CMAKE_SOURCE_DIR}/storage/producers/*.c)
+file(GLOB data_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/producers/*.c)
+
+# The image and the settings, also for weir_groups. It is an archive, so a program gets only the files that it needs.
+file(GLOB image_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/image/*.c ${CMAKE_SOURCE_DIR}/broker/config/*.c)
+add_library(weir_image STATIC ${image_sources} ${schema_out}/schema/dispatch.h)
+target_include_directories(weir_image PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(weir_image PRIVATE weir_protocol weir_base)
+
 add_executable(weir_data ${data_tests} ${data_tested} ${data_folders})
 target_include_directories(weir_data PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_data PRIVATE weir_harness weir_protocol weir_base)
+target_link_libraries(weir_data PRIVATE weir_harness weir_image weir_protocol weir_base)
 target_sources(weir_data PRIVATE ${schema_out}/schema/dispatch.h) # made for the broker

@@ -4,13 +4,9 @@
 file(GLOB groups_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/groups/*.c)
 file(GLOB groups_tested CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/coordinators/groups/*.c
     ${CMAKE_SOURCE_DIR}/broker/coordinators/transactions/txn*.c)
-file(GLOB groups_config CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/config/*.c)
-set(groups_used coordinators/coordinator core/metrics image/config_view image/group_config image/topic_config image/image
-    image/image_tree image/leaders image/broker_loads
-    image/image_records image/cluster_links image/schema_store image/validation_settings
-    image/internal_topics security/acl_index security/authorizer)
+set(groups_used coordinators/coordinator core/metrics security/acl_index security/authorizer)
 list(TRANSFORM groups_used PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM groups_used APPEND .c)
-add_executable(weir_groups ${groups_tests} ${groups_tested} ${groups_config} ${groups_used})
+add_executable(weir_groups ${groups_tests} ${groups_tested} ${groups_used})
 target_include_directories(weir_groups PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_groups PRIVATE weir_harness weir_protocol weir_base PkgConfig::PCRE2)
+target_link_libraries(weir_groups PRIVATE weir_harness weir_image weir_protocol weir_base PkgConfig::PCRE2)
