@@ -22,7 +22,13 @@
 
 #include <stdio.h>
 
-enum { GENERATIONS = 3, SOON_MS = 500, WRITER_CHECK_MS = 2000, RETRY_MS = 5000 };
+enum {
+    GENERATIONS = 3,
+    SOON_MS = 500,
+    METADATA_MS = 5000,
+    WRITER_CHECK_MS = 2000,
+    RETRY_MS = 5000
+};
 
 struct cycle {
     struct timer timer;
@@ -141,6 +147,14 @@ static void write_heartbeat(struct timer *timer)
 
 /* ---- snapshots ---- */
 
+/* Uploaded records may refer to a new schema, whose id a restored cluster would otherwise give to another one. */
+static void hurry_if_changed(struct cluster_backup *b)
+{
+    if (!b->is_metadata_current && !b->snapshot.is_running && has_folders(b->core->image)) {
+        schedule(b, &b->snapshot, METADATA_MS);
+    }
+}
+
 static void end_snapshot(struct bucket_task *t)
 {
     struct cluster_backup *b = t->core->cluster_backup;
@@ -153,6 +167,7 @@ static void end_snapshot(struct bucket_task *t)
         b->is_metadata_current = b->is_folder_empty = false;
     }
     end_run(b, &b->snapshot, t, CONFIG_WEIR_REMOTE_SNAPSHOT_INTERVAL_MS);
+    hurry_if_changed(b);
 }
 
 static void offsets_collected(struct bucket_task *t);
@@ -316,6 +331,7 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         schedule(b, &b->heartbeat, SOON_MS);
         schedule(b, &b->snapshot, SOON_MS);
     }
+    hurry_if_changed(b);
 }
 
 enum err cluster_backup_open(struct core *c)

@@ -158,6 +158,30 @@ groups:
           summary: "Queue {{ $labels.consumergroup }} is stopped on {{ $labels.topic }}: {{ $labels.reason }}."
           runbook_url: docs/monitoring.md#weirqueuestopped
 
+      - alert: WeirRemoteStorageFailing
+        expr: sum by (job, topic) (weir_topic_remote_failing_partitions) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions of {{ $labels.topic }} that cannot use the object store: {{ $value }}."
+          runbook_url: docs/monitoring.md#weirremotestoragefailing
+
+      - alert: WeirRemoteUploadLag
+        expr: max by (job, topic) (weir_topic_remote_lag_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A record of {{ $labels.topic }} has been only on disk for {{ $value | humanizeDuration }}."
+          runbook_url: docs/monitoring.md#weirremoteuploadlag
+
+      - alert: WeirRemoteRecordsMissing
+        expr: sum by (job, topic) (weir_topic_remote_missing_offsets) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Offsets of {{ $labels.topic }} that are in neither tier: {{ $value }}."
+          runbook_url: docs/monitoring.md#weirremoterecordsmissing
+
       - alert: WeirHangingTransaction
         expr: sum by (job) (kafka_server_replicamanager_partitionswithlatetransactionscount) > 0 and on (job) weir_build_info
         for: 1m

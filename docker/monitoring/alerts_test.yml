@@ -499,3 +499,45 @@ tests:
             exp_annotations:
               summary: "Link dr cannot copy offsets."
               runbook_url: docs/monitoring.md#weirlinkstepfailing
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_topic_remote_failing_partitions{job="a", instance="n1", topic="t"}', values: 0x9 2x20}
+      - {series: 'weir_topic_remote_failing_partitions{job="b", instance="n2", topic="t"}', values: 0x9 2x2 0x18}
+    alert_rule_test:
+      - {alertname: WeirRemoteStorageFailing, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirRemoteStorageFailing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, topic: t}
+            exp_annotations:
+              summary: "Partitions of t that cannot use the object store: 2."
+              runbook_url: docs/monitoring.md#weirremotestoragefailing
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_topic_remote_lag_seconds{job="a", instance="n1", topic="t"}', values: 0x9 7200x20}
+      - {series: 'weir_topic_remote_lag_seconds{job="b", instance="n2", topic="t"}', values: 600x30}
+    alert_rule_test:
+      - {alertname: WeirRemoteUploadLag, eval_time: 14m, exp_alerts: []}
+      - alertname: WeirRemoteUploadLag
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, topic: t}
+            exp_annotations:
+              summary: "A record of t has been only on disk for 2h 0m 0s."
+              runbook_url: docs/monitoring.md#weirremoteuploadlag
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_topic_remote_missing_offsets{job="a", instance="n1", topic="t"}', values: 0x9 50x20}
+      - {series: 'weir_topic_remote_missing_offsets{job="b", instance="n2", topic="t"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: WeirRemoteRecordsMissing, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirRemoteRecordsMissing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, topic: t}
+            exp_annotations:
+              summary: "Offsets of t that are in neither tier: 50."
+              runbook_url: docs/monitoring.md#weirremoterecordsmissing

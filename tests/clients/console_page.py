@@ -42,6 +42,7 @@ class ConsoleCluster(Cluster):
         for member in self.members:
             member.http = f"127.0.0.1:{free_port()}"
             member.set(SETTINGS.format(jaas=jaas(["guest"]), authorizer=AUTHORIZER, http=member.http))
+            member.set(f"weir.remote.url=file://{self.folder}/store", "weir.remote.state.topic.num.partitions=1")
         client = pathlib.Path(self.folder, "client.properties")
         client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={jaas([])}\n", encoding="utf-8")
         os.environ["WEIR_COMMAND_CONFIG"] = str(client)

@@ -210,6 +210,7 @@ def dead_nodes_raise_alerts(cluster, prometheus):
 def with_a_cluster(tests):
     cluster = Cluster()
     listen(cluster)
+    cluster.set(f"weir.remote.url=file://{cluster.folder}/store", "weir.remote.state.topic.num.partitions=1")
     authority = add_tls_listener(cluster)
     with contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, cluster.folder, ignore_errors=True)
@@ -219,6 +220,7 @@ def with_a_cluster(tests):
             stack.callback(member.end, signal.SIGKILL)
         for topic in ("orders", "old"):
             create(cluster, topic)
+        retry(cluster.at, "topic", "create", "tiered", "-c", "remote.storage.enable=true")
         retry(cluster.at, "share", "create", "workers", "jobs")
         work(cluster)
         until(prometheus.is_scraping, "two scrapes of every node")

@@ -61,7 +61,7 @@ static struct stage *begin(struct scenario_run *run)
                                            "weir.remote.heartbeat.interval.ms",
                                            "8000",
                                            "weir.remote.snapshot.interval.ms",
-                                           "1000",
+                                           "15000",
                                            "weir.remote.object.bytes",
                                            "4096",
                                            "offsets.topic.num.partitions",
@@ -292,6 +292,46 @@ static int64_t restored_offset(struct stage *s, int32_t corrupt_count)
     return backup.groups.at[0].offsets.at[0].offset;
 }
 
+/* The only replica comes back empty. It must continue after the newest object, not at the restored end. */
+static void lose_one_disk(struct stage *s)
+{
+    struct tiered_partition *p = &s->model.partitions[0];
+
+    WAIT(s, tiered_write(&s->model, 0, 1));
+    WAIT(s, tiered_status(&s->model, 0).end == p->acked_end);
+    int64_t uploaded = p->acked_end;
+
+    cluster_stage_empty(&s->cluster, script_leader(s->model.client, TIERED_TOPIC, 0));
+    WAIT(s, tiered_write(&s->model, 0, 1));
+    SCENARIO_CHECK(p->acked_end > uploaded, "offset %" PRId64 " is used again", p->acked_end - 1);
+    tiered_check_records(&s->model, 0);
+}
+
+static int metadata_snapshot_count(const struct stage *s)
+{
+    int count = 0;
+
+    for (uint32_t i = 0; i < bucket_object_count(s->model.bucket); i++) {
+        count += cluster_backup_time(bucket_key_at(s->model.bucket, i), BACKUP_METADATA) >= 0;
+    }
+    return count;
+}
+
+SCENARIO(restore_snapshots_follow_the_metadata_and_go_with_the_last_topic, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin(run);
+
+    WAIT(s, metadata_snapshot_count(s) == 1);
+    WAIT(s, script_try_set_group(
+                s->model.client, any_broker(s), "workers",
+                (const char *const[]){"share.auto.offset.reset", "earliest", NULL}) == KAFKA_NONE);
+    run_for(s, 8 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(metadata_snapshot_count(s) >= 2, "a changed setting waits for the interval");
+    WAIT(s, tiered_delete(&s->model) == KAFKA_NONE);
+    WAIT(s, bucket_object_count(s->model.bucket) == 0);
+    end(s);
+}
+
 SCENARIO(restore_after_the_loss_of_every_disk, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 {
     struct stage *s = begin(run);
@@ -308,6 +348,9 @@ SCENARIO(restore_after_the_loss_of_every_disk, SIM_WITH_NET_ERRORS | SIM_FEW_SEE
     }
     SCENARIO_CHECK(restored_offset(s, 0) == s->uploaded[0],
                    "the group's offset is not lowered to the restored end");
+    if (run->seed % 4 == 0) {
+        lose_one_disk(s);
+    }
     end(s);
 }
 
@@ -317,12 +360,12 @@ SCENARIO(restore_waits_for_the_heartbeat_and_skips_a_corrupt_snapshot, SIM_FEW_S
     struct bytes newest = BYTES_NULL;
 
     WAIT(s, tiered_write(&s->model, 0, 10) && tiered_status(&s->model, 0).end > 10);
-    for (int64_t offset = 1; offset <= GENERATIONS + 2; offset++) {
+    for (int64_t offset = 1; offset <= GENERATIONS + 1; offset++) {
         back_up(s, offset);
     }
     WAIT(s, find_offsets(s, &newest) == GENERATIONS);
     newest = arena_copy(run->arena, newest);
-    run_for(s, 10 * (uint64_t)SECOND_US);
+    run_for(s, 20 * (uint64_t)SECOND_US);
     struct bytes later = BYTES_NULL;
 
     SCENARIO_CHECK(find_offsets(s, &later) == GENERATIONS && bytes_equal(later, newest),
@@ -332,6 +375,6 @@ SCENARIO(restore_waits_for_the_heartbeat_and_skips_a_corrupt_snapshot, SIM_FEW_S
     WAIT(s, is_listed_as(s, "in-use") && try_restore(s) == KAFKA_POLICY_VIOLATION);
     WAIT(s, try_restore(s) == KAFKA_NONE);
     run_for(s, SECOND_US);
-    SCENARIO_CHECK(restored_offset(s, 1) == GENERATIONS + 1, "the previous snapshot is not used");
+    SCENARIO_CHECK(restored_offset(s, 1) == GENERATIONS, "the previous snapshot is not used");
     end(s);
 }
