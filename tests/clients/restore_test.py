@@ -189,7 +189,7 @@ def health_reports_a_failing_store_while_producers_continue():
         s3.fault_rate = 0
         await_upload(node.at, "orders")
         assert consume(node.at, "orders") == ["a", "b"]
-        until(lambda: is_healthy(node.at))
+        until(lambda: is_healthy(node.at) and partitions(node.at, "orders")[0]["remote"]["failure"] is None)
         weir(node.at, "topic", "delete", "orders", "--yes")
         until(lambda: not s3.objects)
 

@@ -125,12 +125,21 @@ int remote_logs_print(struct cli *c, const struct describe_remote_logs_response_
     return exit;
 }
 
+static void print_nullable(FILE *out, struct bytes text)
+{
+    if (text.at == NULL) {
+        (void)fputs("null", out);
+    } else {
+        json_text_print(out, text);
+    }
+}
+
 void remote_log_print_json(FILE *out, const struct describe_remote_logs_response_partition *log)
 {
     (void)fputs("{\"state\":", out);
-    json_text_print(out, log->state);
+    print_nullable(out, log->state);
     (void)fputs(",\"failure\":", out);
-    json_text_print(out, log->failure);
+    print_nullable(out, log->failure);
     for (int k = 1; k < NUMBER_COLUMNS; k++) {
         if (number_at(log, k) >= 0) {
             (void)fprintf(out, ",\"%s\":%" PRId64, columns[k].key, number_at(log, k));
