@@ -470,9 +470,9 @@ static int reverse(struct reversal *r)
 
 int command_link_reverse(struct cli *c)
 {
-    struct cli new;
-    struct reversal r = {.old = c, .new = &new};
-    int exit = link_options_read(c, &r.options);
+    struct reversal r = {.old = c, .new = ARENA_NEW(c->arena, struct cli)};
+    int exit = r.new == NULL ? cli_fail(c, CLI_REFUSED, "out of memory")
+                             : link_options_read(c, &r.options);
 
     if (exit != CLI_OK) {
         return exit;
@@ -483,10 +483,10 @@ int command_link_reverse(struct cli *c)
                         "-b\n  for example: %s",
                         c->command->examples[0]);
     }
-    link_source_init(c, &r.options, r.options.link.bootstrap_servers, &new);
+    link_source_init(c, &r.options, r.options.link.bootstrap_servers, r.new);
     arena_init(&r.scratch, TOPIC_BYTES_MAX);
     exit = reverse(&r);
     arena_deinit(&r.scratch);
-    link_source_close(&new);
+    link_source_close(r.new);
     return exit;
 }

@@ -224,8 +224,9 @@ int command_link_verify(struct cli *c)
 {
     struct describe_links_response_link link;
     struct link_options o;
-    struct cli source;
-    int exit = link_options_read_source(c, &o);
+    struct cli *source = ARENA_NEW(c->arena, struct cli);
+    int exit = source == NULL ? cli_fail(c, CLI_REFUSED, "out of memory")
+                              : link_options_read_source(c, &o);
 
     exit = exit == CLI_OK ? link_connect(c) : exit;
     exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
@@ -239,9 +240,9 @@ int command_link_verify(struct cli *c)
     }
     link_source_init(
         c, &o, o.link.bootstrap_servers.len > 0 ? o.link.bootstrap_servers : link.bootstrap_servers,
-        &source);
-    exit = connect_source(c, &source, &link);
-    exit = exit == CLI_OK ? compare_topics(c, &source, &link) : exit;
-    link_source_close(&source);
+        source);
+    exit = connect_source(c, source, &link);
+    exit = exit == CLI_OK ? compare_topics(c, source, &link) : exit;
+    link_source_close(source);
     return exit;
 }
