@@ -1,6 +1,7 @@
 /* broker/links/mirror_client.c: a core's connection to the source of one link, and the look-up of the source's leaders.
  *
  * DOUBTS  One broker's metadata may be stale. So a topic counts as recreated or deleted only after several answers in a row.
+ *         While a partition keeps failing, the look-ups go to one broker after another.
  * RATE    Cores and brokers do not talk about the rate limit. Each core gets the share of the link's partitions that it copies.
  */
 #include "broker/links/mirror_internal.h"
@@ -16,6 +17,7 @@ enum {
     BACKOFF_FIRST_US = 50 * 1000,
     BACKOFF_DOUBLINGS = 5,
     LOOK_UP_INTERVAL_US = 20 * 1000,
+    SWITCH_INTERVAL_US = 5 * 1000 * 1000,
     LOOK_UP_TOPICS_MAX = 1000,
     METADATA_BYTES_MAX = 16 << 20,
     METADATA_VERSION_MIN = 4, /* the first that can refuse to create a topic */
@@ -246,6 +248,7 @@ static void look_up(struct timer *t)
     struct metadata_request_topics topics = metadata_request_topics_new(
         &c->arena, (int32_t)MIN(c->waiting.len, (size_t)LOOK_UP_TOPICS_MAX));
     int32_t count = 0;
+    bool keeps_failing = false;
 
     list_for_each (&c->waiting, link) {
         struct mirror_partition *m = CONTAINER_OF(link, struct mirror_partition, place);
@@ -254,10 +257,15 @@ static void look_up(struct timer *t)
             topics.at[count++].name = arena_copy(&c->arena, m->partition->topic);
             mark_asked(c, m);
         }
+        keeps_failing |= m->is_asked && m->failures > BACKOFF_DOUBLINGS;
     }
     if (count == 0 || c->arena.exhausted) {
         end_look_up(c, "The broker is out of memory.");
         return;
+    }
+    if (keeps_failing && core_of(c)->now_us - c->switched_us >= SWITCH_INTERVAL_US) {
+        c->switched_us = core_of(c)->now_us;
+        outbound_try_another_broker(c->source);
     }
     metadata_request_init(&c->request);
     c->request.topics = (struct metadata_request_topics){topics.at, count};

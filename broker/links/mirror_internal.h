@@ -81,7 +81,8 @@ struct mirror_client {
     uint64_t seed;
     struct list fetchers, waiting;
 
-    struct timer timer; /* for the next look-up */
+    struct timer timer;   /* for the next look-up */
+    uint64_t switched_us; /* when the look-ups last went to another broker */
     struct outbound_call call;
     struct arena arena;
     struct metadata_request request;

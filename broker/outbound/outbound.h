@@ -93,6 +93,9 @@ void outbound_start(struct outbound *o, int32_t broker, struct outbound_call *ca
 /* Cancels the call, so that done() is not called. Its response is discarded. Does nothing if the call is zeroed or has ended. */
 void outbound_cancel(struct outbound_call *call);
 bool outbound_is_pending(const struct outbound_call *call);
+/* The next call to any broker on channel 0 goes to the next address. For a caller that suspects stale answers. Does nothing while such a
+ * call is pending. Not inside done(). */
+void outbound_try_another_broker(struct outbound *o);
 
 /* The expected cluster id. Empty until the first call has succeeded, if the options had none. Valid as long as the client. */
 struct bytes outbound_cluster_id(const struct outbound *o);

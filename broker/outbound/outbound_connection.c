@@ -444,6 +444,21 @@ void outbound_connection_wake(struct outbound_connection *conn)
     }
 }
 
+void outbound_try_another_broker(struct outbound *o)
+{
+    list_for_each (&o->connections, link) {
+        struct outbound_connection *conn = CONTAINER_OF(link, struct outbound_connection, link);
+
+        if (conn->broker == OUTBOUND_ANY_BROKER && conn->channel == 0 &&
+            conn->state == OUTBOUND_READY && list_empty(&conn->waiting) &&
+            list_empty(&conn->sent)) {
+            close_connection(conn);
+            conn->cursor++;
+            settle(conn);
+        }
+    }
+}
+
 struct outbound_connection *outbound_connection_new(struct outbound *o, int32_t broker,
                                                     uint8_t channel)
 {

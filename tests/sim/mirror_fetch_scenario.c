@@ -2,9 +2,15 @@
  *
  * A fault of the source concerns partition 0, or the whole topic. The fault of a seed follows from its number, so that few seeds cover all.
  */
+#include "broker/partition/marker.h"
+#include "broker/partition/mirror_log.h"
 #include "protocol/batch_builder.h"
+#include "protocol/batch_copy.h"
+#include "schema/delete_records.h"
 #include "tests/sim/mirror_fetch_stage.h"
 #include "tests/sim/nemesis.h"
+#include "tests/sim/scenario_core.h"
+#include "tests/unit/old_message.h"
 
 enum {
     SECOND_US = 1000 * 1000,
@@ -13,6 +19,8 @@ enum {
     LARGE_BYTES = 3 << 20,
     HUGE_BYTES = 14 << 20, /* more than a broker of the stage has memory for */
     RATE = 2 << 10,
+    STEPS_MAX = 600,
+    OLD_ENTRIES = 3,
 };
 
 static uint64_t draw(const struct fetch_stage *s, uint64_t low, uint64_t high)
@@ -47,8 +55,8 @@ static struct script_ack produce(struct fetch_stage *s)
     struct script_ack ack = {.error = KAFKA_NETWORK_EXCEPTION};
 
     for (int i = 0; i < FETCH_STAGE_BROKERS && ack.error == KAFKA_NETWORK_EXCEPTION; i++) {
-        ack = script_produce(s->client, script_leader(s->client, FETCH_STAGE_TOPIC, 0),
-                             &(struct script_batch){FETCH_STAGE_TOPIC, 0, -1, 10, 1});
+        ack = script_produce(s->client, script_leader(s->client, s->topic, 0),
+                             &(struct script_batch){s->topic, 0, -1, 10, 1});
     }
     return ack;
 }
@@ -246,7 +254,7 @@ static void serve_once(struct fetch_stage *s, struct bytes batch, int64_t end)
     p->log.batches[HALF].header = (struct batch_header){.base_offset = end - 1};
     p->available = HALF + 1;
     for (int i = 0; !fetch_stage_status(s, 0, &status) || status.end != end; i++) {
-        SCENARIO_CHECK(i < 600, "the batch is not copied: %s", status.error);
+        SCENARIO_CHECK(i < STEPS_MAX, "the batch is not copied: %s", status.error);
         sim_run_for(s->cluster.run->sim, STEP_US_MAX);
     }
     p->instead = BYTES("");
@@ -285,5 +293,219 @@ SCENARIO(mirror_follows_pause_and_rate_limit_and_takes_unusual_batches, 0)
     serve_once(&s, batch_at(&s, end, 1, LARGE_BYTES, 0), end + 1);
     batch_empty_write(empty, end - 1, end + 5);
     serve_once(&s, (struct bytes){empty, sizeof(empty)}, end + 5);
+    fetch_stage_end(&s);
+}
+
+/* Two plain messages with a gap between them, and a compressed one with two more. */
+static void write_old_messages(struct compression *compression, int64_t offset, struct buf *out)
+{
+    struct buf inner, packed;
+
+    buf_init(&inner, LARGE_BYTES);
+    buf_init(&packed, LARGE_BYTES);
+    add_message(out, (struct old_message){offset, 0, 0, 0, BYTES("a")});
+    add_message(out, (struct old_message){offset + 2, 1000, 1, 0, BYTES("b")});
+    add_message(&inner, (struct old_message){0, 1001, 1, 0, BYTES("c")});
+    add_message(&inner, (struct old_message){1, 1002, 1, 0, BYTES("d")});
+    SCENARIO_CHECK(compression_pack(compression, CODEC_GZIP, codec_level_default(CODEC_GZIP),
+                                    buf_view(&inner), &packed) == OK,
+                   "no message");
+    add_message(out, (struct old_message){offset + 4, 1002, 1, CODEC_GZIP, buf_view(&packed)});
+    buf_deinit(&inner);
+    buf_deinit(&packed);
+}
+
+SCENARIO(mirror_converts_messages_of_old_formats, 0)
+{
+    struct fetch_stage s = {0};
+    struct source_partition *p = &s.partitions[0];
+    struct compression *compression;
+    struct buf old, converted;
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    const int64_t end = mirror_source_end(&p->log, HALF);
+
+    SCENARIO_CHECK(compression_new(&compression) == OK, "no codec");
+    buf_init(&old, LARGE_BYTES);
+    buf_init(&converted, LARGE_BYTES);
+    write_old_messages(compression, end, &old);
+    for (struct bytes rest = buf_view(&old); rest.len > 0;) {
+        SCENARIO_CHECK(batch_copy_convert(&rest, compression, &converted) == OK, "no batch");
+    }
+    struct bytes rest = buf_view(&converted);
+
+    for (int i = 0; i < OLD_ENTRIES; i++) {
+        SCENARIO_CHECK(batch_next(&rest, &p->log.batches[HALF + i]) == OK, "no batch");
+    }
+    add_message(&old, (struct old_message){end + 5, 1003, 1, 0, BYTES("cut off")});
+    p->instead = bytes_slice(buf_view(&old), 0, old.len - (size_t)draw(&s, 1, 40));
+    p->instead_end = end + 5;
+    p->available = p->log.count = HALF + OLD_ENTRIES;
+    await_all(&s);
+    fetch_stage_end(&s);
+    buf_deinit(&old);
+    buf_deinit(&converted);
+    compression_free(compression);
+}
+
+SCENARIO(mirror_of_a_repartition_topic_skips_deleted_records, 0)
+{
+    struct fetch_stage s = {.topic = "app-repartition"};
+    struct mirror_status status;
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    (void)inject(&s, OVERTAKEN);
+    await_all(&s);
+    SCENARIO_CHECK(fetch_stage_status(&s, 0, &status) && status.stop == MIRROR_STOP_NONE &&
+                       status.lost_from == mirror_source_end(&s.partitions[0].log, HALF) &&
+                       status.lost_end == s.partitions[0].start,
+                   "it has stopped, or reports a wrong lost range");
+    fetch_stage_end(&s);
+}
+
+SCENARIO(mirror_looks_past_a_source_broker_with_stale_metadata, 0)
+{
+    struct fetch_stage s = {0};
+
+    fetch_stage_begin(&s, run);
+    struct server *stale = ARENA_NEW(run->arena, struct server);
+
+    *stale = (struct server){.host = "10.0.7.2",
+                             .cluster_id = s.server.cluster_id,
+                             .scripts_greeting = true,
+                             .serve = s.server.serve,
+                             .context = &s};
+
+    server_start(stale, run->sim);
+    s.stale = stale;
+    s.link.bootstrap_servers = BYTES("10.0.7.2:9092");
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    server_free(stale);
+    fetch_stage_end(&s);
+}
+
+/* ---- what happens on the mirror's own cluster ---- */
+
+static struct partition *leader(struct fetch_stage *s)
+{
+    int broker = script_leader(s->client, s->topic, 0);
+
+    return (struct partition *)(uintptr_t)script_replica(s->client, broker, s->topic, 0);
+}
+
+static bool is_true(void *flag)
+{
+    return *(const bool *)flag;
+}
+
+static void marker_done(struct marker *m)
+{
+    *(bool *)m->context = true;
+}
+
+static enum kafka_error commit_locally(struct fetch_stage *s, int64_t producer_id)
+{
+    struct core *c = leader(s)->core;
+    bool is_done = false;
+    struct marker m = {.op.topic_id = s->mirror.topic_id,
+                       .end = {.commit = true, .producer_id = producer_id},
+                       .done = marker_done,
+                       .context = &is_done};
+
+    scenario_core_enter(c);
+    marker_submit(c, &m);
+    scenario_core_leave(c);
+    SCENARIO_CHECK(is_done || sim_run_until(s->cluster.run->sim, is_true, &is_done,
+                                            (uint64_t)STEPS_MAX * STEP_US_MAX),
+                   "a marker hangs");
+    return m.error;
+}
+
+static void delete_locally(struct fetch_stage *s, int64_t offset)
+{
+    struct delete_records_request_partition partition = {.offset = offset};
+    struct delete_records_request_topic topic = {.name = bytes_of(s->topic),
+                                                 .partitions = {&partition, 1}};
+    const struct delete_records_request in = {.topics = {&topic, 1}, .timeout_ms = 10000};
+    struct delete_records_response out;
+
+    for (int i = 0; !script_call(s->client, script_leader(s->client, s->topic, 0),
+                                 API_DELETE_RECORDS, &in, &out) ||
+                    out.topics.at[0].partitions.at[0].error_code != KAFKA_NONE;
+         i++) {
+        SCENARIO_CHECK(i < STEPS_MAX, "the records are not deleted");
+        sim_run_for(s->cluster.run->sim, STEP_US_MAX);
+    }
+}
+
+/* Local transactions use the same producer ids as the source's. */
+SCENARIO(mirror_ignores_local_markers_and_goes_on_after_a_local_deletion, 0)
+{
+    struct fetch_stage s = {0};
+    struct source_partition *source = &s.partitions[0];
+    struct mirror_status status;
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    const int64_t end = mirror_source_end(&source->log, HALF),
+                  last = mirror_source_end(&source->log, FETCH_STAGE_BATCHES);
+
+    for (int64_t id = 0; id < MIRROR_SOURCE_PRODUCERS; id++) {
+        const int64_t begun_at = transactions_begun_at(partition_transactions(leader(&s)), id);
+
+        SCENARIO_CHECK(commit_locally(&s, id) == KAFKA_NONE, "the coordinator would try again");
+        SCENARIO_CHECK(plog_end(leader(&s)->log) == end &&
+                           transactions_begun_at(partition_transactions(leader(&s)), id) ==
+                               begun_at,
+                       "a local marker was written");
+    }
+    const int64_t start = end - (int64_t)draw(&s, 0, 1);
+
+    delete_locally(&s, start);
+    cluster_stage_blackout(&s.cluster);
+    break_connections(&s);
+    write_up_to(&s, FETCH_STAGE_BATCHES);
+    for (int i = 0; !fetch_stage_status(&s, 0, &status) || status.end != last; i++) {
+        SCENARIO_CHECK(i < STEPS_MAX, "the copying does not go on: %s", status.error);
+        sim_run_for(run->sim, STEP_US_MAX);
+    }
+    SCENARIO_CHECK(plog_start(leader(&s)->log) == start, "the log start has moved");
+    source->start = start;
+    await_all(&s);
+    fail_over(&s);
+    fetch_stage_end(&s);
+}
+
+/* A replica can get a mirror's entries from its leader, while its images skip from before the link to after its deletion. */
+SCENARIO(mirror_without_a_record_is_promoted_by_its_next_leader, 0)
+{
+    struct fetch_stage s = {.replicas = FETCH_STAGE_BROKERS};
+
+    fetch_stage_begin(&s, run);
+    sim_run_for(run->sim, SECOND_US);
+    const int first = script_leader(s.client, s.topic, 0);
+    struct partition *p = leader(&s);
+
+    scenario_core_enter(p->core);
+    const enum err e = mirror_log_begin(p, 1);
+    scenario_core_leave(p->core);
+    SCENARIO_CHECK(e == OK, "no mirror entry: %s", err_name(e));
+    sim_run_for(run->sim, SECOND_US);
+    cluster_stage_stop(&s.cluster, first);
+    for (int i = 0; produce(&s).error != KAFKA_NONE; i++) {
+        SCENARIO_CHECK(i < STEPS_MAX, "the topic stays read-only");
+        sim_run_for(run->sim, STEP_US_MAX);
+    }
+    SCENARIO_CHECK(plog_mirror(leader(&s)->log, NULL).mode == MIRROR_LOG_PROMOTED, "not promoted");
     fetch_stage_end(&s);
 }

@@ -24,9 +24,10 @@ static int64_t end_of(const struct source_partition *p)
 
 /* ---- the source ---- */
 
-static void answer_metadata(struct fetch_stage *s, struct metadata_response *out)
+static void answer_metadata(struct fetch_stage *s, struct server *server,
+                            struct metadata_response *out)
 {
-    struct arena *arena = &s->server.arena;
+    struct arena *arena = &server->arena;
 
     metadata_response_init(out);
     out->cluster_id = bytes_of(s->server.cluster_id);
@@ -36,7 +37,7 @@ static void answer_metadata(struct fetch_stage *s, struct metadata_response *out
     out->topics = metadata_response_topics_new(arena, 1);
     struct metadata_response_topic *topic = &out->topics.at[0];
 
-    topic->name = BYTES(FETCH_STAGE_TOPIC);
+    topic->name = bytes_of(s->topic);
     topic->topic_id = s->source_id;
     if (uuid_is_zero(s->source_id)) {
         topic->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -45,7 +46,7 @@ static void answer_metadata(struct fetch_stage *s, struct metadata_response *out
     topic->partitions = metadata_response_partitions_new(arena, FETCH_STAGE_PARTITIONS);
     for (int32_t i = 0; i < FETCH_STAGE_PARTITIONS; i++) {
         topic->partitions.at[i].partition_index = i;
-        topic->partitions.at[i].leader_id = SERVER_ID;
+        topic->partitions.at[i].leader_id = server == s->stale ? -1 : SERVER_ID;
     }
 }
 
@@ -120,7 +121,9 @@ static void answer_partition(struct fetch_stage *s, const struct fetch_request_p
             (struct fetch_response_epoch_end_offset){.epoch = p->epoch_max, .end_offset = p->start};
         return;
     }
-    out->records = p->instead.len > 0 ? p->instead : records_at(s, p, q->fetch_offset, bytes_max);
+    out->records = p->instead.len > 0 && (p->instead_end == 0 || q->fetch_offset < p->instead_end)
+                       ? p->instead
+                       : records_at(s, p, q->fetch_offset, bytes_max);
     s->sent_bytes += out->records.len;
 }
 
@@ -147,7 +150,7 @@ static void answer_fetch(struct fetch_stage *s, struct source_session *session,
     out->responses = fetch_response_topics_new(&s->server.arena, 1);
     struct fetch_response_topic *topic = &out->responses.at[0];
 
-    topic->topic = BYTES(FETCH_STAGE_TOPIC);
+    topic->topic = bytes_of(s->topic);
     topic->topic_id = s->mirror.source_topic_id;
     topic->partitions = fetch_response_partitions_new(&s->server.arena, FETCH_STAGE_PARTITIONS);
     topic->partitions.len = 0;
@@ -195,7 +198,7 @@ static bool serve(struct server *server, struct server_peer *peer, const struct 
         return true;
     }
     if (rq->key == API_METADATA) {
-        answer_metadata(s, &out.metadata);
+        answer_metadata(s, server, &out.metadata);
     } else if (rq->key != API_FETCH && rq->key != API_LIST_OFFSETS) {
         return false;
     } else if (message_read(&body, &server->arena, rq->api->request, rq->version, &in) != OK) {
@@ -269,9 +272,12 @@ void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
         s->cluster.bucket = bucket_new(run->sim);
     }
     s->client = script_client_begin(&s->cluster);
-    s->replicas = draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
+    s->topic = s->topic != NULL ? s->topic : "copy";
+    if (s->replicas == 0) {
+        s->replicas = draw(s, 0, 2) == 0 ? 1 : FETCH_STAGE_BROKERS;
+    }
     script_create(s->client,
-                  &(struct script_topic){FETCH_STAGE_TOPIC,
+                  &(struct script_topic){s->topic,
                                          FETCH_STAGE_PARTITIONS,
                                          {0, 1, 2},
                                          s->replicas,
@@ -297,16 +303,16 @@ void fetch_stage_begin(struct fetch_stage *s, struct scenario_run *run)
     s->link.source_cluster_id = BYTES("source");
     s->link.owner = BYTES("client 10.0.5.1 User:ANONYMOUS");
     mirror_record_init(&s->mirror);
-    s->mirror.topic_id = script_topic_id(s->client, FETCH_STAGE_TOPIC);
+    s->mirror.topic_id = script_topic_id(s->client, s->topic);
     s->mirror.link_id = s->link.link_id;
     s->mirror.source_topic_id = s->source_id;
 }
 
 bool fetch_stage_status(struct fetch_stage *s, int32_t partition, struct mirror_status *out)
 {
-    int leader = script_serving(s->client, FETCH_STAGE_TOPIC, partition);
+    int leader = script_serving(s->client, s->topic, partition);
     const struct partition *p =
-        leader < 0 ? NULL : script_replica(s->client, leader, FETCH_STAGE_TOPIC, partition);
+        leader < 0 ? NULL : script_replica(s->client, leader, s->topic, partition);
 
     *out = (struct mirror_status){.error = "no leader"};
     return p != NULL && mirror_status_get(p, out);
@@ -317,7 +323,7 @@ static bool is_copied(struct fetch_stage *s, int32_t partition)
     const struct source_partition *source = &s->partitions[partition];
 
     for (int i = 0; i < s->replicas; i++) {
-        const struct partition *p = script_replica(s->client, i, FETCH_STAGE_TOPIC, partition);
+        const struct partition *p = script_replica(s->client, i, s->topic, partition);
 
         if (p == NULL || partition_high_watermark(p) != end_of(source) ||
             plog_start(p->log) != source->start ||
@@ -343,7 +349,7 @@ void fetch_stage_await_copy(struct fetch_stage *s, int32_t partition)
                    "a wrong status: %s", status.error);
     for (int i = 0; i < s->replicas; i++) {
         mirror_source_check(&s->partitions[partition].log, s->cluster.run,
-                            script_replica(s->client, i, FETCH_STAGE_TOPIC, partition),
+                            script_replica(s->client, i, s->topic, partition),
                             end_of(&s->partitions[partition]));
     }
 }

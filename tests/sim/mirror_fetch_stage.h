@@ -13,8 +13,6 @@
 
 enum { FETCH_STAGE_BROKERS = 3, FETCH_STAGE_PARTITIONS = 3, FETCH_STAGE_BATCHES = 80 };
 
-#define FETCH_STAGE_TOPIC "copy"
-
 struct source_partition {
     struct mirror_source log;
     int available; /* batches that were written so far */
@@ -22,20 +20,25 @@ struct source_partition {
     int32_t epoch_max;    /* above 0: a fetch with a later last epoch has diverged */
     int64_t stable_end;   /* above 0: the last stable offset that it reports; otherwise its start */
     struct bytes instead; /* if not empty: the records of every response */
+    int64_t instead_end;  /* above 0: only of those for a lower offset */
     enum kafka_error error; /* of every fetch */
 };
 
 struct fetch_stage {
     struct cluster_stage cluster;
     struct script_client *client;
-    bool is_tiered; /* set before fetch_stage_begin() */
+    /* These may be set before fetch_stage_begin(). */
+    bool is_tiered;
+    const char *topic;
     int32_t replicas;
+
     struct link_record link;
     struct mirror_record mirror;
 
     struct server server;
     struct uuid source_id; /* zero: the topic is deleted */
     bool has_sessions;
+    const struct server *stale; /* this further broker of the source knows no leaders */
     struct source_partition partitions[FETCH_STAGE_PARTITIONS];
     struct source_session {
         int32_t epoch;
