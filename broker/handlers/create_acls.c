@@ -17,7 +17,7 @@ struct acl_creation {
     struct create_acls_response *out;
     struct access_control_entry_record *acls; /* the valid ACLs, sorted */
     int32_t count;
-    struct uuid link_id; /* zero unless a cluster link copies them */
+    struct uuid origin; /* zero unless a cluster link copies them */
 };
 
 /* Sets the error on every ACL that has no error of its own. */
@@ -129,7 +129,7 @@ static void decide_create_acls(struct metadata *m, struct metadata_change *chang
     for (int32_t i = 0; i < c->count; i++) {
         uint64_t high = env_random(env);
 
-        c->acls[i].id = acl_id_for_link(uuid_random(high, env_random(env)), c->link_id);
+        c->acls[i].id = acl_id_with_origin(uuid_random(high, env_random(env)), c->origin);
         metadata_put_record(m, &access_control_entry_record_message, &c->acls[i]);
     }
 }
@@ -170,7 +170,7 @@ void handle_create_acls(struct request *rq, const struct create_acls_request *in
         .rq = rq,
         .out = out,
         .acls = acls,
-        .link_id = in->weir_link_id};
+        .origin = in->weir_origin};
     take_valid(c, in);
     request_hold(rq);
     audit_change_submit(rq, &c->change);

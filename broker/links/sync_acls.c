@@ -1,10 +1,14 @@
 /* broker/links/sync_acls.c: copies the source's ACLs unchanged, and deletes the copies of those that the source has deleted.
  *
- * The id of a copied ACL is marked with its link (acl_id_is_of_link()). So this cluster's own ACLs are never deleted, and a right that
- * was revoked while no task ran is still revoked here. Additions come first, so that a right that was rewritten does not lapse.
+ * The id of a copied ACL is marked with its source cluster (acl_id_has_origin()). So this cluster's own ACLs are never deleted, and a right
+ * is revoked here even if another link copied it. Additions come first, so that a right that was rewritten does not lapse.
+ *
+ * An ACL that locks out the link's owner or a node would also stop the step that could remove it. Leaving out only that ACL could give
+ * others more rights than the source does, so the step then fails, and copies only revocations.
  */
 #include "broker/links/link_sync.h"
 
+#include "base/crc32c.h"
 #include "broker/links/sync_call.h"
 #include "broker/security/acl_change.h"
 #include "broker/security/acl_index.h"
@@ -25,6 +29,8 @@ struct acl_sync {
     struct access_control_entry_record *source; /* sorted */
     int32_t source_count;
     const struct acl_index *local; /* of run->image */
+    struct uuid origin;
+    bool only_revokes;
     int32_t next_source, next_local;
     struct create_acls_request create;
     struct create_acls_response created;
@@ -65,7 +71,8 @@ static void delete_next(struct sync_call *call)
     for (in.filters.len = 0; in.filters.len < room && s->next_local < acl_index_count(s->local);) {
         const struct access_control_entry_record *acl = acl_index_at(s->local, s->next_local++);
 
-        if (acl_id_is_of_link(acl->id, call->run->link->link_id) &&
+        if (acl_id_has_origin(acl->id, s->origin) &&
+            (!s->only_revokes || acl->permission_type == ACL_ALLOW) &&
             bsearch(acl, s->source, (size_t)s->source_count, sizeof(*acl), in_order) == NULL) {
             in.filters.at[in.filters.len++] =
                 (struct delete_acls_request_filter){.resource_type_filter = acl->resource_type,
@@ -113,7 +120,7 @@ static void create_next(struct sync_call *call)
     struct create_acls_request_creations *to = &s->create.creations;
 
     create_acls_request_init(&s->create);
-    s->create.weir_link_id = call->run->link->link_id;
+    s->create.weir_origin = s->origin;
     *to = create_acls_request_creations_new(&call->arena, ACLS_PER_REQUEST);
     int32_t room = to->len;
     for (to->len = 0; to->len < room && s->next_source < s->source_count;) {
@@ -140,7 +147,135 @@ static void create_next(struct sync_call *call)
         created);
 }
 
+/* ---- lockouts ---- */
+
+static bool covers_cluster(const struct access_control_entry_record *acl)
+{
+    return acl->resource_type == ACL_CLUSTER &&
+           (acl->pattern_type == ACL_PREFIXED
+                ? bytes_starts_with(ACL_CLUSTER_NAME, acl->resource_name)
+                : bytes_equal(acl->resource_name, ACL_CLUSTER_NAME) ||
+                      bytes_equal(acl->resource_name, ACL_WILDCARD));
+}
+
+static bool decides_alter(const struct access_control_entry_record *acl, const struct caller *owner)
+{
+    struct acl_network range, address;
+
+    return (acl->operation == ACL_ALTER || acl->operation == ACL_ALL) &&
+           (bytes_equal(acl->principal, ACL_WILDCARD_PRINCIPAL) ||
+            bytes_equal(acl->principal, caller_principal(owner))) &&
+           (bytes_equal(acl->host, ACL_WILDCARD) ||
+            (acl_network_parse(acl->host, &range) &&
+             acl_network_parse(bytes_of(owner->peer.host), &address) &&
+             acl_network_contains(&range, &address)));
+}
+
+static bool decides_cluster_action(const struct access_control_entry_record *acl)
+{
+    return covers_cluster(acl) &&
+           (acl->operation == ACL_CLUSTER_ACTION || acl->operation == ACL_ALL);
+}
+
+static struct acl_cursor local_cluster_acls(const struct acl_sync *s)
+{
+    static const struct access_control_entry_record filter = {.resource_type = ACL_CLUSTER,
+                                                              .pattern_type = ACL_PATTERN_ANY,
+                                                              .operation = ACL_OPERATION_ANY,
+                                                              .permission_type =
+                                                                  ACL_PERMISSION_ANY};
+
+    return acl_cursor_of(s->local, &filter);
+}
+
+/* The principals of the other nodes are unknown, so each to which this cluster's own ACLs give ClusterAction may be one. */
+static void check_nodes(struct acl_sync *s, const struct access_control_entry_record *deny)
+{
+    struct acl_cursor cursor = local_cluster_acls(s);
+
+    for (int32_t at; (at = acl_cursor_next(&cursor)) >= 0;) {
+        const struct access_control_entry_record *own = acl_index_at(s->local, at);
+
+        if (own->permission_type == ACL_ALLOW && decides_cluster_action(own) &&
+            !acl_id_has_origin(own->id, s->origin) &&
+            (bytes_equal(deny->principal, own->principal) ||
+             bytes_equal(deny->principal, ACL_WILDCARD_PRINCIPAL) ||
+             bytes_equal(own->principal, ACL_WILDCARD_PRINCIPAL))) {
+            sync_fail(&s->call,
+                      "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
+                      "take ClusterAction from %.*s, which may be a node. Change one of the two "
+                      "ACLs, or skip this step.",
+                      SYNC_NAME(deny->principal), SYNC_NAME(own->principal));
+        }
+    }
+}
+
+static bool is_cluster_open(const struct acl_sync *s)
+{
+    struct acl_cursor cursor = local_cluster_acls(s);
+
+    for (int32_t at; (at = acl_cursor_next(&cursor)) >= 0;) {
+        if (covers_cluster(acl_index_at(s->local, at))) {
+            return false;
+        }
+    }
+    return config_bool(s->call.run->core->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND);
+}
+
+/* Fails the step if a copy would lock out the owner or a node. */
+static void check_lockout(struct acl_sync *s)
+{
+    const struct caller *owner = &s->call.run->owner;
+    const bool is_open = is_cluster_open(s);
+
+    for (int32_t i = 0; i < s->source_count && s->call.failure[0] == 0; i++) {
+        const struct access_control_entry_record *acl = &s->source[i];
+
+        if (!covers_cluster(acl) || acl_index_contains(s->local, acl)) {
+            continue;
+        }
+        if (is_open) {
+            sync_fail(&s->call,
+                      "No ACLs are copied, because the first ACL on the cluster ends what "
+                      "allow.everyone.if.no.acl.found allows there. First grant ClusterAction to "
+                      "the nodes and Alter to the link's owner, or skip this step.");
+        } else if (acl->permission_type != ACL_DENY) {
+            continue;
+        } else if (owner->checks != CALLER_UNCHECKED && decides_alter(acl, owner)) {
+            sync_fail(&s->call,
+                      "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
+                      "take Alter from the link's owner. Change that ACL, make a super user the "
+                      "owner, or skip this step.",
+                      SYNC_NAME(acl->principal));
+        } else if (decides_cluster_action(acl)) {
+            check_nodes(s, acl);
+        }
+    }
+}
+
 /* ---- the source ---- */
+
+/* Stored ids have it, so it must never change. */
+static struct uuid origin_of(struct bytes cluster_id)
+{
+    struct uuid origin = {0};
+
+    wire_store_u32(origin.at, crc32c(0, cluster_id));
+    wire_store_u32(origin.at + sizeof(uint32_t), crc32c(1, cluster_id));
+    return origin;
+}
+
+static void copy(struct acl_sync *s)
+{
+    s->origin = origin_of(outbound_cluster_id(s->call.run->source));
+    check_lockout(s);
+    s->only_revokes = s->call.failure[0] != 0;
+    if (s->call.run->is_dry_run) {
+        sync_finish(&s->call);
+    } else {
+        (s->only_revokes ? delete_next : create_next)(&s->call);
+    }
+}
 
 /* Returns false if out of memory. */
 static bool sort_source(struct acl_sync *s)
@@ -189,10 +324,10 @@ static void described(struct sync_call *call)
         link_run_note(run,
                       "The source's ACLs are not copied, because this cluster has no authorizer "
                       "and allows everything. Set authorizer.class.name.");
-    } else if (access_is_enabled(run->core->config) && !run->is_dry_run) {
+    } else if (access_is_enabled(run->core->config)) {
         s->local = acl_index_of(run->image);
         if (s->local != NULL && sort_source(s)) {
-            create_next(call);
+            copy(s);
             return;
         }
         sync_fail(call, "The broker has too little memory for the ACLs.");

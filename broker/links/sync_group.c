@@ -30,11 +30,21 @@ static void end(struct sync_call *call)
 
 /* ---- errors ---- */
 
+/* Also a missing right fails the run, because no offset can be copied after a promotion. */
+static void fail_group(struct group_sync *g, const char *verb, const char *where,
+                       enum kafka_error error)
+{
+    const struct kafka_error_info *info = kafka_error_info(error);
+
+    sync_fail(&g->call, "Cannot %s the offsets of group %.*s on %s: %s (%s)%s", verb,
+              SYNC_NAME(g->group.id), where, info->text, info->name,
+              info->retriable ? "" : " Correct that, or leave the group out with --groups.");
+}
+
 static void report_source(struct group_sync *g, enum kafka_error error)
 {
     if (error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND) {
-        sync_report(&g->call, error, BYTES_NULL,
-                    "Cannot read the offsets of group %.*s on the source", SYNC_NAME(g->group.id));
+        fail_group(g, "read", "the source", error);
     }
 }
 
@@ -66,8 +76,7 @@ static void end_locally(struct group_sync *g, enum kafka_error error)
         link_run_note(run, "Group %.*s is not copied, because it has another type on this cluster.",
                       SYNC_NAME(g->group.id));
     } else if (error != KAFKA_NONE && error != KAFKA_POLICY_VIOLATION) {
-        sync_report(&g->call, error, BYTES_NULL, "Cannot store the offsets of group %.*s",
-                    SYNC_NAME(g->group.id));
+        fail_group(g, "store", "this cluster", error);
     }
     end(&g->call);
 }
@@ -75,7 +84,9 @@ static void end_locally(struct group_sync *g, enum kafka_error error)
 /* The error to act on, of two for the same group. POLICY_VIOLATION only says that a topic was promoted meanwhile. */
 static enum kafka_error worse(enum kafka_error a, enum kafka_error b)
 {
-    bool is_harmless = a == KAFKA_NONE || a == KAFKA_POLICY_VIOLATION;
+    bool is_harmless =
+        a == KAFKA_NONE || a == KAFKA_POLICY_VIOLATION ||
+        (a == KAFKA_OFFSET_OUT_OF_RANGE && b != KAFKA_NONE && b != KAFKA_POLICY_VIOLATION);
 
     return is_harmless || kafka_error_info(b)->retriable ? b : a;
 }
@@ -150,6 +161,12 @@ static void store(struct group_sync *g, bool has_offsets, sync_next *send)
             g->call.run,
             "Some offsets of group %.*s wait until their mirror partitions have a leader.",
             SYNC_NAME(g->group.id));
+    }
+    if (has_offsets && g->group.has_members && g->call.run->is_final) {
+        link_run_note(g->call.run,
+                      "Group %.*s still had members on the source at the promotion. What they "
+                      "process from now on is delivered here again.",
+                      SYNC_NAME(g->group.id));
     }
     if (g->call.arena.exhausted) {
         sync_fail(&g->call, "Group %.*s has too many offsets.", SYNC_NAME(g->group.id));
@@ -341,6 +358,7 @@ static void described_locally(struct sync_call *call)
         }
     }
     if ((error != KAFKA_NONE && error != KAFKA_GROUP_ID_NOT_FOUND) || topics->len == 0) {
+        is_ahead = is_ahead && g->acknowledged == 0; /* else an earlier run found it drained */
         end_locally(g, error == KAFKA_NONE && is_ahead ? KAFKA_OFFSET_OUT_OF_RANGE : error);
         return;
     }
@@ -355,6 +373,7 @@ static void describe_locally(struct sync_call *call)
     struct group_sync *g = group_of(call);
 
     plan_shares(g);
+    g->describe.weir_records_max = -1;
     struct describe_share_group_offsets_request_topics *topics = &g->described_group.topics;
     *topics = describe_share_group_offsets_request_topics_new(&call->arena, g->alter.topics.len);
     for (int32_t i = 0; i < topics->len; i++) {
@@ -371,6 +390,28 @@ static void describe_locally(struct sync_call *call)
                                          .in = &g->describe,
                                          .out = &g->local},
                     described_locally);
+}
+
+/* Kafka reports the start offset from before a group's last acknowledgement, but its lag is exact. The mirror's end was read before that
+ * lag, so without lag the group has finished all that the mirror had. Weir's lag leaves out delayed records, and its start is exact. */
+static int64_t share_start(struct group_sync *g, const struct link_topic *topic,
+                           const struct describe_share_group_offsets_response_partition *p)
+{
+    const int64_t start = offset_to_store(
+        g, topic, (struct source_offset){p->partition_index, p->start_offset, p->error_code});
+
+    if (start < 0 || p->lag < 0 || g->call.run->is_dry_run) {
+        return start;
+    }
+    const int64_t end = topic->local_ends[p->partition_index];
+
+    if (p->lag == 0 && p->weir_scheduled < 0) {
+        return end;
+    }
+    const int64_t finished = MAX(MAX(end - start - p->lag, 0) - MAX(p->weir_scheduled, 0), 0);
+
+    g->acknowledged += MIN(finished, INT64_MAX - g->acknowledged);
+    return start;
 }
 
 static void plan_share_topic(struct group_sync *g,
@@ -390,8 +431,7 @@ static void plan_share_topic(struct group_sync *g,
             &to->partitions.at[to->partitions.len];
 
         out->partition_index = p->partition_index;
-        out->start_offset = offset_to_store(
-            g, topic, (struct source_offset){p->partition_index, p->start_offset, p->error_code});
+        out->start_offset = share_start(g, topic, p);
         to->partitions.len += out->start_offset >= 0;
     }
 }
@@ -405,6 +445,7 @@ static void plan_shares(struct group_sync *g)
     alter_share_group_offsets_request_init(&g->alter);
     g->alter.group_id = g->group.id;
     g->alter.weir_copied = true;
+    g->acknowledged = 0;
     *topics = alter_share_group_offsets_request_topics_new(&g->call.arena, from->topics.len);
     int32_t room = topics->len;
     topics->len = 0;
@@ -426,6 +467,12 @@ static void described_on_source(struct sync_call *call)
         return;
     }
     plan_shares(g);
+    if (g->acknowledged > 0 && call->run->is_final) {
+        link_run_note(call->run,
+                      "Share group %.*s was not drained, so up to %" PRId64
+                      " records that it has acknowledged are delivered here again.",
+                      SYNC_NAME(g->group.id), g->acknowledged);
+    }
     store(g, g->alter.topics.len > 0, describe_locally);
 }
 
@@ -445,6 +492,7 @@ void group_sync_start(struct group_sync *g)
         return;
     }
     describe_share_group_offsets_request_init(&g->describe);
+    g->describe.weir_records_max = 0; /* for weir_scheduled */
     g->described_group = (struct describe_share_group_offsets_request_group){
         .group_id = g->group.id, .topics.len = -1};
     g->describe.groups =

@@ -14,7 +14,7 @@
 struct source_group {
     struct bytes id;
     int32_t coordinator; /* a broker of the source */
-    bool is_share;
+    bool is_share, has_members;
 };
 
 struct group_sync {
@@ -25,6 +25,8 @@ struct group_sync {
     /* Private from here on. */
     sync_next *send; /* the local request to repeat */
     bool lacks_end;  /* an offset was left out, because the end of its mirror is unknown */
+    int64_t
+        acknowledged; /* offsets that a share group has finished above the start offsets that are copied */
     union {
         struct {
             struct offset_fetch_request fetch;

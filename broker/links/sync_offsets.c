@@ -6,7 +6,9 @@
 
 #include "base/mem.h"
 #include "broker/links/sync_group.h"
+#include "protocol/acl.h"
 #include "schema/apis.h"
+#include "schema/describe_cluster.h"
 #include "schema/list_groups.h"
 
 enum {
@@ -19,6 +21,8 @@ struct offset_sync {
     struct sync_call call;
     struct list_groups_request list;
     struct list_groups_response listed;
+    struct describe_cluster_request describe;
+    struct describe_cluster_response described;
     int32_t next_broker, next_group; /* in run->source_brokers and `listed` */
     int busy;
     int64_t group_count;
@@ -50,8 +54,10 @@ static void check_group_count(struct offset_sync *s)
     }
 }
 
-static void finish(struct offset_sync *s)
+static void finish(struct sync_call *call)
 {
+    struct offset_sync *s = CONTAINER_OF(call, struct offset_sync, call);
+
     if (!s->call.run->is_dry_run) {
         check_group_count(s);
     }
@@ -59,6 +65,37 @@ static void finish(struct offset_sync *s)
         sync_call_deinit(&s->groups[i].call);
     }
     sync_finish(&s->call);
+}
+
+static void rights_described(struct sync_call *call)
+{
+    const struct offset_sync *s = CONTAINER_OF(call, struct offset_sync, call);
+    const int32_t operations = s->described.cluster_authorized_operations;
+
+    if (operations != INT32_MIN && ((uint32_t)operations & acl_bit(ACL_DESCRIBE)) == 0) {
+        link_run_note(call->run,
+                      "The source hides the groups that the link's user may not describe, so "
+                      "their offsets are not copied. Grant it Describe on the source's cluster.");
+    }
+    finish(call);
+}
+
+/* ListGroups does not say that it has left groups out. */
+static void ask_rights(struct offset_sync *s)
+{
+    s->call.failed = finish;
+    describe_cluster_request_init(&s->describe);
+    s->describe.include_cluster_authorized_operations = true;
+    sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
+                    (struct outbound_call){
+                        .api = API_DESCRIBE_CLUSTER, .in = &s->describe, .out = &s->described},
+                    rights_described);
+}
+
+static bool has_members(struct bytes state)
+{
+    return state.len > 0 && !bytes_equal_ignoring_case(state, BYTES("Empty")) &&
+           !bytes_equal_ignoring_case(state, BYTES("Dead"));
 }
 
 /* Returns false if the current list has no more groups. */
@@ -71,7 +108,8 @@ static bool start_next_group(struct offset_sync *s, struct group_sync *g)
             g->group = (struct source_group){
                 .id = from->group_id,
                 .coordinator = s->call.run->source_brokers[s->next_broker - 1],
-                .is_share = bytes_equal_ignoring_case(from->group_type, BYTES("share"))};
+                .is_share = bytes_equal_ignoring_case(from->group_type, BYTES("share")),
+                .has_members = has_members(from->group_state)};
             s->group_count++;
             group_sync_start(g);
             return true;
@@ -122,7 +160,11 @@ static void list_next_broker(struct sync_call *call)
 
     arena_reset(&call->arena);
     if (s->next_broker == call->run->source_broker_count) {
-        finish(s);
+        if (call->failure[0] == 0) {
+            ask_rights(s);
+        } else {
+            finish(call);
+        }
         return;
     }
     list_groups_request_init(&s->list);

@@ -56,7 +56,8 @@ static void start(struct link_run *run)
     struct user_sync *s = sync_begin(run, sizeof(*s));
 
     if (s != NULL) {
-        s->describe.users.len = -1;
+        /* An empty list means all users. So does null, but Kafka never sends its refusal then. */
+        s->describe.users.len = 0;
         sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
                         (struct outbound_call){.api = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
                                                .in = &s->describe,

@@ -30,15 +30,15 @@ struct acl_refusal acl_change_failure(enum err e)
                                 BYTES("The change could not be written to the metadata log.")};
 }
 
-struct uuid acl_id_for_link(struct uuid id, struct uuid link_id)
+struct uuid acl_id_with_origin(struct uuid id, struct uuid origin)
 {
-    if (!uuid_is_zero(link_id)) {
-        memcpy(id.at, link_id.at, sizeof(id.at) / 2);
+    if (!uuid_is_zero(origin)) {
+        memcpy(id.at, origin.at, sizeof(id.at) / 2);
     }
     return id;
 }
 
-bool acl_id_is_of_link(struct uuid id, struct uuid link_id)
+bool acl_id_has_origin(struct uuid id, struct uuid origin)
 {
-    return memcmp(id.at, link_id.at, sizeof(id.at) / 2) == 0;
+    return memcmp(id.at, origin.at, sizeof(id.at) / 2) == 0;
 }

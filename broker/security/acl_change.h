@@ -19,6 +19,6 @@ struct acl_refusal acl_change_check(const struct request *rq);
 /* Returns the error and message for a failed metadata change. */
 struct acl_refusal acl_change_failure(enum err e);
 
-/* The id of an ACL that a cluster link has copied begins with the first half of the link's id. A zero link id leaves `id` as it is. */
-struct uuid acl_id_for_link(struct uuid id, struct uuid link_id);
-bool acl_id_is_of_link(struct uuid id, struct uuid link_id);
+/* The id of an ACL that a cluster link has copied begins with the first half of `origin`. A zero origin leaves `id` as it is. */
+struct uuid acl_id_with_origin(struct uuid id, struct uuid origin);
+bool acl_id_has_origin(struct uuid id, struct uuid origin);

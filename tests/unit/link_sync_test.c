@@ -3,159 +3,22 @@
 #include "broker/links/link_sync.h"
 
 #include "broker/image/config_view.h"
-#include "broker/links/link_steps.h"
 #include "broker/security/acl_index.h"
-#include "broker/security/owner.h"
 #include "broker/security/quota_rules.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
+#include "schema/describe_cluster.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_share_group_offsets.h"
+#include "schema/describe_user_scram_credentials.h"
 #include "schema/join_group.h"
 #include "schema/list_groups.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
-#include "tests/sim/link_stage.h"
-#include "tests/sim/share_requests.h"
+#include "tests/unit/link_sync_stage.h"
 #include "tests/unit/outbound_server.h"
-
-#define SECURED "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-#define OPEN    SECURED, "super.users", "User:ANONYMOUS"
-
-struct stage {
-    struct trio source, target;
-    struct link_runner runner;
-    struct link_filter filter;
-    struct outbound *client;
-    struct caller owner;
-    int32_t source_broker;
-    int64_t end; /* of the mirror */
-    bool is_dry_run, is_final, is_done;
-    /* Of the last run. */
-    struct bytes failure, notes;
-    int64_t count;
-};
-
-static void connect_to(struct stage *s, struct bytes address)
-{
-    struct core *c = trio_enter(&s->target, 0, 0);
-
-    outbound_free(s->client);
-    CHECK_OK(outbound_new(c, &(struct outbound_options){.bootstrap = address}, &s->client));
-    trio_leave(c);
-}
-
-/* The link of the target mirrors JOBS, and runs no step of its own. */
-static struct stage *stage_new(struct arena *arena, const char *const *source,
-                               const char *const *target)
-{
-    struct stage *s = ARENA_NEW(arena, struct stage);
-    struct create_link_request in = link_request(SOURCE_ADDRESS);
-
-    s->source = (struct trio){.count = 1, .settings = source, .arena = arena};
-    s->target = (struct trio){.count = 1, .settings = target, .arena = arena, .beside = &s->source};
-    trio_start(&s->source);
-    trio_start(&s->target);
-    stage_create(&s->source, JOBS, NULL);
-    stage_produce(&s->source, (struct stage_batch){.count = 100});
-    stage_find_coordinator(&s->source);
-    in.skipped_steps = string_array_new(arena, LINK_STEPS_MAX);
-    for (in.skipped_steps.len = 0; link_steps[in.skipped_steps.len] != NULL;
-         in.skipped_steps.len++) {
-        in.skipped_steps.at[in.skipped_steps.len] =
-            bytes_of(link_steps[in.skipped_steps.len]->name);
-    }
-    CHECK_EQ(link_create(&s->target, NULL, in).error_code, KAFKA_NONE);
-    AWAIT(&s->target, stage_topic(&s->target, JOBS) != NULL);
-    stage_run_ms(&s->target, 2000);
-    struct core *c = trio_enter(&s->target, 0, 0);
-    link_runner_init(&s->runner, c);
-    owner_of(c->config, image_link_by_name(c->image, LINK)->owner, &s->owner);
-    s->owner.principal = arena_copy(arena, s->owner.principal);
-    trio_leave(c);
-    connect_to(s, SOURCE_ADDRESS);
-    s->end = 100;
-    return s;
-}
-
-static void stage_free(struct stage *s)
-{
-    struct core *c = trio_enter(&s->target, 0, 0);
-
-    link_runner_deinit(&s->runner);
-    outbound_free(s->client);
-    trio_leave(c);
-    trio_free(&s->target);
-    trio_free(&s->source);
-}
-
-static void ran(struct link_runner *r)
-{
-    CONTAINER_OF(r, struct stage, runner)->is_done = true;
-}
-
-/* Returns the step's row, and in *image a reference to drop after the run. */
-static int begin(struct stage *s, const struct link_step *step, const struct image **image)
-{
-    struct arena *arena = s->target.arena;
-    struct core *c = trio_enter(&s->target, 0, 0);
-    struct link_record *link = ARENA_NEW(arena, struct link_record);
-    struct link_topic *topic = ARENA_NEW(arena, struct link_topic);
-    int row = 0;
-
-    *image = image_ref(c->image);
-    *link = *image_link_by_name(*image, LINK);
-    link->skipped_steps = string_array_new(arena, link->skipped_steps.len);
-    for (int i = 0; i < link->skipped_steps.len; i++) {
-        link->skipped_steps.at[i] = bytes_of(link_steps[i] == step ? "" : link_steps[i]->name);
-        row = link_steps[i] == step ? i : row;
-    }
-    *topic = (struct link_topic){.name = JOBS,
-                                 .partition_count = 1,
-                                 .local = s->is_dry_run ? NULL : image_topic_by_name(*image, JOBS),
-                                 .local_ends = s->is_dry_run ? NULL : &s->end};
-    s->is_done = false;
-    link_runner_hurry(&s->runner);
-    link_runner_start(&s->runner,
-                      &(struct link_run){.core = c,
-                                         .image = *image,
-                                         .link = link,
-                                         .owner = s->owner,
-                                         .source = s->client,
-                                         .source_brokers = &s->source_broker,
-                                         .source_broker_count = 1,
-                                         .topics = topic,
-                                         .topic_count = 1,
-                                         .is_dry_run = s->is_dry_run,
-                                         .is_final = s->is_final},
-                      &s->filter, ran);
-    trio_leave(c);
-    return row;
-}
-
-/* Returns whether the run succeeded. */
-static bool run(struct stage *s, const struct link_step *step)
-{
-    const struct image *image;
-    const struct link_report *report = &s->runner.states[begin(s, step, &image)].report;
-
-    CHECK(sim_run_until(s->target.sim, trio_is_true, &s->is_done, 3 * (uint64_t)TRIO_PATIENCE_US));
-    image_unref(image);
-    s->failure = arena_copy(s->target.arena, bytes_of(report->failure));
-    s->notes = arena_copy(s->target.arena, buf_view(&report->notes));
-    s->count = report->count;
-    stage_run_ms(&s->target, 100);
-    return s->failure.len == 0;
-}
-
-static void check_run(struct stage *s, const struct link_step *step, const char *note)
-{
-    CHECK_SAYS(run(s, step), "%.*s", BYTES_ARG(s->failure));
-    CHECK_SAYS(note == NULL ? s->notes.len == 0 : text_has(s->notes, note), "notes: %.*s",
-               BYTES_ARG(s->notes.len == 0 ? BYTES("none") : s->notes));
-}
 
 /* ---- settings ---- */
 
@@ -411,6 +274,9 @@ static bool serve_as_old_kafka(struct server *s, struct server_peer *p,
     } else if (rq->key == API_LIST_GROUPS) {
         server_respond(s, p, rq,
                        &(struct list_groups_response){.groups = {groups, kafka->group_count}});
+    } else if (rq->key == API_DESCRIBE_CLUSTER) {
+        server_respond(s, p, rq,
+                       &(struct describe_cluster_response){.cluster_authorized_operations = -1});
     } else if (rq->key == API_DESCRIBE_CONFIGS) {
         server_respond(s, p, rq, &(struct describe_configs_response){.results = {&result, 1}});
     } else {
@@ -447,22 +313,201 @@ TEST(link_sync_reads_an_old_kafka_and_waits_for_its_transactions)
     stage_free(s);
 }
 
+/* ---- Kafka 4 ---- */
+
+struct new_kafka {
+    struct list_groups_response_group group;
+    struct describe_share_group_offsets_response_partition share;
+    bool is_weir;
+    int32_t cluster_operations;
+    enum kafka_error group_error;
+};
+
+static void describe_shares(struct server *s, struct server_peer *p, const struct frame_request *rq)
+{
+    const struct new_kafka *kafka = s->context;
+    struct wire_reader r = wire_reader_of(rq->body);
+    struct describe_share_group_offsets_request in;
+    struct describe_share_group_offsets_response_partition partition = kafka->share;
+    struct describe_share_group_offsets_response_topic topic = {.topic_name = JOBS,
+                                                                .partitions = {&partition, 1}};
+    struct describe_share_group_offsets_response_group group = {
+        .group_id = GROUP, .topics = {&topic, 1}, .error_code = kafka->group_error};
+
+    CHECK_OK(message_read(&r, &s->arena, rq->api->request, rq->version, &in));
+    if (!kafka->is_weir || in.weir_records_max < 0) {
+        partition.weir_scheduled = -1;
+    }
+    server_respond(s, p, rq,
+                   &(struct describe_share_group_offsets_response){.groups = {&group, 1}});
+}
+
+static bool serve_as_new_kafka(struct server *s, struct server_peer *p,
+                               const struct frame_request *rq)
+{
+    struct new_kafka *kafka = s->context;
+    struct wire_reader r = wire_reader_of(rq->body);
+    struct describe_user_scram_credentials_request users;
+
+    if (rq->key == API_LIST_GROUPS) {
+        server_respond(s, p, rq, &(struct list_groups_response){.groups = {&kafka->group, 1}});
+    } else if (rq->key == API_DESCRIBE_SHARE_GROUP_OFFSETS) {
+        describe_shares(s, p, rq);
+    } else if (rq->key == API_DESCRIBE_CLUSTER) {
+        server_respond(s, p, rq,
+                       &(struct describe_cluster_response){.endpoint_type = 1,
+                                                           .cluster_authorized_operations =
+                                                               kafka->cluster_operations});
+    } else {
+        CHECK_EQ(rq->key, API_DESCRIBE_USER_SCRAM_CREDENTIALS);
+        CHECK_OK(message_read(&r, &s->arena, rq->api->request, rq->version, &users));
+        if (users.users.len >= 0) { /* Kafka fails to build its refusal for a null list */
+            server_respond(s, p, rq,
+                           &(struct describe_user_scram_credentials_response){
+                               .error_code = KAFKA_CLUSTER_AUTHORIZATION_FAILED});
+        }
+    }
+    return true;
+}
+
+/* Its share group has the start offset 40 and a lag of 60. */
+static void new_kafka_start(struct stage *s, struct server *server, struct new_kafka *kafka)
+{
+    *kafka = (struct new_kafka){
+        .group = {.group_id = GROUP, .group_state = BYTES("Empty"), .group_type = BYTES("share")},
+        .share = {.start_offset = 40, .lag = 60},
+        .cluster_operations = (int32_t)acl_bit(ACL_DESCRIBE)};
+    *server = (struct server){
+        .host = "10.0.2.1", .cluster_id = "new", .serve = serve_as_new_kafka, .context = kafka};
+    server_start(server, s->target.sim);
+    connect_to(s, bytes_of(server->host));
+    s->source_broker = SERVER_ID;
+}
+
+TEST(link_sync_starts_a_drained_share_group_at_the_end)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct new_kafka kafka;
+    struct server server;
+
+    new_kafka_start(s, &server, &kafka);
+    kafka.is_weir = true;
+    kafka.share.lag = 0;
+    kafka.share.weir_scheduled = 60; /* delayed records are no lag */
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK_EQ(share_start(&s->target), 40);
+    kafka.is_weir = false;
+    s->end = 50;
+    check_run(s, &link_sync_offsets, NULL);
+    CHECK_EQ(share_start(&s->target), 50);
+    s->end = 100;
+    kafka.share.lag = 50; /* new records have arrived */
+    check_run(s, &link_sync_offsets, NULL);
+    s->is_final = true;
+    kafka.share =
+        (struct describe_share_group_offsets_response_partition){.start_offset = 60, .lag = 33};
+    check_run(s, &link_sync_offsets, "up to 7 records");
+    CHECK_EQ(share_start(&s->target), 60);
+    server_free(&server);
+    stage_free(s);
+}
+
+TEST(link_sync_fails_if_a_group_would_lose_its_position)
+{
+    struct stage *s = stage_new(arena, NULL, PAIRS(SECURED));
+    const struct caller node = s->owner;
+    struct new_kafka kafka;
+    struct server server;
+
+    new_kafka_start(s, &server, &kafka);
+    kafka.group_error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "Cannot read the offsets"));
+    kafka.group_error = KAFKA_NONE;
+    owner_of(s->target.at[0].config, BYTES("client 10.0.0.9 User:nobody"), &s->owner);
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "Cannot store the offsets"));
+    s->owner = node;
+    check_run(s, &link_sync_offsets, NULL);
+    server_free(&server);
+    stage_free(s);
+}
+
+TEST(link_sync_tells_of_groups_that_are_hidden_or_still_active)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct new_kafka kafka;
+    struct server server;
+
+    new_kafka_start(s, &server, &kafka);
+    kafka.group.group_state = BYTES("Stable");
+    check_run(s, &link_sync_offsets, NULL);
+    s->is_final = true;
+    check_run(s, &link_sync_offsets, "still had members on the source");
+    s->is_final = false;
+    kafka.cluster_operations = 0;
+    check_run(s, &link_sync_offsets, "hides the groups");
+    server_free(&server);
+    stage_free(s);
+}
+
+TEST(link_sync_gets_a_refusal_from_kafka_when_it_may_not_list_users)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct new_kafka kafka;
+    struct server server;
+
+    new_kafka_start(s, &server, &kafka);
+    check_run(s, &link_sync_users, "needs Describe on its cluster");
+    server_free(&server);
+    stage_free(s);
+}
+
 /* ---- ACLs, quotas and users ---- */
 
-static void allow(struct trio *t, const char *principal)
+static void add_acl(struct trio *t, struct create_acls_request_creation acl)
 {
-    struct create_acls_request_creation acl = {.resource_type = ACL_TOPIC,
-                                               .resource_name = JOBS,
-                                               .resource_pattern_type = ACL_PREFIXED,
-                                               .principal = bytes_of(principal),
-                                               .host = ACL_WILDCARD,
-                                               .operation = ACL_WRITE,
-                                               .permission_type = ACL_ALLOW};
     struct create_acls_response out;
 
     link_call(t, NULL, API_CREATE_ACLS, &(struct create_acls_request){.creations = {&acl, 1}},
               &out);
     CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
+}
+
+static void add_cluster_acl(struct trio *t, const char *principal, const char *host,
+                            enum acl_permission permission)
+{
+    add_acl(t, (struct create_acls_request_creation){.resource_type = ACL_CLUSTER,
+                                                     .resource_name = ACL_CLUSTER_NAME,
+                                                     .resource_pattern_type = ACL_LITERAL,
+                                                     .principal = bytes_of(principal),
+                                                     .host = bytes_of(host),
+                                                     .operation = ACL_ALTER,
+                                                     .permission_type = (int8_t)permission});
+}
+
+/* `principal` NULL: of all. */
+static void delete_acls(struct trio *t, const char *principal)
+{
+    struct delete_acls_request_filter filter = {
+        .resource_type_filter = ACL_RESOURCE_ANY,
+        .pattern_type_filter = ACL_PATTERN_ANY,
+        .principal_filter = principal == NULL ? BYTES_NULL : bytes_of(principal),
+        .operation = ACL_OPERATION_ANY,
+        .permission_type = ACL_PERMISSION_ANY};
+    struct delete_acls_response deleted;
+
+    link_call(t, NULL, API_DELETE_ACLS, &(struct delete_acls_request){.filters = {&filter, 1}},
+              &deleted);
+}
+
+static void allow(struct trio *t, const char *principal)
+{
+    add_acl(t, (struct create_acls_request_creation){.resource_type = ACL_TOPIC,
+                                                     .resource_name = JOBS,
+                                                     .resource_pattern_type = ACL_PREFIXED,
+                                                     .principal = bytes_of(principal),
+                                                     .host = ACL_WILDCARD,
+                                                     .operation = ACL_WRITE,
+                                                     .permission_type = ACL_ALLOW});
 }
 
 static int32_t acl_count(struct trio *t)
@@ -474,11 +519,6 @@ TEST(link_sync_revokes_the_acls_that_it_copied_and_no_others)
 {
     struct stage *s = stage_new(arena, PAIRS(OPEN), PAIRS(SECURED));
     const struct caller node = s->owner;
-    struct delete_acls_request_filter all = {.resource_type_filter = ACL_RESOURCE_ANY,
-                                             .pattern_type_filter = ACL_PATTERN_ANY,
-                                             .operation = ACL_OPERATION_ANY,
-                                             .permission_type = ACL_PERMISSION_ANY};
-    struct delete_acls_response deleted;
 
     allow(&s->source, "User:ann");
     allow(&s->source, "User:both");
@@ -493,14 +533,69 @@ TEST(link_sync_revokes_the_acls_that_it_copied_and_no_others)
     s->owner = node;
     check_run(s, &link_sync_acls, NULL);
     CHECK(s->count == 2 && acl_count(&s->target) == 3);
-    link_call(&s->source, NULL, API_DELETE_ACLS,
-              &(struct delete_acls_request){.filters = {&all, 1}}, &deleted);
+    delete_acls(&s->source, NULL);
+    s->is_new_link = true;
     check_run(s, &link_sync_acls, NULL);
     CHECK_EQ(acl_count(&s->target), 2);
     for (int i = 0; i < 2; i++) {
         CHECK(
             !text_has(acl_index_at(acl_index_of(trio_image(&s->target, 0)), i)->principal, "ann"));
     }
+    stage_free(s);
+}
+
+TEST(link_sync_copies_no_acls_while_one_would_deny_its_owner)
+{
+    struct stage *s = stage_new(arena, PAIRS(OPEN), PAIRS(SECURED));
+
+    add_cluster_acl(&s->target, "User:ops", "*", ACL_ALLOW);
+    owner_of(s->target.at[0].config, BYTES("client 10.0.0.9 User:ops"), &s->owner);
+    allow(&s->source, "User:ann");
+    add_cluster_acl(&s->source, "User:bob", "*", ACL_DENY);
+    add_cluster_acl(&s->source, "User:ops", "10.0.0.8", ACL_DENY);
+    check_run(s, &link_sync_acls, NULL);
+    CHECK_EQ(acl_count(&s->target), 4);
+    add_cluster_acl(&s->source, "User:*", "*", ACL_DENY);
+    allow(&s->source, "User:new");
+    delete_acls(&s->source, "User:ann");
+    delete_acls(&s->source, "User:bob");
+    for (int i = 0; i < 2; i++) {
+        s->is_dry_run = i == 0;
+        CHECK(!run(s, &link_sync_acls) && text_has(s->failure, "for User:* would take"));
+        CHECK_EQ(acl_count(&s->target), 4 - i); /* only the revocation is copied */
+    }
+    delete_acls(&s->source, "User:*");
+    check_run(s, &link_sync_acls, NULL);
+    CHECK_EQ(acl_count(&s->target), 3);
+    stage_free(s);
+}
+
+TEST(link_sync_copies_no_acls_that_may_lock_out_the_nodes)
+{
+    struct stage *s =
+        stage_new(arena, PAIRS(OPEN), PAIRS(SECURED, "allow.everyone.if.no.acl.found", "true"));
+    struct create_acls_request_creation acl = {.resource_type = ACL_CLUSTER,
+                                               .resource_name = ACL_CLUSTER_NAME,
+                                               .resource_pattern_type = ACL_LITERAL,
+                                               .principal = BYTES("User:bob"),
+                                               .host = ACL_WILDCARD,
+                                               .operation = ACL_CLUSTER_ACTION,
+                                               .permission_type = ACL_DENY};
+
+    add_acl(&s->source, acl);
+    CHECK(!run(s, &link_sync_acls) && text_has(s->failure, "first ACL on the cluster"));
+    CHECK_EQ(acl_count(&s->target), 0);
+    acl.principal = ACL_WILDCARD_PRINCIPAL;
+    struct create_acls_request_creation own = acl;
+
+    own.principal = BYTES("User:node");
+    own.permission_type = ACL_ALLOW;
+    add_acl(&s->target, own);
+    check_run(s, &link_sync_acls, NULL);
+    CHECK_EQ(acl_count(&s->target), 2);
+    add_acl(&s->source, acl);
+    CHECK(!run(s, &link_sync_acls) && text_has(s->failure, "ClusterAction from User:node"));
+    CHECK_EQ(acl_count(&s->target), 2);
     stage_free(s);
 }
 
