@@ -4,16 +4,21 @@
  *
  * CHECKED  Every record that is ever read from the mirror is the source's record at that offset, and there are no gaps. Nothing is
  *          written to it before it was told to become writable. Without a failover it gets every acknowledged record.
+ *          After a promotion, a group has the offset that it last committed on the source.
  */
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
 #include "schema/alter_mirrors.h"
 #include "schema/create_link.h"
 #include "schema/create_partitions.h"
+#include "schema/find_coordinator.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
 #include "tests/sim/everything/replicas.h"
 
 #define TOPIC       "mirrored"
 #define LINK        BYTES("region")
+#define GROUP       BYTES("moved")
 #define SOURCE_HOST "10.0.9.1"
 
 enum {
@@ -40,6 +45,7 @@ struct links {
     struct cluster_stage source;
     struct script_client *writer;
     int64_t serial;
+    int64_t committed; /* the group's last acknowledged offset in partition 0; 0: none */
     struct history acked[PARTITIONS], mirrored[PARTITIONS];
     int64_t next[PARTITIONS]; /* of the mirror's reader */
 };
@@ -92,6 +98,7 @@ static void set_up(struct world *w, void *state)
     SCENARIO_CHECK(config_new(&b->config) == OK, "%s", err_crumb());
     cluster_stage_configure(&l->source, 0, "listeners", "PLAINTEXT://" SOURCE_HOST ":9092");
     cluster_stage_configure(&l->source, 0, "node.id", "0");
+    cluster_stage_configure(&l->source, 0, "offsets.topic.num.partitions", "1");
     start_source(w, l);
     l->writer = script_client_new(&l->source, "10.0.9.2", NULL);
     script_client_arena_set(l->writer, &w->scratch);
@@ -155,6 +162,37 @@ static void try_end(struct world *w, struct links *l)
                   out.error_code == KAFKA_NONE;
 }
 
+/* Returns -1 if the broker does not say. */
+static int find_coordinator(struct script_client *c, int broker)
+{
+    struct bytes group = GROUP;
+    struct find_coordinator_response out;
+
+    return script_try(c, broker, API_FIND_COORDINATOR,
+                      &(struct find_coordinator_request){.coordinator_keys = {&group, 1}}, &out) &&
+                   out.coordinators.at[0].error_code == KAFKA_NONE
+               ? out.coordinators.at[0].node_id
+               : -1;
+}
+
+static void try_commit(struct links *l)
+{
+    struct offset_commit_request_partition partition = {.committed_offset = l->acked[0].end,
+                                                        .committed_leader_epoch = -1};
+    struct offset_commit_request_topic topic = {.topic_id = script_topic_id(l->writer, TOPIC),
+                                                .partitions = {&partition, 1}};
+    struct offset_commit_request in;
+    struct offset_commit_response out;
+
+    offset_commit_request_init(&in);
+    in.group_id = GROUP;
+    in.topics = (struct offset_commit_request_topics){&topic, 1};
+    if (script_try(l->writer, find_coordinator(l->writer, 0), API_OFFSET_COMMIT, &in, &out) &&
+        out.topics.at[0].partitions.at[0].error_code == KAFKA_NONE) {
+        l->committed = partition.committed_offset;
+    }
+}
+
 static void use_source(struct world *w, struct links *l)
 {
     const int32_t partition = (int32_t)world_below(w, PARTITIONS);
@@ -165,6 +203,9 @@ static void use_source(struct world *w, struct links *l)
 
     if (ack.error == KAFKA_NONE) {
         note(&l->acked[partition], ack.offset, l->serial);
+    }
+    if (ack.error == KAFKA_NONE && partition == 0) {
+        try_commit(l);
     }
     if (world_chance(w, 5)) {
         (void)script_try(l->writer, 0, API_CREATE_PARTITIONS,
@@ -296,10 +337,35 @@ static void verify_partition(struct world *w, struct links *l, int32_t i, int64_
                    TOPIC "[%d] lacks acknowledged records from offset %" PRId64, i, copy_end);
 }
 
+static void verify_group(struct world *w, const struct links *l)
+{
+    struct offset_fetch_request_group group = {
+        .group_id = GROUP, .member_epoch = -1, .topics.len = -1};
+    struct offset_fetch_response out;
+
+    for (int i = 0; !script_try(w->admin, find_coordinator(w->admin, 0), API_OFFSET_FETCH,
+                                &(struct offset_fetch_request){.groups = {&group, 1}}, &out) ||
+                    out.groups.at[0].error_code != KAFKA_NONE;
+         i++) {
+        SCENARIO_CHECK(i < REQUEST_TRIES, "without faults, a group has no coordinator");
+        script_sleep(w->admin, SECOND_US / 2);
+    }
+    const int64_t offset = out.groups.at[0].topics.len == 0
+                               ? -1
+                               : out.groups.at[0].topics.at[0].partitions.at[0].committed_offset;
+
+    SCENARIO_CHECK(offset >= l->committed && offset <= l->acked[0].end,
+                   "the group committed offset %" PRId64 " on the source, and has %" PRId64,
+                   l->committed, offset);
+}
+
 static void verify(struct world *w, void *state)
 {
     struct links *l = state;
 
+    if (l->ending == PROMOTES && l->committed > 0) {
+        verify_group(w, l);
+    }
     for (int32_t i = 0; l->is_active && i < PARTITIONS; i++) {
         const struct image_topic *topic = image_topic_by_name(replicas_image(w), BYTES(TOPIC));
 
