@@ -109,10 +109,10 @@ static bool below_floor(const struct opening *o, int64_t base, uint64_t position
            (base == o->floor.base && position < o->floor.position);
 }
 
-/* Looks for a place to resume after a corrupt batch when no journal entry gives one. Returns true if the length in the corrupt batch's
- * header leads to a valid batch. This is tried only for a data batch of the current epoch, because skipping it hides no state. */
+/* Returns true if the header of the corrupt batch leads to a valid batch, or to the start of the journal entry `journaled`, which may
+ * be NULL. This is tried only for a data batch of the current epoch, because skipping it hides no state. */
 static bool is_followed(const struct opening *o, const struct segment *g,
-                        struct recovered_entry *out)
+                        const struct recovered_entry *journaled, struct recovered_entry *out)
 {
     char path[ENV_PATH_BYTES];
     uint8_t header[BATCH_HEADER_BYTES];
@@ -127,13 +127,16 @@ static bool is_followed(const struct opening *o, const struct segment *g,
     }
     bool follows = env_read(o->env, c.file, header, sizeof(header), c.position, &got) == OK &&
                    batch_header_read((struct bytes){header, got}, &h) == OK &&
-                   !batch_is_control(&h) && h.base_offset == o->log->end.offset &&
-                   h.leader_epoch == plog_epoch(o->log) && batch_size(&h) < c.size - c.position;
+                   !batch_is_control(&h) && h.last_offset_delta >= 0 &&
+                   h.base_offset == o->log->end.offset && h.leader_epoch == plog_epoch(o->log) &&
+                   batch_size(&h) <= c.size - c.position;
     if (follows) {
         *out = (struct recovered_entry){.position = c.position + batch_size(&h),
                                         .offset = batch_next_offset(&h)};
         segment_scan_seek(&c, out->position);
-        follows = segment_scan_next(&c, &next) == OK && next.header.base_offset == out->offset;
+        follows = (journaled != NULL && journaled->position == out->position &&
+                   journaled->offset == out->offset) ||
+                  (segment_scan_next(&c, &next) == OK && next.header.base_offset == out->offset);
     }
     segment_scan_close(&c);
     return follows;
@@ -194,8 +197,11 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     }
     opening_report(o, g->summary.base_offset, position,
                    c->position >= c->size ? "unexpected end of file" : err_crumb());
-    if (resume_at == NULL && is_followed(o, g, &after)) {
+    if (is_followed(o, g, resume_at, &after)) {
         resume_at = &after;
+    } else if (next_base < 0 && plog_note(l).len > 0) {
+        /* The range may hide internal entries, and no later segment header counts them. A replica would get wrong Raft indexes. */
+        resume_at = NULL;
     }
     if (resume_at != NULL && resume_at->offset >= l->end.offset) {
         skip_to(o, g, resume_at->position, resume_at->offset);

@@ -348,6 +348,68 @@ TEST(a_hidden_end_stays_with_the_note_until_it_is_given_up)
     end(h, sim);
 }
 
+/* The batches of the log that restart_with_flip() writes. */
+enum flipped { FIRST_RECORDS, MEMBERS, LAST_RECORDS, FLIPPED_COUNT };
+
+/* Writes past the journal, flips the last bit of one batch, and restarts after a power loss. Returns the last index before that. */
+static uint64_t restart_with_flip(struct storage_host *h, enum flipped flipped)
+{
+    enum { APPENDS_MAX = 10 };
+    struct plog *l = h->logs[LOG].log;
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+    uint64_t ticket, ends[FLIPPED_COUNT];
+
+    CHECK_OK(plog_note_set(l, BYTES("a vote"), &ticket));
+    name_members(l, "old");
+    for (int i = 0; i < APPENDS_MAX && l->bypass.way != BYPASS_FLOWS; i++) {
+        append(h, 1, 2);
+        storage_settle(h);
+    }
+    for (int i = 0; i < FLIPPED_COUNT; i++) {
+        if (i == MEMBERS) {
+            name_members(l, "new");
+        } else {
+            append(h, 1, 2);
+        }
+        storage_settle(h);
+        ends[i] = plog_last_segment(l)->summary.bytes;
+    }
+    CHECK_EQ(l->bypass.way, BYPASS_FLOWS);
+    const uint64_t last = plog_durable_index(l);
+
+    plog_dir(l, dir);
+    segment_path(dir, &plog_last_segment(l)->name, ".log", path);
+    CHECK(sim_disk_flip(sim_node_disk(h->node), path, ends[flipped] - 1, 1));
+    h->expect_damage = true;
+    unmodel(h);
+    CHECK_OK(storage_crash_and_restart(h, 1, true));
+    CHECK_EQ(h->stores[0]->stats.corrupt_ranges, 1);
+    return last;
+}
+
+/* The journal tells the offset at which the log continues, but not the Raft index. */
+TEST(a_replica_never_skips_an_internal_entry_to_get_past_corruption)
+{
+    for (enum flipped flipped = 0; flipped < FLIPPED_COUNT; flipped++) {
+        struct sim *sim = sim_new(1, NULL);
+        struct storage_host *h = storage_host_new(sim, sim_node_add(sim, "10.0.0.1"));
+        struct plog_entry_note known[2];
+
+        h->bypass_bytes = 1;
+        h->logs[LOG].settings.segment_bytes = 1 << 20;
+        CHECK_OK(storage_start(h, 1));
+        h->logs[LOG].damaged = true;
+        const uint64_t last = restart_with_flip(h, flipped);
+        const struct plog *l = h->logs[LOG].log;
+
+        CHECK_EQ(plog_end_is_hidden(l), flipped == MEMBERS);
+        CHECK_EQ(plog_durable_index(l), flipped == MEMBERS ? last - 2 : last);
+        CHECK(plog_configurations(l, known) > 0);
+        CHECK_BYTES_EQ(known[0].payload, flipped == MEMBERS ? BYTES("old") : BYTES("new"));
+        end(h, sim);
+    }
+}
+
 TEST(a_cut_that_fails_leaves_the_end_hidden)
 {
     struct sim *sim;
