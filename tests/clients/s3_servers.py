@@ -290,8 +290,8 @@ def send_signed(url, method, target):
 class Minio(Store):
     """A real server with an empty bucket. Skip the test with NO_MINIO if MINIO is None."""
 
-    def __init__(self):
-        self.folder, self.port = tempfile.mkdtemp(prefix="weir-test-"), free_port()
+    def __init__(self, parent=None):
+        self.folder, self.port = tempfile.mkdtemp(prefix="weir-test-", dir=parent), free_port()
         self.url = f"http://127.0.0.1:{self.port}"
         variables = {"HOME": self.folder, "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
         self.process = subprocess.Popen([MINIO, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", f"{self.folder}/data"],

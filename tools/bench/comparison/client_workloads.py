@@ -7,7 +7,7 @@ import re
 import subprocess
 import time
 
-from comparison.clusters import Cluster, Failed, java, kafka_home
+from comparison.clusters import Cluster, Failed, java, kafka_folder
 from comparison.loads import (
     Figures,
     Load,
@@ -41,7 +41,7 @@ def with_total(figures: Figures) -> Figures:
 
 def kafka_tool(cluster: Cluster, name: str, *words: str) -> tuple[str, float]:
     """The last line that the tool prints, and the brokers' CPU time while it ran."""
-    command = java(kafka_home(), "tools", "-Xmx512m", f"org.apache.kafka.tools.{name}", "--bootstrap-server", cluster.at, *words)
+    command = java(kafka_folder("get"), "tools", "-Xmx512m", f"org.apache.kafka.tools.{name}", "--bootstrap-server", cluster.at, *words)
     return last_line_and_cpu(cluster, command)
 
 
@@ -128,7 +128,7 @@ def transactions(cluster: Cluster, size: Size) -> Figures:
 
 def commit_with_java(cluster: Cluster, warm_s: int, seconds: int, count: int = 0) -> Figures:
     source = str(pathlib.Path(__file__).with_name("JavaTransactions.java"))
-    command = java(kafka_home(), "tools", source, cluster.at, cluster.create_topic(1), str(warm_s), str(seconds), str(count))
+    command = java(kafka_folder("get"), "tools", source, cluster.at, cluster.create_topic(1), str(warm_s), str(seconds), str(count))
     got = json.loads(last_line_and_cpu(cluster, command, warm_s + seconds + count)[0])
     if cluster.name == "weir" and (got["retries"] or got["errors"]):
         raise Failed(f"the producer had {got['retries']} retries and {got['errors']} errors")

@@ -50,9 +50,9 @@ def last_line(text: str) -> str:
     return text.strip().rpartition("\n")[2][:300]
 
 
-def kafka_home() -> str:
-    """The folder with Kafka's jars, which are downloaded on first use."""
-    done = subprocess.run([KAFKA, "get"], capture_output=True, text=True, check=False)
+def kafka_folder(verb: str) -> str:
+    """The folder of jars that this verb of tests/oracle/kafka prints. They are downloaded on first use."""
+    done = subprocess.run([KAFKA, verb], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise NotRun(last_line(done.stderr).removeprefix("skipped: "))
     return done.stdout.strip()
@@ -61,6 +61,16 @@ def kafka_home() -> str:
 def java(home: str, jars: str, *words: str) -> list[str]:
     """`jars` is "broker" or "tools"."""
     return ["java", *KAFKA_JVM, f"-Dlog4j2.configurationFile={home}/{jars}.properties", "-cp", f"{home}/{jars}/*", *words]
+
+
+def compiler_cpu_s(pid: int) -> float:
+    """Of a JVM that was started with KEEP_COMPILER_THREADS."""
+    ticks = 0
+    for path in pathlib.Path(f"/proc/{pid}/task").glob("*/stat"):
+        with contextlib.suppress(OSError):  # the thread has ended
+            name, _, fields = path.read_text().rpartition(")")
+            ticks += sum(map(int, fields.split()[11:13])) if " CompilerThre" in name else 0
+    return ticks / TICKS
 
 
 class Inherited:
@@ -233,11 +243,21 @@ class Cluster(abc.ABC):
 
 class WeirCluster(Cluster):
     name = "weir"
+    needs_command = ""  # stands for a feature that older releases lack
 
     def __init__(self, nodes: int, binary: str = WEIR, settings: tuple[str, ...] = ()) -> None:
         super().__init__(nodes, settings)
         self.binary = binary
         self.metrics = {node: f"127.0.0.1:{free_port()}" for node in self.addresses}
+
+    def start(self) -> None:
+        if self.needs_command and subprocess.run([self.binary, "help", self.needs_command], capture_output=True, check=False).returncode:
+            raise NotRun(f"it has no `weir {self.needs_command}`")
+        super().start()
+
+    def another(self) -> "WeirCluster":
+        """An empty cluster with the same binary and settings."""
+        return WeirCluster(self.nodes, self.binary, tuple(f"{key}={value}" for key, value in self.overrides.items()))
 
     def settings(self, node: int) -> dict[str, object]:
         if self.nodes > 1:
@@ -265,7 +285,7 @@ class KafkaCluster(Cluster):
     name = "kafka"
 
     def __init__(self, nodes: int, settings: tuple[str, ...] = (), folder: pathlib.Path | None = None) -> None:
-        self.home = kafka_home()
+        self.home = kafka_folder("get")
         super().__init__(nodes, settings, folder)
 
     def settings(self, node: int) -> dict[str, object]:
@@ -290,13 +310,7 @@ class KafkaCluster(Cluster):
                     "kafka.Kafka", str(self.properties(node)))
 
     def compiler_cpu_s(self) -> float:
-        ticks = 0
-        for process in self.processes.values():
-            for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat"):
-                with contextlib.suppress(OSError):  # the thread has ended
-                    name, _, fields = path.read_text().rpartition(")")
-                    ticks += sum(map(int, fields.split()[11:13])) if " CompilerThre" in name else 0
-        return ticks / TICKS
+        return sum(compiler_cpu_s(process.pid) for process in self.processes.values())
 
     def delete_topics(self) -> None:
         """Returns when their files are gone."""

@@ -5,6 +5,7 @@ A program prints "begin", "end" and one line of JSON for each window (tests/benc
 import json
 import math
 import pathlib
+import statistics
 import subprocess
 import tempfile
 import threading
@@ -28,6 +29,10 @@ def program(name: str) -> str:
 def per(amount: float, unit: float) -> float:
     """NaN, which is left out of the results, if nothing was counted."""
     return amount / unit if unit else math.nan
+
+
+def medians(runs: list[Figures]) -> Figures:
+    return {key: statistics.median(run[key] for run in runs) for key in runs[0]}
 
 
 def last_line_and_cpu(cluster: Cluster, command: list[str], seconds: float = 0) -> tuple[str, float]:

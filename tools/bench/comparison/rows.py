@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from comparison import client_workloads, controls, workloads
+from comparison import client_workloads, controls, linked, tiered, workloads
 from comparison.clusters import Cluster, WeirCluster
 from comparison.loads import Figures
 from comparison.slow_disks import CappedDisk, SlowFollower
@@ -60,6 +60,21 @@ TRANSACTIONS = {"transactions_per_s": Figure("Transactions/s", HIGHER), "cpu_us"
                 "p50_ms": Figure("Median, ms"), "p99_ms": Figure("p99, ms")}
 FOLLOWER = {"received": Figure("Bytes received per byte", LOWER), "caught_up_s": Figure("Caught up after, s")} | ELECTIONS
 FAILOVER = {"writable_s": Figure("Writable after kill -9, s", LOWER), "healthy_s": Figure("Healthy after restart, s", LOWER)}
+TIER_READ = BULK | {"download_mb_per_s": Figure("Parallel download, MB/s"), "download_share": Figure("Consumer / download"),
+                    "gets_per_gib": Figure("GETs per GiB", LOWER)}
+TIER_UPLOAD = BULK | {"idle_requests": Figure("Requests when idle, most in a run", combine=max)}
+TIER_LATENCY = {"p99_alone_ms": Figure("p99 without uploads, ms"), "p99_ms": Figure("p99 with uploads, ms"),
+                "p99_factor": Figure("p99 with / without")}
+TIER_OBJECTS = {"objects": Figure("Objects"), "bytes_per_object": Figure("Memory per object, bytes", LOWER),
+                "few_served_ms": Figure("Startup with a tenth, ms"), "served_ms": Figure("Startup with all, ms"),
+                "few_loaded_ms": Figure("Lists loaded with a tenth, ms"), "loaded_ms": Figure("Lists loaded with all, ms")}
+TIER_REPLACE = {"local_share": Figure("Local share of the topic"), "received": Figure("Bytes received per local byte", LOWER),
+                "healthy_s": Figure("Healthy after, s")}
+LINK = BULK | {"maker_mb_per_s": Figure("MirrorMaker 2, MB/s"), "maker_cpu_s_per_gb": Figure("MirrorMaker 2, CPU s/GB"),
+               "rate_factor": Figure("Rate / MirrorMaker's"), "cpu_factor": Figure("CPU time / MirrorMaker's"),
+               "far_mb_per_s": Figure("With 100 ms round trips, MB/s", HIGHER), "far_factor": Figure("Rate with / without them")}
+LINK_LAG = {"p50_ms": Figure("Median, ms", LOWER), "p99_ms": Figure("p99, ms"), "max_ms": Figure("Longest, ms", combine=max)}
+LINK_FAILOVER = {"command_s": Figure("The command, s"), "writable_s": Figure("All written after, s", LOWER)}
 DIRECT_READ = Control("direct read", controls.direct_read)
 
 ROWS = (
@@ -80,6 +95,15 @@ ROWS = (
     Row("queue-100", "Work queue, batches of 100", 1, partial(client_workloads.work_queue, 4, 100, 70_000), QUEUE),
     Row("transactions", "Transactions, 16 librdkafka producers", 1, client_workloads.transactions, TRANSACTIONS, default=False),
     Row("java-transactions", "Transactions, one Java producer", 1, client_workloads.java_transactions, TRANSACTIONS),
+    Row("tier-read", "Tiered: one consumer", 1, tiered.read, TIER_READ, cluster=tiered.OnMinio, default=False),
+    Row("tier-upload", "Tiered: uploads", 1, tiered.upload, TIER_UPLOAD, cluster=tiered.OnMinio, default=False),
+    Row("tier-latency", "Tiered: producers", 1, tiered.produce_latency, TIER_LATENCY, cluster=tiered.OnIdleMinio, default=False),
+    Row("tier-objects", "Tiered: many objects", 1, tiered.many_objects, TIER_OBJECTS, cluster=tiered.SmallObjects, default=False),
+    Row("link", "Link: catching up from Kafka", 1, linked.catch_up, LINK, cluster=linked.Linked, default=False),
+    Row("link-lag", "Link: steady lag", 1, linked.lag, LINK_LAG, cluster=linked.Linked, default=False),
+    Row("link-idle", "Link: idle partitions", 1, linked.idle, {"cpu_percent": Figure("CPU, % of a core")}, cluster=linked.Linked,
+        default=False),
+    Row("link-failover", "Link: failover", 1, linked.failover, LINK_FAILOVER, cluster=linked.Linked, default=False),
     Row("small-3", "3 nodes: 100-byte requests", 3, workloads.small_requests, REQUESTS, default=False),
     Row("latency-3", "3 nodes: 1,000 records/s", 3, workloads.single_records, RECORDS, default=False),
     Row("16k-3", "3 nodes: 16 KB batches", 3, partial(workloads.batches, KB_16, 12), REPLICATED),
@@ -87,5 +111,7 @@ ROWS = (
     Row("16k-600", "3 nodes: 16 KB, 600 partitions", 3, partial(workloads.batches, KB_16, 600), REPLICATED, default=False),
     Row("1m-600", "3 nodes: 1 MB, 600 partitions", 3, partial(workloads.batches, MB_1, 600), REPLICATED),
     Row("slow-follower", "3 nodes: a follower with a slow disk", 3, workloads.slow_follower, FOLLOWER, cluster=SlowFollower),
+    Row("tier-replace", "3 nodes: a replaced broker, tiered", 3, tiered.replace_broker, TIER_REPLACE, cluster=tiered.OnMinio, default=False),
+    Row("link-failover-3", "3 nodes: failover of a link", 3, linked.failover, LINK_FAILOVER, cluster=linked.Linked, default=False),
     Row("failover", "3 nodes: {partitions:,} partitions", 3, workloads.failover, FAILOVER, kills=True, default=False),
 )

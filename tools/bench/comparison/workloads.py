@@ -1,4 +1,5 @@
 """What the rows with the load generator do to a started cluster, and the figures that they return."""
+import contextlib
 import json
 import math
 import subprocess
@@ -28,6 +29,7 @@ OPEN_LOOP_DEPTH = 1024
 RECORD_BYTES = 1000
 PARTITIONS_PER_TOPIC = 1000
 PROBE_TIMED_OUT = 3
+END, START, LOCAL_START, UPLOADED_END = -1, -2, -4, -6  # the special timestamps of ListOffsets
 
 
 @dataclass(frozen=True)
@@ -109,6 +111,20 @@ def repeated_read(cluster: Cluster, size: Size) -> Figures:
 
 def count_records(cluster: Cluster, topic: str) -> int:
     return sum(json.loads(line)["end"] for line in cluster.admin("offsets", topic, "-o", "jsonl").stdout.splitlines())
+
+
+def offset_sum(cluster: Cluster, topic: str, timestamp: int) -> float:
+    """Over the topic's partitions. NaN while one of them gives no answer. It starts no process, so it can be called often."""
+    found: dict[int, int] = {}
+    count = 0
+    for node in cluster.processes:
+        with contextlib.suppress(ConnectionError), Client(cluster.addresses[node]) as client:
+            known = client.call("metadata", 9, topics=[{"name": topic}], allow_auto_topic_creation=False)["topics"][0]
+            count = max(count, len(known["partitions"]))
+            asked = [{"partition_index": i, "timestamp": timestamp} for i in range(count)]
+            response = client.call("list_offsets", 11 if timestamp < START else 7, replica_id=-1, topics=[{"name": topic, "partitions": asked}])
+            found |= {p["partition_index"]: p["offset"] for t in response["topics"] for p in t["partitions"] if p["error_code"] == "NONE"}
+    return sum(found.values()) if len(found) == count > 0 else math.nan
 
 
 def slow_follower(cluster: Cluster, size: Size) -> Figures:
