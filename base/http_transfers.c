@@ -13,6 +13,7 @@
 #include <dlfcn.h>
 
 enum { HEADER_LINE_BYTES_MAX = 64 << 10, RECEIVE_BYTES = 128 << 10, STATUS_CLASS = 100 };
+enum { SEND_BYTES = 256 << 10, LARGE_BODY_BYTES = 16 * SEND_BYTES };
 
 #define CURL_FUNCTIONS(X)       \
     X(curl_easy_init)           \
@@ -213,6 +214,9 @@ static enum err set_options(struct http_transfers *set, struct http_transfer *t)
         SET(CURLOPT_READDATA, t);
         SET(CURLOPT_SEEKFUNCTION, on_rewind);
         SET(CURLOPT_SEEKDATA, t);
+    }
+    if (body_bytes >= LARGE_BODY_BYTES) {
+        SET(CURLOPT_UPLOAD_BUFFERSIZE, (long)SEND_BYTES);
     }
 #undef SET
     return ok ? OK

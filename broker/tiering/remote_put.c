@@ -13,6 +13,7 @@ enum err remote_put_init(struct remote_put *put, int64_t base_offset, size_t byt
     const struct partition *p = ((struct tiered_log *)put->job.owner)->partition;
 
     remote_writer_init(&put->writer, p->key.topic_id, p->key.partition, base_offset, bytes_max);
+    tiering_reuse_buffer(put->job.core, bytes, &put->writer.bytes);
     return buf_reserve(&put->writer.bytes, bytes + bytes / INDEX_PART + INDEX_BYTES_MIN);
 }
 

@@ -225,7 +225,10 @@ static void start(struct remote_job *j)
 
 static void deinit(struct remote_job *j)
 {
-    remote_writer_deinit(&((struct remote_put *)j)->writer);
+    struct remote_writer *w = &((struct remote_put *)j)->writer;
+
+    tiering_keep_buffer(j->core, j->reserved_bytes, &w->bytes);
+    remote_writer_deinit(w);
 }
 
 const struct remote_job_kind remote_upload_job = {"upload records", sizeof(struct upload), start,

@@ -1,6 +1,8 @@
 /* broker/tiering/tiering.c: attaches a tiered_log to each tiered partition, and shares a core's resources among them.
  *
  * TURNS  A partition runs one job at a time, and then queues behind the others.
+ * SPARE  Page faults for a new buffer cost more than filling it, so the buffers of full objects are kept for a moment. They
+ *        share the memory limit with the running jobs.
  * QUOTA  One token bucket for the node. An upload waits until the earlier ones are paid for, so they go in order.
  */
 #include "broker/tiering/tiering.h"
@@ -17,6 +19,8 @@
 enum {
     JOBS_MAX = 16,
     MEMORY_BYTES_MAX = 64 << 20,
+    SPARE_SLACK_PART = 8,
+    SPARE_US = 2 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
     BACKOFF_US_MIN = 250 * 1000,
     BACKOFF_DOUBLINGS_MAX = 10,
@@ -78,6 +82,54 @@ bool tiering_take_turn(struct tiered_log *t, size_t bytes)
     }
     tiering_leave_queue(t);
     return true;
+}
+
+/* Frees spare buffers until the others hold at most `bytes_max`. */
+static void limit_spares(struct tiering *all, size_t bytes_max)
+{
+    size_t bytes = 0;
+
+    for (int i = 0; i < all->spare_count; i++) {
+        bytes += all->spares[i].len;
+    }
+    while (bytes > bytes_max) {
+        struct buf *last = &all->spares[--all->spare_count];
+
+        bytes -= last->len;
+        buf_deinit(last);
+    }
+}
+
+static void free_spares(struct timer *timer)
+{
+    limit_spares(CONTAINER_OF(timer, struct tiering, spare_timer), 0);
+}
+
+void tiering_reuse_buffer(struct core *c, size_t bytes, struct buf *b)
+{
+    struct tiering *all = c->tiering;
+
+    if (all->spare_count > 0 && bytes >= tiering_object_bytes(c)) {
+        *b = all->spares[--all->spare_count];
+        buf_reset(b);
+    } else {
+        limit_spares(all, memory_bytes(c) - MIN(all->reserved_bytes, memory_bytes(c)));
+    }
+}
+
+void tiering_keep_buffer(struct core *c, size_t bytes, struct buf *b)
+{
+    struct tiering *all = c->tiering;
+
+    /* Its length stands for the memory that it has touched, so it must be close to the reservation. */
+    if (all->spare_count < TIERING_SPARES_MAX && !c->node->closing &&
+        bytes == tiering_object_bytes(c) && b->len > bytes - bytes / SPARE_SLACK_PART &&
+        b->len <= bytes + bytes / SPARE_SLACK_PART) {
+        all->spares[all->spare_count++] = *b;
+        *b = (struct buf){0};
+        timer_wheel_cancel(&c->timers, &all->spare_timer);
+        core_timer(c, &all->spare_timer, SPARE_US);
+    }
 }
 
 /* ---- time ---- */
@@ -175,6 +227,7 @@ enum err tiering_open(struct core *c)
     }
     c->tiering->core = c;
     c->tiering->retry.fire = retry;
+    c->tiering->spare_timer.fire = free_spares;
     return c->index == 0 && c->image != NULL ? remote_purge_follow(c) : OK;
 }
 
@@ -216,6 +269,8 @@ void tiering_free(struct core *c)
         remote_purge_free(c);
         remote_jobs_free(c);
         timer_wheel_cancel(&c->timers, &c->tiering->retry);
+        timer_wheel_cancel(&c->timers, &c->tiering->spare_timer);
+        limit_spares(c->tiering, 0);
         mem_free(c->tiering);
         c->tiering = NULL;
     }

@@ -5,12 +5,17 @@
 
 struct tiered_log;
 
+enum { TIERING_SPARES_MAX = 4 };
+
 struct tiering {
     struct core *core;
     struct list logs;    /* struct tiered_log */
     struct list waiting; /* those that wait for their turn to start a job */
     struct list jobs;    /* struct remote_job */
     size_t reserved_bytes;
+    struct buf spares[TIERING_SPARES_MAX]; /* buffers of full objects, for the next ones */
+    int spare_count;
+    struct timer spare_timer;   /* frees them */
     struct timer retry;         /* after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
 };
@@ -22,6 +27,10 @@ bool tiering_take_turn(struct tiered_log *t, size_t bytes);
 /* Takes the log out of the queue, if it is there. */
 void tiering_leave_queue(struct tiered_log *t);
 void tiering_wake_waiter(struct core *c);
+/* For a job that has reserved `bytes`: replaces its new, empty buffer with a used one if that fits. */
+void tiering_reuse_buffer(struct core *c, size_t bytes, struct buf *b);
+/* May take the memory of a buffer that such a job no longer needs. The caller still calls buf_deinit(). */
+void tiering_keep_buffer(struct core *c, size_t bytes, struct buf *b);
 
 /* The broker's upload quota in bytes per second; INT64_MAX if there is none. */
 int64_t tiering_copy_rate(const struct core *c);
