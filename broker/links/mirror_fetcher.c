@@ -15,7 +15,7 @@
 #include "storage/plog_mirror.h"
 
 enum {
-    CHANNELS_MAX = 4,
+    CHANNELS_MAX = 8,
     CHANNEL_BYTES_MIN = 4 << 20, /* of the core's memory for fetches */
     FETCH_BYTES_MIN = 16 << 10,
     PARTITION_BYTES_MIN = 4 << 10,
