@@ -196,7 +196,32 @@ static void alter_named(struct alteration *a, struct alter_mirrors_response *out
     }
 }
 
-/* Only a promotion reports the mirrors that it does not apply to, because they stay read-only. */
+/* The topics of a promotion become writable together, so one that cannot be promoted refuses all. */
+static void check_all_promotable(const struct alteration *a, struct link_change *c)
+{
+    const struct image *draft = metadata_draft(a->metadata);
+
+    for (int32_t i = 0; i < image_topic_count(draft); i++) {
+        const struct image_topic *topic = image_topic_at(draft, i);
+        const struct mirror_record *mirror = image_mirror(draft, topic->id);
+        const char *refusal = mirror != NULL && uuid_equal(mirror->link_id, a->link->link_id)
+                                  ? refusal_of(a, mirror)
+                                  : NULL;
+
+        if (refusal != NULL) {
+            const struct bytes name = access_visible(a->rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)
+                                          ? topic->name
+                                          : BYTES("one of the topics");
+
+            link_change_refuse(c, KAFKA_INVALID_REQUEST,
+                               arena_format(a->rq->arena,
+                                            "Nothing was promoted, because of %.*s. %s",
+                                            BYTES_ARG(name), refusal));
+            return;
+        }
+    }
+}
+
 static void alter_all(struct alteration *a, struct alter_mirrors_response *out)
 {
     const struct image *draft = metadata_draft(a->metadata);
@@ -254,6 +279,8 @@ static void decide_alter_mirrors(struct metadata *m, struct link_change *c)
     if (a.link != NULL && a.link->paused && a.action == PROMOTE) {
         link_change_refuse(c, KAFKA_INVALID_REQUEST,
                            BYTES("The link is paused. Resume it, or fail over."));
+    } else if (a.link != NULL && a.action == PROMOTE && in->topics.len < 0) {
+        check_all_promotable(&a, c);
     }
     if (a.link == NULL || out->error_code != KAFKA_NONE) {
         out->topics.len = 0;

@@ -170,6 +170,12 @@ static void listed(struct source_query *q)
         finish(p, KAFKA_BROKER_NOT_AVAILABLE, q->failure);
         return;
     }
+    const char *problem = source_check_is_another(q, p->rq->image);
+
+    if (problem != NULL) {
+        finish(p, KAFKA_INVALID_REQUEST, problem);
+        return;
+    }
     p->out->source_cluster_id = arena_copy(p->rq->arena, outbound_cluster_id(q->client));
     if (p->in->connect_only) {
         finish(p, KAFKA_NONE, NULL);

@@ -8,6 +8,8 @@
 #include "base/limits.h"
 #include "broker/links/new_mirror.h"
 
+#include <stdio.h>
+
 enum { CREATIONS_MAX = 250 }; /* in one round */
 
 static void review_mirror(struct link_task *t, const struct surveyed_mirror *m)
@@ -45,7 +47,7 @@ static bool is_new(struct link_task *t, const struct source_topic *topic)
         return false;
     }
     const char *problem = new_mirror_problem(p->image, &p->owner, topic->name);
-    t->unmirrored += local == NULL;
+    t->unmirrored++;
     if (problem == NULL && topic->partition_count == 0) {
         problem = "The source does not know its partitions yet.";
     }
@@ -96,7 +98,9 @@ static void stored(struct link_pass *p, const char *failure)
     if (failure != NULL) {
         p->updated.change_count = 0;
     } else if (t->unmirrored > 0 && p->updated.change_count == 0) {
-        failure = "Some topics or partitions of the source have no mirror.";
+        (void)snprintf(p->failure, sizeof(p->failure),
+                       "%d topic(s) of the source are not mirrored completely yet.", t->unmirrored);
+        failure = p->failure;
     }
     link_round_discovered(t, failure);
 }

@@ -2,7 +2,8 @@
  *
  * READY    The mirror ends where the source does, the source has no open transaction, and its ends have not moved for quiet_ms.
  * TOGETHER The topics of one request are promoted in one change, when all are ready. An application's output may pause while it still
- *          works on its input, and a transaction may span the topics.
+ *          works on its input, and a transaction may span the topics. A promotion of all topics also waits for those that it cannot
+ *          promote, because it ends the link.
  * FLOW     list the source's ends -> run all steps for the ready topics -> list the ends again -> store the new state
  */
 #include "broker/links/link_task_internal.h"
@@ -146,12 +147,28 @@ static int compare_requests(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* Returns NULL if a promotion of all topics would leave none behind. */
+static const char *why_incomplete(const struct link_task *t)
+{
+    const struct link_survey *s = &t->round.survey;
+
+    for (int32_t i = 0; i < s->mirror_count; i++) {
+        const struct mirror_record *record = s->mirrors[i].record;
+
+        if (!mirror_is_writable(record) && record->state != MIRROR_PROMOTING) {
+            return "Another topic has stopped, or its promotion was cancelled. Promote the link "
+                   "again, or name the topics to promote.";
+        }
+    }
+    return t->unmirrored > 0 ? "Other topics of the source have no mirror yet." : NULL;
+}
+
 /* Selects the source topics of one request's mirrors if all are ready, and returns true then. */
 static bool select_together(struct link_task *t, const struct surveyed_mirror *mirrors,
                             int32_t count)
 {
-    const bool lacks_topics =
-        mirrors[0].record->state_ms == t->round.link->promotion_ms && t->unmirrored > 0;
+    const char *incomplete =
+        mirrors[0].record->state_ms == t->round.link->promotion_ms ? why_incomplete(t) : NULL;
     const struct surveyed_mirror *late = NULL;
 
     for (int32_t i = 0; late == NULL && i < count; i++) {
@@ -164,14 +181,14 @@ static bool select_together(struct link_task *t, const struct surveyed_mirror *m
         if (w->message[0] == '\0' && late != NULL) {
             wait_for(w, "It is promoted together with %.*s, which is not ready.",
                      BYTES_ARG(late->topic->name));
-        } else if (w->message[0] == '\0' && lacks_topics) {
-            wait_for(w, "Other topics of the source have no mirror yet. See the link's notes.");
+        } else if (w->message[0] == '\0' && incomplete != NULL) {
+            wait_for(w, "%s", incomplete);
         }
         if (source != NULL) {
             source->is_selected = w->message[0] == '\0';
         }
     }
-    return late == NULL && !lacks_topics;
+    return late == NULL && incomplete == NULL;
 }
 
 /* Leaves only the ready topics selected. Returns true if there is something to promote or the link can end. */

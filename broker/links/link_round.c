@@ -126,9 +126,11 @@ static void note_contact(struct link_task *t, const char *failure)
 static void listed(struct source_query *q)
 {
     struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+    const char *failure =
+        q->failure != NULL ? q->failure : source_check_is_another(q, t->round.image);
 
-    note_contact(t, q->failure);
-    if (q->failure != NULL) {
+    note_contact(t, failure);
+    if (failure != NULL) {
         t->core->stats.link_steps_failed++;
         link_round_end(t, t->interval_us);
         return;

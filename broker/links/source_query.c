@@ -130,6 +130,20 @@ struct source_topic *source_topic_named(const struct source_query *q, struct byt
                                          (size_t)q->topic_count, sizeof(*q->topics), compare_names);
 }
 
+const char *source_check_is_another(const struct source_query *q, const struct image *image)
+{
+    if (!bytes_equal(outbound_cluster_id(q->client), image_cluster_id(image))) {
+        return NULL;
+    }
+    for (int32_t i = 0; i < q->topic_count; i++) {
+        if (image_topic_by_id(image, q->topics[i].id) != NULL) {
+            return "The source is this cluster. A link belongs to the cluster that receives the "
+                   "copy, and its source is the other one.";
+        }
+    }
+    return NULL;
+}
+
 static void take_partitions(struct source_topic *t, const struct metadata_response_topic *from,
                             struct arena *arena)
 {

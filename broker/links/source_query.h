@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "broker/image/image.h"
 #include "broker/outbound/outbound.h"
 #include "schema/describe_configs.h"
 
@@ -58,3 +59,6 @@ void source_query_cancel(struct source_query *q);
 
 /* NULL if the source did not list the topic. */
 struct source_topic *source_topic_named(const struct source_query *q, struct bytes name);
+/* After source_list_topics(): returns a constant sentence if the source is the cluster of `image`, and otherwise NULL. Clusters can
+ * share an id, as containers often do, so a topic must have the same id too. A cluster without topics is not recognized. */
+const char *source_check_is_another(const struct source_query *q, const struct image *image);

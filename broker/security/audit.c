@@ -22,6 +22,7 @@
 #include "protocol/batch_builder.h"
 #include "schema/apis.h"
 #include "schema/dispatch.h"
+#include "schema/plan_link.h"
 
 enum {
     LINGER_US = 200 * 1000,
@@ -88,6 +89,7 @@ static const int16_t administrative_apis[] = {
     API_UNREGISTER_BROKER,
     API_UNREGISTER_CONTROLLER,
     API_REGISTRY_WRITE,
+    API_PLAN_LINK,
     API_CREATE_LINK,
     API_ALTER_LINK,
     API_DELETE_LINK,
@@ -359,11 +361,20 @@ bool audit_admits(const struct request *rq, const struct dispatch_row *row)
             audit_json_fits(rq, row->api));
 }
 
+/* PlanLink changes nothing, but it makes the broker connect to an address of the caller's choice, whatever comes of it. */
+static bool had_effect(const struct request *rq, const struct api_info *api)
+{
+    const struct plan_link_response *plan = rq->api_key == API_PLAN_LINK ? rq->out : NULL;
+
+    return plan != NULL ? plan->error_code != KAFKA_CLUSTER_AUTHORIZATION_FAILED
+                        : !audit_changed_nothing(rq, api);
+}
+
 void audit_request(const struct request *rq, const struct dispatch_row *row)
 {
     struct audit *a = rq->core->audit;
 
-    if (!audit_covers(rq) || rq->is_audited || rq->close || audit_changed_nothing(rq, row->api)) {
+    if (!audit_covers(rq) || rq->is_audited || rq->close || !had_effect(rq, row->api)) {
         return;
     }
     struct audit_parts parts = audit_parts_of(rq->core, rq);

@@ -494,3 +494,34 @@ TEST(link_plan_reports_topics_sizes_and_problems_and_changes_nothing)
     trio_leave(c);
     link_stage_free(&s);
 }
+
+TEST(link_does_not_copy_its_own_cluster_and_every_plan_is_audited)
+{
+    struct trio t = {.count = 1, .settings = PAIRS("weir.audit.enable", "true"), .arena = arena};
+    struct plan_link_request in;
+    struct plan_link_response out;
+    struct bytes records[32];
+    int audited = 0;
+
+    trio_start(&t);
+    stage_create(&t, JOBS, NULL);
+    plan_link_request_init(&in);
+    in.bootstrap_servers = SOURCE_ADDRESS;
+    in.properties = BYTES("# " PASSWORD);
+    link_call(&t, &ann, API_PLAN_LINK, &in, &out);
+    CHECK(out.error_code == KAFKA_INVALID_REQUEST && text_has(out.error_message, "this cluster"));
+    in.bootstrap_servers = BYTES("10.0.0.1:9");
+    link_call(&t, &ann, API_PLAN_LINK, &in, &out);
+    CHECK_EQ(out.error_code, KAFKA_BROKER_NOT_AVAILABLE);
+
+    CHECK_EQ(link_create(&t, NULL, link_request(SOURCE_ADDRESS)).error_code, KAFKA_NONE);
+    AWAIT(&t, text_has(link_describe(&t).message, "this cluster"));
+    stage_run_ms(&t, 5000);
+    for (int i = trio_read(&t, 0, BYTES("__audit_log"), records, COUNT_OF(records)) - 1; i >= 0;
+         i--) {
+        CHECK(!text_has(records[i], PASSWORD));
+        audited += text_has(records[i], "PlanLink") && text_has(records[i], "10.0.0.1:9");
+    }
+    CHECK_EQ(audited, 2);
+    trio_free(&t);
+}

@@ -299,3 +299,45 @@ TEST(link_stops_at_lost_records_until_each_loss_is_accepted)
     lose_five(&s, 20);
     link_stage_free(&s);
 }
+
+TEST(link_promotion_of_all_waits_for_a_topic_whose_name_is_taken)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+    struct alter_link_request change = link_alteration();
+
+    start_copied(&s, arena, 1);
+    stage_create(t, BYTES("both"), NULL);
+    stage_create(&s.source, BYTES("both"), NULL);
+    CHECK_EQ(link_act(t, "promote", NULL), KAFKA_NONE);
+    stage_run_ms(t, 5000);
+    CHECK(text_has(link_mirror(t, "jobs").message, "no mirror"));
+    CHECK(metrics_have(t, "weir_link_step_failing{link=\"old\",step=\"topics\"} 1"));
+    change.excluded_topics = BYTES("both");
+    CHECK_EQ(link_alter(t, NULL, change), KAFKA_NONE);
+    AWAIT(t, link_is(t, "ended"));
+    link_stage_free(&s);
+}
+
+TEST(link_promotion_of_all_leaves_no_stopped_topic_behind)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    start_copied(&s, arena, 1);
+    stage_create(&s.source, BYTES("gone"), NULL);
+    AWAIT(t, mirror_is(t, "gone", "copying"));
+    CHECK_EQ(link_act(t, "promote", NULL), KAFKA_NONE);
+    link_delete_topic(&s.source, BYTES("gone"));
+    AWAIT(t, mirror_is(t, "gone", "stopped"));
+    stage_run_ms(t, 5000);
+    CHECK(text_has(link_mirror(t, "jobs").message, "has stopped"));
+
+    CHECK_EQ(link_act(t, "resume", "jobs"), KAFKA_NONE);
+    CHECK_EQ(link_act(t, "promote", NULL), KAFKA_INVALID_REQUEST);
+    CHECK(mirror_is(t, "jobs", "copying"));
+    CHECK_EQ(link_act(t, "failover", "gone"), KAFKA_NONE);
+    CHECK_EQ(link_act(t, "promote", NULL), KAFKA_NONE);
+    AWAIT(t, link_is(t, "ended"));
+    link_stage_free(&s);
+}
