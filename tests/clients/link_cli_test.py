@@ -25,6 +25,7 @@ from cli import (
     Running,
     attempt,
     command,
+    retry,
     rows,
     weir,
 )
@@ -55,6 +56,11 @@ def link(old, new, name, *options):
     return catch_up(new.at, name)
 
 
+def copied(reversal):
+    """Leaves out the topics of other tests."""
+    return [row for row in reversal if row["action"] != "only-here"]
+
+
 def findings(node):
     return [row["what"] for row in json.loads(attempt(node.at, "cluster", "health", "-o", "json").stdout) if row["check"] == "link"]
 
@@ -67,6 +73,7 @@ def mistakes_are_explained(old, new, _):
     assert SECRET not in refusal(USAGE, "create", "x", "--source", f"ann:{SECRET}@{old.at}")
     for pattern in ("a,b", "orders*", "*"):
         assert "not a list or a glob" in refusal(USAGE, "create", "x", "--source", old.at, "--topics", pattern)
+    assert refusal(0, "create", "x", "--source", old.at, "--topics", r"_*e\..*", "--dry-run")
     assert "regular expression" in refusal(REFUSED, "create", "x", "--source", old.at, "--topics", "(")
     assert "nothing" in refusal(REFUSED, "create", "x", "--source", old.at, "--skip", "acls,nothing")
     assert "replication factor" in refusal(USAGE, "create", "x", "--source", old.at, "-r", "0")
@@ -79,13 +86,27 @@ def mistakes_are_explained(old, new, _):
     assert rows(new.at, "link", "list") == []
 
 
-def a_dry_run_reports_a_taken_name(old, new, _):
+def a_taken_name_is_reported_and_holds_up_a_promotion(old, new, _):
     produce(old.at, "plan-free", "a", "b")
     for node in old, new:
         produce(node.at, "plan-taken", "a")
     plan = rows(new.at, "link", "create", "plan", "--source", old.at, "--topics", "plan.*", "--dry-run", expect=CHECK)
     free, taken = plan["topics"]
     assert (free["records"], free["problem"]) == (2, None) and free["bytes"] > 0 and "already has" in taken["problem"]
+    weir(new.at, "link", "create", "plan", "--source", old.at, "--topics", "plan.*")
+    until(lambda: (trial := attempt(new.at, "link", "promote", "plan", "--dry-run")).returncode == CHECK and "'topics' fails" in trial.stderr)
+    assert "plan-taken is not mirrored" in weir(new.at, "link", "promote", "plan", *QUICK, "--wait", "1ms", expect=CHECK)[1]
+    weir(new.at, "link", "delete", "plan", "--failover", "--yes")
+
+
+def catching_up_includes_the_group_offsets(old, _, folder):
+    produce(old.at, "read", "a", "b", "c")
+    with small_node("weir.link.sync.interval.ms=3000") as new:
+        link(old, new, "read")
+        retry(old.at, "group", "seek", "reader", "--topic", "read", "--to", "2", "--yes", folder=folder)
+        catch_up(new.at, "read")
+        weir(new.at, "link", "failover", "read", "--yes")
+        assert values(new.at, "read", "--group", "reader") == ["c"]
 
 
 def a_link_is_paused_altered_and_deleted(old, new, _):
@@ -147,7 +168,9 @@ def stopped_topics_are_reported(old, new, _):
     weir(new.at, "link", "resume", "stop", "stop-lost")
     until(lambda: set(by_topic(status(new.at, "stop")["topics"], "state").values()) == {"stopped"})
     assert "1-2" in weir(new.at, "link", "status", "stop", "stop-lost")[0]
-    assert len([what for what in findings(new) if "has stopped" in what]) == 2
+    assert len([what for what in findings(new) if "has stopped" in what and not what.endswith(".")]) == 2
+    assert "has stopped" in weir(new.at, "link", "promote", "stop", "--dry-run", expect=CHECK)[1]
+    assert "Nothing was promoted" in weir(new.at, "link", "promote", "stop", expect=REFUSED)[1]
     assert "has stopped" in weir(new.at, "link", "status", "stop", "--wait", "1m", expect=CHECK)[1]
     assert by_topic(rows(new.at, "link", "verify", "stop", expect=CHECK), "result") == {"stop-lost": "different", "stop-new": "different"}
     weir(new.at, "link", "resume", "stop", "stop-lost", expect=REFUSED)
@@ -202,11 +225,30 @@ def a_reversal_deletes_nothing_before_it_is_saved(old, new, folder):
     assert records(old.at, "back-extra") == extra
     weir(old.at, "produce", "back-extra", "c", expect=REFUSED)
 
-    done = rows(old.at, *reverse, "--yes", "--save-to", str(folder / "new" / "saved"), expect=PARTLY)
+    done = copied(rows(old.at, *reverse, "--yes", "--save-to", str(folder / "new" / "saved"), expect=PARTLY))
     assert by_topic(done, "action") == {"back-extra": "copy-again", "back-gone": "copy", "back-other": "conflict"}
     assert [json.loads(line) for line in pathlib.Path(done[0]["file"]).read_text(encoding="utf-8").splitlines()] == extra[1:]
     catch_up(old.at, "back", "back-extra", "back-gone")
     assert [values(old.at, topic) for topic in ("back-extra", "back-gone", "back-other")] == [["a"], ["a"], ["unrelated"]]
+
+
+def a_reversal_keeps_unfinished_transactions_apart(old, new, folder):
+    produce(old.at, "open", "a")
+    link(old, new, "open")
+    weir(new.at, "link", "failover", "open", "--yes")
+    with Client(old.at) as client:
+        stuck, busy = Producer(client, "stuck"), Producer(client, "busy")
+        stuck.send("open", 0, b"stuck")
+        for value, commit in (b"aborted", False), (b"committed", True):
+            busy.send("open", 0, value)
+            repeat(busy.end, commit)
+        busy.send("open", 0, b"busy")
+    produce(old.at, "open", "plain")
+    [done] = copied(rows(old.at, "link", "reverse", "open", "--source", new.at, "--save-to", str(folder), "--yes"))
+    saved = {file.suffix: [json.loads(line)["value"] for line in file.read_text(encoding="utf-8").splitlines()]
+             for file in (folder / "open").iterdir()}
+    assert saved == {".jsonl": ["committed", "plain"], ".unfinished": ["stuck", "busy"]}, saved
+    assert (done["extra_records"], done["unfinished"]) == (2, 2)
 
 
 def a_source_that_was_restored_from_a_backup_differs(folder):
@@ -308,9 +350,10 @@ def main():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as name:
         folder = pathlib.Path(name)
         with small_node("log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100") as old, small_node() as new:
-            for test in (mistakes_are_explained, a_dry_run_reports_a_taken_name, a_link_is_paused_altered_and_deleted,
+            for test in (mistakes_are_explained, a_taken_name_is_reported_and_holds_up_a_promotion,
+                         catching_up_includes_the_group_offsets, a_link_is_paused_altered_and_deleted,
                          compaction_on_one_side_is_no_difference, stopped_topics_are_reported, a_promotion_waits_and_survives_its_command,
-                         a_reversal_deletes_nothing_before_it_is_saved):
+                         a_reversal_deletes_nothing_before_it_is_saved, a_reversal_keeps_unfinished_transactions_apart):
                 if wanted in test.__name__:
                     tests.test(test, old, new, folder)
         for alone in (a_source_that_was_restored_from_a_backup_differs, a_new_cluster_is_waited_for,

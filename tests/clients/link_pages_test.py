@@ -11,7 +11,7 @@ import sys
 import tempfile
 
 from ask import Client
-from cli import CHECK, REFUSED, attempt, retry, rows, weir
+from cli import CHECK, PARTLY, REFUSED, attempt, retry, rows, weir
 from links import Page, by_topic, catch_up, produce, records, small_node, values
 from node import KAFKA, Tests, free_port, run, until
 from transaction_client import Producer, repeat
@@ -100,6 +100,11 @@ def a_disaster_and_the_return():
         assert rows(east.at, "topic", "describe", "calm")[0]["id"] == calm_id
         again = rows(east.at, "link", "reverse", "dr", "--source", west.at, "--yes")
         assert by_topic(again, "action") == {"calm": "none", "orders": "none"}
+        for node, topic in (east, "unseen"), (east, "twice"), (west, "twice"):
+            produce(node.at, topic, "late")
+        plan = rows(east.at, "link", "reverse", "dr", "--source", west.at, "--dry-run", expect=PARTLY)
+        assert by_topic(plan, "action") == {"calm": "none", "orders": "none", "twice": "conflict", "unseen": "only-here"}
+        weir(east.at, "topic", "delete", "twice", "--yes")
 
         page.follow("Switch without loss")
         assert values(east.at, "orders") == ["a", "b", "c", "e", "after", "never copied", "d", "torn"]

@@ -32,6 +32,14 @@ static bool is_writable(const struct describe_links_response_mirror *m)
     return link_mirror_has_ended(m);
 }
 
+/* Says why the first source topic without a mirror has none. May be empty. */
+static struct bytes unmirrored_topic(const struct describe_links_response_link *link)
+{
+    const struct describe_links_response_step *step = link_find_step(link, "topics");
+
+    return step != NULL && step->notes.len > 0 ? step->notes.at[0] : BYTES("");
+}
+
 static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
                                    const struct describe_links_response_link *link)
 {
@@ -59,10 +67,14 @@ static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
     if (shown != NULL) {
         struct bytes why = link_mirror_message(arena, shown);
 
-        return arena_format(
-            arena, "%d of %d topics are read-only. %.*s: %.*s", count, u->accepted.len,
-            BYTES_ARG(shown->name),
-            BYTES_ARG(why.len > 0 ? why : BYTES("Its leaders have not reported yet.")));
+        if (why.len == 0) {
+            why = link_mirror_has_ended(shown)
+                      ? BYTES("Its leaders have not reported yet.")
+                      : BYTES("The link checks the source and runs its steps once more.");
+        }
+        return arena_format(arena, "%d of %d topics are read-only. %.*s: %.*s %.*s", count,
+                            u->accepted.len, BYTES_ARG(shown->name), BYTES_ARG(why),
+                            BYTES_ARG(u->waits_for_link ? unmirrored_topic(link) : BYTES("")));
     }
     for (int32_t i = 0; u->waits_for_link && i < link->mirrors.len; i++) {
         if (link_mirror_is(&link->mirrors.at[i], "promoting")) {
@@ -74,8 +86,9 @@ static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
         u->was_cancelled = w->waited_ms > STALE_MS && bytes_equal(link->state, BYTES("active"));
         return u->was_cancelled
                    ? BYTES_NULL
-                   : arena_format(arena, "the source may have topics without a mirror. %.*s",
-                                  BYTES_ARG(link->message));
+                   : arena_format(
+                         arena, "the source may have topics without a mirror. %.*s",
+                         BYTES_ARG(link->message.len > 0 ? link->message : unmirrored_topic(link)));
     }
     return BYTES_NULL;
 }
@@ -102,14 +115,77 @@ static int print_topics(struct cli *c, const struct describe_links_response_link
     return cli_table_end(t);
 }
 
-/* Prints the topics that the command names, as they are now. */
-static int print_current(struct cli *c)
+/* What the link could not copy matters most when it stops copying. */
+static void print_notes(struct cli *c, const struct describe_links_response_link *link)
+{
+    (void)fflush(cli_out(c));
+    for (int32_t i = 0; i < link->steps.len; i++) {
+        const struct describe_links_response_step *step = &link->steps.at[i];
+
+        if (step->failure.len > 0) {
+            (void)cli_fail(c, CLI_OK, "warning: the step '%.*s' fails. %.*s",
+                           BYTES_ARG(cli_plain(c->arena, step->name)),
+                           BYTES_ARG(cli_plain(c->arena, step->failure)));
+        }
+        for (int32_t k = 0; k < step->notes.len; k++) {
+            (void)cli_fail(c, CLI_OK, "warning: %.*s",
+                           BYTES_ARG(cli_plain(c->arena, step->notes.at[k])));
+        }
+    }
+}
+
+/* Prints the topics that the command names, as they are now, and leaves only those in *link. */
+static int print_current(struct cli *c, struct describe_links_response_link *link)
+{
+    int exit = link_describe(c, c->arena, c->arguments[0], link);
+
+    exit = exit == CLI_OK ? link_select_mirrors(c, link) : exit;
+    exit = exit == CLI_OK ? print_topics(c, link) : exit;
+    if (exit == CLI_OK) {
+        print_notes(c, link);
+    }
+    return exit;
+}
+
+/* Returns null if a promotion needs only time and a quiet source. */
+static struct bytes obstacle_of(struct cli *c, const struct describe_links_response_link *link)
+{
+    if (bytes_equal(link->state, BYTES("ended"))) {
+        return BYTES_NULL;
+    }
+    if (link->message.len > 0) {
+        return arena_format(c->arena, "the link is %.*s", BYTES_ARG(link->state));
+    }
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        if (link_mirror_is(&link->mirrors.at[i], "stopped")) {
+            return arena_format(c->arena, "%.*s has stopped", BYTES_ARG(link->mirrors.at[i].name));
+        }
+    }
+    for (int32_t i = 0; i < link->steps.len; i++) {
+        const struct describe_links_response_step *step = &link->steps.at[i];
+
+        if (step->failure.len > 0 &&
+            (c->argument_count == 1 || !bytes_equal(step->name, BYTES("topics")))) {
+            return arena_format(c->arena, "the step '%.*s' fails", BYTES_ARG(step->name));
+        }
+    }
+    return BYTES_NULL;
+}
+
+static int try_promotion(struct cli *c)
 {
     struct describe_links_response_link link;
-    int exit = link_describe(c, c->arena, c->arguments[0], &link);
+    const int exit = print_current(c, &link);
 
-    exit = exit == CLI_OK ? link_select_mirrors(c, &link) : exit;
-    return exit == CLI_OK ? print_topics(c, &link) : exit;
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    const struct bytes obstacle = obstacle_of(c, &link);
+
+    return obstacle.at == NULL
+               ? cli_fail(c, CLI_OK, "dry run: nothing was changed")
+               : cli_fail(c, CLI_CHECK, "dry run: a promotion would not complete, because %.*s",
+                          BYTES_ARG(obstacle));
 }
 
 static int print_accepted(struct cli *c, const struct cutover *u,
@@ -150,6 +226,7 @@ static int request_and_wait(struct cli *c, const struct alter_mirrors_request *r
         return waited;
     }
     const int printed = print_accepted(c, u, link);
+    print_notes(c, &link);
     if (u->was_cancelled) {
         return cli_fail(c, CLI_REFUSED, "the promotion was cancelled, or a topic has stopped");
     }
@@ -172,8 +249,7 @@ int command_link_promote(struct cli *c)
     rq.quiet_ms = (int32_t)quiet_ms;
     int exit = link_connect(c);
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
-        exit = exit == CLI_OK ? print_current(c) : exit;
-        return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
+        return exit == CLI_OK ? try_promotion(c) : exit;
     }
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
@@ -192,11 +268,12 @@ int command_link_failover(struct cli *c)
 {
     const struct alter_mirrors_request rq = link_mirrors_request(c, "failover");
     struct cutover u = {.wait.limit_ms = c->embedding == NULL ? FAILOVER_WAIT_MS : 0};
+    struct describe_links_response_link link;
     int exit = link_connect(c);
 
     if (exit == CLI_OK &&
         (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
-        exit = print_current(c);
+        exit = print_current(c, &link);
     }
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;

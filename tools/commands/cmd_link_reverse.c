@@ -13,6 +13,7 @@
 #include "tools/links/extra_records.h"
 #include "tools/links/link_options.h"
 #include "tools/links/link_wait.h"
+#include "tools/links/stray_topics.h"
 
 enum { TOPIC_BYTES_MAX = 256 << 20, WAIT_MS = 60000 };
 
@@ -22,14 +23,15 @@ enum action {
     COPY,       /* the old cluster no longer has it */
     DONE,       /* it is a mirror of the new topic already */
     CONFLICT,   /* the old cluster has another topic of this name */
+    ONLY_HERE,  /* the new cluster never copied it, or has deleted it */
 };
 
 struct reversed_topic {
     const struct describe_links_response_mirror *mirror; /* on the new cluster */
     enum action action;
     bool is_longer; /* a partition ends after the copy did */
-    int64_t extra;
-    struct bytes file;
+    int64_t extra[EXTRA_KINDS];
+    struct bytes files[EXTRA_KINDS];
 };
 
 struct reversal {
@@ -40,7 +42,8 @@ struct reversal {
     struct describe_links_response_link forward; /* on the new cluster */
     struct describe_links_response_link reverse; /* on the old one; its name is null at first */
     struct reversed_topic *topics;               /* parallel to forward.mirrors */
-    struct arena scratch;                        /* for one topic */
+    struct stray_topics strays;
+    struct arena scratch; /* for one topic */
 };
 
 /* ---- the two links ---- */
@@ -100,6 +103,24 @@ static int find_reverse(struct reversal *r)
                      r->old, CLI_REFUSED,
                      "this cluster has a link %.*s that copies a third cluster; delete it first",
                      BYTES_ARG(r->forward.name));
+}
+
+static void inherit(struct bytes *option, struct bytes value)
+{
+    *option = option->at == NULL ? value : *option;
+}
+
+static void inherit_options(struct reversal *r)
+{
+    struct alter_link_request *link = &r->options.link;
+    const struct describe_links_response_link *model =
+        r->reverse.name.at != NULL ? &r->reverse : &r->forward;
+
+    inherit(&link->properties, BYTES(""));
+    inherit(&link->topics, model->topics);
+    inherit(&link->excluded_topics, model->excluded_topics);
+    inherit(&link->groups, model->groups);
+    link->skipped_steps = link->skipped_steps.len < 0 ? model->skipped_steps : link->skipped_steps;
 }
 
 static int load_links(struct reversal *r)
@@ -167,11 +188,16 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
     }
     t->action =
         can_continue && !(is_pair && link_mirror_is(own, "stopped")) ? CONTINUE : COPY_AGAIN;
-    return t->action == CONTINUE ? OK : extra_records_count(&x, &t->extra);
+    return t->action == CONTINUE ? OK : extra_records_count(&x, t->extra);
 }
 
 static int plan(struct reversal *r)
 {
+    inherit_options(r);
+    if (stray_topics_find(r->old, r->new, &r->options.link, &r->forward, &r->strays) != OK) {
+        return cli_fail(r->old, CLI_REFUSED, "cannot compare the topics of both clusters: %s",
+                        err_reason());
+    }
     r->topics = ARENA_ARRAY(r->old->arena, struct reversed_topic, r->forward.mirrors.len + 1);
     if (r->topics == NULL) {
         return cli_fail(r->old, CLI_REFUSED, "out of memory");
@@ -188,32 +214,55 @@ static int plan(struct reversal *r)
     return CLI_OK;
 }
 
+static int64_t extra_total(const struct reversed_topic *t)
+{
+    return t->extra[EXTRA_COMMITTED] + t->extra[EXTRA_UNFINISHED];
+}
+
+/* Returns false for a conflict. */
+static bool add_row(struct cli *c, struct cli_table *table, struct bytes name,
+                    const struct reversed_topic *t)
+{
+    static const char *const actions[] = {"continue", "copy-again", "copy",
+                                          "none",     "conflict",   "only-here"};
+    const bool is_counted = t->action != CONFLICT && t->action != ONLY_HERE;
+
+    cli_cell(table, name);
+    cli_cell(table, bytes_of(actions[t->action]));
+    link_cell_number(table, is_counted ? t->extra[EXTRA_COMMITTED] : -1);
+    link_cell_number(table, is_counted ? t->extra[EXTRA_UNFINISHED] : -1);
+    link_cell_text(table, t->files[EXTRA_COMMITTED]);
+    if (t->action == CONFLICT) {
+        (void)cli_fail(c, CLI_OK,
+                       "%.*s is not the topic that was copied, so it is left as it is\n  save "
+                       "and delete it, and the link copies the other cluster's topic",
+                       BYTES_ARG(name));
+    }
+    return t->action != CONFLICT;
+}
+
 static int print_topics(const struct reversal *r)
 {
     static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
                                                 {"ACTION", "action", CLI_TEXT},
                                                 {"EXTRA-RECORDS", "extra_records", CLI_NUMBER},
+                                                {"UNFINISHED", "unfinished", CLI_NUMBER},
                                                 {"FILE", "file", CLI_TEXT}};
-    static const char *const actions[] = {"continue", "copy-again", "copy", "none", "conflict"};
     struct cli_table *table = cli_table_begin(r->old, columns, COUNT_OF(columns));
-    int exit = CLI_OK;
+    bool is_complete = true;
 
     for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
-        const struct reversed_topic *t = &r->topics[i];
+        is_complete &= add_row(r->old, table, r->topics[i].mirror->name, &r->topics[i]);
+    }
+    for (int32_t i = 0; i < r->strays.len; i++) {
+        const struct stray_topic *stray = &r->strays.at[i];
 
-        cli_cell(table, t->mirror->name);
-        cli_cell(table, bytes_of(actions[t->action]));
-        link_cell_number(table, t->action == CONFLICT ? -1 : t->extra);
-        link_cell_text(table, t->file);
-        if (t->action == CONFLICT) {
-            exit = cli_fail(r->old, CLI_PARTLY,
-                            "%.*s is not the topic that was copied, so it is left as it is\n  save "
-                            "and delete it, and the link copies the other cluster's topic",
-                            BYTES_ARG(t->mirror->name));
-        }
+        is_complete &=
+            add_row(r->old, table, stray->name,
+                    &(struct reversed_topic){.action = stray->is_on_both ? CONFLICT : ONLY_HERE});
     }
     const int printed = cli_table_end(table);
-    return printed == CLI_OK ? exit : printed;
+    return printed != CLI_OK || is_complete ? printed : CLI_PARTLY;
 }
 
 static int confirm(const struct reversal *r)
@@ -226,11 +275,11 @@ static int confirm(const struct reversal *r)
         const struct reversed_topic *t = &r->topics[i];
 
         deleted += t->action == COPY_AGAIN;
-        extra += t->extra;
+        extra += extra_total(t);
         if (t->action == COPY_AGAIN) {
             (void)cli_fail(c, CLI_OK, "%.*s: %" PRId64 " record%s only on %.*s",
-                           BYTES_ARG(t->mirror->name), t->extra, t->extra == 1 ? " is" : "s are",
-                           BYTES_ARG(cli_bootstrap(c)));
+                           BYTES_ARG(t->mirror->name), extra_total(t),
+                           extra_total(t) == 1 ? " is" : "s are", BYTES_ARG(cli_bootstrap(c)));
         }
     }
     if (extra > 0 && cli_value(c, CLI_OPT_SAVE_TO).len == 0) {
@@ -247,23 +296,11 @@ static int confirm(const struct reversal *r)
 
 /* ---- making the topics read-only ---- */
 
-static void inherit(struct bytes *option, struct bytes value)
-{
-    *option = option->at == NULL ? value : *option;
-}
-
 /* A paused link creates no topics, so it cannot take a name before the old topic is reversed. */
 static int put_link(struct reversal *r)
 {
     struct alter_link_request *link = &r->options.link;
-    const struct describe_links_response_link *model =
-        r->reverse.name.at != NULL ? &r->reverse : &r->forward;
 
-    inherit(&link->properties, BYTES(""));
-    inherit(&link->topics, model->topics);
-    inherit(&link->excluded_topics, model->excluded_topics);
-    inherit(&link->groups, model->groups);
-    link->skipped_steps = link->skipped_steps.len < 0 ? model->skipped_steps : link->skipped_steps;
     link->paused = 1;
     if (r->forward.registry_url.len > 0 && link->registry_url.len == 0 &&
         r->reverse.registry_url.len == 0) {
@@ -349,10 +386,10 @@ static enum err save_topic(struct reversal *r, struct reversed_topic *t)
 
     TRY(load_topic(r, t, &x));
     if (directory.len > 0) {
-        return extra_records_save(&x, directory, &t->extra, &t->file);
+        return extra_records_save(&x, directory, t->extra, t->files);
     }
-    TRY(extra_records_count(&x, &t->extra));
-    return t->extra == 0 ? OK : fail(ERR_USAGE, "--save-to is missing");
+    TRY(extra_records_count(&x, t->extra));
+    return extra_total(t) == 0 ? OK : fail(ERR_USAGE, "--save-to is missing");
 }
 
 static int save_topics(struct reversal *r)
@@ -364,8 +401,10 @@ static int save_topics(struct reversal *r)
             return cli_fail(r->old, CLI_PARTLY, "cannot save the records of %.*s: %s",
                             BYTES_ARG(t->mirror->name), err_reason());
         }
-        if (t->file.at != NULL) {
-            (void)cli_fail(r->old, CLI_OK, "saved %.*s", BYTES_ARG(t->file));
+        for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
+            if (t->files[kind].at != NULL) {
+                (void)cli_fail(r->old, CLI_OK, "saved %.*s", BYTES_ARG(t->files[kind]));
+            }
         }
     }
     return CLI_OK;

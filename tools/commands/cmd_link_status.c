@@ -205,6 +205,9 @@ struct catching_up {
     struct link_wait wait;
     struct cli *cli;
     bool has_stopped;
+    bool has_records;  /* the mirrors have caught up */
+    int64_t listed_ms; /* when the step `topics` had last succeeded then */
+    int64_t round_ms;  /* when it succeeded next; 0: not yet */
 };
 
 /* Under load the lag is rarely zero, so it is enough that the records from before the wait have been copied. */
@@ -246,6 +249,28 @@ static struct bytes pending_step(struct arena *arena,
     return BYTES_NULL;
 }
 
+/* Group offsets are copied only up to a mirror's end, so they are right only after a round that follows the records. The step `topics`
+ * begins each round. */
+static struct bytes pending_offsets(struct catching_up *u,
+                                    const struct describe_links_response_link *link)
+{
+    const struct describe_links_response_step *topics = link_find_step(link, "topics");
+    const struct describe_links_response_step *offsets = link_find_step(link, "offsets");
+
+    if (topics == NULL || offsets == NULL || link_total_lag(link).records < 0) {
+        return BYTES_NULL;
+    }
+    if (!u->has_records) {
+        u->has_records = true;
+        u->listed_ms = topics->succeeded_ms;
+    } else if (u->round_ms == 0 && topics->succeeded_ms > u->listed_ms) {
+        u->round_ms = topics->succeeded_ms;
+    }
+    return u->round_ms > 0 && offsets->succeeded_ms >= u->round_ms
+               ? BYTES_NULL
+               : BYTES("the group offsets have not been copied again yet");
+}
+
 static struct bytes pending_copy(struct link_wait *w, struct arena *arena,
                                  const struct describe_links_response_link *link)
 {
@@ -284,7 +309,12 @@ static struct bytes pending_copy(struct link_wait *w, struct arena *arena,
         return arena_format(arena, "the source has not confirmed the end of %.*s yet. %.*s",
                             BYTES_ARG(late->name), BYTES_ARG(link_mirror_message(arena, late)));
     }
-    return u->cli->argument_count == 1 ? pending_step(arena, link) : BYTES_NULL;
+    if (u->cli->argument_count > 1) {
+        return BYTES_NULL;
+    }
+    const struct bytes offsets = pending_offsets(u, link), step = pending_step(arena, link);
+
+    return step.at != NULL ? step : offsets;
 }
 
 int command_link_status(struct cli *c)

@@ -6,17 +6,32 @@
 #include "tools/links/extra_records.h"
 
 #include "base/durable_file.h"
+#include "protocol/record_batch.h"
 #include "schema/fetch.h"
 #include "tools/cli/data_folder.h"
 #include "tools/records/record_json.h"
 
+#include <stdlib.h>
+
 enum { SCRATCH_BYTES_MAX = 1 << 30, FETCH_VERSION_WITH_NAMES = 12 };
+
+/* The key of a transaction marker is a version and a type, each of 16 bits. */
+#define ABORT_KEY  BYTES("\0\0\0\0")
+#define COMMIT_KEY BYTES("\0\0\0\1")
+
+struct marker {
+    int64_t producer_id, offset;
+    bool commits;
+};
 
 struct search {
     const struct extra_records *x;
     struct arena scratch;
-    int64_t count;
+    int64_t stable;     /* the last stable offset of the old cluster's current partition */
+    struct buf markers; /* those after it, by producer and offset */
+    int64_t counts[EXTRA_KINDS];
     FILE *to; /* NULL: only count */
+    enum extra_kind written;
     int file;
     uint64_t position;
     enum err write_error;
@@ -122,6 +137,61 @@ static enum err stable_offset(struct search *s, const struct topic_side *side, i
     return OK;
 }
 
+/* ---- transactions after the last stable offset, which no fetch lists ---- */
+
+static int compare_markers(const void *a, const void *b)
+{
+    const struct marker *x = a, *y = b;
+
+    return x->producer_id != y->producer_id
+               ? (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id)
+               : (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static enum err take_marker(void *markers, const struct consumed *old, const struct consumed *new)
+{
+    const struct marker m = {old->batch->producer_id, old->offset,
+                             bytes_equal(old->key, COMMIT_KEY)};
+
+    (void)new;
+    return batch_is_control(old->batch) && (m.commits || bytes_equal(old->key, ABORT_KEY))
+               ? buf_add(markers, (struct bytes){(const uint8_t *)&m, sizeof(m)})
+               : OK;
+}
+
+static enum err read_markers(struct search *s, int32_t partition, struct partition_cursor old)
+{
+    old.reading = READ_EVERYTHING;
+    buf_reset(&s->markers);
+    TRY(partition_pair_walk(partition, old, (struct partition_cursor){0}, take_marker,
+                            &s->markers));
+    if (s->markers.len > 0) {
+        qsort(s->markers.at, s->markers.len / sizeof(struct marker), sizeof(struct marker),
+              compare_markers);
+    }
+    return OK;
+}
+
+/* Returns the marker that ends the record's transaction, or NULL if it is open. */
+static const struct marker *marker_of(const struct search *s, const struct consumed *record)
+{
+    const struct marker *all = (const void *)s->markers.at;
+    const struct marker key = {.producer_id = record->batch->producer_id, .offset = record->offset};
+    const size_t count = s->markers.len / sizeof(*all);
+    size_t low = 0;
+
+    for (size_t high = count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (compare_markers(&all[middle], &key) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < count && all[low].producer_id == key.producer_id ? &all[low] : NULL;
+}
+
 /* ---- the records ---- */
 
 static enum err take_record(void *context, const struct consumed *old, const struct consumed *new)
@@ -131,8 +201,18 @@ static enum err take_record(void *context, const struct consumed *old, const str
     if (old == NULL || (new != NULL &&records_difference(old, new) == NULL)) {
         return OK;
     }
-    s->count++;
-    if (s->to == NULL) {
+    enum extra_kind kind = EXTRA_COMMITTED;
+
+    if (old->offset >= s->stable && (old->batch->attributes & BATCH_TRANSACTIONAL) != 0) {
+        const struct marker *marker = marker_of(s, old);
+
+        if (marker != NULL && !marker->commits) {
+            return OK;
+        }
+        kind = marker == NULL ? EXTRA_UNFINISHED : EXTRA_COMMITTED;
+    }
+    s->counts[kind]++;
+    if (s->to == NULL || kind != s->written) {
         return OK;
     }
     arena_reset(&s->scratch);
@@ -166,7 +246,7 @@ static enum err search_range(struct search *s, int32_t partition, struct partiti
 static enum err search_partition(struct search *s, int32_t partition)
 {
     const struct extra_records *x = s->x;
-    int64_t from = copy_end(x, partition), stable;
+    int64_t from = copy_end(x, partition);
     bool is_diverged;
 
     TRY(has_diverged(x, partition, &is_diverged));
@@ -176,15 +256,18 @@ static enum err search_partition(struct search *s, int32_t partition)
         TRY(include_aborted(s, partition, &from));
     }
     from = MAX(from, x->old.starts[partition].offset);
-    TRY(stable_offset(s, &x->old, partition, &stable));
-    TRY(search_range(s, partition,
-                     (struct partition_cursor){
-                         .side = &x->old, .from = from, .to = stable, .reading = READ_COMMITTED}));
-    return search_range(s, partition,
-                        (struct partition_cursor){.side = &x->old,
-                                                  .from = MAX(from, stable),
-                                                  .to = x->old.ends[partition].offset,
-                                                  .reading = READ_RECORDS});
+    TRY(stable_offset(s, &x->old, partition, &s->stable));
+
+    const struct partition_cursor stable = {
+        .side = &x->old, .from = from, .to = s->stable, .reading = READ_COMMITTED};
+    const struct partition_cursor rest = {.side = &x->old,
+                                          .from = MAX(from, s->stable),
+                                          .to = x->old.ends[partition].offset,
+                                          .reading = READ_RECORDS};
+
+    TRY(search_range(s, partition, stable));
+    TRY(read_markers(s, partition, rest));
+    return search_range(s, partition, rest);
 }
 
 static enum err search_topic(struct search *s)
@@ -192,19 +275,21 @@ static enum err search_topic(struct search *s)
     enum err e = OK;
 
     arena_init(&s->scratch, SCRATCH_BYTES_MAX);
+    buf_init(&s->markers, SCRATCH_BYTES_MAX);
     for (int32_t i = 0; e == OK && i < s->x->old.topic.partitions.len; i++) {
         e = search_partition(s, i);
     }
+    buf_deinit(&s->markers);
     arena_deinit(&s->scratch);
     return e;
 }
 
-enum err extra_records_count(const struct extra_records *x, int64_t *count)
+enum err extra_records_count(const struct extra_records *x, int64_t counts[EXTRA_KINDS])
 {
     struct search s = {.x = x};
 
     TRY(search_topic(&s));
-    *count = s.count;
+    memcpy(counts, s.counts, sizeof(s.counts));
     return OK;
 }
 
@@ -252,7 +337,8 @@ static enum err create_durable_folder(struct cli *c, struct bytes folder)
 }
 
 /* The name identifies the content: the topic's id, and the sum of its end offsets. */
-static struct bytes file_name(const struct topic_side *old, struct bytes folder)
+static struct bytes file_name(const struct topic_side *old, struct bytes folder,
+                              enum extra_kind kind)
 {
     char id[UUID_TEXT_BYTES + 1];
     uint64_t ends = 0;
@@ -261,25 +347,22 @@ static struct bytes file_name(const struct topic_side *old, struct bytes folder)
     for (int32_t i = 0; i < old->topic.partitions.len; i++) {
         ends += (uint64_t)old->ends[i].offset;
     }
-    return arena_format(old->cli->arena, "%.*s/%s-%" PRIu64 ".jsonl", BYTES_ARG(folder), id, ends);
+    return arena_format(old->cli->arena, "%.*s/%s-%" PRIu64 ".%s", BYTES_ARG(folder), id, ends,
+                        kind == EXTRA_COMMITTED ? "jsonl" : "unfinished");
 }
 
-enum err extra_records_save(const struct extra_records *x, struct bytes directory, int64_t *count,
-                            struct bytes *path)
+static enum err save_file(const struct extra_records *x, struct bytes directory,
+                          enum extra_kind kind, struct bytes *path)
 {
     struct cli *c = x->old.cli;
     const struct bytes folder =
         arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(x->old.topic.name));
-    const struct bytes name = file_name(&x->old, folder);
+    const struct bytes name = file_name(&x->old, folder, kind);
     const char *final = cli_cstr(c->arena, name), *parent = cli_cstr(c->arena, folder);
     const char *temporary = cli_cstr(c->arena, arena_format(c->arena, "%s.tmp", final));
-    struct search s = {.x = x};
+    struct search s = {.x = x, .written = kind};
     int file;
 
-    TRY(extra_records_count(x, count));
-    if (*count == 0) {
-        return OK;
-    }
     TRY(c->arena->exhausted ? fail(ERR_NOMEM, "out of memory") : create_durable_folder(c, folder));
     if (env_open(c->env, final, ENV_OPEN_READ, &file) == OK) {
         TRY(env_close(c->env, file));
@@ -287,8 +370,17 @@ enum err extra_records_save(const struct extra_records *x, struct bytes director
     } else {
         TRY(durable_file_write(c->env, temporary, fill_file, &s));
         TRY(durable_file_publish(c->env, temporary, final, parent));
-        *count = s.count;
     }
     *path = name;
+    return OK;
+}
+
+enum err extra_records_save(const struct extra_records *x, struct bytes directory,
+                            int64_t counts[EXTRA_KINDS], struct bytes paths[EXTRA_KINDS])
+{
+    TRY(extra_records_count(x, counts));
+    for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
+        TRY(counts[kind] == 0 ? OK : save_file(x, directory, kind, &paths[kind]));
+    }
     return OK;
 }

@@ -23,6 +23,8 @@ static void add_problem(struct findings *f, const struct describe_links_response
 {
     struct arena *arena = f->cli->arena;
 
+    what = bytes_trim(what);
+    what.len -= what.len > 0 && what.at[what.len - 1] == '.'; /* the report appends the duration */
     finding_add(
         f, &(struct finding){
                .check = "link",

@@ -191,7 +191,8 @@ static int read_skipped(struct cli *c, struct string_array *out)
     return CLI_OK;
 }
 
-/* Topic names have no commas, and "orders*" would not match "orders-eu", so both are almost certainly mistakes. */
+/* Topic names have no commas, and "orders*" would not match "orders-eu", so both are almost certainly mistakes. Nobody writes a
+ * backslash in a glob. */
 static int read_topic_pattern(const struct cli *c, enum cli_option option, struct bytes *out)
 {
     struct bytes second;
@@ -199,15 +200,14 @@ static int read_topic_pattern(const struct cli *c, enum cli_option option, struc
     *out = cli_value(c, option);
     bool is_wrong = cli_value_at(c, option, 1, &second) ||
                     (out->len > 0 && bytes_find(*out, ',') >= 0 && bytes_find(*out, '{') < 0);
-    for (size_t i = 0; i < out->len && !is_wrong; i++) {
-        is_wrong = out->at[i] == '*' &&
-                   (i == 0 ||
-                    ((isalnum(out->at[i - 1]) || out->at[i - 1] == '-' || out->at[i - 1] == '_') &&
-                     (i < 2 || out->at[i - 2] != '\\')));
+    for (size_t i = 0; i < out->len && !is_wrong && bytes_find(*out, '\\') < 0; i++) {
+        is_wrong = out->at[i] == '*' && (i == 0 || isalnum(out->at[i - 1]) ||
+                                         out->at[i - 1] == '-' || out->at[i - 1] == '_');
     }
     return is_wrong ? cli_fail(c, CLI_USAGE,
                                "%s takes one regular expression for whole names, not a list or a "
-                               "glob; for example 'orders|payments' or 'orders.*'",
+                               "glob; for example 'orders|payments' or 'orders.*'\n  to repeat one "
+                               "character, write '(x)*'",
                                option == CLI_OPT_TOPICS ? "--topics" : "--exclude-topics")
                     : CLI_OK;
 }

@@ -231,6 +231,17 @@ link_find_mirror(const struct describe_links_response_link *link, struct bytes t
                          (size_t)link->mirrors.len, sizeof(*link->mirrors.at), compare_mirrors);
 }
 
+const struct describe_links_response_step *
+link_find_step(const struct describe_links_response_link *link, const char *name)
+{
+    for (int32_t i = 0; i < link->steps.len; i++) {
+        if (bytes_equal(link->steps.at[i].name, bytes_of(name))) {
+            return &link->steps.at[i];
+        }
+    }
+    return NULL;
+}
+
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link)
 {
     int32_t kept = 0;
