@@ -55,6 +55,12 @@ static bool is_coordinator_error(enum kafka_error error)
            error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION; /* its image lacks a new mirror */
 }
 
+static bool means_active(enum kafka_error error)
+{
+    return error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP ||
+           error == KAFKA_REBALANCE_IN_PROGRESS || error == KAFKA_STALE_MEMBER_EPOCH;
+}
+
 static void end_locally(struct group_sync *g, enum kafka_error error)
 {
     struct link_run *run = g->call.run;
@@ -63,8 +69,7 @@ static void end_locally(struct group_sync *g, enum kafka_error error)
         sync_wait(&g->call, RETRY_US, g->send);
         return;
     }
-    if (error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_NON_EMPTY_GROUP ||
-        error == KAFKA_REBALANCE_IN_PROGRESS || error == KAFKA_STALE_MEMBER_EPOCH) {
+    if (means_active(error)) {
         link_run_note(run, "Group %.*s has members on this cluster, so its offsets are not copied.",
                       SYNC_NAME(g->group.id));
     } else if (error == KAFKA_OFFSET_OUT_OF_RANGE) {
@@ -176,6 +181,64 @@ static void store(struct group_sync *g, bool has_offsets, sync_next *send)
 
 /* ---- consumer groups ---- */
 
+/* `local` answers a request for exactly the partitions of `wanted`. */
+static bool is_behind(const struct offset_commit_request_topic *wanted,
+                      const struct offset_fetch_response_group_topic *local)
+{
+    bool behind = local->partitions.len != wanted->partitions.len;
+
+    for (int32_t i = 0; !behind && i < local->partitions.len; i++) {
+        behind =
+            local->partitions.at[i].committed_offset < wanted->partitions.at[i].committed_offset;
+    }
+    return behind;
+}
+
+static void compared(struct sync_call *call)
+{
+    struct group_sync *g = group_of(call);
+    const struct offset_commit_request_topics wanted = g->commit.topics;
+    bool behind = g->fetched.groups.len != 1 || g->fetched.groups.at[0].topics.len != wanted.len;
+
+    for (int32_t i = 0; !behind && i < wanted.len; i++) {
+        behind = is_behind(&wanted.at[i], &g->fetched.groups.at[0].topics.at[i]);
+    }
+    if (behind) {
+        sync_fail(
+            call,
+            "Group %.*s has members on this cluster, and is behind its offsets on the source. "
+            "Stop these members, or let them catch up.",
+            SYNC_NAME(g->group.id));
+    }
+    end_locally(g, KAFKA_NON_EMPTY_GROUP);
+}
+
+/* An active group's offsets cannot be stored, so a promotion waits unless it has them already. Its members may read other topics, or be
+ * left over from a crash. */
+static void compare(struct group_sync *g)
+{
+    const struct offset_commit_request_topics wanted = g->commit.topics;
+    struct offset_fetch_request_group_topics topics =
+        offset_fetch_request_group_topics_new(&g->call.arena, wanted.len);
+
+    for (int32_t i = 0; i < topics.len; i++) {
+        struct int32_array indexes = int32_array_new(&g->call.arena, wanted.at[i].partitions.len);
+
+        for (int32_t k = 0; k < indexes.len; k++) {
+            indexes.at[k] = wanted.at[i].partitions.at[k].partition_index;
+        }
+        topics.at[i].topic_id = wanted.at[i].topic_id;
+        topics.at[i].partition_indexes = indexes;
+    }
+    g->fetched_group = (struct offset_fetch_request_group){
+        .group_id = g->group.id, .member_epoch = -1, .topics = topics};
+    offset_fetch_request_init(&g->fetch);
+    g->fetch.groups = (struct offset_fetch_request_groups){&g->fetched_group, 1};
+    ask_coordinator(
+        g, (struct broker_call){.api = API_OFFSET_FETCH, .in = &g->fetch, .out = &g->fetched},
+        compared);
+}
+
 static void committed(struct sync_call *call)
 {
     struct group_sync *g = group_of(call);
@@ -186,7 +249,11 @@ static void committed(struct sync_call *call)
             error = worse(error, g->committed.topics.at[i].partitions.at[k].error_code);
         }
     }
-    end_locally(g, error);
+    if (call->run->is_final && means_active(error)) {
+        compare(g);
+    } else {
+        end_locally(g, error);
+    }
 }
 
 static void commit(struct sync_call *call)

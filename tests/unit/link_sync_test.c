@@ -151,27 +151,46 @@ TEST(link_sync_copies_offsets_but_never_beyond_the_mirror_or_over_a_client)
     stage_free(s);
 }
 
+static void join(struct trio *t, struct bytes group)
+{
+    struct join_group_request_protocol protocol = {.name = BYTES("range"), .metadata = BYTES("")};
+    const struct join_group_request in = {.group_id = group,
+                                          .session_timeout_ms = 300000,
+                                          .rebalance_timeout_ms = 300000,
+                                          .member_id = BYTES(""),
+                                          .group_instance_id = BYTES("static"),
+                                          .protocol_type = BYTES("consumer"),
+                                          .protocols = {&protocol, 1}};
+    struct join_group_response out;
+
+    stage_find_coordinator(t);
+    link_call(t, NULL, API_JOIN_GROUP, &in, &out);
+    CHECK_EQ(out.error_code, KAFKA_NONE);
+}
+
+TEST(link_sync_holds_up_a_promotion_while_an_active_group_is_behind)
+{
+    struct stage *s = stage_new(arena, NULL, PAIRS("group.initial.rebalance.delay.ms", "0"));
+
+    check_copy(s, 40, 40, NULL);
+    join(&s->target, GROUP);
+    s->is_final = true;
+    check_copy(s, 40, 40, "has members");
+    CHECK_EQ(commit(&s->source, GROUP, 41, false), KAFKA_NONE);
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "is behind"));
+    stage_free(s);
+}
+
 TEST(link_sync_copies_many_groups_and_leaves_an_active_one_alone)
 {
     enum { GROUPS = 150 };
     struct stage *s = stage_new(arena, NULL, PAIRS("group.initial.rebalance.delay.ms", "0"));
-    struct join_group_request_protocol protocol = {.name = BYTES("range"), .metadata = BYTES("")};
-    const struct join_group_request join = {.group_id = BYTES("g7"),
-                                            .session_timeout_ms = 300000,
-                                            .rebalance_timeout_ms = 300000,
-                                            .member_id = BYTES(""),
-                                            .group_instance_id = BYTES("static"),
-                                            .protocol_type = BYTES("consumer"),
-                                            .protocols = {&protocol, 1}};
-    struct join_group_response joined;
     const struct image *image;
 
     for (int i = 0; i < GROUPS; i++) {
         CHECK_EQ(commit(&s->source, arena_format(arena, "g%d", i), i % 100, false), KAFKA_NONE);
     }
-    stage_find_coordinator(&s->target);
-    link_call(&s->target, NULL, API_JOIN_GROUP, &join, &joined);
-    CHECK_EQ(joined.error_code, KAFKA_NONE);
+    join(&s->target, BYTES("g7"));
     s->is_dry_run = true;
     check_run(s, &link_sync_offsets, NULL);
     CHECK(s->count == GROUPS && committed(&s->target, BYTES("g9")).committed_offset == -1);
