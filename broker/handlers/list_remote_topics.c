@@ -1,6 +1,6 @@
 /* broker/handlers/list_remote_topics.c: ListRemoteTopics, one of Weir's own requests: what a restore would find in the object store.
  *
- * A topic is described by the manifest of its partition 0, which takes two requests to the store. So a page has few topics.
+ * A topic is described by the manifest of its partition 0 and by its owner file, which takes three requests to the store. So a page has few topics.
  */
 #include "schema/list_remote_topics.h"
 #include "broker/handlers/handler.h"
@@ -46,15 +46,33 @@ static bool is_wanted(const struct listing *l, struct bytes name, bool is_whole)
     return l->in->names.len < 0;
 }
 
+static const struct remote_folder_record *own_folder(const struct listing *l)
+{
+    const struct remote_folder_record *own =
+        remote_folder_of(l->rq->image, l->reader.folder.topic_id);
+
+    return own != NULL && own->folder_id == l->reader.folder.folder_id ? own : NULL;
+}
+
+/* A topic that is left out is counted, so that the store does not look empty. */
+static bool is_visible(struct listing *l, struct bytes name)
+{
+    bool may_describe = access_visible(l->rq, ACL_DESCRIBE, ACL_TOPIC, name);
+
+    l->out->hidden_count += !may_describe && own_folder(l) == NULL;
+    return may_describe;
+}
+
 static struct list_remote_topics_response_topic describe(struct listing *l)
 {
     const struct folder_reader *r = &l->reader;
     struct bucket_task *t = &l->reader.clusters.task;
-    const struct remote_folder_record *own = remote_folder_of(l->rq->image, r->folder.topic_id);
+    const struct remote_folder_record *own = own_folder(l);
+    char own_text[REMOTE_OWNER_BYTES + 1];
     const struct restored_topic_record *restored =
         image_restored_topic(l->rq->image, r->folder.topic_id);
     struct folder_user user = other_clusters_user(
-        &r->clusters, &r->folder, r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
+        &r->clusters, &r->folder, r->owner, r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
     struct list_remote_topics_response_topic out = {
         .name =
             r->has_manifest ? arena_copy(&t->arena, r->manifest.topic_name) : r->folder.topic_name,
@@ -63,7 +81,10 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
         .partition_count = r->has_manifest ? r->manifest.partition_count : -1,
         .updated_ms = r->has_manifest ? r->manifest.revision : -1};
 
-    if (own != NULL && own->folder_id == r->folder.folder_id) {
+    if (own != NULL && r->owner.at != NULL &&
+        !bytes_equal(r->owner, remote_owner_text(own->owner_id, own_text))) {
+        out.state = BYTES("taken");
+    } else if (own != NULL) {
         out.state = restored != NULL ? BYTES("restored") : BYTES("local");
         out.cluster = restored != NULL ? restored->source : BYTES("");
     } else if (user.has_deleted || folder_is_deleted_here(l->rq->image, &r->folder)) {
@@ -77,6 +98,15 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
 }
 
 static void manifest_read(struct bucket_task *t);
+
+static void owner_read(struct bucket_task *t)
+{
+    if (t->err == OK) {
+        folder_reader_read(folder_reader_of(t), 0, false, manifest_read);
+    } else {
+        respond(t);
+    }
+}
 
 static void read_next(struct listing *l)
 {
@@ -95,9 +125,9 @@ static void read_next(struct listing *l)
         if (bytes_compare(key, l->in->after) > 0 && key.at[key.len - 1] == '/' &&
             folder_reader_select(&l->reader, l->folder) &&
             is_wanted(l, l->reader.folder.topic_name, false) &&
-            access_visible(l->rq, ACL_DESCRIBE, ACL_TOPIC, l->reader.folder.topic_name)) {
+            is_visible(l, l->reader.folder.topic_name)) {
             l->read_count++;
-            folder_reader_read(&l->reader, 0, false, manifest_read);
+            folder_reader_read_owner(&l->reader, owner_read);
             return;
         }
     }
@@ -112,8 +142,7 @@ static void manifest_read(struct bucket_task *t)
         struct list_remote_topics_response_topic topic = describe(l);
 
         t->err = OK;
-        if (is_wanted(l, topic.name, true) &&
-            access_visible(l->rq, ACL_DESCRIBE, ACL_TOPIC, topic.name)) {
+        if (is_wanted(l, topic.name, true) && is_visible(l, topic.name)) {
             l->out->topics.at[l->out->topics.len++] = topic;
         }
     }

@@ -6,10 +6,13 @@
 #include "schema/restore_remote_snapshot.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/core/node.h"
 #include "broker/image/restored_topics.h"
 #include "broker/restore/backup_records.h"
 #include "broker/restore/bucket_task.h"
 #include "broker/restore/cluster_files.h"
+#include "broker/security/acl_lockout.h"
+#include "broker/security/peer_login.h"
 #include "schema/apply_restore.h"
 
 enum { CHUNK_BYTES = 512 << 10, RECORD_ARENA_BYTES = 16 << 20 };
@@ -22,7 +25,7 @@ struct snapshot_restore {
     uint32_t entry_at; /* counts down */
     bool is_second_read;
     struct bytes rest;    /* the records that are still to be sent */
-    struct arena scratch; /* for one record */
+    struct arena scratch; /* for one record, or one call */
     struct apply_restore_response applied;
 };
 
@@ -50,6 +53,11 @@ static enum err next_record(struct snapshot_restore *s, struct bytes *rest,
 
 /* ---- metadata ---- */
 
+static bool is_skipped(const struct snapshot_restore *s, const struct backup_record *r)
+{
+    return r->kind == BACKUP_ACLS && s->in->skips_acls;
+}
+
 /* Sends a run of records, and skips the kinds that were refused. */
 static void send_chunk(struct bucket_task *t)
 {
@@ -71,7 +79,7 @@ static void send_chunk(struct bucket_task *t)
             respond(t);
             return;
         }
-        if (s->out->kinds.at[r.kind].refusal.at == NULL) {
+        if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r)) {
             in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
                                         in.records.len + r.encoded.len};
         } else if (in.records.len > 0) {
@@ -83,7 +91,8 @@ static void send_chunk(struct bucket_task *t)
     } else {
         bucket_task_call(
             t, BROKER_CALL_ANY,
-            (struct broker_call){.api = API_APPLY_RESTORE, .in = &in, .out = &s->applied},
+            (struct broker_call){
+                .api = API_APPLY_RESTORE, .in = &in, .out = &s->applied, .arena = &s->scratch},
             send_chunk);
     }
 }
@@ -101,11 +110,80 @@ static void count_record(struct snapshot_restore *s, const struct backup_record 
         kind->refusal = BYTES(
             "This cluster has other schemas under the same ids or versions. Restore into a cluster "
             "without schemas.");
-    } else if (r->kind == BACKUP_ACLS && !access_is_enabled(s->task.core->config)) {
-        kind->refusal = BYTES(
-            "This cluster has no authorizer, so it would not enforce them. Set "
-            "authorizer.class.name.");
     }
+}
+
+/* A missing ALLOW matters only where a topic without ACLs is open to everyone. */
+static void add_protection(struct snapshot_restore *s,
+                           const struct access_control_entry_record *acl)
+{
+    const struct config *config = s->task.core->config;
+    struct restore_remote_snapshot_response_protections *all = &s->out->protections;
+
+    if (acl->resource_type == ACL_TOPIC &&
+        (acl->permission_type == ACL_DENY || !access_is_enabled(config) ||
+         config_bool(config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND))) {
+        all->at[all->len++] = (struct restore_remote_snapshot_response_protection){
+            .name = acl->resource_name, .is_prefix = acl->pattern_type == ACL_PREFIXED};
+    }
+}
+
+static struct bytes describe_lockout(const struct acl_lockout *l, struct arena *arena)
+{
+    switch (acl_lockout_end(l)) {
+    case ACL_LOCKOUT_DEFAULT:
+        return BYTES(
+            "The first ACL on the cluster ends what allow.everyone.if.no.acl.found allows "
+            "there. First grant ClusterAction to the nodes, and Alter to yourself.");
+    case ACL_LOCKOUT_USER:
+        return arena_format(
+            arena,
+            "The ACL on the cluster for %.*s would take Alter from you. Restore as a super user.",
+            BYTES_ARG(l->principal));
+    case ACL_LOCKOUT_NODE:
+        return arena_format(
+            arena,
+            "The ACL on the cluster for %.*s would take ClusterAction from %.*s, which may be a "
+            "node. Make the nodes super users, and remove their ACL.",
+            BYTES_ARG(l->principal), BYTES_ARG(l->node));
+    case ACL_LOCKOUT_NONE:
+        break;
+    }
+    return BYTES_NULL;
+}
+
+/* Leaving out only an ACL that locks someone out could give others more rights than they had, so all are refused. */
+static enum err check_acls(struct snapshot_restore *s, struct bytes rest)
+{
+    struct restore_remote_snapshot_response_kind *kind = &s->out->kinds.at[BACKUP_ACLS];
+    const struct core *c = s->task.core;
+    struct acl_lockout lockout = {
+        .local = acl_index_of(s->rq->image),
+        .user = &s->rq->caller,
+        .nodes_use_default = node_has_others(c->node) && !peer_login_is_super_user(c) &&
+                             config_bool(c->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND)};
+    struct arena *arena = &s->task.arena;
+    struct backup_record r;
+
+    s->out->protections.at =
+        restore_remote_snapshot_response_protections_new(arena, kind->added).at;
+    if (lockout.local == NULL || arena->exhausted) {
+        return fail(ERR_NOMEM, "out of memory for the ACLs");
+    }
+    for (int32_t left = kind->added; left > 0 && rest.len > 0;) {
+        TRY(next_record(s, &rest, &r));
+        if (r.kind == BACKUP_ACLS && !acl_index_contains(lockout.local, r.record)) {
+            left--;
+            add_protection(s, r.record);
+            acl_lockout_add(&lockout, r.record);
+        }
+    }
+    kind->refusal = access_is_enabled(c->config)
+                        ? describe_lockout(&lockout, arena)
+                        : BYTES(
+                              "This cluster has no authorizer, so it would not enforce them. Set "
+                              "authorizer.class.name.");
+    return arena->exhausted ? fail(ERR_NOMEM, "out of memory for the ACLs") : OK;
 }
 
 static enum err read_metadata(struct snapshot_restore *s)
@@ -125,7 +203,12 @@ static enum err read_metadata(struct snapshot_restore *s)
     TRY(cluster_file_read(s->task.content, &s->task.arena, &metadata_backup_message, &backup));
     for (struct bytes rest = backup.records; rest.len > 0;) {
         TRY(next_record(s, &rest, &r));
-        count_record(s, &r);
+        if (!is_skipped(s, &r)) {
+            count_record(s, &r);
+        }
+    }
+    if (s->out->kinds.at[BACKUP_ACLS].added > 0) {
+        TRY(check_acls(s, backup.records));
     }
     s->rest = s->in->validate_only ? BYTES("") : backup.records;
     return OK;

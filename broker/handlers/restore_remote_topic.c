@@ -1,8 +1,8 @@
 /* broker/handlers/restore_remote_topic.c: RestoreRemoteTopic, one of Weir's own requests.
  *
- * FLOW  Read the heartbeats, list the folder, read each partition, let the controller validate the topic, write the owner file, and let
- *       the controller create the topic. Only the last two steps change anything, and both can be repeated. The partitions' leaders do
- *       the rest on their own (broker/restore/README.md).
+ * FLOW  Read the heartbeats, list the folder, read each partition and the owner file, let the controller validate the topic, write the
+ *       owner file, and let the controller create the topic. Only the last two steps change anything, and both can be repeated. The
+ *       partitions' leaders do the rest on their own (broker/restore/README.md).
  */
 #include "schema/restore_remote_topic.h"
 #include "broker/handlers/handler.h"
@@ -94,16 +94,33 @@ static void validated(struct bucket_task *t)
                     remote_owner_text(r->draft.request.owner_id, r->owner), owner_written);
 }
 
-static void folder_read(struct restore *r)
+/* Responds if that is not possible. */
+static bool do_without_manifest(struct restore *r)
 {
-    struct bucket_task *t = &r->reader.clusters.task;
+    if (r->draft.guessed_count == 0 || !folder_reader_has_whole_name(&r->reader)) {
+        respond(r, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                BYTES("The folder has no manifest, and either no records or only a part of the "
+                      "topic's name."));
+        return false;
+    }
+    if (!r->in->accepts_loss) {
+        respond(r, KAFKA_STORAGE_ERROR,
+                BYTES("The folder has no manifest, so the topic's settings are unknown. Put it "
+                      "back, or restore the records alone with --accept-loss."));
+        return false;
+    }
+    r->draft.request.topic_name = r->reader.folder.topic_name;
+    return true;
+}
+
+static void folder_read(struct bucket_task *t)
+{
+    struct restore *r = restore_of(t);
     struct topic_draft *d = &r->draft;
     struct folder_user user =
-        other_clusters_user(&r->reader.clusters, &r->reader.folder, d->cluster_id);
+        other_clusters_user(&r->reader.clusters, &r->reader.folder, r->reader.owner, d->cluster_id);
 
-    if (d->cluster_id.at == NULL) {
-        respond(r, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                BYTES("The folder has no manifest, so the topic's settings are unknown."));
+    if (has_failed(t, OK)) {
         return;
     }
     if (user.has_deleted || folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
@@ -116,6 +133,9 @@ static void folder_read(struct restore *r)
                 arena_format(&t->arena,
                              "The cluster %.*s is running and uses this topic. Stop it first.",
                              BYTES_ARG(user.cluster->name)));
+        return;
+    }
+    if (d->cluster_id.at == NULL && !do_without_manifest(r)) {
         return;
     }
     r->out->partitions = d->partitions;
@@ -146,7 +166,7 @@ static void partition_read(struct bucket_task *t)
     } else if (++r->partition < r->draft.partitions.len) {
         folder_reader_read(&r->reader, r->partition, true, partition_read);
     } else {
-        folder_read(r);
+        folder_reader_read_owner(&r->reader, folder_read);
     }
 }
 

@@ -11,7 +11,7 @@
 #include "base/crc32c.h"
 #include "broker/links/sync_call.h"
 #include "broker/security/acl_change.h"
-#include "broker/security/acl_index.h"
+#include "broker/security/acl_lockout.h"
 #include "broker/security/authorizer.h"
 #include "schema/apis.h"
 #include "schema/create_acls.h"
@@ -149,107 +149,38 @@ static void create_next(struct sync_call *call)
 
 /* ---- lockouts ---- */
 
-static bool covers_cluster(const struct access_control_entry_record *acl)
-{
-    return acl->resource_type == ACL_CLUSTER &&
-           (acl->pattern_type == ACL_PREFIXED
-                ? bytes_starts_with(ACL_CLUSTER_NAME, acl->resource_name)
-                : bytes_equal(acl->resource_name, ACL_CLUSTER_NAME) ||
-                      bytes_equal(acl->resource_name, ACL_WILDCARD));
-}
-
-static bool decides_alter(const struct access_control_entry_record *acl, const struct caller *owner)
-{
-    struct acl_network range, address;
-
-    return (acl->operation == ACL_ALTER || acl->operation == ACL_ALL) &&
-           (bytes_equal(acl->principal, ACL_WILDCARD_PRINCIPAL) ||
-            bytes_equal(acl->principal, caller_principal(owner))) &&
-           (bytes_equal(acl->host, ACL_WILDCARD) ||
-            (acl_network_parse(acl->host, &range) &&
-             acl_network_parse(bytes_of(owner->peer.host), &address) &&
-             acl_network_contains(&range, &address)));
-}
-
-static bool decides_cluster_action(const struct access_control_entry_record *acl)
-{
-    return covers_cluster(acl) &&
-           (acl->operation == ACL_CLUSTER_ACTION || acl->operation == ACL_ALL);
-}
-
-static struct acl_cursor local_cluster_acls(const struct acl_sync *s)
-{
-    static const struct access_control_entry_record filter = {.resource_type = ACL_CLUSTER,
-                                                              .pattern_type = ACL_PATTERN_ANY,
-                                                              .operation = ACL_OPERATION_ANY,
-                                                              .permission_type =
-                                                                  ACL_PERMISSION_ANY};
-
-    return acl_cursor_of(s->local, &filter);
-}
-
-/* The principals of the other nodes are unknown, so each to which this cluster's own ACLs give ClusterAction may be one. */
-static void check_nodes(struct acl_sync *s, const struct access_control_entry_record *deny)
-{
-    struct acl_cursor cursor = local_cluster_acls(s);
-
-    for (int32_t at; (at = acl_cursor_next(&cursor)) >= 0;) {
-        const struct access_control_entry_record *own = acl_index_at(s->local, at);
-
-        if (own->permission_type == ACL_ALLOW && decides_cluster_action(own) &&
-            !acl_id_has_origin(own->id, s->origin) &&
-            (bytes_equal(deny->principal, own->principal) ||
-             bytes_equal(deny->principal, ACL_WILDCARD_PRINCIPAL) ||
-             bytes_equal(own->principal, ACL_WILDCARD_PRINCIPAL))) {
-            sync_fail(&s->call,
-                      "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
-                      "take ClusterAction from %.*s, which may be a node. Change one of the two "
-                      "ACLs, or skip this step.",
-                      SYNC_NAME(deny->principal), SYNC_NAME(own->principal));
-        }
-    }
-}
-
-static bool is_cluster_open(const struct acl_sync *s)
-{
-    struct acl_cursor cursor = local_cluster_acls(s);
-
-    for (int32_t at; (at = acl_cursor_next(&cursor)) >= 0;) {
-        if (covers_cluster(acl_index_at(s->local, at))) {
-            return false;
-        }
-    }
-    return config_bool(s->call.run->core->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND);
-}
-
 /* Fails the step if a copy would lock out the owner or a node. */
 static void check_lockout(struct acl_sync *s)
 {
-    const struct caller *owner = &s->call.run->owner;
-    const bool is_open = is_cluster_open(s);
+    const struct link_run *run = s->call.run;
+    struct acl_lockout lockout = {
+        .local = s->local,
+        .user = &run->owner,
+        .origin = s->origin,
+        .nodes_use_default = config_bool(run->core->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND)};
 
-    for (int32_t i = 0; i < s->source_count && s->call.failure[0] == 0; i++) {
-        const struct access_control_entry_record *acl = &s->source[i];
+    for (int32_t i = 0; i < s->source_count; i++) {
+        acl_lockout_add(&lockout, &s->source[i]);
+    }
+    enum acl_lockout_kind kind = acl_lockout_end(&lockout);
 
-        if (!covers_cluster(acl) || acl_index_contains(s->local, acl)) {
-            continue;
-        }
-        if (is_open) {
-            sync_fail(&s->call,
-                      "No ACLs are copied, because the first ACL on the cluster ends what "
-                      "allow.everyone.if.no.acl.found allows there. First grant ClusterAction to "
-                      "the nodes and Alter to the link's owner, or skip this step.");
-        } else if (acl->permission_type != ACL_DENY) {
-            continue;
-        } else if (owner->checks != CALLER_UNCHECKED && decides_alter(acl, owner)) {
-            sync_fail(&s->call,
-                      "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
-                      "take Alter from the link's owner. Change that ACL, make a super user the "
-                      "owner, or skip this step.",
-                      SYNC_NAME(acl->principal));
-        } else if (decides_cluster_action(acl)) {
-            check_nodes(s, acl);
-        }
+    if (kind == ACL_LOCKOUT_DEFAULT) {
+        sync_fail(&s->call,
+                  "No ACLs are copied, because the first ACL on the cluster ends what "
+                  "allow.everyone.if.no.acl.found allows there. First grant ClusterAction to "
+                  "the nodes and Alter to the link's owner, or skip this step.");
+    } else if (kind == ACL_LOCKOUT_USER) {
+        sync_fail(&s->call,
+                  "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
+                  "take Alter from the link's owner. Change that ACL, make a super user the "
+                  "owner, or skip this step.",
+                  SYNC_NAME(lockout.principal));
+    } else if (kind == ACL_LOCKOUT_NODE) {
+        sync_fail(&s->call,
+                  "No ACLs are copied, because the source's ACL on the cluster for %.*s would "
+                  "take ClusterAction from %.*s, which may be a node. Change one of the two "
+                  "ACLs, or skip this step.",
+                  SYNC_NAME(lockout.principal), SYNC_NAME(lockout.node));
     }
 }
 

@@ -91,6 +91,37 @@ enum err backup_records_write(const struct image *image, struct buf *out)
 
 /* ---- reading ---- */
 
+static bool is_valid_acl(const struct access_control_entry_record *acl)
+{
+    return acl->resource_type >= ACL_TOPIC && acl->resource_type < ACL_RESOURCE_END &&
+           (acl->pattern_type == ACL_LITERAL || acl->pattern_type == ACL_PREFIXED) &&
+           acl->operation >= ACL_ALL && acl->operation < ACL_OPERATION_END &&
+           (acl->permission_type == ACL_ALLOW || acl->permission_type == ACL_DENY) &&
+           acl->resource_name.len > 0;
+}
+
+/* A record that cannot be applied must never reach the metadata log, because no node could read past it. */
+static bool is_valid(const struct backup_record *r)
+{
+    if (r->kind == BACKUP_ACLS) {
+        return is_valid_acl(r->record);
+    }
+    if (r->kind == BACKUP_GROUP_SETTINGS) {
+        return ((const struct config_record *)r->record)->resource_type == RESOURCE_GROUP;
+    }
+    if (r->type == &schema_record_message) {
+        const struct schema_record *x = r->record;
+
+        return x->schema_type >= 0 && x->schema_type < SCHEMA_TYPE_COUNT;
+    }
+    if (r->type == &schema_setting_record_message) {
+        const struct schema_setting_record *x = r->record;
+
+        return x->setting_kind >= 0 && x->setting_kind < SCHEMA_SETTING_KIND_COUNT;
+    }
+    return true;
+}
+
 enum err backup_record_next(struct bytes *rest, struct arena *arena, struct backup_record *out)
 {
     struct wire_reader r = wire_reader_of(*rest);
@@ -113,9 +144,8 @@ enum err backup_record_next(struct bytes *rest, struct arena *arena, struct back
         return fail(arena->exhausted ? ERR_NOMEM : ERR_CORRUPT, "a %s of the backup cannot be read",
                     out->type->name);
     }
-    if (out->kind == BACKUP_GROUP_SETTINGS &&
-        ((const struct config_record *)out->record)->resource_type != RESOURCE_GROUP) {
-        return fail(ERR_CORRUPT, "the backup has a setting that is not a group's");
+    if (!is_valid(out)) {
+        return fail(ERR_CORRUPT, "a %s of the backup is invalid", out->type->name);
     }
     *rest = bytes_slice(*rest, out->encoded.len, rest->len);
     return OK;

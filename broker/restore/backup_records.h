@@ -29,7 +29,7 @@ struct backup_record {
 bool backup_records_differ(const struct image *a, const struct image *b);
 /* ERR_NOMEM or ERR_LIMIT. */
 enum err backup_records_write(const struct image *image, struct buf *out);
-/* Takes the first record off *rest, which must not be empty. ERR_CORRUPT also for a type that no backup has; ERR_NOMEM. */
+/* Takes the first record off *rest, which must not be empty. ERR_CORRUPT also for a record that no backup has; ERR_NOMEM. */
 enum err backup_record_next(struct bytes *rest, struct arena *arena, struct backup_record *out);
 
 enum backup_verdict {

@@ -37,6 +37,7 @@ static void request_sent(struct request *rq)
 {
     struct bucket_task *t = rq->handler_state;
 
+    broker_call_cancel(&t->call); /* its arena may be the caller's */
     if (t->deinit != NULL) {
         t->deinit(t);
     }
@@ -125,7 +126,9 @@ static void got(struct core *c, struct object_request *r)
     struct bucket_task *t = CONTAINER_OF(r, struct bucket_task, request);
 
     if (r->err == OK && r->get.got == r->get.len) {
-        read_from_start(t, r->key, r->get.len * READ_GROWTH, t->then);
+        size_t len = r->get.len * READ_GROWTH, most = t->arena.bytes_max;
+
+        read_from_start(t, r->key, r->get.len < most ? MIN(len, most) : len, t->then);
         return;
     }
     t->content = r->err == OK ? (struct bytes){r->get.to, r->get.got} : BYTES_NULL;
@@ -241,7 +244,7 @@ void bucket_task_call(struct bucket_task *t, int32_t node, struct broker_call ca
 {
     if (may_start(t, then)) {
         t->call = call;
-        t->call.arena = &t->arena;
+        t->call.arena = call.arena != NULL ? call.arena : &t->arena;
         t->call.done = called;
         broker_call_start(t->core, node, &t->call);
     }

@@ -26,6 +26,7 @@ enum {
     GENERATIONS = 3,
     SOON_MS = 500,
     METADATA_MS = 5000,
+    METADATA_BYTES_PER_MS = 1000, /* a large registry is encoded and written less often */
     WRITER_CHECK_MS = 2000,
     RETRY_MS = 5000
 };
@@ -47,6 +48,7 @@ struct cluster_backup {
     struct bytes name;
     enum backup_series series;
     uint64_t hash, written_hashes[BACKUP_SERIES_COUNT]; /* 0: unknown */
+    size_t metadata_bytes;
     bool is_metadata_current;
     bool is_folder_empty;
     int64_t written_ms;
@@ -151,7 +153,8 @@ static void write_heartbeat(struct timer *timer)
 static void hurry_if_changed(struct cluster_backup *b)
 {
     if (!b->is_metadata_current && !b->snapshot.is_running && has_folders(b->core->image)) {
-        schedule(b, &b->snapshot, METADATA_MS);
+        schedule(b, &b->snapshot,
+                 MAX(METADATA_MS, (int64_t)(b->metadata_bytes / METADATA_BYTES_PER_MS)));
     }
 }
 
@@ -177,6 +180,8 @@ static void series_done(struct bucket_task *t)
     struct cluster_backup *b = t->core->cluster_backup;
 
     if (t->err == OK && b->series == BACKUP_METADATA) {
+        arena_reset(&t->arena); /* so that each series has the whole of it */
+        b->name = cluster_own_name(b->image, &t->arena);
         offsets_collect(&b->collector, b->image, offsets_collected);
     } else {
         end_snapshot(t);
@@ -265,6 +270,7 @@ static void back_up_metadata(struct cluster_backup *b)
 
         file = cluster_file_write(&t->arena, &metadata_backup_message, &m);
     }
+    b->metadata_bytes = records.len;
     buf_deinit(&records);
     t->arena.exhausted = t->arena.exhausted || file.at == NULL;
     b->is_metadata_current = true;
@@ -363,7 +369,7 @@ void cluster_backup_release(struct core *c)
         timer_wheel_cancel(&c->timers, &b->heartbeat.timer);
         timer_wheel_cancel(&c->timers, &b->snapshot.timer);
         bucket_task_clear(&b->heartbeat_task);
-        bucket_task_clear(&b->collector.task);
+        offsets_collector_deinit(&b->collector);
         if (b->image != NULL) {
             image_unref(b->image);
         }

@@ -36,6 +36,18 @@ int64_t cluster_owner_id(const struct image *image)
     return (int64_t)(wire_load_u64(id.at) ^ wire_load_u64(id.at + sizeof(uint64_t)));
 }
 
+bool cluster_owner_id_of(struct bytes name, int64_t *out)
+{
+    struct uuid id;
+
+    if (name.len < UUID_TEXT_BYTES ||
+        uuid_parse(bytes_slice(name, name.len - UUID_TEXT_BYTES, UUID_TEXT_BYTES), &id) != OK) {
+        return false;
+    }
+    *out = (int64_t)(wire_load_u64(id.at) ^ wire_load_u64(id.at + sizeof(uint64_t)));
+    return true;
+}
+
 struct bytes cluster_folder(struct arena *arena, struct bytes name)
 {
     return arena_format(arena, "%.*s%.*s/", BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name));

@@ -23,6 +23,9 @@ struct bytes cluster_own_name(const struct image *image, struct arena *arena);
  * __remote_log_state must exist. */
 int64_t cluster_owner_id(const struct image *image);
 
+/* The same id, from a cluster's name. Returns false if Weir does not write such names. */
+bool cluster_owner_id_of(struct bytes name, int64_t *out);
+
 struct bytes cluster_folder(struct arena *arena, struct bytes name);
 struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name);
 struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum backup_series series,

@@ -51,6 +51,35 @@ bool folder_reader_select(struct folder_reader *r, struct bytes name)
                name, bytes_slice(remote_key_view(&again), prefix_len, again.len - prefix_len - 1));
 }
 
+/* It is if a longer name would give a longer folder name. */
+bool folder_reader_has_whole_name(const struct folder_reader *r)
+{
+    struct remote_folder_record longer = r->folder;
+    struct remote_key own, other;
+
+    longer.topic_name.len++; /* the dash that follows it in the folder's name */
+    remote_topic_folder(&r->folder, &own);
+    remote_topic_folder(&longer, &other);
+    return other.len > own.len;
+}
+
+static void owner_read(struct bucket_task *t)
+{
+    struct folder_reader *r = folder_reader_of(t);
+
+    r->owner = t->err == OK ? arena_copy(&t->arena, bytes_slice(t->content, 0, REMOTE_OWNER_BYTES))
+                            : BYTES_NULL;
+    t->err = t->err == ERR_NOT_FOUND ? OK : t->err;
+    r->then(t);
+}
+
+void folder_reader_read_owner(struct folder_reader *r, bucket_step *then)
+{
+    r->then = then;
+    remote_owner_key(&r->folder, &r->key);
+    bucket_task_get(&r->clusters.task, remote_key_view(&r->key), owner_read);
+}
+
 static void list(struct folder_reader *r);
 
 static void manifest_read(struct bucket_task *t)

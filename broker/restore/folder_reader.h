@@ -8,6 +8,8 @@ struct folder_reader {
     struct other_clusters clusters; /* has the task */
     struct remote_folder_record folder;
 
+    struct bytes owner; /* the content of the owner file, or null */
+
     /* The results for one partition, valid until the next read. */
     bool has_manifest;
     struct remote_manifest manifest;
@@ -33,9 +35,13 @@ void folder_reader_serve(struct folder_reader *r, struct request *rq);
 /* Sets r->folder from a folder's name, which has no slashes and must stay valid. A long topic name is incomplete in it. Returns false if
  * Weir does not write such names. */
 bool folder_reader_select(struct folder_reader *r, struct bytes name);
+/* Sets r->owner. */
+void folder_reader_read_owner(struct folder_reader *r, bucket_step *then);
 /* Reads the partition's newest manifest, and if `wants_entries`, the names of all its objects. The task fails with ERR_CORRUPT or
  * ERR_UNSUPPORTED if that manifest cannot be used. */
 void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
                         bucket_step *then);
+/* Is the topic's name in r->folder certain to be complete? */
+bool folder_reader_has_whole_name(const struct folder_reader *r);
 /* Has this cluster deleted the folder's topic, and not yet emptied the folder? */
 bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder);

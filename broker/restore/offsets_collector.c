@@ -20,6 +20,12 @@ static struct offsets_collector *collector_of(struct bucket_task *t)
     return CONTAINER_OF(t, struct offsets_collector, task);
 }
 
+static void finish(struct offsets_collector *c)
+{
+    arena_deinit(&c->scratch);
+    c->then(&c->task);
+}
+
 /* Ends the collection if the last step or the response has an error. */
 static bool has_failed(struct offsets_collector *c, enum kafka_error error)
 {
@@ -30,7 +36,7 @@ static bool has_failed(struct offsets_collector *c, enum kafka_error error)
     if (c->task.err == OK) {
         return false;
     }
-    c->then(&c->task);
+    finish(c);
     return true;
 }
 
@@ -39,18 +45,17 @@ static struct offsets_backup_group new_group(struct offsets_collector *c, struct
 {
     struct offsets_backup_group g = {.group_id = id, .is_share = is_share};
 
-    g.offsets.at = offsets_backup_offsets_new(&c->task.arena, offset_room).at;
+    g.offsets.at = offsets_backup_offsets_new(&c->scratch, offset_room).at;
     return g;
 }
 
-static void add_offset(const struct offsets_collector *c, struct offsets_backup_group *g,
+static void add_offset(struct offsets_collector *c, struct offsets_backup_group *g,
                        struct offsets_backup_offset o)
 {
     const struct image_topic *topic = image_topic_by_id(c->image, o.topic_id);
 
-    if (!c->task.arena.exhausted && topic != NULL && topic->settings.remote.enabled &&
-        o.offset >= 0) {
-        o.metadata = o.metadata.at == NULL ? BYTES("") : o.metadata;
+    if (!c->scratch.exhausted && topic != NULL && topic->settings.remote.enabled && o.offset >= 0) {
+        o.metadata = o.metadata.len == 0 ? BYTES("") : arena_copy(&c->task.arena, o.metadata);
         g->offsets.at[g->offsets.len++] = o;
     }
 }
@@ -65,10 +70,24 @@ static int offset_order(const void *a, const void *b)
 
 static void keep_group(struct offsets_collector *c, struct offsets_backup_group g)
 {
-    if (g.offsets.len > 0 && c->backup.groups.len < c->group_room) {
-        qsort(g.offsets.at, (size_t)g.offsets.len, sizeof(*g.offsets.at), offset_order);
-        c->backup.groups.at[c->backup.groups.len++] = g;
+    if (g.offsets.len == 0 || c->backup.groups.len >= c->group_room) {
+        return;
     }
+    struct offsets_backup_offsets kept = offsets_backup_offsets_new(&c->task.arena, g.offsets.len);
+
+    qsort(g.offsets.at, (size_t)g.offsets.len, sizeof(*g.offsets.at), offset_order);
+    for (int32_t i = 0; i < kept.len; i++) {
+        kept.at[i] = g.offsets.at[i];
+    }
+    g.offsets = kept;
+    g.group_id = arena_copy(&c->task.arena, g.group_id);
+    c->backup.groups.at[c->backup.groups.len++] = g;
+}
+
+/* A group may be deleted after it was listed. */
+static enum kafka_error unless_deleted(enum kafka_error error)
+{
+    return error == KAFKA_GROUP_ID_NOT_FOUND ? KAFKA_NONE : error;
 }
 
 static enum kafka_error add_consumer_group(struct offsets_collector *c,
@@ -94,14 +113,14 @@ static enum kafka_error add_consumer_group(struct offsets_collector *c,
         }
     }
     keep_group(c, g);
-    return in->error_code;
+    return unless_deleted(in->error_code);
 }
 
 static enum kafka_error
 add_share_group(struct offsets_collector *c,
                 const struct describe_share_group_offsets_response_group *in)
 {
-    enum kafka_error error = in->error_code;
+    enum kafka_error error = unless_deleted(in->error_code);
     int32_t count = 0;
 
     for (int32_t i = 0; i < in->topics.len; i++) {
@@ -140,6 +159,7 @@ static void offsets_received(struct bucket_task *t)
     for (int32_t i = 0; t->err == OK && error == KAFKA_NONE && i < c->described.groups.len; i++) {
         error = add_share_group(c, &c->described.groups.at[i]);
     }
+    t->arena.exhausted = t->arena.exhausted || c->scratch.exhausted;
     if (!has_failed(c, error)) {
         next_groups(c);
     }
@@ -169,11 +189,12 @@ static void next_groups(struct offsets_collector *c)
         count++;
     }
     c->group_at += count;
+    arena_reset(&c->scratch);
     offset_fetch_request_init(&fetch);
     describe_share_group_offsets_request_init(&describe);
-    fetch.groups = offset_fetch_request_groups_new(&c->task.arena, is_share(first) ? 0 : count);
-    describe.groups = describe_share_group_offsets_request_groups_new(&c->task.arena,
-                                                                      is_share(first) ? count : 0);
+    fetch.groups = offset_fetch_request_groups_new(&c->scratch, is_share(first) ? 0 : count);
+    describe.groups =
+        describe_share_group_offsets_request_groups_new(&c->scratch, is_share(first) ? count : 0);
     for (int32_t i = 0; i < fetch.groups.len; i++) {
         fetch.groups.at[i].group_id = first[i].group_id;
         fetch.groups.at[i].topics.len = -1;
@@ -182,15 +203,18 @@ static void next_groups(struct offsets_collector *c)
         describe.groups.at[i].group_id = first[i].group_id;
         describe.groups.at[i].topics.len = -1;
     }
+    c->task.arena.exhausted = c->task.arena.exhausted || c->scratch.exhausted;
     c->fetched.groups.len = c->described.groups.len = 0;
-    bucket_task_call(
-        &c->task, node,
-        is_share(first)
-            ? (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                   .in = &describe,
-                                   .out = &c->described}
-            : (struct broker_call){.api = API_OFFSET_FETCH, .in = &fetch, .out = &c->fetched},
-        offsets_received);
+    bucket_task_call(&c->task, node,
+                     is_share(first) ? (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                                            .in = &describe,
+                                                            .out = &c->described,
+                                                            .arena = &c->scratch}
+                                     : (struct broker_call){.api = API_OFFSET_FETCH,
+                                                            .in = &fetch,
+                                                            .out = &c->fetched,
+                                                            .arena = &c->scratch},
+                     offsets_received);
 }
 
 static int share_groups_last(const void *a, const void *b)
@@ -260,7 +284,7 @@ static void next_broker(struct offsets_collector *c)
             qsort(c->backup.groups.at, (size_t)c->backup.groups.len, sizeof(*c->backup.groups.at),
                   group_order);
         }
-        c->then(&c->task);
+        finish(c);
         return;
     }
     list_groups_request_init(&in);
@@ -276,5 +300,12 @@ void offsets_collect(struct offsets_collector *c, const struct image *image, buc
     c->image = image;
     c->broker_at = c->group_room = 0;
     c->task.err = OK;
+    arena_init(&c->scratch, c->task.arena.bytes_max);
     next_broker(c);
+}
+
+void offsets_collector_deinit(struct offsets_collector *c)
+{
+    bucket_task_clear(&c->task);
+    arena_deinit(&c->scratch);
 }

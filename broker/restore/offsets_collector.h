@@ -19,8 +19,12 @@ struct offsets_collector {
     struct offset_fetch_response fetched;
     struct describe_share_group_offsets_response described;
     int32_t group_room;
+    struct arena
+        scratch; /* for one request and its response, which also has the offsets of other topics */
 };
 
 /* Asks every live broker of `image`, which must stay valid until `then`. The result is complete or c->task.err is set: a partial result
  * would replace a complete backup. */
 void offsets_collect(struct offsets_collector *c, const struct image *image, bucket_step *then);
+/* Cancels the collection, and frees the task's memory too. */
+void offsets_collector_deinit(struct offsets_collector *c);

@@ -4,6 +4,8 @@
  */
 #include "broker/restore/other_clusters.h"
 
+#include "broker/tiering/remote_layout.h"
+
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
 enum { ALIVE_HALF_INTERVALS = 5 };
 
@@ -107,9 +109,18 @@ static const struct cluster_heartbeat_folder *find_folder(const struct cluster_h
     return NULL;
 }
 
+static bool is_owner(const struct other_cluster *c, struct bytes owner)
+{
+    char text[REMOTE_OWNER_BYTES + 1];
+    int64_t id;
+
+    return cluster_owner_id_of(c->name, &id) && bytes_equal(remote_owner_text(id, text), owner);
+}
+
+/* A former owner's heartbeat still names the folder, and marks it as deleted when it deletes its own topic. That mark does not count. */
 struct folder_user other_clusters_user(const struct other_clusters *o,
                                        const struct remote_folder_record *folder,
-                                       struct bytes cluster_id)
+                                       struct bytes owner, struct bytes cluster_id)
 {
     struct folder_user best = {0};
     bool is_named = false;
@@ -118,13 +129,16 @@ struct folder_user other_clusters_user(const struct other_clusters *o,
         const struct cluster_heartbeat_folder *f =
             c->has_heartbeat ? find_folder(&c->heartbeat, folder) : NULL;
 
+        if (f != NULL && is_owner(c, owner)) {
+            return (struct folder_user){c, f->deleted};
+        }
         if (f == NULL &&
             (is_named || !c->has_heartbeat || !bytes_equal(c->heartbeat.cluster_id, cluster_id))) {
             continue;
         }
         if (best.cluster == NULL || (f != NULL) != is_named ||
             c->heartbeat.written_ms > best.cluster->heartbeat.written_ms) {
-            best = (struct folder_user){c, f != NULL && f->deleted};
+            best = (struct folder_user){c, f != NULL && f->deleted && owner.at == NULL};
             is_named = f != NULL;
         }
     }

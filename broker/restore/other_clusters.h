@@ -32,7 +32,8 @@ struct folder_user {
     bool has_deleted;                    /* the topic, and had not yet emptied the folder */
 };
 
-/* Of the clusters that name the folder, or else have the manifest's cluster id, returns the one that ran last. */
+/* Returns the cluster that the folder's owner file names. `owner` is its content, or null if there is none. Otherwise it returns the one
+ * that ran last, of the clusters that name the folder, or else have the manifest's cluster id. */
 struct folder_user other_clusters_user(const struct other_clusters *o,
                                        const struct remote_folder_record *folder,
-                                       struct bytes cluster_id);
+                                       struct bytes owner, struct bytes cluster_id);

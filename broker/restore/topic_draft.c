@@ -9,7 +9,14 @@
 #include "broker/partition/mirror_log.h"
 #include "broker/tiering/remote_rebuild.h"
 
-enum { EPOCH_GAP = 10000, EPOCH_MAX = INT32_MAX / 2, ADDED_CONFIGS_MAX = 4, NOTES_MAX = 8 };
+enum {
+    EPOCH_GAP = 10000,
+    EPOCH_MAX = INT32_MAX / 2,
+    ADDED_CONFIGS_MAX = 4,
+    NOTES_MAX = 8,
+    GAPS_MAX = 20,
+    USUAL_REPLICAS = 3
+};
 
 #define PRODUCER_ID_GAP (INT64_C(1) << 30)
 /* A mirror can hold any producer id. The cluster never counts up to one that is higher than this. */
@@ -60,15 +67,25 @@ static void take_description(struct topic_draft *d, const struct remote_manifest
     }
 }
 
-static struct restore_remote_topic_response_partition summarize(const struct remote_list *list,
-                                                                const struct remote_range *range)
+static void add_gap(struct arena *arena, struct restore_remote_topic_response_gaps *gaps,
+                    int64_t start, int64_t end)
+{
+    if (gaps->len == 0) {
+        gaps->at = restore_remote_topic_response_gaps_new(arena, GAPS_MAX).at;
+    }
+    if (!arena->exhausted && gaps->len < GAPS_MAX) {
+        gaps->at[gaps->len++] =
+            (struct restore_remote_topic_response_gap){.start_offset = start, .end_offset = end};
+    }
+}
+
+static struct restore_remote_topic_response_partition
+summarize(struct arena *arena, const struct remote_list *list, const struct remote_range *range)
 {
     struct restore_remote_topic_response_partition out = {.start_offset = range->start,
                                                           .end_offset = range->end,
                                                           .objects = (int64_t)list->count,
-                                                          .bytes = (int64_t)list->data_bytes,
-                                                          .missing_from = -1,
-                                                          .missing_to = -1};
+                                                          .bytes = (int64_t)list->data_bytes};
     int64_t at = range->start;
 
     for (size_t i = 0; i <= list->count; i++) {
@@ -76,8 +93,7 @@ static struct restore_remote_topic_response_partition summarize(const struct rem
 
         if (next > at) {
             out.missing_offsets += next - at;
-            out.missing_from = out.missing_from < 0 ? at : out.missing_from;
-            out.missing_to = next;
+            add_gap(arena, &out.gaps, at, next);
         }
         at = i < list->count ? list->at[i].end : at;
     }
@@ -111,7 +127,7 @@ enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t
     }
     enum err e = remote_rebuild(found, count, &range, &list);
 
-    d->partitions.at[partition] = summarize(&list, &range);
+    d->partitions.at[partition] = summarize(d->arena, &list, &range);
     d->request.partitions.at[partition].end_offset = range.end;
     d->request.partitions.at[partition].epoch_floor = epoch + EPOCH_GAP;
     d->missing_offsets += d->partitions.at[partition].missing_offsets;
@@ -185,6 +201,17 @@ static void choose_replicas(struct topic_draft *d, const struct image *image, in
     }
 }
 
+/* The topic may have had any retention, so none applies until the user sets one. */
+static void assume_settings(struct topic_draft *d, const struct image *image)
+{
+    d->replica_count = MIN(USUAL_REPLICAS, image_host_count(image));
+    d->request.configs.at = apply_restore_request_configs_new(d->arena, ADDED_CONFIGS_MAX).at;
+    add_config(d, BYTES("retention.ms"), BYTES("-1"));
+    add_config(d, BYTES("retention.bytes"), BYTES("-1"));
+    note(d, BYTES("its settings are lost, so its retention is unlimited, and partitions at the end "
+                  "that had no objects are left out"));
+}
+
 void topic_draft_finish(struct topic_draft *d, const struct core *c,
                         const struct other_cluster *source, int16_t replication_factor)
 {
@@ -192,6 +219,9 @@ void topic_draft_finish(struct topic_draft *d, const struct core *c,
     struct topic_settings here;
 
     d->notes.at = string_array_new(d->arena, NOTES_MAX).at;
+    if (d->cluster_id.at == NULL) {
+        assume_settings(d, c->image);
+    }
     topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &here);
     keep_retention(d, BYTES("retention.ms"), source == NULL ? -1 : source->heartbeat.retention_ms,
                    here.retention_ms);

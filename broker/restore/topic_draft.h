@@ -13,16 +13,18 @@ struct topic_draft {
     struct string_array notes;
     struct bytes cluster_id; /* that wrote the newest manifest; null if there is none */
     int64_t missing_offsets;
+    int32_t guessed_count; /* partitions that have objects but no manifest */
 
     /* Private. */
     int64_t revision, producer_id_max;
-    int32_t partition_room, replica_count, guessed_count;
+    int32_t partition_room, replica_count;
 };
 
 /* Makes the draft have at least so many partitions. They are empty until they are added. ERR_NOMEM, or ERR_LIMIT for too many. */
 enum err topic_draft_grow(struct topic_draft *d, int64_t partition_count);
 /* Adds the reader's last result, and reorders its entries. ERR_NOMEM, ERR_LIMIT. */
 enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t partition);
-/* Adapts the topic to this cluster. `source` may be NULL. `replication_factor` is -1 unless the user chose one. Check the arena. */
+/* Adapts the topic to this cluster. If there was no manifest, set request.topic_name first.
+ * `source` may be NULL. `replication_factor` is -1 unless the user chose one. Check the arena. */
 void topic_draft_finish(struct topic_draft *d, const struct core *c,
                         const struct other_cluster *source, int16_t replication_factor);

@@ -217,6 +217,12 @@ static bool distrusts_default(const struct core *c, struct bytes listener)
     return r->is_super_user && lacks_metadata(c);
 }
 
+bool peer_login_is_super_user(const struct core *c)
+{
+    return c->node->peer_guard != NULL && login_of(c)->to_broker.is_super_user &&
+           login_of(c)->to_controller.is_super_user;
+}
+
 bool peer_login_ignores_default(const struct core *c, const struct caller *caller)
 {
     struct caller classified = *caller;

@@ -25,6 +25,8 @@
 bool peer_login_admit(struct core *c, const struct caller *caller);
 /* True if allow.everyone.if.no.acl.found is currently ignored for this caller. See EMPTY above. */
 bool peer_login_ignores_default(const struct core *c, const struct caller *caller);
+/* True if this node is known to log in to the others as a super user. */
+bool peer_login_is_super_user(const struct core *c);
 /* True if the listener is reserved for other nodes. */
 bool peer_login_reserves(const struct core *c, struct bytes listener);
 /* Returns true if another node might log in to this listener with this user name. That is the case if this node uses the name itself,

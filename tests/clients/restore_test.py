@@ -8,7 +8,8 @@ import subprocess
 import tempfile
 
 from ask import Client, patiently
-from cli import DENIED, NOT_FOUND, PARTLY, REFUSED, USAGE, retry, rows, weir
+from batch import crc32c
+from cli import DENIED, NOT_FOUND, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
 from cluster import Cluster
 from health import finding, is_healthy
 from node import WAIT_S, WEIR, Node, Tests, until
@@ -20,6 +21,7 @@ BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", re.MULTILINE
 FAST = ("log.retention.check.interval.ms=100", "weir.remote.snapshot.interval.ms=100", "weir.remote.heartbeat.interval.ms=200",
         "weir.remote.state.topic.num.partitions=1", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1")
 SECURED = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+SUPER_USER = "super.users=User:ANONYMOUS"
 TIERED = ("-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0", "-c", "local.retention.ms=1")
 SCHEMA = '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}'
 
@@ -127,6 +129,7 @@ def a_running_cluster_keeps_its_topics_unless_forced():
         weir(old.at, "produce", "orders", "old")
         finding(old.at, "remote", "another cluster")
         archive(new.at, "orders", "new")
+        assert [row["state"] for row in rows(old.at, "remote", "list")] == ["taken"]
         weir(old.at, "topic", "delete", "orders", "--yes")
         until(lambda: is_healthy(old.at))
         assert consume(new.at, "orders") == ["a", "new"]
@@ -137,12 +140,13 @@ def what_cannot_be_restored_is_reported():
         with Node(*settings, *SECURED) as old:
             for topic in "holed", "taken":
                 weir(old.at, "topic", "create", topic, *TIERED)
-            for value in "abc":
+            for value in "abcde":
                 archive(old.at, "holed", value)
             weir(old.at, "acl", "add", "User:alice", "--operation", "read", "--topic", "secret")
             weir(old.at, "schema", "add", "orders-value", "-", stdin=SCHEMA)
             await_snapshots(store, b"secret", b"Order")
-        sorted(store.glob("topics/holed-*/0/*.data"))[1].unlink()
+        for path in sorted(store.glob("topics/holed-*/0/*.data"))[1::2]:
+            path.unlink()
         with Node(*settings) as new:
             weir(new.at, "remote", "restore", expect=USAGE)
             weir(new.at, "remote", "restore", "unknown", expect=NOT_FOUND)
@@ -150,14 +154,107 @@ def what_cannot_be_restored_is_reported():
             weir(new.at, "topic", "create", "taken")
             weir(new.at, "schema", "add", "other-value", "-", stdin='"string"')
             said = weir(new.at, "remote", "restore", "--all", expect=REFUSED)[1]
-            for text in "holed[0]: 1 offsets from 1 to 1", "another topic with that name", "no authorizer", "other schemas":
+            for text in "holed[0]: the offsets from 1 to 1", "from 3 to 3", "another topic with that name", "no authorizer", "other schemas":
                 assert text in said, said
             assert not list(store.glob("topics/*/owner"))
-            assert rows(new.at, "remote", "restore", "holed", "taken", "--accept-loss", expect=PARTLY)[0]["missing"] == 1
+            assert rows(new.at, "remote", "restore", "holed", "taken", "--accept-loss", expect=PARTLY)[0]["missing"] == 2
             finding(new.at, "remote", "neither on disk nor in the object store")
-            assert consume(new.at, "holed", "--from", "2") == ["c"]
+            assert consume(new.at, "holed", "--from", "4") == ["e"]
     with Node() as plain:
         assert "weir.remote.url" in weir(plain.at, "remote", "list", expect=REFUSED)[1]
+
+
+def states(at):
+    return {row["topic"]: (row["state"], row["cluster"]) for row in rows(at, "remote", "list")}
+
+
+def the_owner_file_decides_after_a_second_loss():
+    with directory() as (store, settings), Node(*settings) as first, Node(*settings) as third:
+        for topic in "moved", "stayed":
+            weir(first.at, "topic", "create", topic, *TIERED)
+            archive(first.at, topic, "a")
+        [first_name] = until(lambda: [path.parent.name for path in store.glob("clusters/*/heartbeat")])
+        with Node(*settings) as second:
+            weir(second.at, "remote", "restore", "moved", "--force")
+            archive(second.at, "moved", "b")
+            [second_name] = until(lambda: {path.parent.name for path in store.glob("clusters/*/heartbeat")} - {first_name})
+            until(lambda: len(list(store.glob(f"clusters/{second_name}/offsets-*[0-9]"))))
+        until(lambda: states(third.at)["moved"] == ("restorable", second_name))
+        assert "stayed is left out" in weir(third.at, "remote", "restore", "--all", f"--from={second_name}")[1]
+        assert consume(third.at, "moved") == ["a", "b"]
+
+
+def a_topic_without_a_manifest_loses_only_its_settings():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", *TIERED)
+            archive(old.at, "orders", "a", "b")
+        for path in store.glob("topics/*/0/manifest-*"):
+            path.unlink()
+        with Node(*settings) as new:
+            assert results(rows(new.at, "remote", "restore", "orders", "--force", expect=REFUSED)) == {("topic", "orders"): "refused"}
+            assert "settings are lost" in weir(new.at, "remote", "restore", "orders", "--force", "--accept-loss")[1]
+            assert {"name": "retention.ms", "value": "-1", "source": "topic"} in rows(new.at, "topic", "describe", "orders")[0]["configs"]
+            assert consume(new.at, "orders") == ["a", "b"]
+
+
+@contextlib.contextmanager
+def lost_secured_cluster():
+    """Only alice may read its topic secret, and only the super user may act as a node."""
+    with directory() as (store, settings):
+        with Node(*settings, *SECURED, SUPER_USER) as old:
+            for topic in "open", "secret":
+                weir(old.at, "topic", "create", topic, *TIERED)
+                archive(old.at, topic, "a")
+            weir(old.at, "acl", "add", "User:alice", "--operation", "read", "--topic", "secret")
+            weir(old.at, "acl", "add", "User:*", "--deny", "--operation", "ClusterAction", "--cluster")
+            await_snapshots(store, b"secret", b"kafka-cluster")
+        yield store, settings
+
+
+def topics_do_not_come_back_without_their_acls(_, settings):
+    with Node(*settings) as new:
+        for which in ("open", "secret"), ("--all",):
+            done = results(rows(new.at, "remote", "restore", *which, "--dry-run", expect=PARTLY))
+            assert (done["topic", "open"], done["topic", "secret"]) == ("planned", "refused")
+        assert "--skip acls" in weir(new.at, "remote", "restore", "secret", "--force", expect=REFUSED)[1]
+        assert set(results(rows(new.at, "remote", "restore", "--all", "--dry-run", "--skip", "acls")).values()) == {"planned"}
+        weir(new.at, "remote", "restore", "--all", "--skip", "schemas", expect=USAGE)
+
+
+def restored_acls_lock_out_neither_the_user_nor_a_node(_, settings):
+    def refusal():
+        return weir(new.at, "remote", "restore", "--all", "--dry-run", expect=PARTLY)[1]
+
+    with Node(*settings, *SECURED) as new:
+        assert "would take Alter from you" in refusal()
+        weir(new.at, "acl", "add", "User:ANONYMOUS", "--operation", "alter", "--cluster")
+        weir(new.at, "remote", "restore", "--all", "--dry-run")
+        weir(new.at, "acl", "add", "User:node", "--operation", "ClusterAction", "--cluster")
+        assert "would take ClusterAction from User:node" in refusal()
+    with Cluster().set(*settings, *SECURED) as new:
+        until(lambda: "First grant ClusterAction to the nodes" in attempt(new.at, "remote", "restore", "--all", "--dry-run").stderr)
+
+
+def hidden_topics_do_not_look_like_an_empty_store(_, settings):
+    with Node(*settings, *SECURED) as new:
+        weir(new.at, "acl", "add", "User:bob", "--operation", "read", "--topic", "secret")
+        assert "1 of the store's topics are hidden" in weir(new.at, "remote", "list", expect=PARTLY)[1]
+        weir(new.at, "remote", "restore", "secret", expect=DENIED)
+        assert "hidden" in weir(new.at, "remote", "restore", "--all", "--dry-run", "--skip", "acls", expect=PARTLY)[1]
+        weir(new.at, "acl", "add", "User:bob", "--operation", "read", "--topic", "open")
+        weir(new.at, "remote", "list", expect=DENIED)
+        weir(new.at, "remote", "restore", "--all", expect=DENIED)
+
+
+def an_invalid_record_does_not_reach_the_metadata(store, settings):
+    newest = max(store.glob("clusters/*/metadata-*[0-9]"))
+    body = bytearray(newest.read_bytes()[:-4])
+    body[body.index(b"\x07secret") - 1] = 100  # the ACL's resource type
+    newest.with_name(f"metadata-{int(newest.name[-20:]) + 1:020}").write_bytes(body + crc32c(bytes(body)).to_bytes(4, "big"))
+    with Node(*settings, *SECURED, SUPER_USER) as new:
+        assert "are corrupt" in weir(new.at, "remote", "restore", "--all", "--force", expect=PARTLY)[1]
+        assert len(rows(new.at, "acl", "list")) == 2 and consume(new.at, "secret") == ["a"]
 
 
 def three_nodes_are_restored_from_s3(store):
@@ -218,6 +315,13 @@ tests = Tests()
 tests.test(a_lost_cluster_comes_back_whole)
 tests.test(a_running_cluster_keeps_its_topics_unless_forced)
 tests.test(what_cannot_be_restored_is_reported)
+tests.test(the_owner_file_decides_after_a_second_loss)
+tests.test(a_topic_without_a_manifest_loses_only_its_settings)
+with lost_secured_cluster() as lost:
+    tests.test(topics_do_not_come_back_without_their_acls, *lost)
+    tests.test(restored_acls_lock_out_neither_the_user_nor_a_node, *lost)
+    tests.test(hidden_topics_do_not_look_like_an_empty_store, *lost)
+    tests.test(an_invalid_record_does_not_reach_the_metadata, *lost)
 tests.test(health_reports_a_failing_store_while_producers_continue)
 tests.test(the_manuals_examples_work)
 tests.test(three_nodes_are_restored_from_s3, S3Mock() if MINIO is None else Minio())

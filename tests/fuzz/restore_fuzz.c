@@ -7,6 +7,7 @@
 #include "broker/restore/backup_records.h"
 #include "broker/restore/cluster_files.h"
 #include "broker/restore/folder_reader.h"
+#include "protocol/acl.h"
 
 enum { ARENA_BYTES = 64 << 20, HEADER_BYTES = 8, CRC_BYTES = 4 };
 
@@ -50,6 +51,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (struct bytes rest = body;
          rest.len > 0 && backup_record_next(&rest, &arena, &record) == OK;) {
         ASSERT(record.kind < BACKUP_KIND_COUNT && record.encoded.len >= HEADER_BYTES);
+        ASSERT(record.kind != BACKUP_ACLS ||
+               ((const struct access_control_entry_record *)record.record)->resource_type <
+                   ACL_RESOURCE_END);
     }
     ASSERT(!folder_reader_select(&reader, body) ||
            bytes_starts_with(body, reader.folder.topic_name));

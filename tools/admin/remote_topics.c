@@ -50,7 +50,7 @@ int remote_topics_load(struct cli *c, struct string_array names,
 {
     struct list_remote_topics_request request = {.names = names, .after = BYTES("")};
     struct list_remote_topics_response_topics all = {NULL, 0};
-    int32_t room = 0;
+    int32_t room = 0, hidden_count = 0;
 
     do {
         int exit = remote_call(c, API_LIST_REMOTE_TOPICS, &request, out);
@@ -62,11 +62,23 @@ int remote_topics_load(struct cli *c, struct string_array names,
             return cli_fail_kafka(c, BYTES("object store"), out->error_code, out->error_message);
         }
         append(c->arena, &all, &room, &out->topics);
+        hidden_count += out->hidden_count;
         request.after = out->next;
     } while (out->next.at != NULL && !c->arena->exhausted);
     out->topics = all;
+    out->hidden_count = hidden_count;
     return c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory for the list of topics")
                                : CLI_OK;
+}
+
+int remote_topics_report_hidden(struct cli *c, const struct list_remote_topics_response *list)
+{
+    return list->hidden_count == 0
+               ? CLI_OK
+               : cli_fail(c, CLI_DENIED,
+                          "%d of the store's topics are hidden, because you lack Describe on them\n"
+                          "  grant it with 'weir acl add', or run this as a super user",
+                          list->hidden_count);
 }
 
 const struct list_remote_topics_response_cluster *

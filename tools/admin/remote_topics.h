@@ -12,6 +12,8 @@ int remote_call(struct cli *c, int16_t api, const void *request, void *response)
 /* Loads all pages. With names.len -1 it lists all topics, and with 0 only the clusters. */
 int remote_topics_load(struct cli *c, struct string_array names,
                        struct list_remote_topics_response *out);
+/* Fails with CLI_DENIED if topics were left out. */
+int remote_topics_report_hidden(struct cli *c, const struct list_remote_topics_response *list);
 /* NULL if there is no such cluster. */
 const struct list_remote_topics_response_cluster *
 remote_cluster_find(const struct list_remote_topics_response *list, struct bytes name);

@@ -6,7 +6,6 @@
 
 #include "schema/offset_fetch.h"
 #include "schema/remote_snapshots.h"
-#include "schema/restore_remote_snapshot.h"
 #include "tools/admin/remote_topics.h"
 #include "tools/admin/share_group.h"
 
@@ -21,6 +20,7 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
     const char *what = reads_offsets ? "group offsets" : "ACLs, quotas, group settings and schemas";
     struct restore_remote_snapshot_request request = {.cluster = cluster,
                                                       .reads_offsets = reads_offsets,
+                                                      .skips_acls = cli_has(c, CLI_OPT_SKIP),
                                                       .validate_only =
                                                           reads_offsets || r->is_dry_run};
     int exit = remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, out);
@@ -43,7 +43,25 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
     return CLI_OK;
 }
 
-bool restore_metadata(struct restore_report *r, struct bytes cluster)
+int restore_find_protections(struct cli *c, struct bytes cluster,
+                             struct restore_remote_snapshot_response_protections *out)
+{
+    struct restore_remote_snapshot_request request = {.cluster = cluster, .validate_only = true};
+    struct restore_remote_snapshot_response response;
+    int exit = remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, &response);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    *out = response.protections;
+    return response.error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, BYTES("checking the old cluster's ACLs"), response.error_code,
+                                response.error_message);
+}
+
+bool restore_metadata(struct restore_report *r, struct bytes cluster,
+                      struct restore_remote_snapshot_response_protections *missing)
 {
     struct restore_remote_snapshot_response response;
     int exit = ask(r, cluster, false, &response);
@@ -57,6 +75,9 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster)
         struct restore_row row = RESTORE_ROW("metadata", kind->name);
 
         row.is_refused = kind->refusal.at != NULL;
+        if (row.is_refused && bytes_equal(kind->name, BYTES("acls"))) {
+            *missing = response.protections;
+        }
         row.existed = kind->added == 0;
         row.count = row.is_refused ? 0 : kind->added;
         if (row.is_refused || kind->added + kind->present > 0) {

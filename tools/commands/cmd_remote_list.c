@@ -44,5 +44,9 @@ int command_remote_list(struct cli *c)
             cli_cell(t, topic->folder);
         }
     }
-    return cli_table_end(t);
+    exit = cli_table_end(t);
+    if (exit == CLI_OK && remote_topics_report_hidden(c, &list) != CLI_OK) {
+        return list.topics.len > 0 ? CLI_PARTLY : CLI_DENIED;
+    }
+    return exit;
 }

@@ -21,6 +21,9 @@ struct restore {
     int32_t count;
     int64_t replicas;
     struct restore_report report;
+    /* The topics that need ACLs which this cluster lacks. Without --all, they are those of `checked_cluster`. */
+    struct restore_remote_snapshot_response_protections protections;
+    struct bytes checked_cluster;
 };
 
 static bool is(const struct list_remote_topics_response_topic *t, const char *state)
@@ -36,6 +39,11 @@ static bool is_from(const struct restore *r, const struct list_remote_topics_res
            bytes_starts_with(t->cluster, cli_value(r->cli, CLI_OPT_FROM));
 }
 
+static bool is_unusable(const struct list_remote_topics_response_topic *t)
+{
+    return is(t, "local") || is(t, "taken") || is(t, "deleted");
+}
+
 static int choose_named(struct restore *r, struct bytes name)
 {
     const struct list_remote_topics_response_topic *found = NULL, *unusable = NULL;
@@ -46,7 +54,7 @@ static int choose_named(struct restore *r, struct bytes name)
         if ((!bytes_equal(t->name, name) && !bytes_equal(t->folder, name)) || !is_from(r, t)) {
             continue;
         }
-        if (is(t, "local") || is(t, "deleted")) {
+        if (is_unusable(t)) {
             unusable = t;
         } else if (found != NULL) {
             return cli_fail(r->cli, CLI_USAGE,
@@ -58,6 +66,9 @@ static int choose_named(struct restore *r, struct bytes name)
         }
     }
     if (found == NULL && unusable == NULL) {
+        if (remote_topics_report_hidden(r->cli, &r->list) != CLI_OK) {
+            return CLI_DENIED;
+        }
         return cli_fail(r->cli, CLI_NOT_FOUND,
                         "the store has no topic %.*s\n  'weir remote list' shows its topics",
                         BYTES_ARG(name));
@@ -67,12 +78,25 @@ static int choose_named(struct restore *r, struct bytes name)
     return CLI_OK;
 }
 
+static void mention_left_out(struct restore *r, const struct list_remote_topics_response_topic *t)
+{
+    if (is(t, "deleted") && is_from(r, t)) {
+        (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because it was deleted",
+                       BYTES_ARG(t->name));
+    } else if (!is_unusable(t) && !is(t, "restored")) {
+        (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because its cluster is %.*s",
+                       BYTES_ARG(t->name),
+                       BYTES_ARG(t->cluster.len > 0 ? t->cluster : BYTES("unknown")));
+    }
+}
+
 static int choose_all(struct restore *r, struct bytes *cluster)
 {
     for (int32_t i = 0; i < r->list.topics.len; i++) {
         const struct list_remote_topics_response_topic *t = &r->list.topics.at[i];
 
-        if (is(t, "local") || is(t, "deleted") || !is_from(r, t)) {
+        if (is_unusable(t) || !is_from(r, t)) {
+            mention_left_out(r, t);
             continue;
         }
         if (cluster->len > 0 && t->cluster.len > 0 && !bytes_equal(*cluster, t->cluster)) {
@@ -83,6 +107,9 @@ static int choose_all(struct restore *r, struct bytes *cluster)
         }
         *cluster = t->cluster.len > 0 ? t->cluster : *cluster;
         r->chosen[r->count++] = *t;
+    }
+    if (r->count == 0 && remote_topics_report_hidden(r->cli, &r->list) != CLI_OK) {
+        return CLI_DENIED;
     }
     return r->count > 0 ? CLI_OK
                         : cli_fail(r->cli, CLI_NOT_FOUND,
@@ -150,6 +177,29 @@ static int check_clusters(struct restore *r)
 
 /* ---- topics ---- */
 
+static void report_gaps(struct cli *c, struct bytes topic, int32_t index,
+                        const struct restore_remote_topic_response_partition *p)
+{
+    int64_t left = p->missing_offsets;
+
+    for (int32_t i = 0; i < p->gaps.len; i++) {
+        const struct restore_remote_topic_response_gap *gap = &p->gaps.at[i];
+
+        left -= gap->end_offset - gap->start_offset;
+        (void)cli_fail(c, CLI_OK,
+                       "%.*s[%d]: the offsets from %" PRId64 " to %" PRId64 " have no object",
+                       BYTES_ARG(topic), index, gap->start_offset, gap->end_offset - 1);
+    }
+    if (left > 0) {
+        (void)cli_fail(c, CLI_OK, "%.*s[%d]: %" PRId64 " later offsets have no object",
+                       BYTES_ARG(topic), index, left);
+    }
+    (void)fprintf(cli_err(c), "  %s\n",
+                  cli_has(c, CLI_OPT_ACCEPT_LOSS)
+                      ? "consumers stop at a gap until you move them past it, or trim the partition"
+                      : "put the objects back first, or give them up for good with --accept-loss");
+}
+
 static void report_partitions(struct restore *r, struct bytes topic,
                               const struct restore_remote_topic_response *response)
 {
@@ -163,20 +213,56 @@ static void report_partitions(struct restore *r, struct bytes topic,
                                                              p->missing_offsets, response->existed,
                                                              response->error_code != KAFKA_NONE});
         if (p->missing_offsets > 0) {
-            (void)cli_fail(
-                c, CLI_OK,
-                "%.*s[%d]: %" PRId64 " offsets from %" PRId64 " to %" PRId64
-                " have no object\n  %s",
-                BYTES_ARG(topic), i, p->missing_offsets, p->missing_from, p->missing_to - 1,
-                cli_has(c, CLI_OPT_ACCEPT_LOSS)
-                    ? "consumers stop at the gap until you move them past it, or trim the partition"
-                    : "put the objects back, or restore the rest with --accept-loss");
+            report_gaps(c, topic, i, p);
         }
     }
     for (int32_t i = 0; response->error_code == KAFKA_NONE && i < response->notes.len; i++) {
         (void)cli_fail(c, CLI_OK, "warning: %.*s: %.*s", BYTES_ARG(topic),
                        BYTES_ARG(response->notes.at[i]));
     }
+}
+
+static int report_refused(struct restore *r, struct bytes topic, int exit)
+{
+    struct restore_row row = RESTORE_ROW("topic", topic);
+
+    row.is_refused = true;
+    restore_report_add(&r->report, &row);
+    return exit;
+}
+
+/* Fails if the topic would be open to users whom the old cluster kept out. */
+static int check_protection(struct restore *r, const struct list_remote_topics_response_topic *t)
+{
+    struct cli *c = r->cli;
+
+    if (cli_has(c, CLI_OPT_SKIP) || t->cluster.len == 0 || is(t, "restored") || is_unusable(t)) {
+        return CLI_OK;
+    }
+    if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
+        struct restore_remote_snapshot_response_protections found;
+        int exit = restore_find_protections(c, t->cluster, &found);
+
+        if (exit != CLI_OK) {
+            return exit;
+        }
+        r->protections = found;
+        r->checked_cluster = t->cluster;
+    }
+    for (int32_t i = 0; i < r->protections.len; i++) {
+        const struct restore_remote_snapshot_response_protection *p = &r->protections.at[i];
+
+        if (p->is_prefix ? bytes_starts_with(t->name, p->name)
+                         : bytes_equal(t->name, p->name) || bytes_equal(p->name, BYTES("*"))) {
+            return cli_fail(c, CLI_REFUSED,
+                            "%.*s is not restored, because this cluster lacks the ACLs that "
+                            "protected it\n  %s, or do without them with --skip acls",
+                            BYTES_ARG(t->name),
+                            cli_has(c, CLI_OPT_ALL) ? "fix what keeps them from being restored"
+                                                    : "restore them too with --all");
+        }
+    }
+    return CLI_OK;
 }
 
 static int restore_topic(struct restore *r, const struct list_remote_topics_response_topic *t)
@@ -190,8 +276,11 @@ static int restore_topic(struct restore *r, const struct list_remote_topics_resp
                                                    .validate_only = r->report.is_dry_run};
     struct restore_remote_topic_response response;
     struct client_retry retry = {0};
-    int exit;
+    int exit = check_protection(r, t);
 
+    if (exit != CLI_OK) {
+        return report_refused(r, t->name, exit);
+    }
     do {
         exit = remote_call(c, API_RESTORE_REMOTE_TOPIC, &request, &response);
     } while (exit == CLI_OK &&
@@ -203,9 +292,11 @@ static int restore_topic(struct restore *r, const struct list_remote_topics_resp
         return exit;
     }
     report_partitions(r, t->name, &response);
-    return response.error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, t->name, response.error_code, response.error_message);
+    if (response.error_code == KAFKA_NONE) {
+        return CLI_OK;
+    }
+    exit = cli_fail_kafka(c, t->name, response.error_code, response.error_message);
+    return response.partitions.len > 0 ? exit : report_refused(r, t->name, exit);
 }
 
 /* The leaders load the lists of objects on their own. The timeout starts again whenever one more has finished. */
@@ -299,6 +390,9 @@ int command_remote_restore(struct cli *c)
     if (cli_has(c, CLI_OPT_REPLICAS) && (r.replicas < 1 || r.replicas > INT16_MAX)) {
         return cli_fail(c, CLI_USAGE, "--replicas must be from 1 to %d", INT16_MAX);
     }
+    if (cli_has(c, CLI_OPT_SKIP) && !bytes_equal(cli_value(c, CLI_OPT_SKIP), BYTES("acls"))) {
+        return cli_fail(c, CLI_USAGE, "--skip accepts only acls");
+    }
     int exit = cli_connect(c);
 
     exit = exit == CLI_OK ? choose(&r, &cluster) : exit;
@@ -307,7 +401,10 @@ int command_remote_restore(struct cli *c)
         return exit;
     }
     restore_report_begin(&r.report, c);
-    if (cluster.len == 0 || restore_metadata(&r.report, cluster)) {
+    if (cli_has(c, CLI_OPT_ALL) && r.list.hidden_count > 0) {
+        restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));
+    }
+    if (cluster.len == 0 || restore_metadata(&r.report, cluster, &r.protections)) {
         restore_topics(&r);
     }
     if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {
