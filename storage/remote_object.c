@@ -9,6 +9,7 @@
 #include "storage/remote_object.h"
 
 #include "base/crc32c.h"
+#include "protocol/batch_trim.h"
 #include "protocol/wire.h"
 
 enum {
@@ -79,6 +80,24 @@ static enum err add_batch(struct remote_writer *w, const struct batch *b)
     return OK;
 }
 
+/* Like a local segment, an object keeps a batch whole if it cannot be decoded. */
+static enum err add_trimmed(struct remote_writer *w, const struct batch *b)
+{
+    struct batch trimmed = *b;
+    struct buf copy;
+
+    buf_init(&copy, REMOTE_OBJECT_BYTES_MAX);
+    enum err e = batch_trim(b, w->summary.base_offset, &copy);
+    struct bytes rest = buf_view(&copy);
+
+    if (e != ERR_NOMEM) {
+        e = e == OK ? batch_next(&rest, &trimmed) : OK;
+    }
+    e = e == OK ? add_batch(w, &trimmed) : e;
+    buf_deinit(&copy);
+    return e;
+}
+
 enum err remote_writer_add(struct remote_writer *w, struct bytes batches)
 {
     struct batch b;
@@ -95,7 +114,9 @@ enum err remote_writer_add(struct remote_writer *w, struct bytes batches)
         w->is_full = !is_first && (w->bytes.len + b.bytes.len > w->data_bytes_max ||
                                    b.header.leader_epoch != w->summary.leader_epoch);
         if (!w->is_full) {
-            TRY(add_batch(w, &b));
+            TRY(b.header.base_offset < w->summary.base_offset && b.header.record_count > 0
+                    ? add_trimmed(w, &b)
+                    : add_batch(w, &b));
         }
     }
     return OK;

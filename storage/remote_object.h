@@ -55,7 +55,7 @@ void remote_writer_init(struct remote_writer *w, struct uuid topic_id, int32_t p
 void remote_writer_deinit(struct remote_writer *w);
 
 /* Copies whole batches, such as one range of a struct plog_read, and advances summary.end_offset. The first batch may begin before
- * base_offset. Stops and sets is_full at a batch that does not fit or has another leader epoch; later calls then do nothing.
+ * base_offset, and then loses its records before it. Stops and sets is_full at a batch that does not fit or has another leader epoch; later calls then do nothing.
  * Takes about 0.2 ms per MiB. Can fail with ERR_NOMEM, or ERR_MALFORMED if these are not client batches in offset order. */
 enum err remote_writer_add(struct remote_writer *w, struct bytes batches);
 /* Declares that there are no more records below `offset`. Call it with a read's next_offset after adding its ranges, because a read

@@ -143,7 +143,8 @@ static void start(struct remote_job *j)
     int64_t from = MAX(w->old.summary.base_offset, t->session->state.published.start);
 
     w->bytes = mem_alloc(bytes);
-    if (w->bytes == NULL || remote_put_init(&w->put, from, bytes, bytes) != OK) {
+    /* The copy may be larger, because its first batch is compressed again. */
+    if (w->bytes == NULL || remote_put_init(&w->put, from, REMOTE_OBJECT_BYTES_MAX, bytes) != OK) {
         remote_job_fail(j, "out of memory");
         return;
     }

@@ -7,6 +7,7 @@
  */
 #include "base/arena.h"
 #include "protocol/batch_copy.h"
+#include "protocol/batch_trim.h"
 #include "protocol/batch_validate.h"
 #include "protocol/record.h"
 #include "protocol/wire.h"
@@ -32,6 +33,9 @@ static void check_copied(struct compression *c, uint8_t *input, size_t len)
         }
     } else if (batch_next(&rest, &b) == OK) {
         (void)batch_copy_check(&b, c, &bytes);
+        if (batch_codec(&b.header) == CODEC_NONE && b.header.base_offset >= 0) {
+            (void)batch_trim(&b, b.header.base_offset | 1, &converted);
+        }
     }
     buf_deinit(&converted);
 }

@@ -12,6 +12,8 @@ SCENARIO(tiering_retention_and_erasure_reach_the_bucket, SIM_FEW_SEEDS)
     archive(s, 40);
     WAIT(s, tiered_trim(&s->model, 0, BATCH_RECORDS) == KAFKA_NONE); /* inside the first object */
     WAIT(s, !tiered_bucket_has(&s->model, 0, BATCH_RECORDS - 1));
+    WAIT(s, tiered_trim(&s->model, 0, BATCH_RECORDS + 3) == KAFKA_NONE); /* inside a batch */
+    WAIT(s, !tiered_bucket_has(&s->model, 0, BATCH_RECORDS + 2));
     converge(s);
 
     /* Records that are in both tiers, and failed uploads, count once. */
@@ -20,7 +22,7 @@ SCENARIO(tiering_retention_and_erasure_reach_the_bucket, SIM_FEW_SEEDS)
     alter(s, SETTINGS("weir.remote.lag.max.ms", "0"));
     write_batches(s, 10);
     alter(s, SETTINGS("retention.bytes", "30000"));
-    WAIT(s, status(s).start > BATCH_RECORDS);
+    WAIT(s, status(s).start > BATCH_RECORDS + 3);
     converge(s);
     SCENARIO_CHECK(status(s).bytes >= 29000 && status(s).bytes < 30000 + 4096,
                    "%" PRId64 " bytes are left", status(s).bytes);

@@ -1,6 +1,8 @@
 /* tests/unit/remote_object_test.c: where the writer ends an object, and the bytes of the format. */
 #include "storage/remote_object.h"
 
+#include "protocol/batch_builder.h"
+#include "protocol/batch_copy.h"
 #include "protocol/wire.h"
 #include "tests/harness/test.h"
 
@@ -44,6 +46,64 @@ TEST(remote_object_refuses_internal_batches_and_offsets_that_go_back)
     CHECK_ERR(add(&w, 4, 3, 1), ERR_MALFORMED);
     CHECK_ERR(remote_writer_add(&w, BYTES("no batch")), ERR_MALFORMED);
     remote_writer_deinit(&w);
+}
+
+/* Offsets 0 to 3, with falling timestamps. */
+static void build(struct compression *compression, enum codec codec, struct buf *out)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder builder;
+
+    options.codec = codec;
+    options.level = codec_level_default(codec);
+    options.compression = compression;
+    batch_builder_init(&builder, 1000);
+    for (int i = 0; i < 4; i++) {
+        CHECK_OK(
+            batch_builder_add(&builder, &(struct batch_builder_record){.timestamp_ms = 100 - i,
+                                                                       .value = BYTES("value")}));
+    }
+    buf_init(out, 1 << 20);
+    CHECK_OK(batch_builder_finish(&builder, &options, out));
+    batch_builder_deinit(&builder);
+}
+
+/* Returns the header of the batch in an object that begins at offset 3. */
+static struct batch_header upload_last(struct compression *compression, struct bytes batch,
+                                       enum err validity)
+{
+    struct remote_writer w;
+    struct batch b;
+    size_t bytes = 0;
+
+    remote_writer_init(&w, (struct uuid){{1}}, 0, 3, 1000);
+    CHECK_OK(remote_writer_add(&w, batch));
+    struct bytes rest = buf_view(&w.bytes);
+
+    CHECK_OK(batch_next(&rest, &b));
+    CHECK_EQ(batch_copy_check(&b, compression, &bytes), validity);
+    CHECK(rest.len == 0 && w.summary.end_offset == 4 && b.header.base_offset == 0);
+    remote_writer_deinit(&w);
+    return b.header;
+}
+
+TEST(remote_object_has_no_records_before_its_base_offset)
+{
+    struct compression *compression;
+
+    CHECK_OK(compression_new(&compression));
+    for (int codec = CODEC_NONE; codec < CODEC_COUNT; codec++) {
+        struct buf batch;
+
+        build(compression, (enum codec)codec, &batch);
+        struct batch_header h = upload_last(compression, buf_view(&batch), OK);
+
+        CHECK(h.record_count == 1 && h.max_timestamp == 97 && batch_codec(&h) == codec);
+        batch.at[BATCH_HEADER_BYTES - 1]++; /* a wrong record count: the batch is kept whole */
+        CHECK_EQ(upload_last(compression, buf_view(&batch), ERR_MALFORMED).record_count, 5);
+        buf_deinit(&batch);
+    }
+    compression_free(compression);
 }
 
 TEST(remote_object_may_be_only_a_gap)
