@@ -8,9 +8,9 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "broker/core/node.h"
-#include "broker/partition/maintenance.h"
 #include "broker/queues/share_stop.h"
 #include "broker/security/node_tls.h"
+#include "broker/tiering/tiering.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -53,7 +53,7 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
 
     s->bytes = p == NULL ? 0 : (int64_t)plog_bytes(p->log);
     s->next_deletion_ms = p != NULL && s->wants_next_deletion
-                              ? maintenance_next_deletion_ms(p, &s->next_by_size)
+                              ? tiering_next_deletion_ms(p, &s->next_by_size)
                               : INT64_MAX;
     s->fault = p != NULL && s->wants_fault ? fault_of(p->log) : BYTES_NULL;
     s->queue_stops = s->wants_fault ? share_stops_of(p) : 0;

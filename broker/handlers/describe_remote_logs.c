@@ -77,6 +77,10 @@ static bool visit(struct core *on, struct core_collect *collect)
         const struct partition *p = partition_find(on, &topic->id, d->partition++);
 
         if (p != NULL && tiering_status(p, &status)) {
+            if (status.failure == NULL) {
+                status.failure = status.read_failure;
+                status.failing_ms = status.read_failing_ms;
+            }
             describe(d, p, &status);
         }
     }

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "broker/objects/object_store.h"
 
+#include <stdio.h>
+
 enum { ABORTED_PER_READ = 1000, ABORTED_BYTES_MAX = 16 << 20, REMOTE_READ_BYTES_MAX = 4 << 20 };
 
 /* ---- the remote tier ---- */
@@ -115,6 +117,48 @@ static enum err read_object(struct partition_read *r, const struct remote_log *l
     return OK;
 }
 
+static void note_failure(struct partition *p, struct remote_read_failure *f, size_t i,
+                         int64_t offset)
+{
+    char key[OBJECT_KEY_BYTES_MAX];
+    struct remote_object object = partition_remote_object(p, i, key);
+    const struct remote_summary *s = &object.summary;
+    const char *why;
+    bool is_missing = remote_cache_failure(p->core, &object, &why) == ERR_NOT_FOUND;
+
+    if (f->is_missing && !is_missing && f->end > partition_log_start(p)) {
+        return;
+    }
+    *f = (struct remote_read_failure){.base = s->base_offset,
+                                      .end = s->end_offset,
+                                      .offset = offset,
+                                      .since_us =
+                                          f->end == s->end_offset ? f->since_us : p->core->now_us,
+                                      .last_us = p->core->now_us,
+                                      .is_missing = is_missing};
+    (void)snprintf(f->text, sizeof(f->text),
+                   "cannot read offsets %" PRId64 " to %" PRId64 ": %s: %.*s", f->base, f->end - 1,
+                   is_missing ? "the object is missing" : why, BYTES_ARG(object.key));
+}
+
+/* Like read_object(), and records the outcome for the partition's status. */
+static enum err read_noted(struct partition_read *r, const struct remote_log *log, size_t i,
+                           struct remote_wait *w, bool *is_done)
+{
+    struct remote_read_failure *f = log->failure;
+    int64_t from = r->read.next_offset;
+    enum err e = read_object(r, log, i, w, is_done);
+
+    if (f != NULL && e == ERR_IO) {
+        note_failure(r->partition, f, i, from);
+    } else if (f != NULL && f->end != 0 && r->is_remote &&
+               (f->is_missing ? from < f->end && r->read.next_offset > f->base
+                              : from <= f->offset && r->read.next_offset > f->offset)) {
+        f->end = 0;
+    }
+    return e;
+}
+
 /* *is_done stays false if the remote tier has no records from read.next_offset up to the local start. */
 static enum err read_remote(struct partition_read *r, struct remote_wait *w, bool *is_done)
 {
@@ -131,7 +175,7 @@ static enum err read_remote(struct partition_read *r, struct remote_wait *w, boo
         *is_done = read->next_offset >= read->offset_end;
         if (!*is_done) {
             TRY(partition_remote_locate(p, &log, read->next_offset, &i));
-            TRY(read_object(r, &log, i, w, is_done));
+            TRY(read_noted(r, &log, i, w, is_done));
         }
     }
     return OK;

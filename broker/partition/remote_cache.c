@@ -426,6 +426,23 @@ void remote_cache_served(struct core *c, struct remote_piece *piece, const uint8
     }
 }
 
+enum err remote_cache_failure(struct core *c, const struct remote_object *object, const char **why)
+{
+    struct cached_object *o;
+
+    *why = "out of memory";
+    TRY(object_of(c, object, &o));
+    list_for_each (&o->pieces, link) {
+        const struct remote_piece *piece = piece_in_object(link);
+
+        if (piece->state == PIECE_FAILED && piece->is_wanted) {
+            *why = piece->request.why;
+            return piece->request.err;
+        }
+    }
+    return ERR_NOMEM;
+}
+
 /* ---- read-ahead ---- */
 
 struct remote_ahead remote_ahead_start(struct core *c, const struct remote_piece *piece)

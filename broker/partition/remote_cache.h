@@ -60,6 +60,9 @@ enum err remote_cache_block(struct core *c, struct remote_lookup *l, struct remo
 /* Tells the cache that a reader has taken the piece's bytes up to `end`, or all that it needs if `end` is NULL. */
 void remote_cache_served(struct core *c, struct remote_piece *piece, const uint8_t *end);
 
+/* Call after ERR_IO. Returns why the object's download has failed. The error is ERR_NOT_FOUND if the store does not have it. */
+enum err remote_cache_failure(struct core *c, const struct remote_object *object, const char **why);
+
 /* Counts bytes that the core has copied or verified, to keep each turn of the event loop short. */
 void remote_cache_charge(struct core *c, size_t bytes);
 /* True if this turn has had its share. Then `w` waits for the next turn. */

@@ -9,6 +9,8 @@
 #include "broker/partition/remote_cache_internal.h"
 #include "broker/security/quota_buckets.h"
 
+#include <stdio.h>
+
 enum {
     DOWNLOADS_MAX = 32,
     CORRUPT_TRIES_MAX = 3, /* the network may have damaged the bytes */
@@ -63,6 +65,10 @@ void download_failed(struct remote_cache *cache, struct remote_piece *piece, enu
                      : "cannot read from the object store; consumers get a storage error and retry",
                  "key=%.*s error=%s reason=\"%s\"", BYTES_ARG(piece->object->object.key),
                  err_name(e), why);
+    }
+    if (why != piece->request.why) { /* for remote_cache_failure() */
+        piece->request.err = e;
+        (void)snprintf(piece->request.why, sizeof(piece->request.why), "%s", why);
     }
     piece_release_bytes(cache, piece);
     piece_set_state(cache, piece, retries ? PIECE_QUEUED : PIECE_FAILED);

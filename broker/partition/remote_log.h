@@ -11,7 +11,17 @@
 #include "broker/partition/partition.h"
 #include "broker/partition/remote_cache.h"
 
-enum { LOG_START_UNKNOWN = -1 };
+enum { LOG_START_UNKNOWN = -1, REMOTE_READ_FAILURE_BYTES = 512 };
+
+/* The last object that a reader could not read. It is forgotten when `offset`, or any part of a missing object, has been read. */
+struct remote_read_failure {
+    int64_t base, end; /* of the object; `end` is 0 if there is none */
+    int64_t offset;
+    uint64_t since_us, last_us;
+    bool
+        is_missing; /* the store works and does not have it; only another missing object replaces it */
+    char text[REMOTE_READ_FAILURE_BYTES];
+};
 
 /* The objects are in offset order and do not overlap. They cover `start` up to `end`, and `end` is not below the local start unless
  * there are none. An offset from `start` up to the local start that no object has gives a storage error. */
@@ -19,6 +29,7 @@ struct remote_log {
     int64_t start; /* of both tiers; it may lie inside the first object */
     int64_t end;   /* of the last object; only valid if there is one */
     size_t object_count;
+    struct remote_read_failure *failure; /* the observer's, for readers to update; may be NULL */
 };
 
 bool partition_is_tiered(const struct partition *p);

@@ -7,27 +7,9 @@
 #include "base/crc32c.h"
 #include "broker/image/internal_topics.h"
 
-#include <ctype.h>
-
-enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, ID_BYTES_MAX = 64, TIME_DIGITS = 20 };
+enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, TIME_DIGITS = 20 };
 
 static const char *const prefixes[BACKUP_SERIES_COUNT] = {"/metadata-", "/offsets-"};
-
-struct bytes cluster_own_name(const struct image *image, struct arena *arena)
-{
-    const struct image_topic *state = image_topic_by_name(image, REMOTE_STATE_TOPIC);
-    struct bytes id = bytes_slice(image_cluster_id(image), 0, ID_BYTES_MAX);
-    char plain[ID_BYTES_MAX + 1] = "", random[UUID_TEXT_BYTES + 1];
-
-    if (state == NULL) {
-        return BYTES_NULL;
-    }
-    for (size_t i = 0; i < id.len; i++) {
-        plain[i] = (char)(isalnum(id.at[i]) || id.at[i] == '-' ? id.at[i] : '_');
-    }
-    uuid_text(state->id, random);
-    return arena_format(arena, "%s-%s", plain, random);
-}
 
 int64_t cluster_owner_id(const struct image *image)
 {
@@ -51,11 +33,6 @@ bool cluster_owner_id_of(struct bytes name, int64_t *out)
 struct bytes cluster_folder(struct arena *arena, struct bytes name)
 {
     return arena_format(arena, "%.*s%.*s/", BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name));
-}
-
-struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name)
-{
-    return arena_format(arena, "%.*s%.*s/heartbeat", BYTES_ARG(CLUSTERS_FOLDER), BYTES_ARG(name));
 }
 
 struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum backup_series series,

@@ -9,16 +9,12 @@
  */
 #pragma once
 
-#include "broker/image/image.h"
 #include "broker/objects/object_store.h"
+#include "broker/tiering/cluster_name.h"
 #include "schema/remote_snapshots.h"
-
-#define CLUSTERS_FOLDER BYTES("clusters/")
 
 enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_SERIES_COUNT };
 
-/* BYTES_NULL until __remote_log_state exists. */
-struct bytes cluster_own_name(const struct image *image, struct arena *arena);
 /* The id with which this cluster takes over folders. It never changes, so a late write of an owner file is harmless.
  * __remote_log_state must exist. */
 int64_t cluster_owner_id(const struct image *image);
@@ -27,7 +23,6 @@ int64_t cluster_owner_id(const struct image *image);
 bool cluster_owner_id_of(struct bytes name, int64_t *out);
 
 struct bytes cluster_folder(struct arena *arena, struct bytes name);
-struct bytes cluster_heartbeat_key(struct arena *arena, struct bytes name);
 struct bytes cluster_backup_key(struct arena *arena, struct bytes name, enum backup_series series,
                                 int64_t ms);
 /* The time in the key of a backup of this series, or -1 for any other key. */

@@ -1,11 +1,13 @@
 /* broker/tiering/remote_import.c: reads a partition's list of objects from the bucket, when its map may have lost it.
  *
  * That takes one listing of the folder, and the newest manifest. A partition that is tiered for the first time cannot be told from
- * one whose map is lost, so it also gets here if it has deleted records before. It finds an empty folder.
+ * one whose map is lost, so it also gets here if it has deleted records before. It finds an empty folder. A restored
+ * partition must find its objects.
  */
 #include "broker/tiering/tiered_log.h"
 
 #include "base/mem.h"
+#include "broker/image/restored_topics.h"
 #include "broker/tiering/remote_rebuild.h"
 
 enum { FOUND_BYTES_MAX = 1 << 30, ARENA_BYTES = 64 << 10 };
@@ -83,6 +85,7 @@ static void listed(struct remote_job *j)
 {
     struct import *im = (struct import *)j;
     const struct object_list *page = &j->request.list;
+    const struct partition *p = ((struct tiered_log *)j->owner)->partition;
     enum err e = OK;
 
     for (uint32_t i = 0; e == OK && i < page->entry_count; i++) {
@@ -109,6 +112,8 @@ static void listed(struct remote_job *j)
                                  im->found.len / sizeof(struct remote_entry));
 
         adopt(im, &range);
+    } else if (image_restored_end(j->image, p->key.topic_id, p->key.partition) > 0) {
+        remote_job_fail(j, TIERED_WRONG_STORE);
     } else {
         tiered_session_adopt(j->owner, NULL, NULL);
         remote_job_succeed(j);
@@ -128,5 +133,5 @@ static void deinit(struct remote_job *j)
     mem_free(((struct import *)j)->manifest);
 }
 
-const struct remote_job_kind remote_import_job = {"list the objects", sizeof(struct import), start,
-                                                  NULL, deinit};
+const struct remote_job_kind remote_import_job = {"list the object store", sizeof(struct import),
+                                                  start, NULL, deinit};

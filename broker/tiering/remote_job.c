@@ -162,9 +162,7 @@ static void owner_read(struct remote_job *j)
         j->request.err == OK && !bytes_equal((struct bytes){j->owner_text, j->request.get.got},
                                              remote_owner_text(j->folder->owner_id, room));
     if (j->is_foreign && j->needs_ownership) {
-        remote_job_fail(j,
-                        "another cluster has restored this topic and owns its objects now; delete "
-                        "the topic here");
+        remote_job_fail(j, REMOTE_FOLDER_TAKEN);
     } else {
         j->after_owner(j);
     }

@@ -9,6 +9,10 @@
 #include "broker/core/core.h"
 #include "broker/tiering/remote_layout.h"
 
+#define REMOTE_FOLDER_TAKEN                                                                        \
+    "another cluster has restored this topic and owns its objects now; copy the records that are " \
+    "not uploaded, and delete the topic here"
+
 struct remote_job;
 
 typedef void remote_step(struct remote_job *j);

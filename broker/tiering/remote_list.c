@@ -27,6 +27,7 @@ void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYT
     wire_put_u32(&w, s->published.topic_crc);
     wire_put_u64(&w, (uint64_t)s->cleaned_start);
     wire_put_u64(&w, (uint64_t)s->sweep_from);
+    wire_put_u32(&w, s->is_taken);
     ASSERT(w.at == w.end);
 }
 
@@ -48,6 +49,7 @@ enum err remote_state_read(struct bytes value, struct remote_state *out)
     out->published.topic_crc = wire_u32(&r);
     out->cleaned_start = wire_i64(&r);
     out->sweep_from = wire_i64(&r);
+    out->is_taken = wire_u32(&r) != 0;
     if (!is_valid || r.err != OK || out->sequence > INT64_MAX || out->revision > INT64_MAX / 2 ||
         out->sweep_from < 0 || out->published.start > out->range.start ||
         out->published.end > out->range.end) {

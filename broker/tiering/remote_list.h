@@ -11,7 +11,7 @@
 enum {
     REMOTE_PAGE_ENTRIES = 16,
     REMOTE_PAGE_BYTES_MAX = 8 + REMOTE_PAGE_ENTRIES * REMOTE_ENTRY_BYTES,
-    REMOTE_STATE_BYTES = 60 + REMOTE_RANGE_BYTES + 8,
+    REMOTE_STATE_BYTES = 64 + REMOTE_RANGE_BYTES + 8,
     REMOTE_STATE_KEY = 0,
 };
 
@@ -31,6 +31,8 @@ struct remote_state {
     int64_t cleaned_start; /* the objects that end at or before it have been deleted */
     int64_t
         sweep_from; /* unreferenced objects that begin at or after it, and old manifests, may exist */
+    bool
+        is_taken; /* by another cluster; final, because that cluster deletes the owner file with the topic */
 };
 
 void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYTES]);

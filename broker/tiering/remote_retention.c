@@ -46,14 +46,11 @@ static uint64_t total_bytes(const struct remote_list *l, const struct plog *log)
     return bytes;
 }
 
-static bool is_old(const struct remote_list *l, size_t i, const struct plog_retention *r,
-                   struct expiry_time now)
+static int64_t age_ms(const struct remote_list *l, size_t i, const struct plog_retention *r,
+                      struct expiry_time now)
 {
     size_t later = i;
 
-    if (r->ms < 0 || (r->holds && l->at[i].end > r->held_from)) {
-        return false;
-    }
     /* A time from a wrong clock must not stop retention. The object is at least as old as the next one with a plausible time. */
     while (later + 1 < l->count &&
            expiry_stamp_checked(now, l->at[later].append_ms) != l->at[later].append_ms) {
@@ -64,7 +61,39 @@ static bool is_old(const struct remote_list *l, size_t i, const struct plog_rete
     if (r->from_record && l->at[i].summary.max_timestamp > 0) {
         since_ms = MIN(since_ms, l->at[i].summary.max_timestamp);
     }
-    return now.earliest_ms - since_ms > r->ms;
+    return now.earliest_ms - since_ms;
+}
+
+static bool is_old(const struct remote_list *l, size_t i, const struct plog_retention *r,
+                   struct expiry_time now)
+{
+    return r->ms >= 0 && !(r->holds && l->at[i].end > r->held_from) && age_ms(l, i, r, now) > r->ms;
+}
+
+/* Would a log of `bytes` still reach the size limit without this object? */
+static bool is_too_much(const struct remote_entry *e, uint64_t bytes,
+                        const struct plog_retention *r)
+{
+    uint64_t own = e->summary.data_bytes;
+
+    return r->bytes >= 0 && bytes >= own && bytes - own >= (uint64_t)r->bytes;
+}
+
+int64_t tiered_log_retained_ms(const struct tiered_log *t, bool *by_size)
+{
+    const struct topic_settings *s = &t->partition->settings;
+    const struct plog_retention *r =
+        &(struct plog_retention){.ms = s->retention_ms,
+                                 .bytes = s->retention_bytes,
+                                 .from_record = s->retention_from_record};
+    const struct remote_list *l = &t->session->list;
+    struct expiry_time now = store_now(t->partition->core->store);
+
+    *by_size = !is_old(l, 0, r, now) && is_too_much(l->at, total_bytes(l, t->partition->log), r);
+    if (*by_size) {
+        return 0;
+    }
+    return r->ms < 0 ? INT64_MAX : MAX(r->ms - MAX(age_ms(l, 0, r, now), 0), 0);
 }
 
 static int64_t retained_start(const struct tiered_log *t, const struct plog_retention *r)
@@ -77,13 +106,10 @@ static int64_t retained_start(const struct tiered_log *t, const struct plog_rete
     size_t i = 0;
 
     for (; i < l->count; i++) {
-        uint64_t own = l->at[i].summary.data_bytes;
-        bool is_too_much = r->bytes >= 0 && bytes >= own && bytes - own >= (uint64_t)r->bytes;
-
-        if (!is_too_much && !is_old(l, i, r, now)) {
+        if (!is_too_much(&l->at[i], bytes, r) && !is_old(l, i, r, now)) {
             break;
         }
-        bytes -= MIN(bytes, own);
+        bytes -= MIN(bytes, (uint64_t)l->at[i].summary.data_bytes);
         start = l->at[i].end;
     }
     if (i < l->count && l->at[i].end <= plog_start(p->log)) {

@@ -11,9 +11,9 @@
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/remote_folders.h"
+#include "broker/partition/maintenance.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
-#include "broker/partition/remote_log.h"
 #include "broker/partition/trim.h"
 #include "storage/retention.h"
 
@@ -24,9 +24,12 @@ enum {
     REGISTRATION_US = 200 * 1000,
     SLEEP_US_MAX = 60 * 1000 * 1000, /* due times follow the wall clock, which may step */
     LOAD_MS_MAX = 30 * 1000,         /* a map that takes longer counts as failing */
+    READ_FAILURE_US =
+        15 * 1000 * 1000, /* how long a failed read is reported if no reader retries */
 };
 
 static const struct partition_hooks hooks;
+static const char no_store[] = "weir.remote.url is not set on this broker";
 
 static struct tiered_log *log_of(const struct partition_observer *o)
 {
@@ -128,6 +131,10 @@ static struct choice choose(struct tiered_log *t)
                  .kind = &remote_sweep_job, .work = WORK_SWEEP, .wait_us = remote_sweep_due_us(t)});
     consider(t, &best, rewrite);
     consider(t, &best, upload);
+    if (best.wanted != 0 && !t->session->is_store_checked) {
+        best = (struct choice){.wait_us = TIERED_NEVER};
+        consider(t, &best, (struct choice){.kind = &remote_store_check_job, .work = WORK_LOAD});
+    }
     for (int work = 0; work < WORK_COUNT; work++) {
         if ((best.wanted & (1u << work)) == 0) {
             trouble_clear(&t->troubles[work]);
@@ -144,6 +151,10 @@ static void job_ended(struct remote_job *j, const char *failure)
     if (s->job_has_written) {
         tiered_log_incident(t);
     }
+    if (j->is_foreign) {
+        s->next.is_taken = true;
+        tiered_log_save(t);
+    }
     s->job = NULL;
     s->job_has_written = false;
     tiered_log_note(t, s->work, j->kind->what, failure);
@@ -154,12 +165,13 @@ static void start(struct tiered_log *t, const struct choice *job,
                   const struct remote_folder_record *folder)
 {
     struct core *c = t->partition->core;
-    bool has_store = object_store_exists(c->node);
-    struct remote_job *j = has_store ? remote_job_new(c, job->kind, folder) : NULL;
+    const char *refusal = object_store_exists(c->node) ? NULL : no_store;
+
+    refusal = t->session->next.is_taken ? REMOTE_FOLDER_TAKEN : refusal;
+    struct remote_job *j = refusal == NULL ? remote_job_new(c, job->kind, folder) : NULL;
 
     if (j == NULL) {
-        tiered_log_note(t, job->work, job->kind->what,
-                        has_store ? "out of memory" : "weir.remote.url is not set on this broker");
+        tiered_log_note(t, job->work, job->kind->what, refusal == NULL ? "out of memory" : refusal);
         tiered_log_wake(t, 0);
         return;
     }
@@ -287,23 +299,15 @@ static bool is_loaded(const struct tiered_log *t)
     return t->session != NULL && t->session->phase == TIERED_LOADED;
 }
 
-/* The only replica of a partition comes back empty if its broker has lost its disk. It must not give out the offsets of the objects
- * again. A partition that was tiered after this process had registered cannot have lost anything. */
-static bool may_have_lost_all(const struct tiered_log *t)
-{
-    const struct partition *p = t->partition;
-    const struct image_broker *self = image_broker_find(p->core->image, p->core->node->broker_id);
-
-    return t->generation != 0 && !replica_is_replicated(&p->replica) && self != NULL &&
-           self->epoch >= t->generation && tiered_log_is_blank(t);
-}
-
+/* A log that is lost must not give out the offsets of its objects again. So producers wait for the map, but not for a failing store. */
 static enum kafka_error admit(struct partition_observer *o, const char **message)
 {
     const struct tiered_log *t = log_of(o);
     enum tiered_phase phase = t->session == NULL ? TIERED_LOADING : t->session->phase;
+    bool is_loading = phase == TIERED_LOADING ||
+                      (phase == TIERED_IMPORTING && t->troubles[WORK_LOAD].failures == 0);
 
-    if (phase == TIERED_RESUMING || (phase < TIERED_RESUMING && may_have_lost_all(t))) {
+    if (phase == TIERED_RESUMING || (is_loading && tiered_log_may_be_lost(t))) {
         *message = "The partition is empty, and its list of objects is still loading.";
         return KAFKA_LEADER_NOT_AVAILABLE;
     }
@@ -335,7 +339,8 @@ static bool remote_log(const struct partition_observer *o, struct remote_log *ou
     if (is_loaded(t)) {
         *out = (struct remote_log){.start = s->state.range.start,
                                    .end = s->state.range.end,
-                                   .object_count = s->state.sequence - s->list.first_sequence};
+                                   .object_count = s->state.sequence - s->list.first_sequence,
+                                   .failure = &t->session->read_failure};
     }
     return is_loaded(t) || t->generation == 0;
 }
@@ -427,8 +432,11 @@ static void describe_trouble(const struct tiered_log *t, struct tiering_status *
     const struct tiered_session *s = t->session;
     uint64_t now_us = t->partition->core->now_us;
 
-    if (s != NULL && s->map_wait_us != 0 &&
-        now_us - s->map_wait_us > (uint64_t)LOAD_MS_MAX * US_PER_MS) {
+    if (!object_store_exists(t->partition->core->node)) {
+        out->failure = no_store;
+        out->failing_ms = (int64_t)((now_us - t->partition->opened_us) / US_PER_MS);
+    } else if (s != NULL && s->map_wait_us != 0 &&
+               now_us - s->map_wait_us > (uint64_t)LOAD_MS_MAX * US_PER_MS) {
         out->failure = "__remote_log_state does not respond; check its leaders and disks";
         out->failing_ms = (int64_t)((now_us - s->map_wait_us) / US_PER_MS);
     }
@@ -439,6 +447,18 @@ static void describe_trouble(const struct tiered_log *t, struct tiering_status *
             out->failure = trouble->why == NULL ? "out of memory" : trouble->why;
             out->failing_ms = (int64_t)((now_us - trouble->since_us) / US_PER_MS);
         }
+    }
+}
+
+static void describe_reads(const struct tiered_log *t, struct tiering_status *out)
+{
+    const struct remote_read_failure *f = &t->session->read_failure;
+    uint64_t now_us = t->partition->core->now_us;
+
+    if (f->end > out->start && (f->is_missing || now_us - f->last_us < READ_FAILURE_US)) {
+        out->read_failure = f->text;
+        out->read_failing_ms = (int64_t)((now_us - f->since_us) / US_PER_MS);
+        out->missing_offsets += f->is_missing ? f->end - MAX(f->base, out->start) : 0;
     }
 }
 
@@ -469,6 +489,21 @@ bool tiering_status(const struct partition *p, struct tiering_status *out)
         out->lag_bytes = (int64_t)plog_bytes_from(p->log, out->end);
         out->lag_ms = since_ms == 0 ? 0 : tiered_age_ms(t, since_ms);
         out->delete_lag_offsets = out->start - s->state.cleaned_start;
+        describe_reads(t, out);
     }
     return true;
+}
+
+int64_t tiering_next_deletion_ms(const struct partition *p, bool *by_size)
+{
+    const struct partition_observer *o = partition_observer(p, &hooks);
+    const struct tiered_log *t = o == NULL ? NULL : log_of(o);
+
+    *by_size = false;
+    if (t != NULL && is_loaded(t) && t->session->list.count > 0 &&
+        (p->settings.cleanup & CLEANUP_DELETE) != 0) {
+        return tiered_log_retained_ms(t, by_size);
+    }
+    return partition_log_start(p) == LOG_START_UNKNOWN ? INT64_MAX
+                                                       : maintenance_next_deletion_ms(p, by_size);
 }

@@ -7,13 +7,16 @@
  */
 #pragma once
 
-#include "broker/partition/partition.h"
+#include "broker/partition/remote_log.h"
 #include "broker/tiering/remote_job.h"
 #include "broker/tiering/remote_list.h"
 #include "broker/tiering/tiering.h"
 #include "broker/tiering/tiering_core.h"
 
 #define TIERED_NEVER UINT64_MAX
+#define TIERED_WRONG_STORE                                                                \
+    "it has none of this partition's objects; check weir.remote.url, or give them up by " \
+    "disabling tiering for the topic"
 
 enum tiered_phase {
     TIERED_LOADING,   /* the map */
@@ -55,12 +58,13 @@ struct tiered_session {
     struct remote_job *job;
     enum tiered_work work;
     int job_commits; /* the job continues after so many more commits of the state */
-    bool job_has_written, is_owner_checked;
+    bool job_has_written, is_owner_checked, is_store_checked;
     int64_t upload_end;  /* of the upload that is due */
     int64_t expired_end; /* local retention would delete the records before it, so they are due */
     uint64_t published_us, start_moved_us;
     uint64_t incident_us, sweep_due_us; /* 0: none */
     bool has_shortened;                 /* some entry may end before its object */
+    struct remote_read_failure read_failure;
 
     /* Wall-clock times since which the records from next.range.end, and from state.published.end, have waited. 0: there are none. */
     int64_t waiting_ms, unpublished_ms;
@@ -109,6 +113,8 @@ void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found
 void tiered_session_resume(struct tiered_log *t);
 /* True if the local log starts at 0, or where it was restored, and has no records. It may have the empty batches of an interrupted TIERED_RESUMING. */
 bool tiered_log_is_blank(const struct tiered_log *t);
+/* True if the log is blank, and may be so because its only replica has lost its disk. */
+bool tiered_log_may_be_lost(const struct tiered_log *t);
 
 void tiered_log_save(struct tiered_log *t);
 /* Stores the page of entry `i` of the list. */
@@ -128,13 +134,15 @@ void tiered_log_incident(struct tiered_log *t);
 int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
                           const struct plog_retention *local);
 bool tiered_log_trim(struct tiered_log *t, int64_t offset);
+/* Like plog_retained_ms(), for the first object. The session is loaded, and has an object. */
+int64_t tiered_log_retained_ms(const struct tiered_log *t, bool *by_size);
 /* Continues the waiting trims, and moves the local start up to the committed log start. The session is loaded. */
 void tiered_log_follow_start(struct tiered_log *t);
 
 /* ---- the jobs, each in its file. The functions return how long until the job is due, or TIERED_NEVER. ---- */
 
 extern const struct remote_job_kind remote_import_job, remote_upload_job, remote_publish_job,
-    remote_sweep_job, remote_rewrite_job;
+    remote_sweep_job, remote_rewrite_job, remote_store_check_job;
 
 /* *bytes is the memory that the job needs. */
 uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes);

@@ -3,7 +3,7 @@
  * GROUPS     The map's group is the folder's generation. A leader drops older ones, and waits if it finds a newer one, because then its
  *            image lags.
  * LOST MAP   The local start never passes the manifest's end, except with the log start. So if the map ends before the local start, the
- *            map has lost changes, and the list is imported from the bucket.
+ *            map has lost changes, and the list is imported from the bucket. So it is if both the map and the log may be lost.
  * LOST LOG   If the log has lost committed records, their offsets will be reused. The list is truncated and a new history begins. The
  *            sweep leaves other histories alone, since they may be the only copy. A log that has lost all its records
  *            continues at the end of the objects instead.
@@ -12,11 +12,11 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/restored_topics.h"
 #include "broker/maps/durable_map.h"
 #include "broker/partition/mirror_log.h"
-#include "broker/partition/remote_log.h"
 #include "protocol/wire.h"
 
 enum {
@@ -328,6 +328,16 @@ bool tiered_log_is_blank(const struct tiered_log *t)
            plog_max_timestamp(log) == BATCH_NO_TIMESTAMP && plog_bytes(log) < BLANK_BYTES_MAX;
 }
 
+/* A partition that was tiered after this process had registered cannot have lost anything. */
+bool tiered_log_may_be_lost(const struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    const struct image_broker *self = image_broker_find(p->core->image, p->core->node->broker_id);
+
+    return t->generation != 0 && !replica_is_replicated(&p->replica) && self != NULL &&
+           self->epoch >= t->generation && tiered_log_is_blank(t);
+}
+
 void tiered_session_resume(struct tiered_log *t)
 {
     struct partition *p = t->partition;
@@ -448,7 +458,8 @@ static void loaded(void *context, int64_t valid_end)
     }
     s->valid_end = valid_end;
     s->map_wait_us = 0;
-    if ((s->has_state ? s->next.range.end : 0) < plog_start(t->partition->log)) {
+    if ((s->has_state ? s->next.range.end : 0) < plog_start(t->partition->log) ||
+        (!s->has_state && tiered_log_may_be_lost(t))) {
         s->phase = TIERED_IMPORTING;
         tiered_log_wake(t, 0);
     } else {

@@ -11,16 +11,21 @@ struct tiering_status {
     const char *
         failure; /* why the last attempt at some work failed, or NULL; valid until the event loop continues */
     int64_t failing_ms;
+    const char *read_failure; /* the same for consumers' reads */
+    int64_t read_failing_ms;
     int64_t start;
     int64_t end; /* the bucket and its manifest have everything before it */
     int64_t bytes, objects;
-    int64_t missing_offsets;    /* that are in neither tier */
+    int64_t
+        missing_offsets; /* that are in neither tier, as far as the list and readers have shown */
     int64_t lag_bytes, lag_ms;  /* of the records from `end` on; the size is approximate */
     int64_t delete_lag_offsets; /* before `start`, whose objects may still exist */
 };
 
 /* Returns false if the partition is not tiered, or this replica is not its leader. On the partition's core. */
 bool tiering_status(const struct partition *p, struct tiering_status *out);
+/* Like plog_retained_ms(), but for both tiers of any partition. INT64_MAX also if the log start is unknown. On the partition's core. */
+int64_t tiering_next_deletion_ms(const struct partition *p, bool *by_size);
 /* Why this node's last attempt to empty the folder of a deleted topic failed, or NULL. On core 0. */
 const char *tiering_purge_failure(const struct core *c);
 /* Is an upload or deletion running, or a sweep planned? For tests, on any core. */

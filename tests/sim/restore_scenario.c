@@ -378,3 +378,34 @@ SCENARIO(restore_waits_for_the_heartbeat_and_skips_a_corrupt_snapshot, SIM_FEW_S
     SCENARIO_CHECK(restored_offset(s, 1) == GENERATIONS, "the previous snapshot is not used");
     end(s);
 }
+
+static void restart_all_with_store(struct stage *s, struct bucket *bucket)
+{
+    s->cluster.bucket = bucket;
+    cluster_stage_blackout(&s->cluster);
+    s->cluster.bucket = s->model.bucket;
+}
+
+static bool is_restored(void *stage)
+{
+    return restored(stage) != NULL;
+}
+
+SCENARIO(restored_partition_does_not_start_over_in_a_wrong_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin(run);
+    struct bucket *wrong = bucket_new(run->sim);
+
+    WAIT(s, tiered_write(&s->model, 0, 10) && tiered_status(&s->model, 0).end > 10);
+    lose_every_disk(s);
+    WAIT(s, is_listed_as(s, "restorable"));
+    WAIT(s, try_restore(s) == KAFKA_NONE || restored(s) != NULL);
+    SCENARIO_CHECK(sim_run_until(run->sim, is_restored, s, 60 * (uint64_t)SECOND_US), "no topic");
+    restart_all_with_store(s, wrong); /* usually before the list of objects is imported */
+    run_for(s, 15 * (uint64_t)SECOND_US);
+    restart_all_with_store(s, s->model.bucket);
+    WAIT(s, tiered_status(&s->model, 0).is_loaded);
+    SCENARIO_CHECK(tiered_status(&s->model, 0).start == 0, "the restored records are gone");
+    bucket_free(wrong);
+    end(s);
+}

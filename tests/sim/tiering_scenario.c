@@ -321,6 +321,44 @@ SCENARIO(tiering_replaced_disks_need_only_the_local_part, SIM_FEW_SEEDS)
     end(s);
 }
 
+SCENARIO(tiering_lost_disk_and_list_continue_after_the_objects, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+
+    archive(s, 6);
+    converge(s);
+    int64_t uploaded = acked_end(s);
+
+    lose_map(s);
+    cluster_stage_empty(&s->cluster, 0);
+    write_batches(s, 1);
+    SCENARIO_CHECK(acked_end(s) == uploaded + BATCH_RECORDS, "the log continues at %" PRId64,
+                   acked_end(s) - BATCH_RECORDS);
+    WAIT(s, local_start(s) == acked_end(s));
+    tiered_check_bucket(&s->model);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
+/* Such a partition cannot be told from one that has lost its disk and its list. */
+SCENARIO(tiering_new_partition_takes_records_while_the_store_is_down, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+
+    converge(s);
+    lose_map(s);
+    set_down(s, true);
+    cluster_stage_power_cut(&s->cluster, 0);
+    write_batches(s, 2);
+    set_down(s, false);
+    WAIT(s, local_start(s) == acked_end(s));
+    tiered_check_bucket(&s->model);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
 SCENARIO(tiering_broker_without_a_store_deletes_nothing, SIM_FEW_SEEDS)
 {
     struct stage *s =
@@ -334,8 +372,8 @@ SCENARIO(tiering_broker_without_a_store_deletes_nothing, SIM_FEW_SEEDS)
     cluster_stage_configure(&s->cluster, 0, "weir.remote.url", "");
     power_on(s, 0);
     s->cluster.bucket = s->model.bucket;
-    write_batches(s, 4);
     WAIT(s, is_failing_with(s, "weir.remote.url is not set"));
+    write_batches(s, 4);
     run_for(s, 5 * SECOND_US);
     SCENARIO_CHECK(local_start(s) == uploaded && status(s).start == 0, "records were deleted");
     delete_topic(s);
@@ -362,10 +400,15 @@ SCENARIO(tiering_former_owner_leaves_the_folder_alone, SIM_FEW_SEEDS)
 
     WAIT(s, tiered_trim(&s->model, 0, 6 * BATCH_RECORDS) == KAFKA_NONE);
     WAIT(s, is_failing_with(s, "another cluster"));
+    run_for(s, 2 * SECOND_US);
+    bucket_lose(s->model.bucket,
+                remote_key_view(&key)); /* as when the new owner deletes the topic */
     cluster_stage_blackout(&s->cluster);
     write_batches(s, 4);
     run_for(s, 5 * SECOND_US);
     SCENARIO_CHECK(local_start(s) == uploaded, "records were deleted from the disk");
+    bucket_write(s->model.bucket, remote_key_view(&key),
+                 remote_owner_text(tiered_folder(&s->model)->owner_id + 1, room));
     delete_topic(s);
     WAIT(s, folder_count(s) == 0);
     struct bucket_counts after = bucket_counts(s->model.bucket);

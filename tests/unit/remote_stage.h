@@ -41,8 +41,8 @@ static inline bool stage_remote_log(const struct partition_observer *o, struct r
 {
     const struct remote_stage *s = stage_of(o);
 
-    *out =
-        (struct remote_log){s->start, s->objects[s->object_count - 1].end_offset, s->object_count};
+    *out = (struct remote_log){s->start, s->objects[s->object_count - 1].end_offset,
+                               s->object_count, NULL};
     return !s->is_unknown;
 }
 

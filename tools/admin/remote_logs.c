@@ -198,6 +198,9 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
                                              "uploaded stay on the disk, which may fill up"),
                              .since_ms = env_wall_ms(c->env) - oldest->failing_ms});
     }
+    if (oldest == NULL && !response.has_store && response.topics.len > 0) {
+        add_finding(f, node, "cannot lead tiered partitions", BYTES("weir.remote.url is not set"));
+    }
     if (response.delete_failure.at != NULL) {
         add_finding(f, node, "cannot delete the objects of a deleted topic",
                     response.delete_failure);
