@@ -18,6 +18,7 @@
 #include "broker/controller/readiness.h"
 #include "broker/http/http_listeners.h"
 #include "broker/node_life.h"
+#include "broker/objects/object_store.h"
 
 #include <stdio.h>
 
@@ -299,4 +300,9 @@ int broker_main(const struct broker_options *options)
     int code = run_in(env, options);
     env_linux_free(env);
     return code;
+}
+
+enum err broker_check_store(struct env *env, struct arena *arena, const struct config *config)
+{
+    return object_store_check_settings(env, arena, config);
 }

@@ -4,7 +4,9 @@
 #include "base/bytes.h"
 
 struct api_exchange;
+struct arena;
 struct config;
+struct env;
 
 struct broker_options {
     struct config *config; /* checked; node.id and cluster.id may follow from other nodes */
@@ -21,3 +23,5 @@ enum { BROKER_EXIT_OK = 0, BROKER_EXIT_FAILED = 1, BROKER_EXIT_USAGE = 2 };
  *
  * Returns the exit code; why it failed stands in a log line. */
 int broker_main(const struct broker_options *options);
+/* Validates the object store's settings, which config_complete() does not. It creates nothing and sends no request. ERR_USAGE, ERR_NOMEM. */
+enum err broker_check_store(struct env *env, struct arena *arena, const struct config *config);

@@ -138,6 +138,20 @@ static enum err add_unknown(const struct config *c, struct buf *to)
     return any ? buf_add(to, BYTES(" (unknown settings)")) : OK;
 }
 
+static enum err add_tiering_advice(const struct config *c, struct buf *to)
+{
+    if (!config_is_set(c, CONFIG_REMOTE_LOG_STORAGE_SYSTEM_ENABLE) &&
+        !config_is_set(c, CONFIG_REMOTE_LOG_STORAGE_MANAGER_CLASS_NAME) &&
+        !config_is_set(c, CONFIG_REMOTE_LOG_METADATA_MANAGER_CLASS_NAME)) {
+        return OK;
+    }
+    return buf_add(
+        to,
+        config_text(c, CONFIG_WEIR_REMOTE_URL).len > 0
+            ? BYTES("; tiered storage is on because weir.remote.url is set, and needs no plugin")
+            : BYTES("; tiered storage needs no plugin: to use it, set weir.remote.url"));
+}
+
 struct bytes config_ignored(const struct config *c, struct arena *arena)
 {
     struct buf text;
@@ -145,6 +159,7 @@ struct bytes config_ignored(const struct config *c, struct arena *arena)
 
     buf_init(&text, SENTENCE_BYTES_MAX);
     enum err e = add_known(c, &text);
+    e = e == OK ? add_tiering_advice(c, &text) : e;
     e = e == OK ? add_unknown(c, &text) : e;
     e = e == OK ? config_unused_protections(c, &text) : e;
     if (e == OK && text.len > 0) {

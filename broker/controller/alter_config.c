@@ -383,6 +383,9 @@ static bool plan_broker(struct plan *p, const struct image *image)
             "This would reject every connection: max.connections must not be 0, and "
             "max.connections.per.ip=0 requires max.connections.per.ip.overrides.");
     }
+    if (wrong.at == NULL) {
+        wrong = remote_topics_check_defaults(image, &p->view, &view, p->arena);
+    }
     return wrong.at == NULL || refuse_alteration(p, KAFKA_INVALID_REQUEST, wrong);
 }
 

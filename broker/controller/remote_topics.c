@@ -84,3 +84,33 @@ struct bytes remote_topic_check_configs(const struct image *image, const struct 
     }
     return check_limits(&s);
 }
+
+static bool is_compacted(const struct config_view *view, struct own_configs own)
+{
+    struct topic_settings s;
+
+    topic_settings_resolve(view, own, &s);
+    return (s.cleanup & CLEANUP_COMPACT) != 0;
+}
+
+struct bytes remote_topics_check_defaults(const struct image *image, const struct config_view *now,
+                                          const struct config_view *next, struct arena *arena)
+{
+    const struct own_configs none = {NULL, 0};
+
+    if (is_compacted(now, none) || !is_compacted(next, none)) {
+        return BYTES_NULL;
+    }
+    for (int32_t i = 0; i < image_topic_count(image); i++) {
+        const struct image_topic *t = image_topic_at(image, i);
+
+        if (t->settings.remote.enabled &&
+            is_compacted(next, (struct own_configs){t->configs, t->config_count})) {
+            return arena_format(arena,
+                                "This would compact the tiered topic '%.*s'. Set "
+                                "cleanup.policy=delete on all tiered topics first.",
+                                BYTES_ARG(t->name));
+        }
+    }
+    return BYTES_NULL;
+}

@@ -400,20 +400,33 @@ static enum err make_root(struct env *env, const char *root)
     return OK;
 }
 
-enum err directory_store_open(struct core *c, struct bytes path, struct object_driver **out)
+static struct bytes root_of(struct bytes path)
 {
-    static const struct object_store_ops ops = {
-        .start = start, .release = release, .free = directory_free};
-
     while (path.len > 0 && path.at[path.len - 1] == '/') {
         path.len--;
     }
+    return path;
+}
+
+enum err directory_store_check_path(struct bytes path)
+{
+    path = root_of(path);
     if (path.len == 0 || path.len > ROOT_BYTES_MAX) {
         return fail(
             ERR_USAGE,
             "weir.remote.url must name a directory other than /, with a path of at most %d bytes",
             ROOT_BYTES_MAX);
     }
+    return OK;
+}
+
+enum err directory_store_open(struct core *c, struct bytes path, struct object_driver **out)
+{
+    static const struct object_store_ops ops = {
+        .start = start, .release = release, .free = directory_free};
+
+    TRY(directory_store_check_path(path));
+    path = root_of(path);
     struct directory *d = mem_zalloc(1, sizeof(*d));
     enum err e = d == NULL ? fail(ERR_NOMEM, "out of memory for the object store")
                            : env_lane_new(c->env, "objects", LANE_WIDTH, &d->lane);

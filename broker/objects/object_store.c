@@ -13,9 +13,11 @@
 #include "broker/core/node.h"
 #include "broker/objects/directory_store.h"
 #include "broker/objects/object_backend.h"
+#include "broker/objects/s3_settings.h"
 #include "broker/objects/s3_store.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 enum { ATTEMPTS_MAX = 4, BACKOFF_FIRST_US = 100 * US_PER_MS };
 enum { DRIVER_DESCRIPTORS = 8 }; /* for wake-ups, name look-ups and credentials */
@@ -223,21 +225,42 @@ void object_store_cancel(struct core *c, struct object_request *r)
     }
 }
 
+/* *directory is BYTES_NULL for S3. */
+static enum err parse_url(const struct config *config, struct bytes *directory)
+{
+    struct bytes url = config_text(config, CONFIG_WEIR_REMOTE_URL);
+
+    *directory = bytes_starts_with(url, BYTES("file:///"))
+                     ? bytes_slice(url, strlen("file://"), url.len)
+                     : BYTES_NULL;
+    return directory->at != NULL || bytes_starts_with(url, BYTES("s3://"))
+               ? OK
+               : fail(ERR_USAGE, "weir.remote.url must be s3://BUCKET/PREFIX or file:///DIRECTORY");
+}
+
+enum err object_store_check_settings(struct env *env, struct arena *a, const struct config *config)
+{
+    struct s3_settings s3;
+    struct bytes directory;
+
+    if (config_text(config, CONFIG_WEIR_REMOTE_URL).len == 0) {
+        return OK;
+    }
+    TRY(parse_url(config, &directory));
+    return directory.at != NULL ? directory_store_check_path(directory)
+                                : s3_settings_read(env, a, config, environ, &s3);
+}
+
 static enum err open_driver(struct core *c, struct object_driver **out)
 {
     const struct object_backend *backend = c->node->options.object_backend;
-    struct bytes url = config_text(c->config, CONFIG_WEIR_REMOTE_URL);
+    struct bytes directory;
 
     if (backend != NULL) {
         return backend->open(backend, c, out);
     }
-    if (bytes_starts_with(url, BYTES("file:///"))) {
-        return directory_store_open(c, bytes_slice(url, strlen("file://"), url.len), out);
-    }
-    if (bytes_starts_with(url, BYTES("s3://"))) {
-        return s3_store_open(c, out);
-    }
-    return fail(ERR_USAGE, "weir.remote.url must be s3://BUCKET/PREFIX or file:///DIRECTORY");
+    TRY(parse_url(c->config, &directory));
+    return directory.at != NULL ? directory_store_open(c, directory, out) : s3_store_open(c, out);
 }
 
 enum err object_store_open(struct core *c)

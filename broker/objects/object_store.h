@@ -21,6 +21,8 @@
 #include "base/env.h"
 #include "base/timer_wheel.h"
 
+struct arena;
+struct config;
 struct core;
 struct node;
 
@@ -121,6 +123,9 @@ void object_store_submit(struct core *c, struct object_request *r);
 void object_store_cancel(struct core *c, struct object_request *r);
 
 bool object_key_is_valid(struct bytes key);
+
+/* Blocks. Validates the store's settings as opening does, but creates nothing. OK if there is no store. ERR_USAGE, ERR_NOMEM. */
+enum err object_store_check_settings(struct env *env, struct arena *a, const struct config *config);
 
 /* The hooks of broker/core/module.h. Opening sends no request, and fails with ERR_USAGE if the settings are invalid. */
 enum err object_store_open(struct core *c);

@@ -139,7 +139,8 @@ void health_check_placement(struct findings *f, const struct cluster_nodes *n)
     for (int32_t i = 0; capacity.any_node >= 0 && i < n->metadata.topics.len; i++) {
         const struct metadata_response_topic *t = &n->metadata.topics.at[i];
 
-        if (bytes_equal(t->name, BYTES("__consumer_offsets"))) {
+        if (bytes_equal(t->name, BYTES("__consumer_offsets")) ||
+            bytes_equal(t->name, BYTES("__remote_log_state"))) {
             check_factor(f, t, "offsets.topic.replication.factor", &capacity);
         } else if (bytes_equal(t->name, BYTES("__transaction_state"))) {
             check_factor(f, t, "transaction.state.log.replication.factor", &capacity);

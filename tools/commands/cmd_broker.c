@@ -255,6 +255,9 @@ int command_config_check(struct cli *c)
     }
     int exit = take_all(c, config, c->arguments[0], "");
     if (exit == CLI_OK) {
+        exit = refused(c, broker_check_store(c->env, c->arena, config), "settings");
+    }
+    if (exit == CLI_OK) {
         struct bytes ignored = config_ignored(config, c->arena);
         if (ignored.len > 0) {
             (void)cli_fail(c, CLI_OK, "ignored: %.*s", BYTES_ARG(ignored));
