@@ -154,13 +154,28 @@ void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next
 
 /* ---- the owner file ---- */
 
+/* The file has no checksum, and a damaged response must not take the folder from this cluster. So a foreign text counts only if it comes
+ * several times in a row. */
 static void owner_read(struct remote_job *j)
 {
+    enum { MATCHES_MIN = 4, READS_MAX = 10 };
     char room[REMOTE_OWNER_BYTES + 1];
+    struct bytes text = {j->owner_text, j->request.err == OK ? j->request.get.got : 0};
+    bool differs =
+        j->request.err == OK && !bytes_equal(text, remote_owner_text(j->folder->owner_id, room));
+    uint64_t hash = bytes_hash(text, 0);
 
-    j->is_foreign =
-        j->request.err == OK && !bytes_equal((struct bytes){j->owner_text, j->request.get.got},
-                                             remote_owner_text(j->folder->owner_id, room));
+    j->owner_matches = hash == j->owner_hash ? j->owner_matches + 1 : 1;
+    j->owner_hash = hash;
+    if (differs && j->owner_matches < MATCHES_MIN) {
+        if (++j->owner_reads < READS_MAX) {
+            remote_job_submit(j, owner_read);
+        } else {
+            remote_job_fail(j, "the store returns damaged data");
+        }
+        return;
+    }
+    j->is_foreign = differs;
     if (j->is_foreign && j->needs_ownership) {
         remote_job_fail(j, REMOTE_FOLDER_TAKEN);
     } else {
@@ -172,6 +187,7 @@ static void get_owner(struct remote_job *j, remote_step *next, bool needs_owners
 {
     j->after_owner = next;
     j->needs_ownership = needs_ownership;
+    j->owner_reads = j->owner_matches = 0;
     remote_owner_key(j->folder, &j->key);
     j->request = (struct object_request){
         .verb = OBJECT_GET, .get = {.len = sizeof(j->owner_text), .to = j->owner_text}};

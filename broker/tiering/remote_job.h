@@ -45,6 +45,8 @@ struct remote_job {
     bool is_submitted, needs_ownership;
     remote_step *after_owner;
     uint8_t owner_text[REMOTE_OWNER_BYTES + 1];
+    uint64_t owner_hash; /* of the last foreign text */
+    int owner_reads, owner_matches;
 };
 
 /* `folder` is in the core's image. The caller sets owner and ended, and calls kind->start(). NULL if out of memory. */

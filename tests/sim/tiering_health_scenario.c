@@ -4,9 +4,10 @@
  */
 #include "tests/sim/tiering_stage.h"
 
+#include "broker/tiering/remote_layout.h"
 #include "schema/fetch.h"
 
-enum { FREE_BYTES = 3 << 20, FILLER_BYTES = 200 << 10, FILLERS_MAX = 1000 };
+enum { FREE_BYTES = 3 << 20, FILLER_BYTES = 200 << 10, FILLERS_MAX = 1000, REFUSALS_MIN = 5 };
 
 static void restart_with_store(struct stage *s, struct bucket *bucket)
 {
@@ -77,6 +78,26 @@ SCENARIO(tiering_new_partition_is_not_written_to_a_wrong_store, SIM_FEW_SEEDS)
     archive(s, 1);
     tiered_check_records(&s->model, 0);
     bucket_free(wrong);
+    end(s);
+}
+
+SCENARIO(tiering_damaged_owner_file_does_not_take_the_folder, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_simply(run);
+    struct bucket_faults faults = BUCKET_CALM;
+    char room[REMOTE_OWNER_BYTES + 1];
+    struct remote_key key;
+
+    archive(s, 1);
+    remote_owner_key(tiered_folder(&s->model), &key);
+    bucket_write(s->model.bucket, remote_key_view(&key),
+                 remote_owner_text(tiered_folder(&s->model)->owner_id, room));
+    faults.corrupt_ppm = 1000000;
+    bucket_faults_set(s->model.bucket, faults);
+    write_batches(s, 1);
+    WAIT(s, status(s).failure != NULL);
+    set_down(s, false);
+    WAIT(s, local_start(s) == acked_end(s));
     end(s);
 }
 
@@ -190,12 +211,10 @@ SCENARIO(tiering_frees_disks_that_an_outage_has_filled, SIM_FEW_SEEDS)
 
         sim_disk_capacity_set(d, sim_disk_used(d) + FREE_BYTES);
     }
-    for (int i = 0; tiered_leader(&s->model, 0) == NULL ||
-                    plog_state(tiered_leader(&s->model, 0)->log) != ERR_NOSPACE;
-         i++) {
+    for (int i = 0, refusals = 0; refusals < REFUSALS_MIN; i++) {
         SCENARIO_CHECK(i < FILLERS_MAX, "the disks do not fill up");
-        (void)fill(s);
-        run_for(s, 10 * MS_US);
+        refusals = fill(s) ? 0 : refusals + 1;
+        run_for(s, refusals == 0 ? 10 * MS_US : SECOND_US);
     }
     run_for(s, 10 * SECOND_US);
     set_down(s, false);
