@@ -51,6 +51,7 @@ struct mirror_partition {
     uint32_t failures;           /* since the last good response */
     uint32_t doubts;             /* how often in a row a reason to stop was seen */
     int32_t leader_epoch;        /* the source's */
+    bool is_blocked;             /* its log has taken nothing since a response gave up waiting */
 
     bool is_sent; /* the fetcher's session has it, at `sent` */
     struct mirror_position sent;

@@ -4,7 +4,7 @@
  *          a few times before the partition stops, because the damage may have happened on the way.
  * TURNS    A call checks about SLICE_BYTES. Between calls a partition may leave its fetcher, so the cursor holds no pointer to it.
  * BLOCKED  While a log has no room, or its followers lag, the response waits. After BLOCKED_US_MAX that partition's records are dropped,
- *          so that the others can go on.
+ *          so that the others can go on. Until its log takes records again, it gets only BLOCKED_AGAIN_US_MAX.
  */
 #include "broker/links/mirror_internal.h"
 
@@ -17,6 +17,7 @@ enum {
     SLICE_BYTES = 1 << 20,
     UNCOMMITTED_BYTES_MAX = 32 << 20, /* of one partition */
     BLOCKED_US_MAX = 2 * 1000 * 1000,
+    BLOCKED_AGAIN_US_MAX = 50 * 1000,
     INVALID_DOUBTS = 3,
     SOURCE_EPOCHS_MAX = 100 * 1000, /* in one log; each takes memory */
     REASON_BYTES = 300,
@@ -190,14 +191,16 @@ static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition
         count_copied(m, bytes_slice(all, 0, all.len - f->cursor.checked.len));
         f->cursor.blocked_us = 0;
         f->has_records = true;
+        m->is_blocked = false;
         m->failures = m->doubts = 0;
     }
     return e;
 }
 
 /* Compaction on the source removes a transaction's marker some time after its records. If the mirror had the records and was away for that long,
- * the transaction would stay open here, and the producer's next marker would decide it. Kafka reads the last stable offset after the high watermark,
- * so only the previous response's is certain to be covered. */
+ * the transaction would stay open here, and the producer's next marker would decide it. The same follows from a skipped gap that was too short
+ * to abort all open transactions. A transaction that is open on the source holds its last stable offset at its first record, or at the log start
+ * if that is later. Kafka reads that offset after the high watermark, so only the previous response's is certain to be covered. */
 static void check_open_transactions(struct mirror_partition *m,
                                     const struct fetch_response_partition *r)
 {
@@ -205,7 +208,7 @@ static void check_open_transactions(struct mirror_partition *m,
     int64_t oldest = transactions_oldest(t),
             begun_at = oldest < 0 ? -1 : transactions_begun_at(t, oldest);
 
-    if (begun_at >= MAX(m->source_start, 0) && begun_at < m->source_stable &&
+    if (begun_at >= 0 && MAX(begun_at, m->source_start) < m->source_stable &&
         plog_end(m->partition->log) >= m->source_end) {
         mirror_stop(
             m, MIRROR_STOP_INVALID,
@@ -303,9 +306,10 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
     }
     if (e == ERR_LIMIT) {
         at->blocked_us = at->blocked_us == 0 ? now_us : at->blocked_us;
-        if (now_us - at->blocked_us < BLOCKED_US_MAX) {
+        if (now_us - at->blocked_us < (m->is_blocked ? BLOCKED_AGAIN_US_MAX : BLOCKED_US_MAX)) {
             return MIRROR_RESPONSE_BLOCKED;
         }
+        m->is_blocked = true;
         mirror_client_retry(m, "The partition's disk or its followers do not keep up.");
     } else if (e != OK) {
         mirror_client_retry(m, mirror_reason_of(e));

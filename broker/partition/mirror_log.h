@@ -27,7 +27,8 @@ enum err mirror_log_begin(struct partition *p, int64_t generation);
 enum err mirror_log_append(struct partition *p, struct bytes *batches);
 
 /* Moves the log's end up to `offset`, because the source has deleted the records before it. Open transactions are aborted, since
- * their markers may be among those records. ERR_USAGE: the log is not COPYING. */
+ * their markers may be among those records. Each abort takes one of the skipped offsets, so the newest transactions may stay open.
+ * ERR_USAGE: the log is not COPYING. */
 enum err mirror_log_skip(struct partition *p, int64_t offset);
 
 /* Ends the copying, aborts the open transactions, forgets the source's producers and makes the log writable. Does nothing if the log

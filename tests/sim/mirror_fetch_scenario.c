@@ -10,6 +10,7 @@
 #include "tests/sim/mirror_fetch_stage.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/scenario_core.h"
+#include "tests/sim/sim_disk.h"
 #include "tests/unit/old_message.h"
 
 enum {
@@ -369,6 +370,46 @@ SCENARIO(mirror_of_a_repartition_topic_skips_deleted_records, 0)
     fetch_stage_end(&s);
 }
 
+static struct bytes batch_of(struct fetch_stage *s, int64_t offset, int64_t producer_id,
+                             uint16_t attributes)
+{
+    const struct bytes batch = batch_at(s, offset, 1, 10, attributes);
+    struct batch_header h;
+
+    SCENARIO_CHECK(batch_header_read(batch, &h) == OK, "no header");
+    h.producer_id = producer_id;
+    batch_header_write((uint8_t *)(uintptr_t)batch.at, &h);
+    h.crc = batch_crc(batch);
+    batch_header_write((uint8_t *)(uintptr_t)batch.at, &h);
+    return batch;
+}
+
+/* The gap has one offset, so only the oldest transaction is aborted. The marker of another may still come, or may have been in the gap. */
+SCENARIO(mirror_stops_when_a_skipped_gap_had_the_end_of_a_transaction, 0)
+{
+    struct fetch_stage s = {.topic = "app-repartition"};
+    struct source_partition *p = &s.partitions[0];
+    struct mirror_status status;
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    const int64_t end = mirror_source_end(&p->log, HALF), id = MIRROR_SOURCE_PRODUCERS;
+
+    serve_once(&s, batch_of(&s, end, id, BATCH_TRANSACTIONAL), end + 1);
+    serve_once(&s, batch_of(&s, end + 1, id + 1, BATCH_TRANSACTIONAL), end + 2);
+    p->start = end + 3;
+    serve_once(&s, batch_of(&s, end + 3, id + 2, 0), end + 4);
+    p->instead = batch_of(&s, end + 3, id + 2, 0); /* keeps the partition in every response */
+    sim_run_for(run->sim, SECOND_US);
+    SCENARIO_CHECK(!fetch_stage_status(&s, 0, &status) || status.stop == MIRROR_STOP_NONE,
+                   "it stops while the transaction is open on the source: %s", status.error);
+    p->stable_end = end + 4;
+    SCENARIO_CHECK(fetch_stage_await_stop(&s, 0).stop == MIRROR_STOP_INVALID, "a wrong reason");
+    fetch_stage_end(&s);
+}
+
 SCENARIO(mirror_looks_past_a_source_broker_with_stale_metadata, 0)
 {
     struct fetch_stage s = {0};
@@ -483,6 +524,40 @@ SCENARIO(mirror_ignores_local_markers_and_goes_on_after_a_local_deletion, 0)
     source->start = start;
     await_all(&s);
     fail_over(&s);
+    fetch_stage_end(&s);
+}
+
+/* Nothing commits while the disk hangs. Only partition 0 is at its limit of uncommitted bytes. */
+SCENARIO(mirror_that_takes_no_records_holds_up_the_others_once, 0)
+{
+    enum { STEPS = 16, LATE_MAX = STEPS / 2, HANG_US = 10 * SECOND_US, BACKLOG_BYTES = 64 << 20 };
+    struct fetch_stage s = {.replicas = 1};
+    int late = 0;
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    struct partition *blocked = leader(&s);
+    const struct partition *other = script_replica(s.client, 0, s.topic, 1);
+    struct sim_disk *disk = sim_node_disk(s.cluster.brokers[0].machine);
+
+    sim_disk_fault_add(disk,
+                       &(struct sim_disk_fault){
+                           .op = SIM_DISK_ANY, .nth = 1, .for_ever = true, .slow_us = HANG_US});
+    blocked->appended_bytes += BACKLOG_BYTES;
+    s.partitions[0].available++;
+    sim_run_for(run->sim, SECOND_US);
+    s.partitions[0].available = FETCH_STAGE_BATCHES;
+    sim_run_for(run->sim, 3 * (uint64_t)SECOND_US);
+    for (int i = 1; i <= STEPS; i++) {
+        s.partitions[1].available = HALF + i;
+        sim_run_for(run->sim, STEP_US_MAX);
+        late += plog_end(other->log) < mirror_source_end(&s.partitions[1].log, HALF + i);
+    }
+    SCENARIO_CHECK(late <= LATE_MAX, "%d of %d batches were late", late, STEPS);
+    sim_disk_faults_clear(disk);
+    await_all(&s);
     fetch_stage_end(&s);
 }
 
