@@ -22,6 +22,7 @@ import format_3_cluster
 import format_4
 import format_4_secured
 import format_5
+import format_6
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -253,6 +254,13 @@ def a_secured_cluster_with_queues_opens_whole(archive, finish_more=None):
             finish_more(cluster)
 
 
+def a_cluster_with_a_link_and_tiered_topics_opens_whole():
+    with format_6.unpacked() as cluster:
+        three_nodes.check(cluster)
+        format_6.check(cluster)
+        format_6.fail_over_and_upload(cluster)
+
+
 def format_1_opens_whole(tests):
     ends = {(topic, p): before + after for topic, (partitions, _, before, after) in made.TOPICS.items()
             for p in range(partitions)}
@@ -278,6 +286,8 @@ def main():
     tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.SETTINGS, format_4.check)
     tests.test(a_secured_cluster_with_queues_opens_whole, format_4_secured.ARCHIVE)
     tests.test(a_secured_cluster_with_queues_opens_whole, format_5.ARCHIVE, format_5.finish_jobs)
+    tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole)
+    tests.test(format_6.restore_from_the_store)
     tests.end()
 
 

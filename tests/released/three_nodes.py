@@ -125,8 +125,9 @@ def after_the_stop(client):
     repeat(producer.end, True)
 
 
-def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
-    """Runs $WEIR. prepare(cluster) runs before the nodes start. more(cluster, client) adds content; it leaves all nodes running."""
+def write(archive, more=None, settings=(), prepare=lambda cluster: cluster, folders=()):
+    """Runs $WEIR. prepare(cluster) runs before the nodes start. more(cluster, client) adds content; it leaves all nodes running.
+    `folders` of cluster.folder are packed too."""
     with prepare(Recorded()).set(*SETTINGS, *settings, "log.cleaner.backoff.ms=100",
                                  "log.segment.delete.delay.ms=0") as cluster:
         client = AnyNode(cluster)
@@ -144,6 +145,8 @@ def write(archive, more=None, settings=(), prepare=lambda cluster: cluster):
         with tarfile.open(archive, "w:xz", preset=9) as packed:
             for member in cluster.members:
                 packed.add(member.data, str(member.number), filter=without_owner)
+            for name in folders:
+                packed.add(pathlib.Path(cluster.folder, name), name, filter=without_owner)
         for member in cluster.members:
             member.start()
         check(cluster)
