@@ -49,7 +49,7 @@ static struct storage_host *host_new(struct sim **sim, uint64_t seed, int cores)
     struct storage_host *h = work_host(sim, seed, &profile);
 
     h->bypass_bytes = 0;
-    h->journal_file_bytes = 288 << 10;
+    h->journal_file_bytes = 416 << 10;
     h->memory_bytes = 16 << 20;
     for (int i = 0; i < STORAGE_LOGS; i++) {
         h->logs[i].settings.segment_bytes = 1 << 20;
