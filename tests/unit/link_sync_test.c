@@ -13,6 +13,7 @@
 #include "schema/describe_configs.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/describe_user_scram_credentials.h"
+#include "schema/find_coordinator.h"
 #include "schema/join_group.h"
 #include "schema/list_groups.h"
 #include "schema/offset_commit.h"
@@ -327,6 +328,86 @@ TEST(link_sync_reads_an_old_kafka_and_waits_for_its_transactions)
     CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "UNSTABLE_OFFSET_COMMIT"));
     kafka = (struct old_kafka){.group_count = 1};
     CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "fewer groups"));
+    check_run(s, &link_sync_offsets, NULL);
+    server_free(&server);
+    stage_free(s);
+}
+
+/* ---- a source whose coordinator is offline ---- */
+
+struct offline_kafka {
+    struct old_kafka old;
+    int32_t leader;
+    enum kafka_error topic_error, coordinator_error;
+};
+
+static bool serve_with_coordinator(struct server *s, struct server_peer *p,
+                                   const struct frame_request *rq)
+{
+    const struct offline_kafka *kafka = s->context;
+    struct metadata_response_broker broker = {
+        .node_id = SERVER_ID, .host = bytes_of(s->host), .port = SERVER_PORT};
+    struct metadata_response_partition partitions[] = {
+        {.leader_id = SERVER_ID}, {.partition_index = 1, .leader_id = kafka->leader}};
+    struct metadata_response_topic topic = {.error_code = kafka->topic_error,
+                                            .name = BYTES("__consumer_offsets"),
+                                            .topic_authorized_operations = INT32_MIN,
+                                            .partitions = {partitions, 2}};
+
+    if (rq->key == API_API_VERSIONS) {
+        server_greet(s, p, rq);
+    } else if (rq->key == API_METADATA) {
+        server_respond(s, p, rq,
+                       &(struct metadata_response){.cluster_id = bytes_of(s->cluster_id),
+                                                   .brokers = {&broker, 1},
+                                                   .topics = {&topic, 1},
+                                                   .cluster_authorized_operations = INT32_MIN});
+    } else if (rq->key == API_FIND_COORDINATOR) {
+        server_respond(s, p, rq,
+                       &(struct find_coordinator_response){.error_code = kafka->coordinator_error,
+                                                           .node_id = kafka->leader,
+                                                           .host = broker.host});
+    } else {
+        return serve_as_old_kafka(s, p, rq);
+    }
+    return true;
+}
+
+TEST(link_sync_holds_up_a_promotion_while_a_source_coordinator_is_offline)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    struct offline_kafka kafka = {.old.group_count = 2, .leader = SERVER_ID};
+    struct server server = {.host = "10.0.2.1",
+                            .cluster_id = "old",
+                            .version_max = 7,
+                            .scripts_greeting = true,
+                            .serve = serve_with_coordinator,
+                            .context = &kafka};
+
+    server_start(&server, s->target.sim);
+    connect_to(s, bytes_of(server.host));
+    s->source_broker = SERVER_ID;
+    check_run(s, &link_sync_offsets, NULL);
+    kafka = (struct offline_kafka){.leader = -1};
+    check_run(s, &link_sync_offsets, NULL);
+    s->is_final = true;
+    for (int i = 0; i < 2; i++) {
+        kafka.leader = i == 0 ? -1 : SERVER_ID + 1;
+        CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "Partition 1 of __consumer"));
+    }
+    kafka.topic_error = KAFKA_LEADER_NOT_AVAILABLE;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "LEADER_NOT_AVAILABLE"));
+
+    kafka.topic_error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "no live coordinator"));
+    kafka.leader = SERVER_ID;
+    kafka.coordinator_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    CHECK(!run(s, &link_sync_offsets) && text_has(s->failure, "no live coordinator"));
+    kafka.coordinator_error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+    check_run(s, &link_sync_offsets, NULL);
+    kafka.coordinator_error = KAFKA_NONE; /* the groups were deleted */
+    check_run(s, &link_sync_offsets, NULL);
+    kafka.topic_error = KAFKA_NONE;
     check_run(s, &link_sync_offsets, NULL);
     server_free(&server);
     stage_free(s);
