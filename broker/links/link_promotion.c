@@ -101,6 +101,8 @@ static void check_partitions(struct promotion_wait *w, const struct surveyed_mir
             wait_for(w, "Partition %d has no leader on this cluster.", i);
         } else if (local->stop_reason != MIRROR_STOP_NONE || local->end_offset > end) {
             wait_for(w, "Partition %d differs from the source.", i);
+        } else if (!local->is_read_only && local->message.len > 0) {
+            wait_for(w, "Partition %d: %.*s", i, BYTES_ARG(local->message));
         } else if (local->end_offset < end) {
             missing += (uint64_t)(end - local->end_offset);
             wait_for(w, "%" PRIu64 " records are not copied yet.", missing);

@@ -128,6 +128,13 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         .stop =
             m->revision == record->revision ? m->stop : MIRROR_STOP_NONE, /* it may be resumed */
         .error = m->error == NULL ? "" : m->error};
+    if (log.generation > record->epoch &&
+        (log.mode != MIRROR_LOG_PROMOTED || !mirror_is_writable(record))) {
+        out->error =
+            "The log is newer than the metadata, as after 'weir raft recover', so the link "
+            "cannot copy or promote it. If this lasts, save the records that the source "
+            "lacks, and delete the topic. An active link then copies it again.";
+    }
     out->ended_at = out->is_promoted ? log.offset : -1;
     if (is_recent(m)) {
         out->lag_records =

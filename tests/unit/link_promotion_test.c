@@ -2,6 +2,7 @@
 #include "tests/sim/link_stage.h"
 
 #include "broker/metrics/metrics_page.h"
+#include "broker/partition/mirror_log.h"
 #include "schema/delete_records.h"
 #include "schema/dispatch.h"
 #include "schema/end_txn.h"
@@ -339,5 +340,47 @@ TEST(link_promotion_of_all_leaves_no_stopped_topic_behind)
     CHECK_EQ(link_act(t, "failover", "gone"), KAFKA_NONE);
     CHECK_EQ(link_act(t, "promote", NULL), KAFKA_NONE);
     AWAIT(t, link_is(t, "ended"));
+    link_stage_free(&s);
+}
+
+/* Leaves the log as if the metadata had lost the change that made the topic a mirror again. */
+static void begin_later_generation(struct trio *t)
+{
+    const struct uuid id = stage_topic(t, JOBS)->id;
+
+    for (int i = 0; i < node_core_count(t->at[0].node); i++) {
+        struct core *c = trio_enter(t, 0, i);
+        struct partition *p = partition_find(c, &id, 0);
+
+        if (p != NULL) {
+            CHECK_OK(mirror_log_begin(p, 1000000));
+        }
+        trio_leave(c);
+    }
+    stage_run_ms(t, 1000);
+    trio_stop(t, 0);
+    trio_up(t, 0);
+    stage_run_ms(t, 5000);
+}
+
+TEST(link_status_names_a_log_that_is_newer_than_the_metadata)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    start_copied(&s, arena, 1);
+    begin_later_generation(t);
+    write_records(&s.source, 5);
+    AWAIT(t, text_has(partition_0(t).message, "newer than the metadata"));
+    CHECK_EQ(link_act(t, "promote", "jobs"), KAFKA_NONE);
+    AWAIT(t, text_has(link_mirror(t, "jobs").message, "newer than the metadata"));
+    link_delete_topic(t, JOBS);
+    AWAIT(t, mirror_end(t, "jobs") == 15);
+    CHECK_EQ(partition_0(t).message.len, 0);
+
+    CHECK_EQ(link_act(t, "failover", "jobs"), KAFKA_NONE);
+    AWAIT(t, partition_0(t).is_writable);
+    begin_later_generation(t);
+    AWAIT(t, text_has(partition_0(t).message, "newer than the metadata"));
     link_stage_free(&s);
 }
