@@ -6,8 +6,10 @@
 import contextlib
 import json
 import pathlib
+import re
 import shutil
 import signal
+import socket
 import sys
 import tempfile
 
@@ -203,6 +205,22 @@ def a_promotion_waits_and_survives_its_command(old, new, _):
     weir(new.at, "link", "delete", "wait", "--yes")
 
 
+def a_topic_that_is_found_during_a_promotion_has_a_reason_to_wait(old, new, _):
+    """A registry that does not respond holds the link's task, first before it finds the topic and then before it checks it."""
+    with socket.create_server(("127.0.0.1", 0)) as registry:
+        registry.settimeout(WAIT_S)
+        weir(new.at, "link", "create", "late", "--source", old.at, "--topics", "late", "--skip", "schemas")
+        weir(new.at, "link", "alter", "late", "--source-registry", f"http://127.0.0.1:{registry.getsockname()[1]}", "--skip", "users")
+        with registry.accept()[0] as held:
+            produce(old.at, "late", "a")
+            with Running(command(new.at, "link", "promote", "late", *QUICK)) as promotion:
+                until(lambda: status(new.at, "late")["state"] == "promoting")
+                held.close()
+                reason = until(lambda: re.search(r"late:(.*)\n", promotion.errors()))[1]
+                assert reason.strip(), promotion.errors()
+    weir(new.at, "link", "delete", "late", "--failover", "--yes")
+
+
 def a_reversal_deletes_nothing_before_it_is_saved(old, new, folder):
     for topic in ("back-extra", "back-other", "back-gone"):
         produce(old.at, topic, "a")
@@ -353,6 +371,7 @@ def main():
             for test in (mistakes_are_explained, a_taken_name_is_reported_and_holds_up_a_promotion,
                          catching_up_includes_the_group_offsets, a_link_is_paused_altered_and_deleted,
                          compaction_on_one_side_is_no_difference, stopped_topics_are_reported, a_promotion_waits_and_survives_its_command,
+                         a_topic_that_is_found_during_a_promotion_has_a_reason_to_wait,
                          a_reversal_deletes_nothing_before_it_is_saved, a_reversal_keeps_unfinished_transactions_apart):
                 if wanted in test.__name__:
                     tests.test(test, old, new, folder)

@@ -40,6 +40,20 @@ static struct bytes unmirrored_topic(const struct describe_links_response_link *
     return step != NULL && step->notes.len > 0 ? step->notes.at[0] : BYTES("");
 }
 
+/* Never empty. */
+static struct bytes reason_to_wait(struct arena *arena,
+                                   const struct describe_links_response_mirror *m)
+{
+    const struct bytes message = link_mirror_message(arena, m);
+
+    if (message.len > 0) {
+        return message;
+    }
+    return link_mirror_has_ended(m)
+               ? BYTES("Its leaders have not reported yet.")
+               : BYTES("The link checks the source and runs its steps once more.");
+}
+
 static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
                                    const struct describe_links_response_link *link)
 {
@@ -65,21 +79,18 @@ static struct bytes pending_topics(struct link_wait *w, struct arena *arena,
             shown == NULL || bytes_starts_with(shown->message, BYTES("It is promoted")) ? m : shown;
     }
     if (shown != NULL) {
-        struct bytes why = link_mirror_message(arena, shown);
+        const struct bytes why = reason_to_wait(arena, shown);
 
-        if (why.len == 0) {
-            why = link_mirror_has_ended(shown)
-                      ? BYTES("Its leaders have not reported yet.")
-                      : BYTES("The link checks the source and runs its steps once more.");
-        }
         return arena_format(arena, "%d of %d topics are read-only. %.*s: %.*s %.*s", count,
                             u->accepted.len, BYTES_ARG(shown->name), BYTES_ARG(why),
                             BYTES_ARG(u->waits_for_link ? unmirrored_topic(link) : BYTES("")));
     }
     for (int32_t i = 0; u->waits_for_link && i < link->mirrors.len; i++) {
         if (link_mirror_is(&link->mirrors.at[i], "promoting")) {
+            const struct bytes why = reason_to_wait(arena, &link->mirrors.at[i]);
+
             return arena_format(arena, "%.*s: %.*s", BYTES_ARG(link->mirrors.at[i].name),
-                                BYTES_ARG(link->mirrors.at[i].message));
+                                BYTES_ARG(why));
         }
     }
     if (u->waits_for_link && !link->ended) {
