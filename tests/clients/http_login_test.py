@@ -58,7 +58,7 @@ def other_machines_only_look(node, records, changes):
         assert api.status("POST", "/topics/t/records", records=[{}]) == (200 if changes else 403)
     for path, item in ({} if changes else SPEC["paths"]).items():
         for method in {"post", "delete"} & set(item) if path != "/session" and not path.endswith("/search") else ():
-            status, answer = Api(node.http, REMOTE).ask(method.upper(), path.format(topic="t", group="g", id="i", user="u", subject="s"))
+            status, answer = Api(node.http, REMOTE).ask(method.upper(), path.format(topic="t", group="g", id="i", user="u", subject="s", link="l"))
             assert status == 403 and "weir.http.anonymous.access=full" in answer["error"], (method, path, answer)
 
 
@@ -76,7 +76,7 @@ def nothing_is_open_before_a_login(node):
     assert (session["user"], session["login_required"], session["login_methods"], session["can_write"]) == (None, True, ["password"], False)
     for path, item in SPEC["paths"].items():
         for method in {"get", "post", "delete"} & set(item) if path != "/session" else ():
-            assert api.status(method.upper(), path.format(topic="t", group="g", id="i", user="u", subject="s")) == 401, (method, path)
+            assert api.status(method.upper(), path.format(topic="t", group="g", id="i", user="u", subject="s", link="l")) == 401, (method, path)
     assert [Api(node.http, REMOTE).raw("GET", path)[0] for path in ("/metrics", "/livez")] == [403, 200]
     assert api.raw("GET", "/metrics")[0] == 200
 
