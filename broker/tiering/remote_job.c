@@ -5,7 +5,9 @@
 #include "broker/tiering/remote_job.h"
 
 #include "base/mem.h"
+#include "broker/config/config.h"
 #include "broker/image/image.h"
+#include "broker/tiering/cluster_name.h"
 #include "broker/tiering/tiering_core.h"
 
 struct remote_job *remote_job_new(struct core *c, const struct remote_job_kind *kind,
@@ -202,6 +204,46 @@ void remote_job_read_owner(struct remote_job *j, remote_step *next)
 void remote_job_check_owner(struct remote_job *j, remote_step *next)
 {
     get_owner(j, next, true);
+}
+
+/* ---- the heartbeat ---- */
+
+static void heartbeat_read(struct remote_job *j)
+{
+    if (j->request.err == OK) {
+        j->core->tiering->has_seen_heartbeat = true;
+    }
+    j->after_heartbeat(j);
+}
+
+void remote_job_find_heartbeat(struct remote_job *j, remote_step *next)
+{
+    enum { ARENA_BYTES = 16 << 10 };
+    struct arena arena;
+
+    if (j->core->tiering->has_seen_heartbeat ||
+        config_i64(j->core->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS) == 0) {
+        j->request.err = OK;
+        next(j);
+        return;
+    }
+    arena_init(&arena, ARENA_BYTES);
+    struct bytes name = cluster_own_name(j->core->image, &arena);
+    struct bytes key = name.at == NULL ? name : cluster_heartbeat_key(&arena, name);
+
+    j->key.len = key.len;
+    if (key.len > 0) {
+        memcpy(j->key.at, key.at, key.len);
+    }
+    arena_deinit(&arena);
+    if (j->key.len == 0) {
+        remote_job_fail(j, "out of memory, or __remote_log_state is not known yet");
+        return;
+    }
+    j->after_heartbeat = next;
+    j->request =
+        (struct object_request){.verb = OBJECT_GET, .get = {.len = 1, .to = j->owner_text}};
+    remote_job_submit(j, heartbeat_read);
 }
 
 /* ---- deleting ---- */

@@ -13,6 +13,10 @@
     "another cluster has restored this topic and owns its objects now; copy the records that are " \
     "not uploaded, and delete the topic here"
 
+#define REMOTE_NO_HEARTBEAT                                                                       \
+    "it does not have this cluster's heartbeat; weir.remote.url must name the same store on all " \
+    "brokers"
+
 struct remote_job;
 
 typedef void remote_step(struct remote_job *j);
@@ -43,7 +47,7 @@ struct remote_job {
     struct list_link link;
     struct timer timer;
     bool is_submitted, needs_ownership;
-    remote_step *after_owner;
+    remote_step *after_owner, *after_heartbeat;
     uint8_t owner_text[REMOTE_OWNER_BYTES + 1];
     uint64_t owner_hash; /* of the last foreign text */
     int owner_reads, owner_matches;
@@ -68,6 +72,10 @@ void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next
 void remote_job_read_owner(struct remote_job *j, remote_step *next);
 /* The same, but the job fails if the folder belongs to another cluster. */
 void remote_job_check_owner(struct remote_job *j, remote_step *next);
+
+/* Looks for the cluster's heartbeat, which shows that this is the right store. Calls `next` with j->request.err OK or ERR_NOT_FOUND; at
+ * once if this core has seen it before, or if heartbeats are off. Overwrites j->key. */
+void remote_job_find_heartbeat(struct remote_job *j, remote_step *next);
 
 /* Keys to delete, copied from a page of a listing. A zeroed struct is empty. */
 struct remote_keys {

@@ -2,6 +2,9 @@
  *
  * Each attempt first commits a new revision, and describes that committed state. So a higher revision never describes an older state,
  * and a deposed leader's manifest cannot hide its successor's. Revisions follow the wall clock, so they rise even if the map is lost.
+ *
+ * A manifest allows local deletion. If another cluster has restored the topic and deleted it, the owner file is gone, and that cluster may
+ * still be emptying the folder. So the folder must also have the previous manifest, or, if only that was lost, something else as old.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -12,6 +15,7 @@ struct publication {
     struct buf manifest;
     struct bytes content;
     struct remote_published published;
+    uint8_t byte;
 };
 
 uint64_t remote_publish_due_us(const struct tiered_log *t)
@@ -106,10 +110,58 @@ static void intend(struct remote_job *j)
     tiered_job_intend(j, REMOTE_SWEEP_MANIFESTS, write_manifest);
 }
 
+static void listed(struct remote_job *j)
+{
+    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
+        struct bytes key = j->request.list.entries[i].key;
+        struct remote_name name =
+            remote_name_parse(bytes_slice(key, s->folder.len, key.len - s->folder.len));
+
+        if (name.kind == REMOTE_NAME_MANIFEST ||
+            (name.kind == REMOTE_NAME_ENTRY &&
+             name.entry.summary.base_offset < s->next.published.end)) {
+            intend(j);
+            return;
+        }
+    }
+    if (j->after.len > 0) {
+        remote_job_list(j, 0, listed);
+    } else {
+        remote_job_fail(j, TIERED_WRONG_STORE);
+    }
+}
+
+static void previous_read(struct remote_job *j)
+{
+    if (j->request.err == OK) {
+        intend(j);
+    } else {
+        j->key = ((struct tiered_log *)j->owner)->session->folder;
+        remote_job_list(j, 0, listed);
+    }
+}
+
+static void read_previous(struct remote_job *j)
+{
+    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    if (s->next.published.name.revision == 0) {
+        intend(j);
+        return;
+    }
+    j->key = s->folder;
+    remote_key_add_manifest(&j->key, s->next.published.name);
+    j->request = (struct object_request){.verb = OBJECT_GET,
+                                         .get = {.len = 1, .to = &((struct publication *)j)->byte}};
+    remote_job_submit(j, previous_read);
+}
+
 static void start(struct remote_job *j)
 {
     buf_init(&((struct publication *)j)->manifest, REMOTE_MANIFEST_BYTES_MAX);
-    remote_job_check_owner(j, intend);
+    remote_job_check_owner(j, read_previous);
 }
 
 static void deinit(struct remote_job *j)

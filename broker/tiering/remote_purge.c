@@ -3,6 +3,8 @@
  * WHO    The live broker with the lowest id. Every other node with a store joins in when that broker should long have finished, because
  *        it may have no store. Doing the work twice does no harm.
  * AGAIN  Leaders may still be uploading when the deletion is committed, so the folder is emptied as after any incident.
+ * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder has the record removed only if its
+ *        store has the cluster's heartbeat. It may have written that itself, so it also waits until the other brokers have had their turn.
  */
 #include "broker/tiering/remote_purge.h"
 
@@ -11,6 +13,7 @@
 #include "broker/calls/broker_call.h"
 #include "broker/core/node.h"
 #include "broker/image/image_records.h"
+#include "broker/image/internal_topics.h"
 #include "broker/tiering/remote_job.h"
 #include "broker/tiering/tiering.h"
 #include "broker/tiering/tiering_core.h"
@@ -19,7 +22,7 @@
 
 #include <stdio.h>
 
-enum { BACKUP_TIMEOUTS = 40, ARENA_BYTES = 16 << 10 };
+enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ARENA_BYTES = 16 << 10 };
 
 struct folder {
     struct list_link link; /* in the order of the records */
@@ -27,6 +30,7 @@ struct folder {
     int64_t generation;
     uint64_t seen_us, due_us;
     uint32_t failures;
+    bool has_had_keys;
 };
 
 struct remote_purge {
@@ -58,17 +62,12 @@ static void removed(struct broker_call *call, enum err e)
                                   : "the controller does not respond");
 }
 
-static void emptied(struct remote_job *j)
+static void remove_record(struct remote_job *j)
 {
     struct emptying *em = (struct emptying *)j;
-    struct remote_purge *purge = j->owner;
     struct remove_remote_folder_request request = {.topic_id = j->folder->topic_id,
                                                    .generation = j->folder->generation};
 
-    if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
-        remote_job_succeed(j);
-        return;
-    }
     if (j->is_foreign) {
         log_warn("the objects of a deleted topic are kept, because another cluster has restored it",
                  "topic=%.*s", BYTES_ARG(j->folder->topic_name));
@@ -79,6 +78,36 @@ static void emptied(struct remote_job *j)
                                     .arena = &em->arena,
                                     .done = removed};
     broker_call_start(j->core, BROKER_CALL_ANY, &em->call);
+}
+
+static void heartbeat_read(struct remote_job *j)
+{
+    const struct remote_purge *purge = j->owner;
+    const struct core *c = j->core;
+
+    if (j->request.err != OK) {
+        remote_job_fail(j, REMOTE_NO_HEARTBEAT);
+    } else if (c->peers != NULL && image_broker_count(c->image) > 1 &&
+               purge->begun_us <
+                   purge->current->seen_us + UNSEEN_TIMEOUTS * tiering_timeout_us(c)) {
+        remote_job_succeed(j); /* it runs again after a request timeout */
+    } else {
+        remove_record(j);
+    }
+}
+
+static void emptied(struct remote_job *j)
+{
+    const struct remote_purge *purge = j->owner;
+
+    if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
+        remote_job_succeed(j);
+    } else if (purge->current->has_had_keys ||
+               image_topic_by_name(j->core->image, REMOTE_STATE_TOPIC) == NULL) {
+        remove_record(j); /* without that topic, nothing was uploaded */
+    } else {
+        remote_job_find_heartbeat(j, heartbeat_read);
+    }
 }
 
 static void listed(struct remote_job *j);
@@ -110,6 +139,7 @@ static void listed(struct remote_job *j)
     if (e != OK) {
         remote_job_fail(j, err_cause(e));
     } else if (em->keys.count > 0) {
+        ((struct remote_purge *)j->owner)->current->has_had_keys = true;
         remote_job_read_owner(j, delete_page);
     } else {
         list_more(j);

@@ -8,15 +8,11 @@
  */
 #include "broker/tiering/tiered_log.h"
 
-#include "broker/config/config.h"
-#include "broker/tiering/cluster_name.h"
-
-enum { ARENA_BYTES = 16 << 10, POLL_US = 250 * 1000, POLLS_MAX = 40 };
+enum { POLL_US = 250 * 1000, POLLS_MAX = 40 };
 
 struct check {
     struct remote_job job;
     int polls; /* the first heartbeat comes a moment after the first tiered topic */
-    uint8_t byte;
 };
 
 static void pass(struct remote_job *j)
@@ -43,37 +39,17 @@ static void heartbeat_read(struct remote_job *j)
     const struct tiered_log *t = j->owner;
 
     if (j->request.err == OK) {
-        j->core->tiering->has_seen_heartbeat = true;
         pass(j);
     } else if (t->troubles[WORK_LOAD].failures == 0 && ++((struct check *)j)->polls < POLLS_MAX) {
         remote_job_sleep(j, POLL_US, read_heartbeat);
     } else {
-        remote_job_fail(j,
-                        "it does not have this cluster's heartbeat; weir.remote.url must name the "
-                        "same store on all brokers");
+        remote_job_fail(j, REMOTE_NO_HEARTBEAT);
     }
 }
 
 static void read_heartbeat(struct remote_job *j)
 {
-    struct arena arena;
-
-    arena_init(&arena, ARENA_BYTES);
-    struct bytes name = cluster_own_name(j->core->image, &arena);
-    struct bytes key = name.at == NULL ? name : cluster_heartbeat_key(&arena, name);
-
-    j->key.len = key.len;
-    if (key.len > 0) {
-        memcpy(j->key.at, key.at, key.len);
-    }
-    arena_deinit(&arena);
-    if (j->key.len == 0) {
-        remote_job_fail(j, "out of memory, or __remote_log_state is not known yet");
-        return;
-    }
-    j->request = (struct object_request){.verb = OBJECT_GET,
-                                         .get = {.len = 1, .to = &((struct check *)j)->byte}};
-    remote_job_submit(j, heartbeat_read);
+    remote_job_find_heartbeat(j, heartbeat_read);
 }
 
 static void start(struct remote_job *j)
@@ -83,9 +59,6 @@ static void start(struct remote_job *j)
     if (s->next.published.name.revision != 0 || s->list.count > 0) {
         j->key = s->folder;
         remote_job_list(j, 1, listed);
-    } else if (j->core->tiering->has_seen_heartbeat ||
-               config_i64(j->core->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS) == 0) {
-        pass(j);
     } else {
         read_heartbeat(j);
     }

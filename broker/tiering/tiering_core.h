@@ -16,7 +16,7 @@ struct tiering {
     struct buf spares[TIERING_SPARES_MAX]; /* buffers of full objects, for the next ones */
     int spare_count;
     struct timer spare_timer;   /* frees them */
-    bool has_seen_heartbeat;    /* remote_store_check.c */
+    bool has_seen_heartbeat;    /* remote_job_find_heartbeat() */
     struct timer retry;         /* after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
 };

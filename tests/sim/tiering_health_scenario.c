@@ -81,6 +81,68 @@ SCENARIO(tiering_new_partition_is_not_written_to_a_wrong_store, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* With even seeds the heartbeat exposes the wrong store. With odd seeds there is none, so the other brokers must get their turn. */
+SCENARIO(tiering_deletion_is_not_finished_in_a_wrong_store, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 3, &(struct script_topic){TIERED_TOPIC, 1, {1}, 1, {TIERED_FOR_EVER}});
+    struct bucket *wrong = bucket_new(run->sim);
+    bool has_heartbeat = run->seed % 2 == 0;
+
+    archive(s, 4);
+    power_off(s, 0);
+    if (has_heartbeat) { /* it is not written, because the other brokers keep it turned off */
+        cluster_stage_configure(&s->cluster, 0, "weir.remote.heartbeat.interval.ms", "8000");
+    }
+    run_for(s, 10 * SECOND_US); /* another broker takes over __remote_log_state */
+    s->cluster.bucket = wrong;
+    power_on(s, 0);
+    s->cluster.bucket = s->model.bucket;
+    run_for(s, 5 * SECOND_US);
+    set_down(s, has_heartbeat);
+    delete_topic(s);
+    if (has_heartbeat) {
+        const struct core *c = node_core(s->cluster.brokers[0].node, 0);
+
+        WAIT(s, tiering_purge_failure(c) != NULL || folder_count(s) == 0);
+        run_for(s, 60 * SECOND_US);
+        SCENARIO_CHECK(folder_count(s) == 1 && tiering_purge_failure(c) != NULL &&
+                           strstr(tiering_purge_failure(c), "heartbeat") != NULL,
+                       "the wrong store was not noticed");
+        set_down(s, false);
+    }
+    WAIT(s, folder_count(s) == 0);
+    SCENARIO_CHECK(bucket_object_count(s->model.bucket) == 0, "the objects were left behind");
+    restart_with_store(s, s->model.bucket);
+    bucket_free(wrong);
+    end(s);
+}
+
+SCENARIO(tiering_keeps_records_when_its_folder_was_emptied, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_simply(run);
+    struct bucket *b = s->model.bucket;
+
+    archive(s, 4);
+    converge(s);
+    bucket_lose(b, bucket_key_at(b, bucket_object_count(b) - 1)); /* the manifest */
+    archive(s, 1);
+    converge(s);
+    int64_t uploaded = acked_end(s);
+
+    while (bucket_object_count(b) > 0) { /* another cluster restores the topic and deletes it */
+        bucket_lose(b, bucket_key_at(b, 0));
+    }
+    for (int round = 0; round < 2; round++) {
+        write_batches(s, 4);
+        WAIT(s, is_failing_with(s, "none of this partition's") || local_start(s) > uploaded);
+        run_for(s, 5 * SECOND_US);
+        SCENARIO_CHECK(local_start(s) == uploaded, "records were deleted from the disk");
+        cluster_stage_blackout(&s->cluster);
+    }
+    end(s);
+}
+
 SCENARIO(tiering_damaged_owner_file_does_not_take_the_folder, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_simply(run);

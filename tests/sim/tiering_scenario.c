@@ -11,13 +11,6 @@
 #include "tests/sim/ledger_stage.h"
 #include "tests/sim/nemesis.h"
 
-static void delete_topic(struct stage *s)
-{
-    enum kafka_error e;
-
-    WAIT(s, (e = tiered_delete(&s->model)) == KAFKA_NONE || e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-}
-
 SCENARIO(tiering_loses_nothing_and_leaves_nothing_behind, SIM_WITH_NET_ERRORS | SIM_FEW_SEEDS)
 {
     const char *lag_ms = run->seed % 2 == 0 ? "0" : "700";

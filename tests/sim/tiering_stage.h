@@ -135,6 +135,13 @@ static inline void alter(struct stage *s, const char *const *settings)
     SCENARIO_CHECK(e == KAFKA_NONE, "cannot set %s: error %d", settings[0], e);
 }
 
+static inline void delete_topic(struct stage *s)
+{
+    enum kafka_error e;
+
+    WAIT(s, (e = tiered_delete(&s->model)) == KAFKA_NONE || e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
 static inline void set_down(struct stage *s, bool is_down)
 {
     struct bucket_faults faults = BUCKET_CALM;
