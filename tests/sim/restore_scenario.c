@@ -184,7 +184,10 @@ static void lose_every_disk(struct stage *s)
 {
     for (int32_t i = 0; i < PARTITIONS; i++) {
         WAIT(s, tiered_write(&s->model, i, 1) && tiered_status(&s->model, i).is_loaded);
-        s->uploaded[i] = tiered_status(&s->model, i).end;
+        struct tiering_status status = tiered_status(&s->model, i);
+
+        /* A trim beyond the uploaded records moves the end before a manifest says so. */
+        s->uploaded[i] = status.end > status.start ? status.end : 0;
         s->epochs[i] = tiered_leader(&s->model, i)->replica.role.epoch;
     }
     for (int i = 0; i < BROKERS; i++) {
