@@ -305,7 +305,9 @@ def a_new_cluster_is_waited_for(_):
             stack.callback(member.end, signal.SIGKILL)
         assert listing.process.wait(WAIT_S) == 0, listing.errors()
     with small_node("weir.feature.level.max=2") as node:
-        assert "feature level 3" in weir(node.at, "link", "list", "--timeout", "1", expect=REFUSED)[1]
+        # A busy node can miss so short a timeout.
+        done = until(lambda: (trial := attempt(node.at, "link", "list", "--timeout", "1")).returncode != NO_SERVER and trial)
+        assert done.returncode == REFUSED and "feature level 3" in done.stderr, done
 
 
 def secured_source(authority):

@@ -20,7 +20,8 @@ def ask(node, name, /, **fields):
 
 
 def schema_step(answer):
-    return next(step for step in answer["steps"] if step["name"] == "schemas")
+    """{} until the link's task has started."""
+    return next((step for step in answer["steps"] if step["name"] == "schemas"), {})
 
 
 def plan(target, source, url, **fields):
@@ -67,7 +68,7 @@ def schemas_follow_the_source(source, target):
     ours.ok("PUT", "/mode", {"mode": "READONLY"})
     accept(ask(target, "create_link", name="old", link_id=str(uuid.uuid4()), bootstrap_servers=source.at,
                registry_url=source.registry_url), "create")
-    until(lambda: schema_step(status(target))["count"] == 43, "the first copy")
+    until(lambda: schema_step(status(target)).get("count") == 43, "the first copy")
     assert contents(target) == contents(source)
     assert ours.ok("GET", "/config/many")["compatibilityLevel"] == "NONE"
     assert ours.ok("GET", "/mode")["mode"] == "READONLY"
@@ -95,7 +96,7 @@ def a_silent_registry_delays_no_other_step(source, target):
         accept(ask(target, "delete_link", name="old"), "delete")
         accept(ask(target, "create_link", name="old", link_id=str(uuid.uuid4()), bootstrap_servers=source.at, excluded_topics=".*",
                    registry_url=f"http://127.0.0.1:{silent.getsockname()[1]}"), "create")
-        until(lambda: schema_step(status(target))["failure"], "a report while the registry is silent")
+        until(lambda: schema_step(status(target)).get("failure"), "a report while the registry is silent")
         assert all(step["succeeded_ms"] > 0 for step in status(target)["steps"] if step["name"] in ("acls", "quotas"))
         accept(ask(target, "alter_mirrors", name="old", action="failover", topics=None), "failover")
         accept(ask(target, "delete_link", name="old"), "delete")

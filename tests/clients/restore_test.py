@@ -14,7 +14,7 @@ from cluster import Cluster
 from health import finding, is_healthy
 from node import WAIT_S, WEIR, Node, Tests, until
 from s3_servers import MINIO, NO_MINIO, Minio, S3Mock
-from transaction_client import Producer
+from transaction_client import Producer, repeat
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "tiered-storage.md"
 BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", re.MULTILINE | re.DOTALL)
@@ -50,7 +50,7 @@ def await_snapshots(store, *texts):
         with contextlib.suppress(FileNotFoundError, ValueError):
             return max(path for path in store.glob(f"clusters/*/{series}-*") if path.suffix != ".partial").read_bytes()
         return b""
-    until(lambda: all(text in newest("metadata") + newest("offsets") for text in texts))
+    until(lambda: newest("offsets") and all(text in newest("metadata") + newest("offsets") for text in texts))
 
 
 def consume(at, topic, *options):
@@ -69,14 +69,14 @@ def fill(node, store):
     with Client(node.at) as client:
         producer = patiently(Producer, client, "writer")
         producer.send("orders", 0, b"aborted")
-        producer.end(False)
+        repeat(producer.end, False)
         until(lambda: client.end_of("orders", 0) == 4)
         archive(node.at, "orders", "c")
         weir(node.at, "schema", "add", "orders-value", "-", stdin=SCHEMA)
         weir(node.at, "acl", "add", "User:alice", "--operation", "read", "--topic", "secret")
         weir(node.at, "quota", "set", "producer_byte_rate=1000", "--user", "alice")
         weir(node.at, "share", "create", "workers", "orders")
-        client.coordinator("billing")
+        patiently(client.coordinator, "billing")
         patiently(client.commit, "billing", "orders", {0: 2}, "", -1, "note")
         patiently(client.commit, "ahead", "orders", {0: 99})
         patiently(client.commit, "other", "plain", {0: 0})
@@ -103,7 +103,7 @@ def a_lost_cluster_comes_back_whole():
             assert consume(new.at, "orders", "--isolation", "read_committed") == ["a", "b", "c"]
             assert rows(new.at, "schema", "list") == schemas and len(rows(new.at, "acl", "list")) == len(rows(new.at, "quota", "list")) == 1
             with Client(new.at) as client:
-                assert client.producer_id()[0] > producer_id
+                assert patiently(client.producer_id)[0] > producer_id
                 assert client.committed("billing") == {("orders", 0): (2, "note")} and client.committed("ahead") == {("orders", 0): (5, "")}
                 archive(new.at, "orders", "d")
                 client.commit("billing", "orders", {0: 6})
@@ -145,6 +145,7 @@ def what_cannot_be_restored_is_reported():
             weir(old.at, "acl", "add", "User:alice", "--operation", "read", "--topic", "secret")
             weir(old.at, "schema", "add", "orders-value", "-", stdin=SCHEMA)
             await_snapshots(store, b"secret", b"Order")
+            until(lambda: [path for path in store.glob("topics/taken-*/0/manifest-*") if path.suffix != ".partial"], "the empty topic's manifest")
         for path in sorted(store.glob("topics/holed-*/0/*.data"))[1::2]:
             path.unlink()
         with Node(*settings) as new:
@@ -267,7 +268,7 @@ def three_nodes_are_restored_from_s3(store):
         with cluster:
             retry(cluster.at, "remote", "restore", "orders", "-r", "3")
             retry(cluster.at, "produce", "orders", "-p", "0", "c")
-            leader = partitions(cluster.at, "orders")[0]["leader"]
+            leader = until(lambda: partitions(cluster.at, "orders")[0]["leader"], "a leader")
             next(member for member in cluster.members if member.number == leader).stop()
             assert retry(cluster.at, "consume", "orders", "-e").split()[:3] == ["a", "b", "c"]
 
