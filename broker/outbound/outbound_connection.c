@@ -387,7 +387,7 @@ static void settle(struct outbound_connection *conn)
     if (conn->client != NULL && must_renew(conn)) {
         dial(conn);
     }
-    enum err e = conn->transport.env != NULL ? watch(conn) : OK;
+    enum err e = conn->client != NULL && conn->transport.env != NULL ? watch(conn) : OK;
     if (e != OK) {
         fail_connection(conn, ERR_CLOSED, outbound_cause(e));
     }

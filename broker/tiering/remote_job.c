@@ -232,7 +232,7 @@ void remote_job_find_heartbeat(struct remote_job *j, remote_step *next)
     struct bytes key = name.at == NULL ? name : cluster_heartbeat_key(&arena, name);
 
     j->key.len = key.len;
-    if (key.len > 0) {
+    if (key.at != NULL) {
         memcpy(j->key.at, key.at, key.len);
     }
     arena_deinit(&arena);

@@ -269,7 +269,10 @@ static int compare(const struct folder *f, const struct remote_folder_record *r)
 
 static struct folder *first_folder(const struct remote_purge *purge)
 {
-    return CONTAINER_OF(list_first(&purge->folders), struct folder, link);
+    struct list_link *first = list_first(&purge->folders);
+
+    ASSERT(first != NULL);
+    return CONTAINER_OF(first, struct folder, link);
 }
 
 /* Rotates the list once, dropping and adding folders on the way. */

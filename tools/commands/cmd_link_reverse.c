@@ -510,8 +510,11 @@ static int reverse(struct reversal *r)
 int command_link_reverse(struct cli *c)
 {
     struct reversal r = {.old = c, .new = ARENA_NEW(c->arena, struct cli)};
-    int exit = r.new == NULL ? cli_fail(c, CLI_REFUSED, "out of memory")
-                             : link_options_read(c, &r.options);
+
+    if (r.new == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    int exit = link_options_read(c, &r.options);
 
     if (exit != CLI_OK) {
         return exit;

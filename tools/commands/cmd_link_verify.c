@@ -225,8 +225,11 @@ int command_link_verify(struct cli *c)
     struct describe_links_response_link link;
     struct link_options o;
     struct cli *source = ARENA_NEW(c->arena, struct cli);
-    int exit = source == NULL ? cli_fail(c, CLI_REFUSED, "out of memory")
-                              : link_options_read_source(c, &o);
+
+    if (source == NULL) {
+        return cli_fail(c, CLI_REFUSED, "out of memory");
+    }
+    int exit = link_options_read_source(c, &o);
 
     exit = exit == CLI_OK ? link_connect(c) : exit;
     exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
