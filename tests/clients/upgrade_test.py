@@ -14,7 +14,7 @@ import signal
 import sys
 
 from ask import Client, Refused, accept, patiently
-from cli import retry
+from cli import OK, attempt, retry
 from cluster import NODES, create, wait_for_replicas
 from node import WEIR, Tests, until
 from releases import LAST, LATEST_LEVEL, LEVEL_0
@@ -43,13 +43,37 @@ def commit(cluster, offset):
     raise Refused("NOT_COORDINATOR", f"no node says that it coordinates: {found}")  # it has moved between the questions
 
 
+def kept_by_last_release(cluster):
+    """Returns the partitions that a node of the last release leads although it is not their preferred replica."""
+    old = {member.number for member in cluster.members if member.binary == LAST}
+    with Client(cluster.members[0].at) as client:
+        topics = client.call("metadata", 12, topics=None)["topics"]
+    return [{"topic": t["name"], **p} for t in topics for p in t["partitions"] if p["leader_id"] in old - {p["replica_nodes"][0]}]
+
+
+def balance(cluster):
+    """On a loaded machine, a leader of 675b5c4 can quiesce an idle partition while it counts a follower as behind. It then never
+    transfers leadership to that follower, until the follower restarts. The command must succeed in either case."""
+    command = "cluster", "balance", "--yes"
+    if attempt(cluster.at, *command).returncode == OK:
+        return
+    attempt(cluster.at, *command, "--timeout", "30")  # outlasts the controller's wait, so that slow transfers finish
+    kept = kept_by_last_release(cluster)
+    for member in cluster.members:
+        if waiting := [p for p in kept if p["replica_nodes"][0] == member.number]:
+            print(f"restarting node {member.number}, because the last release does not transfer {waiting}")
+            member.stop()
+            member.start()
+    retry(cluster.at, *command)
+
+
 def old_and_new_work_together(cluster, step):
     topic = f"mixed-{step}"
     create(cluster, topic)
     wait_for_replicas(cluster, topic, NODES)
     retry(cluster.at, "produce", topic, "a", "b", "-p", "0")
     move(cluster, topic, HOMES[step])
-    retry(cluster.at, "cluster", "balance", "--yes")
+    balance(cluster)
     for member in cluster.members:
         assert retry(member.at, "consume", topic, "--from", "start", "--to", "end").split() == ["a", "b"], member.number
     patiently(commit, cluster, step + 1)
