@@ -46,7 +46,7 @@ struct plog_settings {
 };
 
 /* Which logs go on when the disk is full: storage/reserve.h. */
-enum plog_role { PLOG_RECORDS, PLOG_OFFSETS, PLOG_METADATA };
+enum plog_role { PLOG_RECORDS, PLOG_OFFSETS, PLOG_REMOTE_STATE, PLOG_METADATA };
 
 struct plog_config {
     struct plog_key key;

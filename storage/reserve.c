@@ -5,7 +5,8 @@
  * ENOUGH   The segment files lack only what is dirty in memory, and the reserve is at least that large (store_dirty_max). So after
  *          `kill -9` on a full disk the replay has room, unless very many logs need new files (room.h).
  * PRIORITY Metadata needs only the journal, and is accepted even while flushes fail. Offset commits are refused earlier: they may
- *          not use the last RESERVE_OWN_BYTES. User topics are refused until the file exists again.
+ *          not use the last RESERVE_OWN_BYTES. The state of tiered storage may use most of those, because recording an upload
+ *          is what frees the disk. User topics are refused until the file exists again.
  * REPLICAS Raft's internal entries and votes are treated like metadata. Followers may use the rest of the freed space for records
  *          that the partition must commit before it can elect a leader or delete records (plog_borrow_reserve).
  * WAIT     While held space can still be freed, appends wait for the file instead of being refused (held_space.c).
@@ -257,9 +258,10 @@ enum err reserve_refusal(const struct store *s, enum plog_role role)
     if (s->flush_err != OK) {
         return s->flush_err;
     }
-    if (role == PLOG_OFFSETS) {
-        return r->lent && (r->free_bytes < RESERVE_OWN_BYTES || is_journal_scarce(s)) ? ERR_NOSPACE
-                                                                                      : OK;
+    if (role == PLOG_OFFSETS || role == PLOG_REMOTE_STATE) {
+        uint64_t kept = role == PLOG_OFFSETS ? RESERVE_OWN_BYTES : RESERVE_OWN_BYTES / 4;
+
+        return r->lent && (r->free_bytes < kept || is_journal_scarce(s)) ? ERR_NOSPACE : OK;
     }
     return r->lent ? ERR_NOSPACE : OK;
 }

@@ -572,12 +572,13 @@ static void destroy(void *state)
     mem_free(s);
 }
 
-#define STORE_MACHINE(name)                                                                      \
-    {                                                                                            \
-        .topic = (name), .role = PLOG_OFFSETS, .create = create, .load = load, .loaded = loaded, \
-        .committed = committed, .lost = lost, .image_changed = image_changed,                    \
-        .discard = durable_map_discard, .destroy = destroy,                                      \
+#define STORE_MACHINE(name, role_)                                                          \
+    {                                                                                       \
+        .topic = (name), .role = (role_), .create = create, .load = load, .loaded = loaded, \
+        .committed = committed, .lost = lost, .image_changed = image_changed,               \
+        .discard = durable_map_discard, .destroy = destroy,                                 \
     }
 
-const struct machine_kind share_state_machine = STORE_MACHINE(SHARE_STATE_TOPIC);
-const struct machine_kind remote_state_machine = STORE_MACHINE(REMOTE_STATE_TOPIC);
+const struct machine_kind share_state_machine = STORE_MACHINE(SHARE_STATE_TOPIC, PLOG_OFFSETS);
+const struct machine_kind remote_state_machine =
+    STORE_MACHINE(REMOTE_STATE_TOPIC, PLOG_REMOTE_STATE);
