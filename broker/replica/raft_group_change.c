@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
+#include "storage/store.h"
 
 enum {
     TRANSFER_MS =
@@ -310,7 +311,8 @@ static void leave_disk(struct timer *t)
             raft_group_leave_disk(g);
         }
     }
-    if (leads) {
+    /* On a full disk, the logs of internal topics begin to refuse later than the others, and no event announces it. */
+    if (leads || store_is_full(c->store)) {
         core_timer(c, t, DISK_LOOK_US);
     }
 }
