@@ -1,6 +1,6 @@
 /* broker/handlers/alter_link.c: AlterLink, one of Weir's own requests.
  *
- * OWNER    Whoever decides what a link copies becomes its owner, so that nobody works with another user's rights.
+ * OWNER    The user who decides what a link copies becomes its owner, so a link never uses another user's rights.
  * SECRETS  Stored credentials are never sent to a new address: the request must bring the properties for it.
  */
 #include "schema/alter_link.h"

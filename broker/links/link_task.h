@@ -66,7 +66,7 @@ struct link_step {
 /* Reports something that cannot be copied, such as an unsupported setting or a missing right. It appears in the status and in the dry
  * run's report, and does not fail the run. Write a whole sentence without secrets. Notes beyond a limit are only counted. */
 void link_run_note(struct link_run *run, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Ends the run. `failure` is NULL, or says why the run must be repeated; it is copied. The task goes on in a later turn. */
+/* Ends the run. `failure` is NULL, or says why the run must be repeated; it is copied. The task continues in a later turn. */
 void link_run_finish(struct link_run *run, const char *failure);
 /* Does the link copy the offsets of this group? */
 bool link_run_wants_group(struct link_run *run, struct bytes group);

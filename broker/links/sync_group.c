@@ -156,7 +156,7 @@ static const struct link_topic *mirror_named(const struct group_sync *g, struct 
     return topic != NULL && sync_is_mirror(g->call.run, topic) ? topic : NULL;
 }
 
-/* Goes on with g->send if the group has offsets to store. */
+/* Continues with g->send if the group has offsets to store. */
 static void store(struct group_sync *g, bool has_offsets, sync_next *send)
 {
     g->call.run->count += has_offsets;

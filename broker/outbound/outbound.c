@@ -1,6 +1,6 @@
 /* broker/outbound/outbound.c: the client: its connections, and the id and the brokers of the cluster.
  *
- * Every Metadata response that passes through the client updates the brokers, whoever sent the request.
+ * Every Metadata response that passes through the client updates the brokers, whichever caller requested it.
  */
 #include "broker/outbound/outbound_internal.h"
 

@@ -295,7 +295,7 @@ static enum err await(struct remote_cache *cache, struct remote_piece *piece, st
 static enum err miss(struct remote_cache *cache, struct cached_object *o,
                      const struct remote_lookup *l, struct remote_wait *w)
 {
-    /* Without the index nobody knows which piece has the offset. Any piece will bring the index. */
+    /* Only the index says which piece has the offset. Any piece will bring the index. */
     if (o->index_bytes == NULL && !list_empty(&o->pieces)) {
         return await(cache, piece_in_object(list_first(&o->pieces)), w);
     }
