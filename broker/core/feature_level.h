@@ -12,7 +12,8 @@ enum feature_level {
     FEATURE_LEVEL_1, /* security, share groups, failover with two replicas */
     FEATURE_LEVEL_2, /* owners of background work, more state of share groups */
     FEATURE_LEVEL_3, /* cluster links, tiered storage */
-    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_3,
+    FEATURE_LEVEL_4, /* the SQS API, stored locks, streams groups, client telemetry */
+    FEATURE_LEVEL_LATEST = FEATURE_LEVEL_4,
 };
 
 /* For the message that refuses a feature which the cluster's level does not allow yet. */

@@ -46,7 +46,7 @@ TEST(features_are_told_at_their_highest_level)
                   {BYTES("metadata.version"), 7, 33},
                   {BYTES("share.version"), 0, 2},
                   {BYTES("transaction.version"), 0, 2},
-                  {BYTES("weir.feature.level"), 0, 3}};
+                  {BYTES("weir.feature.level"), 0, 4}};
 
     for (int16_t version = 3; version <= 5; version++) {
         struct api_versions_response out = answer(arena, version);
