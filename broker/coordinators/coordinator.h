@@ -59,7 +59,7 @@ struct coordinator_host {
     void (*lost)(void *context);
 };
 
-struct share_work; /* broker/coordinators/groups/share_work.h */
+struct share_work; /* broker/coordinators/groups/share/share_work.h */
 
 /* One request, in the request's arena, lent to the coordinator until answer(). */
 struct coordinator_call {

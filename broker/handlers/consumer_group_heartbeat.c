@@ -1,5 +1,5 @@
 /* broker/handlers/consumer_group_heartbeat.c: ConsumerGroupHeartbeat (KIP-848): a member is alive, says what it has
- * and hears what it shall have (broker/coordinators/groups/consumer_heartbeat.c).
+ * and hears what it shall have (broker/coordinators/groups/consumer/consumer_heartbeat.c).
  *
  * WHY      The only call of a consumer group: it joins, stays and leaves by it, so the answer never waits for others.
  */

@@ -1,5 +1,5 @@
 /* broker/handlers/heartbeat.c: Heartbeat: a member is alive and hears that it must join again
- * (broker/coordinators/groups/classic_sync.c).
+ * (broker/coordinators/groups/classic/classic_sync.c).
  *
  * FAILURE  While the coordinator loads, sessions do not run: a member is told that all is well, as it cannot be known
  *          that it is not.

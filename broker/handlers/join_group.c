@@ -1,5 +1,5 @@
 /* broker/handlers/join_group.c: JoinGroup: a member comes, or comes again; answered when the generation is complete
- * (broker/coordinators/groups/classic_join.c).
+ * (broker/coordinators/groups/classic/classic_join.c).
  */
 #include "schema/join_group.h"
 #include "broker/coordinators/group_machine.h"

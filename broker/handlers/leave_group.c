@@ -1,5 +1,5 @@
 /* broker/handlers/leave_group.c: LeaveGroup: members go, one or many
- * (broker/coordinators/groups/classic_leave.c).
+ * (broker/coordinators/groups/classic/classic_leave.c).
  */
 #include "schema/leave_group.h"
 #include "broker/coordinators/group_machine.h"

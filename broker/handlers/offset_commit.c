@@ -1,4 +1,4 @@
-/* broker/handlers/offset_commit.c: OffsetCommit: to the group's coordinator (broker/coordinators/groups/offsets_commit.c).
+/* broker/handlers/offset_commit.c: OffsetCommit: to the group's coordinator (broker/coordinators/groups/offsets/offsets_commit.c).
  *
  * FAILURE  The answer has no place for an error of the group: each partition has it.
  */

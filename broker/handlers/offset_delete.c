@@ -1,4 +1,4 @@
-/* broker/handlers/offset_delete.c: OffsetDelete (KIP-496): to the group's coordinator (broker/coordinators/groups/offsets_delete.c).
+/* broker/handlers/offset_delete.c: OffsetDelete (KIP-496): to the group's coordinator (broker/coordinators/groups/offsets/offsets_delete.c).
  *
  * FAILURE  An error of the group is the answer's, and no topic is named then.
  */

@@ -1,5 +1,5 @@
 /* broker/handlers/offset_fetch.c: OffsetFetch (KIP-709): to the coordinators of the groups, one after the other
- * (broker/coordinators/groups/offsets_fetch.c).
+ * (broker/coordinators/groups/offsets/offsets_fetch.c).
  *
  * FAILURE  From version 8 on each group has an error; in 2 to 7 the answer has one; in version 1 each partition.
  */

@@ -1,5 +1,5 @@
 /* broker/handlers/share_group_describe.c: ShareGroupDescribe (KIP-932): the members of share groups and their assignments
- * (broker/coordinators/groups/share.c).
+ * (broker/coordinators/groups/share/share.c).
  */
 #include "schema/share_group_describe.h"
 #include "broker/coordinators/group_machine.h"

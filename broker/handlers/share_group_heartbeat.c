@@ -1,5 +1,5 @@
 /* broker/handlers/share_group_heartbeat.c: ShareGroupHeartbeat (KIP-932): a member joins, stays or leaves
- * (broker/coordinators/groups/share_heartbeat.c).
+ * (broker/coordinators/groups/share/share_heartbeat.c).
  *
  * A heartbeat may also prepare partitions that were added to a topic. If that fails, a later heartbeat tries again.
  */

@@ -1,5 +1,5 @@
 /* broker/handlers/sync_group.c: SyncGroup: the leader divides, everybody gets a share; answered when the leader has
- * (broker/coordinators/groups/classic_sync.c).
+ * (broker/coordinators/groups/classic/classic_sync.c).
  */
 #include "schema/sync_group.h"
 #include "broker/coordinators/group_machine.h"

@@ -1,5 +1,5 @@
 /* broker/handlers/txn_offset_commit.c: TxnOffsetCommit: passes offsets that are committed in a transaction to the group coordinator
- * (broker/coordinators/groups/offsets_txn.c).
+ * (broker/coordinators/groups/offsets/offsets_txn.c).
  *
  * As for a produce request, the handler first verifies that the group's partition of __consumer_offsets is in the transaction
  * (broker/coordinators/transactions/transaction_check.h). Otherwise a late commit would wait for a marker that never comes.

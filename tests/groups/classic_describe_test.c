@@ -1,5 +1,5 @@
 /* tests/groups/classic_describe_test.c: what others see of a classic group: its state, its members, its topics. */
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "tests/groups/classic_rig.h"
 
 static struct describe_groups_response_group describe(struct fake_host *h)

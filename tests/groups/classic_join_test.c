@@ -1,5 +1,5 @@
 /* tests/groups/classic_join_test.c: JoinGroup: who comes in, who does not, and what waits for what. */
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "tests/groups/classic_rig.h"
 
 TEST(the_first_member_waits_for_more_and_leads)

@@ -7,7 +7,7 @@
  * RUNS     Each seed is one run; WEIR_SEED makes others.
  */
 #include "base/mem.h"
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "tests/groups/classic_rig.h"
 
 enum {

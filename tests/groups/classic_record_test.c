@@ -3,7 +3,7 @@
  * And what happens when it cannot be written, or memory runs out: nobody is told of a state that is not kept.
  */
 #include "base/mem.h"
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "tests/groups/classic_rig.h"
 
 static const struct group_metadata_value *last_value(struct fake_host *h)

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "broker/coordinators/groups/classic.h"
+#include "broker/coordinators/groups/classic/classic.h"
 #include "schema/heartbeat.h"
 #include "schema/join_group.h"
 #include "schema/leave_group.h"

@@ -1,5 +1,5 @@
 /* tests/groups/classic_sync_test.c: SyncGroup, Heartbeat, sessions and commits: the life of a generation. */
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "tests/groups/classic_rig.h"
 
 /* Two members whose JoinGroup was answered; the first leads. */

@@ -1,7 +1,7 @@
 /* tests/groups/consumer_edge_test.c: the less travelled paths: settings, static members that come and go, full
  * groups, topics that are gone, and how a group is described, listed, read from and deleted.
  */
-#include "broker/coordinators/groups/consumer_internal.h"
+#include "broker/coordinators/groups/consumer/consumer_internal.h"
 #include "schema/delete_groups.h"
 #include "tests/groups/consumer_rig.h"
 #include "tests/groups/offsets_rig.h"

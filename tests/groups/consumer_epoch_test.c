@@ -1,7 +1,7 @@
 /* tests/groups/consumer_epoch_test.c: when a target is computed, whose turn it is to hear of it, and whose commits
  * count.
  */
-#include "broker/coordinators/groups/consumer_internal.h"
+#include "broker/coordinators/groups/consumer/consumer_internal.h"
 #include "tests/groups/consumer_rig.h"
 #include "tests/groups/offsets_rig.h"
 

@@ -1,6 +1,6 @@
 /* tests/groups/consumer_migrate_test.c: a group changes its protocol while it works, up and down.
  */
-#include "broker/coordinators/groups/classic_internal.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "schema/describe_groups.h"
 #include "tests/groups/consumer_old_rig.h"
 #include "tests/groups/offsets_rig.h"

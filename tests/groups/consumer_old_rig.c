@@ -5,7 +5,7 @@
  */
 #include "tests/groups/consumer_old_rig.h"
 
-#include "broker/coordinators/groups/consumer_protocol.h"
+#include "broker/coordinators/groups/consumer/consumer_protocol.h"
 
 enum { DIGITS_MAX = 16, PROTOCOLS_MAX = 4, NEWEST = 3, VERSION_DEFAULT = 7 };
 

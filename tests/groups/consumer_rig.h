@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "broker/coordinators/groups/consumer.h"
+#include "broker/coordinators/groups/consumer/consumer.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "tests/groups/fake_host.h"
 

@@ -2,7 +2,7 @@
 #
 # The coordinator's own files are compiled once more: linking the broker would bring its host along.
 file(GLOB groups_tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/groups/*.c)
-file(GLOB groups_tested CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/coordinators/groups/*.c
+file(GLOB_RECURSE groups_tested CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/broker/coordinators/groups/*.c
     ${CMAKE_SOURCE_DIR}/broker/coordinators/transactions/txn*.c)
 set(groups_used coordinators/coordinator core/metrics security/acl_index security/authorizer)
 list(TRANSFORM groups_used PREPEND ${CMAKE_SOURCE_DIR}/broker/)

@@ -5,7 +5,7 @@
  */
 #include "tests/groups/offsets_rig.h"
 
-#include "broker/coordinators/groups/classic.h"
+#include "broker/coordinators/groups/classic/classic.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/consumer_protocol.h"
 #include "schema/heartbeat.h"

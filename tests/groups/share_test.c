@@ -1,5 +1,5 @@
 /* tests/groups/share_test.c: share groups: members, assignments, and the work for the leaders of their partitions. */
-#include "broker/coordinators/groups/share_internal.h"
+#include "broker/coordinators/groups/share/share_internal.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/delete_groups.h"
 #include "schema/heartbeat.h"

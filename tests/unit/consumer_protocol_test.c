@@ -1,5 +1,5 @@
 /* tests/unit/consumer_protocol_test.c: subscriptions and assignments of classic members, of all ages. */
-#include "broker/coordinators/groups/consumer_protocol.h"
+#include "broker/coordinators/groups/consumer/consumer_protocol.h"
 #include "tests/harness/test.h"
 
 /* As a member writes it: of one topic, in this version, with `more` behind it. */

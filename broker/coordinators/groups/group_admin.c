@@ -7,10 +7,10 @@
  * DELETING Only a group without members: its offsets and the group itself get tombstones. A group with more offsets
  *          than fit a batch takes several tries; COORDINATOR_LOAD_IN_PROGRESS makes the client repeat it.
  */
-#include "broker/coordinators/groups/classic.h"
-#include "broker/coordinators/groups/consumer.h"
-#include "broker/coordinators/groups/offsets.h"
-#include "broker/coordinators/groups/share.h"
+#include "broker/coordinators/groups/classic/classic.h"
+#include "broker/coordinators/groups/consumer/consumer.h"
+#include "broker/coordinators/groups/offsets/offsets.h"
+#include "broker/coordinators/groups/share/share.h"
 #include "schema/delete_groups.h"
 
 enum { NOT_FOUND_FROM = 6 };

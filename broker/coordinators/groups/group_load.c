@@ -10,7 +10,7 @@
  */
 #include "base/mem.h"
 #include "broker/coordinators/groups/groups_internal.h"
-#include "broker/coordinators/groups/offsets_pending.h"
+#include "broker/coordinators/groups/offsets/offsets_pending.h"
 
 enum { RECORDS_FIRST = 256, SLOTS_FIRST = 1024 };
 

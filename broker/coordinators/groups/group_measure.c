@@ -7,7 +7,7 @@
  */
 #include "broker/coordinators/groups/groups.h"
 
-#include "broker/coordinators/groups/offsets_internal.h"
+#include "broker/coordinators/groups/offsets/offsets_internal.h"
 
 static void measure_topic(const struct offsets_topic *t, const struct groups_visitor *v)
 {

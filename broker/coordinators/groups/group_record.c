@@ -8,12 +8,12 @@
  *          weir.age_ms: since when a committed offset, or a group without members, ages (coordinator_stamp_header()).
  */
 #include "base/log.h"
-#include "broker/coordinators/groups/classic.h"
-#include "broker/coordinators/groups/consumer.h"
+#include "broker/coordinators/groups/classic/classic.h"
+#include "broker/coordinators/groups/consumer/consumer.h"
 #include "broker/coordinators/groups/groups_internal.h"
-#include "broker/coordinators/groups/offsets.h"
-#include "broker/coordinators/groups/offsets_pending.h"
-#include "broker/coordinators/groups/share.h"
+#include "broker/coordinators/groups/offsets/offsets.h"
+#include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/coordinators/groups/share/share.h"
 #include "schema/share_group_records.h"
 
 enum {

@@ -8,10 +8,10 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/coordinators/groups/classic.h"
+#include "broker/coordinators/groups/classic/classic.h"
 #include "broker/coordinators/groups/groups_internal.h"
-#include "broker/coordinators/groups/offsets.h"
-#include "broker/coordinators/groups/offsets_pending.h"
+#include "broker/coordinators/groups/offsets/offsets.h"
+#include "broker/coordinators/groups/offsets/offsets_pending.h"
 
 enum {
     MEMBER_ID_RANDOM_BYTES = 16,

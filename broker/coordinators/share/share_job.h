@@ -1,5 +1,5 @@
 /* broker/coordinators/share/share_job.h: routes a request about a share group to its coordinator, to the leaders of its partitions,
- * and back to the coordinator. These are steps 1 to 3 in broker/coordinators/groups/share_work.h.
+ * and back to the coordinator. These are steps 1 to 3 in broker/coordinators/groups/share/share_work.h.
  *
  *     job = share_job_new(rq, group, done);  fill job->work;  share_job_start(job, group_share_reset);
  *
@@ -9,7 +9,7 @@
 #pragma once
 
 #include "broker/coordinators/coordinator_request.h"
-#include "broker/coordinators/groups/share_work.h"
+#include "broker/coordinators/groups/share/share_work.h"
 
 struct leader_call;
 

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/calls/broker_call.h"
-#include "broker/coordinators/groups/share_work.h"
+#include "broker/coordinators/groups/share/share_work.h"
 #include "broker/core/node.h"
 #include "schema/apis.h"
 #include "schema/describe_share_group_offsets.h"
