@@ -1,0 +1,15 @@
+/* broker/coordinators/groups/streams/topic_creation.h: the internal topics that a heartbeat asks its request to create.
+ *
+ * A coordinator does no I/O, so the heartbeat operation only lists the missing topics. The request then creates them with its
+ * caller's rights, and adds the cause of a failure to the response's status STREAMS_MISSING_INTERNAL_TOPICS. The group becomes ready
+ * when the topics appear in the metadata.
+ */
+#pragma once
+
+#include "broker/coordinators/groups/streams/layout.h"
+#include "schema/create_topics.h"
+
+/* Returns a CreateTopics request for the layout's missing topics, or NULL if there are none or `a` is exhausted. It is a copy in `a`.
+ * The heartbeat operation stores it in coordinator_call.missing_topics. */
+struct create_topics_request *streams_missing_topics(struct arena *a,
+                                                     const struct streams_layout *l);

@@ -1,0 +1,61 @@
+/* broker/coordinators/groups/streams/topology.h: the topology of a Kafka Streams application (KIP-1071).
+ *
+ * A topology is a set of subtopologies. Each reads source topics and repartition topics, writes repartition topics, and stores its
+ * state in changelog topics. Repartition and changelog topics are the internal topics, which the broker creates. A task is one
+ * partition number of one subtopology. layout.h computes the number of tasks from the cluster's topics.
+ *
+ *     request -> streams_topology_from_request -> record value -> streams_topology_new -> struct streams_topology
+ *
+ * These functions do no I/O and may be called on any core.
+ */
+#pragma once
+
+#include "base/arena.h"
+#include "schema/streams_group_heartbeat.h"
+#include "schema/streams_group_records.h"
+
+enum {
+    STREAMS_SUBTOPOLOGIES_MAX = 10000,
+    STREAMS_TOPOLOGY_BYTES_MAX = 4 << 20, /* of its record */
+};
+
+struct streams_task {
+    int32_t subtopology; /* index into streams_topology.value.subtopologies */
+    int32_t partition;
+};
+
+/* Immutable. It owns everything that it points to. */
+struct streams_topology {
+    /* In canonical order: subtopologies by id, topics by name, settings by key. Can be written as a record. */
+    struct streams_group_topology_value value;
+    /* The names of all source, repartition source and changelog topics, sorted, without duplicates. */
+    struct string_array topics;
+    struct arena arena;
+    size_t *memory;
+};
+
+/* Validates the topology of a joining member and converts it to a record value in canonical order. `out` points into `a` and `in`.
+ * Otherwise returns the error for the response and sets *message: INVALID_REQUEST for a source pattern or an exceeded limit,
+ * STREAMS_INVALID_TOPOLOGY for a topology that no set of topics can satisfy, UNKNOWN_SERVER_ERROR if `a` is exhausted. */
+enum kafka_error
+streams_topology_from_request(struct arena *a,
+                              const struct streams_group_heartbeat_request_topology *in,
+                              struct streams_group_topology_value *out, struct bytes *message);
+
+/* Copies a record value, which may come from the log and need not be valid. *memory includes the copy's size until it is freed.
+ * ERR_NOMEM. */
+enum err streams_topology_new(size_t *memory, const struct streams_group_topology_value *value,
+                              struct streams_topology **out);
+/* NULL is allowed. */
+void streams_topology_free(struct streams_topology *t);
+
+/* Compares the subtopologies, not the epochs. `other` comes from streams_topology_from_request(). */
+bool streams_topology_equal(const struct streams_topology *t,
+                            const struct streams_group_topology_value *other);
+
+/* The index of the subtopology with this id, or -1. */
+int32_t streams_topology_find(const struct streams_topology *t, struct bytes subtopology_id);
+/* Returns true if the name is in t->topics. */
+bool streams_topology_uses(const struct streams_topology *t, struct bytes topic);
+/* Returns true if a subtopology reads the topic as a source or repartition topic, so that the group commits offsets for it. */
+bool streams_topology_reads(const struct streams_topology *t, struct bytes topic);
