@@ -106,6 +106,35 @@ static int mirror_compare(const struct image_block *b, const void *key)
     return uuid_compare(x->topic_id, y->topic_id);
 }
 
+static int sqs_queue_compare(const struct image_block *b, const void *key)
+{
+    const struct sqs_queue_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->name, y->name);
+}
+
+static int access_key_compare(const struct image_block *b, const void *key)
+{
+    const struct access_key_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->key_id, y->key_id);
+}
+
+static int sns_topic_compare(const struct image_block *b, const void *key)
+{
+    const struct sns_topic_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->name, y->name);
+}
+
+static int forwarding_compare(const struct image_block *b, const void *key)
+{
+    const struct forwarding_record *x = record_of(b), *y = key;
+    int order = memcmp(x->source_topic_id.at, y->source_topic_id.at, sizeof(x->source_topic_id.at));
+
+    return order != 0 ? order : memcmp(x->id.at, y->id.at, sizeof(x->id.at));
+}
+
 static const struct {
     const struct message_info *type;
     struct image_order order;
@@ -120,6 +149,10 @@ static const struct {
     [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
     [RECORDS_LINK] = {&link_record_message, {record_of, link_compare}},
     [RECORDS_MIRROR] = {&mirror_record_message, {record_of, mirror_compare}},
+    [RECORDS_SQS_QUEUE] = {&sqs_queue_record_message, {record_of, sqs_queue_compare}},
+    [RECORDS_ACCESS_KEY] = {&access_key_record_message, {record_of, access_key_compare}},
+    [RECORDS_SNS_TOPIC] = {&sns_topic_record_message, {record_of, sns_topic_compare}},
+    [RECORDS_FORWARDING] = {&forwarding_record_message, {record_of, forwarding_compare}},
 };
 
 /* ---- reading ---- */

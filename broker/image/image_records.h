@@ -1,5 +1,5 @@
 /* broker/image/image_records.h: metadata that the image stores in the form of its original metadata records. These are ACLs, SCRAM
- * credentials, delegation tokens, client quotas, cluster links, and audit records that are not in the audit topic yet.
+ * credentials, delegation tokens, client quotas, cluster links, SQS queues, and audit records that are not in the audit topic yet.
  *
  * Each set holds one type of record, ordered by its key fields. A record replaces the one with the same key. Records are
  * written with metadata_put_record() (broker/metadata/metadata.h).
@@ -23,6 +23,10 @@ enum image_record_set {
     /* struct remote_folder_record, by topic_id, then generation */
     RECORDS_REMOTE_FOLDER,
     RECORDS_RESTORED_TOPIC, /* struct restored_topic_record, by topic_id */
+    RECORDS_SQS_QUEUE,      /* struct sqs_queue_record, by name */
+    RECORDS_ACCESS_KEY,     /* struct access_key_record, by key_id */
+    RECORDS_SNS_TOPIC,      /* struct sns_topic_record, by name */
+    RECORDS_FORWARDING,     /* struct forwarding_record, by source_topic_id, then id */
     RECORD_SET_COUNT,
 };
 

@@ -16,6 +16,7 @@
 #include "broker/metadata/metadata_state.h"
 #include "broker/metadata/partition_record.h"
 #include "broker/metadata/schema_records.h"
+#include "broker/metadata/sqs_records.h"
 
 /* The topic whose records are arriving. Arrays grow by doubling in the arena. */
 struct open_topic {
@@ -335,6 +336,7 @@ static enum err apply_remove(struct metadata_applier *a, const void *record)
     if (image_edit_topic(a->edit, r->topic_id) == NULL) {
         return fail(ERR_CORRUPT, "metadata: an unknown topic is removed");
     }
+    sqs_topic_removal_apply(a->edit, r->topic_id);
     image_edit_topic_remove(a->edit, r->topic_id);
     mirror_removal_apply(a->edit, r->topic_id);
     const struct restored_topic_record probe = {.topic_id = r->topic_id};
@@ -531,6 +533,36 @@ static enum err apply_mirror(struct metadata_applier *a, const void *record)
     return mirror_record_apply(a->edit, record);
 }
 
+/* ---- the SQS API ---- */
+
+static enum err apply_sqs_queue(struct metadata_applier *a, const void *record)
+{
+    close_topic(a);
+    return sqs_queue_record_apply(a->edit, record);
+}
+
+static enum err apply_sns_topic(struct metadata_applier *a, const void *record)
+{
+    close_topic(a);
+    return sns_topic_record_apply(a->edit, record);
+}
+
+static enum err apply_forwarding(struct metadata_applier *a, const void *record)
+{
+    close_topic(a);
+    return forwarding_record_apply(a->edit, record);
+}
+
+static enum err apply_access_key(struct metadata_applier *a, const void *record)
+{
+    if (((const struct access_key_record *)record)->removed) {
+        image_edit_record_remove(a->edit, RECORDS_ACCESS_KEY, record);
+    } else {
+        image_edit_record_put(a->edit, RECORDS_ACCESS_KEY, record);
+    }
+    return OK;
+}
+
 /* ---- the table of record types ---- */
 
 /* One row per kind of record. A snapshot is written in the order of the rows. */
@@ -572,6 +604,10 @@ static const struct metadata_kind {
     {&link_record_message, FEATURE_LEVEL_3, apply_link, metadata_state_links},
     {&remove_link_record_message, FEATURE_LEVEL_3, apply_link_removal, NULL},
     {&mirror_record_message, FEATURE_LEVEL_3, apply_mirror, NULL},
+    {&sqs_queue_record_message, FEATURE_LEVEL_4, apply_sqs_queue, metadata_state_sqs},
+    {&sns_topic_record_message, FEATURE_LEVEL_4, apply_sns_topic, NULL},
+    {&forwarding_record_message, FEATURE_LEVEL_4, apply_forwarding, NULL},
+    {&access_key_record_message, FEATURE_LEVEL_4, apply_access_key, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},
 };

@@ -123,6 +123,14 @@ void metadata_state_links(struct snapshot_output *out)
     add_set(out, RECORDS_MIRROR);
 }
 
+void metadata_state_sqs(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_SQS_QUEUE);
+    add_set(out, RECORDS_SNS_TOPIC);
+    add_set(out, RECORDS_FORWARDING);
+    add_set(out, RECORDS_ACCESS_KEY);
+}
+
 static void add_schema_change(struct snapshot_output *out, const struct schema_change *change)
 {
     union schema_records record;

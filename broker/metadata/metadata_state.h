@@ -31,6 +31,8 @@ void metadata_state_remote_folders(struct snapshot_output *out);
 void metadata_state_audit(struct snapshot_output *out);
 /* The links, and then their mirrors. */
 void metadata_state_links(struct snapshot_output *out);
+/* SQS queues, SNS topics, forwardings and access keys. */
+void metadata_state_sqs(struct snapshot_output *out);
 /* The whole schema store. */
 void metadata_state_schemas(struct snapshot_output *out);
 void metadata_state_producer_ids(struct snapshot_output *out);

@@ -1,0 +1,79 @@
+/* broker/image/sqs_catalog.c: looks up queues, SNS topics, forwardings and access keys in the image's record sets.
+ *
+ * Forwardings are ordered by their source topic first, so those of one topic are adjacent.
+ */
+#include "broker/image/sqs_catalog.h"
+
+static const void *find(const struct image *i, enum image_record_set set, const void *probe)
+{
+    return i == NULL ? NULL : image_record_find(i, set, probe);
+}
+
+const struct sqs_queue_record *image_sqs_queue(const struct image *i, struct bytes name)
+{
+    return find(i, RECORDS_SQS_QUEUE, &(struct sqs_queue_record){.name = name});
+}
+
+const struct sqs_queue_record *image_sqs_queue_of_group(const struct image *i, struct bytes group)
+{
+    const struct bytes prefix = BYTES(SQS_GROUP_PREFIX);
+
+    return bytes_starts_with(group, prefix)
+               ? image_sqs_queue(i, bytes_slice(group, prefix.len, group.len))
+               : NULL;
+}
+
+const struct sns_topic_record *image_sns_topic(const struct image *i, struct bytes name)
+{
+    return find(i, RECORDS_SNS_TOPIC, &(struct sns_topic_record){.name = name});
+}
+
+const struct forwarding_record *image_forwarding(const struct image *i, struct uuid source_topic_id,
+                                                 struct uuid id)
+{
+    return find(i, RECORDS_FORWARDING,
+                &(struct forwarding_record){.source_topic_id = source_topic_id, .id = id});
+}
+
+const struct access_key_record *image_access_key(const struct image *i, struct bytes key_id)
+{
+    return find(i, RECORDS_ACCESS_KEY, &(struct access_key_record){.key_id = key_id});
+}
+
+const struct forwarding_record *image_forwarding_at(const struct image *i,
+                                                    struct uuid source_topic_id, int32_t at)
+{
+    const struct forwarding_record probe = {.source_topic_id = source_topic_id};
+
+    if (i == NULL) {
+        return NULL;
+    }
+    at += image_record_lower_bound(i, RECORDS_FORWARDING, &probe);
+    const struct forwarding_record *r = at < image_record_count(i, RECORDS_FORWARDING)
+                                            ? image_record_at(i, RECORDS_FORWARDING, at)
+                                            : NULL;
+
+    return r != NULL && uuid_equal(r->source_topic_id, source_topic_id) ? r : NULL;
+}
+
+struct bytes sqs_group_of(struct bytes queue, struct sqs_group_name *room)
+{
+    const struct bytes prefix = BYTES(SQS_GROUP_PREFIX);
+
+    ASSERT(queue.len <= SQS_QUEUE_NAME_BYTES_MAX);
+    memcpy(room->text, prefix.at, prefix.len);
+    if (queue.len > 0) {
+        memcpy(room->text + prefix.len, queue.at, queue.len);
+    }
+    return (struct bytes){room->text, prefix.len + queue.len};
+}
+
+struct bytes sqs_queue_attribute(const struct sqs_queue_record *queue, struct bytes name)
+{
+    for (int32_t at = 0; at < queue->attributes.len; at++) {
+        if (bytes_equal(queue->attributes.at[at].name, name)) {
+            return queue->attributes.at[at].value;
+        }
+    }
+    return BYTES_NULL;
+}
