@@ -195,6 +195,7 @@ struct core {
     struct link_tasks *link_tasks;      /* core 0 only: links/link_task.c; NULL until needed */
     struct mirror_core *mirrors;        /* links/: the fetchers of mirror partitions; likewise */
     struct outbound_core *outbound;     /* outbound/outbound.h; likewise */
+    struct telemetry_core *telemetry;   /* telemetry/telemetry_core.h; likewise */
     struct core_spare spare;            /* core/spare_memory.c */
     struct core_resources resources;    /* core 0 only: core/resources.c */
     struct map departed_traffic;        /* partition/traffic.c */

@@ -41,6 +41,8 @@ struct request {
     int16_t api_key, version;
     int32_t correlation_id;
     struct bytes client_id; /* null: none */
+    /* "NAME VERSION" from the connection's ApiVersions request, or empty. Valid only until the handler returns. */
+    struct bytes client_software;
     struct caller caller;
     struct login *login;      /* of its connection, for the SASL handlers; may be NULL */
     struct env_address local; /* where it reached us */

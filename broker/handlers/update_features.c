@@ -101,7 +101,7 @@ static void decide_update(struct metadata *m, struct metadata_change *change)
     int16_t level = is_refused(u, metadata_draft(m)) ? -1 : new_level(u, metadata_draft(m));
 
     if (level >= 0) {
-        metadata_put_transaction_version(m, level);
+        metadata_put_kafka_feature(m, TRANSACTION_VERSION_FEATURE, level);
     }
     answer(u);
 }

@@ -10,10 +10,8 @@
 
 enum { KAFKA_3_3 = 7, KAFKA_4_4 = 33 }; /* levels of metadata.version */
 
-#define SHARE_VERSION BYTES("share.version")
-
 static const struct feature features[] = {
-    {BYTES("group.version"), 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
+    {GROUP_VERSION, 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
     {BYTES("metadata.version"), KAFKA_3_3, KAFKA_4_4, KAFKA_4_4, API_UPDATE_FEATURES},
     {SHARE_VERSION, 0, 2, 2, API_SHARE_FETCH},
     {TRANSACTION_VERSION, 0, 0, 2, API_END_TXN},
@@ -56,12 +54,15 @@ int16_t feature_level(const struct feature *f, const struct image *image)
     if (bytes_equal(f->name, WEIR_FEATURE_LEVEL)) {
         return image == NULL ? f->lowest : image_feature_level(image);
     }
-    if (bytes_equal(f->name, SHARE_VERSION) && !image_allows(image, FEATURE_LEVEL_1)) {
-        return 0; /* until all nodes support share groups */
+    enum kafka_feature feature = kafka_feature_find(f->name);
+
+    if (feature == KAFKA_FEATURE_COUNT) {
+        return f->highest;
     }
-    int16_t set = image != NULL && bytes_equal(f->name, TRANSACTION_VERSION)
-                      ? image_transaction_version(image)
-                      : -1;
+    if (!feature_is_on(image, feature)) {
+        return 0;
+    }
+    int16_t set = (int16_t)(image == NULL ? -1 : image_kafka_feature(image, feature));
 
     return set < 0 ? f->highest : MIN(set, f->highest);
 }

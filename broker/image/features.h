@@ -8,6 +8,11 @@
 
 #include "broker/image/image.h"
 
+/* At level 0, the cluster refuses the consumer protocol (KIP-848), share groups (KIP-932) or streams groups (KIP-1071). */
+#define GROUP_VERSION   BYTES("group.version")
+#define SHARE_VERSION   BYTES("share.version")
+#define STREAMS_VERSION BYTES("streams.version")
+
 /* From level 2, the producer epoch is bumped at the end of every transaction, and producers no longer send AddPartitionsToTxn
  * (KIP-890). */
 #define TRANSACTION_VERSION BYTES("transaction.version")
@@ -24,6 +29,47 @@ struct feature {
     int16_t lowest, highest;   /* the levels that Weir supports */
     int16_t api_key;
 };
+
+/* Returns the name under which the feature appears in records and requests. */
+static inline struct bytes kafka_feature_name(enum kafka_feature feature)
+{
+    const struct bytes names[KAFKA_FEATURE_COUNT] = {
+        [GROUP_VERSION_FEATURE] = GROUP_VERSION,
+        [SHARE_VERSION_FEATURE] = SHARE_VERSION,
+        [STREAMS_VERSION_FEATURE] = STREAMS_VERSION,
+        [TRANSACTION_VERSION_FEATURE] = TRANSACTION_VERSION,
+    };
+
+    return names[feature];
+}
+
+/* Returns KAFKA_FEATURE_COUNT if no changeable feature has this name. */
+static inline enum kafka_feature kafka_feature_find(struct bytes name)
+{
+    enum kafka_feature feature = GROUP_VERSION_FEATURE;
+
+    while (feature < KAFKA_FEATURE_COUNT && !bytes_equal(kafka_feature_name(feature), name)) {
+        feature++;
+    }
+    return feature;
+}
+
+/* Returns the cluster's feature level from which all nodes implement the feature. */
+static inline enum feature_level kafka_feature_since(enum kafka_feature feature)
+{
+    return feature == STREAMS_VERSION_FEATURE ? FEATURE_LEVEL_4
+           : feature == SHARE_VERSION_FEATURE ? FEATURE_LEVEL_1
+                                              : FEATURE_LEVEL_0;
+}
+
+/* Returns true if all nodes implement the feature and no operator has set it to level 0. `image` may be NULL. */
+static inline bool feature_is_on(const struct image *image, enum kafka_feature feature)
+{
+    enum feature_level since = kafka_feature_since(feature);
+
+    return image == NULL ? since == FEATURE_LEVEL_0
+                         : image_allows(image, since) && image_kafka_feature(image, feature) != 0;
+}
 
 /* Iterator: start with *at = 0. Returns the next advertised feature and advances *at, or returns NULL at the end. */
 const struct feature *feature_next(int *at);

@@ -43,7 +43,7 @@ struct image {
     int64_t version;
     struct bytes cluster_id;
     int32_t controller_id;
-    int16_t transaction_version, feature_level;
+    int16_t kafka_features[KAFKA_FEATURE_COUNT], feature_level;
     struct image_tree *brokers; /* by id */
     struct image_tree *by_name, *by_id;
     struct image_tree *by_metric; /* topics with '.' or '_' in their names only */
@@ -370,9 +370,9 @@ int32_t image_controller_id(const struct image *i)
     return i->controller_id;
 }
 
-int16_t image_transaction_version(const struct image *i)
+int16_t image_kafka_feature(const struct image *i, enum kafka_feature feature)
 {
-    return i->transaction_version;
+    return i->kafka_features[feature];
 }
 
 int16_t image_feature_level(const struct image *i)
@@ -490,6 +490,22 @@ const struct image_resource *image_resource_at(const struct image *i, int32_t at
     return resource_of(image_tree_at(i->resources, at));
 }
 
+int32_t image_resource_lower_bound(const struct image *i, int8_t type)
+{
+    int32_t low = 0, high = image_resource_count(i);
+
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+
+        if (image_resource_at(i, middle)->type < type) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 const struct image_resource *image_resource_find(const struct image *i, int8_t type,
                                                  struct bytes name)
 {
@@ -544,9 +560,10 @@ enum err image_edit_new(const struct image *base, struct image_edit **out)
     }
     atomic_init(&e->image->references, 1);
     e->image->controller_id = -1;
-    e->image->transaction_version = -1;
+    for (int i = 0; i < KAFKA_FEATURE_COUNT; i++) {
+        e->image->kafka_features[i] = (int16_t)(base == NULL ? -1 : base->kafka_features[i]);
+    }
     if (base != NULL) {
-        e->image->transaction_version = base->transaction_version;
         e->image->feature_level = base->feature_level;
         e->image->by_name = image_tree_ref(base->by_name);
         e->image->by_id = image_tree_ref(base->by_id);
@@ -720,9 +737,9 @@ void image_edit_cluster(struct image_edit *e, struct bytes cluster_id, int32_t c
     e->image->controller_id = controller_id;
 }
 
-void image_edit_transaction_version(struct image_edit *e, int16_t level)
+void image_edit_kafka_feature(struct image_edit *e, enum kafka_feature feature, int16_t level)
 {
-    e->image->transaction_version = level;
+    e->image->kafka_features[feature] = level;
 }
 
 void image_edit_feature_level(struct image_edit *e, int16_t level)

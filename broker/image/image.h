@@ -100,11 +100,16 @@ struct image_topic {
 };
 
 /* Kinds of things that have settings, with the protocol's numbers. Those of topics stand in image_topic. */
-enum image_resource_type { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
+enum image_resource_type {
+    RESOURCE_TOPIC = 2,
+    RESOURCE_BROKER = 4,
+    RESOURCE_CLIENT_METRICS = 16,
+    RESOURCE_GROUP = 32,
+};
 
-/* Settings of a broker ("1", or "" for all of them) or of a group. */
+/* Settings of a broker ("1", or "" for all of them), of a subscription to client metrics, or of a group. */
 struct image_resource {
-    int8_t type; /* RESOURCE_BROKER, RESOURCE_GROUP */
+    int8_t type; /* any but RESOURCE_TOPIC */
     struct bytes name;
     const struct image_config *configs; /* sorted by key; at least one */
     int32_t config_count;
@@ -137,6 +142,15 @@ struct image_broker {
     int16_t feature_level; /* the highest that it supports, as it has registered */
 };
 
+/* The features of Kafka whose level an operator can change (broker/image/features.h). */
+enum kafka_feature {
+    GROUP_VERSION_FEATURE,
+    SHARE_VERSION_FEATURE,
+    STREAMS_VERSION_FEATURE,
+    TRANSACTION_VERSION_FEATURE,
+    KAFKA_FEATURE_COUNT,
+};
+
 struct image;
 
 const struct image *image_ref(const struct image *i); /* any core */
@@ -146,8 +160,8 @@ void image_unref(const struct image *i);
 int64_t image_version(const struct image *i);
 struct bytes image_cluster_id(const struct image *i);
 int32_t image_controller_id(const struct image *i);
-/* Level of the feature transaction.version as an operator has set it; -1: as it is from the beginning (features.h). */
-int16_t image_transaction_version(const struct image *i);
+/* The level that an operator has set, or -1 if the feature has its initial level. Most callers want feature_is_on() in features.h. */
+int16_t image_kafka_feature(const struct image *i, enum kafka_feature feature);
 /* The cluster's level (enum feature_level). It never falls. */
 int16_t image_feature_level(const struct image *i);
 /* May what belongs to this level be written and sent? `i` NULL: no. */
@@ -202,6 +216,8 @@ void image_topics_changed(const struct image *old, const struct image *now, imag
 /* In order of type, then name; only those that have settings. */
 int32_t image_resource_count(const struct image *i);
 const struct image_resource *image_resource_at(const struct image *i, int32_t at);
+/* Returns the index of the first resource whose type is not below `type`, or the count. */
+int32_t image_resource_lower_bound(const struct image *i, int8_t type);
 /* NULL when nothing is set. */
 const struct image_resource *image_resource_find(const struct image *i, int8_t type,
                                                  struct bytes name);

@@ -39,7 +39,7 @@ const struct image *image_edit_image(const struct image_edit *e);
 void image_edit_broker_put(struct image_edit *e, const struct image_broker *broker);
 void image_edit_broker_remove(struct image_edit *e, int32_t id);
 void image_edit_cluster(struct image_edit *e, struct bytes cluster_id, int32_t controller_id);
-void image_edit_transaction_version(struct image_edit *e, int16_t level);
+void image_edit_kafka_feature(struct image_edit *e, enum kafka_feature feature, int16_t level);
 /* A lower level than the image has changes nothing. */
 void image_edit_feature_level(struct image_edit *e, int16_t level);
 

@@ -358,9 +358,9 @@ void metadata_remove_broker(struct metadata *m, const struct image_broker *broke
     metadata_write_remove_broker(&m->writer, broker);
 }
 
-void metadata_put_transaction_version(struct metadata *m, int16_t level)
+void metadata_put_kafka_feature(struct metadata *m, enum kafka_feature feature, int16_t level)
 {
-    metadata_write_feature(&m->writer, TRANSACTION_VERSION, level);
+    metadata_write_feature(&m->writer, kafka_feature_name(feature), level);
 }
 
 void metadata_put_record(struct metadata *m, const struct message_info *type, const void *record)

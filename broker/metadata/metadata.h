@@ -86,8 +86,8 @@ int64_t metadata_put_broker(struct metadata *m, const struct image_broker *broke
 void metadata_put_fenced(struct metadata *m, const struct image_broker *broker, bool fenced);
 /* `broker` is in the draft, and registered: it is forgotten. */
 void metadata_remove_broker(struct metadata *m, const struct image_broker *broker);
-/* Another level of the feature transaction.version. */
-void metadata_put_transaction_version(struct metadata *m, int16_t level);
+/* Sets the level of one of Kafka's features. */
+void metadata_put_kafka_feature(struct metadata *m, enum kafka_feature feature, int16_t level);
 /* Writes a record of one of the sets in broker/image/image_records.h, or its removal record. Removing what is not there has no
  * effect. The draft shows the result only after decide() has returned. Below FEATURE_LEVEL_1 the whole change fails with
  * ERR_UNSUPPORTED, so check image_allows() first and refuse with FEATURE_LEVEL_ADVICE. */

@@ -321,6 +321,7 @@ static enum err apply_config(struct metadata_applier *a, const void *record)
     case RESOURCE_TOPIC:
         return apply_topic_config(a, r);
     case RESOURCE_BROKER:
+    case RESOURCE_CLIENT_METRICS:
     case RESOURCE_GROUP:
         return apply_resource_config(a, r);
     default:
@@ -353,9 +354,10 @@ static enum err apply_remove(struct metadata_applier *a, const void *record)
 static enum err apply_feature(struct metadata_applier *a, const void *record)
 {
     const struct feature_level_record *r = record;
+    enum kafka_feature feature = kafka_feature_find(r->name);
 
-    if (bytes_equal(r->name, TRANSACTION_VERSION)) {
-        image_edit_transaction_version(a->edit, r->feature_level);
+    if (feature != KAFKA_FEATURE_COUNT) {
+        image_edit_kafka_feature(a->edit, feature, r->feature_level);
     } else if (bytes_equal(r->name, WEIR_FEATURE_LEVEL)) {
         if (r->feature_level > FEATURE_LEVEL_LATEST) {
             return fail(ERR_UNSUPPORTED,

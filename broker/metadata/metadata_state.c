@@ -20,9 +20,11 @@ void metadata_state_features(struct snapshot_output *out)
         metadata_fill_feature(&r, WEIR_FEATURE_LEVEL, image_feature_level(image));
         out->add(out, &feature_level_record_message, &r);
     }
-    if (image_transaction_version(image) >= 0) {
-        metadata_fill_feature(&r, TRANSACTION_VERSION, image_transaction_version(image));
-        out->add(out, &feature_level_record_message, &r);
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
+        if (image_kafka_feature(image, f) >= 0) {
+            metadata_fill_feature(&r, kafka_feature_name(f), image_kafka_feature(image, f));
+            out->add(out, &feature_level_record_message, &r);
+        }
     }
 }
 

@@ -93,7 +93,7 @@ TEST(a_replay_gives_the_image_that_the_writer_had)
     CHECK_OK(metadata_writer_replayed(&w, image_version(two), &again));
     metadata_writer_drop(&w);
     same_topics(two, again);
-    CHECK_EQ(image_transaction_version(again), 1);
+    CHECK_EQ(image_kafka_feature(again, TRANSACTION_VERSION_FEATURE), 1);
     CHECK(image_allows(again, FEATURE_LEVEL_1));
     image_unref(one);
     image_unref(two);

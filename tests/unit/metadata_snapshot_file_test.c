@@ -128,7 +128,8 @@ static void check_same_topic(const struct image_topic *x, const struct image_top
 
 static void check_same(const struct image *x, const struct image *y)
 {
-    CHECK_EQ(image_transaction_version(x), image_transaction_version(y));
+    CHECK_EQ(image_kafka_feature(x, TRANSACTION_VERSION_FEATURE),
+             image_kafka_feature(y, TRANSACTION_VERSION_FEATURE));
     CHECK_EQ(image_topic_count(x), image_topic_count(y));
     for (int32_t i = 0; i < image_topic_count(x); i++) {
         check_same_topic(image_topic_at(x, i), image_topic_at(y, i));
