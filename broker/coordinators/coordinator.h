@@ -59,6 +59,7 @@ struct coordinator_host {
     void (*lost)(void *context);
 };
 
+struct create_topics_request;
 struct share_work; /* broker/coordinators/groups/share/share_work.h */
 
 /* One request, in the request's arena, lent to the coordinator until answer(). */
@@ -74,6 +75,8 @@ struct coordinator_call {
     /* Per topic that the request names: an error that the access check found, so that the topic must be skipped. NULL: none. */
     enum kafka_error *topic_errors;
     struct share_work *share_work; /* of operations on share groups */
+    /* Set by StreamsGroupHeartbeat: internal topics for the request to create, in `arena`. NULL: none. */
+    struct create_topics_request *missing_topics;
     /* Makes `out` an answer that says nothing but this error. */
     void (*refuse)(struct coordinator_call *c, enum kafka_error error);
     void (*answer)(struct coordinator_call *c);

@@ -48,6 +48,7 @@ static bool is_incomplete(const struct metrics_tour *snapshot, const struct metr
     case offsetof(struct core_stats, group_members_classic):
     case offsetof(struct core_stats, group_members_consumer):
     case offsetof(struct core_stats, group_members_share):
+    case offsetof(struct core_stats, group_members_streams):
         return snapshot->loading > 0;
     case offsetof(struct core_stats, txn_open):
         return snapshot->transactions_loading > 0;
