@@ -189,18 +189,20 @@ struct core {
     struct list auto_creations;              /* metadata/auto_create.c, with the next two */
     struct map auto_topics;
     uint64_t auto_seed;
-    struct http_listeners *http;        /* core 0 only: http/http_listeners.h; NULL: none */
-    struct registry_core *registry;     /* registry/registry_service.h */
-    struct validation_core *validation; /* registry/validation/; NULL until needed */
-    struct link_tasks *link_tasks;      /* core 0 only: links/link_task.c; NULL until needed */
-    struct mirror_core *mirrors;        /* links/: the fetchers of mirror partitions; likewise */
-    struct outbound_core *outbound;     /* outbound/outbound.h; likewise */
-    struct telemetry_core *telemetry;   /* telemetry/telemetry_core.h; likewise */
-    struct core_spare spare;            /* core/spare_memory.c */
-    struct core_resources resources;    /* core 0 only: core/resources.c */
-    struct map departed_traffic;        /* partition/traffic.c */
-    struct groups_memory groups_memory; /* core/memory_held.h */
-    size_t memory_held;                 /* when its bounds were last set */
+    struct http_listeners *http;           /* core 0 only: http/http_listeners.h; NULL: none */
+    struct registry_core *registry;        /* registry/registry_service.h */
+    struct validation_core *validation;    /* registry/validation/; NULL until needed */
+    struct link_tasks *link_tasks;         /* core 0 only: links/link_task.c; NULL until needed */
+    struct mirror_core *mirrors;           /* links/: the fetchers of mirror partitions; likewise */
+    struct outbound_core *outbound;        /* outbound/outbound.h; likewise */
+    struct telemetry_core *telemetry;      /* telemetry/telemetry_core.h; likewise */
+    struct sqs_router *sqs_router;         /* sqs/route/; likewise */
+    struct sqs_forwarders *sqs_forwarders; /* sqs/sns/; likewise */
+    struct core_spare spare;               /* core/spare_memory.c */
+    struct core_resources resources;       /* core 0 only: core/resources.c */
+    struct map departed_traffic;           /* partition/traffic.c */
+    struct groups_memory groups_memory;    /* core/memory_held.h */
+    size_t memory_held;                    /* when its bounds were last set */
 
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */

@@ -1,0 +1,160 @@
+/* broker/sqs/sqs_json.c: typed access to a request's JSON, and a writer that appends to call->out.
+ *
+ * The writer keeps no state: the last byte that was written says whether a comma is needed.
+ */
+#include "broker/sqs/sqs_json.h"
+
+#include "base/json_text.h"
+
+/* ---- input ---- */
+
+/* Sets *out to NULL if the member is absent or null. */
+static bool find(struct sqs_call *call, const struct json_node *object, const char *name,
+                 enum json_kind kind, const struct json_node **out)
+{
+    const struct json_node *node = json_tree_get(object, name);
+
+    *out = node == NULL || node->kind == JSON_KIND_NULL ? NULL : node;
+    return *out == NULL || node->kind == kind ||
+           sqs_fail(call, SQS_MALFORMED_INPUT, "%s must be %s, not %s.", name,
+                    json_tree_kind_name(kind), json_tree_kind_name(node->kind));
+}
+
+bool sqs_input_string(struct sqs_call *call, const struct json_node *object, const char *name,
+                      struct bytes *out)
+{
+    const struct json_node *node;
+
+    if (!find(call, object, name, JSON_KIND_STRING, &node)) {
+        return false;
+    }
+    *out = node == NULL ? *out : node->text;
+    return true;
+}
+
+bool sqs_input_required(struct sqs_call *call, const struct json_node *object, const char *name,
+                        struct bytes *out)
+{
+    *out = BYTES_NULL;
+    return sqs_input_string(call, object, name, out) &&
+           (out->len > 0 || sqs_fail(call, SQS_MISSING_PARAMETER,
+                                     "The request must contain the parameter %s.", name));
+}
+
+bool sqs_input_integer(struct sqs_call *call, const struct json_node *object, const char *name,
+                       int64_t *out)
+{
+    const struct json_node *node = json_tree_get(object, name);
+
+    /* SDKs for untyped languages pass on numbers that the application gave as strings. */
+    if (node == NULL || node->kind == JSON_KIND_NULL ||
+        (node->kind == JSON_KIND_STRING ? bytes_to_i64(node->text, out) == OK
+                                        : json_tree_to_i64(node, out))) {
+        return true;
+    }
+    return sqs_fail(call, SQS_MALFORMED_INPUT, "%s must be an integer.", name);
+}
+
+static bool collection(struct sqs_call *call, const struct json_node *node, const char *name,
+                       enum json_kind of, const struct json_node **out)
+{
+    if (node == NULL) {
+        return true;
+    }
+    for (int32_t i = 0; i < node->count; i++) {
+        enum json_kind kind =
+            node->kind == JSON_KIND_ARRAY ? node->items[i].kind : node->members[i].value.kind;
+
+        if (kind != of) {
+            return sqs_fail(call, SQS_MALFORMED_INPUT, "Each value in %s must be %s, not %s.", name,
+                            json_tree_kind_name(of), json_tree_kind_name(kind));
+        }
+    }
+    *out = node;
+    return true;
+}
+
+bool sqs_input_list(struct sqs_call *call, const struct json_node *object, const char *name,
+                    enum json_kind of, const struct json_node **out)
+{
+    const struct json_node *node;
+
+    return find(call, object, name, JSON_KIND_ARRAY, &node) &&
+           collection(call, node, name, of, out);
+}
+
+bool sqs_input_map(struct sqs_call *call, const struct json_node *object, const char *name,
+                   enum json_kind of, const struct json_node **out)
+{
+    const struct json_node *node = json_tree_get(object, name);
+
+    /* PHP encodes an empty map as an empty array. */
+    if (node != NULL && node->kind == JSON_KIND_ARRAY && node->count == 0) {
+        return true;
+    }
+    return find(call, object, name, JSON_KIND_OBJECT, &node) &&
+           collection(call, node, name, of, out);
+}
+
+/* ---- output ---- */
+
+static void check(struct sqs_call *call, enum err e)
+{
+    call->out_failed = call->out_failed || e != OK;
+}
+
+static void begin_value(struct sqs_call *call, const char *name)
+{
+    struct buf *out = &call->out;
+    int last = out->len == 0 ? 0 : out->at[out->len - 1];
+
+    if (last != '{' && last != '[' && last != ':') {
+        check(call, buf_add_u8(out, last == 0 ? '{' : ','));
+    }
+    if (name != NULL) {
+        check(call, buf_add_u8(out, '"'));
+        check(call, buf_add(out, bytes_of(name)));
+        check(call, buf_add(out, BYTES("\":")));
+    }
+}
+
+void sqs_output_string(struct sqs_call *call, const char *name, struct bytes value)
+{
+    begin_value(call, name);
+    check(call, json_text_add_string(&call->out, value));
+}
+
+void sqs_output_integer(struct sqs_call *call, const char *name, int64_t value)
+{
+    begin_value(call, name);
+    check(call, buf_add_format(&call->out, "%" PRId64, value));
+}
+
+void sqs_output_decimal(struct sqs_call *call, const char *name, int64_t value)
+{
+    begin_value(call, name);
+    check(call, buf_add_format(&call->out, "\"%" PRId64 "\"", value));
+}
+
+void sqs_output_boolean(struct sqs_call *call, const char *name, bool value)
+{
+    begin_value(call, name);
+    check(call, buf_add(&call->out, value ? BYTES("true") : BYTES("false")));
+}
+
+void sqs_output_open(struct sqs_call *call, const char *name, char bracket)
+{
+    begin_value(call, name);
+    check(call, buf_add_u8(&call->out, (uint8_t)bracket));
+}
+
+void sqs_output_close(struct sqs_call *call, char bracket)
+{
+    check(call, buf_add_u8(&call->out, (uint8_t)bracket));
+}
+
+void sqs_output_name(struct sqs_call *call, struct bytes name)
+{
+    sqs_output_string(call, NULL, name);
+    check(call, buf_add_u8(&call->out, ':'));
+}

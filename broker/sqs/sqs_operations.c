@@ -1,0 +1,77 @@
+/* broker/sqs/sqs_operations.c: the table of operations, and what precedes each of them.
+ *
+ * The tree of a request has its own arena, so that a long poll can free it.
+ */
+#include "broker/sqs/sqs_operations.h"
+
+#include "broker/sqs/sqs_json.h"
+
+enum {
+    INPUT_DEPTH_MAX = 8,
+    /* The tree of a valid request takes this much besides its strings. */
+    INPUT_TREE_BYTES = 256 << 10,
+};
+
+struct operation {
+    const char *name;
+    void (*serve)(struct sqs_call *call);
+};
+
+static const struct operation operations[] = {
+    {NULL, NULL},
+};
+
+static const struct operation *find_operation(struct bytes name)
+{
+    for (const struct operation *o = operations; o->name != NULL; o++) {
+        if (bytes_equal(name, bytes_of(o->name))) {
+            return o;
+        }
+    }
+    return NULL;
+}
+
+static bool parse_input(struct sqs_call *call)
+{
+    const struct json_tree_options options = {
+        .bytes_max = SQS_REQUEST_BYTES_MAX, .depth_max = INPUT_DEPTH_MAX, .borrows_text = true};
+
+    arena_init(&call->input_arena, 2 * call->body.len + INPUT_TREE_BYTES);
+    enum err e = json_tree_parse(&call->input_arena, call->body.len == 0 ? BYTES("{}") : call->body,
+                                 &options, &call->input);
+    if (e != OK) {
+        return sqs_fail(call, SQS_MALFORMED_INPUT, "The request cannot be read: %s.", err_reason());
+    }
+    return call->input->kind == JSON_KIND_OBJECT ||
+           sqs_fail(call, SQS_MALFORMED_INPUT, "The request must be a JSON object.");
+}
+
+static void serve_json(struct sqs_call *call)
+{
+    const struct operation *o = find_operation(call->action);
+
+    if (o == NULL) {
+        sqs_fail(call, SQS_INVALID_ACTION, "The action %.*s is not valid for this endpoint.",
+                 BYTES_ARG(call->action));
+    } else if (parse_input(call)) {
+        call->action = bytes_of(o->name);
+        o->serve(call);
+    }
+}
+
+static void serve_query(struct sqs_call *call)
+{
+    sqs_fail(call, SQS_INVALID_ACTION, "The action is not valid for this endpoint.");
+}
+
+void sqs_serve(struct sqs_call *call)
+{
+    if (call->core->feature_level < FEATURE_LEVEL_4) {
+        sqs_fail(call, SQS_UNSUPPORTED_OPERATION,
+                 "The SQS and SNS APIs are off because " FEATURE_LEVEL_ADVICE ".");
+    } else if (call->protocol == SQS_PROTOCOL_JSON) {
+        serve_json(call);
+    } else {
+        serve_query(call);
+    }
+}
