@@ -8,6 +8,7 @@
 
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
+#include "broker/image/topic_name.h"
 #include "broker/metadata/metadata.h"
 #include "schema/create_topics.h"
 
@@ -17,9 +18,6 @@ struct topic_plan {
     struct metadata_new_topic topic;
     int16_t replication_factor;
 };
-
-/* Names that Kafka accepts; `message` says what is wrong. */
-bool topic_name_ok(struct bytes name, struct arena *arena, struct bytes *message);
 
 /* `image`: the draft. */
 void topic_plan_make(struct topic_plan *plan, const struct image *image,

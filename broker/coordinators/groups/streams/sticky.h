@@ -34,6 +34,9 @@ struct sticky_member {
     struct bytes process_id;
     /* Its current target assignment. Tasks that do not exist are ignored, and so is a second claim to an active task. */
     struct streams_tasks active, standby;
+    /* For each of `active`, the epoch at which the member got it. The newest tasks are the first to move, so a restarted member gets
+     * its own tasks back. May be NULL. */
+    const int32_t *active_epochs;
     const struct streams_task_offset *offsets; /* in any order; unknown tasks are ignored */
     int32_t offset_count;
     /* The result, in the arena. */

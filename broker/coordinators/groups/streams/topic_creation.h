@@ -9,6 +9,9 @@
 #include "broker/coordinators/groups/streams/layout.h"
 #include "schema/create_topics.h"
 
+/* One heartbeat creates at most this many topics, with at most TOPIC_PARTITIONS_MAX partitions; later ones create the rest. */
+enum { STREAMS_CREATED_TOPICS_MAX = 1000 };
+
 /* Returns a CreateTopics request for the layout's missing topics, or NULL if there are none or `a` is exhausted. It is a copy in `a`.
  * The heartbeat operation stores it in coordinator_call.missing_topics. */
 struct create_topics_request *streams_missing_topics(struct arena *a,

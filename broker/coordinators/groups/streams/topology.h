@@ -24,19 +24,26 @@ struct streams_task {
     int32_t partition;
 };
 
+enum streams_topic_role {
+    STREAMS_TOPIC_SOURCE = 1,
+    STREAMS_TOPIC_REPARTITION = 2,
+    STREAMS_TOPIC_CHANGELOG = 4,
+};
+
 /* Immutable. It owns everything that it points to. */
 struct streams_topology {
-    /* In canonical order: subtopologies by id, topics by name, settings by key. Can be written as a record. */
+    /* Its subtopologies are sorted by id. Can be written as a record. */
     struct streams_group_topology_value value;
     /* The names of all source, repartition source and changelog topics, sorted, without duplicates. */
     struct string_array topics;
+    const uint8_t *topic_roles; /* enum streams_topic_role bits, for each of `topics` */
     struct arena arena;
     size_t *memory;
 };
 
-/* Validates the topology of a joining member and converts it to a record value in canonical order. `out` points into `a` and `in`.
+/* Validates the topology of a joining member and converts it to a record value, sorted by id. `out` points into `a` and `in`.
  * Otherwise returns the error for the response and sets *message: INVALID_REQUEST for a source pattern or an exceeded limit,
- * STREAMS_INVALID_TOPOLOGY for a topology that no set of topics can satisfy, UNKNOWN_SERVER_ERROR if `a` is exhausted. */
+ * STREAMS_INVALID_TOPOLOGY for a topology that no set of topics can satisfy, UNKNOWN_SERVER_ERROR without memory. */
 enum kafka_error
 streams_topology_from_request(struct arena *a,
                               const struct streams_group_heartbeat_request_topology *in,
@@ -55,6 +62,8 @@ bool streams_topology_equal(const struct streams_topology *t,
 
 /* The index of the subtopology with this id, or -1. */
 int32_t streams_topology_find(const struct streams_topology *t, struct bytes subtopology_id);
+/* The index of the name in t->topics, or -1. */
+int32_t streams_topology_topic(const struct streams_topology *t, struct bytes topic);
 /* Returns true if the name is in t->topics. */
 bool streams_topology_uses(const struct streams_topology *t, struct bytes topic);
 /* Returns true if a subtopology reads the topic as a source or repartition topic, so that the group commits offsets for it. */
