@@ -13,6 +13,7 @@
 enum { STREAMS_CREATED_TOPICS_MAX = 1000 };
 
 /* Returns a CreateTopics request for the layout's missing topics, or NULL if there are none or `a` is exhausted. It is a copy in `a`.
- * The heartbeat operation stores it in coordinator_call.missing_topics. */
+ * The heartbeat operation stores it in coordinator_call.missing_topics, and the handler passes that to streams_topics_create()
+ * (broker/coordinators/streams_topics.h) in coordinator_request.done. */
 struct create_topics_request *streams_missing_topics(struct arena *a,
                                                      const struct streams_layout *l);
