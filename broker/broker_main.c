@@ -116,6 +116,10 @@ static void print_ready(const struct node *n, const char *hint, uint64_t took_us
         (void)fprintf(stderr, "use   schema.registry.url=%s\n",
                       http_listeners_registry_url(node_core(n, 0)));
     }
+    if (hint != NULL && http_listeners_sqs_url(node_core(n, 0))[0] != 0) {
+        (void)fprintf(stderr, "use   AWS_ENDPOINT_URL=%s for SQS and SNS\n",
+                      http_listeners_sqs_url(node_core(n, 0)));
+    }
     if (!joining) {
         readiness_announce();
     }

@@ -19,7 +19,7 @@ USER 1000:1000
 WORKDIR /opt/kafka
 ENV PATH=/usr/bin:/bin:/opt/kafka/bin
 ENV WEIR_DEFAULT_REGISTRY_PORT=8081
-EXPOSE 9092 8081
+EXPOSE 9092 8081 9324
 VOLUME ["/var/lib/kafka/data", "/etc/kafka/secrets", "/mnt/shared/config"]
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/etc/kafka/docker/health"]
 CMD ["/etc/kafka/docker/run"]

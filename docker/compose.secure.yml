@@ -8,6 +8,7 @@
 #
 # The web console is at https://localhost:9680, and at 9681 and 9682 for the other nodes. It takes the same users.
 # So does the schema registry, at https://localhost:8081, 8082 and 8083.
+# The SQS and SNS APIs are at https://localhost:9324, 9325 and 9326. They take the keys of `weir user key create`.
 # Inside the containers, `weir` logs in as admin. Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # For clients on other machines, set WEIR_HOST for both make-secrets and Compose.
 name: weir-secure
@@ -43,6 +44,8 @@ x-cluster: &cluster
   KAFKA_WEIR_HTTP_TLS_LISTENER: HOST
   KAFKA_WEIR_REGISTRY_LISTENER: 0.0.0.0:8081
   KAFKA_WEIR_REGISTRY_TLS_LISTENER: HOST
+  KAFKA_WEIR_SQS_LISTENER: 0.0.0.0:9324
+  KAFKA_WEIR_SQS_TLS_LISTENER: HOST
   WEIR_COMMAND_CONFIG: /etc/kafka/secrets/admin.properties
 
 services:

@@ -5,6 +5,7 @@
 #
 # The web console is at http://localhost:9680, and at 9681 and 9682 for the other nodes.
 # The schema registry is at http://localhost:8081, 8082 and 8083, and for containers at http://weir-1:8081 and so on.
+# The SQS and SNS APIs are at http://localhost:9324, 9325 and 9326, and for containers at http://weir-1:9324 and so on.
 # Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # The ports are published on the host's loopback only. For clients on other machines, set WEIR_HOST to the name or address by which
 # they reach this machine. Anyone who can reach it can then read and delete everything.
@@ -26,6 +27,7 @@ x-cluster: &cluster
   KAFKA_WEIR_HTTP_ANONYMOUS_ACCESS: full
   KAFKA_WEIR_HTTP_LISTENER: 0.0.0.0:9680
   KAFKA_WEIR_REGISTRY_LISTENER: 0.0.0.0:8081
+  KAFKA_WEIR_SQS_LISTENER: 0.0.0.0:9324
 
 services:
   weir-1:

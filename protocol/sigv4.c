@@ -4,8 +4,6 @@
  */
 #include "protocol/sigv4.h"
 
-#include "base/crypto.h"
-
 #include <stdlib.h>
 #include <time.h>
 
@@ -222,14 +220,36 @@ struct signature {
     struct bytes scope, names, hex;
 };
 
-static enum err sign(struct arena *a, const struct sigv4_request *r, struct bytes secret,
-                     struct signature *out)
+#define SCOPE_OF(r)                                                                             \
+    {                                                                                           \
+        bytes_slice((r)->time, 0, DATE_BYTES), (r)->region, (r)->service, BYTES("aws4_request") \
+    }
+
+enum err sigv4_signing_key(struct arena *a, const struct sigv4_request *r, struct bytes secret,
+                           struct crypto_digest *out)
 {
-    const struct bytes scope[] = {bytes_slice(r->time, 0, DATE_BYTES), r->region, r->service,
-                                  BYTES("aws4_request")};
-    struct text lines = {0}, names = {0},
-                first_key = {arena_alloc(a, secret.len + strlen("AWS4")), 0};
-    struct crypto_digest keys[2];
+    const struct bytes scope[] = SCOPE_OF(r);
+    struct text first_key = {arena_alloc(a, secret.len + strlen("AWS4")), 0};
+
+    add(&first_key, BYTES("AWS4"));
+    add(&first_key, secret);
+    struct bytes key = view(first_key);
+    for (size_t i = 0; i < COUNT_OF(scope); i++) {
+        struct crypto_digest next;
+
+        TRY(crypto_hmac(CRYPTO_SHA_256, key, scope[i], &next));
+        *out = next;
+        key = crypto_digest_view(out);
+    }
+    return checked(a);
+}
+
+static enum err sign(struct arena *a, const struct sigv4_request *r,
+                     const struct crypto_digest *key, struct signature *out)
+{
+    const struct bytes scope[] = SCOPE_OF(r);
+    struct text lines = {0}, names = {0};
+    struct crypto_digest signature;
     struct bytes hash;
 
     TRY(canonical_headers(a, r, &lines, &names));
@@ -240,34 +260,39 @@ static enum err sign(struct arena *a, const struct sigv4_request *r, struct byte
     out->scope = joined(a, scope, COUNT_OF(scope), '/');
     const struct bytes to_sign[] = {BYTES(ALGORITHM), r->time, out->scope, hash};
 
-    add(&first_key, BYTES("AWS4"));
-    add(&first_key, secret);
-    struct bytes key = view(first_key);
-    for (size_t i = 0; i < COUNT_OF(scope); i++) {
-        TRY(crypto_hmac(CRYPTO_SHA_256, key, scope[i], &keys[i % 2]));
-        key = crypto_digest_view(&keys[i % 2]);
-    }
-    TRY(crypto_hmac(CRYPTO_SHA_256, key, joined(a, to_sign, COUNT_OF(to_sign), '\n'), &keys[0]));
-    out->hex = hex_of(a, &keys[0]);
+    TRY(crypto_hmac(CRYPTO_SHA_256, crypto_digest_view(key),
+                    joined(a, to_sign, COUNT_OF(to_sign), '\n'), &signature));
+    out->hex = hex_of(a, &signature);
     return checked(a);
+}
+
+enum err sigv4_signature_by_key(struct arena *a, const struct sigv4_request *r,
+                                const struct crypto_digest *key, struct bytes *out)
+{
+    struct signature s;
+
+    TRY(sign(a, r, key, &s));
+    *out = s.hex;
+    return OK;
 }
 
 enum err sigv4_signature(struct arena *a, const struct sigv4_request *r, struct bytes secret,
                          struct bytes *out)
 {
-    struct signature s;
+    struct crypto_digest key;
 
-    TRY(sign(a, r, secret, &s));
-    *out = s.hex;
-    return OK;
+    TRY(sigv4_signing_key(a, r, secret, &key));
+    return sigv4_signature_by_key(a, r, &key, out);
 }
 
 enum err sigv4_authorization(struct arena *a, const struct sigv4_request *r, struct bytes key_id,
                              struct bytes secret, struct bytes *out)
 {
+    struct crypto_digest key;
     struct signature s;
 
-    TRY(sign(a, r, secret, &s));
+    TRY(sigv4_signing_key(a, r, secret, &key));
+    TRY(sign(a, r, &key, &s));
     *out =
         arena_format(a, ALGORITHM " Credential=%.*s/%.*s, SignedHeaders=%.*s, Signature=%.*s",
                      BYTES_ARG(key_id), BYTES_ARG(s.scope), BYTES_ARG(s.names), BYTES_ARG(s.hex));

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/crypto.h"
 
 #define SIGV4_UNSIGNED_PAYLOAD BYTES("UNSIGNED-PAYLOAD")
 
@@ -37,6 +38,11 @@ enum err sigv4_hash(struct arena *a, struct bytes data, struct bytes *out);
 /* The signature in hexadecimal. */
 enum err sigv4_signature(struct arena *a, const struct sigv4_request *r, struct bytes secret,
                          struct bytes *out);
+/* The same in two steps. The key depends only on the secret, and on the request's day, region and service. */
+enum err sigv4_signing_key(struct arena *a, const struct sigv4_request *r, struct bytes secret,
+                           struct crypto_digest *out);
+enum err sigv4_signature_by_key(struct arena *a, const struct sigv4_request *r,
+                                const struct crypto_digest *key, struct bytes *out);
 /* The value of the Authorization header. */
 enum err sigv4_authorization(struct arena *a, const struct sigv4_request *r, struct bytes key_id,
                              struct bytes secret, struct bytes *out);

@@ -69,6 +69,19 @@ static void return_parser(struct http_connection *c)
     c->request.message = NULL;
 }
 
+void http_request_forget_message(struct http_request *rq)
+{
+    static const struct http_message forgotten = {
+        .method = {(const uint8_t *)"POST", sizeof("POST") - 1}, .keep_alive = true};
+    struct http_connection *c = CONTAINER_OF(rq, struct http_connection, request);
+
+    ASSERT(c->state == HTTP_SERVING);
+    c->is_last = c->is_last || !rq->message->keep_alive;
+    return_parser(c);
+    rq->message = &forgotten;
+    charge(c, input_bytes(c));
+}
+
 /* Copies the unparsed bytes out of the pool's buffer, or frees the copy once it is parsed. Returns false if out of memory. */
 static bool save_unparsed(struct http_connection *c)
 {
@@ -485,7 +498,7 @@ static void make_room(struct http_connection *added)
     struct list_link *oldest = list_first(&added->pool->idle);
 
     if (oldest == NULL) {
-        added->is_last = true;
+        added->is_last = added->request.is_over_limit = true;
         return;
     }
     struct http_connection *c = CONTAINER_OF(oldest, struct http_connection, link);

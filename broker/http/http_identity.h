@@ -16,6 +16,7 @@ enum {
     HTTP_IDENTITIES_MAX = 4096,     /* cached headers of a core */
     HTTP_IDENTITY_CHECKS_MAX = 256, /* checks under way of a core */
     HTTP_IDENTITY_KEY_BYTES = 32,
+    HTTP_SIGNING_KEYS_MAX = 256, /* cached keys of a core */
 };
 
 /* The settings of a service's listener. */
@@ -23,7 +24,13 @@ struct http_identity_settings {
     enum config_key tls_listener, plaintext_login, allow_anonymous;
 };
 
-/* Private to http_identity.c. Must be zero-initialized. */
+/* Private to key_login.c. */
+struct http_signing_key {
+    struct crypto_digest name, key;
+    uint64_t audited_until_us;
+};
+
+/* Private to http_identity.c and key_login.c. Must be zero-initialized. */
 struct http_identities {
     struct core *core;
     struct http_identity_settings settings;
@@ -32,6 +39,7 @@ struct http_identities {
     struct map by_digest;
     struct list verified, checking; /* `verified` has the least recently used first */
     uint8_t key[HTTP_IDENTITY_KEY_BYTES];
+    struct http_signing_key signing_keys[HTTP_SIGNING_KEYS_MAX];
 };
 
 /* The identification of one request, and its result. */

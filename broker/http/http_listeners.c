@@ -14,12 +14,13 @@
 #include "broker/http/http_origin.h"
 #include "broker/http/monitoring.h"
 #include "broker/http/registry_http.h"
+#include "broker/http/sqs_http.h"
 #include "broker/http/static_files.h"
 
-enum { SERVICE_REGISTRY, SERVICE_COUNT };
+enum { SERVICE_REGISTRY, SERVICE_SQS, SERVICE_COUNT };
 
-static const struct http_service *const services[SERVICE_COUNT] = {[SERVICE_REGISTRY] =
-                                                                       &registry_http_service};
+static const struct http_service *const services[SERVICE_COUNT] = {
+    [SERVICE_REGISTRY] = &registry_http_service, [SERVICE_SQS] = &sqs_http_service};
 
 struct http_listeners {
     struct http_service_listener
@@ -156,11 +157,21 @@ static struct http_service_listener *service_at(const struct core *c, int index)
     return l == NULL ? NULL : l->services[index];
 }
 
-const char *http_listeners_registry_url(const struct core *zero)
+static const char *service_url(const struct core *zero, int index)
 {
-    const struct http_service_listener *l = service_at(zero, SERVICE_REGISTRY);
+    const struct http_service_listener *l = service_at(zero, index);
 
     return l == NULL ? "" : http_service_url(l);
+}
+
+const char *http_listeners_registry_url(const struct core *zero)
+{
+    return service_url(zero, SERVICE_REGISTRY);
+}
+
+const char *http_listeners_sqs_url(const struct core *zero)
+{
+    return service_url(zero, SERVICE_SQS);
 }
 
 void http_services_image_changed(struct core *c, const struct image *old)

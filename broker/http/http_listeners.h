@@ -17,8 +17,9 @@ enum { METRICS_CLIENTS_MAX = 16, HTTP_CLIENTS_MAX = 64 };
 enum err http_listeners_open(struct core *zero);
 /* Returns the console's URL for a local browser, or "" if there is no console. Constant once the cores are running. */
 const char *http_listeners_url(const struct core *zero);
-/* The same for the schema registry. */
+/* The same for the schema registry, and for the SQS and SNS APIs. */
 const char *http_listeners_registry_url(const struct core *zero);
+const char *http_listeners_sqs_url(const struct core *zero);
 /* Returns how many file descriptors the connections of the services may take. */
 size_t http_listeners_descriptors(const struct node *n);
 

@@ -25,6 +25,7 @@ struct http_request {
     const struct http_message *message; /* valid until the request ends */
     struct env_address peer, local;
     bool is_tls;
+    bool is_over_limit;     /* the server accepts no further connection until this one ends */
     struct bytes certified; /* the principal of the client certificate; empty without one */
     struct arena arena;     /* reset when the request ends */
 
@@ -44,6 +45,8 @@ struct http_response {
 
 /* Call once per request. The request is never released during this call. */
 void http_respond(struct http_request *rq, const struct http_response *response);
+/* Frees the message's memory before a long wait. rq->message is then an empty POST. Not for a HEAD request. */
+void http_request_forget_message(struct http_request *rq);
 /* Responds with one line of plain text. */
 void http_respond_text(struct http_request *rq, enum http_status status, const char *line);
 

@@ -61,7 +61,7 @@ static void identified(struct http_identity *identity)
 {
     struct request_state *state = CONTAINER_OF(identity, struct request_state, identity);
     struct http_request *rq = identity->rq;
-    const struct http_service_listener *l = rq->context;
+    struct http_service_listener *l = rq->context;
 
     if (identity->status != HTTP_OK) {
         l->service->refuse(rq, identity->status, refusal_headers(identity), identity->why);
@@ -73,7 +73,11 @@ static void identified(struct http_identity *identity)
                                          .caller = {.principal = identity->principal,
                                                     .listener = l->caller_listener,
                                                     .peer = rq->peer}};
-        l->service->serve(&state->call);
+        if (l->service->serve_signed != NULL) {
+            l->service->serve_signed(&state->call, &l->identities[rq->core->index]);
+        } else {
+            l->service->serve(&state->call);
+        }
     }
 }
 
@@ -113,7 +117,12 @@ static void serve(struct http_request *rq)
         state->identity = (struct http_identity){.rq = rq, .done = identified};
         rq->state = state;
         rq->release = released;
-        http_identify(&l->identities[rq->core->index], &state->identity);
+        if (l->service->serve_signed != NULL) {
+            state->identity.status = HTTP_OK;
+            identified(&state->identity);
+        } else {
+            http_identify(&l->identities[rq->core->index], &state->identity);
+        }
     }
 }
 
@@ -143,6 +152,7 @@ static enum err check_logins(const struct core *zero, const struct http_service 
         http_login_methods(zero, (struct http_scope){s->tls_listener, is_local});
     const char *listener = config_info(service->listener)->name,
                *tls = config_info(s->tls_listener)->name;
+    bool is_signed = service->serve_signed != NULL;
 
     if (!m.is_required) {
         return OK;
@@ -150,7 +160,7 @@ static enum err check_logins(const struct core *zero, const struct http_service 
     if (config_bool(zero->config, s->allow_anonymous)) {
         log_warn("clients without a login are served", "setting=%s",
                  config_info(s->allow_anonymous)->name);
-    } else if (!m.password && !m.token && o->tls_listener.at == NULL) {
+    } else if (!is_signed && !m.password && !m.token && o->tls_listener.at == NULL) {
         log_warn(
             "no client can log in over HTTP",
             "setting=%s advice=\"set %s for client certificates, or enable a SCRAM mechanism\"",
@@ -158,12 +168,14 @@ static enum err check_logins(const struct core *zero, const struct http_service 
     } else if (o->tls_listener.at == NULL && !is_local) {
         if (!config_bool(zero->config, s->plaintext_login)) {
             return fail(ERR_USAGE,
-                        "%s would take passwords without TLS: set %s, or %s=true behind a proxy "
+                        "%s would take %s without TLS: set %s, or %s=true behind a proxy "
                         "that adds TLS",
-                        listener, tls, config_info(s->plaintext_login)->name);
+                        listener, is_signed ? "signed requests" : "passwords", tls,
+                        config_info(s->plaintext_login)->name);
         }
-        log_warn("passwords are accepted without TLS", "setting=%s advice=\"set %s\"", listener,
-                 tls);
+        log_warn(is_signed ? "signed requests are accepted without TLS"
+                           : "passwords are accepted without TLS",
+                 "setting=%s advice=\"set %s\"", listener, tls);
     }
     return OK;
 }
@@ -203,6 +215,7 @@ enum err http_service_open(struct core *zero, const struct http_service *service
     TRY(http_address_read(n->config, service->listener, &o));
     TRY(http_address_read_tls(zero, service->logins.tls_listener, &o));
     TRY(check_logins(zero, service, &o));
+    TRY(service->check_settings == NULL ? OK : service->check_settings(n->config));
     struct http_service_listener *l = *out =
         mem_zalloc(1, sizeof(*l) + (size_t)node_core_count(n) * sizeof(l->identities[0]));
     if (l == NULL) {

@@ -12,7 +12,7 @@
 
 struct node;
 
-/* A request whose client is identified. It is in the request's arena. */
+/* A request that has passed the checks. It is in the request's arena. */
 struct http_call {
     struct http_request *rq;
     struct caller caller; /* not classified for ACLs yet */
@@ -26,7 +26,12 @@ struct http_service {
     enum config_key listener, connections_max;
     struct http_identity_settings logins;
     size_t body_bytes_max;
+    /* May be NULL. Fails with ERR_USAGE if the service's other settings are wrong. */
+    enum err (*check_settings)(const struct config *config);
+    /* A service sets one of these. serve() takes passwords and tokens. serve_signed() gets a call without a principal, and identifies
+     * the client itself with broker/http/key_login.h. */
     void (*serve)(struct http_call *call);
+    void (*serve_signed)(struct http_call *call, struct http_identities *ids);
     /* Responds with an error in the protocol's format. `headers` is as in struct http_response. */
     void (*refuse)(struct http_request *rq, enum http_status status, const char *headers,
                    const char *why);

@@ -102,6 +102,7 @@ struct sqs_call {
     struct bytes body;     /* JSON text, or the form, which a GET has in its query */
     const struct json_node *input; /* JSON: the parsed body, an object */
     char request_id[SQS_UUID_TEXT_BYTES + 1];
+    bool is_over_limit; /* other clients cannot connect until this call ends */
 
     /* The response's body. JSON operations use sqs_json.h; SNS appends XML. Set `out_failed` if an append fails. */
     struct buf out;

@@ -59,6 +59,19 @@ static void serve_json(struct sqs_call *call)
     }
 }
 
+/* True for the form of SQS's query protocol, which SDKs from before 2024 send. */
+static bool has_sqs_version(struct bytes form)
+{
+    const struct bytes version = BYTES("Version=2012-11-05");
+
+    while (form.len > 0 && !bytes_starts_with(form, version)) {
+        ptrdiff_t end = bytes_find(form, '&');
+
+        form = bytes_slice(form, end < 0 ? form.len : (size_t)end + 1, form.len);
+    }
+    return form.len > 0;
+}
+
 static void serve_query(struct sqs_call *call)
 {
     sqs_fail(call, SQS_INVALID_ACTION, "The action is not valid for this endpoint.");
@@ -71,6 +84,10 @@ void sqs_serve(struct sqs_call *call)
                  "The SQS and SNS APIs are off because " FEATURE_LEVEL_ADVICE ".");
     } else if (call->protocol == SQS_PROTOCOL_JSON) {
         serve_json(call);
+    } else if (has_sqs_version(call->body)) {
+        sqs_fail(call, SQS_INVALID_ACTION,
+                 "This endpoint has SQS's JSON protocol, but not its older query protocol. Upgrade "
+                 "the AWS SDK to a release from 2024 or later.");
     } else {
         serve_query(call);
     }

@@ -103,6 +103,26 @@ static int offer_metrics(struct cli *c, struct config *config)
                arena_format(c->arena, "%s:%d", at.host, METRICS_PORT));
 }
 
+static int offer_http(struct cli *c, struct config *config)
+{
+    static const struct {
+        enum config_key key;
+        int port;
+    } listeners[] = {{CONFIG_WEIR_HTTP_LISTENER, DEV_CONSOLE_PORT},
+                     {CONFIG_WEIR_REGISTRY_LISTENER, DEV_REGISTRY_PORT},
+                     {CONFIG_WEIR_SQS_LISTENER, DEV_SQS_PORT}};
+    int exit = CLI_OK;
+
+    for (size_t i = 0; i < COUNT_OF(listeners) && exit == CLI_OK; i++) {
+        if (!config_is_set(config, listeners[i].key)) {
+            exit = set(c, config, config_info(listeners[i].key)->name,
+                       arena_format(c->arena, "localhost:%u",
+                                    (unsigned)dev_http_port(c, listeners[i].port)));
+        }
+    }
+    return exit;
+}
+
 /* --port and --cores. `host` is where to listen if nothing else says; who tries things out ("" does not) is not made
  * to wait for members of a group that are not going to come, either. */
 static int take_options(struct cli *c, struct config *config, const char *host)
@@ -129,15 +149,8 @@ static int take_options(struct cli *c, struct config *config, const char *host)
     if (exit == CLI_OK && host[0] != 0) {
         exit = offer_metrics(c, config);
     }
-    if (exit == CLI_OK && host[0] != 0 && !config_is_set(config, CONFIG_WEIR_HTTP_LISTENER)) {
-        exit = set(
-            c, config, "weir.http.listener",
-            arena_format(c->arena, "localhost:%u", (unsigned)dev_http_port(c, DEV_CONSOLE_PORT)));
-    }
-    if (exit == CLI_OK && host[0] != 0 && !config_is_set(config, CONFIG_WEIR_REGISTRY_LISTENER)) {
-        exit = set(
-            c, config, "weir.registry.listener",
-            arena_format(c->arena, "localhost:%u", (unsigned)dev_http_port(c, DEV_REGISTRY_PORT)));
+    if (exit == CLI_OK && host[0] != 0) {
+        exit = offer_http(c, config);
     }
     if (exit == CLI_OK && cli_has(c, CLI_OPT_SEED)) {
         exit = set(c, config, "weir.seeds", cli_value(c, CLI_OPT_SEED));

@@ -39,7 +39,7 @@ struct dev_nodes {
     struct bytes data;
     int count;
     uint16_t ports[DEV_NODES_MAX];
-    uint16_t console_ports[DEV_NODES_MAX], registry_ports[DEV_NODES_MAX];
+    uint16_t console_ports[DEV_NODES_MAX], registry_ports[DEV_NODES_MAX], sqs_ports[DEV_NODES_MAX];
     struct dev_node at[DEV_NODES_MAX];
 };
 
@@ -74,7 +74,7 @@ uint16_t dev_http_port(const struct cli *c, int usual)
 /* Call this while the Kafka ports are bound, to avoid collisions. A restarted node keeps its port, so open pages keep working. */
 static void choose_http_ports(struct dev_nodes *d)
 {
-    int sockets[2 * DEV_NODES_MAX], taken = 0;
+    int sockets[3 * DEV_NODES_MAX], taken = 0;
 
     for (int i = 0; i < d->count; i++) {
         struct env_endpoint at = {.host = "localhost",
@@ -83,6 +83,8 @@ static void choose_http_ports(struct dev_nodes *d)
         taken += env_listen(d->cli->env, &at, &sockets[taken], &d->console_ports[i]) == OK;
         at.port = dev_http_port(d->cli, DEV_REGISTRY_PORT + i);
         taken += env_listen(d->cli->env, &at, &sockets[taken], &d->registry_ports[i]) == OK;
+        at.port = dev_http_port(d->cli, DEV_SQS_PORT + i);
+        taken += env_listen(d->cli->env, &at, &sockets[taken], &d->sqs_ports[i]) == OK;
     }
     while (taken > 0) {
         env_close_socket(d->cli->env, sockets[--taken]);
@@ -197,6 +199,8 @@ static void build_arguments(const struct dev_nodes *d, struct dev_node *n, int n
                              (unsigned)d->console_ports[number - 1]));
     add_set(&a, arena_format(c->arena, "weir.registry.listener=localhost:%u",
                              (unsigned)d->registry_ports[number - 1]));
+    add_set(&a, arena_format(c->arena, "weir.sqs.listener=localhost:%u",
+                             (unsigned)d->sqs_ports[number - 1]));
     for (int i = 0; cli_value_at(c, CLI_OPT_SET, i, &value); i++) {
         add_set(&a, value);
     }
@@ -391,6 +395,10 @@ static void print_ready(const struct dev_nodes *d, uint64_t took_us)
                           i == 0 ? "use   schema.registry.url=" : ",",
                           (unsigned)d->registry_ports[i], i == d->count - 1 ? "\n" : "");
         }
+    }
+    if (!has_set_option(d->cli, BYTES("weir.sqs.listener="))) {
+        (void)fprintf(stderr, "use   AWS_ENDPOINT_URL=http://localhost:%u for SQS and SNS\n",
+                      (unsigned)d->sqs_ports[0]);
     }
 }
 

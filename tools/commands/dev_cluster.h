@@ -7,7 +7,7 @@
 
 #include "tools/cli/cli.h"
 
-enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680, DEV_REGISTRY_PORT = 8081 };
+enum { DEV_NODES_MAX = 7, DEV_CONSOLE_PORT = 9680, DEV_REGISTRY_PORT = 8081, DEV_SQS_PORT = 9324 };
 
 /* Returns the usual port of an HTTP listener, or 0 (any free port) if that is in use or --port is given. */
 uint16_t dev_http_port(const struct cli *c, int usual);
