@@ -428,6 +428,30 @@ static bool set_owner(struct plan *p, const struct image *image)
     return owner.at != NULL;
 }
 
+/* An older leader would ignore these settings. It would, for example, give up on records that are to be retried without limit. */
+static bool check_group_levels(struct plan *p, const struct image *image)
+{
+    static const struct {
+        enum group_config_key key;
+        enum feature_level level;
+    } needs[] = {{GROUP_CONFIG_WEIR_SHARE_ATTEMPTS, FEATURE_LEVEL_2},
+                 {GROUP_CONFIG_WEIR_SHARE_ATTEMPTS_MAX, FEATURE_LEVEL_4},
+                 {GROUP_CONFIG_WEIR_SHARE_EXPIRED, FEATURE_LEVEL_4},
+                 {GROUP_CONFIG_WEIR_SHARE_LOCK_MS, FEATURE_LEVEL_4}};
+
+    for (size_t i = 0; i < COUNT_OF(needs); i++) {
+        const char *name = group_config_info(needs[i].key)->name;
+
+        if (!image_allows(image, needs[i].level) &&
+            own_config((struct own_configs){p->at, p->count}, bytes_of(name)).at != NULL) {
+            return refuse_alteration(
+                p, KAFKA_INVALID_CONFIG,
+                arena_format(p->arena, "Cannot set %s: " FEATURE_LEVEL_ADVICE ".", name));
+        }
+    }
+    return true;
+}
+
 static bool plan_group(struct plan *p, const struct image *image)
 {
     struct bytes why;
@@ -443,15 +467,7 @@ static bool plan_group(struct plan *p, const struct image *image)
         OK) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }
-    /* An older leader would ignore it, and give up on records that are to be retried without limit. */
-    if (own_config((struct own_configs){p->at, p->count}, BYTES("weir.share.attempts")).at !=
-            NULL &&
-        !image_allows(image, FEATURE_LEVEL_2)) {
-        return refuse_alteration(
-            p, KAFKA_INVALID_CONFIG,
-            BYTES("Cannot set weir.share.attempts: " FEATURE_LEVEL_ADVICE "."));
-    }
-    return set_owner(p, image);
+    return check_group_levels(p, image) && set_owner(p, image);
 }
 
 static bool plan_thing(struct plan *p, const struct image *image)

@@ -9,6 +9,7 @@
 #include "broker/core/request.h"
 #include "broker/partition/traffic.h"
 #include "broker/queues/share_decision.h"
+#include "broker/queues/share_hidden.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_schedule.h"
@@ -25,6 +26,8 @@ struct walk {
     struct share_spans *state;
     struct share_part *part; /* NULL during a sweep */
     struct share_holder holder;
+    struct share_hiding hiding; /* used instead of `holder` if stores_locks is set */
+    bool stores_locks;
     int64_t now_ms; /* wall clock */
     bool needs_decisions, is_strict, is_over;
     enum err rebuilt;                  /* the result of share_schedule_rebuild() */
@@ -90,7 +93,7 @@ static struct share_acquired *last_acquired(const struct share_part *part)
 }
 
 /* As in Kafka, a range ends at the first batch boundary after batch_size records. */
-static bool continues_range(const struct walk *w, int64_t first, int16_t delivery_count)
+static bool continues_range(const struct walk *w, int64_t first, const struct share_span *span)
 {
     if (w->part->record_count == 0) {
         return false;
@@ -98,20 +101,23 @@ static bool continues_range(const struct walk *w, int64_t first, int16_t deliver
     const struct share_acquired *last = last_acquired(w->part);
     const struct share_call *call = w->part->call;
 
-    return last->last_offset + 1 == first && last->delivery_count == delivery_count &&
+    return last->last_offset + 1 == first && last->delivery_count == span->delivery_count &&
+           last->first_received_ms == span->first_received_ms &&
            (w->range_count > 0 || call->record_limit || call->batch_size <= 0 ||
             first - last->first_offset < call->batch_size);
 }
 
-static void add_to_reply(struct walk *w, struct share_range range, int16_t delivery_count)
+static void add_to_reply(struct walk *w, struct share_range range, const struct share_span *span)
 {
     struct share_part *part = w->part;
     size_t count = w->range_count;
 
-    if (!continues_range(w, range.first, delivery_count)) {
+    if (!continues_range(w, range.first, span)) {
         part->acquired_ranges.len += sizeof(struct share_acquired);
         *last_acquired(part) =
-            (struct share_acquired){.first_offset = range.first, .delivery_count = delivery_count};
+            (struct share_acquired){.first_offset = range.first,
+                                    .delivery_count = span->delivery_count,
+                                    .first_received_ms = span->first_received_ms};
     }
     last_acquired(part)->last_offset = range.last;
     if (count > 0 && count <= BATCH_RANGES_MAX && w->ranges[count - 1].last + 1 == range.first) {
@@ -147,26 +153,64 @@ static struct share_span *take_span(struct walk *w, int64_t last, uint64_t key_h
     return span;
 }
 
+/* Lets a receive take the next record of a key of which it has just taken one. */
+static void continue_run(struct walk *w, struct share_key *key)
+{
+    share_key_open(key);
+    if (w->room > 0) {
+        share_key_offer_next(w->state, key);
+    }
+}
+
+/* May a receive deliver this new record, although its key has unfinished records? */
+static bool joins_run(const struct walk *w, const struct share_decision *v)
+{
+    return w->hiding.is_receipt && v->action == SHARE_DEFER && v->due_ms <= w->now_ms &&
+           v->expires_ms > w->now_ms &&
+           share_key_may_continue(share_key_find(w->state, v->key_hash));
+}
+
+static void close_runs(struct walk *w)
+{
+    const struct buf *ranges = &w->part->acquired_ranges;
+    const struct share_acquired *at = (const void *)ranges->at;
+
+    for (size_t i = 0; w->state->keys.all.len > 0 && i < ranges->len / sizeof(*at); i++) {
+        for (const struct share_span *span = share_spans_from(w->state, at[i].first_offset);
+             span != NULL && span->last <= at[i].last_offset;
+             span = share_spans_from(w->state, span->last + 1)) {
+            if (span->key != NULL) {
+                share_key_close(w->state, span->key);
+            }
+        }
+    }
+}
+
 static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
 {
     struct share_range range = {w->offset, last};
     bool is_plain = w->span == NULL && key_hash == 0;
 
     ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
-    if (is_plain && w->fresh != NULL && continues_range(w, range.first, 1)) {
+    if (is_plain && w->fresh != NULL && continues_range(w, range.first, w->fresh)) {
         share_spans_extend(w->state, w->fresh, last);
-        add_to_reply(w, range, 1);
+        add_to_reply(w, range, w->fresh);
         return;
     }
     struct share_span *span = take_span(w, last, key_hash);
 
-    if (span != NULL) {
+    if (span != NULL && w->stores_locks) {
+        share_hidden_lock(w->state, span, &w->hiding);
+    } else if (span != NULL) {
         share_spans_lock(w->state, span, &w->holder);
     }
     if (!w->state->failed && span != NULL) {
         w->fresh = is_plain ? span : NULL;
         w->priority = span->priority;
-        add_to_reply(w, range, span->delivery_count);
+        add_to_reply(w, range, span);
+        if (w->hiding.is_receipt && span->key != NULL) {
+            continue_run(w, span->key);
+        }
     }
 }
 
@@ -193,7 +237,7 @@ static void put_aside(struct walk *w, int64_t last, const struct share_decision 
         return;
     }
     /* An expired record blocks its key only while it waits for its dead letter. */
-    bool blocks = v->action == SHARE_DELAY || w->sp->settings.dead_letter_topic.len > 0;
+    bool blocks = v->action == SHARE_DELAY || share_keeps_expired(&w->sp->settings);
     struct share_span *span = take_span(w, last, blocks ? v->key_hash : 0);
 
     if (span != NULL && is_dropped && span_first(span) < w->state->log_start) {
@@ -259,6 +303,8 @@ static enum err walk_records(struct walk *w, int64_t end)
 
         if (w->span == NULL && !w->is_released && share_schedule_wants(w->sp, &v, w->now_ms)) {
             v.action = SHARE_POSTPONE;
+        } else if (joins_run(w, &v)) {
+            v.action = SHARE_DELIVER;
         }
         ASSERT(v.action != SHARE_DELIVER || v.due_ms <= w->now_ms);
 
@@ -316,7 +362,8 @@ static enum err walk_batch(struct walk *w)
 
     int64_t end = MIN(w->end, batch_next_offset(h));
 
-    if (batch_is_control(h) && w->span == NULL && hands_out_markers(w->sp)) {
+    if (batch_is_control(h) && w->span == NULL && !w->hiding.is_receipt &&
+        hands_out_markers(w->sp)) {
         apply(w, end - 1,
               &(struct share_decision){.action = SHARE_DELIVER,
                                        .expires_ms = w->now_ms + POLLING_MS});
@@ -334,13 +381,13 @@ static enum err walk_batch(struct walk *w)
 
 /* A record that has failed several times may be crashing its consumers. As in Kafka, such records are delivered separately from
  * others. The number per response halves with each attempt, and in the last attempt each record is delivered alone. Returns false if
- * the span must wait for another response. */
+ * the span must wait for another response. A receive gets as many records as it asks for. */
 static bool isolate(struct walk *w, const struct share_span *span)
 {
     int limit = w->sp->settings.delivery_limit, threshold = MAX(2, (limit + 1) / 2);
     int count = span == NULL ? 0 : span->delivery_count;
 
-    if (w->part == NULL || (count < threshold && w->isolated_count == 0)) {
+    if (w->part == NULL || w->hiding.is_receipt || (count < threshold && w->isolated_count == 0)) {
         return true;
     }
     if (w->part->record_count > 0 || span == NULL) {
@@ -434,7 +481,7 @@ static enum err walk(struct walk *w)
 
     sp->reader.work = 0;
     w->state = &sp->state;
-    w->now_ms = bands_now_ms(sp->partition);
+    w->now_ms = w->hiding.wall_ms = bands_now_ms(sp->partition);
     w->last_offset = -1;
 
     enum err scanned = note_result(w, share_key_scan(sp, WORK_MAX / 2));
@@ -461,6 +508,18 @@ static enum err walk(struct walk *w)
     return (e == ERR_NOT_FOUND || e == ERR_AGAIN) && w->rebuilt != OK ? w->rebuilt : e;
 }
 
+static void plan_receive(struct walk *w, const struct share_receive *receive)
+{
+    w->hiding.is_receipt = w->stores_locks = w->is_strict = true;
+    w->hiding.holder = receive->attempt_id;
+    w->hiding.hide_ms = receive->hide_ms;
+    w->room = MIN(w->part->records_max, share_free_receipts(w->sp));
+    w->part->has_most_receipts = w->room <= 0;
+    if (receive->attempt_id.len > 0) {
+        w->room = MIN(w->room, SHARE_ATTEMPT_RECORDS_MAX);
+    }
+}
+
 void share_acquire(struct share_partition *sp, struct share_part *part)
 {
     const struct share_call *call = part->call;
@@ -469,16 +528,29 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
                      .holder = {.member = call->member,
                                 .client_id = call->client_id,
                                 .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
+                     .hiding = {.holder = call->member,
+                                .client_id = call->client_id,
+                                .hide_ms = sp->settings.lock_ms},
+                     .stores_locks = sp->settings.stores_locks,
                      .needs_decisions = share_decision_is_needed(sp),
                      .is_strict = call->record_limit || share_decision_uses_keys(sp),
                      .room = MIN(part->records_max, share_free_locks(sp))};
 
     sp->fetched_us = sp->partition->core->now_us;
+    if (call->receive.is_wanted) {
+        plan_receive(&w, &call->receive);
+    }
     if (w.room <= 0 || !share_may_work(sp)) {
+        /* An empty receive says that the queue is empty, so it waits for the save or the new leader. */
+        part->is_busy = w.hiding.is_receipt && w.room > 0;
         return;
     }
     enum err e = walk(&w);
 
+    if (w.hiding.is_receipt) {
+        close_runs(&w);
+        e = e == ERR_NOT_FOUND && share_awaits_index(sp) ? ERR_AGAIN : e;
+    }
     if (part->record_count > 0 || sp->has_skipped) {
         share_partition_plan_sweep(sp);
     }

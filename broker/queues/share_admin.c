@@ -7,6 +7,7 @@
 
 #include "broker/partition/remote_log.h"
 #include "broker/queues/share_events.h"
+#include "broker/queues/share_holders.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_start.h"
 #include "broker/queues/share_stop.h"
@@ -31,10 +32,15 @@ static void list_span(const struct share_span *span, struct share_time now,
                                    .last_offset = span->last,
                                    .state = (enum share_record_state)span->state,
                                    .delivery_count = span->delivery_count};
-    if (span->state == SHARE_RECORD_WAITING) {
+    if (span->state == SHARE_RECORD_WAITING || span->state == SHARE_RECORD_HIDDEN) {
         out->remaining_ms = MAX(span->by_state.major, now.wall_ms) - now.wall_ms;
     } else if (span->state == SHARE_RECORD_LOCKED) {
         out->remaining_ms = MAX(span->by_state.major - now.monotonic_ms, 0);
+    }
+    if (span->state == SHARE_RECORD_HIDDEN || span->state == SHARE_RECORD_QUEUED) {
+        out->state = span_is_held(span) ? SHARE_RECORD_LOCKED : SHARE_RECORD_WAITING;
+    }
+    if (span_has_member(span)) {
         memcpy(out->member, span->member->id,
                MIN(span->member->id_len, (size_t)SHARE_MEMBER_BYTES_SHOWN));
     }
@@ -87,6 +93,43 @@ static void describe_lost(const struct partition *p, struct share_admin *a)
     a->summary.depth.oldest_ready_age_ms = -1;
 }
 
+/* Returns NULL if out of memory, or if the partition has too many groups. */
+static struct share_partition *create(struct share_leader *l, const struct share_admin *a,
+                                      int32_t state_epoch)
+{
+    struct share_partition *sp = share_leader_create(l, a->group, state_epoch);
+
+    if (sp != NULL) {
+        share_rights_set_consumer(sp, a->consumer);
+        sp->rights.is_consumer_unsaved = a->consumer.len > 0;
+    }
+    return sp;
+}
+
+/* Purges the group, or gives it the start offset of a first fetch. Either creates the group's state if *sp is NULL. */
+static enum kafka_error purge_or_start(struct share_leader *l, const struct share_admin *a,
+                                       struct share_partition **sp)
+{
+    if (*sp == NULL && (*sp = create(l, a, 0)) == NULL) {
+        return KAFKA_STORAGE_ERROR;
+    }
+    struct share_partition *old = *sp;
+    bool is_done;
+
+    if (a->action == SHARE_ADMIN_PURGE) {
+        *sp = share_leader_purge(l, old);
+        is_done = *sp != NULL;
+    } else {
+        is_done =
+            old->is_corrupt || old->bands != NULL ||
+            (partition_log_start(l->partition) != LOG_START_UNKNOWN && share_start(old) == OK);
+    }
+    if (!is_done) {
+        share_partition_changed(old);
+    }
+    return is_done ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
+}
+
 static enum kafka_error act(struct share_leader *l, struct share_admin *a)
 {
     struct share_partition *sp = share_leader_find(l, a->group);
@@ -108,15 +151,21 @@ static enum kafka_error act(struct share_leader *l, struct share_admin *a)
     if (initializes && (sp == NULL || sp->is_corrupt || a->state_epoch > sp->state_epoch)) {
         struct share_start start = share_start_after(sp, a->start_offset, a->reset);
 
-        sp = share_leader_create(l, a->group, a->state_epoch);
+        sp = create(l, a, a->state_epoch);
         if (sp == NULL) {
             return KAFKA_STORAGE_ERROR;
         }
-        share_rights_set_consumer(sp, a->consumer);
-        sp->rights.is_consumer_unsaved = a->consumer.len > 0;
         if (a->start_offset >= 0) {
             share_start_at(sp, start);
         }
+    }
+    if (a->action == SHARE_ADMIN_PURGE || (a->action == SHARE_ADMIN_DESCRIBE && a->may_create)) {
+        enum kafka_error error = purge_or_start(l, a, &sp);
+
+        if (error != KAFKA_NONE) {
+            return error;
+        }
+        share_partition_advance(sp);
     }
     if (deletes) {
         share_leader_delete(l, sp, deletion);

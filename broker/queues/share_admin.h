@@ -1,7 +1,7 @@
 /* broker/queues/share_admin.h: creates, resets, deletes and describes the state of a share group on one partition.
  *
  * The partition's leader must be on this node. A change completes once it is committed, and descriptions show only
- * committed progress. All actions are idempotent.
+ * committed progress. All actions but PURGE are idempotent.
  *
  * ERRORS   NOT_LEADER_OR_FOLLOWER: the partition is not here, another replica leads it, or the state had to be reloaded.
  *          FENCED_STATE_EPOCH: the state is newer than the request; `summary` has the epoch that is needed.
@@ -22,6 +22,10 @@ enum share_admin_action {
     SHARE_ADMIN_DESCRIBE,
     /* Like DESCRIBE, and also lists the records that are in flight or waiting. */
     SHARE_ADMIN_LIST,
+    /* Finishes every record that the partition has now, also those that are locked, hidden or delayed, without dead letters. The state
+     * epoch stays, and members and receives may keep running. Creates the state if there is none. If it is repeated, it also finishes
+     * the records that have arrived since. */
+    SHARE_ADMIN_PURGE,
 };
 
 enum { SHARE_MEMBER_BYTES_SHOWN = 63 };
@@ -34,7 +38,8 @@ struct share_inflight {
     char member[SHARE_MEMBER_BYTES_SHOWN + 1]; /* the member that holds the lock, or empty */
 };
 
-/* Record counts. Offsets without a deliverable record, such as transaction markers, are included until the group reaches them. */
+/* Record counts. Offsets without a deliverable record, such as transaction markers, are included until the group reaches them.
+ * `locked` includes the records that receipts hide, and `waiting` those behind an earlier record of their key. */
 struct share_depth {
     int64_t ready, locked, waiting, scheduled, dead_letters_pending;
     int64_t
@@ -74,7 +79,10 @@ struct share_admin {
      * the lowest offset to list. */
     int64_t start_offset;
     enum queue_reset reset; /* for INITIALIZE */
-    struct bytes consumer;  /* for INITIALIZE (broker/queues/share_rights.h); may be null */
+    struct bytes
+        consumer; /* for a state that is created (broker/queues/share_rights.h); may be null */
+    /* For DESCRIBE: a group without state or start offset gets them as by its first fetch, so that its records can be counted. */
+    bool may_create;
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
     int32_t inflight_max;
     void (*done)(struct share_admin

@@ -28,8 +28,10 @@ static enum share_limit limit_on_new(const struct share_partition *sp)
     if (waiting - (s->may_postpone ? s->delayed : 0) >= sp->settings.waiting_max) {
         return SHARE_LIMIT_WAITING;
     }
-    return waiting >= WAITING_MIN && share_core_is_full(sp->reader.shared) ? SHARE_LIMIT_MEMORY
-                                                                           : SHARE_LIMIT_NONE;
+    return waiting + s->records[SHARE_RECORD_HIDDEN] >= WAITING_MIN &&
+                   share_core_is_full(sp->reader.shared)
+               ? SHARE_LIMIT_MEMORY
+               : SHARE_LIMIT_NONE;
 }
 
 bool share_may_take_new(const struct share_partition *sp)
@@ -39,7 +41,15 @@ bool share_may_take_new(const struct share_partition *sp)
 
 int64_t share_free_locks(const struct share_partition *sp)
 {
-    return sp->settings.locks_max - sp->state.records[SHARE_RECORD_LOCKED];
+    const int64_t *records = sp->state.records;
+
+    return sp->settings.locks_max - records[SHARE_RECORD_LOCKED] -
+           (sp->settings.stores_locks ? records[SHARE_RECORD_HIDDEN] : 0);
+}
+
+int64_t share_free_receipts(const struct share_partition *sp)
+{
+    return SHARE_RECEIPTS_MAX - sp->state.records[SHARE_RECORD_HIDDEN];
 }
 
 static bool may_postpone_more(const struct share_partition *sp)
@@ -88,11 +98,20 @@ bool share_can_acquire(struct share_partition *sp)
     struct bands_run run;
     bool is_released;
 
-    return share_may_work(sp) && share_free_locks(sp) > 0 &&
-           sp->reader.read_state != SHARE_READ_PENDING &&
+    return share_may_work(sp) && sp->reader.read_state != SHARE_READ_PENDING &&
            (sp->state.records[SHARE_RECORD_AVAILABLE] > 0 ||
             (sp->state.keys.starved.root != NULL && !sp->scan_is_interrupted) ||
             share_schedule_can_rebuild(sp) || share_peek(sp, &run, &is_released) == OK);
+}
+
+bool share_awaits_index(const struct share_partition *sp)
+{
+    const struct bands_position *position = bands_position(sp->bands);
+
+    /* With priorities, bands_peek() itself waits for the index. */
+    return position->order == BANDS_IN_ORDER &&
+           position->bands[0].offset < share_partition_end(sp) && share_may_take_new(sp) &&
+           may_postpone_more(sp);
 }
 
 enum share_limit share_limit_reached(struct share_partition *sp)
@@ -123,5 +142,6 @@ enum share_limit share_limit_reached(struct share_partition *sp)
     if (share_format_pending(s) >= SHARE_PENDING_MAX) {
         return SHARE_LIMIT_UNSAVED;
     }
-    return share_free_locks(sp) > 0 ? SHARE_LIMIT_NONE : SHARE_LIMIT_LOCKS;
+    return share_free_locks(sp) > 0 && share_free_receipts(sp) > 0 ? SHARE_LIMIT_NONE
+                                                                   : SHARE_LIMIT_LOCKS;
 }

@@ -290,17 +290,21 @@ static void advance(struct share_call *call)
 void share_call_start(struct share_call *call)
 {
     ASSERT_ON_CORE(call->core);
+    ASSERT(call->receive.hide_ms >= 0 && call->receive.hide_ms <= SHARE_HIDE_MS_MAX &&
+           call->receive.attempt_id.len <= SHARE_ATTEMPT_ID_BYTES_MAX);
     call->start_us = call->core->now_us;
     call->timer.fire = timer_fired;
     call->is_advancing = true;
     for (int32_t i = 0; i < call->count; i++) {
         struct share_part *part = &call->parts[i];
 
+        ASSERT(part->receipt_count <= SHARE_PART_RECEIPTS_MAX);
+        ASSERT(part->receipt_count == 0 || (part->ack_count == 0 && !part->release));
         part->call = call;
         part->wake.run = woken;
         part->wants_acquire = part->acquire;
         call->acquires_wanted += part->acquire;
-        if (part->ack_count > 0 || part->release) {
+        if (part->ack_count > 0 || part->receipt_count > 0 || part->release) {
             submit(part, &part->ack_op, share_part_acknowledge, acknowledged);
         }
     }

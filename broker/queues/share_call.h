@@ -10,17 +10,27 @@
  * records were acquired, a partition failed or the wait is over. Everything that the call points to must live until then.
  * A call that has found nothing only because the disk or the stored state is being read waits for up to a second, even if
  * wait_us is shorter. The same holds for a call that waits for memory (broker/core/fetch_memory.h); it then ends without records.
+ *
+ * RECEIPTS  (share_receipt.h) To receive, set `receive` and leave `member` null. records_max is then strict, and done() is called
+ *           after the receipts are committed. With order per key, one receive may get several consecutive records of a key. To delete
+ *           records or change how long they are hidden, set a part's `receipts`. These errors of a part are worth a retry, possibly on
+ *           another node: NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT and KAFKA_STORAGE_ERROR. The change may then have been stored or
+ *           not. Below FEATURE_LEVEL_4 the error is UNSUPPORTED_VERSION.
  */
 #pragma once
 
 #include "broker/core/caller.h"
 #include "broker/partition/partition.h"
+#include "broker/queues/share_receipt.h"
 #include "broker/queues/share_spans.h"
 
 struct share_acquired {
     int64_t first_offset, last_offset;
-    int16_t delivery_count;
+    int16_t delivery_count;    /* includes this delivery; stops at INT16_MAX */
+    int64_t first_received_ms; /* for a receive: the wall-clock time of the first one */
 };
+
+enum { SHARE_PART_RECEIPTS_MAX = 1024 };
 
 struct share_call;
 
@@ -39,25 +49,30 @@ struct share_part {
     int32_t partition;
     const struct share_ack *acks; /* applied atomically */
     int32_t ack_count;
-    bool release; /* after the acknowledgements, release the member's remaining locks */
+    struct share_receipt
+        *receipts;         /* instead of `acks`; applied in order, and each has its own result */
+    int32_t receipt_count; /* at most SHARE_PART_RECEIPTS_MAX */
+    bool release;          /* after the acknowledgements, release the member's remaining locks */
     bool acquire;
 
     /* The result. Messages are string literals or null. */
-    enum kafka_error ack_error; /* from acknowledging and releasing */
+    enum kafka_error ack_error; /* from acknowledging, releasing and using receipts */
     struct bytes ack_message;
     enum kafka_error error; /* from acquiring */
     struct bytes message;
     struct bytes records; /* whole batches in ascending order; valid until share_call_end() */
     const struct share_acquired *acquired; /* ascending; valid as long as `records` */
     int32_t acquired_count;
+    int32_t state_epoch;    /* for a receive with records: part of each receipt */
+    bool has_most_receipts; /* for a receive without records: the group is at SHARE_RECEIPTS_MAX */
 
     /* Private to broker/queues/. */
     struct share_call *call;
     struct partition_op ack_op, acquire_op;
-    struct share_waiter ack_waiter;
+    struct share_waiter ack_waiter, acquire_waiter;
     struct replica_confirmation confirmation;
     struct buf record_bytes, acquired_ranges;
-    bool ack_proves_leadership;
+    bool ack_proves_leadership, stores_locks;
     /* The limits and the result of one acquire operation. */
     int32_t records_max, record_count;
     size_t bytes_max;
@@ -92,6 +107,7 @@ struct share_call {
         bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
     /* If set, a partition without state for the group creates it with state epoch 0. Otherwise: UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
+    struct share_receive receive;
     struct fetch_claim claim; /* the caller may set since_us, and read it in done() */
     void (*done)(struct share_call *call);
 

@@ -5,6 +5,7 @@
 #include "broker/queues/share_check.h"
 
 #include "broker/queues/share_events.h"
+#include "broker/queues/share_holders.h"
 #include "broker/queues/share_keys.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
@@ -17,14 +18,17 @@ static const char *check_span(const struct share_spans *s, const struct share_sp
     if (span_first(span) < after || span->last < span_first(span) || span->last >= reached) {
         return "spans overlap, or a span has records that the bands have not yielded";
     }
-    if ((span->member != NULL) != (span->state == SHARE_RECORD_LOCKED) ||
-        (span->member != NULL && span->delivery_count == 0)) {
+    if ((span->state == SHARE_RECORD_LOCKED && !span_has_member(span)) ||
+        (span_is_held(span) ? span->delivery_count == 0 : span->member != NULL)) {
         return "a lock has no holder or no attempt, or a holder has no lock";
     }
     if (span->key != NULL &&
-        (!span->key->has_span || span_size(span) != 1 ||
+        (span->key->spans == NULL || span_size(span) != 1 ||
          (span->key->deferred > 0 && share_key_first(span->key) <= span->last))) {
-        return "a span is not the first unfinished record of its key";
+        return "a span comes after a deferred record of its key";
+    }
+    if (span->key == NULL && span->state == SHARE_RECORD_QUEUED) {
+        return "a span is queued without a key";
     }
     if (!span->has_entry && !list_linked(&span->unsaved)) {
         return "a span is not stored, and will not be";
@@ -62,10 +66,28 @@ static const char *check_spans(const struct share_spans *s, int64_t reached, int
                : NULL;
 }
 
+/* Exactly the first span of a key may be delivered, and only if nothing of the key is in flight or uncommitted. */
+static bool is_arranged(const struct share_key *key)
+{
+    bool is_blocked = list_linked(&key->freed);
+
+    for (const struct share_span *span = key->spans; span != NULL; span = span->key_next) {
+        is_blocked = is_blocked || span_is_held(span);
+        if (span != key->spans && span->state == SHARE_RECORD_AVAILABLE) {
+            return false;
+        }
+    }
+    return key->spans == NULL ||
+           key->spans->state != (is_blocked ? SHARE_RECORD_AVAILABLE : SHARE_RECORD_QUEUED);
+}
+
 static const char *check_key(const struct share_key *key, int64_t reached)
 {
-    if (key->has_span + key->is_starved + list_linked(&key->freed) != 1) {
-        return "a key is not exactly one of blocked, freed and starved";
+    if (key->is_starved == (key->spans != NULL || list_linked(&key->freed))) {
+        return "a key is not either starved, or else blocked or freed";
+    }
+    if (key->is_open || !is_arranged(key)) {
+        return "a key offers a record out of turn, or holds back its next one";
     }
     if ((key->deferred > 0) != (share_key_first(key) <= key->last) ||
         (key->deferred > 0 && key->last >= reached)) {
@@ -96,7 +118,7 @@ static const char *check_keys(const struct share_spans *s, int64_t reached, int6
         blocked += key->deferred > 0;
         unmarked += key->deferred > 0 && !key->is_marked;
         deferred += key->deferred;
-        with_span += key->has_span;
+        with_span += share_key_span_count(key);
         link = map_next(&s->keys.all, link);
     }
     return link == NULL && (blocked != s->keys.blocked || unmarked != s->keys.unmarked ||

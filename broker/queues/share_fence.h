@@ -18,6 +18,7 @@
  * belongs to no group and is stored under the placeholder name SHARE_DELETION_GROUP. */
 #define SHARE_ENTRY_FENCE    (SHARE_ENTRY_HEAD + 2)
 #define SHARE_ENTRY_DELETION (SHARE_ENTRY_HEAD + 3)
+#define SHARE_ENTRY_NONE     (SHARE_ENTRY_HEAD + 4) /* never stored */
 #define SHARE_DELETION_GROUP BYTES("weir-deletion")
 
 /* The epoch and start time of one deletion, or the highest epoch and time of several deletions. */

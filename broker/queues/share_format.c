@@ -2,9 +2,13 @@
  *
  *     head   version (0), state epoch, length and bytes of the position, then to the end:
  *            first offset minus that of the previous span, span
- *     span   records - 1, flags (state + 4 * cause + 16 * priority), delivery count, [end of the wait,] key hash or 0,
- *            length and bytes of the history
+ *     span   records - 1, flags (state + 4 * cause + 16 * priority + 256 if it had a receipt), delivery count, [end of the wait or
+ *            lock,] key hash or 0, length and bytes of the history, [times of the first and the last receive,] [holder]
+ *     holder 0 for none, 1 for a member or 2 for an attempt id, [length and bytes of the id]
  *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
+ *
+ * The state LOCKED means a stored lock, and only then is there a holder. That state, receipts, and several spans of one key need
+ * FEATURE_LEVEL_4.
  *
  * Postponed records are stored as bitmap pages, in the format of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while
  * has_scheduled is set. Its value is 2 if has_delayed is set, and otherwise 1. If that entry is absent, a new leader need not read the
@@ -16,6 +20,7 @@
 #include "broker/queues/share_format.h"
 
 #include "base/mem.h"
+#include "broker/queues/share_hidden.h"
 #include "broker/queues/share_keys.h"
 #include "protocol/queue_headers.h"
 #include "protocol/varint.h"
@@ -23,13 +28,18 @@
 enum {
     VERSION = 0,
     NUMBER_BYTES_MAX = 10,
-    SPAN_BYTES_MAX =
-        7 * NUMBER_BYTES_MAX, /* includes the span's first offset, but not its history */
-    HEAD_BYTES_MAX =
-        3 * NUMBER_BYTES_MAX + SHARE_POSITION_BYTES_MAX + SHARE_HEAD_SPANS_MAX * SPAN_BYTES_MAX,
+    HOLDER_BYTES_MAX = SHARE_ATTEMPT_ID_BYTES_MAX,
+    /* Includes the span's first offset, but not its history. */
+    SPAN_BYTES_MAX = 11 * NUMBER_BYTES_MAX + HOLDER_BYTES_MAX,
+    HEAD_BYTES_MAX = 8192,
     FLAG_CAUSE = 4,
     FLAG_PRIORITY = 16,
+    FLAG_RECEIVED = 256,
 };
+
+enum holder_kind { HOLDER_NONE, HOLDER_MEMBER, HOLDER_ATTEMPT };
+
+static_assert(FLAG_PRIORITY * (QUEUE_PRIORITY_MAX + 1) <= FLAG_RECEIVED, "flags");
 
 /* Keeps sums of stored numbers from overflowing. */
 #define NUMBER_MAX (INT64_C(1) << 62)
@@ -45,23 +55,46 @@ static uint8_t *put_bytes(uint8_t *to, struct bytes b)
     return to + b.len;
 }
 
+/* A member whose id is too long is left out. After a load, its lock can only expire. */
+static uint8_t *put_holder(uint8_t *to, const struct share_member *m)
+{
+    if (m == NULL || m->id_len > HOLDER_BYTES_MAX) {
+        return varlong_put(to, HOLDER_NONE);
+    }
+    to = varlong_put(to, m->is_attempt ? HOLDER_ATTEMPT : HOLDER_MEMBER);
+    return put_bytes(to, (struct bytes){m->id, m->id_len});
+}
+
 static uint8_t *put_span(uint8_t *to, const struct share_span *span)
 {
-    bool is_locked = span->state == SHARE_RECORD_LOCKED;
-    int state = is_locked ? SHARE_RECORD_AVAILABLE : span->state;
+    static const uint8_t stored_states[SHARE_RECORD_STATE_COUNT] = {
+        [SHARE_RECORD_AVAILABLE] = SHARE_RECORD_AVAILABLE,
+        [SHARE_RECORD_LOCKED] = SHARE_RECORD_AVAILABLE,
+        [SHARE_RECORD_WAITING] = SHARE_RECORD_WAITING,
+        [SHARE_RECORD_DEAD] = SHARE_RECORD_DEAD,
+        [SHARE_RECORD_HIDDEN] = SHARE_RECORD_LOCKED,
+        [SHARE_RECORD_QUEUED] = SHARE_RECORD_AVAILABLE};
+    bool is_hidden = span->state == SHARE_RECORD_HIDDEN,
+         was_received = span->first_received_ms != 0;
 
     to = varlong_put(to, span_size(span) - 1);
-    to = varlong_put(to, state + FLAG_CAUSE * span->cause + FLAG_PRIORITY * span->priority);
-    to = varlong_put(to, span->delivery_count - is_locked);
-    if (state == SHARE_RECORD_WAITING) {
+    to = varlong_put(to, stored_states[span->state] + FLAG_CAUSE * span->cause +
+                             FLAG_PRIORITY * span->priority + FLAG_RECEIVED * was_received);
+    to = varlong_put(to, span->delivery_count - (span->state == SHARE_RECORD_LOCKED));
+    if (span->state == SHARE_RECORD_WAITING || is_hidden) {
         to = varlong_put(to, span->by_state.major);
     }
     to = varlong_put(to, span->key == NULL ? 0 : (int64_t)span->key->hash);
-    return put_bytes(to, span->history == NULL ? BYTES_NULL : bytes_of(span->history));
+    to = put_bytes(to, span->history == NULL ? BYTES_NULL : bytes_of(span->history));
+    if (was_received) {
+        to = varlong_put(varlong_put(to, span->first_received_ms), span->received_ms);
+    }
+    return is_hidden ? put_holder(to, span->member) : to;
 }
 
 /* Spans that go into the head stay in the list of unsaved spans. */
-static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const struct share_output *out)
+static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const uint8_t *head_end,
+                           const struct share_output *out)
 {
     size_t left = s->unsaved.len;
     int64_t previous = 0;
@@ -71,7 +104,7 @@ static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const struct sh
         uint8_t value[SPAN_BYTES_MAX + SHARE_HISTORY_BYTES_MAX];
 
         if (left-- <= SHARE_HEAD_SPANS_MAX && !span->has_entry && span->history == NULL &&
-            span->state != SHARE_RECORD_WAITING) {
+            span->state != SHARE_RECORD_WAITING && head_end - head >= SPAN_BYTES_MAX) {
             head = put_span(varlong_put(head, span_first(span) - previous), span);
             previous = span_first(span);
             continue;
@@ -149,7 +182,7 @@ int64_t share_format_save(struct share_spans *s, const struct share_head *head,
     to = varlong_put(to, VERSION);
     to = varlong_put(to, head->state_epoch);
     to = put_bytes(to, head->position);
-    to = save_spans(s, to, out);
+    to = save_spans(s, to, value + sizeof(value), out);
     save_keys(s, out);
     save_postponed(s, out);
     out->put(out->context, SHARE_ENTRY_HEAD, (struct bytes){value, (size_t)(to - value)});
@@ -197,44 +230,80 @@ static struct bytes take_bytes(struct input *in, int64_t max)
     return (struct bytes){at, (size_t)len};
 }
 
+/* A span as it is stored. The bytes point into the input. */
+struct stored_span {
+    int64_t last, delivery_count, until_ms, first_received_ms, received_ms;
+    int state, cause, priority;
+    uint64_t hash;
+    struct bytes history, holder;
+    enum holder_kind holder_kind;
+};
+
+static struct stored_span take_span(struct input *in, int64_t first)
+{
+    struct stored_span v = {.last = first + take(in, 0, NUMBER_MAX - first)};
+    int flags = (int)take(in, 0, 2 * FLAG_RECEIVED - 1);
+    bool is_hidden = flags % FLAG_CAUSE == SHARE_RECORD_LOCKED;
+
+    v.state = is_hidden ? SHARE_RECORD_HIDDEN : flags % FLAG_CAUSE;
+    v.cause = flags % FLAG_PRIORITY / FLAG_CAUSE;
+    v.priority = flags % FLAG_RECEIVED / FLAG_PRIORITY;
+    v.delivery_count = take(in, is_hidden, INT16_MAX);
+    if (v.state == SHARE_RECORD_WAITING || is_hidden) {
+        v.until_ms = take(in, INT64_MIN, INT64_MAX);
+    }
+    v.hash = (uint64_t)take(in, 0, (INT64_C(1) << SHARE_KEY_HASH_BITS) - 1);
+    v.history = take_bytes(in, SHARE_HISTORY_BYTES_MAX);
+    if (flags >= FLAG_RECEIVED) {
+        v.first_received_ms = take(in, 1, NUMBER_MAX);
+        v.received_ms = take(in, 1, NUMBER_MAX);
+    }
+    if (is_hidden) {
+        v.holder_kind = (enum holder_kind)take(in, HOLDER_NONE, HOLDER_ATTEMPT);
+    }
+    if (v.holder_kind != HOLDER_NONE) {
+        v.holder = take_bytes(in, HOLDER_BYTES_MAX);
+    }
+    in->is_bad = in->is_bad || v.cause > SHARE_CAUSE_EXPIRED || v.priority > QUEUE_PRIORITY_MAX;
+    return v;
+}
+
 static bool may_block(const struct share_spans *s, uint64_t hash, int64_t size)
 {
-    const struct share_key *key = share_key_find(s, hash);
-
-    return size == 1 && (key == NULL || !key->has_span);
+    return size == 1 && share_key_span_count(share_key_find(s, hash)) < SHARE_KEY_SPANS_MAX;
 }
 
 static struct share_span *load_span(struct share_spans *s, struct input *in, int64_t first)
 {
-    int64_t last = first + take(in, 0, NUMBER_MAX - first);
-    int flags = (int)take(in, 0, FLAG_PRIORITY * (QUEUE_PRIORITY_MAX + 1) - 1);
-    int state = flags % FLAG_CAUSE, cause = flags % FLAG_PRIORITY / FLAG_CAUSE;
-    int64_t delivery_count = take(in, 0, INT16_MAX);
-    int64_t due_ms = state == SHARE_RECORD_WAITING ? take(in, INT64_MIN, INT64_MAX) : 0;
-    uint64_t hash = (uint64_t)take(in, 0, (INT64_C(1) << SHARE_KEY_HASH_BITS) - 1);
-    struct bytes history = take_bytes(in, SHARE_HISTORY_BYTES_MAX);
+    const struct stored_span v = take_span(in, first);
     struct share_span *span = share_spans_from(s, first);
 
-    in->is_bad = in->is_bad || state == SHARE_RECORD_LOCKED || cause > SHARE_CAUSE_EXPIRED ||
-                 (span != NULL && span_first(span) <= last) ||
-                 (hash != 0 && !may_block(s, hash, last - first + 1));
-    if (in->is_bad || (span = share_spans_add(s, first, last, flags / FLAG_PRIORITY)) == NULL) {
+    in->is_bad = in->is_bad || (span != NULL && span_first(span) <= v.last) ||
+                 (v.hash != 0 && !may_block(s, v.hash, v.last - first + 1));
+    if (in->is_bad || (span = share_spans_add(s, first, v.last, v.priority)) == NULL) {
         return NULL;
     }
-    span->delivery_count = (int16_t)delivery_count;
-    span->cause = (uint8_t)cause;
-    if (state != SHARE_RECORD_AVAILABLE) {
-        share_spans_move(s, span, (enum share_record_state)state, due_ms);
+    span->delivery_count = (int16_t)v.delivery_count;
+    span->cause = (uint8_t)v.cause;
+    span->first_received_ms = v.first_received_ms;
+    span->received_ms = v.received_ms;
+    if (v.state != SHARE_RECORD_AVAILABLE) {
+        share_spans_move(s, span, (enum share_record_state)v.state, v.until_ms);
     }
-    if (hash != 0) {
-        share_key_block(s, span, hash);
+    if (v.holder_kind != HOLDER_NONE) {
+        (void)share_holder_take(
+            s, span, (struct share_holder_name){v.holder, v.holder_kind == HOLDER_ATTEMPT},
+            BYTES_NULL);
     }
-    if (history.len > 0) {
-        span->history = mem_counted_alloc(s->memory, history.len + 1);
+    if (v.hash != 0) {
+        share_key_block(s, span, v.hash);
+    }
+    if (v.history.len > 0) {
+        span->history = mem_counted_alloc(s->memory, v.history.len + 1);
         s->failed = s->failed || span->history == NULL;
     }
     if (span->history != NULL) {
-        memcpy(span->history, history.at, history.len);
+        memcpy(span->history, v.history.at, v.history.len);
     }
     return span;
 }

@@ -1,6 +1,6 @@
 /* broker/queues/share_format.h: encodes a group's share_spans as entries of the durable map (durable_map.h), and decodes them.
  *
- * Locks are not stored: a locked span is stored as it was before it was acquired. No I/O.
+ * A LOCKED span is stored as it was before it was acquired. A HIDDEN span is stored with its lock. No I/O.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* broker/queues/share_keys.c: the keys that have unfinished records.
  *
- * A key is in one of three states. It has a span, or it is freed (its span was just finished), or it is starved (its next record must
- * be searched in the log). proceed() gives a freed or starved key its next span. The next record waits until the completion of the
+ * A key has spans, or it is freed (a span was just finished), or both, or else it is starved (its next record must be searched in
+ * the log). proceed() gives a freed or starved key its next span. The next record waits until the completion of the
  * previous record is committed. Otherwise a failover could redeliver the previous record after the next one.
  */
 #include "broker/queues/share_keys.h"
@@ -110,10 +110,28 @@ static bool cache(struct share_spans *s, struct share_key *key, int64_t offset)
 void share_key_block(struct share_spans *s, struct share_span *span, uint64_t hash)
 {
     span->key = share_key_get(s, hash);
-    if (span->key != NULL) {
-        ASSERT(!span->key->has_span && span_size(span) == 1);
-        span->key->has_span = true;
+    if (span->key == NULL) {
+        return;
     }
+    struct share_span **at = &span->key->spans;
+
+    ASSERT(span_size(span) == 1 && share_key_span_count(span->key) < SHARE_KEY_SPANS_MAX);
+    while (*at != NULL && span_first(*at) < span_first(span)) {
+        at = &(*at)->key_next;
+    }
+    span->key_next = *at;
+    *at = span;
+}
+
+int share_key_span_count(const struct share_key *key)
+{
+    int count = 0;
+
+    for (const struct share_span *span = key == NULL ? NULL : key->spans; span != NULL;
+         span = span->key_next) {
+        count++;
+    }
+    return count;
 }
 
 void share_key_defer(struct share_spans *s, struct share_key *key, int64_t offset)
@@ -144,11 +162,40 @@ bool share_key_has_deferred(const struct share_spans *s, uint64_t hash, int64_t 
     return key != NULL && key->is_marked && offset >= share_key_first(key) && offset <= key->last;
 }
 
-void share_key_free(struct share_spans *s, struct share_key *key)
+void share_key_arrange(struct share_spans *s, struct share_key *key)
 {
-    key->has_span = false;
+    bool is_blocked = list_linked(&key->freed);
+
+    if (key->is_open) {
+        return;
+    }
+    for (const struct share_span *span = key->spans; span != NULL; span = span->key_next) {
+        is_blocked = is_blocked || span_is_held(span);
+    }
+    for (struct share_span *span = key->spans; span != NULL; span = span->key_next) {
+        if (span->state == (is_blocked ? SHARE_RECORD_AVAILABLE : SHARE_RECORD_QUEUED)) {
+            share_spans_move(s, span, is_blocked ? SHARE_RECORD_QUEUED : SHARE_RECORD_AVAILABLE,
+                             -span->priority);
+        }
+        is_blocked = true;
+    }
+}
+
+void share_key_free(struct share_spans *s, struct share_span *span)
+{
+    struct share_key *key = span->key;
+    struct share_span **at = &key->spans;
+
+    while (*at != span) {
+        at = &(*at)->key_next;
+    }
+    *at = span->key_next;
+    if (list_linked(&key->freed)) {
+        list_remove(&s->keys.freed, &key->freed);
+    }
     key->freed_in = s->generation;
     list_add_last(&s->keys.freed, &key->freed);
+    share_key_arrange(s, key);
 }
 
 /* Called when the key has no more records in the log. The `count` deferred records that were not found are counted as removed. */
@@ -169,7 +216,8 @@ static void uncache_first(struct share_spans *s, struct share_key *key)
     changed(s, key, -1);
 }
 
-static void proceed(struct share_spans *s, struct share_key *key)
+/* Gives the key's first cached record an available span. Returns false if no record is cached. */
+static bool take_cached(struct share_spans *s, struct share_key *key)
 {
     /* For a marked key, a record without its bit was deleted from the log, and was already counted as removed. */
     while (key->cached > 0 && key->is_marked &&
@@ -180,14 +228,28 @@ static void proceed(struct share_spans *s, struct share_key *key)
         s->outcomes[SHARE_REMOVED]++;
         uncache_first(s, key);
     }
-    if (key->cached > 0) {
-        struct share_span *span = share_spans_add(s, key->cache[0], key->cache[0], 0);
+    if (key->cached == 0) {
+        return false;
+    }
+    struct share_span *span = share_spans_add(s, key->cache[0], key->cache[0], 0);
 
-        if (span != NULL) {
-            share_key_block(s, span, key->hash);
-            uncache_first(s, key);
-        }
-    } else if (key->scan_from <= key->last) {
+    if (span != NULL) {
+        share_key_block(s, span, key->hash);
+        uncache_first(s, key);
+    }
+    return true;
+}
+
+static void proceed(struct share_spans *s, struct share_key *key)
+{
+    if (key->spans != NULL) {
+        share_key_arrange(s, key);
+        return;
+    }
+    if (take_cached(s, key)) {
+        return;
+    }
+    if (key->scan_from <= key->last) {
         key->starved = (struct ordered_node){.major = key->scan_from, .minor = (int64_t)key->hash};
         key->is_starved = true;
         ordered_add(&s->keys.starved, &key->starved);
@@ -201,6 +263,17 @@ static void proceed(struct share_spans *s, struct share_key *key)
     }
 }
 
+/* A receive cannot search the log in the middle of a run. So if the cache is too short for another one, search before it. */
+static void refill_for_run(struct share_key *key)
+{
+    if (key->had_run && key->is_marked && key->spans == NULL && key->cached < SHARE_KEY_SPANS_MAX &&
+        key->scan_from <= key->last) {
+        key->scan_from = share_key_first(key);
+        key->cached = 0;
+        key->had_run = false;
+    }
+}
+
 void share_keys_committed(struct share_spans *s)
 {
     list_for_each (&s->keys.freed, link) {
@@ -210,6 +283,7 @@ void share_keys_committed(struct share_spans *s)
             break;
         }
         list_remove(&s->keys.freed, link);
+        refill_for_run(key);
         proceed(s, key);
     }
 }
@@ -218,11 +292,7 @@ void share_keys_loaded(struct share_spans *s)
 {
     map_for_each(&s->keys.all, link)
     {
-        struct share_key *key = CONTAINER_OF(link, struct share_key, link);
-
-        if (!key->has_span) {
-            proceed(s, key);
-        }
+        proceed(s, CONTAINER_OF(link, struct share_key, link));
     }
 }
 
@@ -280,6 +350,51 @@ int64_t share_keys_lowest(const struct share_spans *s)
         lowest = key->deferred > 0 ? MIN(lowest, share_key_first(key)) : lowest;
     }
     return lowest;
+}
+
+/* ---- runs ---- */
+
+/* Returns the key's first span that is not hidden, or NULL. */
+static struct share_span *first_visible(const struct share_key *key)
+{
+    struct share_span *span = key->spans;
+
+    while (span != NULL && span->state == SHARE_RECORD_HIDDEN) {
+        span = span->key_next;
+    }
+    return span;
+}
+
+void share_key_open(struct share_key *key)
+{
+    key->had_run = key->is_open;
+    key->is_open = true;
+}
+
+void share_key_offer_next(struct share_spans *s, struct share_key *key)
+{
+    struct share_span *span = first_visible(key);
+
+    ASSERT(key->is_open);
+    if (span != NULL && span->state == SHARE_RECORD_QUEUED) {
+        share_spans_move(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
+    } else if (span == NULL && share_key_span_count(key) < SHARE_KEY_SPANS_MAX) {
+        (void)take_cached(s, key);
+    }
+}
+
+bool share_key_may_continue(const struct share_key *key)
+{
+    return key->is_open && key->deferred == 0 && first_visible(key) == NULL &&
+           share_key_span_count(key) < SHARE_KEY_SPANS_MAX;
+}
+
+void share_key_close(struct share_spans *s, struct share_key *key)
+{
+    if (key->is_open) {
+        key->is_open = false;
+        share_key_arrange(s, key);
+    }
 }
 
 /* ---- searching the log ---- */

@@ -9,6 +9,7 @@
 #include "broker/image/internal_topics.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_removal.h"
+#include "broker/queues/share_start.h"
 
 enum {
     WAIT_US = 5 * US_PER_S, /* timeout of a wait for a load or a commit */
@@ -146,6 +147,28 @@ struct share_partition *share_leader_create(struct share_leader *l, struct bytes
     return sp;
 }
 
+struct share_partition *share_leader_purge(struct share_leader *l, struct share_partition *old)
+{
+    struct share_partition *sp = share_partition_new(l, share_partition_group(old));
+    int64_t end = partition_high_watermark(l->partition);
+
+    if (sp == NULL) {
+        return NULL;
+    }
+    sp->replaces_stored = sp->is_fence_unsaved = true;
+    sp->state_epoch = old->state_epoch;
+    sp->fence = old->fence;
+    sp->fetched_us = old->fetched_us;
+    memcpy(sp->state.outcomes, old->state.outcomes, sizeof(sp->state.outcomes));
+    share_rights_set_consumer(sp, buf_view(&old->rights.consumer));
+    sp->rights.is_consumer_unsaved = old->rights.consumer.len > 0;
+    group_remove(l, old);
+    map_add(&l->groups, bytes_hash(share_partition_group(sp), l->seed), &sp->link);
+    share_partition_refresh(sp);
+    share_start_at(sp, (struct share_start){end, end});
+    return sp;
+}
+
 void share_leader_delete(struct share_leader *l, struct share_partition *sp,
                          struct share_fence deletion)
 {
@@ -156,6 +179,13 @@ void share_leader_delete(struct share_leader *l, struct share_partition *sp,
     share_fence_raise(&l->newest_deletion, deletion);
     share_fence_save(l->newest_deletion, l->partition, l->stored, SHARE_DELETION_GROUP,
                      SHARE_ENTRY_DELETION);
+    l->has_dropped = true;
+    share_leader_save_soon(l, NULL);
+}
+
+void share_leader_prove(struct share_leader *l)
+{
+    durable_map_remove(l->stored, SHARE_DELETION_GROUP, SHARE_ENTRY_NONE);
     l->has_dropped = true;
     share_leader_save_soon(l, NULL);
 }
@@ -192,7 +222,7 @@ void share_leader_reload(struct share_leader *l, const char *why)
     const struct partition *p = l->partition;
     uint64_t waiting_since_us = l->waiting_since_us;
 
-    log_warn("reloading the state of share groups; their locks are released",
+    log_warn("reloading the state of share groups; locks that are not stored are released",
              "topic=%.*s partition=%d reason=%s", BYTES_ARG(p->topic), p->key.partition, why);
     share_leader_unload(l);
     l->waiting_since_us = waiting_since_us;
@@ -208,7 +238,7 @@ void share_leader_stop(struct share_leader *l)
     complete_until(l, &l->await_load, UINT64_MAX, KAFKA_NOT_LEADER_OR_FOLLOWER);
     share_for_each_group(l, sp)
     {
-        share_parts_wake(c, &sp->parked);
+        share_partition_wake_all(sp);
     }
 }
 
@@ -361,7 +391,7 @@ static void committed(void *context, uint64_t mark)
         ASSERT(sp->saving_generation == sp->state.committed + 1);
         share_spans_committed(&sp->state, sp->saving_generation);
         if (!was_started && share_partition_is_started(sp)) {
-            share_parts_wake(l->partition->core, &sp->parked);
+            share_partition_wake_all(sp);
         }
         share_partition_changed(sp);
     }

@@ -61,9 +61,15 @@ struct share_partition *share_leader_find(struct share_leader *l, struct bytes g
  * has too many groups. */
 struct share_partition *share_leader_create(struct share_leader *l, struct bytes group,
                                             int32_t state_epoch);
+/* Replaces a group's state by one that starts at the high watermark, and has the same epoch, consumer and counters. Frees `old`,
+ * unless it returns NULL because memory ran out. */
+struct share_partition *share_leader_purge(struct share_leader *l, struct share_partition *old);
 /* Deletes a group's state. If `sp` is NULL, the deletion is still recorded as a fence. */
 void share_leader_delete(struct share_leader *l, struct share_partition *sp,
                          struct share_fence deletion);
+
+/* Requests a save that changes nothing. Its commit proves that no newer leader had opened the state before this call. */
+void share_leader_prove(struct share_leader *l);
 
 void share_leader_save_soon(struct share_leader *l, struct share_partition *sp);
 /* Calls w->done() asynchronously. If the state is not loaded yet, w->done() is called once it is. Otherwise w->done() is called once

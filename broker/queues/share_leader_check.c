@@ -20,7 +20,8 @@ static const char *check_group(const struct share_partition *sp)
     if (s->records[SHARE_RECORD_LOCKED] > 0 && !share_partition_is_started(sp)) {
         return "a group delivers before its start offset is committed";
     }
-    if (s->records[SHARE_RECORD_LOCKED] + s->records[SHARE_RECORD_WAITING] > 0 &&
+    if ((s->records[SHARE_RECORD_LOCKED] + s->records[SHARE_RECORD_WAITING] > 0 ||
+         (share_spans_next_to_show(s) != NULL && !list_linked(&sp->saving))) &&
         !timer_pending(&sp->timer)) {
         return "a lock or a wait has no timer";
     }

@@ -2,16 +2,30 @@
  *
  * A leader may have been deposed without knowing it. It must not deliver a record that a consumer has already accepted at the new
  * leader. So records are sent only after a majority has confirmed the leadership. If the same call also acknowledges records, the
- * commit of those acknowledgements is proof enough, because a new leader fences the stored state before it accepts anything.
+ * commit of those acknowledgements is proof enough, because a new leader fences the stored state before it accepts anything. For
+ * the same reason, stored locks need no confirmation, and the use of a receipt is committed even if it changes nothing.
  */
 #include "broker/queues/share_part_ops.h"
 
 #include "broker/partition/remote_log.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_events.h"
+#include "broker/queues/share_hidden.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_min_bytes.h"
+#include "broker/queues/share_repeat.h"
 #include "broker/queues/share_start.h"
+
+/* Like share_leader_get(), but also checks the feature level if the call uses receipts. */
+static enum kafka_error leader_for(struct partition *p, bool uses_receipts,
+                                   struct share_leader **out)
+{
+    enum kafka_error error = share_leader_get(p, out);
+
+    return error == KAFKA_NONE && uses_receipts && !image_allows(p->core->image, FEATURE_LEVEL_4)
+               ? KAFKA_UNSUPPORTED_VERSION
+               : error;
+}
 
 /* ---- acknowledging ---- */
 
@@ -54,13 +68,81 @@ static void acknowledge(struct share_partition *sp, struct share_part *part, str
     }
 }
 
+static void use_receipts(struct share_leader *l, struct share_part *part)
+{
+    struct share_partition *sp = share_leader_find(l, part->call->group);
+    int64_t wall_ms = bands_now_ms(l->partition);
+
+    if (sp != NULL && (sp->is_corrupt || sp->state.failed)) {
+        acknowledged(&part->ack_waiter, KAFKA_STORAGE_ERROR);
+        return;
+    }
+    for (struct share_receipt *r = part->receipts; r < part->receipts + part->receipt_count; r++) {
+        r->result = sp == NULL || sp->state.failed || r->state_epoch != sp->state_epoch
+                        ? SHARE_RECEIPT_GONE
+                        : share_hidden_use(&sp->state, r, wall_ms);
+    }
+    if (sp != NULL) {
+        sp->state.wants_save = true;
+        share_partition_plan_sweep(sp);
+        share_partition_changed(sp);
+    } else {
+        share_leader_prove(l);
+    }
+    part->ack_waiter.done = acknowledged;
+    share_leader_await(l, &part->ack_waiter);
+}
+
+static void loaded_for_ack(struct share_waiter *w, enum kafka_error error)
+{
+    struct share_part *part = CONTAINER_OF(w, struct share_part, ack_waiter);
+
+    if (error == KAFKA_NONE) {
+        share_part_acknowledge(&part->ack_op, part->ack_op.at);
+    } else {
+        acknowledged(w, error);
+    }
+}
+
+static bool may_have_stored_locks(const struct share_part *part, const struct partition *p)
+{
+    return p != NULL && group_config_i64(p->core->config, p->core->image, part->call->group,
+                                         GROUP_CONFIG_WEIR_SHARE_LOCK_MS) > 0;
+}
+
+/* Stored locks outlast their leader, so the state is loaded for a request that may refer to one. Returns false if the operation has
+ * failed or waits. */
+static bool load_for_ack(struct share_part *part, struct partition *p, struct share_leader **l)
+{
+    part->ack_error = leader_for(p, part->receipt_count > 0, l);
+    if (part->ack_error != KAFKA_NONE) {
+        partition_op_finish(&part->ack_op);
+        return false;
+    }
+    if ((*l)->phase != SHARE_LEADER_ACTIVE) {
+        part->ack_waiter.done = loaded_for_ack;
+        share_leader_await(*l, &part->ack_waiter);
+        return false;
+    }
+    return true;
+}
+
 void share_part_acknowledge(struct partition_op *op, struct partition *p)
 {
     struct share_part *part = CONTAINER_OF(op, struct share_part, ack_op);
     struct share_leader *l = share_leader_active(p);
+
+    if ((part->receipt_count > 0 || (l == NULL && may_have_stored_locks(part, p))) &&
+        !load_for_ack(part, p, &l)) {
+        return;
+    }
+    if (part->receipt_count > 0) {
+        use_receipts(l, part);
+        return;
+    }
     struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
 
-    /* Locks exist only in memory, so if the group is not loaded, no member holds one. */
+    /* Other locks exist only in memory, so if the group is not loaded, no member holds one. */
     if (sp == NULL) {
         bool leads = p != NULL && partition_check_epoch(p, -1) == KAFKA_NONE;
 
@@ -76,7 +158,8 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     struct share_time now = share_partition_time(sp);
 
     acknowledge(sp, part, now);
-    if (part->release) {
+    /* A node that shuts down closes all connections, but stored locks must outlast that. */
+    if (part->release && !(sp->settings.stores_locks && p->core->stopping)) {
         share_spans_release_all(&sp->state, part->call->member, now);
     }
     share_partition_plan_sweep(sp);
@@ -104,9 +187,54 @@ static void confirmed(struct replica_confirmation *c, bool leads)
     partition_op_finish(&part->acquire_op);
 }
 
+/* Makes the records of a reply that will not be sent available again, unless a receive may have been repeated since. */
+static void undo_stored(struct share_partition *sp, const struct share_part *part)
+{
+    const struct share_acquired *at = (const void *)part->acquired_ranges.at;
+    bool is_receive = part->call->receive.is_wanted;
+
+    for (size_t i = 0; i < part->acquired_ranges.len / sizeof(*at); i++) {
+        for (struct share_span *span = share_spans_from(&sp->state, at[i].first_offset);
+             span != NULL && span->last <= at[i].last_offset;
+             span = share_spans_from(&sp->state, span->last + 1)) {
+            if (span->state == SHARE_RECORD_HIDDEN &&
+                span->delivery_count == at[i].delivery_count &&
+                (is_receive ? span->member == NULL : span_has_member(span))) {
+                share_hidden_undo(&sp->state, span);
+            }
+        }
+    }
+    share_partition_changed(sp);
+}
+
+static void locks_stored(struct share_waiter *w, enum kafka_error error)
+{
+    struct share_part *part = CONTAINER_OF(w, struct share_part, acquire_waiter);
+    struct share_leader *l =
+        error == KAFKA_REQUEST_TIMED_OUT ? share_leader_active(part->acquire_op.at) : NULL;
+    struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
+
+    if (sp != NULL && sp->state_epoch == part->state_epoch) {
+        undo_stored(sp, part);
+    }
+    if (error != KAFKA_NONE) {
+        part->error = error;
+        part->record_count = 0;
+    }
+    partition_op_finish(&part->acquire_op);
+}
+
+static void receive(struct share_partition *sp, struct share_part *part)
+{
+    share_partition_advance(sp);
+    if (part->call->receive.attempt_id.len == 0 || sp->state.failed || !share_repeat(sp, part)) {
+        share_acquire(sp, part);
+    }
+}
+
 static void acquire_if_enough(struct share_partition *sp, struct share_part *part)
 {
-    size_t ready = part->bytes_min > 1 && share_can_acquire(sp)
+    size_t ready = part->bytes_min > 1 && share_free_locks(sp) > 0 && share_can_acquire(sp)
                        ? share_ready_bytes(sp, part->bytes_min)
                        : part->bytes_min;
 
@@ -139,26 +267,25 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
     }
     sp->has_woken = sp->has_woken && !was_woken;
     share_rights_fetched(sp, call->caller);
-    int64_t oldest = partition_log_start(l->partition);
-
-    if (sp->bands == NULL && oldest == LOG_START_UNKNOWN) {
+    if (sp->bands == NULL && partition_log_start(l->partition) == LOG_START_UNKNOWN) {
         part->error = KAFKA_STORAGE_ERROR;
         part->message = BYTES("The partition's list of remote objects is still loading");
         return;
     }
-    if (l->has_lost_state && sp->bands == NULL && sp->state_epoch == 0) {
-        share_start_at(sp, (struct share_start){oldest, oldest});
-    }
     if (share_start(sp) != OK) {
         part->error = KAFKA_STORAGE_ERROR;
-    } else if (share_partition_is_started(sp)) {
-        acquire_if_enough(sp, part);
-    } else {
+    } else if (!share_partition_is_started(sp)) {
         part->is_busy = true;
+    } else if (call->receive.is_wanted) {
+        receive(sp, part);
+    } else {
+        acquire_if_enough(sp, part);
     }
+    part->state_epoch = sp->state_epoch;
+    part->stores_locks = call->receive.is_wanted || sp->settings.stores_locks;
     if (part->record_count == 0 && part->error == KAFKA_NONE && part->is_first &&
         part->bytes_ready == 0) {
-        share_part_park(&sp->parked, part);
+        share_part_park(call->receive.is_wanted ? &sp->parked_receives : &sp->parked, part);
     }
     share_partition_changed(sp);
 }
@@ -170,12 +297,17 @@ void share_part_acquire(struct partition_op *op, struct partition *p)
     bool was_woken = part->was_woken;
 
     part->is_busy = part->did_park = part->was_woken = false;
-    part->error = share_leader_get(p, &l);
+    part->error = leader_for(p, part->call->receive.is_wanted, &l);
     if (part->error == KAFKA_NONE && l->phase == SHARE_LEADER_ACTIVE) {
         acquire(l, part, was_woken);
     } else if (part->error == KAFKA_NONE && part->is_first) {
         part->is_busy = true;
         share_part_park(&l->parked, part);
+    }
+    if (part->record_count > 0 && part->stores_locks) {
+        part->acquire_waiter.done = locks_stored;
+        share_leader_await(l, &part->acquire_waiter);
+        return;
     }
     if (part->record_count > 0 && replica_is_replicated(&p->replica) &&
         !part->ack_proves_leadership) {

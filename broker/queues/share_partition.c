@@ -49,6 +49,38 @@ void share_parts_wake(struct core *c, struct list *parked)
     }
 }
 
+void share_partition_wake_all(struct share_partition *sp)
+{
+    share_parts_wake(sp->partition->core, &sp->parked);
+    share_parts_wake(sp->partition->core, &sp->parked_receives);
+}
+
+static void wake_one(struct share_partition *sp)
+{
+    struct list *parked = NULL;
+
+    if (!list_empty(&sp->parked) && share_free_locks(sp) > 0) {
+        parked = &sp->parked;
+    } else if (!list_empty(&sp->parked_receives) && share_free_receipts(sp) > 0) {
+        parked = &sp->parked_receives;
+    }
+    if (parked != NULL && share_can_acquire(sp)) {
+        sp->has_woken = true;
+        wake_first(sp->partition->core, parked);
+    }
+}
+
+static void wake_busy(struct core *c, struct list *parked)
+{
+    list_for_each (parked, link) {
+        if (CONTAINER_OF(link, struct share_part, parked)->is_busy) {
+            list_remove(parked, link);
+            list_add_first(parked, link);
+            wake_first(c, parked);
+        }
+    }
+}
+
 /* ---- settings and clocks ---- */
 
 static void follow_filter(struct share_partition *sp)
@@ -145,6 +177,7 @@ static void set_timer(struct share_partition *sp)
     struct core *c = sp->partition->core;
     const struct share_span *locked = share_spans_next(&sp->state, SHARE_RECORD_LOCKED);
     const struct share_span *waiting = share_spans_next(&sp->state, SHARE_RECORD_WAITING);
+    const struct share_span *hidden = share_spans_next_to_show(&sp->state);
     int64_t wall_ms = MIN(sp->next_due_ms, sp->head_expires_ms);
     uint64_t due_us = sp->sweep_us == 0 ? UINT64_MAX : sp->sweep_us;
 
@@ -152,6 +185,7 @@ static void set_timer(struct share_partition *sp)
         due_us = MIN(due_us, (uint64_t)(locked->by_state.major + 1) * US_PER_MS);
     }
     wall_ms = waiting == NULL ? wall_ms : MIN(wall_ms, waiting->by_state.major);
+    wall_ms = hidden == NULL ? wall_ms : MIN(wall_ms, hidden->by_state.major);
     if (wall_ms != INT64_MAX) {
         int64_t now_ms = bands_now_ms(sp->partition);
         int64_t wait_ms = MIN(MAX(wall_ms, now_ms) - now_ms, WALL_WAIT_MS_MAX);
@@ -164,17 +198,26 @@ static void set_timer(struct share_partition *sp)
     }
 }
 
+void share_partition_advance(struct share_partition *sp)
+{
+    int64_t available = sp->state.records[SHARE_RECORD_AVAILABLE];
+
+    share_spans_advance(&sp->state, share_partition_time(sp), TIMEOUTS_PER_TURN);
+    if (sp->state.records[SHARE_RECORD_AVAILABLE] > available) {
+        share_partition_plan_sweep(sp);
+    }
+}
+
 static void timer_fired(struct timer *t)
 {
     struct share_partition *sp = CONTAINER_OF(t, struct share_partition, timer);
     struct share_time now = share_partition_time(sp);
     uint64_t now_us = sp->partition->core->now_us;
-    int64_t available = sp->state.records[SHARE_RECORD_AVAILABLE];
 
     share_partition_refresh(sp);
-    share_spans_advance(&sp->state, now, TIMEOUTS_PER_TURN);
-    if (sp->next_due_ms <= now.wall_ms || sp->state.records[SHARE_RECORD_AVAILABLE] > available) {
-        sp->next_due_ms = sp->next_due_ms <= now.wall_ms ? INT64_MAX : sp->next_due_ms;
+    share_partition_advance(sp);
+    if (sp->next_due_ms <= now.wall_ms) {
+        sp->next_due_ms = INT64_MAX;
         share_partition_plan_sweep(sp);
     }
     if ((sp->sweep_us != 0 && sp->sweep_us <= now_us) || sp->head_expires_ms <= now.wall_ms) {
@@ -210,9 +253,8 @@ void share_partition_changed(struct share_partition *sp)
     if (s->wants_save || s->failed || share_format_pending(s) >= SAVE_PENDING_MIN) {
         share_leader_save_soon(sp->leader, sp);
     }
-    if (!sp->has_woken && !list_empty(&sp->parked) && share_can_acquire(sp)) {
-        sp->has_woken = true;
-        wake_first(sp->partition->core, &sp->parked);
+    if (!sp->has_woken) {
+        wake_one(sp);
     }
     share_schedule_run(sp);
     set_timer(sp);
@@ -227,13 +269,8 @@ void share_partition_resume(struct share_partition *sp)
         return;
     }
     share_partition_refresh(sp);
-    list_for_each (&sp->parked, link) {
-        if (CONTAINER_OF(link, struct share_part, parked)->is_busy) {
-            list_remove(&sp->parked, link);
-            list_add_first(&sp->parked, link);
-            wake_first(sp->partition->core, &sp->parked);
-        }
-    }
+    wake_busy(sp->partition->core, &sp->parked);
+    wake_busy(sp->partition->core, &sp->parked_receives);
     sp->scan_is_interrupted = false;
     if (sp->sweep_is_interrupted) {
         sp->sweep_us = sp->partition->core->now_us;
@@ -299,7 +336,7 @@ void share_partition_free(struct share_partition *sp)
 {
     struct core *c = sp->partition->core;
 
-    share_parts_wake(c, &sp->parked);
+    share_partition_wake_all(sp);
     timer_wheel_cancel(&c->timers, &sp->timer);
     share_start_cancel(sp);
     dead_letters_close(sp);
@@ -351,13 +388,13 @@ void share_partition_describe(struct share_partition *sp, struct share_summary *
     out->start_offset =
         MAX(MIN(lowest, share_spans_lowest(s)), partition_log_start_min(sp->partition));
     out->lag = is_known ? backlog.ready + postponed.waiting + unfinished(s) : -1;
-    out->depth =
-        (struct share_depth){.ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
-                             .locked = s->records[SHARE_RECORD_LOCKED],
-                             .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed +
-                                        s->keys.deferred + postponed.waiting,
-                             .scheduled = backlog.scheduled + postponed.scheduled + s->delayed,
-                             .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
+    out->depth = (struct share_depth){
+        .ready = backlog.ready + s->records[SHARE_RECORD_AVAILABLE],
+        .locked = s->records[SHARE_RECORD_LOCKED] + s->records[SHARE_RECORD_HIDDEN],
+        .waiting = s->records[SHARE_RECORD_WAITING] - s->delayed + s->records[SHARE_RECORD_QUEUED] +
+                   s->keys.deferred + postponed.waiting,
+        .scheduled = backlog.scheduled + postponed.scheduled + s->delayed,
+        .dead_letters_pending = s->records[SHARE_RECORD_DEAD]};
     if (out->depth.ready > 0 && sp->oldest_ready_ms > 0) {
         out->depth.oldest_ready_age_ms = MAX(bands_now_ms(sp->partition) - sp->oldest_ready_ms, 0);
     }

@@ -62,7 +62,8 @@ struct share_partition {
     int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;
 
-    struct list parked;  /* struct share_part: fetches that wait, oldest first */
+    /* struct share_part: fetches and receives that wait, oldest first. They have different limits. */
+    struct list parked, parked_receives;
     uint64_t fetched_us; /* time of the last fetch; 0: none */
     bool has_woken;      /* a parked fetch was woken and has not retried yet */
 
@@ -99,6 +100,8 @@ enum err share_partition_open_scan(struct share_partition *sp, int64_t offset);
 
 /* Applies any change of the settings or of the log start offset. */
 void share_partition_refresh(struct share_partition *sp);
+/* Ends the locks and waits that are over, without waiting for the timer. It does a bounded amount of work. */
+void share_partition_advance(struct share_partition *sp);
 /* Requests a save, wakes a fetch, writes dead letters and sets the timer, each only if needed. */
 void share_partition_changed(struct share_partition *sp);
 /* Continues the group's work after a disk read, the index or the schedule has made progress. It calls share_partition_refresh() and
@@ -126,3 +129,5 @@ bool share_partition_is_deeper(struct share_partition *sp, int64_t limit);
  * to acquire records again. */
 void share_part_park(struct list *parked, struct share_part *part);
 void share_parts_wake(struct core *c, struct list *parked);
+/* Wakes all fetches and receives that wait for the group. */
+void share_partition_wake_all(struct share_partition *sp);

@@ -27,15 +27,32 @@ static bool has_workers(const struct share_partition *sp)
  * would then disable retention. */
 static bool holds(const struct share_partition *sp, const struct share_span *span)
 {
-    if (span->state == SHARE_RECORD_AVAILABLE) {
+    if (span->state == SHARE_RECORD_AVAILABLE || span->state == SHARE_RECORD_QUEUED) {
         return span->delivery_count > 0 &&
                (sp->settings.dead_letter_topic.len > 0 || has_workers(sp));
     }
-    return span->state != SHARE_RECORD_LOCKED || span->delivery_count > 1;
+    return !span_is_held(span) || span->delivery_count > 1;
+}
+
+/* A record that has used all its attempts is kept until its dead letter is written, whatever happens to expired ones. */
+static int64_t lowest_dead(const struct share_partition *sp)
+{
+    const struct share_spans *s = &sp->state;
+    int64_t lowest = INT64_MAX;
+
+    for (const struct share_span *span = share_spans_next(s, SHARE_RECORD_DEAD); span != NULL;
+         span = share_spans_after(s, span)) {
+        lowest =
+            span->last < sp->log_start ? lowest : MIN(lowest, MAX(span_first(span), sp->log_start));
+    }
+    return lowest;
 }
 
 int64_t share_removal_held_from(const struct share_partition *sp)
 {
+    if (sp->settings.drops_expired) {
+        return lowest_dead(sp);
+    }
     const struct share_span *span = share_spans_from(&sp->state, sp->log_start);
 
     while (span != NULL && !holds(sp, span)) {
@@ -70,7 +87,7 @@ static void give_up_abandoned(struct share_partition *sp)
 void share_removal_begin(struct share_partition *sp)
 {
     share_partition_refresh(sp);
-    if (sp->settings.dead_letter_topic.len > 0 && !has_workers(sp) && !sp->state.failed) {
+    if (share_keeps_expired(&sp->settings) && !has_workers(sp) && !sp->state.failed) {
         give_up_abandoned(sp);
     }
     share_partition_changed(sp);

@@ -2,6 +2,7 @@
  *
  * HOLD   Once a record has had a failed attempt, retention.ms does not delete it until it is finished. If the record is past its
  *        retention time and no worker fetches, it becomes a dead letter. So an abandoned group does not hold the log forever.
+ *        With weir.share.expired=drop, only records that wait for their dead letter are held.
  * COUNT  Every unfinished record that is deleted is counted as SHARE_REMOVED. If the record had been delivered, it also gets a dead
  *        letter, without a copy of its content (share_spans_drop()). The log start is saved with the group's position, so a new leader
  *        can count the records that were deleted since the last save.

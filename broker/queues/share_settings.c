@@ -52,11 +52,18 @@ void share_settings_resolve(const struct config *config, const struct image *ima
         .key_order =
             bytes_equal(group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_ORDER), BYTES("key")),
         .ttl_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_TTL_MS),
+        .drops_expired =
+            bytes_equal(group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_EXPIRED), BYTES("drop")),
         .filter = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_FILTER),
         .owner = own_config(own, OWNER_SETTING),
     };
     struct bytes attempts = group_config_text(&v, own, GROUP_CONFIG_WEIR_SHARE_ATTEMPTS);
+    int64_t attempts_max = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_ATTEMPTS_MAX);
+    int64_t stored_lock_ms = group_config_number(&v, own, GROUP_CONFIG_WEIR_SHARE_LOCK_MS);
 
+    out->stores_locks = stored_lock_ms > 0 && image != NULL && image_allows(image, FEATURE_LEVEL_4);
+    out->lock_ms = stored_lock_ms > 0 ? stored_lock_ms : out->lock_ms;
+    out->delivery_limit = attempts_max > 0 ? (int32_t)attempts_max : out->delivery_limit;
     out->delivery_limit = bytes_equal(attempts, BYTES("once")) ? 1 : out->delivery_limit;
     out->is_unlimited = bytes_equal(attempts, BYTES("unlimited"));
     resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);

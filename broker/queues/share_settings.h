@@ -6,8 +6,10 @@
 enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
 
 struct share_settings {
-    int64_t lock_ms;        /* share.record.lock.duration.ms */
-    int32_t delivery_limit; /* share.delivery.count.limit, or 1 with weir.share.attempts=once */
+    int64_t lock_ms;   /* weir.share.lock.ms, or else share.record.lock.duration.ms */
+    bool stores_locks; /* weir.share.lock.ms is set */
+    int32_t
+        delivery_limit; /* 1 with weir.share.attempts=once, weir.share.attempts.max, or else share.delivery.count.limit */
     bool is_unlimited;      /* weir.share.attempts=unlimited: retry beyond delivery_limit */
     int32_t locks_max;      /* share.partition.max.record.locks */
     bool may_renew;         /* share.renew.acknowledge.enable */
@@ -25,11 +27,18 @@ struct share_settings {
     int32_t waiting_max;    /* weir.share.waiting.max */
     bool key_order;         /* weir.share.order is `key` */
     int64_t ttl_ms;         /* weir.share.ttl.ms; 0 or less: none */
+    bool drops_expired;     /* weir.share.expired is `drop` */
     struct bytes filter;    /* weir.share.filter (protocol/record_filter.h); empty: none */
 
     struct bytes
         owner; /* the user who last changed the settings, or empty (broker/security/owner.h) */
 };
+
+/* Do expired records get dead letters? */
+static inline bool share_keeps_expired(const struct share_settings *settings)
+{
+    return settings->dead_letter_topic.len > 0 && !settings->drops_expired;
+}
 
 /* Resolves the effective values. Texts point into the image or the configuration. Any core may call it. */
 void share_settings_resolve(const struct config *config, const struct image *image,

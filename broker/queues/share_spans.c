@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/queues/share_format.h"
+#include "broker/queues/share_holders.h"
 #include "broker/queues/share_keys.h"
 
 #include <stdio.h>
@@ -39,43 +40,6 @@ static void *allocate(struct share_spans *s, size_t bytes)
     return at;
 }
 
-/* ---- members ---- */
-
-static bool is_member(const struct map_link *link, const void *id)
-{
-    const struct share_member *m = CONTAINER_OF(link, const struct share_member, link);
-
-    return bytes_equal((struct bytes){m->id, m->id_len}, *(const struct bytes *)id);
-}
-
-static struct share_member *member_find(const struct share_spans *s, struct bytes id)
-{
-    struct map_link *link = map_find(&s->members, bytes_hash(id, s->seed), is_member, &id);
-
-    return link == NULL ? NULL : CONTAINER_OF(link, struct share_member, link);
-}
-
-static struct share_member *member_get(struct share_spans *s, const struct share_holder *holder)
-{
-    struct share_member *m = member_find(s, holder->member);
-
-    if (m != NULL || (m = allocate(s, sizeof(*m) + holder->member.len)) == NULL) {
-        return m;
-    }
-    m->id_len = holder->member.len;
-    if (m->id_len > 0) {
-        memcpy(m->id, holder->member.at, m->id_len);
-    }
-    m->client_id[0] = '-';
-    for (size_t i = 0; i < MIN(holder->client_id.len, (size_t)SHARE_CLIENT_ID_BYTES_MAX); i++) {
-        uint8_t c = holder->client_id.at[i];
-
-        m->client_id[i] = (char)(c > ' ' && c <= '~' && c != ',' ? c : '_');
-    }
-    map_add(&s->members, bytes_hash(holder->member, s->seed), &m->link);
-    return m;
-}
-
 /* ---- spans ---- */
 
 static void count(struct share_spans *s, const struct share_span *span, int64_t records)
@@ -97,11 +61,9 @@ static void leave_state(struct share_spans *s, struct share_span *span)
 {
     ordered_remove(&s->by_state[span->state], &span->by_state);
     count(s, span, -span_size(span));
-    if (span->member != NULL && --span->member->span_count == 0) {
-        map_remove(&s->members, &span->member->link);
-        mem_counted_free(span->member);
+    if (span->member != NULL) {
+        share_holder_give_back(s, span);
     }
-    span->member = NULL;
 }
 
 static void mark_unsaved(struct share_spans *s, struct share_span *span)
@@ -203,11 +165,11 @@ bool share_spans_cut(struct share_spans *s, struct share_span *span, int64_t las
     }
     *rest = *span;
     rest->by_offset.major = last + 1;
-    rest->unsaved = (struct list_link){0};
+    rest->unsaved = rest->held = (struct list_link){0};
     rest->has_entry = false;
     rest->history = history == NULL ? NULL : memcpy(history, span->history, history_bytes);
     if (rest->member != NULL) {
-        rest->member->span_count++;
+        list_add_last(&rest->member->spans, &rest->held);
     }
     count(s, span, -span_size(rest));
     span->last = last;
@@ -227,18 +189,8 @@ void share_spans_move(struct share_spans *s, struct share_span *span, enum share
     enter_state(s, span);
 }
 
-void share_spans_lock(struct share_spans *s, struct share_span *span,
-                      const struct share_holder *holder)
+void share_spans_count_delivery(struct share_spans *s, struct share_span *span)
 {
-    struct share_member *member = member_get(s, holder);
-
-    ASSERT(span->state == SHARE_RECORD_AVAILABLE);
-    if (member == NULL) {
-        return;
-    }
-    share_spans_move(s, span, SHARE_RECORD_LOCKED, holder->now_ms + s->settings->lock_ms);
-    span->member = member;
-    member->span_count++;
     span->delivery_count = (int16_t)MIN(span->delivery_count + 1, INT16_MAX);
     if (span->first_size == 0) {
         span->first_size = (int32_t)MIN(span_size(span), INT32_MAX);
@@ -246,26 +198,64 @@ void share_spans_lock(struct share_spans *s, struct share_span *span,
     s->outcomes[SHARE_DELIVERED] += (uint64_t)span_size(span);
 }
 
+void share_spans_lock(struct share_spans *s, struct share_span *span,
+                      const struct share_holder *holder)
+{
+    ASSERT(span->state == SHARE_RECORD_AVAILABLE);
+    share_spans_move(s, span, SHARE_RECORD_LOCKED, holder->now_ms + s->settings->lock_ms);
+    if (share_holder_take(s, span, (struct share_holder_name){holder->member, false},
+                          holder->client_id)) {
+        share_spans_count_delivery(s, span);
+    } else {
+        share_spans_move(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
+    }
+}
+
 void share_spans_extend(struct share_spans *s, struct share_span *span, int64_t last)
 {
-    ASSERT(span->state == SHARE_RECORD_LOCKED && !span->has_entry && span->key == NULL);
+    ASSERT(span_is_held(span) && !span->has_entry && span->key == NULL);
     count(s, span, last - span->last);
     s->outcomes[SHARE_DELIVERED] += (uint64_t)(last - span->last);
     span->last = last;
     span->first_size = (int32_t)MIN(span_size(span), INT32_MAX);
 }
 
-static void change(struct share_spans *s, struct share_span *span, enum share_record_state state,
-                   int64_t order)
+void share_spans_save_soon(struct share_spans *s, struct share_span *span)
 {
-    share_spans_move(s, span, state, order);
     mark_unsaved(s, span);
     s->wants_save = true;
 }
 
+void share_spans_change(struct share_spans *s, struct share_span *span,
+                        enum share_record_state state, int64_t order)
+{
+    share_spans_move(s, span, state, order);
+    share_spans_save_soon(s, span);
+    if (span->key != NULL) {
+        share_key_arrange(s, span->key);
+    }
+}
+
+static void set_deadline(struct share_spans *s, struct share_span *span, int64_t deadline_ms)
+{
+    ordered_remove(&s->by_state[span->state], &span->by_state);
+    span->by_state.major = deadline_ms;
+    ordered_add(&s->by_state[span->state], &span->by_state);
+}
+
+void share_spans_hide(struct share_spans *s, struct share_span *span, int64_t until_ms)
+{
+    if (span->state == SHARE_RECORD_HIDDEN) {
+        set_deadline(s, span, until_ms);
+        share_spans_save_soon(s, span);
+    } else {
+        share_spans_change(s, span, SHARE_RECORD_HIDDEN, until_ms);
+    }
+}
+
 void share_spans_delay(struct share_spans *s, struct share_span *span, int64_t due_ms)
 {
-    change(s, span, SHARE_RECORD_WAITING, due_ms);
+    share_spans_change(s, span, SHARE_RECORD_WAITING, due_ms);
 }
 
 void share_spans_finish(struct share_spans *s, struct share_span *span)
@@ -274,7 +264,7 @@ void share_spans_finish(struct share_spans *s, struct share_span *span)
         share_format_remove(s, (uint64_t)span_first(span));
     }
     if (span->key != NULL) {
-        share_key_free(s, span->key);
+        share_key_free(s, span);
     }
     span_free(s, span);
     s->wants_save = true;
@@ -287,21 +277,22 @@ void share_spans_give_up(struct share_spans *s, struct share_span *span, enum sh
                                                   [SHARE_CAUSE_EXPIRED] = SHARE_EXPIRED};
 
     s->outcomes[outcomes[cause]] += (uint64_t)span_size(span);
-    if (s->settings->dead_letter_topic.len == 0) {
+    if (cause == SHARE_CAUSE_EXPIRED ? !share_keeps_expired(s->settings)
+                                     : s->settings->dead_letter_topic.len == 0) {
         s->outcomes[SHARE_DISCARDED] += (uint64_t)span_size(span);
         share_spans_finish(s, span);
         return;
     }
     span->cause = (uint8_t)cause;
-    change(s, span, SHARE_RECORD_DEAD, s->generation);
+    share_spans_change(s, span, SHARE_RECORD_DEAD, s->generation);
 }
 
 void share_spans_drop(struct share_spans *s, struct share_span *span)
 {
     s->outcomes[SHARE_REMOVED] += (uint64_t)span_size(span);
-    if (span->delivery_count > 0 && s->settings->dead_letter_topic.len > 0) {
+    if (span->delivery_count > 0 && share_keeps_expired(s->settings)) {
         span->cause = SHARE_CAUSE_EXPIRED;
-        change(s, span, SHARE_RECORD_DEAD, s->generation);
+        share_spans_change(s, span, SHARE_RECORD_DEAD, s->generation);
     } else {
         share_spans_finish(s, span);
     }
@@ -317,9 +308,10 @@ static void add_history(struct share_spans *s, struct share_span *span, int64_t 
         return;
     }
     char text[SHARE_HISTORY_BYTES_MAX + 1];
-    int len = snprintf(
-        text, sizeof(text), "%s%s%" PRId64 " %s %s", span->history == NULL ? "" : span->history,
-        span->history == NULL ? "" : ", ", wall_ms, span->member->client_id, outcome);
+    int len =
+        snprintf(text, sizeof(text), "%s%s%" PRId64 " %s %s",
+                 span->history == NULL ? "" : span->history, span->history == NULL ? "" : ", ",
+                 wall_ms, span->member == NULL ? "-" : span->member->client_id, outcome);
     char *history = len > SHARE_HISTORY_BYTES_MAX ? NULL : allocate(s, (size_t)len + 1);
 
     if (history != NULL) {
@@ -356,16 +348,30 @@ static void retry(struct share_spans *s, struct share_span *span, enum failure w
         share_spans_give_up(s, span, SHARE_CAUSE_EXHAUSTED);
     } else if (why != FAILURE_CLOSED && s->settings->backoff_ms > 0) {
         /* The clock is rounded down, so one more millisecond keeps the retry from being early. */
-        change(s, span, SHARE_RECORD_WAITING, wall_ms + backoff_ms(s, span->delivery_count) + 1);
-    } else if (is_at_limit) {
-        /* Retries go first, so without a pause a record that always fails would stop all others. */
-        change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
+        share_spans_change(s, span, SHARE_RECORD_WAITING,
+                           wall_ms + backoff_ms(s, span->delivery_count) + 1);
+    } else if (is_at_limit && span_has_member(span)) {
+        /* Retries go first, so without a pause a record that always fails would stop all others. A receipt has its own time. */
+        share_spans_change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
     } else {
-        change(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
+        share_spans_change(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
     }
 }
 
+void share_spans_release(struct share_spans *s, struct share_span *span, int64_t wall_ms)
+{
+    retry(s, span, FAILURE_RELEASED, wall_ms);
+}
+
 /* ---- time and the log ---- */
+
+/* Very many stored locks can end at once. They get only half of a save, so that receives can go on. */
+struct share_span *share_spans_next_to_show(const struct share_spans *s)
+{
+    struct share_span *span = share_spans_next(s, SHARE_RECORD_HIDDEN);
+
+    return span != NULL && share_format_pending(s) < SHARE_PENDING_MAX / 2 ? span : NULL;
+}
 
 void share_spans_advance(struct share_spans *s, struct share_time now, int max)
 {
@@ -374,6 +380,14 @@ void share_spans_advance(struct share_spans *s, struct share_time now, int max)
     while (max > 0 && (span = share_spans_next(s, SHARE_RECORD_WAITING)) != NULL &&
            span->by_state.major <= now.wall_ms) {
         share_spans_move(s, span, SHARE_RECORD_AVAILABLE, -span->priority);
+        if (span->key != NULL) {
+            share_key_arrange(s, span->key);
+        }
+        max--;
+    }
+    while (max > 0 && (span = share_spans_next_to_show(s)) != NULL &&
+           span->by_state.major <= now.wall_ms) {
+        retry(s, span, FAILURE_TIMED_OUT, now.wall_ms);
         max--;
     }
     while (max > 0 && (span = share_spans_next(s, SHARE_RECORD_LOCKED)) != NULL &&
@@ -404,7 +418,7 @@ void share_spans_trim(struct share_spans *s, int64_t log_start)
     s->log_start = log_start;
     trim_postponed(s, log_start);
     while (span != NULL && span_first(span) < log_start) {
-        bool goes = span->state == SHARE_RECORD_AVAILABLE || span->state == SHARE_RECORD_WAITING;
+        bool goes = !span_is_held(span) && span->state != SHARE_RECORD_DEAD;
 
         if (goes && share_format_pending(s) >= SHARE_PENDING_MAX) {
             s->needs_trim = true;
@@ -455,10 +469,10 @@ static const char *check_ack(const struct share_spans *s, const struct share_mem
     for (int64_t offset = MAX(ack->first_offset, start_offset); offset <= ack->last_offset;) {
         const struct share_span *span = share_spans_from(s, offset);
 
-        if (span == NULL || span_first(span) > offset || span->state != SHARE_RECORD_LOCKED) {
+        if (span == NULL || span_first(span) > offset || !span_is_held(span)) {
             return "The record is not acquired; its lock may have expired";
         }
-        if (span->member != member) {
+        if (member == NULL || span->member != member) {
             return "The record is acquired by another member";
         }
         offset = span->last + 1;
@@ -485,9 +499,11 @@ static void settle(struct share_spans *s, struct share_span *span, enum share_ac
         share_spans_give_up(s, span, SHARE_CAUSE_REJECTED);
         break;
     case SHARE_ACK_RENEW:
-        ordered_remove(&s->by_state[SHARE_RECORD_LOCKED], &span->by_state);
-        span->by_state.major = now.monotonic_ms + s->settings->lock_ms;
-        ordered_add(&s->by_state[SHARE_RECORD_LOCKED], &span->by_state);
+        if (span->state == SHARE_RECORD_HIDDEN) {
+            share_spans_hide(s, span, share_hidden_until(now.wall_ms, s->settings->lock_ms));
+        } else {
+            set_deadline(s, span, now.monotonic_ms + s->settings->lock_ms);
+        }
         break;
     }
 }
@@ -514,7 +530,8 @@ static void apply_ack(struct share_spans *s, struct bytes member, const struct s
     for (int64_t offset = ack->first_offset; !s->failed && offset <= ack->last_offset &&
                                              (span = share_spans_from(s, offset)) != NULL &&
                                              span_first(span) <= ack->last_offset;) {
-        if (span->member == NULL || !is_member(&span->member->link, &member)) {
+        if (span->member == NULL ||
+            !share_holder_is(span->member, (struct share_holder_name){member, false})) {
             offset =
                 span->last +
                 1; /* the member does not hold this span, so it must be below the start offset */
@@ -536,7 +553,8 @@ static void apply_ack(struct share_spans *s, struct bytes member, const struct s
 enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct share_acks *acks,
                                          struct share_time now, const char **message)
 {
-    const struct share_member *member = member_find(s, acks->member);
+    const struct share_member *member =
+        share_holder_find(s, (struct share_holder_name){acks->member, false});
 
     for (int32_t i = 0; i < acks->count; i++) {
         *message = check_ack(s, member, &acks->at[i], acks->start_offset);
@@ -552,17 +570,10 @@ enum kafka_error share_spans_acknowledge(struct share_spans *s, const struct sha
 
 void share_spans_release_all(struct share_spans *s, struct bytes member, struct share_time now)
 {
-    const struct share_member *m = member_find(s, member);
-    struct share_span *span = share_spans_next(s, SHARE_RECORD_LOCKED);
+    const struct share_member *m = share_holder_find(s, (struct share_holder_name){member, false});
 
     /* Count down, because the member is freed with its last lock. */
-    for (size_t left = m == NULL ? 0 : m->span_count; left > 0;) {
-        struct share_span *next = share_spans_after(s, span);
-
-        if (span->member == m) {
-            left--;
-            retry(s, span, FAILURE_CLOSED, now.wall_ms);
-        }
-        span = next;
+    for (size_t left = m == NULL ? 0 : m->spans.len; left > 0; left--) {
+        retry(s, share_holder_span(list_first(&m->spans)), FAILURE_CLOSED, now.wall_ms);
     }
 }

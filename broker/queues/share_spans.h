@@ -9,6 +9,8 @@
  *               +----- WAITING <-----+  the same, with a back-off
  *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
  *
+ * HIDDEN   A stored lock (share_hidden.h) makes a span HIDDEN instead of LOCKED. It has the same transitions.
+ * QUEUED   A span that would be available is QUEUED while another span of its key must go first (share_keys.h).
  * POSTPONED With per-key ordering, a record that the bands have yielded may have to wait without a span. It then has a bit in
  *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
  * SAVING   share_format.h encodes what has changed. Saves are numbered by `generation`. Two actions need a change to be durable, and
@@ -41,14 +43,16 @@ struct share_ack {
     int32_t type_count;
 };
 
-/* The numeric values are stored on disk, so they must not change. */
+/* The first four values are stored on disk and sent to clients, so they must not change. */
 enum share_record_state {
     SHARE_RECORD_AVAILABLE, /* can be acquired */
     SHARE_RECORD_LOCKED,
     SHARE_RECORD_WAITING, /* waits for its back-off or delay to end */
     SHARE_RECORD_DEAD,    /* waits for its dead letter to be written */
+    SHARE_RECORD_HIDDEN,  /* has a stored lock; stored and shown as LOCKED */
+    SHARE_RECORD_QUEUED, /* waits for another span of its key; stored as AVAILABLE and shown as WAITING */
 };
-enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_DEAD + 1 };
+enum { SHARE_RECORD_STATE_COUNT = SHARE_RECORD_QUEUED + 1 };
 
 /* Why a record is dead. The numeric values are stored on disk, so they must not change. */
 enum share_cause { SHARE_CAUSE_REJECTED, SHARE_CAUSE_EXHAUSTED, SHARE_CAUSE_EXPIRED };
@@ -71,19 +75,10 @@ enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
 enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
 
-/* The current time on both clocks. Locks expire by the monotonic clock. Waits use the wall clock, because their deadlines are
- * stored. */
+/* The current time on both clocks. Locks expire by the monotonic clock. Waits and stored locks use the wall clock, because their
+ * deadlines are stored. */
 struct share_time {
     int64_t monotonic_ms, wall_ms;
-};
-
-/* A group member. It exists only while it holds a lock. */
-struct share_member {
-    struct map_link link;
-    size_t span_count;
-    char client_id[SHARE_CLIENT_ID_BYTES_MAX + 1]; /* printable, without blanks and commas */
-    size_t id_len;
-    uint8_t id[];
 };
 
 /* The holder of a new lock. */
@@ -92,16 +87,21 @@ struct share_holder {
     int64_t now_ms; /* monotonic */
 };
 
-struct share_key; /* broker/queues/share_keys.h */
+struct share_key;    /* broker/queues/share_keys.h */
+struct share_member; /* broker/queues/share_holders.h */
 
 struct share_span {
     struct ordered_node by_offset; /* `major` is the first offset */
-    /* The node in the set of the span's state. Its sort key `major` is the negated priority for AVAILABLE, the deadline for LOCKED and
-     * WAITING, and the save generation for DEAD. */
+    /* The node in the set of the span's state. Its sort key `major` is the negated priority for AVAILABLE, the deadline for LOCKED,
+     * HIDDEN and WAITING, and the save generation for DEAD. */
     struct ordered_node by_state;
     struct list_link unsaved;
     int64_t last;
-    struct share_member *member; /* the holder of the lock, while the span is locked */
+    struct share_member *member; /* the holder of the lock; NULL for a receipt without attempt id */
+    struct list_link held;       /* member->spans */
+    /* The wall-clock times of the first and the last receive; 0 if the span never had a receipt. */
+    int64_t first_received_ms, received_ms;
+    struct share_span *key_next; /* the key's span with the next higher offset */
     struct share_key
         *key;           /* the key that this span blocks, if any; such a span has a single record */
     char *history;      /* the span's failed attempts as text, or NULL */
@@ -147,7 +147,7 @@ struct share_spans {
     int64_t log_start;       /* the last value passed to share_spans_trim() */
     int64_t generation;      /* the number of the next save, from 1 */
     int64_t committed;       /* the last generation that is durable */
-    bool wants_save, failed; /* acquiring records does not set wants_save */
+    bool wants_save, failed; /* a lock that is not stored does not set wants_save */
     bool needs_trim;         /* share_spans_trim() has stopped because too much is unsaved */
 };
 
@@ -159,6 +159,17 @@ static inline int64_t span_first(const struct share_span *span)
 static inline int64_t span_size(const struct share_span *span)
 {
     return span->last - span_first(span) + 1;
+}
+
+static inline bool span_is_held(const struct share_span *span)
+{
+    return span->state == SHARE_RECORD_LOCKED || span->state == SHARE_RECORD_HIDDEN;
+}
+
+/* The deadline of a stored lock. The clock is rounded down, so one more millisecond keeps the lock from ending early. */
+static inline int64_t share_hidden_until(int64_t wall_ms, int64_t hide_ms)
+{
+    return wall_ms + hide_ms + (hide_ms > 0);
 }
 
 /* `settings` and `memory` must outlive the state. `seed` is a random number. */
@@ -187,24 +198,37 @@ bool share_spans_cut(struct share_spans *s, struct share_span *span, int64_t las
 /* Changes the span's state and releases its lock. `order` becomes by_state.major. It requests no save and counts no outcome. */
 void share_spans_move(struct share_spans *s, struct share_span *span, enum share_record_state state,
                       int64_t order);
+/* Like share_spans_move(), but the change is saved. */
+void share_spans_change(struct share_spans *s, struct share_span *span,
+                        enum share_record_state state, int64_t order);
+/* Requests a save that includes the span. */
+void share_spans_save_soon(struct share_spans *s, struct share_span *span);
+/* Makes the span hidden until this wall-clock time. A span that is hidden already keeps its holder. */
+void share_spans_hide(struct share_spans *s, struct share_span *span, int64_t until_ms);
+/* Ends the attempt of a locked or hidden span as failed. */
+void share_spans_release(struct share_spans *s, struct share_span *span, int64_t wall_ms);
+/* Counts one more delivery of the span's records. */
+void share_spans_count_delivery(struct share_spans *s, struct share_span *span);
 /* Locks an available span and counts the delivery. */
 void share_spans_lock(struct share_spans *s, struct share_span *span,
                       const struct share_holder *holder);
-/* Extends a span so that it ends at `last`. The span must have just been added and locked. */
+/* Extends a span so that it ends at `last`. The span must have just been added, and locked or hidden. */
 void share_spans_extend(struct share_spans *s, struct share_span *span, int64_t last);
 /* Makes an available span wait until this wall-clock time. */
 void share_spans_delay(struct share_spans *s, struct share_span *span, int64_t due_ms);
-/* Makes the span dead, or finishes it if the group has no dead-letter topic. */
+/* Makes the span dead, or finishes it if the group writes no dead letter for this cause. */
 void share_spans_give_up(struct share_spans *s, struct share_span *span, enum share_cause cause);
-/* Handles a span whose records were deleted from the log. The span becomes dead if it was delivered and the group has a dead-letter
- * topic. Otherwise it is finished. */
+/* Handles a span whose records were deleted from the log. The span becomes dead if it was delivered and expired records get dead
+ * letters. Otherwise it is finished. */
 void share_spans_drop(struct share_spans *s, struct share_span *span);
 /* Frees the span. */
 void share_spans_finish(struct share_spans *s, struct share_span *span);
 
+/* Returns the hidden span whose lock ends next. Returns NULL while so much is unsaved that no such lock may end. */
+struct share_span *share_spans_next_to_show(const struct share_spans *s);
 /* Ends up to `max` locks and waits whose deadline has passed. */
 void share_spans_advance(struct share_spans *s, struct share_time now, int max);
-/* Drops the records below the new log start. Locked and dead records stay until they are acknowledged or dead-lettered.
+/* Drops the records below the new log start. Locked, hidden and dead records stay until they are acknowledged or dead-lettered.
  * Call it again after the next save if it sets `needs_trim`. */
 void share_spans_trim(struct share_spans *s, int64_t log_start);
 /* Forgets the records from `end` on, which the log has lost. */

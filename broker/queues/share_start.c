@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/remote_search.h"
+#include "broker/queues/share_leader.h"
 
 enum { REMOTE_SEARCH_US = 30 * 1000 * 1000 };
 
@@ -130,10 +131,12 @@ enum err share_start(struct share_partition *sp)
     if (sp->bands != NULL || sp->search != NULL) {
         return OK;
     }
-    if (sp->settings.reset == SHARE_RESET_BY_DURATION) {
+    bool was_lost = sp->leader->has_lost_state && sp->state_epoch == 0;
+
+    if (!was_lost && sp->settings.reset == SHARE_RESET_BY_DURATION) {
         return search_start(sp);
     }
-    int64_t offset = sp->settings.reset == SHARE_RESET_EARLIEST
+    int64_t offset = was_lost || sp->settings.reset == SHARE_RESET_EARLIEST
                          ? partition_log_start(sp->partition)
                          : partition_high_watermark(sp->partition);
 

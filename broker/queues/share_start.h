@@ -14,8 +14,8 @@ struct share_start share_start_after(struct share_partition *old, int64_t offset
 /* Sets the start offset. No record is delivered until that change is committed. */
 void share_start_at(struct share_partition *sp, struct share_start start);
 /* Chooses the start offset by share.auto.offset.reset. With by_duration, the search for the offset may finish later, and then wakes
- * the waiting fetches. Does nothing if the group has a start offset or is searching for one. Returns the errors of
- * plog_find_start(). */
+ * the waiting fetches. Does nothing if the group has a start offset or is searching for one. A group whose state may have been
+ * lost starts at the log start, which must be known. Returns the errors of plog_find_start(). */
 enum err share_start(struct share_partition *sp);
 /* Detaches a pending search from a group that is about to be freed. */
 void share_start_cancel(struct share_partition *sp);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/queues/share_format.h"
+#include "broker/queues/share_holders.h"
 #include "broker/queues/share_keys.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_random.h"

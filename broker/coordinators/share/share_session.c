@@ -227,8 +227,10 @@ bool share_session_resize(struct share_session *s, int32_t count)
 int32_t share_session_lock_ms(struct share_session *s, const struct image *image)
 {
     if (s->lock_ms == 0 || s->lock_version != image_version(image)) {
-        s->lock_ms = (int32_t)group_config_i64(s->core->config, image, s->group,
-                                               GROUP_CONFIG_SHARE_RECORD_LOCK_DURATION_MS);
+        struct share_settings settings;
+
+        share_settings_resolve(s->core->config, image, s->group, &settings);
+        s->lock_ms = (int32_t)settings.lock_ms;
         s->lock_version = image_version(image);
     }
     return s->lock_ms;

@@ -54,7 +54,7 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
 void share_session_drop(struct share_session *s);
 /* Replaces `partitions` with an array of `count`, which the caller fills. If out of memory, changes nothing and returns false. */
 bool share_session_resize(struct share_session *s, int32_t count);
-/* Returns the group's share.record.lock.duration.ms, which every response includes. */
+/* Returns the duration of the group's locks, which every response includes. */
 int32_t share_session_lock_ms(struct share_session *s, const struct image *image);
 /* Returns the number of open sessions on this core. */
 size_t share_session_count(const struct core *c);
