@@ -78,6 +78,7 @@
 #include "broker/security/peer_login.h"
 #include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
+#include "broker/sqs/route/router.h"
 #include "broker/tiering/tiering.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
@@ -114,6 +115,7 @@ static const struct core_module parts[] = {
     {.open = peer_login_open, .free = peer_login_free},
     {.image_changed = listeners_image_changed, .stop_accepting = listeners_stop},
     {.stop_accepting = http_listeners_stop, .release = http_listeners_stop},
+    {.image_changed = sqs_router_image_changed, .stop = sqs_router_stop},
     {.image_changed = http_services_image_changed,
      .stop = http_services_stop,
      .release = http_services_stop},
@@ -211,6 +213,7 @@ static const struct core_module parts[] = {
     {.free = registry_free}, /* the metadata may still hold its change */
     {.free = listeners_free},
     {.free = http_listeners_free},
+    {.free = sqs_router_free}, /* after everything that starts operations on queues */
     {.free = outbound_core_free},
     {.turn_end = replicas_turn_end, .free = replicas_free},
 };

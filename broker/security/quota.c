@@ -124,7 +124,7 @@ static void report_throttle(const struct request *rq, const struct dispatch_row 
  * their records never reach the user. */
 static bool is_byte_limited_fetch(const struct request *rq)
 {
-    return rq->api_key == API_SHARE_FETCH ||
+    return rq->api_key == API_SHARE_FETCH || rq->api_key == API_QUEUE_RECEIVE ||
            (rq->api_key == API_FETCH &&
             (rq->close_watches != NULL || !((const struct fetch_request *)rq->in)->weir_lag_probe));
 }
@@ -153,7 +153,7 @@ uint64_t quota_request_begins(struct request *rq)
     if (!is_subject(rq)) {
         return 0;
     }
-    if (is_byte_limited_fetch(rq)) {
+    if (is_byte_limited_fetch(rq) && rq->api_key != API_QUEUE_RECEIVE) {
         limit_fetch(rq);
     }
     return env_now_us(rq->core->env);

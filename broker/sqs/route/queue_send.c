@@ -1,0 +1,544 @@
+/* broker/sqs/route/queue_send.c: gathers the sends of a core into batches, and produces them.
+ *
+ * STREAMS  A stream is the sends of one caller to one partition. It has one batch in flight, and gathers the next one meanwhile. A send
+ *          to an idle stream waits only for the end of the event loop iteration.
+ * RETRIES  Each stream is an idempotent producer. After any failure it takes a new epoch, because the sequence is then unknown. An idle
+ *          stream passes its producer id on to a later one, so that partitions need not remember many producers.
+ * REFUSALS If the topic refuses a record, the batch is halved until that record is alone. It fails no other record.
+ */
+#include "broker/sqs/route/queue_ops.h"
+
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/image/leaders.h"
+#include "broker/sqs/route/routed_call.h"
+#include "broker/sqs/route/send_batch.h"
+#include "protocol/queue_headers.h"
+#include "schema/apis.h"
+#include "schema/init_producer_id.h"
+#include "schema/produce.h"
+
+enum {
+    BATCH_BYTES_MAX = 16 << 20,
+    ARENA_BYTES_MAX = 2 * BATCH_BYTES_MAX,
+    /* Limits on the records that wait. One stalled queue leaves room for the others. */
+    STREAM_BYTES_MAX = 64 << 20,
+    CORE_BYTES_MAX = 2 * STREAM_BYTES_MAX,
+    STREAMS_MAX = 65536,
+    GATHER_US_MAX = US_PER_S, /* a batch has one deadline, so late sends go into the next one */
+    PRODUCE_TIMEOUT_MS = 5000,
+    PRODUCER_ID_US = 2 * US_PER_S,
+    PRODUCER_RETRY_US = 50 * US_PER_MS,
+    IDLE_US = 5 * US_PER_S,
+};
+
+struct stream_key {
+    struct uuid topic_id;
+    int32_t partition;
+    const struct caller *caller;
+};
+
+struct send_stream {
+    struct map_link link;      /* router->streams */
+    struct list_link due_link; /* router->streams_due */
+    struct sqs_router *router;
+    struct stream_key key;
+    struct caller caller;
+    struct list batches; /* struct send_batch, oldest first */
+    size_t bytes;
+    bool is_busy; /* a call for the first batch, or the pause before one, is in progress */
+    struct route_producer producer;
+    int32_t sequence;
+    struct timer timer; /* if busy, the pause; otherwise the time to free an idle stream */
+
+    struct arena arena; /* for the call in progress */
+    struct routed_call write;
+    struct produce_response produced;
+    struct broker_call init;
+    struct init_producer_id_response initialized;
+    uint8_t names[]; /* the caller's principal and listener */
+};
+
+static void advance(struct send_stream *s);
+
+static struct send_batch *batch_at(struct list_link *link)
+{
+    return link == NULL ? NULL : CONTAINER_OF(link, struct send_batch, link);
+}
+
+/* ---- streams ---- */
+
+/* ACLs may name a host, so callers from different hosts share a stream only if no ACLs apply. */
+static struct bytes host_of(const struct caller *caller)
+{
+    return caller->checks == CALLER_UNCHECKED ? BYTES("") : bytes_of(caller->peer.host);
+}
+
+static bool is_stream(const struct map_link *link, const void *wanted)
+{
+    const struct stream_key *a = &CONTAINER_OF(link, const struct send_stream, link)->key;
+    const struct stream_key *b = wanted;
+
+    return uuid_equal(a->topic_id, b->topic_id) && a->partition == b->partition &&
+           a->caller->is_node == b->caller->is_node && a->caller->checks == b->caller->checks &&
+           bytes_equal(caller_principal(a->caller), caller_principal(b->caller)) &&
+           bytes_equal(host_of(a->caller), host_of(b->caller));
+}
+
+static struct bytes keep_name(uint8_t *at, struct bytes name)
+{
+    if (name.len > 0) {
+        memcpy(at, name.at, name.len);
+    }
+    return name.at == NULL ? name : (struct bytes){at, name.len};
+}
+
+/* Returns NULL if out of memory, or if the core has too many streams. */
+static struct send_stream *stream_of(struct sqs_router *r, const struct stream_key *key)
+{
+    const struct caller *caller = key->caller;
+    uint64_t hash = bytes_hash((struct bytes){key->topic_id.at, sizeof(key->topic_id.at)},
+                               r->seed + (uint64_t)key->partition);
+
+    hash = bytes_hash(host_of(caller), bytes_hash(caller_principal(caller), hash));
+
+    struct map_link *link = map_find(&r->streams, hash, is_stream, key);
+    if (link != NULL) {
+        return CONTAINER_OF(link, struct send_stream, link);
+    }
+    struct send_stream *s =
+        r->streams.len >= STREAMS_MAX
+            ? NULL
+            : mem_zalloc(1, sizeof(*s) + caller->principal.len + caller->listener.len);
+    if (s == NULL) {
+        return NULL;
+    }
+    s->router = r;
+    s->caller = *caller;
+    s->caller.principal = keep_name(s->names, caller->principal);
+    s->caller.listener = keep_name(s->names + caller->principal.len, caller->listener);
+    s->key = (struct stream_key){key->topic_id, key->partition, &s->caller};
+    s->producer.id = -1;
+    arena_init(&s->arena, ARENA_BYTES_MAX);
+    map_add(&r->streams, hash, &s->link);
+    return s;
+}
+
+static void count_bytes(struct send_stream *s, size_t added, size_t removed)
+{
+    s->bytes = s->bytes + added - removed;
+    s->router->send_bytes = s->router->send_bytes + added - removed;
+}
+
+static struct send_batch *take_first(struct send_stream *s)
+{
+    struct send_batch *b = CONTAINER_OF(list_take(&s->batches), struct send_batch, link);
+
+    count_bytes(s, 0, b->records.records.len);
+    return b;
+}
+
+static void next_epoch(struct send_stream *s)
+{
+    s->sequence = 0;
+    if (s->producer.epoch == INT16_MAX - 1) {
+        s->producer.id = -1;
+    } else {
+        s->producer.epoch++;
+    }
+}
+
+static void stream_free(struct send_stream *s)
+{
+    struct sqs_router *r = s->router;
+
+    next_epoch(s);
+    if (s->producer.id >= 0 && r->spare_producer_count < ROUTER_SPARE_PRODUCERS_MAX) {
+        r->spare_producers[r->spare_producer_count++] = s->producer;
+    }
+    routed_call_cancel(&s->write);
+    broker_call_cancel(&s->init);
+    timer_wheel_cancel(&r->core->timers, &s->timer);
+    while (!list_empty(&s->batches)) {
+        send_batch_free(take_first(s));
+    }
+    if (list_linked(&s->due_link)) {
+        list_remove(&r->streams_due, &s->due_link);
+    }
+    map_remove(&r->streams, &s->link);
+    arena_deinit(&s->arena);
+    mem_free(s);
+}
+
+void send_streams_free(struct sqs_router *r)
+{
+    map_for_each(&r->streams, link)
+    {
+        stream_free(CONTAINER_OF(link, struct send_stream, link));
+    }
+    map_deinit(&r->streams);
+}
+
+static void timer_fired(struct timer *t)
+{
+    struct send_stream *s = CONTAINER_OF(t, struct send_stream, timer);
+
+    if (s->is_busy) {
+        advance(s);
+    } else {
+        stream_free(s);
+    }
+}
+
+static void set_timer(struct send_stream *s, uint64_t delay_us)
+{
+    s->timer.fire = timer_fired;
+    core_timer(s->router->core, &s->timer, delay_us);
+}
+
+/* ---- writing ---- */
+
+/* Fails every batch, because a later record must not overtake one whose sender may repeat it. */
+static void fail_all(struct send_stream *s, enum kafka_error error)
+{
+    struct list failed = {0};
+
+    while (!list_empty(&s->batches)) {
+        list_add_last(&failed, &take_first(s)->link);
+    }
+    while (!list_empty(&failed)) {
+        struct send_batch *b = CONTAINER_OF(list_take(&failed), struct send_batch, link);
+
+        send_batch_complete(b, error, -1);
+        send_batch_free(b);
+    }
+}
+
+static void complete_first(struct send_stream *s, enum kafka_error error, int64_t base_offset)
+{
+    struct send_batch *b = take_first(s);
+
+    send_batch_complete(b, error, base_offset);
+    send_batch_free(b);
+}
+
+static void refuse_first(struct send_stream *s, struct send_batch *first, enum kafka_error error)
+{
+    struct send_batch *halves[2];
+
+    if (first->records.count == 1) {
+        complete_first(s, error, -1);
+    } else if (send_batch_split(first, halves) != OK) {
+        fail_all(s, KAFKA_THROTTLING_QUOTA_EXCEEDED);
+    } else {
+        send_batch_free(take_first(s));
+        for (int i = 1; i >= 0; i--) {
+            list_add_first(&s->batches, &halves[i]->link);
+            count_bytes(s, halves[i]->records.records.len, 0);
+        }
+    }
+}
+
+static enum kafka_error error_of_write(const struct routed_call *call)
+{
+    const struct produce_response *out = call->out;
+
+    if (out->responses.len != 1 || out->responses.at[0].partition_responses.len != 1) {
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    const struct produce_response_partition *result =
+        &out->responses.at[0].partition_responses.at[0];
+
+    /* With a message, this error is back-pressure: the queue is too deep, or has too many ids to remember. */
+    return result->error_code == KAFKA_NOT_ENOUGH_REPLICAS && result->error_message.len > 0
+               ? KAFKA_THROTTLING_QUOTA_EXCEEDED
+               : result->error_code;
+}
+
+static void write_failed(struct send_stream *s, struct send_batch *first, enum kafka_error error)
+{
+    bool is_bad_record = error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP ||
+                         error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
+    /* The log has lost this producer's last batch, or a client uses its id. */
+    bool is_bad_producer =
+        error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER || error == KAFKA_INVALID_PRODUCER_EPOCH;
+
+    next_epoch(s);
+    s->producer.id = is_bad_producer ? -1 : s->producer.id;
+    if (is_bad_record) {
+        refuse_first(s, first, error);
+    } else if (is_bad_producer && !first->is_repeated) {
+        first->is_repeated = true;
+    } else {
+        fail_all(s, is_bad_producer ? KAFKA_REQUEST_TIMED_OUT : error);
+    }
+}
+
+static void written(struct routed_call *call, enum kafka_error error)
+{
+    struct send_stream *s = CONTAINER_OF(call, struct send_stream, write);
+    struct send_batch *first = batch_at(list_first(&s->batches));
+
+    ASSERT(first != NULL);
+    if (error == KAFKA_NONE) {
+        s->sequence = batch_sequence_add(s->sequence, first->records.count);
+        complete_first(s, error, s->produced.responses.at[0].partition_responses.at[0].base_offset);
+    } else {
+        write_failed(s, first, error);
+    }
+    advance(s);
+}
+
+static enum err write_first(struct send_stream *s, struct send_batch *first)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct buf batch;
+
+    options.producer_id = s->producer.id;
+    options.producer_epoch = s->producer.epoch;
+    options.base_sequence = s->sequence;
+    first->is_closed = true;
+    buf_init(&batch, batch_builder_size(&first->records));
+
+    enum err e = buf_reserve(&batch, batch.max);
+    e = e == OK ? batch_builder_finish(&first->records, &options, &batch) : e;
+    if (e == OK) {
+        struct produce_request_partition partition = {.index = s->key.partition,
+                                                      .records = buf_view(&batch)};
+        struct produce_request_topic topic = {.topic_id = s->key.topic_id,
+                                              .partition_data = {&partition, 1}};
+        const struct produce_request in = {
+            .acks = -1, .timeout_ms = PRODUCE_TIMEOUT_MS, .topic_data = {&topic, 1}};
+
+        s->write = (struct routed_call){.caller = &s->caller,
+                                        .topic_id = s->key.topic_id,
+                                        .partition = s->key.partition,
+                                        .api = API_PRODUCE,
+                                        .out = &s->produced,
+                                        .arena = &s->arena,
+                                        .until_us = first->created_us + QUEUE_OP_US,
+                                        .error_of = error_of_write,
+                                        .done = written};
+        routed_call_start(s->router, &s->write, &in);
+    }
+    buf_deinit(&batch);
+    return e;
+}
+
+static void initialized(struct broker_call *call, enum err e)
+{
+    struct send_stream *s = CONTAINER_OF(call, struct send_stream, init);
+
+    if (e == OK && s->initialized.error_code == KAFKA_NONE && s->initialized.producer_id >= 0) {
+        s->producer = (struct route_producer){s->initialized.producer_id, 0};
+        advance(s);
+    } else {
+        set_timer(s, PRODUCER_RETRY_US);
+    }
+}
+
+/* Returns false if the stream must wait for a new producer id. */
+static bool find_producer(struct send_stream *s)
+{
+    struct sqs_router *r = s->router;
+    const struct init_producer_id_request in = {.producer_id = -1, .producer_epoch = -1};
+
+    if (s->producer.id < 0 && r->spare_producer_count > 0) {
+        s->producer = r->spare_producers[--r->spare_producer_count];
+    }
+    if (s->producer.id >= 0) {
+        return true;
+    }
+    s->init = (struct broker_call){.api = API_INIT_PRODUCER_ID,
+                                   .in = &in,
+                                   .out = &s->initialized,
+                                   .arena = &s->arena,
+                                   .timeout_us = PRODUCER_ID_US,
+                                   .done = initialized};
+    broker_call_start(r->core, r->core->node->broker_id, &s->init);
+    return false;
+}
+
+/* Starts the stream's next call, or lets it become idle. No call is in progress. */
+static void advance(struct send_stream *s)
+{
+    const struct core *c = s->router->core;
+    struct send_batch *first;
+
+    s->is_busy = true;
+    arena_reset(&s->arena);
+    while ((first = batch_at(list_first(&s->batches))) != NULL) {
+        if (list_empty(&first->entries)) {
+            send_batch_free(take_first(s));
+        } else if (c->now_us >= first->created_us + QUEUE_OP_US) {
+            fail_all(s, KAFKA_REQUEST_TIMED_OUT);
+        } else if (!find_producer(s) || write_first(s, first) == OK) {
+            return;
+        } else {
+            set_timer(s, PRODUCER_RETRY_US); /* out of memory */
+            return;
+        }
+    }
+    s->is_busy = false;
+    set_timer(s, IDLE_US);
+}
+
+static void flush(struct core *c, struct message *m)
+{
+    struct sqs_router *r = CONTAINER_OF(m, struct sqs_router, flush);
+
+    ASSERT_ON_CORE(c);
+    while (!list_empty(&r->streams_due)) {
+        advance(CONTAINER_OF(list_take(&r->streams_due), struct send_stream, due_link));
+    }
+    r->is_flush_posted = false;
+}
+
+static void flush_soon(struct send_stream *s)
+{
+    struct sqs_router *r = s->router;
+
+    if (s->is_busy || list_linked(&s->due_link)) {
+        return;
+    }
+    timer_wheel_cancel(&r->core->timers, &s->timer);
+    list_add_last(&r->streams_due, &s->due_link);
+    if (!r->is_flush_posted) {
+        r->is_flush_posted = true;
+        r->flush.run = flush;
+        core_later(r->core, &r->flush);
+    }
+}
+
+/* ---- sends ---- */
+
+static enum err add_to(struct send_stream *s, struct send_batch *b, struct queue_send_entry *entry)
+{
+    size_t before = b->records.records.len;
+
+    TRY(send_batch_add(b, entry));
+    count_bytes(s, b->records.records.len, before);
+    return OK;
+}
+
+static enum kafka_error add_entry(struct send_stream *s, const struct image_topic *topic,
+                                  struct queue_send_entry *entry)
+{
+    uint64_t now_us = s->router->core->now_us;
+    struct send_batch *b = batch_at(list_last(&s->batches));
+
+    if (s->bytes >= STREAM_BYTES_MAX || s->router->send_bytes >= CORE_BYTES_MAX) {
+        return KAFKA_THROTTLING_QUOTA_EXCEEDED;
+    }
+    if (b != NULL && !b->is_closed && now_us - b->created_us < GATHER_US_MAX &&
+        add_to(s, b, entry) == OK) {
+        return KAFKA_NONE;
+    }
+    b = send_batch_new((size_t)MIN(topic->settings.max_message_bytes, BATCH_BYTES_MAX), now_us);
+
+    enum err e = b == NULL ? ERR_NOMEM : add_to(s, b, entry);
+    if (b == NULL || e != OK) {
+        send_batch_free(b);
+        return e == ERR_LIMIT ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_THROTTLING_QUOTA_EXCEEDED;
+    }
+    list_add_last(&s->batches, &b->link);
+    return KAFKA_NONE;
+}
+
+static bool has_id(const struct queue_send *op)
+{
+    for (int32_t i = 0; i < op->count; i++) {
+        const struct batch_builder_record *record = &op->entries[i].record;
+
+        for (int32_t k = 0; k < record->header_count; k++) {
+            if (bytes_equal(record->headers[k].key, BYTES(QUEUE_HEADER_ID))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Spreads sends over the partitions, and skips those without a leader. */
+static int32_t choose_partition(struct sqs_router *r, const struct image_topic *topic,
+                                const struct queue_send *op)
+{
+    if (topic->partition_count <= 1 || has_id(op)) {
+        return 0;
+    }
+    int32_t first = route_next_partition(r, topic);
+
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        int32_t partition = (first + i) % topic->partition_count;
+
+        if (leader_of(topic, partition).broker >= 0) {
+            return partition;
+        }
+    }
+    return first;
+}
+
+static void all_refused(struct timer *t)
+{
+    struct queue_send *op = CONTAINER_OF(t, struct queue_send, timer);
+
+    op->done(op);
+}
+
+void queue_send_start(struct core *c, struct queue_send *op)
+{
+    struct sqs_router *r = sqs_router_of(c);
+    const struct image_topic *topic =
+        c->image == NULL ? NULL : image_topic_by_id(c->image, op->target.topic_id);
+    const struct caller *node = &CALLER_NODE;
+    struct stream_key key = {op->target.topic_id, 0,
+                             op->target.caller == NULL ? node : op->target.caller};
+    struct send_stream *s = NULL;
+
+    ASSERT_ON_CORE(c);
+    ASSERT(op->count > 0 && op->core == NULL);
+    if (r != NULL && topic != NULL) {
+        key.partition = choose_partition(r, topic, op);
+        s = stream_of(r, &key);
+    }
+    bool has_room = s != NULL;
+
+    op->core = c;
+    op->pending = 0;
+    for (int32_t i = 0; i < op->count; i++) {
+        struct queue_send_entry *entry = &op->entries[i];
+
+        *entry = (struct queue_send_entry){
+            .record = entry->record, .partition = key.partition, .offset = -1, .send = op};
+        entry->error = topic == NULL ? KAFKA_UNKNOWN_TOPIC_ID
+                       : has_room    ? add_entry(s, topic, entry)
+                                     : KAFKA_THROTTLING_QUOTA_EXCEEDED;
+        has_room = has_room && entry->error != KAFKA_THROTTLING_QUOTA_EXCEEDED;
+        op->pending += entry->error == KAFKA_NONE;
+    }
+    if (s != NULL) {
+        flush_soon(s);
+    }
+    if (op->pending == 0) {
+        op->timer.fire = all_refused;
+        core_timer(c, &op->timer, 0);
+    }
+}
+
+void queue_send_end(struct queue_send *op)
+{
+    if (op->core == NULL) {
+        return;
+    }
+    for (int32_t i = 0; op->pending > 0 && i < op->count; i++) {
+        struct queue_send_entry *entry = &op->entries[i];
+
+        if (entry->batch != NULL) {
+            list_remove(&entry->batch->entries, &entry->link);
+            entry->batch = NULL;
+            op->pending--;
+        }
+    }
+    timer_wheel_cancel(&op->core->timers, &op->timer);
+    op->core = NULL;
+}

@@ -1,0 +1,52 @@
+/* broker/sqs/route/routed_call.h: one request to the leader of a partition, on behalf of a user, retried until a deadline.
+ *
+ * QUOTAS   The leader charges the user's quotas. After a response with a throttle time, this core sends no request of that API for that
+ *          user until the time has passed. A call that could not be sent before its deadline fails with THROTTLING_QUOTA_EXCEEDED.
+ * LIMITS   A core has at most ROUTED_CALLS_MAX requests in flight, which leaves room for its other calls. The rest wait in order.
+ * OWNER    The router's core. A pending call must be cancelled before its memory is freed.
+ */
+#pragma once
+
+#include "broker/calls/broker_call.h"
+#include "broker/sqs/route/router.h"
+#include "schema/errors.h"
+
+enum {
+    ROUTED_CALLS_MAX = PEER_CALL_COUNT_MAX / 2,
+    /* A request is never cut short by the deadline, because it might take effect unseen. Leaders give up on a commit before this. */
+    ROUTED_ATTEMPT_US = 8 * 1000 * 1000,
+};
+
+struct routed_call {
+    const struct caller *caller; /* NULL: CALLER_NODE. Must stay valid until the call ends. */
+    struct uuid topic_id;
+    int32_t partition;
+    int16_t api;
+    void *out;
+    struct arena *arena;
+    uint64_t until_us; /* no attempt begins after this time */
+    bool tries_once;   /* may also be set later, to stop the retries */
+    /* Returns the error in `out`. Retriable errors are retried, except THROTTLING_QUOTA_EXCEEDED. */
+    enum kafka_error (*error_of)(const struct routed_call *call);
+    /* Called once, never inside routed_call_start(). It may free or restart the call. `out` is valid if there is no error.
+     * UNKNOWN_TOPIC_ID means that this core's image lacks the topic, or for any API but Produce the queue. */
+    void (*done)(struct routed_call *call, enum kafka_error error);
+    bool is_in_flight; /* read-only: a request has been sent and not answered */
+
+    /* Private to routed_call.c. */
+    struct sqs_router *router;
+    struct client_request client;
+    struct broker_call call;
+    struct timer timer;
+    struct list_link link; /* in router->calls_waiting */
+    enum kafka_error error;
+    int attempts;
+};
+
+/* `in` is the request, and is read only during this function. */
+void routed_call_start(struct sqs_router *r, struct routed_call *call, const void *in);
+/* Does nothing if the call is zeroed or has ended. The request may still take effect. */
+void routed_call_cancel(struct routed_call *call);
+
+/* Returns a copy of the caller in the arena, or NULL if the arena is exhausted. A NULL caller stands for CALLER_NODE. */
+const struct caller *route_caller_copy(struct arena *a, const struct caller *caller);
