@@ -89,6 +89,7 @@ static const int16_t administrative_apis[] = {
     API_UNREGISTER_BROKER,
     API_UNREGISTER_CONTROLLER,
     API_REGISTRY_WRITE,
+    API_ALTER_SQS_QUEUE,
     API_PLAN_LINK,
     API_CREATE_LINK,
     API_ALTER_LINK,

@@ -228,8 +228,10 @@ static const struct mutation_api {
     int16_t key;
     int16_t throttle_from; /* first version whose response begins with throttle_time_ms */
     int16_t refuses_from;  /* first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599) */
-} mutation_apis[] = {
-    {API_CREATE_TOPICS, 2, 6}, {API_CREATE_PARTITIONS, 0, 3}, {API_DELETE_TOPICS, 1, 5}};
+} mutation_apis[] = {{API_CREATE_TOPICS, 2, 6},
+                     {API_CREATE_PARTITIONS, 0, 3},
+                     {API_DELETE_TOPICS, 1, 5},
+                     {API_ALTER_SQS_QUEUE, 0, 0}};
 
 static const struct mutation_api *mutation_api_of(int16_t key)
 {

@@ -4,6 +4,7 @@
  */
 #include "broker/sqs/sqs_operations.h"
 
+#include "broker/sqs/catalog/queue_api.h"
 #include "broker/sqs/sqs_json.h"
 
 enum {
@@ -18,6 +19,19 @@ struct operation {
 };
 
 static const struct operation operations[] = {
+    {"CreateQueue", sqs_create_queue},
+    {"GetQueueUrl", sqs_get_queue_url},
+    {"ListQueues", sqs_list_queues},
+    {"ListDeadLetterSourceQueues", sqs_list_dead_letter_source_queues},
+    {"GetQueueAttributes", sqs_get_queue_attributes},
+    {"SetQueueAttributes", sqs_set_queue_attributes},
+    {"TagQueue", sqs_tag_queue},
+    {"UntagQueue", sqs_untag_queue},
+    {"ListQueueTags", sqs_list_queue_tags},
+    {"AddPermission", sqs_add_permission},
+    {"RemovePermission", sqs_remove_permission},
+    {"PurgeQueue", sqs_purge_queue},
+    {"DeleteQueue", sqs_delete_queue},
     {NULL, NULL},
 };
 

@@ -12,6 +12,7 @@
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets/offsets.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/coordinators/groups/share/share_queues.h"
 
 enum {
     MEMBER_ID_RANDOM_BYTES = 16,
@@ -160,7 +161,7 @@ void groups_append_lost(struct groups *g)
 
 void groups_image_changed(struct groups *g, const struct image *old)
 {
-    if (g->base.state != COORDINATOR_ACTIVE || g->by_id.len == 0) {
+    if (g->base.state != COORDINATOR_ACTIVE) {
         return;
     }
     coordinator_begin(&g->base);
@@ -173,6 +174,7 @@ void groups_image_changed(struct groups *g, const struct image *old)
             group->type->image_changed(g, group, old);
         }
     }
+    share_queues_follow(g, old);
     coordinator_end(&g->base);
 }
 
@@ -221,6 +223,7 @@ void groups_loaded(struct groups *g, int64_t end_offset)
 
         group->type->loaded(g, group);
     }
+    share_queues_follow(g, NULL);
     coordinator_timer_start(&g->base, &g->expiry,
                             groups_config(g, CONFIG_OFFSETS_RETENTION_CHECK_INTERVAL_MS),
                             expiry_due);

@@ -5,6 +5,7 @@
  * written to them in the meantime. A topic is marked as deleting before its state is deleted, and removed afterwards.
  */
 #include "broker/coordinators/groups/share/share_internal.h"
+#include "broker/coordinators/groups/share/share_queues.h"
 #include "broker/coordinators/groups/subscription_hash.h"
 #include "broker/security/authorizer.h"
 
@@ -320,7 +321,7 @@ void group_share_delete_topics(struct groups *g, struct coordinator_call *c)
 {
     struct group *group = group_find(g, c->share_work->group);
 
-    if (may_change(g, group, c->share_work)) {
+    if (may_change(g, group, c->share_work) && !share_queues_refuse_deletion(g, c->share_work)) {
         begin_deletion(g, group, c->share_work);
     }
     group_call_end(g, group, c);
@@ -331,7 +332,8 @@ void group_share_delete(struct groups *g, struct coordinator_call *c)
     struct share_work *work = c->share_work;
     struct group *group = group_find(g, work->group);
 
-    if (may_change(g, group, work) && list_partitions(g, group, ALL_TOPICS, work)) {
+    if (may_change(g, group, work) && list_partitions(g, group, ALL_TOPICS, work) &&
+        !share_queues_refuse_deletion(g, work)) {
         work->deletes_group = true;
         begin_deletion(g, group, work);
     }
