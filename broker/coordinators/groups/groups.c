@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/coordinators/groups/classic/classic.h"
+#include "broker/coordinators/groups/classic/classic_internal.h"
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets/offsets.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
@@ -44,7 +44,7 @@ struct group *group_find_consumers(const struct groups *g, struct bytes id)
 {
     struct group *group = group_find(g, id);
 
-    return group != NULL && group->share != NULL ? NULL : group;
+    return group != NULL && !group->type->serves_classic ? NULL : group;
 }
 
 struct group *group_add(struct groups *g, struct bytes id)
@@ -102,6 +102,31 @@ void group_remove(struct groups *g, struct group *group)
     coordinator_forget(&g->base, &group->subject);
     map_remove(&g->by_id, &group->link);
     group_free(g, group);
+}
+
+enum err group_apply_tombstone(struct groups *g, struct group *group)
+{
+    if (!groups_is_loading(g)) {
+        return OK;
+    }
+    group_drop_type(g, group);
+    if (group->offsets.count == 0) {
+        group_remove(g, group);
+        return OK;
+    }
+    return classic_new(g, group);
+}
+
+bool group_make_classic(struct groups *g, struct group *group)
+{
+    group->type->put_tombstones(g, group);
+    group_drop_type(g, group);
+    if (g->base.broken || classic_new(g, group) != OK) {
+        groups_break(g);
+        return false;
+    }
+    (void)classic_put(g, group, BYTES_NULL, PAUSE_NONE); /* without members it is small */
+    return !g->base.broken;
 }
 
 size_t groups_count(const struct groups *g)
@@ -274,6 +299,18 @@ struct bytes group_copy(struct groups *g, struct bytes b)
 void group_copy_free(struct bytes b)
 {
     mem_counted_free((void *)(uintptr_t)b.at);
+}
+
+enum err group_text_set(struct groups *g, struct bytes *text, struct bytes to)
+{
+    struct bytes copy = group_copy(g, to);
+
+    if (to.at != NULL && copy.at == NULL) {
+        return ERR_NOMEM;
+    }
+    group_copy_free(*text);
+    *text = copy;
+    return OK;
 }
 
 struct bytes group_new_member_id(struct groups *g, struct arena *a, struct bytes prefix)

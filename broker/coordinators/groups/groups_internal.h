@@ -4,7 +4,7 @@
  *          to the operation's batch and applies it, by the same function that replays it after a restart
  *          (*_apply_*). What lives in memory only (who waits, timers, the members of a classic group between two
  *          generations) is changed directly.
- * GROUP    A group is of one type at a time: `type`, and one of `classic`, `consumer` and `share`, are set.
+ * GROUP    A group is of one type at a time: `type`, and one of `classic`, `consumer`, `share` and `streams`, are set.
  *          A group that only keeps offsets (its
  *          user assigns partitions by hand) is a classic group without protocol type and members.
  * MEMORY   mem.h; whoever runs out of it calls groups_break() and returns: the operation's end throws all away.
@@ -15,12 +15,33 @@
 #include "base/hash_map.h"
 #include "base/mem.h"
 #include "broker/coordinators/groups/groups.h"
+#include "broker/image/config_view.h"
 #include "protocol/message.h"
 
 struct classic_group;  /* classic.h */
 struct consumer_group; /* consumer.h */
 struct share_group;    /* share.h */
+struct streams_group;  /* streams.h */
 struct group;
+
+/* Who commits offsets. */
+struct group_committer {
+    struct bytes member_id, instance_id; /* instance null: none */
+    int32_t generation;                  /* or member epoch */
+    int16_t version;                     /* of OffsetCommit */
+    bool transactional; /* TxnOffsetCommit: a request without a member is not checked */
+};
+static inline bool group_committer_is_nobody(const struct group_committer *by)
+{
+    return by->transactional && by->generation < 0 && by->member_id.len == 0 &&
+           by->instance_id.at == NULL;
+}
+
+/* When the offsets of topics that no member reads expire. */
+struct group_retention {
+    bool keeps_all;   /* they do not expire now */
+    int64_t since_ms; /* the stamp from which they age; STAMP_NONE: from their commits */
+};
 
 /* What every type of group does in its own way. */
 struct group_type {
@@ -36,6 +57,24 @@ struct group_type {
     void (*list)(const struct group *group, struct group_listing *out);
     /* Sets member_count and generation. */
     void (*measure)(const struct group *group, struct group_numbers *out);
+
+    /* Checks a commit: first with a null topic for the committer, then for each partition. NULL: the type has no committed offsets,
+     * and does not need the other operations on offsets. */
+    enum kafka_error (*check_commit)(struct groups *g, struct group *group,
+                                     const struct group_committer *by, struct bytes topic,
+                                     int32_t partition);
+    /* Checks the member of an OffsetFetch request. NULL: it is not checked. */
+    enum kafka_error (*check_fetch)(struct groups *g, struct group *group, struct bytes member_id,
+                                    int32_t member_epoch);
+    /* Returns true if a member reads the topic, or may read it. */
+    bool (*subscribes)(const struct group *group, struct bytes topic);
+    /* Returns true if the members' topics cannot be known. NULL: they are always known. */
+    bool (*hides_subscriptions)(const struct group *group);
+    /* NULL: offsets age from their commits. */
+    struct group_retention (*retention)(struct group *group, struct expiry_time now);
+
+    bool serves_classic;    /* it can have members that use the classic protocol */
+    bool yields_to_classic; /* it cannot, but when it is empty JoinGroup makes it a classic group */
 };
 
 struct group_offsets {
@@ -52,6 +91,7 @@ struct group {
     struct classic_group *classic;
     struct consumer_group *consumer;
     struct share_group *share;
+    struct streams_group *streams;
 };
 
 /* Records of the log that wait until the piece they lie in is whole (group_load.c). */
@@ -84,7 +124,7 @@ struct groups {
 
 /* NULL when there is none. */
 struct group *group_find(const struct groups *g, struct bytes id);
-/* The same for requests of the classic protocol, to which a share group is unknown. */
+/* The same for requests of the classic protocol, to which share groups and streams groups are unknown. */
 struct group *group_find_consumers(const struct groups *g, struct bytes id);
 /* A new group of no type yet; the caller makes it one. NULL: no memory (groups_break was called). */
 struct group *group_add(struct groups *g, struct bytes id);
@@ -92,6 +132,11 @@ struct group *group_add(struct groups *g, struct bytes id);
 struct group *group_find_or_classic(struct groups *g, struct bytes id);
 /* Frees what belongs to its type, if it has one. */
 void group_drop_type(struct groups *g, struct group *group);
+/* Applies the tombstone that ends a group of any type. During loading only the group's offsets remain, so `group` may be freed. In an
+ * operation, the caller that wrote the tombstone removes or converts the group. ERR_NOMEM. */
+enum err group_apply_tombstone(struct groups *g, struct group *group);
+/* Turns an empty group of another type into a classic group, and keeps its offsets. Returns false if there is no memory. */
+bool group_make_classic(struct groups *g, struct group *group);
 /* Out of the map and freed, with timers; nobody waits for it any more. Writes nothing. */
 void group_remove(struct groups *g, struct group *group);
 
@@ -138,6 +183,12 @@ static inline const struct image *groups_image(const struct groups *g)
 static inline int64_t groups_config(const struct groups *g, enum config_key key)
 {
     return config_i64(g->base.host.config, key);
+}
+/* A numeric setting of the group, or its default. */
+static inline int64_t group_setting(const struct groups *g, const struct group *group,
+                                    enum group_config_key key)
+{
+    return group_config_i64(g->base.host.config, groups_image(g), group->id, key);
 }
 
 /* ---- group_record.c ---- */
@@ -195,6 +246,13 @@ bool groups_are_full(struct groups *g);
 /* A copy in memory of our own; null and empty stay what they are. BYTES_NULL with *failed set: no memory. */
 struct bytes group_copy(struct groups *g, struct bytes b);
 void group_copy_free(struct bytes b);
+/* Replaces the owned string *text with a copy of `to`. ERR_NOMEM. */
+enum err group_text_set(struct groups *g, struct bytes *text, struct bytes to);
+/* Unlike bytes_equal(), tells null from empty. */
+static inline bool group_text_differs(struct bytes a, struct bytes b)
+{
+    return (a.at == NULL) != (b.at == NULL) || !bytes_equal(a, b);
+}
 /* "<prefix>-<random uuid>" in the arena: ids of classic members, as Kafka makes them. */
 struct bytes group_new_member_id(struct groups *g, struct arena *a, struct bytes prefix);
 /* May a group have this id? ("" may not; OffsetCommit and the like take it) */

@@ -241,6 +241,34 @@ static void classic_measure(const struct group *group, struct group_numbers *out
     out->generation = group->classic->generation;
 }
 
+static enum kafka_error check_commit(struct groups *g, struct group *group,
+                                     const struct group_committer *by, struct bytes topic,
+                                     int32_t partition)
+{
+    (void)partition;
+    return topic.at == NULL ? classic_check_commit(g, group, by) : KAFKA_NONE;
+}
+
+static bool subscribes(const struct group *group, struct bytes topic)
+{
+    return !classic_is_empty(group) && classic_subscribes(group, topic);
+}
+
+static bool hides_subscriptions(const struct group *group)
+{
+    return !classic_is_empty(group) && !classic_is_consumer(group);
+}
+
+static struct group_retention retention(struct group *group, struct expiry_time now)
+{
+    if (classic_is_empty(group)) {
+        return (struct group_retention){.since_ms = classic_empty_since(group, now)};
+    }
+    return (struct group_retention){.keeps_all = !classic_is_consumer(group) ||
+                                                 group->classic->state != CLASSIC_STABLE,
+                                    .since_ms = STAMP_NONE};
+}
+
 static const struct group_type classic_type = {
     .free = classic_free,
     .loaded = classic_loaded,
@@ -248,6 +276,11 @@ static const struct group_type classic_type = {
     .put_tombstones = classic_put_tombstone,
     .list = classic_list,
     .measure = classic_measure,
+    .check_commit = check_commit,
+    .subscribes = subscribes,
+    .hides_subscriptions = hides_subscriptions,
+    .retention = retention,
+    .serves_classic = true,
 };
 
 enum err classic_new(struct groups *g, struct group *group)

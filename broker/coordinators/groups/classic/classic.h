@@ -34,17 +34,6 @@ void classic_become(struct groups *g, struct group *group,
                     const struct group_metadata_value *value);
 
 /* May these offsets be committed? generation -1 and no member: by hand. Commits of members count as heartbeats. */
-struct group_committer {
-    struct bytes member_id, instance_id; /* instance null: none */
-    int32_t generation;                  /* or member epoch */
-    int16_t version;                     /* of OffsetCommit */
-    bool transactional; /* TxnOffsetCommit: a request without a member is not checked */
-};
-static inline bool group_committer_is_nobody(const struct group_committer *by)
-{
-    return by->transactional && by->generation < 0 && by->member_id.len == 0 &&
-           by->instance_id.at == NULL;
-}
 enum kafka_error classic_check_commit(struct groups *g, struct group *group,
                                       const struct group_committer *by);
 

@@ -325,12 +325,15 @@ static struct group *group_for(struct groups *g, struct coordinator_call *c)
     const struct join_group_request *in = c->in;
     struct group *group = group_find(g, in->group_id);
 
-    if (group != NULL) {
+    if (group != NULL && group->type->serves_classic) {
         return group;
     }
     if (in->member_id.len > 0) {
         refuse_join(g, NULL, c, KAFKA_UNKNOWN_MEMBER_ID, in->member_id);
         return NULL;
+    }
+    if (group != NULL) {
+        return group_make_classic(g, group) ? group : NULL;
     }
     group = group_find_or_classic(g, in->group_id);
     if (group != NULL) {
@@ -342,7 +345,7 @@ static struct group *group_for(struct groups *g, struct coordinator_call *c)
 /* Would it be one member more? Who comes with an id is counted already. */
 static bool comes_new(const struct groups *g, const struct join_group_request *in)
 {
-    const struct group *group = group_find(g, in->group_id);
+    const struct group *group = group_find_consumers(g, in->group_id);
 
     if (in->member_id.len > 0) {
         return false;
@@ -368,7 +371,8 @@ void group_join(struct groups *g, struct coordinator_call *c)
         return;
     }
     const struct group *known = group_find(g, in->group_id);
-    if (known != NULL && known->share != NULL) {
+    if (known != NULL && !known->type->serves_classic &&
+        !(known->type->yields_to_classic && known->type->is_empty(known))) {
         refuse_join(g, NULL, c, KAFKA_INCONSISTENT_GROUP_PROTOCOL, BYTES(""));
         return;
     }

@@ -1,4 +1,4 @@
-/* broker/coordinators/groups/consumer/consumer.c: groups of the consumer protocol: life, members, sets of partitions, questions.
+/* broker/coordinators/groups/consumer/consumer.c: groups of the consumer protocol: life, members, sets of names, questions.
  *
  * WHY      Everything here is what records say (consumer_apply.c), kept so that a heartbeat without news costs two
  *          look-ups: members by id, owners by partition, subscriptions counted by name.
@@ -10,77 +10,6 @@
 #include "broker/coordinators/groups/consumer/consumer_internal.h"
 
 #include <stdlib.h>
-
-/* ---- sets of partitions ---- */
-
-int consumer_part_compare(const struct consumer_part *a, const struct consumer_part *b)
-{
-    int by_topic = uuid_compare(a->topic_id, b->topic_id);
-
-    return by_topic != 0 ? by_topic : (a->partition > b->partition) - (a->partition < b->partition);
-}
-
-static int by_place(const void *a, const void *b)
-{
-    return consumer_part_compare(a, b);
-}
-
-void consumer_parts_sort(struct consumer_parts parts)
-{
-    if (parts.len > 1) {
-        qsort(parts.at, (size_t)parts.len, sizeof(parts.at[0]), by_place);
-    }
-}
-
-const struct consumer_part *consumer_parts_find(struct consumer_parts parts, struct uuid topic_id,
-                                                int32_t partition)
-{
-    struct consumer_part key = {.topic_id = topic_id, .partition = partition};
-
-    return parts.len == 0
-               ? NULL
-               : bsearch(&key, parts.at, (size_t)parts.len, sizeof(parts.at[0]), by_place);
-}
-
-bool consumer_parts_equal(struct consumer_parts a, struct consumer_parts b)
-{
-    for (int32_t i = 0; i < a.len && a.len == b.len; i++) {
-        if (consumer_part_compare(&a.at[i], &b.at[i]) != 0) {
-            return false;
-        }
-    }
-    return a.len == b.len;
-}
-
-void consumer_parts_free(struct consumer_parts *p)
-{
-    mem_counted_free(p->at);
-    *p = (struct consumer_parts){0};
-}
-
-bool consumer_parts_copy(struct groups *g, struct consumer_parts *old, struct consumer_parts from)
-{
-    struct consumer_parts copy = {.len = from.len};
-    size_t bytes = (size_t)from.len * sizeof(from.at[0]);
-
-    if (from.len > 0) {
-        copy.at = group_take(g, bytes);
-        if (copy.at == NULL) {
-            return false;
-        }
-        memcpy(copy.at, from.at, bytes);
-    }
-    consumer_parts_free(old);
-    *old = copy;
-    return true;
-}
-
-struct consumer_parts consumer_parts_new(struct arena *a, int32_t len)
-{
-    struct consumer_parts parts = {ARENA_ARRAY(a, struct consumer_part, len), len};
-
-    return parts.at == NULL ? (struct consumer_parts){0} : parts;
-}
 
 /* ---- sets of names ---- */
 
@@ -148,33 +77,16 @@ bool consumer_names_has(struct consumer_names n, struct bytes name)
 
 /* ---- members ---- */
 
-static bool has_id(const struct map_link *link, const void *id)
-{
-    return bytes_equal(CONTAINER_OF(link, const struct consumer_member, by_id)->id,
-                       *(const struct bytes *)id);
-}
-
-static bool has_instance(const struct map_link *link, const void *id)
-{
-    return bytes_equal(CONTAINER_OF(link, const struct consumer_member, by_instance)->instance_id,
-                       *(const struct bytes *)id);
-}
-
 struct consumer_member *consumer_find(const struct groups *g, const struct group *group,
                                       struct bytes id)
 {
-    struct map_link *link = map_find(&group->consumer->by_id, bytes_hash(id, g->seed), has_id, &id);
-
-    return link == NULL ? NULL : CONTAINER_OF(link, struct consumer_member, by_id);
+    return consumer_member_of(epoch_find(g, &group->consumer->base, id));
 }
 
 struct consumer_member *consumer_find_instance(const struct groups *g, const struct group *group,
                                                struct bytes instance_id)
 {
-    struct map_link *link = map_find(&group->consumer->by_instance,
-                                     bytes_hash(instance_id, g->seed), has_instance, &instance_id);
-
-    return link == NULL ? NULL : CONTAINER_OF(link, struct consumer_member, by_instance);
+    return consumer_member_of(epoch_find_instance(g, &group->consumer->base, instance_id));
 }
 
 struct consumer_member *consumer_member_get(struct groups *g, struct group *group, struct bytes id)
@@ -185,124 +97,87 @@ struct consumer_member *consumer_member_get(struct groups *g, struct group *grou
         return m;
     }
     m = group_take(g, sizeof(*m));
-    struct bytes copy = group_copy(g, id);
-    if (m == NULL || copy.at == NULL) {
+    if (m == NULL || !epoch_member_add(g, &group->consumer->base, &m->base, id)) {
         mem_counted_free(m);
-        group_copy_free(copy);
         groups_break(g);
         return NULL;
     }
-    m->group = group;
-    m->id = copy;
-    m->rebalance_timeout_ms = -1;
-    map_add(&group->consumer->by_id, bytes_hash(copy, g->seed), &m->by_id);
-    list_add_last(&group->consumer->members, &m->link);
     return m;
-}
-
-static void member_texts_free(struct consumer_member *m)
-{
-    group_copy_free(m->id);
-    group_copy_free(m->instance_id);
-    group_copy_free(m->rack_id);
-    group_copy_free(m->assignor);
-    group_copy_free(m->client_id);
-    group_copy_free(m->client_host);
-    group_copy_free(m->regex);
-    mem_counted_free(m->offers);
-    consumer_names_free(&m->names);
 }
 
 void consumer_member_free(struct groups *g, struct consumer_member *m)
 {
-    struct consumer_group *cg = m->group->consumer;
-
-    coordinator_timer_stop(&g->base, &m->session);
-    coordinator_timer_stop(&g->base, &m->rebalance);
-    map_remove(&cg->by_id, &m->by_id);
-    list_remove(&cg->members, &m->link);
-    member_texts_free(m);
-    consumer_parts_free(&m->assigned);
-    consumer_parts_free(&m->revoking);
-    consumer_parts_free(&m->target);
+    epoch_member_deinit(g, &m->base);
+    group_copy_free(m->assignor);
+    group_copy_free(m->regex);
+    mem_counted_free(m->offers);
+    consumer_names_free(&m->names);
     mem_counted_free(m);
 }
 
-/* ---- owners ---- */
+/* ---- what the shared code calls ---- */
 
-static uint64_t place_hash(struct uuid topic_id, int32_t partition)
+static struct epoch_member *member_get(struct groups *g, struct group *group, struct bytes id)
 {
-    return bytes_hash((struct bytes){topic_id.at, sizeof(topic_id.at)}, (uint64_t)partition);
+    struct consumer_member *m = consumer_member_get(g, group, id);
+
+    return m == NULL ? NULL : &m->base;
 }
 
-static bool is_place(const struct map_link *link, const void *key)
+static void member_remove(struct groups *g, struct epoch_member *m, struct bytes reason)
 {
-    const struct consumer_owner *o = CONTAINER_OF(link, const struct consumer_owner, link);
-    const struct consumer_part *part = key;
-
-    return o->partition == part->partition && uuid_equal(o->topic_id, part->topic_id);
+    consumer_remove(g, consumer_member_of(m), reason);
 }
 
-static struct consumer_owner *owner_find(const struct group *group, struct uuid topic_id,
-                                         int32_t partition)
+static void put_current(struct groups *g, struct epoch_member *m, const struct epoch_current *c)
 {
-    struct consumer_part key = {.topic_id = topic_id, .partition = partition};
-    struct map_link *link =
-        map_find(&group->consumer->owners, place_hash(topic_id, partition), is_place, &key);
-
-    return link == NULL ? NULL : CONTAINER_OF(link, struct consumer_owner, link);
+    consumer_put_current(g, m->group, m->id, c);
 }
 
-struct consumer_member *consumer_owner_of(const struct groups *g, const struct group *group,
-                                          struct uuid topic_id, int32_t partition)
+static bool is_blocked(const struct epoch_member *m, struct group_part part)
 {
-    struct consumer_owner *o = owner_find(group, topic_id, partition);
-
-    (void)g;
-    return o == NULL ? NULL : o->member;
+    return epoch_held_by_other(m, part, NULL);
 }
 
-bool consumer_own(struct groups *g, struct consumer_member *m, struct consumer_parts parts)
+static struct group_parts subscribed(struct groups *g, const struct epoch_member *m,
+                                     struct group_parts parts)
 {
-    for (int32_t i = 0; i < parts.len; i++) {
-        const struct consumer_part *p = &parts.at[i];
-        struct consumer_owner *o = owner_find(m->group, p->topic_id, p->partition);
+    struct group_parts out = group_parts_new(&g->base.scratch, parts.len);
+    bool reads = false;
 
-        if (o == NULL) {
-            o = group_take(g, sizeof(*o));
-            if (o == NULL) {
-                groups_break(g);
-                return false;
-            }
-            o->topic_id = p->topic_id;
-            o->partition = p->partition;
-            map_add(&m->group->consumer->owners, place_hash(p->topic_id, p->partition), &o->link);
+    out.len = 0;
+    for (int32_t i = 0; out.at != NULL && i < parts.len; i++) {
+        if (i == 0 || !uuid_equal(parts.at[i].topic_id, parts.at[i - 1].topic_id)) {
+            reads = consumer_reads(g, CONTAINER_OF(m, const struct consumer_member, base),
+                                   parts.at[i].topic_id);
         }
-        o->member = m;
-    }
-    return true;
-}
-
-void consumer_disown(struct groups *g, struct consumer_member *m, struct consumer_parts parts)
-{
-    (void)g;
-    for (int32_t i = 0; i < parts.len; i++) {
-        struct consumer_owner *o =
-            owner_find(m->group, parts.at[i].topic_id, parts.at[i].partition);
-
-        if (o != NULL && o->member == m) {
-            map_remove(&m->group->consumer->owners, &o->link);
-            mem_counted_free(o);
+        if (reads) {
+            out.at[out.len++] = parts.at[i];
         }
     }
+    return out;
 }
+
+static const struct epoch_protocol consumer_protocol = {
+    .name = "consumer",
+    .max_size = CONFIG_GROUP_CONSUMER_MAX_SIZE,
+    .session_timeout = GROUP_CONFIG_CONSUMER_SESSION_TIMEOUT_MS,
+    .assignment_interval = GROUP_CONFIG_CONSUMER_ASSIGNMENT_INTERVAL_MS,
+    .member_get = member_get,
+    .take_over = consumer_take_over,
+    .remove = member_remove,
+    .put_current = put_current,
+    .put_targets = consumer_target_compute,
+    .is_blocked = is_blocked,
+    .subscribed = subscribed,
+};
 
 /* ---- life ---- */
 
 static void consumer_measure(const struct group *group, struct group_numbers *out)
 {
     out->member_count = consumer_member_count(group);
-    out->generation = group->consumer->epoch;
+    out->generation = group->consumer->base.epoch;
 }
 
 static const struct group_type consumer_type = {
@@ -313,6 +188,10 @@ static const struct group_type consumer_type = {
     .put_tombstones = consumer_put_tombstones,
     .list = consumer_list,
     .measure = consumer_measure,
+    .check_commit = consumer_check_commit,
+    .check_fetch = consumer_check_fetch,
+    .subscribes = consumer_subscribes,
+    .serves_classic = true,
 };
 
 enum err consumer_new(struct groups *g, struct group *group)
@@ -324,9 +203,7 @@ enum err consumer_new(struct groups *g, struct group *group)
         return fail(ERR_NOMEM, "out of memory for a group");
     }
     group->type = &consumer_type;
-    group->consumer->group = group;
-    group->consumer->epoch = CONSUMER_FIRST_EPOCH;
-    group->consumer->target_epoch = CONSUMER_FIRST_EPOCH;
+    epoch_group_init(&group->consumer->base, group, &consumer_protocol);
     return OK;
 }
 
@@ -363,21 +240,14 @@ void consumer_free(struct groups *g, struct group *group)
     if (cg == NULL) {
         return;
     }
-    coordinator_timer_stop(&g->base, &cg->target_timer);
     coordinator_timer_stop(&g->base, &cg->regex_timer);
-    list_for_each (&cg->members, link) {
-        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, link);
+    list_for_each (&cg->base.members, link) {
+        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, base.link);
 
-        g->base.host.stats->group_members_consumer -= m->named;
+        g->base.host.stats->group_members_consumer -= m->base.named;
         consumer_member_free(g, m);
     }
-    map_for_each(&cg->owners, link)
-    {
-        mem_counted_free(CONTAINER_OF(link, struct consumer_owner, link));
-    }
-    map_deinit(&cg->owners);
-    map_deinit(&cg->by_id);
-    map_deinit(&cg->by_instance);
+    epoch_group_deinit(g, &cg->base);
     topics_free(cg);
     regexes_free(cg);
     mem_counted_free(cg);
@@ -389,12 +259,12 @@ void consumer_free(struct groups *g, struct group *group)
 
 bool consumer_is_empty(const struct group *group)
 {
-    return list_empty(&group->consumer->members);
+    return list_empty(&group->consumer->base.members);
 }
 
 size_t consumer_member_count(const struct group *group)
 {
-    return group->consumer->members.len;
+    return group->consumer->base.members.len;
 }
 
 static bool topic_has_name(const struct map_link *link, const void *name)

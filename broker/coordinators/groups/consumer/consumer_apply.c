@@ -135,7 +135,7 @@ static void regex_drop_if_unused(struct consumer_group *cg, struct consumer_rege
 /* What the member subscribes to does not count any more. */
 static void unsubscribe(struct consumer_member *m)
 {
-    struct consumer_group *cg = m->group->consumer;
+    struct consumer_group *cg = m->base.group->consumer;
 
     for (int32_t i = 0; i < m->names.len; i++) {
         topic_unuse(cg, m->names.at[i]);
@@ -154,7 +154,7 @@ static void unsubscribe(struct consumer_member *m)
 static enum err subscribe(struct groups *g, struct consumer_member *m,
                           const struct consumer_group_member_metadata_value *v)
 {
-    struct consumer_group *cg = m->group->consumer;
+    struct consumer_group *cg = m->base.group->consumer;
 
     for (int32_t i = 0; i < v->subscribed_topic_names.len; i++) {
         enum err e = topic_use(g, cg, v->subscribed_topic_names.at[i]);
@@ -185,18 +185,6 @@ static enum err subscribe(struct groups *g, struct consumer_member *m,
 
 /* ---- members ---- */
 
-static enum err text_set(struct groups *g, struct bytes *text, struct bytes to)
-{
-    struct bytes copy = group_copy(g, to);
-
-    if (to.at != NULL && copy.at == NULL) {
-        return ERR_NOMEM;
-    }
-    group_copy_free(*text);
-    *text = copy;
-    return OK;
-}
-
 typedef struct consumer_group_member_metadata_value_classic_member_metadata classic_metadata;
 
 /* One allocation with the text. */
@@ -205,10 +193,11 @@ static enum err offers_set(struct groups *g, struct consumer_member *m, const cl
     size_t bytes = 0;
     int32_t len = c == NULL ? 0 : c->supported_protocols.len;
 
-    m->group->consumer->classic_count -= consumer_member_is_classic(m);
+    m->base.group->consumer->classic_count -= consumer_member_is_classic(m);
     mem_counted_free(m->offers);
     m->offers = NULL;
     m->offer_count = 0;
+    m->base.classic = c != NULL;
     if (c == NULL) {
         return OK;
     }
@@ -237,30 +226,9 @@ static enum err offers_set(struct groups *g, struct consumer_member *m, const cl
         text += metadata.len;
     }
     m->offer_count = len;
-    m->session_timeout_ms = c->session_timeout_ms;
-    m->group->consumer->classic_count++;
+    m->base.session_timeout_ms = c->session_timeout_ms;
+    m->base.group->consumer->classic_count++;
     return OK;
-}
-
-static void instance_unlink(struct consumer_member *m)
-{
-    struct consumer_group *cg = m->group->consumer;
-
-    if (m->instance_linked) {
-        map_remove(&cg->by_instance, &m->by_instance);
-        m->instance_linked = false;
-    }
-}
-
-static void instance_link(struct groups *g, struct consumer_member *m)
-{
-    struct consumer_member *other = consumer_find_instance(g, m->group, m->instance_id);
-
-    if (other != NULL) {
-        instance_unlink(other); /* its tombstone is on the way */
-    }
-    map_add(&m->group->consumer->by_instance, bytes_hash(m->instance_id, g->seed), &m->by_instance);
-    m->instance_linked = true;
 }
 
 static enum err apply_member(struct groups *g, const struct consumer_group_member_metadata_key *key,
@@ -278,27 +246,18 @@ static enum err apply_member(struct groups *g, const struct consumer_group_membe
         return v == NULL ? OK : ERR_NOMEM;
     }
     unsubscribe(m);
-    instance_unlink(m);
-    g->base.host.stats->group_members_consumer += (uint64_t)(v != NULL) - (uint64_t)m->named;
+    g->base.host.stats->group_members_consumer += (uint64_t)(v != NULL) - (uint64_t)m->base.named;
     if (v == NULL) {
         TRY(offers_set(g, m, NULL));
-        consumer_disown(g, m, m->assigned);
-        consumer_disown(g, m, m->revoking);
-        m->named = false;
         consumer_member_free(g, m);
         return OK;
     }
-    m->named = true;
-    m->rebalance_timeout_ms = v->rebalance_timeout_ms;
-    TRY(text_set(g, &m->instance_id, v->instance_id));
-    TRY(text_set(g, &m->rack_id, v->rack_id));
-    TRY(text_set(g, &m->client_id, v->client_id));
-    TRY(text_set(g, &m->client_host, v->client_host));
-    TRY(text_set(g, &m->assignor, v->server_assignor));
+    m->base.named = true;
+    TRY(epoch_member_set_profile(g, &m->base,
+                                 &(struct epoch_profile){v->instance_id, v->rack_id, v->client_id,
+                                                         v->client_host, v->rebalance_timeout_ms}));
+    TRY(group_text_set(g, &m->assignor, v->server_assignor));
     TRY(offers_set(g, m, v->classic_member_metadata));
-    if (m->instance_id.at != NULL) {
-        instance_link(g, m);
-    }
     return subscribe(g, m, v);
 }
 
@@ -323,35 +282,35 @@ static enum err apply_target(struct groups *g,
     for (int32_t i = 0; v != NULL && i < v->topic_partitions.len; i++) {
         count += v->topic_partitions.at[i].partitions.len;
     }
-    struct consumer_parts parts = consumer_parts_new(&g->base.scratch, count);
+    struct group_parts parts = group_parts_new(&g->base.scratch, count);
     for (int32_t i = 0; v != NULL && parts.len > 0 && i < v->topic_partitions.len; i++) {
         for (int32_t k = 0; k < v->topic_partitions.at[i].partitions.len; k++) {
             parts.at[at++] =
-                (struct consumer_part){.topic_id = v->topic_partitions.at[i].topic_id,
-                                       .partition = v->topic_partitions.at[i].partitions.at[k]};
+                (struct group_part){.topic_id = v->topic_partitions.at[i].topic_id,
+                                    .partition = v->topic_partitions.at[i].partitions.at[k]};
         }
     }
-    consumer_parts_sort(parts);
-    m->targeted = v != NULL;
-    return parts.len < count || !consumer_parts_copy(g, &m->target, parts) ? ERR_NOMEM : OK;
+    group_parts_sort(parts);
+    m->base.targeted = v != NULL;
+    return parts.len < count || !group_parts_copy(g, &m->base.target, parts) ? ERR_NOMEM : OK;
 }
 
 typedef struct consumer_group_current_member_assignment_value_topic_partitions current_topics;
 
 static enum err parts_of(struct groups *g, const current_topics *from, int32_t epoch,
-                         struct consumer_parts *out)
+                         struct group_parts *out)
 {
     int32_t count = 0, at = 0;
 
     for (int32_t i = 0; i < from->len; i++) {
         count += from->at[i].partitions.len;
     }
-    *out = consumer_parts_new(&g->base.scratch, count);
+    *out = group_parts_new(&g->base.scratch, count);
     for (int32_t i = 0; out->len > 0 && i < from->len; i++) {
         const struct int32_array *epochs = &from->at[i].assignment_epochs;
 
         for (int32_t k = 0; k < from->at[i].partitions.len; k++) {
-            out->at[at++] = (struct consumer_part){
+            out->at[at++] = (struct group_part){
                 .topic_id = from->at[i].topic_id,
                 .partition = from->at[i].partitions.at[k],
                 /* Written by an older version: as late as it can have been. */
@@ -359,7 +318,7 @@ static enum err parts_of(struct groups *g, const current_topics *from, int32_t e
             };
         }
     }
-    consumer_parts_sort(*out);
+    group_parts_sort(*out);
     return out->len < count ? ERR_NOMEM : OK;
 }
 
@@ -368,7 +327,6 @@ static enum err apply_current(struct groups *g,
                               const struct consumer_group_current_member_assignment_value *v)
 {
     static const struct consumer_group_current_member_assignment_value none;
-    struct consumer_parts assigned, revoking;
     struct group *group;
 
     TRY(group_of_record(g, key->group_id, v != NULL, &group));
@@ -381,21 +339,16 @@ static enum err apply_current(struct groups *g,
         return v == NULL ? OK : ERR_NOMEM;
     }
     v = v == NULL ? &none : v;
-    TRY(parts_of(g, &v->assigned_partitions, v->member_epoch, &assigned));
-    TRY(parts_of(g, &v->partitions_pending_revocation, v->member_epoch, &revoking));
-    consumer_disown(g, m, m->assigned);
-    consumer_disown(g, m, m->revoking);
-    if (!consumer_parts_copy(g, &m->assigned, assigned) ||
-        !consumer_parts_copy(g, &m->revoking, revoking) || !consumer_own(g, m, m->assigned) ||
-        !consumer_own(g, m, m->revoking)) {
-        return ERR_NOMEM;
-    }
-    m->epoch = v->member_epoch;
-    m->previous_epoch = v->previous_member_epoch;
-    m->state = v->state < MEMBER_STABLE || v->state > MEMBER_UNRELEASED
-                   ? MEMBER_STABLE
-                   : (enum consumer_state)v->state;
-    return OK;
+    struct epoch_current current = {
+        .epoch = v->member_epoch,
+        .previous_epoch = v->previous_member_epoch,
+        .state = v->state < MEMBER_STABLE || v->state > MEMBER_UNRELEASED
+                     ? MEMBER_STABLE
+                     : (enum member_state)v->state,
+    };
+    TRY(parts_of(g, &v->assigned_partitions, v->member_epoch, &current.assigned));
+    TRY(parts_of(g, &v->partitions_pending_revocation, v->member_epoch, &current.revoking));
+    return epoch_member_set_current(g, &m->base, &current);
 }
 
 /* ---- the group ---- */
@@ -410,19 +363,11 @@ static enum err apply_epoch(struct groups *g, const struct consumer_group_metada
         return OK;
     }
     if (v != NULL) {
-        group->consumer->epoch = v->epoch;
-        group->consumer->metadata_hash = v->metadata_hash;
+        group->consumer->base.epoch = v->epoch;
+        group->consumer->base.metadata_hash = v->metadata_hash;
         return OK;
     }
-    if (g->base.state != COORDINATOR_LOADING) {
-        return OK; /* whoever wrote it goes on with the group */
-    }
-    consumer_free(g, group);
-    if (group->offsets.count == 0) {
-        group_remove(g, group);
-        return OK;
-    }
-    return classic_new(g, group);
+    return group_apply_tombstone(g, group);
 }
 
 static enum err apply_target_epoch(struct groups *g,
@@ -433,8 +378,8 @@ static enum err apply_target_epoch(struct groups *g,
 
     TRY(group_of_record(g, key->group_id, v != NULL, &group));
     if (group != NULL) {
-        group->consumer->target_epoch = v == NULL ? CONSUMER_FIRST_EPOCH : v->assignment_epoch;
-        group->consumer->target_ms = v == NULL ? 0 : v->assignment_timestamp;
+        group->consumer->base.target_epoch = v == NULL ? EPOCH_FIRST : v->assignment_epoch;
+        group->consumer->base.target_ms = v == NULL ? 0 : v->assignment_timestamp;
     }
     return OK;
 }
@@ -494,17 +439,15 @@ void consumer_loaded(struct groups *g, struct group *group)
 {
     struct consumer_group *cg = group->consumer;
 
-    list_for_each (&cg->members, link) {
-        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, link);
+    list_for_each (&cg->base.members, link) {
+        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, base.link);
 
-        if (!m->named) {
-            consumer_disown(g, m, m->assigned);
-            consumer_disown(g, m, m->revoking);
+        if (!m->base.named) {
             consumer_member_free(g, m);
             continue;
         }
-        consumer_session_start(g, m);
-        consumer_rebalance_watch(g, m);
+        epoch_session_start(g, &m->base);
+        epoch_rebalance_watch(g, &m->base);
     }
-    cg->topics_changed = true;
+    cg->base.topics_changed = true;
 }

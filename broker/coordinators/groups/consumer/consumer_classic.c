@@ -46,9 +46,9 @@ static bool accepts(const struct group *group, const struct join_group_request *
     for (int32_t i = 0; i < in->protocols.len; i++) {
         bool all = true;
 
-        list_for_each (&group->consumer->members, link) {
+        list_for_each (&group->consumer->base.members, link) {
             const struct consumer_member *m =
-                CONTAINER_OF(link, const struct consumer_member, link);
+                CONTAINER_OF(link, const struct consumer_member, base.link);
             all = all &&
                   (!consumer_member_is_classic(m) || member_offers(m, in->protocols.at[i].name));
         }
@@ -59,16 +59,16 @@ static bool accepts(const struct group *group, const struct join_group_request *
     return false;
 }
 
-struct consumer_parts consumer_parts_owned(struct groups *g,
-                                           const struct consumer_protocol_subscription *s)
+struct group_parts consumer_parts_owned(struct groups *g,
+                                        const struct consumer_protocol_subscription *s)
 {
-    struct consumer_parts owned;
+    struct group_parts owned;
     int32_t room = 0;
 
     for (int32_t i = 0; i < s->owned_partitions.len; i++) {
         room += MAX(s->owned_partitions.at[i].partitions.len, 0);
     }
-    owned = consumer_parts_new(&g->base.scratch, room);
+    owned = group_parts_new(&g->base.scratch, room);
     owned.len = 0;
     for (int32_t i = 0; owned.at != NULL && i < s->owned_partitions.len; i++) {
         const struct int32_array *numbers = &s->owned_partitions.at[i].partitions;
@@ -77,10 +77,10 @@ struct consumer_parts consumer_parts_owned(struct groups *g,
 
         for (int32_t k = 0; t != NULL && k < numbers->len; k++) {
             owned.at[owned.len++] =
-                (struct consumer_part){.topic_id = t->id, .partition = numbers->at[k]};
+                (struct group_part){.topic_id = t->id, .partition = numbers->at[k]};
         }
     }
-    consumer_parts_sort(owned);
+    group_parts_sort(owned);
     return owned;
 }
 
@@ -118,10 +118,10 @@ static void join_answer(struct groups *g, struct group *group, struct coordinato
 
     (void)g;
     (void)group;
-    out->generation_id = m->epoch;
+    out->generation_id = m->base.epoch;
     out->protocol_type = BYTES("consumer");
     out->protocol_name = in->protocols.at[0].name;
-    out->member_id = arena_copy(c->arena, m->id);
+    out->member_id = arena_copy(c->arena, m->base.id);
 }
 
 /* `replaces`: it has taken the place of a static member of the consumer protocol, perhaps of the last one. Then the group
@@ -130,32 +130,32 @@ static void join_answer(struct groups *g, struct group *group, struct coordinato
 static void join_serve(struct groups *g, struct coordinator_call *c, struct consumer_member *m,
                        const struct consumer_protocol_subscription *s, bool replaces)
 {
-    struct group *group = m->group;
+    struct group *group = m->base.group;
     struct consumer_profile p = profile_of(g, c, m, s);
-    bool is_new = !m->named;
+    bool is_new = !m->base.named;
     bool changed = consumer_profile_set(g, m, &p);
 
     if (g->base.broken) {
         return;
     }
     consumer_bump_if_changed(g, group, changed,
-                             arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->id),
+                             arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->base.id),
                                           is_new ? "joined" : "changed its subscription"));
     bool down = replaces && consumer_may_downgrade(g, group, NULL, 0);
     if (!down) {
-        consumer_target_update(g, group);
+        epoch_target_update(g, &group->consumer->base);
     }
-    if (!down || group->consumer->epoch == group->consumer->target_epoch) {
-        consumer_reconcile(
-            g, m, (struct consumer_owned){.given = true, .parts = consumer_parts_owned(g, s)},
-            changed);
+    if (!down || group->consumer->base.epoch == group->consumer->base.target_epoch) {
+        epoch_reconcile(g, &m->base,
+                        (struct epoch_owned){.given = true, .parts = consumer_parts_owned(g, s)},
+                        changed);
     }
     if (g->base.broken) {
         return;
     }
-    consumer_session_start(g, m);
-    coordinator_timer_stop(&g->base, &m->rebalance);
-    consumer_rebalance_start(g, m); /* until it asks for its assignment */
+    epoch_session_start(g, &m->base);
+    coordinator_timer_stop(&g->base, &m->base.rebalance);
+    epoch_rebalance_start(g, &m->base); /* until it asks for its assignment */
     join_answer(g, group, c, m);
     if (down) {
         consumer_downgrade(
@@ -170,20 +170,19 @@ static void join_serve(struct groups *g, struct coordinator_call *c, struct cons
 static bool is_full(const struct groups *g, const struct group *group,
                     const struct join_group_request *in)
 {
-    int64_t max =
-        MIN(groups_config(g, CONFIG_GROUP_CONSUMER_MAX_SIZE), (int64_t)CONSUMER_MEMBERS_MAX);
+    int64_t max = MIN(groups_config(g, CONFIG_GROUP_CONSUMER_MAX_SIZE), (int64_t)EPOCH_MEMBERS_MAX);
     bool known = in->group_instance_id.at == NULL
                      ? consumer_find(g, group, in->member_id) != NULL
                      : consumer_find_instance(g, group, in->group_instance_id) != NULL;
 
-    return (int64_t)group->consumer->members.len >= max && !known;
+    return (int64_t)group->consumer->base.members.len >= max && !known;
 }
 
 void consumer_classic_join(struct groups *g, struct group *group, struct coordinator_call *c)
 {
     const struct join_group_request *in = c->in;
     struct consumer_protocol_subscription subscription;
-    struct consumer_refusal why;
+    struct group_refusal why;
     bool unknown = in->member_id.len == 0;
 
     if (consumer_is_empty(group) && !unknown) {
@@ -191,7 +190,7 @@ void consumer_classic_join(struct groups *g, struct group *group, struct coordin
         return;
     }
     if (consumer_is_empty(group)) {
-        if (consumer_to_empty_classic(g, group)) {
+        if (group_make_classic(g, group)) {
             group_join(g, c); /* as to any classic group */
         }
         return;
@@ -218,15 +217,16 @@ void consumer_classic_join(struct groups *g, struct group *group, struct coordin
         join_refuse(g, group, c, KAFKA_INCONSISTENT_GROUP_PROTOCOL, BYTES(""));
         return;
     }
-    struct consumer_arrival a = {.member_id = id,
-                                 .instance_id = in->group_instance_id,
-                                 .join = unknown || in->group_instance_id.at == NULL,
-                                 .classic = true};
+    struct epoch_arrival a = {.member_id = id,
+                              .instance_id = in->group_instance_id,
+                              .join = unknown || in->group_instance_id.at == NULL,
+                              .classic = true};
     const struct consumer_member *old =
         in->group_instance_id.at == NULL ? NULL
                                          : consumer_find_instance(g, group, in->group_instance_id);
     bool replaces = old != NULL && !consumer_member_is_classic(old);
-    struct consumer_member *m = consumer_arrive(g, group, &a, c->arena, &why);
+    struct consumer_member *m =
+        consumer_member_of(epoch_arrive(g, &group->consumer->base, &a, c->arena, &why));
     if (m != NULL) {
         join_serve(g, c, m, &subscription, replaces);
     } else if (!g->base.broken) {
@@ -248,11 +248,11 @@ static struct consumer_member *find_classic(struct groups *g, struct group *grou
     *error = KAFKA_NONE;
     if (m == NULL) {
         *error = KAFKA_UNKNOWN_MEMBER_ID;
-    } else if (!bytes_equal(m->id, by->member_id)) {
+    } else if (!bytes_equal(m->base.id, by->member_id)) {
         *error = KAFKA_FENCED_INSTANCE_ID;
     } else if (!consumer_member_is_classic(m)) {
         *error = KAFKA_UNKNOWN_MEMBER_ID;
-    } else if (by->generation != m->epoch) {
+    } else if (by->generation != m->base.epoch) {
         *error = KAFKA_ILLEGAL_GENERATION;
     }
     return *error == KAFKA_NONE ? m : NULL;
@@ -262,10 +262,10 @@ static struct consumer_member *find_classic(struct groups *g, struct group *grou
  * if one can come. */
 static bool is_behind(const struct consumer_member *m)
 {
-    const struct consumer_group *cg = m->group->consumer;
+    const struct consumer_group *cg = m->base.group->consumer;
 
-    return m->epoch < cg->target_epoch ||
-           (m->epoch < cg->epoch && cg->classic_count == (int32_t)cg->members.len);
+    return m->base.epoch < cg->base.target_epoch ||
+           (m->base.epoch < cg->base.epoch && cg->classic_count == (int32_t)cg->base.members.len);
 }
 
 static enum kafka_error check_sync(struct groups *g, const struct sync_group_request *in,
@@ -279,8 +279,8 @@ static enum kafka_error check_sync(struct groups *g, const struct sync_group_req
     if (type_differs || name_differs) {
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     }
-    if (is_behind(m) && m->state != MEMBER_UNREVOKED) {
-        consumer_rebalance_start(g, m);
+    if (is_behind(m) && m->base.state != MEMBER_UNREVOKED) {
+        epoch_rebalance_start(g, &m->base);
         return KAFKA_REBALANCE_IN_PROGRESS;
     }
     return KAFKA_NONE;
@@ -303,24 +303,21 @@ void consumer_classic_sync(struct groups *g, struct group *group, struct coordin
         group_call_end(g, group, c);
         return;
     }
-    consumer_session_start(g, m);
-    coordinator_timer_stop(&g->base, &m->rebalance);
-    consumer_rebalance_watch(g, m);
+    epoch_session_start(g, &m->base);
+    coordinator_timer_stop(&g->base, &m->base.rebalance);
+    epoch_rebalance_watch(g, &m->base);
     out->protocol_type = in->protocol_type;
     out->protocol_name = in->protocol_name;
-    out->assignment = consumer_assignment_bytes(g, c->arena, m->assigned, m->offers[0].metadata);
+    out->assignment =
+        consumer_assignment_bytes(g, c->arena, m->base.assigned, m->offers[0].metadata);
     group_call_end(g, group, c);
 }
 
 /* Is something of the target still held by somebody else? */
-static bool waits_for_others(const struct groups *g, const struct consumer_member *m)
+static bool waits_for_others(const struct consumer_member *m)
 {
-    for (int32_t i = 0; i < m->target.len; i++) {
-        const struct consumer_part *p = &m->target.at[i];
-        const struct consumer_member *owner =
-            consumer_owner_of(g, m->group, p->topic_id, p->partition);
-
-        if (owner != NULL && owner != m) {
+    for (int32_t i = 0; i < m->base.target.len; i++) {
+        if (epoch_held_by_other(&m->base, m->base.target.at[i], NULL)) {
             return true;
         }
     }
@@ -339,11 +336,11 @@ void consumer_classic_heartbeat(struct groups *g, struct group *group, struct co
                      &error);
 
     if (m != NULL) {
-        consumer_session_start(g, m);
-        if (is_behind(m) || m->state == MEMBER_UNREVOKED ||
-            (m->state == MEMBER_UNRELEASED && !waits_for_others(g, m))) {
+        epoch_session_start(g, &m->base);
+        if (is_behind(m) || m->base.state == MEMBER_UNREVOKED ||
+            (m->base.state == MEMBER_UNRELEASED && !waits_for_others(m))) {
             error = KAFKA_REBALANCE_IN_PROGRESS;
-            consumer_rebalance_start(g, m);
+            epoch_rebalance_start(g, &m->base);
         }
     }
     out->error_code = error;
@@ -363,7 +360,7 @@ static struct consumer_member *find_leaver(const struct groups *g, const struct 
     *error = KAFKA_NONE;
     if (m == NULL) {
         *error = KAFKA_UNKNOWN_MEMBER_ID;
-    } else if (instance_id.at != NULL && id.len > 0 && !bytes_equal(m->id, id)) {
+    } else if (instance_id.at != NULL && id.len > 0 && !bytes_equal(m->base.id, id)) {
         *error = KAFKA_FENCED_INSTANCE_ID;
     }
     return *error == KAFKA_NONE ? m : NULL;
@@ -374,7 +371,8 @@ static void leave_all(struct groups *g, struct group *group, struct consumer_mem
 {
     if (count > 0) {
         consumer_remove_all(g, group, leavers, count,
-                            arena_format(&g->base.scratch, "%.*s%s left", BYTES_ARG(leavers[0]->id),
+                            arena_format(&g->base.scratch, "%.*s%s left",
+                                         BYTES_ARG(leavers[0]->base.id),
                                          count > 1 ? " and others" : ""));
     }
 }

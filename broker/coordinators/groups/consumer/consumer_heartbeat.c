@@ -1,11 +1,11 @@
 /* broker/coordinators/groups/consumer/consumer_heartbeat.c: ConsumerGroupHeartbeat (KIP-848): the one request of a member.
  *
  *     1. is the request sound?          INVALID_REQUEST and the like, in Kafka's words
- *     2. leaving (epoch -1, -2)?        consumer_leave.c
- *     3. whose is it?                   consumer_join.c
+ *     2. leaving (epoch -1, -2)?        epochs/epoch_arrive.c
+ *     3. whose is it?                   epochs/epoch_arrive.c
  *     4. what it says of itself         -> perhaps a new group epoch
  *     5. is there a target for it?      consumer_target.c
- *     6. one step towards the target    consumer_reconcile.c
+ *     6. one step towards the target    epochs/epoch_reconcile.c
  *     7. the answer: epoch, interval, and the assignment if there is news
  *
  * COST     Without news: two look-ups and a timer; no record, no memory.
@@ -169,7 +169,7 @@ static bool group_get(struct beat *b)
     if (classic_is_empty(b->group)) {
         return consumer_from_empty(b->g, b->group);
     }
-    struct consumer_refusal why = consumer_upgrade(b->g, b->group, b->call->arena);
+    struct group_refusal why = consumer_upgrade(b->g, b->group, b->call->arena);
     if (why.error != KAFKA_NONE) {
         refuse_beat(b, why.error, why.message);
     }
@@ -177,54 +177,13 @@ static bool group_get(struct beat *b)
     return b->upgraded && !b->g->base.broken;
 }
 
-/* A static member goes for a while: its assignment stays, what it was to give up is free. */
-static void leave_static(const struct beat *b, struct consumer_member *m)
+static void leave(const struct beat *b, const struct epoch_arrival *a)
 {
-    struct consumer_parts kept = {0};
+    struct group_refusal why = epoch_leave(b->g, &b->group->consumer->base, a, b->call->arena);
 
-    if (!consumer_parts_copy(b->g, &kept, m->assigned)) {
-        groups_break(b->g);
+    if (why.error != KAFKA_NONE) {
+        refuse_beat(b, why.error, why.message);
         return;
-    }
-    for (int32_t i = 0; i < kept.len; i++) {
-        kept.at[i].epoch = 0;
-    }
-    consumer_put_current(b->g, b->group, m->id,
-                         &(struct consumer_current){.epoch = EPOCH_LEAVE_STATIC,
-                                                    .previous_epoch = m->previous_epoch,
-                                                    .state = m->state,
-                                                    .assigned = kept});
-    consumer_parts_free(&kept);
-}
-
-static void leave(const struct beat *b)
-{
-    struct arena *a = b->call->arena;
-    bool is_static = b->in->instance_id.at != NULL;
-    struct consumer_member *m = is_static
-                                    ? consumer_find_instance(b->g, b->group, b->in->instance_id)
-                                    : consumer_find(b->g, b->group, b->in->member_id);
-
-    if (m == NULL) {
-        refuse_beat(b, KAFKA_UNKNOWN_MEMBER_ID,
-                    is_static ? arena_format(a, "Instance id %.*s is unknown.",
-                                             BYTES_ARG(b->in->instance_id))
-                              : arena_format(a, "Member %.*s is not a member of group %.*s.",
-                                             BYTES_ARG(b->in->member_id), BYTES_ARG(b->group->id)));
-        return;
-    }
-    if (is_static && !bytes_equal(m->id, b->in->member_id)) {
-        refuse_beat(
-            b, KAFKA_FENCED_INSTANCE_ID,
-            arena_format(a, "Static member %.*s with instance id %.*s was fenced by member %.*s.",
-                         BYTES_ARG(b->in->member_id), BYTES_ARG(b->in->instance_id),
-                         BYTES_ARG(m->id)));
-        return;
-    }
-    if (b->in->member_epoch == EPOCH_LEAVE_STATIC) {
-        leave_static(b, m);
-    } else {
-        consumer_remove(b->g, m, arena_format(&b->g->base.scratch, "%.*s left", BYTES_ARG(m->id)));
     }
     b->out->member_id = b->in->member_id;
     b->out->member_epoch = b->in->member_epoch;
@@ -233,64 +192,38 @@ static void leave(const struct beat *b)
 
 /* ---- 3. to 6. ---- */
 
-static struct consumer_owned owned_of(const struct beat *b)
+static struct epoch_owned owned_of(const struct beat *b)
 {
     const struct consumer_group_heartbeat_request_topic_partitions *from = &b->in->topic_partitions;
-    struct consumer_owned owned = {.given = from->len >= 0};
+    struct epoch_owned owned = {.given = from->len >= 0};
     int32_t count = 0, at = 0;
 
     for (int32_t i = 0; i < from->len; i++) {
         count += MAX(from->at[i].partitions.len, 0);
     }
-    owned.parts = consumer_parts_new(b->call->arena, count);
+    owned.parts = group_parts_new(b->call->arena, count);
     for (int32_t i = 0; owned.parts.len > 0 && i < from->len; i++) {
         for (int32_t k = 0; k < from->at[i].partitions.len; k++) {
-            owned.parts.at[at++] = (struct consumer_part){
-                .topic_id = from->at[i].topic_id, .partition = from->at[i].partitions.at[k]};
+            owned.parts.at[at++] = (struct group_part){.topic_id = from->at[i].topic_id,
+                                                       .partition = from->at[i].partitions.at[k]};
         }
     }
-    consumer_parts_sort(owned.parts);
+    group_parts_sort(owned.parts);
     return owned;
 }
 
-/* True: refused. */
-static bool refuse_full(const struct beat *b)
+/* True: refused. `group` may be NULL or of another type. */
+static bool refuse_full(const struct beat *b, const struct group *group,
+                        const struct epoch_arrival *a)
 {
-    int64_t max =
-        MIN(groups_config(b->g, CONFIG_GROUP_CONSUMER_MAX_SIZE), (int64_t)CONSUMER_MEMBERS_MAX);
+    bool exists = group != NULL && group->consumer != NULL;
+    struct group_refusal why =
+        epoch_check_room(b->g, exists ? &group->consumer->base : NULL, a, b->call->arena);
 
-    bool known = b->in->instance_id.at == NULL
-                     ? consumer_find(b->g, b->group, b->in->member_id) != NULL
-                     : consumer_find_instance(b->g, b->group, b->in->instance_id) != NULL;
-
-    if (known || b->in->member_epoch != EPOCH_JOIN ||
-        (int64_t)b->group->consumer->members.len < max) {
-        return false;
+    if (why.error != KAFKA_NONE) {
+        refuse_beat(b, why.error, why.message);
     }
-    refuse_beat(b, KAFKA_GROUP_MAX_SIZE_REACHED,
-                arena_format(b->call->arena,
-                             "The consumer group has reached its maximum capacity of %" PRId64
-                             " members.",
-                             max));
-    return true;
-}
-
-/* True: refused. Before the group is made: it would stay. */
-static bool refuse_without_memory(const struct beat *b)
-{
-    const struct group *group = group_find(b->g, b->in->group_id);
-    bool known = group != NULL && group->consumer != NULL &&
-                 (b->in->instance_id.at == NULL
-                      ? consumer_find(b->g, group, b->in->member_id) != NULL
-                      : consumer_find_instance(b->g, group, b->in->instance_id) != NULL);
-
-    if (b->in->member_epoch != EPOCH_JOIN || known || !groups_are_full(b->g)) {
-        return false;
-    }
-    refuse_beat(b, KAFKA_GROUP_MAX_SIZE_REACHED,
-                BYTES("The broker has no memory for new group members: raise the container's "
-                      "memory or weir.memory.limit.bytes, or delete groups."));
-    return true;
+    return why.error != KAFKA_NONE;
 }
 
 /* True: refused: the group has as many expressions as it may have, and this would be one more. */
@@ -340,20 +273,22 @@ static void assignment_set(const struct beat *b, const struct consumer_member *m
         ARENA_NEW(a, struct consumer_group_heartbeat_response_assignment);
     int32_t topics = 0, topic = -1;
 
-    for (int32_t i = 0; i < m->assigned.len; i++) {
-        topics += i == 0 || !uuid_equal(m->assigned.at[i].topic_id, m->assigned.at[i - 1].topic_id);
+    for (int32_t i = 0; i < m->base.assigned.len; i++) {
+        topics += i == 0 ||
+                  !uuid_equal(m->base.assigned.at[i].topic_id, m->base.assigned.at[i - 1].topic_id);
     }
     if (to == NULL) {
         return;
     }
     to->topic_partitions = consumer_group_heartbeat_response_topic_partitions_new(a, topics);
-    for (int32_t i = 0; i < m->assigned.len && to->topic_partitions.len == topics; i++) {
-        const struct consumer_part *p = &m->assigned.at[i];
+    for (int32_t i = 0; i < m->base.assigned.len && to->topic_partitions.len == topics; i++) {
+        const struct group_part *p = &m->base.assigned.at[i];
 
         if (i == 0 || !uuid_equal(p->topic_id, p[-1].topic_id)) {
             topic++;
             to->topic_partitions.at[topic].topic_id = p->topic_id;
-            to->topic_partitions.at[topic].partitions = int32_array_new(a, m->assigned.len - i);
+            to->topic_partitions.at[topic].partitions =
+                int32_array_new(a, m->base.assigned.len - i);
             to->topic_partitions.at[topic].partitions.len = 0;
         }
         if (a->exhausted) {
@@ -378,26 +313,27 @@ static bool is_full(const struct beat *b)
 static void upgrade_finish(struct beat *b)
 {
     const struct consumer_group *cg = b->group->consumer;
-    bool short_of = cg->epoch == cg->target_epoch && !consumer_target_is_whole(b->g, b->group);
+    bool short_of =
+        cg->base.epoch == cg->base.target_epoch && !consumer_target_is_whole(b->g, b->group);
 
-    consumer_bump_if_changed(b->g, b->group, cg->epoch == 0 || short_of,
+    consumer_bump_if_changed(b->g, b->group, cg->base.epoch == 0 || short_of,
                              BYTES("some partitions were unassigned"));
 }
 
-static void serve(struct beat *b, struct consumer_member *m, struct consumer_owned owned)
+static void serve(struct beat *b, struct consumer_member *m, struct epoch_owned owned)
 {
     struct groups *g = b->g;
-    struct consumer_parts before = {0};
+    struct group_parts before = {0};
     struct consumer_profile profile = profile_of(b, m);
-    bool is_new = !m->named;
+    bool is_new = !m->base.named;
 
-    if (m->assigned.len > 0) {
-        before = consumer_parts_new(b->call->arena, m->assigned.len);
+    if (m->base.assigned.len > 0) {
+        before = group_parts_new(b->call->arena, m->base.assigned.len);
         if (before.len == 0) {
             groups_break(g);
             return;
         }
-        memcpy(before.at, m->assigned.at, (size_t)before.len * sizeof(before.at[0]));
+        memcpy(before.at, m->base.assigned.at, (size_t)before.len * sizeof(before.at[0]));
     }
     bool other_regex = !bytes_equal(m->regex, profile.regex);
     bool changed = consumer_profile_set(g, m, &profile);
@@ -405,7 +341,7 @@ static void serve(struct beat *b, struct consumer_member *m, struct consumer_own
         return;
     }
     consumer_bump_if_changed(g, b->group, changed,
-                             arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->id),
+                             arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->base.id),
                                           is_new ? "joined" : "changed its subscription"));
     if (m->regex.len > 0 && !g->base.broken) {
         consumer_regex_heartbeat(g, m, b->call->caller);
@@ -413,17 +349,18 @@ static void serve(struct beat *b, struct consumer_member *m, struct consumer_own
     if (b->upgraded && !g->base.broken) {
         upgrade_finish(b);
     }
-    consumer_target_update(g, b->group);
-    consumer_reconcile(g, m, owned, changed || other_regex);
+    epoch_target_update(g, &b->group->consumer->base);
+    epoch_reconcile(g, &m->base, owned, changed || other_regex);
     if (g->base.broken) {
         return;
     }
-    consumer_session_start(g, m);
-    b->out->member_id = arena_copy(b->call->arena, m->id);
-    b->out->member_epoch = m->epoch;
-    b->out->heartbeat_interval_ms = (int32_t)consumer_heartbeat_ms(g, b->group);
+    epoch_session_start(g, &m->base);
+    b->out->member_id = arena_copy(b->call->arena, m->base.id);
+    b->out->member_epoch = m->base.epoch;
+    b->out->heartbeat_interval_ms =
+        (int32_t)group_setting(g, b->group, GROUP_CONFIG_CONSUMER_HEARTBEAT_INTERVAL_MS);
     if (b->in->member_epoch == EPOCH_JOIN || is_full(b) ||
-        !consumer_parts_equal(before, m->assigned)) {
+        !group_parts_equal(before, m->base.assigned)) {
         assignment_set(b, m);
     }
     group_call_end(g, b->group, b->call);
@@ -432,27 +369,30 @@ static void serve(struct beat *b, struct consumer_member *m, struct consumer_own
 void group_consumer_heartbeat(struct groups *g, struct coordinator_call *c)
 {
     struct beat b = {.g = g, .call = c, .in = c->in, .out = c->out};
-    struct consumer_refusal why;
+    struct epoch_arrival a = {.member_id = b.in->member_id,
+                              .instance_id = b.in->instance_id,
+                              .epoch = b.in->member_epoch,
+                              .join = b.in->member_epoch == EPOCH_JOIN};
+    struct group_refusal why;
 
-    if (refuse_unsound(&b) || refuse_without_memory(&b) || !group_get(&b)) {
+    /* The room is checked before the group is created, and again if an upgrade has brought members into it. */
+    if (refuse_unsound(&b) || refuse_full(&b, group_find(g, b.in->group_id), &a) ||
+        !group_get(&b)) {
         return;
     }
     if (b.in->member_epoch < EPOCH_JOIN) {
-        leave(&b);
+        leave(&b, &a);
         return;
     }
-    if (refuse_full(&b) || refuse_regex(&b)) {
+    if ((b.upgraded && refuse_full(&b, b.group, &a)) || refuse_regex(&b)) {
         return;
     }
-    struct consumer_arrival a = {.member_id = b.in->member_id,
-                                 .instance_id = b.in->instance_id,
-                                 .epoch = b.in->member_epoch,
-                                 .owned = owned_of(&b),
-                                 .join = b.in->member_epoch == EPOCH_JOIN};
+    a.owned = owned_of(&b);
     if (a.member_id.len == 0) {
         a.member_id = consumer_new_id(g, c->arena);
     }
-    struct consumer_member *m = consumer_arrive(g, b.group, &a, c->arena, &why);
+    struct consumer_member *m =
+        consumer_member_of(epoch_arrive(g, &b.group->consumer->base, &a, c->arena, &why));
     if (m != NULL) {
         serve(&b, m, a.owned);
     } else if (!g->base.broken) {

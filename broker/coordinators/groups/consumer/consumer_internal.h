@@ -1,9 +1,6 @@
 /* broker/coordinators/groups/consumer/consumer_internal.h: what the files of the consumer protocol share.
  *
- * PARTS    A set of partitions: sorted by topic id and number, owned, never changed in place. Those of a member's
- *          assignment carry the member epoch they were given in (KIP-1251), those of a target 0.
- * OWNERS   Who holds a partition: it is in the assignment of that member, or still to be revoked by it. Nobody else
- *          is given it before that is over.
+ * BASE     Epochs, timers and reconciliation are those of epochs/epoch_group.h. Its parts are topic partitions.
  * MEMBER   Made by the first record that names it; `named` once its metadata came. Between the records of one
  *          operation, and while a compacted log is replayed, there are members without.
  */
@@ -11,30 +8,11 @@
 
 #include "broker/coordinators/groups/assignor.h"
 #include "broker/coordinators/groups/consumer/consumer.h"
+#include "broker/coordinators/groups/epochs/epoch_group.h"
 #include "broker/coordinators/groups/topic_pattern.h"
 #include "schema/consumer_group_heartbeat.h"
 
-enum {
-    CONSUMER_MEMBERS_MAX = 100000, /* of one group, beside group.consumer.max.size */
-    CONSUMER_REGEX_MAX = 1000,     /* of one group */
-    CONSUMER_FIRST_EPOCH = 1,      /* of a group nobody has subscribed in yet */
-    EPOCH_JOIN = 0,
-    EPOCH_LEAVE = -1,
-    EPOCH_LEAVE_STATIC = -2,
-};
-
-enum consumer_state { MEMBER_STABLE, MEMBER_UNREVOKED, MEMBER_UNRELEASED };
-
-struct consumer_part {
-    struct uuid topic_id;
-    int32_t partition;
-    int32_t epoch;
-};
-
-struct consumer_parts {
-    struct consumer_part *at; /* NULL when empty */
-    int32_t len;
-};
+enum { CONSUMER_REGEX_MAX = 1000 }; /* of one group */
 
 struct consumer_names {
     struct bytes *at; /* one allocation with the text; NULL when empty */
@@ -47,27 +25,12 @@ struct consumer_offer {
 };
 
 struct consumer_member {
-    struct map_link by_id, by_instance;
-    struct list_link link; /* members, in the order they came */
-    struct group *group;
-    bool named, instance_linked;
-    bool targeted;                               /* there is a record of its target */
-    struct bytes id;                             /* owned, as are the next ones */
-    struct bytes instance_id, rack_id, assignor; /* null: none */
-    struct bytes client_id, client_host, regex;  /* regex "" or null: none */
-    struct consumer_names names;                 /* sorted */
-    int32_t rebalance_timeout_ms;
+    struct epoch_member base;
+    struct bytes assignor;         /* owned; null: none */
+    struct bytes regex;            /* owned; "" or null: none */
+    struct consumer_names names;   /* sorted */
     struct consumer_offer *offers; /* not NULL: it speaks the classic protocol */
     int32_t offer_count;
-    int32_t session_timeout_ms; /* of the classic protocol */
-
-    int32_t epoch, previous_epoch;
-    enum consumer_state state;
-    struct consumer_parts assigned, revoking, target;
-
-    struct coordinator_timer session;
-    /* Revoking takes too long; classic: it does not join again, or does not ask for its assignment. */
-    struct coordinator_timer rebalance;
 };
 
 /* A topic name somebody subscribes to. */
@@ -88,28 +51,21 @@ struct consumer_regex {
     struct topic_pattern *pattern; /* NULL: not compiled yet */
 };
 
-struct consumer_owner {
-    struct map_link link;
-    struct uuid topic_id;
-    int32_t partition;
-    struct consumer_member *member;
-};
-
 struct consumer_group {
-    struct group *group;
-    int32_t epoch, target_epoch;
-    int64_t metadata_hash;
-    int64_t target_ms;   /* when the target was computed, wall clock; 0: not yet */
-    uint64_t target_us;  /* the same on the monotonic clock, since the last load; 0: not yet */
-    uint64_t regex_us;   /* when the expressions were resolved last; 0: not yet */
-    bool topics_changed; /* the metadata has changed since the hash was computed */
-    struct map by_id, by_instance, topics, regexes, owners;
-    struct list members;
+    struct epoch_group base;
+    uint64_t regex_us; /* when the expressions were resolved last; 0: not yet */
+    struct map topics, regexes;
     int32_t classic_count; /* members of the classic protocol */
-    struct coordinator_timer target_timer, regex_timer;
+    struct coordinator_timer regex_timer;
 };
 
-/* ---- consumer.c: life, members, sets of partitions ---- */
+/* NULL stays NULL. */
+static inline struct consumer_member *consumer_member_of(struct epoch_member *m)
+{
+    return m == NULL ? NULL : CONTAINER_OF(m, struct consumer_member, base);
+}
+
+/* ---- consumer.c: life, members, sets of names ---- */
 
 enum err consumer_new(struct groups *g, struct group *group);
 struct consumer_member *consumer_find(const struct groups *g, const struct group *group,
@@ -124,32 +80,12 @@ static inline bool consumer_member_is_classic(const struct consumer_member *m)
     return m->offers != NULL;
 }
 
-int consumer_part_compare(const struct consumer_part *a, const struct consumer_part *b);
-/* NULL when it is not in the set. */
-const struct consumer_part *consumer_parts_find(struct consumer_parts parts, struct uuid topic_id,
-                                                int32_t partition);
-/* Same partitions? (epochs do not matter) */
-bool consumer_parts_equal(struct consumer_parts a, struct consumer_parts b);
-/* Takes the place of *old, which is freed. False: no memory. */
-bool consumer_parts_copy(struct groups *g, struct consumer_parts *old, struct consumer_parts from);
-void consumer_parts_free(struct consumer_parts *p);
-/* Room for `len` in the arena, not filled; at NULL with len 0 when exhausted. */
-struct consumer_parts consumer_parts_new(struct arena *a, int32_t len);
-void consumer_parts_sort(struct consumer_parts parts);
-
 bool consumer_names_copy(struct groups *g, struct consumer_names *old, const struct bytes *at,
                          int32_t len);
 void consumer_names_free(struct consumer_names *n);
 /* Sorted, each once; views, in the arena. */
 struct consumer_names consumer_names_unique(struct arena *a, const struct bytes *at, int32_t len);
 bool consumer_names_has(struct consumer_names n, struct bytes name);
-
-/* NULL: it is free. */
-struct consumer_member *consumer_owner_of(const struct groups *g, const struct group *group,
-                                          struct uuid topic_id, int32_t partition);
-bool consumer_own(struct groups *g, struct consumer_member *m, struct consumer_parts parts);
-/* What m owns of these; others' stays. */
-void consumer_disown(struct groups *g, struct consumer_member *m, struct consumer_parts parts);
 
 /* ---- consumer_put.c: records ---- */
 
@@ -170,14 +106,9 @@ void consumer_put_member(struct groups *g, struct group *group, struct bytes mem
                          const struct consumer_profile *p);
 void consumer_put_target_epoch(struct groups *g, struct group *group, int32_t epoch, int64_t ms);
 void consumer_put_target(struct groups *g, struct group *group, struct bytes member_id,
-                         struct consumer_parts target);
-struct consumer_current {
-    int32_t epoch, previous_epoch;
-    enum consumer_state state;
-    struct consumer_parts assigned, revoking;
-};
+                         struct group_parts target);
 void consumer_put_current(struct groups *g, struct group *group, struct bytes member_id,
-                          const struct consumer_current *c);
+                          const struct epoch_current *c);
 void consumer_put_regex(struct groups *g, struct group *group, struct bytes text,
                         const struct bytes *topics, int32_t count);
 /* Tombstones of the three records of a member, which is gone afterwards. */
@@ -196,8 +127,8 @@ void consumer_bump_if_changed(struct groups *g, struct group *group, bool change
 const struct assignor *consumer_assignor(const struct groups *g, const struct group *group);
 /* Do the targets together have as many partitions as are read? */
 bool consumer_target_is_whole(struct groups *g, struct group *group);
-/* If the target is older than the group and its time has come: computes it. */
-void consumer_target_update(struct groups *g, struct group *group);
+/* Runs the assignor and writes the targets. */
+void consumer_target_compute(struct groups *g, struct group *group);
 /* Does the member subscribe to it, by name or expression? False when the topic is gone. */
 bool consumer_reads(const struct groups *g, const struct consumer_member *m, struct uuid topic_id);
 
@@ -215,27 +146,8 @@ struct consumer_names consumer_regex_topics(const struct consumer_member *m);
 enum kafka_error consumer_regex_check(struct groups *g, struct arena *a, struct bytes text,
                                       struct bytes *why);
 
-/* ---- consumer_reconcile.c: from the present assignment to the target ---- */
+/* ---- consumer_leave.c: leaving ---- */
 
-/* What the member said it owns; at NULL with given false: it did not say. */
-struct consumer_owned {
-    bool given;
-    struct consumer_parts parts; /* sorted */
-};
-/* One step; writes the new assignment if there is one. `resubscribed`: it has just said that it reads other topics,
- * so what it has of the others goes now, whatever the target says. */
-void consumer_reconcile(struct groups *g, struct consumer_member *m, struct consumer_owned owned,
-                        bool resubscribed);
-
-/* ---- consumer_leave.c: time-outs and leaving ---- */
-
-int64_t consumer_session_ms(const struct groups *g, const struct group *group);
-int64_t consumer_heartbeat_ms(const struct groups *g, const struct group *group);
-void consumer_session_start(struct groups *g, struct consumer_member *m);
-/* It must join again, or give up something, within its rebalance timeout; not started twice. */
-void consumer_rebalance_start(struct groups *g, struct consumer_member *m);
-/* While it must revoke; stops it otherwise. */
-void consumer_rebalance_watch(struct groups *g, struct consumer_member *m);
 /* Out of the group, for this reason. The group may become a classic one again. */
 void consumer_remove(struct groups *g, struct consumer_member *m, struct bytes reason);
 /* The same for several, in one step. */
@@ -247,21 +159,9 @@ void consumer_remove_all(struct groups *g, struct group *group, struct consumer_
 /* An id for a member that has none: a uuid in text. */
 struct bytes consumer_new_id(struct groups *g, struct arena *a);
 
-struct consumer_refusal {
-    enum kafka_error error; /* NONE: not refused */
-    struct bytes message;
-};
-/* The member of that id and instance that a request is from; made if it may be (`join`). NULL: refused. */
-struct consumer_arrival {
-    struct bytes member_id, instance_id; /* instance null: none */
-    int32_t epoch;
-    struct consumer_owned owned;
-    bool join;    /* epoch 0 */
-    bool classic; /* by JoinGroup: epochs are not looked at */
-};
-struct consumer_member *consumer_arrive(struct groups *g, struct group *group,
-                                        const struct consumer_arrival *a, struct arena *arena,
-                                        struct consumer_refusal *why);
+/* See epoch_protocol.take_over. */
+struct epoch_member *consumer_take_over(struct groups *g, struct epoch_member *old,
+                                        struct bytes id);
 /* The member's metadata as given; true: a new epoch is needed. */
 bool consumer_profile_set(struct groups *g, struct consumer_member *m,
                           const struct consumer_profile *p);
@@ -269,7 +169,7 @@ bool consumer_profile_set(struct groups *g, struct consumer_member *m,
 /* ---- consumer_migrate.c: between the protocols ---- */
 
 /* The classic group becomes one of the consumer protocol, with its members. */
-struct consumer_refusal consumer_upgrade(struct groups *g, struct group *group, struct arena *a);
+struct group_refusal consumer_upgrade(struct groups *g, struct group *group, struct arena *a);
 /* May members of both protocols be in one group? Not if the policy closes both ways. */
 bool consumer_may_mix(const struct groups *g);
 /* Without these, are there members of the classic protocol only, and may the group become theirs? */
@@ -284,11 +184,10 @@ struct consumer_downgrade {
 void consumer_downgrade(struct groups *g, struct group *group, const struct consumer_downgrade *d);
 /* What a member of the classic protocol says it owns, sorted, in the scratch arena. */
 struct consumer_protocol_subscription;
-struct consumer_parts consumer_parts_owned(struct groups *g,
-                                           const struct consumer_protocol_subscription *s);
+struct group_parts consumer_parts_owned(struct groups *g,
+                                        const struct consumer_protocol_subscription *s);
 /* Partitions as a member of the classic protocol reads them, in the version of its subscription. */
-struct bytes consumer_assignment_bytes(struct groups *g, struct arena *a,
-                                       struct consumer_parts parts, struct bytes subscription);
+struct bytes consumer_assignment_bytes(struct groups *g, struct arena *a, struct group_parts parts,
+                                       struct bytes subscription);
 /* An empty group changes its type; offsets stay. False: no memory. */
 bool consumer_from_empty(struct groups *g, struct group *group);
-bool consumer_to_empty_classic(struct groups *g, struct group *group);

@@ -51,29 +51,29 @@ bool consumer_may_mix(const struct groups *g)
 struct newcomer {
     struct bytes id;
     struct consumer_profile profile;
-    struct consumer_parts assigned; /* what the leader gave it */
-    struct consumer_parts owned;    /* what it had when it joined, as it said */
+    struct group_parts assigned; /* what the leader gave it */
+    struct group_parts owned;    /* what it had when it joined, as it said */
 };
 
-static struct consumer_refusal not_upgraded(const struct group *group, struct arena *a,
-                                            const char *why)
+static struct group_refusal not_upgraded(const struct group *group, struct arena *a,
+                                         const char *why)
 {
-    return (struct consumer_refusal){
+    return (struct group_refusal){
         KAFKA_GROUP_ID_NOT_FOUND,
         arena_format(a, "Cannot upgrade classic group %.*s to consumer group because %s.",
                      BYTES_ARG(group->id), why)};
 }
 
-static struct consumer_parts
+static struct group_parts
 parts_by_name(struct groups *g, const struct consumer_protocol_assignment *from, int32_t epoch)
 {
-    struct consumer_parts parts;
+    struct group_parts parts;
     int32_t room = 0;
 
     for (int32_t i = 0; i < from->assigned_partitions.len; i++) {
         room += MAX(from->assigned_partitions.at[i].partitions.len, 0);
     }
-    parts = consumer_parts_new(&g->base.scratch, room);
+    parts = group_parts_new(&g->base.scratch, room);
     parts.len = 0;
     for (int32_t i = 0; parts.at != NULL && i < from->assigned_partitions.len; i++) {
         const struct int32_array *numbers = &from->assigned_partitions.at[i].partitions;
@@ -81,11 +81,11 @@ parts_by_name(struct groups *g, const struct consumer_protocol_assignment *from,
             image_topic_by_name(groups_image(g), from->assigned_partitions.at[i].topic);
 
         for (int32_t k = 0; t != NULL && k < numbers->len; k++) {
-            parts.at[parts.len++] = (struct consumer_part){
-                .topic_id = t->id, .partition = numbers->at[k], .epoch = epoch};
+            parts.at[parts.len++] =
+                (struct group_part){.topic_id = t->id, .partition = numbers->at[k], .epoch = epoch};
         }
     }
-    consumer_parts_sort(parts);
+    group_parts_sort(parts);
     return parts;
 }
 
@@ -133,22 +133,23 @@ static enum err newcomer_make(struct groups *g, const struct classic_member *m,
 static void keep_owned(struct groups *g, struct group *group, const struct newcomer *n,
                        int32_t generation)
 {
-    struct consumer_parts kept = consumer_parts_new(&g->base.scratch, n->owned.len);
+    const struct epoch_member *m = epoch_find(g, &group->consumer->base, n->id);
+    struct group_parts kept = group_parts_new(&g->base.scratch, n->owned.len);
 
     kept.len = 0;
-    for (int32_t i = 0; kept.at != NULL && i < n->owned.len; i++) {
-        if (consumer_owner_of(g, group, n->owned.at[i].topic_id, n->owned.at[i].partition) ==
-            NULL) {
+    for (int32_t i = 0; m != NULL && kept.at != NULL && i < n->owned.len; i++) {
+        if (!group_parts_have(m->assigned, n->owned.at[i]) &&
+            !epoch_held_by_other(m, n->owned.at[i], NULL)) {
             kept.at[kept.len++] = n->owned.at[i];
         }
     }
     if (kept.len > 0) {
         consumer_put_current(g, group, n->id,
-                             &(struct consumer_current){.epoch = generation,
-                                                        .previous_epoch = generation,
-                                                        .state = MEMBER_UNREVOKED,
-                                                        .assigned = n->assigned,
-                                                        .revoking = kept});
+                             &(struct epoch_current){.epoch = generation,
+                                                     .previous_epoch = generation,
+                                                     .state = MEMBER_UNREVOKED,
+                                                     .assigned = n->assigned,
+                                                     .revoking = kept});
     }
 }
 
@@ -168,10 +169,10 @@ static void upgrade_put(struct groups *g, struct group *group, const struct newc
     consumer_put_target_epoch(g, group, generation, 0);
     for (int32_t i = 0; i < count; i++) {
         consumer_put_current(g, group, list[i].id,
-                             &(struct consumer_current){.epoch = generation,
-                                                        .previous_epoch = generation,
-                                                        .state = MEMBER_STABLE,
-                                                        .assigned = list[i].assigned});
+                             &(struct epoch_current){.epoch = generation,
+                                                     .previous_epoch = generation,
+                                                     .state = MEMBER_STABLE,
+                                                     .assigned = list[i].assigned});
     }
     for (int32_t i = 0; i < count; i++) {
         keep_owned(g, group, &list[i], generation);
@@ -180,11 +181,11 @@ static void upgrade_put(struct groups *g, struct group *group, const struct newc
 
 static void sessions_start(struct groups *g, struct group *group)
 {
-    list_for_each (&group->consumer->members, link) {
-        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, link);
+    list_for_each (&group->consumer->base.members, link) {
+        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, base.link);
 
-        consumer_session_start(g, m);
-        consumer_rebalance_watch(g, m);
+        epoch_session_start(g, &m->base);
+        epoch_rebalance_watch(g, &m->base);
     }
 }
 
@@ -204,7 +205,7 @@ static struct bytes metadata_in(const struct classic_member *m, const struct cla
     return BYTES("");
 }
 
-struct consumer_refusal consumer_upgrade(struct groups *g, struct group *group, struct arena *a)
+struct group_refusal consumer_upgrade(struct groups *g, struct group *group, struct arena *a)
 {
     struct classic_group *cg = group->classic;
     int32_t count = (int32_t)cg->members.len, generation = cg->generation, at = 0;
@@ -219,7 +220,7 @@ struct consumer_refusal consumer_upgrade(struct groups *g, struct group *group, 
         return not_upgraded(group, a, "the group size exceeds the consumer group maximum size");
     }
     if (count == groups_config(g, CONFIG_GROUP_CONSUMER_MAX_SIZE)) {
-        return (struct consumer_refusal){
+        return (struct group_refusal){
             KAFKA_GROUP_MAX_SIZE_REACHED,
             arena_format(
                 a, "The consumer group has reached its maximum capacity of %" PRId32 " members.",
@@ -235,7 +236,7 @@ struct consumer_refusal consumer_upgrade(struct groups *g, struct group *group, 
             list == NULL ? ERR_NOMEM : newcomer_make(g, m, metadata_in(m, protocol), &list[at++]);
         if (e == ERR_NOMEM) {
             groups_break(g);
-            return (struct consumer_refusal){0};
+            return (struct group_refusal){0};
         }
         if (e != OK) {
             return not_upgraded(
@@ -250,11 +251,11 @@ struct consumer_refusal consumer_upgrade(struct groups *g, struct group *group, 
     classic_put_tombstone(g, group);
     classic_free(g, group);
     if (consumer_new(g, group) == OK) {
-        group->consumer->epoch = generation;
+        group->consumer->base.epoch = generation;
         upgrade_put(g, group, list, count, generation);
         sessions_start(g, group);
     }
-    return (struct consumer_refusal){0};
+    return (struct group_refusal){0};
 }
 
 /* ---- down ---- */
@@ -273,7 +274,7 @@ bool consumer_may_downgrade(const struct groups *g, const struct group *group,
                             struct consumer_member *const *leaving, int32_t count)
 {
     const struct consumer_group *cg = group->consumer;
-    int64_t left = (int64_t)cg->members.len - count;
+    int64_t left = (int64_t)cg->base.members.len - count;
     int32_t classic = cg->classic_count;
 
     for (int32_t i = 0; i < count; i++) {
@@ -311,8 +312,8 @@ static struct bytes common_protocol(struct consumer_member *const *stay, int32_t
     return first->offer_count > 0 ? first->offers[0].name : BYTES("");
 }
 
-struct bytes consumer_assignment_bytes(struct groups *g, struct arena *a,
-                                       struct consumer_parts parts, struct bytes subscription)
+struct bytes consumer_assignment_bytes(struct groups *g, struct arena *a, struct group_parts parts,
+                                       struct bytes subscription)
 {
     struct consumer_protocol_assignment assignment = {.user_data = BYTES_NULL};
     int32_t topics = 0;
@@ -346,27 +347,29 @@ struct bytes consumer_assignment_bytes(struct groups *g, struct arena *a,
 }
 
 /* All that the member has not said to have let go; in the scratch arena. */
-static struct consumer_parts held_by(struct groups *g, const struct consumer_member *m)
+static struct group_parts held_by(struct groups *g, const struct consumer_member *m)
 {
-    struct consumer_parts held =
-        consumer_parts_new(&g->base.scratch, m->assigned.len + m->revoking.len);
+    struct group_parts held =
+        group_parts_new(&g->base.scratch, m->base.assigned.len + m->base.revoking.len);
 
     for (int32_t i = 0; i < held.len; i++) {
-        held.at[i] = i < m->assigned.len ? m->assigned.at[i] : m->revoking.at[i - m->assigned.len];
+        held.at[i] = i < m->base.assigned.len ? m->base.assigned.at[i]
+                                              : m->base.revoking.at[i - m->base.assigned.len];
     }
-    consumer_parts_sort(held);
+    group_parts_sort(held);
     return held;
 }
 
 /* Does every member have what it is to have? Then a classic generation may go on with it. */
 static bool all_have_targets(struct groups *g, const struct group *group)
 {
-    bool all = group->consumer->epoch == group->consumer->target_epoch;
+    bool all = group->consumer->base.epoch == group->consumer->base.target_epoch;
 
-    list_for_each (&group->consumer->members, link) {
-        const struct consumer_member *m = CONTAINER_OF(link, const struct consumer_member, link);
+    list_for_each (&group->consumer->base.members, link) {
+        const struct consumer_member *m =
+            CONTAINER_OF(link, const struct consumer_member, base.link);
 
-        all = all && consumer_parts_equal(held_by(g, m), m->target);
+        all = all && group_parts_equal(held_by(g, m), m->base.target);
     }
     return all;
 }
@@ -377,12 +380,12 @@ static void member_show(struct groups *g, const struct consumer_member *m, struc
     struct arena *a = &g->base.scratch;
     struct bytes subscription = offer_of(m, protocol);
 
-    out->member_id = arena_copy(a, m->id);
-    out->group_instance_id = arena_copy(a, m->instance_id);
-    out->client_id = arena_copy(a, m->client_id);
-    out->client_host = arena_copy(a, m->client_host);
-    out->rebalance_timeout = m->rebalance_timeout_ms;
-    out->session_timeout = m->session_timeout_ms;
+    out->member_id = arena_copy(a, m->base.id);
+    out->group_instance_id = arena_copy(a, m->base.instance_id);
+    out->client_id = arena_copy(a, m->base.client_id);
+    out->client_host = arena_copy(a, m->base.client_host);
+    out->rebalance_timeout = m->base.rebalance_timeout_ms;
+    out->session_timeout = m->base.session_timeout_ms;
     out->subscription = subscription.at == NULL ? BYTES("") : arena_copy(a, subscription);
     out->assignment = consumer_assignment_bytes(g, a, held_by(g, m), out->subscription);
 }
@@ -391,13 +394,13 @@ void consumer_downgrade(struct groups *g, struct group *group, const struct cons
 {
     struct consumer_group *cg = group->consumer;
     struct consumer_member **stay =
-        ARENA_ARRAY(&g->base.scratch, struct consumer_member *, cg->members.len);
+        ARENA_ARRAY(&g->base.scratch, struct consumer_member *, cg->base.members.len);
     struct group_metadata_value value;
     int32_t count = 0;
     bool goes_on = d->leaving_count == 0 && all_have_targets(g, group);
 
-    list_for_each (&cg->members, link) {
-        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, link);
+    list_for_each (&cg->base.members, link) {
+        struct consumer_member *m = CONTAINER_OF(link, struct consumer_member, base.link);
 
         if (stay != NULL && !is_leaving(d, m)) {
             stay[count++] = m;
@@ -409,7 +412,7 @@ void consumer_downgrade(struct groups *g, struct group *group, const struct cons
     }
     group_metadata_value_init(&value);
     value.protocol_type = BYTES("consumer");
-    value.generation = cg->epoch;
+    value.generation = cg->base.epoch;
     value.protocol = arena_copy(&g->base.scratch, common_protocol(stay, count));
     value.current_state_timestamp = groups_wall_ms(g);
     value.members = group_metadata_value_members_new(&g->base.scratch, count);
@@ -439,16 +442,4 @@ bool consumer_from_empty(struct groups *g, struct group *group)
     classic_put_tombstone(g, group);
     classic_free(g, group);
     return !g->base.broken && consumer_new(g, group) == OK;
-}
-
-bool consumer_to_empty_classic(struct groups *g, struct group *group)
-{
-    consumer_put_tombstones(g, group);
-    consumer_free(g, group);
-    if (g->base.broken || classic_new(g, group) != OK) {
-        groups_break(g);
-        return false;
-    }
-    (void)classic_put(g, group, BYTES_NULL, PAUSE_NONE); /* without members it is small */
-    return !g->base.broken;
 }

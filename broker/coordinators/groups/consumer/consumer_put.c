@@ -7,28 +7,7 @@
 
 /* ---- sets as arrays under topics ---- */
 
-static int32_t topics_in(struct consumer_parts parts)
-{
-    int32_t count = 0;
-
-    for (int32_t i = 0; i < parts.len; i++) {
-        count += i == 0 || !uuid_equal(parts.at[i].topic_id, parts.at[i - 1].topic_id);
-    }
-    return count;
-}
-
-/* How many parts from `from` on are of the same topic. */
-static int32_t run_at(struct consumer_parts parts, int32_t from)
-{
-    int32_t to = from;
-
-    while (to < parts.len && uuid_equal(parts.at[to].topic_id, parts.at[from].topic_id)) {
-        to++;
-    }
-    return to - from;
-}
-
-static struct int32_array numbers_of(struct arena *a, struct consumer_parts parts, int32_t from,
+static struct int32_array numbers_of(struct arena *a, struct group_parts parts, int32_t from,
                                      int32_t count)
 {
     struct int32_array out = int32_array_new(a, count);
@@ -41,14 +20,14 @@ static struct int32_array numbers_of(struct arena *a, struct consumer_parts part
 
 typedef struct consumer_group_current_member_assignment_value_topic_partitions current_topics;
 
-static current_topics current_of(struct arena *a, struct consumer_parts parts)
+static current_topics current_of(struct arena *a, struct group_parts parts)
 {
-    current_topics out =
-        consumer_group_current_member_assignment_value_topic_partitions_new(a, topics_in(parts));
+    current_topics out = consumer_group_current_member_assignment_value_topic_partitions_new(
+        a, group_parts_run_count(parts));
     int32_t from = 0;
 
     for (int32_t i = 0; i < out.len; i++) {
-        int32_t count = run_at(parts, from);
+        int32_t count = group_parts_run_length(parts, from);
 
         out.at[i].topic_id = parts.at[from].topic_id;
         out.at[i].partitions = numbers_of(a, parts, from, count);
@@ -124,18 +103,18 @@ static void put_group_tombstones(struct groups *g, struct group *group)
 struct consumer_profile consumer_profile_of(const struct consumer_member *m)
 {
     return (struct consumer_profile){
-        .instance_id = m->instance_id,
-        .rack_id = m->rack_id,
-        .client_id = m->client_id,
-        .client_host = m->client_host,
+        .instance_id = m->base.instance_id,
+        .rack_id = m->base.rack_id,
+        .client_id = m->base.client_id,
+        .client_host = m->base.client_host,
         .regex = m->regex,
         .assignor = m->assignor,
         .names = m->names.at,
         .name_count = m->names.len,
-        .rebalance_timeout_ms = m->rebalance_timeout_ms,
+        .rebalance_timeout_ms = m->base.rebalance_timeout_ms,
         .offers = m->offers,
         .offer_count = m->offer_count,
-        .session_timeout_ms = m->session_timeout_ms,
+        .session_timeout_ms = m->base.session_timeout_ms,
     };
 }
 
@@ -197,17 +176,17 @@ void consumer_put_member(struct groups *g, struct group *group, struct bytes mem
 }
 
 void consumer_put_target(struct groups *g, struct group *group, struct bytes member_id,
-                         struct consumer_parts target)
+                         struct group_parts target)
 {
     const struct consumer_group_target_assignment_member_key key = {.group_id = group->id,
                                                                     .member_id = member_id};
     struct consumer_group_target_assignment_member_value value = {
         .topic_partitions = consumer_group_target_assignment_member_value_topic_partitions_new(
-            &g->base.scratch, topics_in(target))};
+            &g->base.scratch, group_parts_run_count(target))};
     int32_t from = 0;
 
     for (int32_t i = 0; i < value.topic_partitions.len; i++) {
-        int32_t count = run_at(target, from);
+        int32_t count = group_parts_run_length(target, from);
 
         value.topic_partitions.at[i].topic_id = target.at[from].topic_id;
         value.topic_partitions.at[i].partitions = numbers_of(&g->base.scratch, target, from, count);
@@ -217,7 +196,7 @@ void consumer_put_target(struct groups *g, struct group *group, struct bytes mem
 }
 
 void consumer_put_current(struct groups *g, struct group *group, struct bytes member_id,
-                          const struct consumer_current *c)
+                          const struct epoch_current *c)
 {
     const struct consumer_group_current_member_assignment_key key = {.group_id = group->id,
                                                                      .member_id = member_id};
@@ -236,8 +215,9 @@ static int32_t regex_uses(const struct group *group, struct bytes text)
 {
     int32_t uses = 0;
 
-    list_for_each (&group->consumer->members, link) {
-        uses += bytes_equal(CONTAINER_OF(link, const struct consumer_member, link)->regex, text);
+    list_for_each (&group->consumer->base.members, link) {
+        uses +=
+            bytes_equal(CONTAINER_OF(link, const struct consumer_member, base.link)->regex, text);
     }
     return uses;
 }
@@ -272,8 +252,8 @@ static void put_member_tombstone(struct groups *g, struct group *group, struct b
 
 void consumer_put_member_tombstones(struct groups *g, struct consumer_member *m)
 {
-    struct group *group = m->group;
-    struct bytes id = arena_copy(&g->base.scratch, m->id);
+    struct group *group = m->base.group;
+    struct bytes id = arena_copy(&g->base.scratch, m->base.id);
 
     put_member_tombstone(g, group, id, RECORD_CURRENT);
     put_member_tombstone(g, group, id, RECORD_TARGET);
@@ -290,11 +270,12 @@ void consumer_put_regex_if_unused(struct groups *g, struct group *group, struct 
 /* One kind of record of every member; the last kind takes the members away. */
 static void put_all_tombstones(struct groups *g, struct group *group, enum member_record kind)
 {
-    list_for_each (&group->consumer->members, link) {
-        const struct consumer_member *m = CONTAINER_OF(link, const struct consumer_member, link);
+    list_for_each (&group->consumer->base.members, link) {
+        const struct consumer_member *m =
+            CONTAINER_OF(link, const struct consumer_member, base.link);
 
         if (!g->base.broken) {
-            put_member_tombstone(g, group, arena_copy(&g->base.scratch, m->id), kind);
+            put_member_tombstone(g, group, arena_copy(&g->base.scratch, m->base.id), kind);
         }
     }
 }

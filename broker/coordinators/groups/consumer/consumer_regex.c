@@ -24,8 +24,8 @@ struct consumer_names consumer_regex_topics(const struct consumer_member *m)
 {
     struct map_link *link = m->regex.len == 0
                                 ? NULL
-                                : map_find(&m->group->consumer->regexes, bytes_hash(m->regex, 0),
-                                           regex_has_text, &m->regex);
+                                : map_find(&m->base.group->consumer->regexes,
+                                           bytes_hash(m->regex, 0), regex_has_text, &m->regex);
 
     return link == NULL ? (struct consumer_names){0}
                         : CONTAINER_OF(link, struct consumer_regex, link)->topics;
@@ -100,11 +100,12 @@ static bool names_equal(struct consumer_names names, const struct bytes *at, int
 static bool leaves_behind(const struct groups *g, const struct group *group,
                           const struct consumer_regex *r)
 {
-    list_for_each (&group->consumer->members, link) {
-        const struct consumer_member *m = CONTAINER_OF(link, const struct consumer_member, link);
+    list_for_each (&group->consumer->base.members, link) {
+        const struct consumer_member *m =
+            CONTAINER_OF(link, const struct consumer_member, base.link);
 
-        for (int32_t i = 0; bytes_equal(m->regex, r->text) && i < m->target.len; i++) {
-            if (!consumer_reads(g, m, m->target.at[i].topic_id)) {
+        for (int32_t i = 0; bytes_equal(m->regex, r->text) && i < m->base.target.len; i++) {
+            if (!consumer_reads(g, m, m->base.target.at[i].topic_id)) {
                 return true;
             }
         }
@@ -150,7 +151,7 @@ static void regex_due(struct coordinator *c, struct coordinator_timer *t)
     struct groups *g = groups_of(c);
     struct consumer_group *cg = CONTAINER_OF(t, struct consumer_group, regex_timer);
 
-    refresh(g, cg->group, BYTES_NULL, NULL);
+    refresh(g, cg->base.group, BYTES_NULL, NULL);
 }
 
 static void refresh_soon(struct groups *g, struct group *group)
@@ -174,12 +175,12 @@ void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m,
                               const struct caller *caller)
 {
     if (access_is_enabled(g->base.host.config)) {
-        refresh(g, m->group, m->regex, caller);
+        refresh(g, m->base.group, m->regex, caller);
     } else if (m->names.len == 0) {
-        refresh(g, m->group, BYTES_NULL, NULL);
+        refresh(g, m->base.group, BYTES_NULL, NULL);
     } else {
         /* A member that also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
-        refresh_soon(g, m->group);
+        refresh_soon(g, m->base.group);
     }
 }
 
@@ -188,7 +189,7 @@ void consumer_image_changed(struct groups *g, struct group *group, const struct 
     struct consumer_group *cg = group->consumer;
 
     (void)old;
-    cg->topics_changed = true;
+    cg->base.topics_changed = true;
     if (cg->regexes.len > 0 && !coordinator_timer_runs(&cg->regex_timer) &&
         !access_is_enabled(g->base.host.config)) {
         int64_t since_ms = (int64_t)((groups_now_us(g) - cg->regex_us) / US_PER_MS);

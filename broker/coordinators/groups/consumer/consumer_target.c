@@ -8,8 +8,7 @@
  */
 #include "broker/coordinators/groups/consumer/consumer_internal.h"
 
-#include "broker/coordinators/groups/subscription_hash.h"
-#include "broker/image/config_view.h"
+#include "broker/coordinators/groups/epochs/topics_hash.h"
 
 #include <stdlib.h>
 
@@ -88,58 +87,11 @@ static struct topic_list topics_read(struct groups *g, const struct group *group
 
 /* ---- the hash ---- */
 
-/* NULL when no broker says where it stands, or the arena is exhausted. */
-static const struct subscription_racks *racks_of(struct arena *a, const struct image *image,
-                                                 const struct image_topic *t)
-{
-    struct subscription_racks *racks = NULL;
-    bool any = false;
-
-    for (int32_t i = 0; i < image_broker_count(image); i++) {
-        any = any || image_broker_at(image, i)->rack.at != NULL;
-    }
-    racks = any ? ARENA_ARRAY(a, struct subscription_racks, t->partition_count) : NULL;
-    for (int32_t p = 0; racks != NULL && p < t->partition_count; p++) {
-        const struct image_partition *partition = &t->partitions[p];
-        struct bytes *at = ARENA_ARRAY(a, struct bytes, partition->replica_count);
-        int32_t len = 0;
-
-        for (int32_t i = 0; at != NULL && i < partition->replica_count; i++) {
-            const struct image_broker *b = image_broker_find(image, partition->replicas[i]);
-
-            if (b != NULL && b->rack.at != NULL) {
-                at[len++] = b->rack;
-            }
-        }
-        racks[p] = (struct subscription_racks){at, len};
-    }
-    return racks;
-}
-
 int64_t consumer_hash(struct groups *g, struct group *group)
 {
     struct topic_list list = topics_read(g, group, by_topic_name);
-    const struct image *image = groups_image(g);
-    int64_t *hashes = ARENA_ARRAY(&g->base.scratch, int64_t, list.len);
 
-    for (int32_t i = 0; hashes != NULL && i < list.len; i++) {
-        const struct image_topic *t = list.at[i];
-        const struct subscription_topic topic = {
-            .id = t->id,
-            .name = t->name,
-            .partition_count = t->partition_count,
-            .racks = racks_of(&g->base.scratch, image, t),
-        };
-
-        if (subscription_topic_hash(&g->base.scratch, &topic, &hashes[i]) != OK) {
-            hashes = NULL;
-        }
-    }
-    if (hashes == NULL) {
-        groups_break(g);
-        return 0;
-    }
-    return subscription_hash(hashes, list.len);
+    return group_topics_hash(g, list.at, list.len);
 }
 
 void consumer_bump_if_changed(struct groups *g, struct group *group, bool changed,
@@ -147,13 +99,13 @@ void consumer_bump_if_changed(struct groups *g, struct group *group, bool change
 {
     struct consumer_group *cg = group->consumer;
 
-    if (g->base.broken || (!changed && !cg->topics_changed)) {
+    if (g->base.broken || (!changed && !cg->base.topics_changed)) {
         return;
     }
     int64_t hash = consumer_hash(g, group);
-    cg->topics_changed = false;
-    if (changed || hash != cg->metadata_hash) {
-        consumer_put_epoch(g, group, cg->epoch + 1, hash,
+    cg->base.topics_changed = false;
+    if (changed || hash != cg->base.metadata_hash) {
+        consumer_put_epoch(g, group, cg->base.epoch + 1, hash,
                            changed ? reason : BYTES("topics changed"));
     }
 }
@@ -178,9 +130,10 @@ const struct assignor *consumer_assignor(const struct groups *g, const struct gr
     for (int32_t i = 0; assignor_at(i) != NULL; i++) {
         int32_t votes = 0;
 
-        list_for_each (&group->consumer->members, link) {
-            votes += bytes_equal(CONTAINER_OF(link, const struct consumer_member, link)->assignor,
-                                 bytes_of(assignor_at(i)->name));
+        list_for_each (&group->consumer->base.members, link) {
+            votes +=
+                bytes_equal(CONTAINER_OF(link, const struct consumer_member, base.link)->assignor,
+                            bytes_of(assignor_at(i)->name));
         }
         if (votes > best_votes) {
             best_votes = votes;
@@ -262,13 +215,14 @@ static void subscribed_set(struct groups *g, const struct consumer_member *m,
 static void owned_set(struct groups *g, const struct consumer_member *m,
                       const struct topic_list *list, struct assignor_member *out)
 {
-    struct assignor_part *to = ARENA_ARRAY(&g->base.scratch, struct assignor_part, m->target.len);
+    struct assignor_part *to =
+        ARENA_ARRAY(&g->base.scratch, struct assignor_part, m->base.target.len);
 
-    for (int32_t i = 0; to != NULL && i < m->target.len; i++) {
-        int32_t index = topic_index(list, m->target.at[i].topic_id);
+    for (int32_t i = 0; to != NULL && i < m->base.target.len; i++) {
+        int32_t index = topic_index(list, m->base.target.at[i].topic_id);
 
         if (index >= 0) {
-            to[out->owned_count++] = (struct assignor_part){index, m->target.at[i].partition};
+            to[out->owned_count++] = (struct assignor_part){index, m->base.target.at[i].partition};
         }
     }
     out->owned = to;
@@ -277,8 +231,9 @@ static void owned_set(struct groups *g, const struct consumer_member *m,
 static int by_member(const void *a, const void *b)
 {
     const struct consumer_member *const *x = a, *const *y = b;
-    struct bytes first = (*x)->instance_id.at == NULL ? (*x)->id : (*x)->instance_id;
-    struct bytes second = (*y)->instance_id.at == NULL ? (*y)->id : (*y)->instance_id;
+    struct bytes first = (*x)->base.instance_id.at == NULL ? (*x)->base.id : (*x)->base.instance_id;
+    struct bytes second =
+        (*y)->base.instance_id.at == NULL ? (*y)->base.id : (*y)->base.instance_id;
 
     return bytes_compare(first, second);
 }
@@ -293,7 +248,7 @@ struct plan {
 static bool plan_make(struct groups *g, const struct group *group, struct plan *p)
 {
     struct arena *a = &g->base.scratch;
-    int32_t count = (int32_t)group->consumer->members.len;
+    int32_t count = (int32_t)group->consumer->base.members.len;
 
     p->topics = topics_read(g, group, by_topic_id);
     p->members = ARENA_ARRAY(a, struct consumer_member *, count);
@@ -307,15 +262,16 @@ static bool plan_make(struct groups *g, const struct group *group, struct plan *
 
         topics[i] = (struct assignor_topic){t->id, t->name, t->partition_count};
     }
-    list_for_each (&group->consumer->members, link) {
-        p->members[p->group.member_count++] = CONTAINER_OF(link, struct consumer_member, link);
+    list_for_each (&group->consumer->base.members, link) {
+        p->members[p->group.member_count++] = CONTAINER_OF(link, struct consumer_member, base.link);
     }
     qsort(p->members, (size_t)count, sizeof(p->members[0]), by_member);
     for (int32_t i = 0; i < count; i++) {
         const struct consumer_member *m = p->members[i];
 
-        p->group.members[i] = (struct assignor_member){
-            .member_id = m->id, .instance_id = m->instance_id, .rack_id = m->rack_id};
+        p->group.members[i] = (struct assignor_member){.member_id = m->base.id,
+                                                       .instance_id = m->base.instance_id,
+                                                       .rack_id = m->base.rack_id};
         subscribed_set(g, m, &p->topics, &p->group.members[i]);
         owned_set(g, m, &p->topics, &p->group.members[i]);
     }
@@ -328,7 +284,7 @@ static void plan_put(struct groups *g, struct group *group, const struct plan *p
 {
     for (int32_t i = 0; i < p->group.member_count && !g->base.broken; i++) {
         const struct assignor_member *from = &p->group.members[i];
-        struct consumer_parts target = consumer_parts_new(&g->base.scratch, from->assigned_count);
+        struct group_parts target = group_parts_new(&g->base.scratch, from->assigned_count);
 
         if (target.len < from->assigned_count) {
             groups_break(g);
@@ -336,16 +292,17 @@ static void plan_put(struct groups *g, struct group *group, const struct plan *p
         }
         for (int32_t k = 0; k < target.len; k++) {
             target.at[k] =
-                (struct consumer_part){.topic_id = p->topics.at[from->assigned[k].topic]->id,
-                                       .partition = from->assigned[k].partition};
+                (struct group_part){.topic_id = p->topics.at[from->assigned[k].topic]->id,
+                                    .partition = from->assigned[k].partition};
         }
-        if (!p->members[i]->targeted || !consumer_parts_equal(target, p->members[i]->target)) {
-            consumer_put_target(g, group, p->members[i]->id, target);
+        if (!p->members[i]->base.targeted ||
+            !group_parts_equal(target, p->members[i]->base.target)) {
+            consumer_put_target(g, group, p->members[i]->base.id, target);
         }
     }
 }
 
-static void target_compute(struct groups *g, struct group *group)
+void consumer_target_compute(struct groups *g, struct group *group)
 {
     struct consumer_group *cg = group->consumer;
     struct plan p = {0};
@@ -356,8 +313,7 @@ static void target_compute(struct groups *g, struct group *group)
         return;
     }
     plan_put(g, group, &p);
-    cg->target_us = groups_now_us(g);
-    consumer_put_target_epoch(g, group, cg->epoch, groups_wall_ms(g));
+    consumer_put_target_epoch(g, group, cg->base.epoch, groups_wall_ms(g));
 }
 
 bool consumer_target_is_whole(struct groups *g, struct group *group)
@@ -368,37 +324,8 @@ bool consumer_target_is_whole(struct groups *g, struct group *group)
     for (int32_t i = 0; i < read.len; i++) {
         missing += read.at[i]->partition_count;
     }
-    list_for_each (&group->consumer->members, link) {
-        missing -= CONTAINER_OF(link, const struct consumer_member, link)->target.len;
+    list_for_each (&group->consumer->base.members, link) {
+        missing -= CONTAINER_OF(link, const struct consumer_member, base.link)->base.target.len;
     }
     return missing <= 0;
-}
-
-static void target_due(struct coordinator *c, struct coordinator_timer *t)
-{
-    struct groups *g = groups_of(c);
-    struct consumer_group *cg = CONTAINER_OF(t, struct consumer_group, target_timer);
-
-    consumer_target_update(g, cg->group);
-}
-
-void consumer_target_update(struct groups *g, struct group *group)
-{
-    struct consumer_group *cg = group->consumer;
-
-    if (g->base.broken || cg->epoch <= cg->target_epoch || list_empty(&cg->members)) {
-        return;
-    }
-    int64_t every_ms = group_config_i64(g->base.host.config, groups_image(g), group->id,
-                                        GROUP_CONFIG_CONSUMER_ASSIGNMENT_INTERVAL_MS);
-    uint64_t since_ms = (groups_now_us(g) - cg->target_us) / US_PER_MS;
-    if (cg->target_us != 0 && since_ms < (uint64_t)every_ms) {
-        if (!coordinator_timer_runs(&cg->target_timer)) {
-            coordinator_timer_start(&g->base, &cg->target_timer, every_ms - (int64_t)since_ms,
-                                    target_due);
-        }
-        return;
-    }
-    coordinator_timer_stop(&g->base, &cg->target_timer);
-    target_compute(g, group);
 }

@@ -13,8 +13,6 @@
  * LIMITS   offset.metadata.max.bytes counts UTF-16 units, as Kafka does; REQUEST_RECORDS_BYTES_MAX for all records
  *          of a request, INVALID_COMMIT_OFFSET_SIZE beyond.
  */
-#include "broker/coordinators/groups/classic/classic.h"
-#include "broker/coordinators/groups/consumer/consumer.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/image/cluster_links.h"
 #include "schema/offset_commit.h"
@@ -142,8 +140,8 @@ static enum kafka_error check_partition(struct commit *c, int32_t topic, int32_t
 
     return is_too_large(c, in->committed_metadata)
                ? KAFKA_NONE
-               : consumer_check_commit(c->g, c->group, &c->by, c->topics[topic]->name,
-                                       in->partition_index);
+               : c->group->type->check_commit(c->g, c->group, &c->by, c->topics[topic]->name,
+                                              in->partition_index);
 }
 
 /* A producer before TxnOffsetCommit 6 takes the errors of the consumer protocol for fatal. With ILLEGAL_GENERATION it aborts
@@ -167,14 +165,11 @@ static enum kafka_error check_group(struct commit *c)
                : c->by.version >= GROUP_ID_NOT_FOUND_FROM    ? KAFKA_GROUP_ID_NOT_FOUND
                                                              : KAFKA_ILLEGAL_GENERATION;
     }
-    if (c->group->share != NULL) {
+    if (c->group->type->check_commit == NULL) {
         return c->by.version >= GROUP_ID_NOT_FOUND_FROM ? KAFKA_GROUP_ID_NOT_FOUND
                                                         : KAFKA_ILLEGAL_GENERATION;
     }
-    if (c->group->consumer == NULL) {
-        return classic_check_commit(c->g, c->group, &c->by);
-    }
-    enum kafka_error error = consumer_check_commit(c->g, c->group, &c->by, BYTES_NULL, -1);
+    enum kafka_error error = c->group->type->check_commit(c->g, c->group, &c->by, BYTES_NULL, -1);
     return error == KAFKA_NONE ? each_valid(c, check_partition) : error;
 }
 

@@ -6,8 +6,6 @@
  * LIMITS   An offset that is there has one tombstone, however often it is named: so a batch holds them all, or
  *          the group has more than OffsetCommit could have written in one.
  */
-#include "broker/coordinators/groups/classic/classic.h"
-#include "broker/coordinators/groups/consumer/consumer.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "schema/offset_delete.h"
 
@@ -16,21 +14,13 @@ static enum kafka_error check(const struct group *group, struct bytes id)
     if (!group_id_ok(id)) {
         return KAFKA_INVALID_GROUP_ID;
     }
-    if (group == NULL || group->share != NULL) {
+    if (group == NULL || group->type->check_commit == NULL) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
-    if (group->consumer == NULL && !classic_is_empty(group) && !classic_is_consumer(group)) {
+    if (group->type->hides_subscriptions != NULL && group->type->hides_subscriptions(group)) {
         return KAFKA_NON_EMPTY_GROUP;
     }
     return KAFKA_NONE;
-}
-
-static bool is_read(const struct group *group, struct bytes topic)
-{
-    if (group->consumer != NULL) {
-        return consumer_subscribes(group, topic);
-    }
-    return !classic_is_empty(group) && classic_subscribes(group, topic);
 }
 
 static enum kafka_error delete_one(struct groups *g, struct group *group,
@@ -39,7 +29,7 @@ static enum kafka_error delete_one(struct groups *g, struct group *group,
     if (t == NULL || partition < 0 || partition >= t->partition_count) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
-    if (is_read(group, t->name)) {
+    if (group->type->subscribes(group, t->name)) {
         return KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
     }
     if (offsets_find(g, group, t->name, partition) != NULL) {

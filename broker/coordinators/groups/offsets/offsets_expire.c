@@ -13,8 +13,6 @@
  *          more of them than fit a batch, finds them in its next run.
  * LIMITS   TOMBSTONES_BYTES_MAX a run; the next one comes after EXPIRE_AGAIN_MS, so that calls come in between.
  */
-#include "broker/coordinators/groups/classic/classic.h"
-#include "broker/coordinators/groups/consumer/consumer.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 
@@ -22,44 +20,25 @@ enum { MINUTE_MS = 60 * 1000, EXPIRE_AGAIN_MS = 10, DELETE_BYTES_MAX = 32 << 20 
 static_assert((int)DELETE_BYTES_MAX < (int)COORDINATOR_BATCH_BYTES_MAX,
               "an operation is one batch");
 
-enum { BY_COMMIT = -1 };
-
 /* Which offsets of a group are too old. */
 struct rule {
-    bool none;
     struct expiry_time now;
     int64_t retention_ms;
-    int64_t since_ms;     /* a stamp, or BY_COMMIT */
-    bool topics_are_read; /* those that members read stay */
+    struct group_retention group;
 };
 
 static struct rule rule_of(const struct groups *g, struct group *group)
 {
-    struct group_listing l = {0};
     struct rule rule = {
         .now = coordinator_expiry_now(&g->base),
         .retention_ms = groups_config(g, CONFIG_OFFSETS_RETENTION_MINUTES) * MINUTE_MS,
-        .since_ms = BY_COMMIT,
-        .topics_are_read = true,
+        .group = {.since_ms = STAMP_NONE},
     };
 
-    if (group->consumer != NULL) {
-        return rule;
+    if (group->type->retention != NULL) {
+        rule.group = group->type->retention(group, rule.now);
     }
-    if (classic_is_empty(group)) {
-        rule.topics_are_read = false;
-        rule.since_ms = classic_empty_since(group, rule.now);
-        return rule;
-    }
-    classic_list(group, &l);
-    rule.none = !classic_is_consumer(group) || !bytes_equal(l.state, BYTES("Stable"));
     return rule;
-}
-
-static bool is_read(const struct group *group, const struct rule *rule, struct bytes topic)
-{
-    return rule->topics_are_read && (group->consumer != NULL ? consumer_subscribes(group, topic)
-                                                             : classic_subscribes(group, topic));
 }
 
 static bool is_expired(const struct rule *rule, const struct committed_offset *o)
@@ -67,8 +46,8 @@ static bool is_expired(const struct rule *rule, const struct committed_offset *o
     if (o->retention_ms != OFFSET_NO_RETENTION) {
         return rule->now.earliest_ms - o->stamp_ms >= o->retention_ms;
     }
-    return rule->now.earliest_ms - (rule->since_ms == BY_COMMIT ? o->stamp_ms : rule->since_ms) >=
-           rule->retention_ms;
+    int64_t since_ms = rule->group.since_ms == STAMP_NONE ? o->stamp_ms : rule->group.since_ms;
+    return rule->now.earliest_ms - since_ms >= rule->retention_ms;
 }
 
 /* ---- one group ---- */
@@ -77,7 +56,7 @@ static void expire_topic(struct groups *g, struct group *group, const struct rul
                          struct offsets_topic *t)
 {
     const struct image_topic *known = image_topic_by_name(groups_image(g), t->name);
-    bool stays = rule->none || is_read(group, rule, t->name);
+    bool stays = rule->group.keeps_all || group->type->subscribes(group, t->name);
 
     map_for_each(&t->partitions, link)
     {
@@ -144,7 +123,7 @@ void groups_expire(struct groups *g)
             run_again(g);
             return;
         }
-        if (group->share != NULL) {
+        if (group->type->check_commit == NULL) {
             continue; /* it has no offsets here, and stays until it is deleted */
         }
         offsets_expire(g, group);

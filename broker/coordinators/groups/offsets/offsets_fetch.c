@@ -6,7 +6,6 @@
  *          form here, and the older one is made of it. Topics null: all that the group has.
  * COPIES   The answer may wait for the disk while offsets move on, so all of it is copied into the call's arena.
  */
-#include "broker/coordinators/groups/consumer/consumer.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 #include "broker/security/authorizer.h"
@@ -154,8 +153,9 @@ static void answer_group(const struct offsets_fetch *f, const struct offset_fetc
                          struct offset_fetch_response_group *out)
 {
     out->group_id = in->group_id;
-    if (f->group != NULL && f->group->consumer != NULL) {
-        out->error_code = consumer_check_fetch(f->g, f->group, in->member_id, in->member_epoch);
+    if (f->group != NULL && f->group->type->check_fetch != NULL) {
+        out->error_code =
+            f->group->type->check_fetch(f->g, f->group, in->member_id, in->member_epoch);
         if (out->error_code != KAFKA_NONE) {
             return;
         }

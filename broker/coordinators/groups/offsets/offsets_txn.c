@@ -4,7 +4,6 @@
  *          producer's transaction, and are pending until its marker arrives.
  * CALLER   Versions before 3 have no member id, so membership is not checked. A producer with an old epoch is rejected.
  */
-#include "broker/coordinators/groups/classic/classic.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 #include "schema/offset_commit.h"

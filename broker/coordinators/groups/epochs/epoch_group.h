@@ -1,0 +1,204 @@
+/* broker/coordinators/groups/epochs/epoch_group.h: what consumer groups (KIP-848) and streams groups (KIP-1071) have in common.
+ *
+ * Such a group has three epochs. The group epoch rises when the members or their topics change. The coordinator then computes a target
+ * assignment for that epoch. Each member moves to the target in its own heartbeats, and takes the target's epoch as its member epoch.
+ *
+ * A member holds a part while the part is in its assignment or while it still has to revoke it. A part that another member holds is
+ * not assigned, so it never has two owners.
+ *
+ * A type of group embeds these structs as its `base`, and provides its records and its assignor through struct epoch_protocol.
+ * Everything runs on the coordinator's core. Functions that run out of memory call groups_break().
+ */
+#pragma once
+
+#include "broker/coordinators/groups/epochs/parts.h"
+
+enum {
+    EPOCH_MEMBERS_MAX = 100000, /* of one group, in addition to the configured limit */
+    EPOCH_FIRST = 1,            /* of a group that never had a member */
+    /* Member epochs with a special meaning in requests. */
+    EPOCH_JOIN = 0,
+    EPOCH_LEAVE = -1,
+    EPOCH_LEAVE_STATIC = -2,
+};
+
+enum member_state {
+    MEMBER_STABLE,     /* has the target of its epoch */
+    MEMBER_UNREVOKED,  /* keeps its epoch until it reports that it has revoked some parts */
+    MEMBER_UNRELEASED, /* waits for parts that other members hold */
+};
+
+/* The first record that names a member creates it. */
+struct epoch_member {
+    struct map_link by_id, by_instance;
+    struct list_link link; /* in home->members */
+    struct epoch_group *home;
+    struct group *group;
+    bool named;    /* its metadata record was applied */
+    bool targeted; /* there is a record of its target */
+    bool classic;  /* it uses the classic protocol, and has its own session_timeout_ms */
+    bool instance_linked;
+    struct bytes id;                   /* owned, like the other strings */
+    struct bytes instance_id, rack_id; /* null: none */
+    struct bytes client_id, client_host;
+    int32_t rebalance_timeout_ms, session_timeout_ms;
+
+    int32_t epoch, previous_epoch;
+    enum member_state state;
+    struct group_parts assigned, revoking, target;
+
+    struct coordinator_timer session;
+    /* Runs while it must revoke parts, or while a classic member must join again or fetch its assignment. */
+    struct coordinator_timer rebalance;
+};
+
+struct epoch_group {
+    struct group *group;
+    const struct epoch_protocol *protocol;
+    int32_t epoch, target_epoch;
+    int64_t metadata_hash; /* of its topics, as stored with the epoch */
+    int64_t target_ms;     /* when the target was computed, wall clock; 0: not yet */
+    uint64_t target_us;    /* the same on the monotonic clock, since the last load; 0: not yet */
+    bool topics_changed;   /* the metadata has changed since the hash was computed */
+    struct map by_id, by_instance, holders;
+    struct list members; /* in the order of joining */
+    struct coordinator_timer target_timer;
+};
+
+/* The content of a member's current-assignment record. */
+struct epoch_current {
+    int32_t epoch, previous_epoch;
+    enum member_state state;
+    struct group_parts assigned, revoking;
+};
+
+struct epoch_protocol {
+    const char *name; /* in error messages */
+    enum config_key max_size;
+    enum group_config_key session_timeout, assignment_interval;
+
+    /* Returns the member with this id, and creates it if necessary. NULL: no memory. */
+    struct epoch_member *(*member_get)(struct groups *g, struct group *group, struct bytes id);
+    /* Writes the records that give a static member a new id, with epoch 0. Returns the new member. NULL: no memory. */
+    struct epoch_member *(*take_over)(struct groups *g, struct epoch_member *old, struct bytes id);
+    /* Writes the records that remove a member whose timeout has expired. */
+    void (*remove)(struct groups *g, struct epoch_member *m, struct bytes reason);
+    void (*put_current)(struct groups *g, struct epoch_member *m, const struct epoch_current *c);
+    /* Runs the assignor and writes the targets and their epoch. */
+    void (*put_targets)(struct groups *g, struct group *group);
+    /* Returns true if `m` must wait for other members before it gets the part. */
+    bool (*is_blocked)(const struct epoch_member *m, struct group_part part);
+
+    /* Optional. Returns those of the parts that the member subscribes to, in the scratch arena. */
+    struct group_parts (*subscribed)(struct groups *g, const struct epoch_member *m,
+                                     struct group_parts parts);
+    /* Optional. If the part is a standby copy, sets *active to the part that it stands by for and returns true. A member changes
+     * between the two without a gap, so that it keeps its local state. */
+    bool (*active_of)(struct group_part part, struct group_part *active);
+};
+
+/* ---- epoch_group.c: groups, members and the parts that they hold ---- */
+
+void epoch_group_init(struct epoch_group *eg, struct group *group, const struct epoch_protocol *p);
+/* The members must be gone. */
+void epoch_group_deinit(struct groups *g, struct epoch_group *eg);
+/* "Empty", "Assigning", "Reconciling" or "Stable". */
+struct bytes epoch_group_state(const struct epoch_group *eg);
+
+static inline struct epoch_member *epoch_member_of(const struct list_link *link)
+{
+    return CONTAINER_OF((struct list_link *)(uintptr_t)link, struct epoch_member, link);
+}
+/* Both return NULL if there is no such member. */
+struct epoch_member *epoch_find(const struct groups *g, const struct epoch_group *eg,
+                                struct bytes id);
+struct epoch_member *epoch_find_instance(const struct groups *g, const struct epoch_group *eg,
+                                         struct bytes instance_id);
+
+/* Adds the zeroed member to the group. Returns false, and adds nothing, if there is no memory. */
+bool epoch_member_add(struct groups *g, struct epoch_group *eg, struct epoch_member *m,
+                      struct bytes id);
+/* Takes the member out of the group and frees what it owns, but not `m` itself. Writes nothing. */
+void epoch_member_deinit(struct groups *g, struct epoch_member *m);
+
+/* The fields that the metadata records of both types have. */
+struct epoch_profile {
+    struct bytes instance_id, rack_id, client_id, client_host;
+    int32_t rebalance_timeout_ms;
+};
+/* These apply records. They copy their input. ERR_NOMEM. */
+enum err epoch_member_set_profile(struct groups *g, struct epoch_member *m,
+                                  const struct epoch_profile *p);
+enum err epoch_member_set_current(struct groups *g, struct epoch_member *m,
+                                  const struct epoch_current *c);
+
+/* Returns true if a member other than `m` holds the part. If `counts` is not NULL, only the holders for which it returns true count. */
+bool epoch_held_by_other(const struct epoch_member *m, struct group_part part,
+                         bool (*counts)(const struct epoch_member *m,
+                                        const struct epoch_member *holder));
+
+/* Checks the member of an offset commit. NONE does not cover an epoch older than the member's: the caller must then check each
+ * partition with epoch_check_commit_of(). Sets *out to the member if that is needed, else to NULL. */
+enum kafka_error epoch_check_commit(const struct groups *g, const struct epoch_group *eg,
+                                    const struct group_committer *by,
+                                    const struct epoch_member **out);
+/* An older epoch is accepted if the member has held the part since then (KIP-1251). `part` NULL: the partition belongs to no part. */
+enum kafka_error epoch_check_commit_of(const struct epoch_member *m,
+                                       const struct group_committer *by,
+                                       const struct group_part *part);
+/* OffsetFetch 9 and later. A null member id with a negative epoch is an admin client. */
+enum kafka_error epoch_check_fetch(const struct groups *g, const struct epoch_group *eg,
+                                   struct bytes member_id, int32_t member_epoch);
+
+/* ---- epoch_reconcile.c: from the current assignment to the target ---- */
+
+/* The parts that a member reports in a heartbeat. */
+struct epoch_owned {
+    bool given;
+    struct group_parts parts; /* sorted */
+};
+/* Takes one step, and writes the new assignment if there is one. `resubscribed`: the member has just changed its subscription, so it
+ * loses the parts of other topics now, whatever the target says. */
+void epoch_reconcile(struct groups *g, struct epoch_member *m, struct epoch_owned owned,
+                     bool resubscribed);
+
+/* ---- epoch_arrive.c: which member a request is from ---- */
+
+struct group_refusal {
+    enum kafka_error error; /* NONE: not refused */
+    struct bytes message;
+};
+
+struct epoch_arrival {
+    struct bytes member_id, instance_id; /* instance null: none */
+    int32_t epoch;
+    struct epoch_owned owned;
+    bool join;    /* epoch 0 */
+    bool classic; /* by JoinGroup, which has no epoch to check */
+};
+
+/* Refuses a new member if the group is full or the broker has no memory for it. `eg` is NULL if the group does not exist yet. */
+struct group_refusal epoch_check_room(struct groups *g, const struct epoch_group *eg,
+                                      const struct epoch_arrival *a, struct arena *arena);
+/* Returns the member that sent the request. A join creates it or takes over a static member. Returns NULL if the request is refused,
+ * which writes nothing, or if there is no memory. Messages are allocated in `arena`. */
+struct epoch_member *epoch_arrive(struct groups *g, struct epoch_group *eg,
+                                  const struct epoch_arrival *a, struct arena *arena,
+                                  struct group_refusal *why);
+/* Handles a heartbeat with a negative epoch. */
+struct group_refusal epoch_leave(struct groups *g, struct epoch_group *eg,
+                                 const struct epoch_arrival *a, struct arena *arena);
+
+/* ---- epoch_timers.c: sessions, rebalance timeouts and the assignment interval ---- */
+
+/* Starts or restarts the member's session. */
+void epoch_session_start(struct groups *g, struct epoch_member *m);
+/* Starts the rebalance timeout unless it is running. */
+void epoch_rebalance_start(struct groups *g, struct epoch_member *m);
+/* Starts it if the member must revoke parts. Otherwise stops it, except for a classic member. */
+void epoch_rebalance_watch(struct groups *g, struct epoch_member *m);
+/* If the target is older than the group, computes it now, or starts target_timer for the end of the assignment interval. So a thousand
+ * members that join at once cost one computation. */
+void epoch_target_update(struct groups *g, struct epoch_group *eg);
+/* The last member has left: the next one gets its target without waiting. */
+void epoch_target_reset(struct groups *g, struct epoch_group *eg);

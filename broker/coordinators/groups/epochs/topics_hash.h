@@ -1,0 +1,7 @@
+/* broker/coordinators/groups/epochs/topics_hash.h: the hash of a group's topics, which is stored with its epoch. */
+#pragma once
+
+#include "broker/coordinators/groups/groups_internal.h"
+
+/* The topics are those of the newest image, sorted by name. Calls groups_break() if there is no memory. */
+int64_t group_topics_hash(struct groups *g, const struct image_topic *const *topics, int32_t count);
