@@ -115,7 +115,7 @@ static const struct core_module parts[] = {
     {.open = peer_login_open, .free = peer_login_free},
     {.image_changed = listeners_image_changed, .stop_accepting = listeners_stop},
     {.stop_accepting = http_listeners_stop, .release = http_listeners_stop},
-    {.image_changed = sqs_router_image_changed, .stop = sqs_router_stop},
+    {.image_changed = sqs_router_image_changed, .drain_done = sqs_router_drain_done},
     {.image_changed = http_services_image_changed,
      .stop = http_services_stop,
      .release = http_services_stop},

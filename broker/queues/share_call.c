@@ -120,6 +120,7 @@ static void acquire_done(struct partition_op *op)
                                call->start_us + call->wait_us);
     }
     call->has_failed = call->has_failed || part->error != KAFKA_NONE;
+    call->is_over = call->is_over || part->is_ready;
     if (part->record_count > 0) {
         call->record_count += part->record_count;
         call->bytes += part->record_bytes.len;

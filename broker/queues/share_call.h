@@ -65,6 +65,7 @@ struct share_part {
     int32_t acquired_count;
     int32_t state_epoch;    /* for a receive with records: part of each receipt */
     bool has_most_receipts; /* for a receive without records: the group is at SHARE_RECEIPTS_MAX */
+    bool is_ready, has_waited; /* for a watch; the second: the part was woken */
 
     /* Private to broker/queues/. */
     struct share_call *call;

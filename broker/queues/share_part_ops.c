@@ -276,6 +276,9 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
         part->error = KAFKA_STORAGE_ERROR;
     } else if (!share_partition_is_started(sp)) {
         part->is_busy = true;
+    } else if (call->receive.only_watches) {
+        part->is_ready = share_free_receipts(sp) > 0 && share_can_acquire(sp);
+        part->has_waited = was_woken;
     } else if (call->receive.is_wanted) {
         receive(sp, part);
     } else {
@@ -284,7 +287,7 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
     part->state_epoch = sp->state_epoch;
     part->stores_locks = call->receive.is_wanted || sp->settings.stores_locks;
     if (part->record_count == 0 && part->error == KAFKA_NONE && part->is_first &&
-        part->bytes_ready == 0) {
+        part->bytes_ready == 0 && !part->is_ready) {
         share_part_park(call->receive.is_wanted ? &sp->parked_receives : &sp->parked, part);
     }
     share_partition_changed(sp);

@@ -29,6 +29,8 @@ struct share_receive {
     /* Optional, at most SHARE_ATTEMPT_ID_BYTES_MAX. A receive with the id of an earlier one on the same partition returns the same records
      * and receipts, and hides them again. That works for SHARE_ATTEMPT_MS, also at a new leader, and until one of the receipts is used. */
     struct bytes attempt_id;
+    /* Acquires nothing. The call ends with share_part.is_ready set as soon as a receive may find a record. */
+    bool only_watches;
 };
 
 enum share_receipt_action {

@@ -241,13 +241,27 @@ void polled_queues_review(struct sqs_router *r)
         struct polled_queue *q = CONTAINER_OF(link, struct polled_queue, link);
         const struct image_topic *topic = route_queue_topic(r->core->image, q->topic_id);
 
-        if (topic != NULL && !r->core->stopping) {
+        if (topic != NULL) {
             (void)watch_all(q, topic); /* the next receive tries again */
             continue;
         }
         list_for_each (&q->waiting, waiting) {
-            finish_soon(CONTAINER_OF(waiting, struct queue_receive, link),
-                        topic == NULL ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE);
+            finish_soon(CONTAINER_OF(waiting, struct queue_receive, link), KAFKA_UNKNOWN_TOPIC_ID);
+        }
+    }
+}
+
+void polled_queues_end_waits(struct sqs_router *r)
+{
+    map_for_each(&r->polled_queues, link)
+    {
+        list_for_each (&CONTAINER_OF(link, struct polled_queue, link)->waiting, waiting) {
+            struct timer *t = &CONTAINER_OF(waiting, struct queue_receive, link)->timer;
+
+            if (t->due_us > r->core->now_us) {
+                timer_wheel_cancel(&r->core->timers, t);
+                core_timer(r->core, t, 0);
+            }
         }
     }
 }
@@ -256,7 +270,7 @@ void polled_queues_review(struct sqs_router *r)
 
 static bool may_wait(const struct queue_receive *op)
 {
-    return op->core->now_us < op->started_us + op->wait_us && !op->core->stopping;
+    return op->core->now_us < op->started_us + op->wait_us && !op->core->parting;
 }
 
 static void wait_for_message(struct queue_receive *op)

@@ -40,11 +40,13 @@ void sqs_router_image_changed(struct core *c, const struct image *old)
     }
 }
 
-void sqs_router_stop(struct core *c)
+bool sqs_router_drain_done(struct core *c)
 {
-    if (c->sqs_router != NULL) {
-        polled_queues_review(c->sqs_router);
+    if (c->stats.sqs_waiting_receives > 0) {
+        polled_queues_end_waits(c->sqs_router);
+        return false;
     }
+    return c->sqs_router == NULL || c->sqs_router->calls_in_flight == 0;
 }
 
 void sqs_router_free(struct core *c)

@@ -53,10 +53,12 @@ int32_t route_next_partition(struct sqs_router *r, const struct image_topic *top
 
 /* Hooks of a core (broker/core/module.h). All operations must have been ended before sqs_router_free(). */
 void sqs_router_image_changed(struct core *c, const struct image *old);
-void sqs_router_stop(struct core *c);
+/* Ends the long polls of a node that shuts down, and lets it wait for the requests in flight. */
+bool sqs_router_drain_done(struct core *c);
 void sqs_router_free(struct core *c);
 
 /* The parts of these hooks. */
 void send_streams_free(struct sqs_router *r);
 void polled_queues_review(struct sqs_router *r);
+void polled_queues_end_waits(struct sqs_router *r);
 void polled_queues_free(struct sqs_router *r);
