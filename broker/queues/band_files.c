@@ -126,6 +126,8 @@ static enum err keep_block(struct band_files *files, const struct band_block *b)
     const struct band_id *ids = (const struct band_id *)(const void *)b->detail->ids.at;
     const struct band_block kept = {b->summary, b->place, NULL};
 
+    TRY(band_ids_reserve(&files->ids, (uint32_t)(b->detail->ids.len / sizeof(*ids)),
+                         &files->rules));
     if (!fits(files, &b->summary)) {
         return ERR_CORRUPT;
     }

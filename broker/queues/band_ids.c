@@ -1,12 +1,12 @@
 /* broker/queues/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
  *
- * No function here fails. If memory runs out, ids are forgotten early. That may let a duplicate through, but never loses a record.
+ * If memory runs out, ids are forgotten early, unless room was reserved. That may let a duplicate through, but never loses a record.
  */
 #include "broker/queues/band_ids.h"
 
 #include "base/mem.h"
 
-enum { CAPACITY_FIRST = 64 };
+enum { CAPACITY_FIRST = 64, OVERSHOOT_MAX = 1 << 20 };
 
 /* The hashes are stored in the index files, so the seeds are fixed. */
 #define SEED_LOW  UINT64_C(0x9e3779b97f4a7c15)
@@ -91,20 +91,62 @@ static bool grow(struct band_ids *ids, uint32_t capacity)
     return true;
 }
 
+/* A producer is held back only after its batch is indexed, and may set its own timestamps. So even keeps_window needs a hard limit. */
+static uint32_t capacity_max(const struct band_id_rules *rules)
+{
+    return (uint32_t)rules->count_max + (rules->keeps_window ? OVERSHOOT_MAX : 0);
+}
+
+static bool is_in_window(const struct band_id *id, int64_t now_ms, int64_t window_ms)
+{
+    return now_ms - id->timestamp_ms < window_ms && id->timestamp_ms - now_ms < window_ms;
+}
+
+static uint32_t next_capacity(const struct band_ids *ids)
+{
+    return MAX(2 * ids->capacity, (uint32_t)CAPACITY_FIRST);
+}
+
+enum err band_ids_reserve(struct band_ids *ids, uint32_t more, const struct band_id_rules *rules)
+{
+    uint32_t needed = MIN(ids->count + more, capacity_max(rules));
+
+    return !rules->keeps_window || needed <= ids->capacity ||
+                   grow(ids, MIN(MAX(next_capacity(ids), needed), capacity_max(rules)))
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for the de-duplication ids of a queue");
+}
+
+bool band_ids_are_full(const struct band_ids *ids, const struct band_id_rules *rules)
+{
+    uint32_t count_max = (uint32_t)rules->count_max;
+
+    return ids->count >= count_max && ids->count > 0 &&
+           is_in_window(&ids->ring[(ids->first + ids->count - count_max) % ids->capacity],
+                        rules->now_ms, rules->window_ms);
+}
+
+static bool must_forget(const struct band_ids *ids, const struct band_id_rules *rules,
+                        int64_t now_ms)
+{
+    const struct band_id *oldest = &ids->ring[ids->first];
+
+    /* Keep ids for twice the window, because timestamps arrive somewhat out of order. */
+    return ids->count >= capacity_max(rules) ||
+           (now_ms - oldest->timestamp_ms) / 2 > rules->window_ms ||
+           (ids->count >= (uint32_t)rules->count_max &&
+            !is_in_window(oldest, now_ms, rules->window_ms));
+}
+
 void band_ids_add(struct band_ids *ids, const struct band_id *id, const struct band_id_rules *rules)
 {
     int64_t now_ms = MAX(MIN(id->timestamp_ms, rules->now_ms), 0);
-    uint32_t count_max = (uint32_t)rules->count_max;
 
-    ASSERT(count_max > 0 && id->timestamp_ms >= 0);
-    /* Keep ids for twice the window, because timestamps arrive somewhat out of order. */
-    while (ids->count > 0 &&
-           (ids->count >= count_max ||
-            (now_ms - ids->ring[ids->first].timestamp_ms) / 2 > rules->window_ms)) {
+    ASSERT(rules->count_max > 0 && id->timestamp_ms >= 0);
+    while (ids->count > 0 && must_forget(ids, rules, now_ms)) {
         forget_oldest(ids);
     }
-    if (ids->count == ids->capacity &&
-        !grow(ids, MIN(MAX(2 * ids->capacity, (uint32_t)CAPACITY_FIRST), count_max))) {
+    if (ids->count == ids->capacity && !grow(ids, MIN(next_capacity(ids), capacity_max(rules)))) {
         if (ids->count == 0) {
             return;
         }

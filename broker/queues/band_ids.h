@@ -20,10 +20,16 @@ struct band_id_rules {
     int64_t window_ms; /* weir.queue.dedup.ms */
     int32_t count_max; /* weir.queue.dedup.max */
     int64_t now_ms; /* caps timestamps, so that a timestamp in the future cannot evict other ids */
+    /* No id is forgotten inside its window. Producers are held back at count_max instead. */
+    bool keeps_window;
 };
 
 struct band_id band_id_of(struct bytes id, int64_t timestamp_ms);
 bool band_ids_repeat(const struct band_ids *ids, const struct band_id *id, int64_t window_ms);
+/* With keeps_window, makes sure that so many ids can be added without a lack of memory evicting others. May return ERR_NOMEM. */
+enum err band_ids_reserve(struct band_ids *ids, uint32_t more, const struct band_id_rules *rules);
+/* True if the newest count_max ids are all inside their window at rules->now_ms. */
+bool band_ids_are_full(const struct band_ids *ids, const struct band_id_rules *rules);
 /* Adds an id. Evicts the oldest ids that exceed the rules' limits, or to make room if memory runs out. */
 void band_ids_add(struct band_ids *ids, const struct band_id *id,
                   const struct band_id_rules *rules);

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/sqs_catalog.h"
 #include "storage/plog_task.h"
 #include "storage/store.h"
 
@@ -83,11 +84,24 @@ static struct band_block *block_at(const struct band_index *x, int64_t first)
                : NULL;
 }
 
+/* SQS and SNS promise the whole window at any rate. */
+static bool keeps_window(const struct partition *p)
+{
+    const struct image *image = p->core->image;
+    const struct bytes prefix = BYTES(SNS_TOPIC_PREFIX);
+
+    return p->settings.queue.dedup_ms > 0 &&
+           (image_sqs_queue(image, p->topic) != NULL ||
+            (bytes_starts_with(p->topic, prefix) &&
+             image_sns_topic(image, bytes_slice(p->topic, prefix.len, p->topic.len)) != NULL));
+}
+
 static struct band_id_rules id_rules(const struct partition *p)
 {
     return (struct band_id_rules){.window_ms = p->settings.queue.dedup_ms,
                                   .count_max = p->settings.queue.dedup_max,
-                                  .now_ms = store_now(p->core->store).earliest_ms};
+                                  .now_ms = store_now(p->core->store).earliest_ms,
+                                  .keeps_window = keeps_window(p)};
 }
 
 static void retry_fired(struct timer *t)
@@ -592,7 +606,26 @@ static int64_t retained_from(struct partition_observer *o)
     return unindexed_from(x, now_ms);
 }
 
+static enum kafka_error admit(struct partition_observer *o, const char **message)
+{
+    const struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
+
+    if (x->table.ids.count < (uint32_t)x->partition->settings.queue.dedup_max) {
+        return KAFKA_NONE;
+    }
+    const struct band_id_rules rules = id_rules(x->partition);
+
+    if (!rules.keeps_window || !band_ids_are_full(&x->table.ids, &rules)) {
+        return KAFKA_NONE;
+    }
+    *message =
+        "The partition has received weir.queue.dedup.max ids within weir.queue.dedup.ms. Retry "
+        "later, or send more slowly.";
+    return KAFKA_NOT_ENOUGH_REPLICAS;
+}
+
 static const struct partition_hooks hooks = {.moved = log_moved,
+                                             .admit = admit,
                                              .closed = closed,
                                              .retained_from = retained_from,
                                              .knows = OBSERVER_KNOWS_DUE_TIMES};

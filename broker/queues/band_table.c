@@ -149,6 +149,7 @@ static enum err add_record(struct band_table *t, const struct batch_header *h,
     if (band_ids_repeat(&t->ids, &id, rules->window_ms)) {
         return add_one(t, BAND_NONE, 0);
     }
+    TRY(band_ids_reserve(&t->ids, 1, rules));
     TRY(add_one(t, headers.priority, headers.due_ms));
     band_ids_add(&t->ids, &id, rules);
     return buf_add(&last_block(t)->detail->ids, (struct bytes){(const uint8_t *)&id, sizeof(id)});

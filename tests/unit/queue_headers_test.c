@@ -191,7 +191,7 @@ static void remember(struct band_ids *ids, int n, int64_t timestamp_ms)
 {
     struct band_id id = id_of(n, timestamp_ms);
 
-    band_ids_add(ids, &id, &(struct band_id_rules){100, 1000, NOW + 1000});
+    band_ids_add(ids, &id, &(struct band_id_rules){100, 1000, NOW + 1000, false});
 }
 
 TEST(a_weir_id_repeats_within_the_window_and_the_oldest_is_forgotten_first)

@@ -1,15 +1,9 @@
 /* tests/unit/sqs_send_test.c: sends are gathered into batches, fail one by one, and are stored once whatever fails. */
 #include "broker/core/node.h"
 #include "broker/sqs/route/router.h"
-#include "schema/create_partitions.h"
 #include "tests/unit/sqs_route_stage.h"
 
 static const struct route_client here = {0};
-
-static const char *number(struct trio *t, int n)
-{
-    return (const char *)arena_format(t->arena, "%d%c", n, 0).at;
-}
 
 static struct route_send *start_one(struct trio *t, struct route_client from, const char *body)
 {
@@ -33,12 +27,12 @@ TEST(sqs_sends_of_one_iteration_share_a_batch_and_keep_their_order)
 
     stage_start(&t, NULL, NULL);
     for (int i = 0; i < SENDS; i++) {
-        sends[i] = start_one(&t, here, number(&t, i));
+        sends[i] = start_one(&t, here, route_number(&t, i));
     }
     route_await(&t, &sends[SENDS - 1]->ended);
     CHECK_EQ(trio_read(&t, 0, JOBS, values, SENDS), SENDS);
     for (int i = 0; i < SENDS; i++) {
-        CHECK(sends[i]->ended && bytes_equal(values[i], bytes_of(number(&t, i))));
+        CHECK(sends[i]->ended && bytes_equal(values[i], bytes_of(route_number(&t, i))));
         CHECK_EQ(sends[i]->entries[0].offset, i);
     }
     CHECK(leading_replica(&t)->appended_bytes < (uint64_t)SENDS * BYTES_EACH_MAX);
@@ -159,20 +153,14 @@ TEST(sqs_sends_use_all_partitions_unless_they_have_an_id)
 {
     enum { PARTITIONS = 3, SENDS = 60 };
     struct trio t = {.count = 1, .arena = arena};
-    struct create_partitions_request_topic topic = {.name = JOBS, .count = PARTITIONS};
-    const struct create_partitions_request in = {.topics = {&topic, 1}, .timeout_ms = 10000};
-    struct create_partitions_response out;
     unsigned used = 0;
 
-    topic.assignments.len = -1;
     stage_start(&t, NULL, NULL);
-    CHECK_OK(trio_call(&t, 0, BROKER_CALL_ANY,
-                       (struct broker_call){.api = API_CREATE_PARTITIONS, .in = &in, .out = &out}));
-    CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
-    stage_run_ms(&t, 100);
+    route_add_partitions(&t, PARTITIONS);
     for (int i = 0; i < SENDS; i++) {
-        const struct route_message ordered = {
-            .body = "b", .key = number(&t, i), .headers = PAIRS("weir-id", number(&t, i))};
+        const struct route_message ordered = {.body = "b",
+                                              .key = route_number(&t, i),
+                                              .headers = PAIRS("weir-id", route_number(&t, i))};
 
         used |= 1U << route_send(&t, here, (struct route_message){.body = "a"})->partition;
         CHECK_EQ(route_send(&t, here, ordered)->partition, 0);
@@ -200,5 +188,50 @@ TEST(sqs_send_is_authorized_for_each_user_of_a_core)
     route_await(&t, &denied->ended);
     CHECK_EQ(allowed->entries[0].error, KAFKA_NONE);
     CHECK_EQ(denied->entries[0].error, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    trio_free(&t);
+}
+
+static enum kafka_error send_with_id(struct trio *t, int id)
+{
+    const struct route_message m = {
+        .body = route_number(t, id), .key = "g", .headers = PAIRS("weir-id", route_number(t, id))};
+    enum kafka_error error = route_send(t, (struct route_client){.topic = "a.fifo"}, m)->error;
+
+    stage_run_ms(t, 10);
+    return error;
+}
+
+TEST(sqs_fifo_queue_holds_senders_back_instead_of_forgetting_an_id)
+{
+    enum { IDS_MAX = 4, IDS = QUEUE_RECEIVE_MESSAGES_MAX - 1 };
+    struct trio t = {.count = 1, .arena = arena};
+    const struct route_client fifo = {.topic = "a.fifo"};
+    struct route_message messages[IDS + 1];
+
+    trio_start(&t);
+    route_alter(&t, "CreateQueue", "a.fifo", PAIRS("FifoQueue", "true"));
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("a.fifo"), PAIRS("weir.queue.dedup.max", "4"));
+    /* One batch passes the limit, and its last record repeats its first. */
+    for (int i = 0; i <= IDS; i++) {
+        const char **headers = ARENA_ARRAY(arena, const char *, 3);
+
+        headers[0] = "weir-id";
+        headers[1] = route_number(&t, i % IDS);
+        messages[i] = (struct route_message){.body = "a", .key = "g", .headers = headers};
+    }
+    route_await(&t, &route_send_start(&t, fifo, messages, IDS + 1)->ended);
+    route_check_counts(&t, fifo, (struct queue_counts){.visible = IDS});
+    CHECK_EQ(send_with_id(&t, 0), KAFKA_THROTTLING_QUOTA_EXCEEDED);
+
+    trio_down(&t, 0);
+    trio_up(&t, 0);
+    stage_run_ms(&t, 280 * INT64_C(1000));
+    CHECK_EQ(send_with_id(&t, 0), KAFKA_THROTTLING_QUOTA_EXCEEDED);
+    stage_run_ms(&t, 30 * INT64_C(1000));
+    for (int i = 0; i < IDS_MAX; i++) {
+        CHECK_EQ(send_with_id(&t, i), KAFKA_NONE);
+    }
+    CHECK_EQ(send_with_id(&t, IDS_MAX), KAFKA_THROTTLING_QUOTA_EXCEEDED);
+    route_check_counts(&t, fifo, (struct queue_counts){.visible = IDS + IDS_MAX});
     trio_free(&t);
 }
