@@ -2,14 +2,17 @@
  *
  * The batch is produced as the group's owner, so the leader of the dead-letter partition checks the owner's Write permission again.
  * As in Kafka, the dead-letter topic must have the configured name prefix and the setting errors.deadletterqueue.group.enable.
+ * Only the group of an SQS queue may instead write to another SQS queue (sqs_letters.h).
  */
 #include "broker/queues/dead_letters.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/calls/broker_produce.h"
+#include "broker/image/sqs_catalog.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
+#include "broker/queues/sqs_letters.h"
 #include "broker/security/owner.h"
 #include "protocol/batch_builder.h"
 
@@ -41,7 +44,8 @@ struct dead_letter_write {
     struct buf headers, batch; /* the batch is empty until the letters are complete */
     struct buf owner_text;     /* empty: the group has no owner */
     struct caller owner;
-    bool has_expired; /* the batch has a letter for an expired record */
+    bool has_expired;              /* the batch has a letter for an expired record */
+    bool is_for_sqs, deduplicates; /* the target is an SQS queue; it has a de-duplication window */
     size_t bytes_max;
     enum codec codec; /* for a letter that fits only compressed */
     size_t
@@ -125,11 +129,20 @@ static bool authorize(struct share_partition *sp, enum share_cause cause)
 }
 
 /* Returns why dead letters cannot be written to this topic, or NULL. */
-static const char *check_target(const struct share_settings *settings,
-                                const struct image_topic *target)
+static const char *check_target(const struct share_partition *sp)
 {
-    struct bytes name = settings->dead_letter_topic;
+    const struct image *image = sp->partition->core->image;
+    const struct share_settings *settings = &sp->settings;
+    struct bytes name = settings->dead_letter_topic, group = share_partition_group(sp);
+    const struct image_topic *target = image_topic_by_name(image, name);
+    const struct sqs_queue_record *source = image_sqs_queue_of_group(image, group);
 
+    if (sqs_letters_apply(image, group, name)) {
+        return NULL;
+    }
+    if (source != NULL && bytes_equal(source->dead_letter_queue, name)) {
+        return "the queue that RedrivePolicy names does not exist; create it, or change the policy";
+    }
     if (name.len > TOPIC_BYTES_MAX || bytes_starts_with(name, BYTES("__")) ||
         !bytes_starts_with(name, settings->dead_letter_prefix)) {
         return "the name must start with errors.deadletterqueue.topic.name.prefix, and not with __";
@@ -175,6 +188,9 @@ static bool validates_schemas(const struct share_partition *sp)
  * recompress a batch with any other codec, and might then reject that batch on every retry. */
 static void take_limits(struct dead_letter_write *w, const struct image_topic *target)
 {
+    w->is_for_sqs = sqs_letters_apply(w->sp->partition->core->image, share_partition_group(w->sp),
+                                      w->sp->settings.dead_letter_topic);
+    w->deduplicates = target != NULL && target->settings.queue.dedup_ms > 0;
     w->bytes_max = NEW_TOPIC_BYTES_MAX;
     w->codec = CODEC_ZSTD;
     w->packed_bytes_max = PACKED_BYTES_MAX;
@@ -211,7 +227,8 @@ static enum err copy_headers(struct dead_letter_write *w, struct record *letter,
 
     while (record_header_next(&rest, &h)) {
         if (!bytes_starts_with(h.key, BYTES(HEADER_PREFIX)) &&
-            !bytes_equal(h.key, BYTES(QUEUE_HEADER_HISTORY))) {
+            !bytes_equal(h.key, BYTES(QUEUE_HEADER_HISTORY)) &&
+            (!w->is_for_sqs || sqs_letter_keeps(&h))) {
             TRY(add_header(w, letter, h.key, h.value));
         }
     }
@@ -220,7 +237,7 @@ static enum err copy_headers(struct dead_letter_write *w, struct record *letter,
 
 /* Builds the dead letter for one record. `original` is NULL if the letter should not contain a copy of the record. */
 static enum err compose(struct dead_letter_write *w, const struct share_span *span, int64_t offset,
-                        const struct record *original, struct record *letter)
+                        const struct share_record *original, struct record *letter)
 {
     /* The first two messages must match Kafka's, because tools compare them. */
     static const char *const messages[] = {
@@ -232,9 +249,16 @@ static enum err compose(struct dead_letter_write *w, const struct share_span *sp
     *letter = (struct record){0};
     buf_reset(&w->headers);
     if (original != NULL) {
-        letter->key = original->key;
-        letter->value = original->value;
-        TRY(copy_headers(w, letter, original->headers));
+        letter->key = original->record.key;
+        letter->value = original->record.value;
+        TRY(copy_headers(w, letter, original->record.headers));
+    }
+    if (w->is_for_sqs) {
+        const struct sqs_record_place place = {p->key.topic_id, p->key.partition, offset,
+                                               original == NULL ? 0 : original->timestamp_ms};
+
+        TRY(sqs_letter_identify(original == NULL ? NULL : &original->record, &place,
+                                w->deduplicates, &w->headers, &letter->header_count));
     }
     TRY(add_header(w, letter, BYTES(HEADER_PREFIX "topic"), p->topic));
     TRY(add_number(w, letter, BYTES(HEADER_PREFIX "partition"), p->key.partition));
@@ -310,7 +334,7 @@ static enum err add_letter(struct dead_letter_write *w, const struct share_span 
         e == ERR_NOT_FOUND || (e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica));
 
     TRY(is_gone ? OK : e);
-    TRY(compose(w, span, offset, e == OK ? &original.record : NULL, &letter));
+    TRY(compose(w, span, offset, e == OK ? &original : NULL, &letter));
     if (!fits(w, &letter) && w->letters.count > 0) {
         return ERR_LIMIT;
     }
@@ -488,11 +512,9 @@ void dead_letters_recheck(struct share_partition *sp)
     }
     share_partition_refresh(sp);
 
-    const char *problem =
-        bytes_equal(w->produce.topic, sp->settings.dead_letter_topic)
-            ? check_target(&sp->settings,
-                           image_topic_by_name(sp->partition->core->image, w->produce.topic))
-            : "the group has another dead-letter topic now";
+    const char *problem = bytes_equal(w->produce.topic, sp->settings.dead_letter_topic)
+                              ? check_target(sp)
+                              : "the group has another dead-letter topic now";
 
     if (problem != NULL) {
         retry_later(sp, problem);
@@ -515,9 +537,7 @@ const char *dead_letters_problem(const struct share_partition *sp)
     if (sp->state.records[SHARE_RECORD_DEAD] == 0 || sp->settings.dead_letter_topic.len == 0) {
         return NULL;
     }
-    const char *problem =
-        check_target(&sp->settings, image_topic_by_name(sp->partition->core->image,
-                                                        sp->settings.dead_letter_topic));
+    const char *problem = check_target(sp);
 
     return problem != NULL ? problem : sp->dead_letters.problem;
 }
@@ -541,7 +561,7 @@ void dead_letters_write(struct share_partition *sp)
     }
     const struct image_topic *target =
         image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
-    const char *problem = check_target(&sp->settings, target);
+    const char *problem = check_target(sp);
 
     if (problem != NULL || (d->write == NULL && (d->write = write_new(sp)) == NULL)) {
         retry_later(sp, problem != NULL ? problem : err_text(ERR_NOMEM));

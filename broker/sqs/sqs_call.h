@@ -17,6 +17,7 @@
 #include "broker/core/caller.h"
 #include "broker/core/core.h"
 #include "protocol/acl.h"
+#include "protocol/sqs_record.h"
 
 struct json_node;
 
@@ -86,8 +87,6 @@ struct sqs_failure {
     struct bytes message;
 };
 
-enum { SQS_UUID_TEXT_BYTES = 36 };
-
 struct sqs_call {
     struct core *core;
     struct arena *arena;
@@ -148,9 +147,6 @@ int sqs_error_status(enum sqs_protocol protocol, enum sqs_error error);
 const char *sqs_error_type(enum sqs_error error);
 bool sqs_error_is_senders(enum sqs_error error);
 
-/* Writes the usual 36 characters and a NUL. */
-void sqs_uuid_text(struct uuid id, char out[SQS_UUID_TEXT_BYTES + 1]);
-bool sqs_uuid_parse(struct bytes text, struct uuid *out);
 struct uuid sqs_uuid_random(struct core *c);
 /* Returns the length of the first character if XML allows it, or else 0. `text` must not be empty. */
 size_t sqs_xml_character(struct bytes text);

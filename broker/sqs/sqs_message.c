@@ -453,25 +453,6 @@ static void read_own_header(const struct record_header *h, struct sqs_message *m
     }
 }
 
-static enum err derive_id(const struct sqs_record_place *place, struct uuid *out)
-{
-    uint8_t name[sizeof(place->topic_id.at) + 2 * sizeof(uint64_t)];
-    const uint64_t numbers[] = {(uint64_t)place->partition, (uint64_t)place->offset};
-    uint64_t halves[2] = {0};
-    struct crypto_digest digest;
-
-    memcpy(name, place->topic_id.at, sizeof(place->topic_id.at));
-    for (size_t i = 0; i < sizeof(numbers); i++) {
-        name[sizeof(place->topic_id.at) + i] = (uint8_t)(numbers[i / 8] >> (i % 8 * 8));
-    }
-    TRY(crypto_hash(CRYPTO_SHA_256, (struct bytes){name, sizeof(name)}, &digest));
-    for (size_t i = 0; i < sizeof(halves); i++) {
-        halves[i / 8] = halves[i / 8] << 8 | digest.at[i];
-    }
-    *out = uuid_random(halves[0], halves[1]);
-    return OK;
-}
-
 enum err sqs_message_from_record(struct arena *a, const struct record *r,
                                  const struct sqs_record_place *place, struct sqs_message *out)
 {
@@ -509,6 +490,6 @@ enum err sqs_message_from_record(struct arena *a, const struct record *r,
     sqs_attributes_sort(s.at, s.count);
     out->attributes = s.at;
     out->attribute_count = s.count;
-    TRY(uuid_is_zero(out->id) ? derive_id(place, &out->id) : OK);
+    TRY(uuid_is_zero(out->id) ? sqs_derived_id(place, &out->id) : OK);
     return checked(a);
 }

@@ -23,11 +23,9 @@
 #include "protocol/batch_builder.h"
 
 #define SQS_HEADER_PREFIX           "sqs-"
-#define SQS_HEADER_ID               "sqs-id"
 #define SQS_HEADER_SENDER           "sqs-sender"
 #define SQS_HEADER_TRACE            "sqs-trace"
 #define SQS_HEADER_DEDUPLICATION_ID "sqs-deduplication-id"
-#define SQS_HEADER_SENT             "sqs-sent-ms"
 #define SQS_ENCODING_ATTRIBUTE      "weir.encoding"
 
 enum {
@@ -69,13 +67,6 @@ struct sqs_message {
 /* Fills `out` with views of `m` and of the arena. The record's timestamp is `now_ms`. Fails only with ERR_NOMEM. */
 enum err sqs_message_to_record(struct arena *a, const struct sqs_message *m, int64_t now_ms,
                                struct batch_builder_record *out);
-
-/* Where a record is stored. A record without sqs-id gets an id that is derived from this. */
-struct sqs_record_place {
-    struct uuid topic_id;
-    int32_t partition;
-    int64_t offset, timestamp_ms;
-};
 
 /* Fills `out` with views of the record and of the arena. Fails only with ERR_NOMEM. */
 enum err sqs_message_from_record(struct arena *a, const struct record *r,

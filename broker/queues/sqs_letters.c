@@ -1,0 +1,59 @@
+/* broker/queues/sqs_letters.c: the headers of a dead letter for an SQS queue.
+ *
+ * A record from a Kafka producer has neither id nor sent time in its headers. Both follow from its place, which the letter does not share.
+ */
+#include "broker/queues/sqs_letters.h"
+
+#include "broker/image/sqs_catalog.h"
+#include "protocol/queue_headers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { NUMBER_BYTES = 24 };
+
+bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target)
+{
+    const struct sqs_queue_record *source = image_sqs_queue_of_group(image, group);
+
+    return source != NULL && !bytes_equal(source->name, target) &&
+           image_sqs_queue(image, target) != NULL;
+}
+
+bool sqs_letter_keeps(const struct record_header *header)
+{
+    return !bytes_starts_with(header->key, BYTES(QUEUE_HEADER_PREFIX));
+}
+
+static enum err add_header(struct buf *headers, int32_t *count, struct bytes key, const char *text)
+{
+    (*count)++;
+    return record_headers_write(headers, &(struct record_header){key, bytes_of(text)}, 1);
+}
+
+enum err sqs_letter_identify(const struct record *original, const struct sqs_record_place *place,
+                             bool deduplicates, struct buf *headers, int32_t *count)
+{
+    struct bytes rest = original == NULL ? BYTES_NULL : original->headers;
+    bool has_id = false, has_time = original == NULL;
+    char derived[SQS_UUID_TEXT_BYTES + 1], time_text[NUMBER_BYTES];
+    struct record_header h;
+    struct uuid id;
+
+    while (record_header_next(&rest, &h)) {
+        has_id =
+            has_id || (bytes_equal(h.key, BYTES(SQS_HEADER_ID)) && sqs_uuid_parse(h.value, &id));
+        has_time = has_time || bytes_equal(h.key, BYTES(SQS_HEADER_SENT));
+    }
+    TRY(sqs_derived_id(place, &id));
+    sqs_uuid_text(id, derived);
+    snprintf(time_text, sizeof(time_text), "%" PRId64, place->timestamp_ms);
+    if (!has_id) {
+        TRY(add_header(headers, count, BYTES(SQS_HEADER_ID), derived));
+    }
+    if (!has_time) {
+        TRY(add_header(headers, count, BYTES(SQS_HEADER_SENT), time_text));
+    }
+    /* Not the message's id: a message that is moved back and fails again is no duplicate. */
+    return deduplicates ? add_header(headers, count, BYTES(QUEUE_HEADER_ID), derived) : OK;
+}

@@ -1,0 +1,20 @@
+/* broker/queues/sqs_letters.h: dead letters that go from one SQS queue to another, where each is a message again.
+ *
+ * Such a letter keeps the message's id and sent time. It loses the `weir-` headers that would delay, expire or filter it, or make it a
+ * duplicate of another message. Any thread; no state.
+ */
+#pragma once
+
+#include "broker/image/image.h"
+#include "protocol/record.h"
+#include "protocol/sqs_record.h"
+
+/* Is the group that of an SQS queue, and the topic another SQS queue? */
+bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target);
+
+/* Returns whether the letter keeps this header of the original record. */
+bool sqs_letter_keeps(const struct record_header *header);
+/* Appends the headers that the letter needs in addition, and adds their number to *count. `original` may be NULL. If the target
+ * `deduplicates`, a letter that is written twice is delivered once. May return ERR_LIMIT or ERR_NOMEM. */
+enum err sqs_letter_identify(const struct record *original, const struct sqs_record_place *place,
+                             bool deduplicates, struct buf *headers, int32_t *count);

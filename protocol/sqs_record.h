@@ -1,0 +1,26 @@
+/* protocol/sqs_record.h: what identifies an SQS message in its record. broker/sqs/sqs_message.h describes the whole record.
+ *
+ * Any thread; no state.
+ */
+#pragma once
+
+#include "base/uuid.h"
+
+#define SQS_HEADER_ID   "sqs-id"      /* MessageId, as from sqs_uuid_text() */
+#define SQS_HEADER_SENT "sqs-sent-ms" /* SentTimestamp, if it is not the record's timestamp */
+
+enum { SQS_UUID_TEXT_BYTES = 36 };
+
+/* Where a record is stored. */
+struct sqs_record_place {
+    struct uuid topic_id;
+    int32_t partition;
+    int64_t offset, timestamp_ms;
+};
+
+/* The MessageId of a record without a valid sqs-id. Fails only as crypto_hash() does. */
+enum err sqs_derived_id(const struct sqs_record_place *place, struct uuid *out);
+
+/* Writes the usual 36 characters and a NUL. */
+void sqs_uuid_text(struct uuid id, char out[SQS_UUID_TEXT_BYTES + 1]);
+bool sqs_uuid_parse(struct bytes text, struct uuid *out);
