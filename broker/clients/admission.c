@@ -95,20 +95,30 @@ static bool cannot_authorize(const struct exchange *e)
     return caller.checks != CALLER_UNCHECKED;
 }
 
-/* This node's stale metadata may show too low a feature level, and UNSUPPORTED_VERSION is fatal for share consumers. */
-static bool would_refuse_share_groups(const struct exchange *e)
+static enum feature_level level_needed(int16_t api)
+{
+    if (api == API_STREAMS_GROUP_HEARTBEAT) {
+        return FEATURE_LEVEL_4;
+    }
+    return api == API_SHARE_FETCH || api == API_SHARE_ACKNOWLEDGE ||
+                   api == API_SHARE_GROUP_HEARTBEAT
+               ? FEATURE_LEVEL_1
+               : FEATURE_LEVEL_0;
+}
+
+/* This node's stale metadata may show too low a feature level, and UNSUPPORTED_VERSION is fatal for members of share groups and
+ * streams groups. */
+static bool would_refuse_members(const struct exchange *e)
 {
     const struct core *c = e->rq.core;
-    const int16_t api = e->rq.api_key;
+    const enum feature_level level = level_needed(e->rq.api_key);
 
-    return (api == API_SHARE_FETCH || api == API_SHARE_ACKNOWLEDGE ||
-            api == API_SHARE_GROUP_HEARTBEAT) &&
-           registration_is_awaited(c) && !image_allows(c->image, FEATURE_LEVEL_1);
+    return level != FEATURE_LEVEL_0 && registration_is_awaited(c) && !image_allows(c->image, level);
 }
 
 static bool cannot_answer(const struct exchange *e)
 {
-    return cannot_authorize(e) || would_refuse_share_groups(e);
+    return cannot_authorize(e) || would_refuse_members(e);
 }
 
 static void send_away(struct exchange *e, const char *why)

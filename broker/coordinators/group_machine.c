@@ -12,6 +12,7 @@
 #include "broker/coordinators/host.h"
 #include "broker/coordinators/share/share_monitor.h"
 #include "broker/core/node.h"
+#include "broker/image/features.h"
 
 /* The machine's state. */
 struct hosted_groups {
@@ -165,4 +166,15 @@ enum kafka_error group_consumer_protocol_refusal(const struct request *rq)
 const struct groups *group_machine_groups(const struct machine *m)
 {
     return machine_is_active(m) ? ((const struct hosted_groups *)machine_state(m))->groups : NULL;
+}
+
+enum kafka_error group_streams_protocol_refusal(const struct request *rq)
+{
+    struct bytes protocols =
+        config_text(rq->core->node->config, CONFIG_GROUP_COORDINATOR_REBALANCE_PROTOCOLS);
+
+    return config_list_has(protocols, BYTES("streams")) &&
+                   feature_is_on(rq->image, STREAMS_VERSION_FEATURE)
+               ? KAFKA_NONE
+               : KAFKA_UNSUPPORTED_VERSION;
 }

@@ -155,9 +155,12 @@ PROBES = [
     *(Probe(api, "Read Group,Describe Topic", lambda n: {
         "group_id": n.group, "member_id": MEMBER, "member_epoch": 7, "subscribed_topic_names": [n.topic]})
       for api in ("consumer_group_heartbeat", "share_group_heartbeat")),
+    Probe("streams_group_heartbeat", "Read Group,Describe Topic", lambda n: {
+        "group_id": n.group, "member_id": MEMBER, "member_epoch": 7,
+        "topology": {"subtopologies": [{"subtopology_id": "0", "source_topics": [n.topic]}]}}),
     Probe("describe_groups", "Describe Group", lambda n: {"groups": [n.group]}),
     *(Probe(api, "Describe Group", lambda n: {"group_ids": [n.group]}, given="Describe Topic")
-      for api in ("consumer_group_describe", "share_group_describe")),
+      for api in ("consumer_group_describe", "share_group_describe", "streams_group_describe")),
     Probe("consumer_group_describe", "Describe Topic", lambda n: {"group_ids": [n.group]}, given="Describe Group", on="leader",
           exists=(True,)),
     *(Probe("list_groups", need, lambda n: {}, shows=lambda n: n.group, on="leader") for need in ("Describe Group", "Describe Cluster")),
@@ -226,10 +229,11 @@ PROBES = [
         "read_share_group_state_summary")),
 ]
 
-# Declared needs that take more than one request to show. acl_test.py has them.
+# Declared needs that take more than one request to show. acl_test.py and streams_access_test.py have them.
 ELSEWHERE = {
     ("delete_topics", "Delete Topic"), ("init_producer_id", "Write Topic"), ("share_group_describe", "Describe Topic"),
     ("share_acknowledge", "Read Topic"), ("alter_share_group_offsets", "Read Topic"), ("delete_share_group_offsets", "Read Topic"),
+    ("streams_group_describe", "Describe Topic"),
 }
 # Only a version that is not served can ask for it.
 UNREACHABLE = {("init_producer_id", "TwoPhaseCommit TransactionalId")}

@@ -278,6 +278,19 @@ void fake_topic_remove(struct fake_host *h, const char *name)
     take_image(h, e);
 }
 
+void fake_group_set(struct fake_host *h, const char *group, const char *key, const char *value)
+{
+    const struct image_config config = {bytes_of(key), bytes_of(value)};
+    struct image_edit *e = NULL;
+
+    CHECK_OK(image_edit_new(h->image, &e));
+    image_edit_resource_put(e, &(struct image_resource){.type = RESOURCE_GROUP,
+                                                        .name = bytes_of(group),
+                                                        .configs = &config,
+                                                        .config_count = 1});
+    take_image(h, e);
+}
+
 struct uuid fake_topic_id(struct fake_host *h, const char *name)
 {
     const struct image_topic *t = image_topic_by_name(h->image, bytes_of(name));

@@ -3,7 +3,7 @@
  * FORMAT   key:   int16 kind of record (group_records.json and consumer_group_records.json name them), the key
  *          value: int16 version, the value; null: a tombstone, what the key names is gone
  *          One v2 batch per operation, no compression, no producer id. Kafka writes and reads the same.
- * FUTURE   Kinds and value versions that are not known (a newer Kafka, streams groups) are passed over.
+ * FUTURE   Kinds and value versions that are not known (a newer Kafka) are passed over.
  * HEADERS  weir.reason, weir.pause_ms: why and how long a rebalance; only people read them.
  *          weir.age_ms: since when a committed offset, or a group without members, ages (coordinator_stamp_header()).
  */
@@ -14,6 +14,7 @@
 #include "broker/coordinators/groups/offsets/offsets.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 #include "broker/coordinators/groups/share/share.h"
+#include "broker/coordinators/groups/streams/streams.h"
 #include "schema/share_group_records.h"
 
 enum {
@@ -82,6 +83,9 @@ enum err groups_apply(struct groups *g, const struct group_record *r)
     case KIND_GROUP_METADATA:
         return classic_apply(g, r->key, r->value, r->stamp_ms);
     default:
+        if (streams_is_record(r->key_info->key)) {
+            return streams_apply(g, r);
+        }
         return share_is_record(r->key_info->key) ? share_apply(g, r) : consumer_apply(g, r, &known);
     }
 }
@@ -122,6 +126,16 @@ static bool infos_of(int16_t kind, struct group_record *out)
                 &share_group_state_partition_metadata_value_message},
         [16] = {&consumer_group_regular_expression_key_message,
                 &consumer_group_regular_expression_value_message},
+        [17] = {&streams_group_metadata_key_message, &streams_group_metadata_value_message},
+        [19] = {&streams_group_member_metadata_key_message,
+                &streams_group_member_metadata_value_message},
+        [20] = {&streams_group_target_assignment_metadata_key_message,
+                &streams_group_target_assignment_metadata_value_message},
+        [21] = {&streams_group_target_assignment_member_key_message,
+                &streams_group_target_assignment_member_value_message},
+        [22] = {&streams_group_current_member_assignment_key_message,
+                &streams_group_current_member_assignment_value_message},
+        [23] = {&streams_group_topology_key_message, &streams_group_topology_value_message},
     };
 
     if (kind < 0 || (size_t)kind >= COUNT_OF(kinds) || kinds[kind].key == NULL) {

@@ -62,6 +62,8 @@ group_operation group_consumer_heartbeat; /* ConsumerGroupHeartbeat */
 group_operation group_consumer_describe;  /* ConsumerGroupDescribe *: out->groups.at[at] */
 group_operation group_share_heartbeat;    /* ShareGroupHeartbeat; see also share_work.h */
 group_operation group_share_describe;     /* ShareGroupDescribe *: out->groups.at[at] */
+group_operation group_streams_heartbeat;  /* StreamsGroupHeartbeat; sets c->missing_topics */
+group_operation group_streams_describe;   /* StreamsGroupDescribe *: out->groups.at[at] */
 
 /* What group_delete() answers for an empty share group that has state on partitions. The caller goes on with
  * group_share_delete(); a client never gets this code from DeleteGroups. */
