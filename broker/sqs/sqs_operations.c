@@ -5,6 +5,7 @@
 #include "broker/sqs/sqs_operations.h"
 
 #include "broker/sqs/catalog/queue_api.h"
+#include "broker/sqs/messages/message_operations.h"
 #include "broker/sqs/sqs_json.h"
 
 enum {
@@ -19,6 +20,13 @@ struct operation {
 };
 
 static const struct operation operations[] = {
+    {"SendMessage", sqs_send_message},
+    {"ReceiveMessage", sqs_receive_message},
+    {"DeleteMessage", sqs_delete_message},
+    {"SendMessageBatch", sqs_send_message_batch},
+    {"DeleteMessageBatch", sqs_delete_message_batch},
+    {"ChangeMessageVisibility", sqs_change_message_visibility},
+    {"ChangeMessageVisibilityBatch", sqs_change_message_visibility_batch},
     {"CreateQueue", sqs_create_queue},
     {"GetQueueUrl", sqs_get_queue_url},
     {"ListQueues", sqs_list_queues},

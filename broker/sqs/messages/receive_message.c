@@ -1,0 +1,352 @@
+/* broker/sqs/messages/receive_message.c: ReceiveMessage.
+ *
+ * MEMORY   A long poll copies the few parameters that it needs, and frees its request.
+ * LIMIT    A connection beyond the listener's limit holds up all others that wait to be accepted, so its poll does not wait.
+ */
+#include "base/base64.h"
+#include "broker/sqs/catalog/queue_names.h"
+#include "broker/sqs/messages/message_operations.h"
+#include "broker/sqs/messages/message_request.h"
+#include "broker/sqs/messages/receipt_handle.h"
+#include "broker/sqs/sqs_message.h"
+
+enum {
+    WAIT_SECONDS_MAX = 20,
+    SELECTORS_MAX = 256,
+    /* A larger request is kept, so that the copies of its parameters count against the listener's memory. */
+    FORGOTTEN_REQUEST_BYTES_MAX = 2048,
+};
+
+enum system_attribute {
+    SENDER_ID,
+    SENT_TIMESTAMP,
+    RECEIVE_COUNT,
+    FIRST_RECEIVE_TIMESTAMP,
+    SEQUENCE_NUMBER,
+    DEDUPLICATION_ID,
+    GROUP_ID,
+    TRACE_HEADER,
+    DEAD_LETTER_SOURCE,
+    SYSTEM_ATTRIBUTE_COUNT,
+};
+
+static const char *const system_names[SYSTEM_ATTRIBUTE_COUNT] = {
+    [SENDER_ID] = "SenderId",
+    [SENT_TIMESTAMP] = "SentTimestamp",
+    [RECEIVE_COUNT] = "ApproximateReceiveCount",
+    [FIRST_RECEIVE_TIMESTAMP] = "ApproximateFirstReceiveTimestamp",
+    [SEQUENCE_NUMBER] = "SequenceNumber",
+    [DEDUPLICATION_ID] = "MessageDeduplicationId",
+    [GROUP_ID] = "MessageGroupId",
+    [TRACE_HEADER] = "AWSTraceHeader",
+    [DEAD_LETTER_SOURCE] = "DeadLetterQueueSourceArn"};
+
+struct receive {
+    struct message_request request;
+    struct queue_receive op;
+    struct uuid queue_id;
+    bool is_fifo, has_parameters;
+
+    int64_t messages_max, visibility_seconds;
+    uint64_t until_us;
+    bool is_wait_refused;
+    struct bytes attempt_id;
+    uint32_t system_attributes; /* one bit for each enum system_attribute */
+    struct bytes *selectors;    /* MessageAttributeNames */
+    int32_t selector_count;
+};
+
+/* ---- parameters ---- */
+
+static bool read_system_names(struct receive *r, const char *parameter)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    const struct json_node *list = NULL;
+
+    if (!sqs_input_list(call, call->input, parameter, JSON_KIND_STRING, &list)) {
+        return false;
+    }
+    for (int32_t i = 0; list != NULL && i < list->count; i++) {
+        for (uint32_t a = 0; a < SYSTEM_ATTRIBUTE_COUNT; a++) {
+            if (bytes_equal(list->items[i].text, BYTES("All")) ||
+                bytes_equal(list->items[i].text, bytes_of(system_names[a]))) {
+                r->system_attributes |= 1U << a;
+            }
+        }
+    }
+    return true;
+}
+
+static bool read_selectors(struct receive *r)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    const struct json_node *list = NULL;
+
+    if (!sqs_input_list(call, call->input, "MessageAttributeNames", JSON_KIND_STRING, &list)) {
+        return false;
+    }
+    if (list == NULL) {
+        return true;
+    }
+    if (list->count > SELECTORS_MAX) {
+        return sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                        "MessageAttributeNames can have at most %d names.", SELECTORS_MAX);
+    }
+    r->selectors = ARENA_ARRAY(call->arena, struct bytes, list->count);
+    for (int32_t i = 0; r->selectors != NULL && i < list->count; i++) {
+        r->selectors[r->selector_count++] = arena_copy(call->arena, list->items[i].text);
+    }
+    return true;
+}
+
+static bool passes(struct sqs_call *call, struct sqs_failure f)
+{
+    return f.error == SQS_OK || sqs_fail_with(call, f);
+}
+
+static bool read_parameters(struct receive *r, const struct sqs_queue_record *queue)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    struct arena *a = call->arena;
+    int64_t wait_seconds = queue->wait_seconds;
+    struct bytes attempt_id = BYTES_NULL;
+
+    r->messages_max = 1;
+    r->visibility_seconds = queue->visibility_seconds;
+    if (!sqs_input_integer(call, call->input, "MaxNumberOfMessages", &r->messages_max) ||
+        !sqs_input_integer(call, call->input, "VisibilityTimeout", &r->visibility_seconds) ||
+        !sqs_input_integer(call, call->input, "WaitTimeSeconds", &wait_seconds) ||
+        !sqs_input_string(call, call->input, "ReceiveRequestAttemptId", &attempt_id) ||
+        !passes(call, message_check_range(a, "MaxNumberOfMessages", r->messages_max, 1,
+                                          QUEUE_RECEIVE_MESSAGES_MAX)) ||
+        !passes(call, message_check_range(a, "VisibilityTimeout", r->visibility_seconds, 0,
+                                          SQS_VISIBILITY_SECONDS_MAX)) ||
+        !passes(call,
+                message_check_range(a, "WaitTimeSeconds", wait_seconds, 0, WAIT_SECONDS_MAX)) ||
+        (queue->fifo &&
+         !passes(call, message_check_token(a, "ReceiveRequestAttemptId", attempt_id))) ||
+        !read_system_names(r, "AttributeNames") ||
+        !read_system_names(r, "MessageSystemAttributeNames") || !read_selectors(r)) {
+        return false;
+    }
+    r->attempt_id = queue->fifo ? arena_copy(a, attempt_id) : BYTES_NULL;
+    r->is_wait_refused = call->is_over_limit && wait_seconds > 0;
+    r->until_us = call->core->now_us + (r->is_wait_refused ? 0 : (uint64_t)wait_seconds * US_PER_S);
+    r->has_parameters = true;
+    if (call->body.len <= FORGOTTEN_REQUEST_BYTES_MAX) {
+        sqs_call_forget_request(call);
+    }
+    return !a->exhausted || sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+}
+
+/* ---- the response ---- */
+
+static bool selects(struct bytes selector, struct bytes name)
+{
+    const struct bytes wildcard = BYTES(".*");
+    size_t prefix_len = selector.len - MIN(selector.len, wildcard.len);
+
+    if (bytes_equal(bytes_slice(selector, prefix_len, selector.len), wildcard)) {
+        return bytes_starts_with(name, bytes_slice(selector, 0, prefix_len));
+    }
+    return bytes_equal(selector, BYTES("All")) || bytes_equal(selector, BYTES("*")) ||
+           bytes_equal(selector, name);
+}
+
+static bool is_selected(const struct receive *r, struct bytes name)
+{
+    for (int32_t i = 0; i < r->selector_count; i++) {
+        if (selects(r->selectors[i], name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum err write_attributes(const struct receive *r, const struct sqs_message *m)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_attribute *chosen =
+        ARENA_ARRAY(call->arena, struct sqs_attribute, m->attribute_count);
+    char md5[SQS_MD5_TEXT_BYTES + 1];
+    int32_t count = 0;
+
+    for (int32_t i = 0; chosen != NULL && i < m->attribute_count; i++) {
+        if (is_selected(r, m->attributes[i].name)) {
+            chosen[count++] = m->attributes[i];
+        }
+    }
+    if (count == 0) {
+        return OK;
+    }
+    TRY(sqs_md5_of_attributes(call->arena, chosen, count, md5));
+    sqs_output_string(call, "MD5OfMessageAttributes", bytes_of(md5));
+    sqs_output_open(call, "MessageAttributes", '{');
+    for (const struct sqs_attribute *at = chosen; at < chosen + count; at++) {
+        sqs_output_name(call, at->name);
+        sqs_output_open(call, NULL, '{');
+        sqs_output_string(call, "DataType", at->type);
+        if (sqs_attribute_is_binary(at)) {
+            sqs_output_string(call, "BinaryValue", base64_encode(call->arena, at->value));
+        } else {
+            sqs_output_string(call, "StringValue", at->value);
+        }
+        sqs_output_close(call, '}');
+    }
+    sqs_output_close(call, '}');
+    return OK;
+}
+
+/* Returns null or empty if the message does not have the attribute. */
+static struct bytes system_value(const struct receive *r, const struct queue_message *received,
+                                 const struct sqs_message *m, enum system_attribute attribute)
+{
+    const struct sqs_call *call = r->request.lookup.call;
+
+    switch (attribute) {
+    case SENDER_ID:
+        return m->sender.len > 0 ? m->sender : call->account;
+    case SENT_TIMESTAMP:
+        return arena_format(call->arena, "%" PRId64, m->sent_ms);
+    case RECEIVE_COUNT:
+        return arena_format(call->arena, "%" PRId32, received->receipt.receive_count);
+    case FIRST_RECEIVE_TIMESTAMP:
+        return arena_format(call->arena, "%" PRId64, received->first_receive_ms);
+    case SEQUENCE_NUMBER:
+        return r->is_fifo ? sqs_sequence_number(call->arena, received->receipt.offset) : BYTES_NULL;
+    case DEDUPLICATION_ID:
+        return m->deduplication_id;
+    case GROUP_ID: /* FIFO listeners need one, and a Kafka producer need not set a key */
+        return m->group_id.len == 0 && r->is_fifo ? BYTES("none") : m->group_id;
+    case TRACE_HEADER:
+        return m->trace;
+    case DEAD_LETTER_SOURCE:
+        return m->dead_letter_source.len > 0 ? sqs_queue_arn(call, m->dead_letter_source)
+                                             : BYTES_NULL;
+    case SYSTEM_ATTRIBUTE_COUNT:
+        break;
+    }
+    return BYTES_NULL;
+}
+
+static void write_system_attributes(const struct receive *r, const struct queue_message *received,
+                                    const struct sqs_message *m)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    bool is_open = false;
+
+    for (enum system_attribute a = SENDER_ID; a < SYSTEM_ATTRIBUTE_COUNT; a++) {
+        struct bytes value =
+            (r->system_attributes >> a & 1) != 0 ? system_value(r, received, m, a) : BYTES_NULL;
+
+        if (value.len == 0) {
+            continue;
+        }
+        if (!is_open) {
+            sqs_output_open(call, "Attributes", '{');
+            is_open = true;
+        }
+        sqs_output_string(call, system_names[a], value);
+    }
+    if (is_open) {
+        sqs_output_close(call, '}');
+    }
+}
+
+static enum err write_message(const struct receive *r, const struct queue_message *received)
+{
+    struct sqs_call *call = r->request.lookup.call;
+    const struct receipt_handle handle = {r->queue_id, received->receipt};
+    const struct sqs_record_place place = {r->op.target.topic_id, received->receipt.partition,
+                                           received->receipt.offset, received->timestamp_ms};
+    char id[SQS_UUID_TEXT_BYTES + 1], md5[SQS_MD5_TEXT_BYTES + 1];
+    struct sqs_message m;
+
+    TRY(sqs_message_from_record(call->arena, &received->record, &place, &m));
+    TRY(sqs_md5_of_body(m.body, md5));
+    sqs_uuid_text(m.id, id);
+    sqs_output_open(call, NULL, '{');
+    sqs_output_string(call, "MessageId", bytes_of(id));
+    sqs_output_string(call, "ReceiptHandle", receipt_handle_text(call->arena, &handle));
+    sqs_output_string(call, "MD5OfBody", bytes_of(md5));
+    sqs_output_string(call, "Body", m.body);
+    write_system_attributes(r, received, &m);
+    TRY(write_attributes(r, &m));
+    sqs_output_close(call, '}');
+    return OK;
+}
+
+static enum err write_messages(const struct receive *r)
+{
+    struct sqs_call *call = r->request.lookup.call;
+
+    sqs_output_open(call, "Messages", '[');
+    for (int32_t i = 0; i < r->op.count; i++) {
+        TRY(write_message(r, &r->op.messages[i]));
+    }
+    sqs_output_close(call, ']');
+    call->core->stats.sqs_messages_received += (uint64_t)r->op.count;
+    return OK;
+}
+
+static void received(struct queue_receive *op)
+{
+    struct receive *r = CONTAINER_OF(op, struct receive, op);
+    struct sqs_call *call = r->request.lookup.call;
+
+    if (op->error == KAFKA_UNKNOWN_TOPIC_ID && message_request_retry(&r->request)) {
+        return;
+    }
+    if (op->error != KAFKA_NONE) {
+        sqs_fail_with(call, message_request_failure(&r->request, op->error));
+    } else if (op->count == 0 && r->is_wait_refused) {
+        sqs_fail(call, SQS_THROTTLED,
+                 "The node has no connection left for another long poll. See "
+                 "weir.sqs.connections.max and the limit on open files.");
+    } else if (op->is_full && op->wait_us == 0 && !r->is_fifo) {
+        sqs_fail(call, SQS_OVER_LIMIT,
+                 "The queue has too many messages in flight. Delete some, or wait for their "
+                 "visibility timeout.");
+    } else if (op->count > 0 && write_messages(r) != OK) {
+        sqs_fail(call, SQS_INTERNAL_ERROR, "A message cannot be encoded: %s.", err_reason());
+    } else {
+        sqs_respond(call);
+    }
+    queue_receive_end(op);
+}
+
+/* ---- the request ---- */
+
+static void run(struct message_request *request, const struct sqs_queue_record *queue)
+{
+    struct receive *r = CONTAINER_OF(request, struct receive, request);
+    struct sqs_call *call = request->lookup.call;
+    uint64_t now_us = call->core->now_us;
+
+    if (!r->has_parameters && !read_parameters(r, queue)) {
+        return;
+    }
+    r->queue_id = queue->queue_id;
+    r->is_fifo = queue->fifo;
+    r->op = (struct queue_receive){.target = {&call->caller, queue->topic_id},
+                                   .messages_max = (int32_t)r->messages_max,
+                                   .visibility_ms =
+                                       (int32_t)(r->visibility_seconds * SQS_MS_PER_SECOND),
+                                   .wait_us = MAX(r->until_us, now_us) - now_us,
+                                   .attempt_id = r->attempt_id,
+                                   .done = received};
+    queue_receive_start(call->core, &r->op);
+}
+
+static void end(struct message_request *r)
+{
+    queue_receive_end(&CONTAINER_OF(r, struct receive, request)->op);
+}
+
+void sqs_receive_message(struct sqs_call *call)
+{
+    static const struct message_operation operation = {
+        .state_bytes = sizeof(struct receive), .consumes = true, .run = run, .end = end};
+
+    message_request_start(call, &operation);
+}
