@@ -529,7 +529,7 @@ static enum err listen(struct node *n)
 
     TRY(listeners_open(n->cores[0], at->listeners, at->count + at->count_controllers, &limits));
     n->port = listeners_port(n->cores[0]);
-    return http_listeners_open(n->cores[0]);
+    return http_listeners_open(n->cores[0], &listeners_lender);
 }
 
 static enum err connections_start(struct node *n)

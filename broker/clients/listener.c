@@ -57,6 +57,7 @@ struct listeners {
     int count;
     struct list guests;
     size_t over_limit; /* of the guests */
+    size_t lent;       /* descriptors */
     struct map hosts;
     struct buf overrides; /* of the startup configuration, with host names resolved */
     struct accept_rate rate;
@@ -90,7 +91,7 @@ static const char *limit_reached(const struct listener *l, const struct config_v
     if ((int64_t)l->connections >= listener_limit(v, l->name, CONFIG_MAX_CONNECTIONS)) {
         return "max.connections of the listener";
     }
-    return ls->guests.len >= ls->limits.descriptors ? FILES_SETTING : NULL;
+    return ls->guests.len + ls->lent >= ls->limits.descriptors ? FILES_SETTING : NULL;
 }
 
 static void log_full(struct listeners *ls, const char *setting)
@@ -143,6 +144,29 @@ static void resume(struct listeners *ls)
         acceptor_resume(&ls->at[i].acceptor);
     }
 }
+
+static size_t lendable(const struct core *zero)
+{
+    const struct listeners *ls = zero->listeners;
+
+    if (ls == NULL) {
+        return 0;
+    }
+    size_t all = ls->limits.descriptors;
+    return MAX(ls->lent, all - MIN(all, MAX(ls->guests.len, all / 4)));
+}
+
+static void set_lent(struct core *zero, size_t count)
+{
+    struct listeners *ls = zero->listeners;
+
+    if (ls != NULL && count != ls->lent) {
+        ls->lent = count;
+        resume(ls);
+    }
+}
+
+const struct descriptor_lender listeners_lender = {lendable, set_lent};
 
 static void rate_timer_fired(struct timer *t)
 {

@@ -12,6 +12,7 @@
 
 #include "broker/config/config.h"
 #include "broker/core/core.h"
+#include "broker/core/descriptor_lender.h"
 
 struct listeners;
 
@@ -32,6 +33,8 @@ enum err listeners_open(struct core *zero, const struct listener_config *at, int
 uint16_t listeners_port(const struct core *zero);
 /* A limit may have been raised: resumes accepting. On any core. */
 void listeners_image_changed(struct core *c, const struct image *old);
+/* Lends at most three quarters of the descriptors for clients. */
+extern const struct descriptor_lender listeners_lender;
 /* Stops accepting. On core 0. */
 void listeners_stop(struct core *zero);
 /* Frees every connection there is: no core runs any more, and connections_free() was called for all. */

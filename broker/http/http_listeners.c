@@ -123,12 +123,12 @@ size_t http_listeners_descriptors(const struct node *n)
     size_t count = 0;
 
     for (int i = 0; i < SERVICE_COUNT; i++) {
-        count += http_service_connections(n, services[i]);
+        count += http_service_descriptors(n, services[i]);
     }
     return count;
 }
 
-enum err http_listeners_open(struct core *zero)
+enum err http_listeners_open(struct core *zero, const struct descriptor_lender *lender)
 {
     struct bytes metrics_at = config_text(zero->config, CONFIG_WEIR_METRICS_LISTENER);
     struct bytes console_at = config_text(zero->config, CONFIG_WEIR_HTTP_LISTENER);
@@ -144,7 +144,7 @@ enum err http_listeners_open(struct core *zero)
     TRY(metrics_at.len > 0 ? open_metrics_listener(zero) : OK);
     TRY(console_at.len > 0 ? open_console_listener(zero) : OK);
     for (int i = 0; i < SERVICE_COUNT; i++) {
-        TRY(http_service_open(zero, services[i], &zero->http->services[i]));
+        TRY(http_service_open(zero, services[i], lender, &zero->http->services[i]));
     }
     return OK;
 }

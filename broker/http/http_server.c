@@ -37,6 +37,25 @@ struct http_server {
     struct server_pool pools[]; /* one for each core, or only one for the accepting core */
 };
 
+size_t http_server_connections_max(const struct http_server *s)
+{
+    const struct http_server_options *o = &s->options;
+
+    return o->connections_max +
+           (o->lender == NULL ? 0 : MIN(o->lender->available(s->core), o->borrowed_max));
+}
+
+/* Call when the number of connections has changed. One that is over the limit is not borrowed. */
+static void update_loan(struct http_server *s)
+{
+    const struct http_server_options *o = &s->options;
+    size_t count = MIN(s->accepted.len, http_server_connections_max(s));
+
+    if (o->lender != NULL) {
+        o->lender->set_borrowed(s->core, count - MIN(count, o->connections_max));
+    }
+}
+
 static void accepted_free(struct accepted *a)
 {
     struct http_server *s = a->server;
@@ -44,6 +63,7 @@ static void accepted_free(struct accepted *a)
     s->loads[a->pool_index]--;
     list_remove(&s->accepted, &a->link);
     mem_free(a);
+    update_loan(s);
     acceptor_resume(&s->acceptor);
 }
 
@@ -82,9 +102,10 @@ static void arrived(struct core *on, struct message *m)
 static bool has_room(struct acceptor *acceptor)
 {
     const struct http_server *s = CONTAINER_OF(acceptor, struct http_server, acceptor);
+    size_t max = http_server_connections_max(s);
 
-    return s->accepted.len < s->options.connections_max ||
-           (s->accepted.len == s->options.connections_max &&
+    return s->accepted.len < max ||
+           (s->accepted.len == max &&
             (s->options.on_all_cores || !list_empty(&s->pools[0].pool.idle)));
 }
 
@@ -118,11 +139,12 @@ static void take(struct acceptor *acceptor, int socket, const struct env_address
     a->connection.request.peer = *peer;
     a->connection.request.local = *local;
     a->server = s;
-    a->is_over_limit = s->accepted.len >= s->options.connections_max;
+    a->is_over_limit = s->accepted.len >= http_server_connections_max(s);
     a->pool_index = s->last_pool = choose_pool(s, a->is_over_limit);
     a->message.run = arrived;
     s->loads[a->pool_index]++;
     list_add_last(&s->accepted, &a->link);
+    update_loan(s);
     const struct core *to = s->pools[a->pool_index].pool.core;
     if (to == s->core) {
         arrived(s->core, &a->message);

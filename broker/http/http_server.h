@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "broker/core/core.h"
+#include "broker/core/descriptor_lender.h"
 #include "broker/http/http_parser.h"
 
 enum {
@@ -57,6 +58,9 @@ struct http_server_options {
     /* At this limit, an idle keep-alive connection is closed to make room. If there is none, clients wait in the accept queue. A
      * server on all cores then serves one more connection at a time, and closes it after one request. */
     size_t connections_max;
+    /* May be NULL. The limit is higher by what it lends, up to `borrowed_max`. */
+    const struct descriptor_lender *lender;
+    size_t borrowed_max;
     size_t body_bytes_max;
     /* Per core, for the requests and unsent responses of all connections; 0: no limit. Beyond it, large requests and large responses
      * get status 503, and beyond twice as much, small ones that have to wait. The only one of a core is never refused. */
@@ -82,6 +86,8 @@ struct http_server;
 enum err http_server_open(struct core *c, const struct http_server_options *options,
                           struct http_server **out);
 uint16_t http_server_port(const struct http_server *s);
+/* The current limit. On the accepting core. */
+size_t http_server_connections_max(const struct http_server *s);
 /* Closes the listening socket. */
 void http_server_stop_accepting(struct http_server *s);
 /* For a server on all cores: closes the connections of core `c`. Call it on each core, after http_server_stop_accepting(). */

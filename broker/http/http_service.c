@@ -13,10 +13,12 @@
 
 enum {
     DESCRIPTOR_SHARE =
-        4,            /* a service gets at most one in so many of the descriptors for connections */
-    MEMORY_SHARE = 4, /* and this part of the memory for Kafka requests, in addition */
-    MEMORY_BYTES_MAX = 32 << 20,                  /* per core */
-    PROCESS_BYTES_PER_TLS_CONNECTION = 256 << 10, /* a connection uses about a tenth of that */
+        4, /* a service gets at most one in so many of the descriptors for connections */
+    BORROWER_DESCRIPTOR_SHARE = 16,
+    MEMORY_SHARE = 4,            /* and this part of the memory for Kafka requests, in addition */
+    MEMORY_BYTES_MAX = 32 << 20, /* per core */
+    PROCESS_BYTES_PER_TLS_CONNECTION = 256 << 10,    /* a connection uses about a tenth of that */
+    PROCESS_BYTES_PER_WAITING_CONNECTION = 16 << 10, /* a long poll uses about a quarter of that */
 };
 
 struct http_service_listener {
@@ -128,18 +130,28 @@ static void serve(struct http_request *rq)
 
 /* ---- the listener ---- */
 
-size_t http_service_connections(const struct node *n, const struct http_service *service)
+static size_t connections_wanted(const struct node *n, const struct http_service *service)
 {
-    size_t count = MIN((size_t)config_i64(n->config, service->connections_max),
-                       n->descriptors.connections / DESCRIPTOR_SHARE);
+    size_t count = (size_t)config_i64(n->config, service->connections_max);
+
+    if (config_text(n->config, service->logins.tls_listener).len > 0) {
+        count = MIN(count, (size_t)(n->options.memory_bytes / PROCESS_BYTES_PER_TLS_CONNECTION));
+    } else if (service->borrows_descriptors) {
+        count =
+            MIN(count, (size_t)(n->options.memory_bytes / PROCESS_BYTES_PER_WAITING_CONNECTION));
+    }
+    return MAX(count, (size_t)1);
+}
+
+size_t http_service_descriptors(const struct node *n, const struct http_service *service)
+{
+    size_t share = n->descriptors.connections /
+                   (service->borrows_descriptors ? BORROWER_DESCRIPTOR_SHARE : DESCRIPTOR_SHARE);
 
     if (!n->is_broker || config_text(n->config, service->listener).len == 0) {
         return 0;
     }
-    if (config_text(n->config, service->logins.tls_listener).len > 0) {
-        count = MIN(count, (size_t)(n->options.memory_bytes / PROCESS_BYTES_PER_TLS_CONNECTION));
-    }
-    return MAX(count, (size_t)1);
+    return MAX(MIN(connections_wanted(n, service), share), (size_t)1);
 }
 
 /* A client sends its password with its first request, so refusing that request would be too late. */
@@ -186,7 +198,7 @@ static struct http_server_options options_of(const struct node *n,
     int64_t idle_ms = config_i64(n->config, CONFIG_CONNECTIONS_MAX_IDLE_MS);
 
     return (struct http_server_options){
-        .connections_max = http_service_connections(n, service),
+        .connections_max = http_service_descriptors(n, service),
         .body_bytes_max = service->body_bytes_max,
         .memory_bytes_max =
             MIN(memory_shares_beside(n, 0).request_bytes / MEMORY_SHARE, (size_t)MEMORY_BYTES_MAX),
@@ -203,6 +215,7 @@ static struct http_server_options options_of(const struct node *n,
 }
 
 enum err http_service_open(struct core *zero, const struct http_service *service,
+                           const struct descriptor_lender *lender,
                            struct http_service_listener **out)
 {
     const struct node *n = zero->node;
@@ -211,6 +224,10 @@ enum err http_service_open(struct core *zero, const struct http_service *service
     *out = NULL;
     if (o.connections_max == 0) {
         return OK;
+    }
+    if (service->borrows_descriptors) {
+        o.lender = lender;
+        o.borrowed_max = connections_wanted(n, service) - o.connections_max;
     }
     TRY(http_address_read(n->config, service->listener, &o));
     TRY(http_address_read_tls(zero, service->logins.tls_listener, &o));
@@ -238,7 +255,7 @@ enum err http_service_open(struct core *zero, const struct http_service *service
              !is_required                                              ? "none"
              : config_bool(n->config, service->logins.allow_anonymous) ? "optional"
                                                                        : "required",
-             o.connections_max);
+             http_server_connections_max(l->server));
     return OK;
 }
 

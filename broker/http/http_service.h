@@ -26,6 +26,7 @@ struct http_service {
     enum config_key listener, connections_max;
     struct http_identity_settings logins;
     size_t body_bytes_max;
+    bool borrows_descriptors; /* few are reserved, and the rest come from the lender */
     /* May be NULL. Fails with ERR_USAGE if the service's other settings are wrong. */
     enum err (*check_settings)(const struct config *config);
     /* A service sets one of these. serve() takes passwords and tokens. serve_signed() gets a call without a principal, and identifies
@@ -42,13 +43,14 @@ struct http_service {
 
 struct http_service_listener;
 
-/* Returns the most connections that the service will have, or 0 if this node does not offer it. The setting is reduced to a share of
- * the node's file descriptors and, with TLS, of its memory. */
-size_t http_service_connections(const struct node *n, const struct http_service *service);
+/* Returns how many file descriptors are reserved for the service's connections, or 0 if this node does not offer it. The setting is
+ * reduced to a share of the node's file descriptors and, with TLS, of its memory. */
+size_t http_service_descriptors(const struct node *n, const struct http_service *service);
 
 /* Blocks. Sets *out to NULL if this node does not offer the service. Fails with ERR_USAGE if the settings are wrong or would send
  * passwords without TLS, or as http_server_open(). http_service_free() is safe to call after an error. */
 enum err http_service_open(struct core *zero, const struct http_service *service,
+                           const struct descriptor_lender *lender,
                            struct http_service_listener **out);
 /* Returns the URL for a client on this machine. */
 const char *http_service_url(const struct http_service_listener *l);

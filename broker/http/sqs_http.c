@@ -262,6 +262,7 @@ const struct http_service sqs_http_service = {
                .plaintext_login = CONFIG_WEIR_SQS_PLAINTEXT_LOGIN,
                .allow_anonymous = CONFIG_WEIR_SQS_ALLOW_ANONYMOUS},
     .body_bytes_max = SQS_REQUEST_BYTES_MAX,
+    .borrows_descriptors = true,
     .check_settings = check_settings,
     .serve_signed = serve_signed,
     .refuse = refuse,

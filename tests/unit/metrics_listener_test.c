@@ -229,7 +229,7 @@ TEST(an_address_that_is_none_is_refused)
         http_listeners_free(zero);
         CHECK_OK(config_set(e.config, BYTES("weir.metrics.listener"), bytes_of(bad[i]),
                             CONFIG_FROM_SET));
-        CHECK_SAYS(http_listeners_open(zero) == ERR_USAGE, "%s", bad[i]);
+        CHECK_SAYS(http_listeners_open(zero, NULL) == ERR_USAGE, "%s", bad[i]);
         (void)core_act_as(NULL);
         engine_stop(&e);
     }
