@@ -29,7 +29,7 @@ struct key_login {
     struct bytes why;       /* for the client, unless it is accepted */
     struct bytes principal; /* null for an anonymous client */
     struct bytes region;    /* null if the request names none */
-    bool is_verified;       /* by a signature */
+    struct bytes key_id;    /* null unless a signature was verified */
 };
 
 /* `listener` is the name for the audit trail. Failures, and the first success of a key and address in each HTTP_IDENTITY_US, are

@@ -172,6 +172,7 @@ static void start(struct http_call *http, const struct key_login *login)
     call->sender = login->principal.at == NULL ? call->account : name_of(login->principal);
     call->region =
         login->region.at == NULL ? config_text(config, CONFIG_WEIR_SQS_REGION) : login->region;
+    call->key_id = login->key_id;
     call->base_url = url;
     call->trace = http_header(m, "X-Amzn-Trace-Id");
     call->action = bytes_starts_with(target, TARGET_PREFIX)
@@ -202,7 +203,7 @@ static void serve_signed(struct http_call *http, struct http_identities *ids)
     const struct key_login login = key_login_check(ids, rq, http->caller.listener);
     if (login.result != KEY_LOGIN_ACCEPTED) {
         reject(rq, errors[login.result], login.why);
-    } else if (is_get && !login.is_verified && http_is_from_browser(rq->message)) {
+    } else if (is_get && login.key_id.at == NULL && http_is_from_browser(rq->message)) {
         reject(rq, SQS_ACCESS_DENIED,
                BYTES("This is the endpoint of the SQS and SNS APIs. Use it with an AWS SDK, not "
                      "with a browser."));

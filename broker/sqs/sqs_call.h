@@ -93,6 +93,7 @@ struct sqs_call {
     enum sqs_protocol protocol;
     struct caller caller;  /* classified, so caller_allowed() takes it */
     struct bytes sender;   /* the user's name, for SenderId; the account id if anonymous */
+    struct bytes key_id;   /* of the access key that signed the request; null if none was checked */
     struct bytes region;   /* of the signature, or else weir.sqs.region */
     struct bytes account;  /* weir.sqs.account.id */
     struct bytes base_url; /* such as http://host:9324, without a final slash */

@@ -8,7 +8,7 @@ import uuid
 
 import metrics
 from cli import rows, weir
-from cluster import kill_nodes
+from cluster import kill_nodes, start_nodes
 from node import Node, Tests, free_port, until
 from sqs_client import NO_QUEUE, Sqs, failure_of, result_of, sqs_cluster, with_sqs
 
@@ -229,6 +229,7 @@ def any_node_serves_a_queue_and_its_handles():
         clients[1].ok("ChangeMessageVisibility", QueueUrl=url, ReceiptHandle=handles["2"], VisibilityTimeout=0)
         message, = clients[0].take(url, MaxNumberOfMessages=10)
         assert (message["Body"], message["Attributes"]["ApproximateReceiveCount"]) == ("2", "2"), message
+        start_nodes(cluster, leader)
 
 
 def main():

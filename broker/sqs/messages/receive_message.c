@@ -1,6 +1,7 @@
 /* broker/sqs/messages/receive_message.c: ReceiveMessage.
  *
  * MEMORY   A long poll copies the few parameters that it needs, and frees its request.
+ * KEYS     If the access key is deleted while a poll waits, the poll gives back what it receives.
  * LIMIT    A connection beyond the listener's limit holds up all others that wait to be accepted, so its poll does not wait.
  */
 #include "base/base64.h"
@@ -44,6 +45,7 @@ static const char *const system_names[SYSTEM_ATTRIBUTE_COUNT] = {
 struct receive {
     struct message_request request;
     struct queue_receive op;
+    struct queue_settle undo;
     struct uuid queue_id;
     bool is_fifo, has_parameters;
 
@@ -289,6 +291,32 @@ static enum err write_messages(const struct receive *r)
     return OK;
 }
 
+static void refuse_key(struct queue_settle *undo)
+{
+    sqs_fail(CONTAINER_OF(undo, struct receive, undo)->request.lookup.call,
+             SQS_INVALID_CLIENT_TOKEN_ID, "The access key has been deleted.");
+}
+
+static void give_back(struct receive *r)
+{
+    struct sqs_call *call = r->request.lookup.call;
+
+    r->undo = (struct queue_settle){
+        .target = r->op.target,
+        .action = QUEUE_UNDO_RECEIVE,
+        .entries = ARENA_ARRAY(call->arena, struct queue_settle_entry, r->op.count),
+        .count = r->op.count,
+        .done = refuse_key};
+    if (r->undo.count == 0 || r->undo.entries == NULL) {
+        refuse_key(&r->undo);
+        return;
+    }
+    for (int32_t i = 0; i < r->undo.count; i++) {
+        r->undo.entries[i].receipt = r->op.messages[i].receipt;
+    }
+    queue_settle_start(call->core, &r->undo);
+}
+
 static void received(struct queue_receive *op)
 {
     struct receive *r = CONTAINER_OF(op, struct receive, op);
@@ -297,7 +325,9 @@ static void received(struct queue_receive *op)
     if (op->error == KAFKA_UNKNOWN_TOPIC_ID && message_request_retry(&r->request)) {
         return;
     }
-    if (op->error != KAFKA_NONE) {
+    if (call->key_id.at != NULL && image_access_key(call->core->image, call->key_id) == NULL) {
+        give_back(r);
+    } else if (op->error != KAFKA_NONE) {
         sqs_fail_with(call, message_request_failure(&r->request, op->error));
     } else if (op->count == 0 && r->is_wait_refused) {
         sqs_fail(call, SQS_THROTTLED,
@@ -338,9 +368,12 @@ static void run(struct message_request *request, const struct sqs_queue_record *
     queue_receive_start(call->core, &r->op);
 }
 
-static void end(struct message_request *r)
+static void end(struct message_request *request)
 {
-    queue_receive_end(&CONTAINER_OF(r, struct receive, request)->op);
+    struct receive *r = CONTAINER_OF(request, struct receive, request);
+
+    queue_receive_end(&r->op);
+    queue_settle_end(&r->undo);
 }
 
 void sqs_receive_message(struct sqs_call *call)
