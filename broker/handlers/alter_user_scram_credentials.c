@@ -3,12 +3,14 @@
  * The client sends a salted password, so the broker never sees the password itself. Each user gets one result, and a user's
  * changes are applied atomically. In one request, Kafka allows one change per user; Weir allows one per user and mechanism.
  * Nodes also send this request to store their initial users, which never replace a credential (broker/security/scram_users.h).
+ * Deleting a user's last credential also revokes the user's access keys.
  * Connections that have logged in already are not affected until they authenticate again.
  */
 #include "schema/alter_user_scram_credentials.h"
 #include "broker/handlers/handler.h"
 
 #include "broker/security/access.h"
+#include "broker/security/access_keys.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/scram_users.h"
 
@@ -76,6 +78,34 @@ static void prepare(struct change *c)
     }
 }
 
+struct user_removal {
+    const struct alteration *alteration;
+    const struct image *draft;
+};
+
+/* Does the request delete a credential of this user, and leave none? */
+static bool is_removed(const void *context, struct bytes user)
+{
+    static const enum sasl_mechanism mechanisms[] = {SASL_SCRAM_SHA_256, SASL_SCRAM_SHA_512};
+    const struct user_removal *r = context;
+    bool has_lost_one = false;
+
+    for (size_t i = 0; i < COUNT_OF(mechanisms); i++) {
+        const struct change probe = {.name = user, .type = scram_type(mechanisms[i])};
+        const struct change *c =
+            bsearch(&probe, r->alteration->changes, (size_t)r->alteration->count, sizeof(probe),
+                    compare_changes);
+        bool is_changed = c != NULL && c->result->error_code == KAFKA_NONE;
+
+        if (is_changed ? c->upsertion != NULL
+                       : scram_user_stored(r->draft, user, probe.type) != NULL) {
+            return false;
+        }
+        has_lost_one = has_lost_one || is_changed;
+    }
+    return has_lost_one;
+}
+
 static void decide(struct metadata *m, struct metadata_change *change)
 {
     const struct alteration *a = CONTAINER_OF(change, struct alteration, metadata);
@@ -98,6 +128,7 @@ static void decide(struct metadata *m, struct metadata_change *change)
             scram_user_put(m, c->name, scram_mechanism(c->type), &c->credential);
         }
     }
+    (void)access_keys_remove(m, is_removed, &(struct user_removal){a, draft});
 }
 
 static void decided(struct metadata_change *change)

@@ -7,6 +7,8 @@
 
 #include "protocol/sasl/scram.h"
 #include "schema/alter_user_scram_credentials.h"
+#include "schema/delete_access_keys.h"
+#include "schema/describe_access_keys.h"
 #include "schema/describe_user_scram_credentials.h"
 #include "tools/cli/password.h"
 
@@ -257,11 +259,62 @@ int command_user_password(struct cli *c)
     return set_password(c, false);
 }
 
+/* A broker without access keys closes the connection. */
+static int find_keys(struct cli *c, struct bytes name, bool *has_some)
+{
+    const struct describe_access_keys_request rq = {0};
+    struct describe_access_keys_response rs = {0};
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_DESCRIBE_ACCESS_KEYS,
+                               .request = &rq,
+                               .response = &rs};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK) {
+        return client_was_dropped(c->client) ? CLI_OK : cli_fail_err(c, e, "list access keys");
+    }
+    for (int32_t i = 0; i < rs.keys.len; i++) {
+        *has_some = *has_some || bytes_equal(rs.keys.at[i].user, name);
+    }
+    return rs.error_code == KAFKA_NONE ? CLI_OK
+                                       : cli_fail_kafka(c, name, rs.error_code, BYTES_NULL);
+}
+
+/* For a user without SCRAM credentials. Otherwise the controller revokes the keys with the last credential. */
+static int revoke_keys(struct cli *c, struct bytes name, bool *had_some)
+{
+    const struct delete_access_keys_request rq = {.user = name};
+    struct delete_access_keys_response rs = {0};
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_DELETE_ACCESS_KEYS,
+                               .request = &rq,
+                               .response = &rs};
+    int exit = find_keys(c, name, had_some);
+
+    if (exit != CLI_OK || !*had_some) {
+        return exit;
+    }
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "revoke access keys");
+    }
+    if (rs.error_code != KAFKA_NONE && rs.error_code != KAFKA_RESOURCE_NOT_FOUND) {
+        return cli_fail_kafka(c, name, rs.error_code, rs.error_message);
+    }
+    return cli_fail(c, CLI_OK, "%.*s has no SCRAM credential; its access keys are revoked",
+                    BYTES_ARG(name));
+}
+
 /* Deletes the selected credentials of one user. On return, `u` lists those that were deleted. */
 static int delete_one(struct cli *c, const bool selected[SCRAM_COUNT], struct user *u)
 {
     int exit = load(c, u->name, u);
+    bool had_keys = false;
 
+    if (exit == CLI_OK && !has_any(u) && !cli_has(c, CLI_OPT_MECHANISM)) {
+        exit = revoke_keys(c, u->name, &had_keys);
+    }
     for (int k = 0; k < SCRAM_COUNT && exit == CLI_OK; k++) {
         struct alter_user_scram_credentials_request_deletion deletion = {
             .name = u->name, .mechanism = scram_type(mechanisms[k])};
@@ -273,8 +326,9 @@ static int delete_one(struct cli *c, const bool selected[SCRAM_COUNT], struct us
                       &(struct alter_user_scram_credentials_request){.deletions = {&deletion, 1}});
         }
     }
-    return exit != CLI_OK || has_any(u) || cli_has(c, CLI_OPT_IF_EXISTS) ? exit
-                                                                         : fail_missing(c, u->name);
+    return exit != CLI_OK || has_any(u) || had_keys || cli_has(c, CLI_OPT_IF_EXISTS)
+               ? exit
+               : fail_missing(c, u->name);
 }
 
 int command_user_delete(struct cli *c)

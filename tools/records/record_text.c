@@ -3,7 +3,7 @@
  * WHY      A dump of __cluster_metadata in hexadecimal helps nobody; the schemas know what every record says.
  * FORMAT   A metadata record is a frame version (1), a type and a version as unsigned varints, then the message
  *          (KIP-631). A control record's key is a version and a type, 16 bits each (KIP-98, KIP-595).
- * SECRETS  The keys of SCRAM credentials and the values of password settings are hidden, also in a file that is not known to hold
+ * SECRETS  The keys of SCRAM credentials, access keys' secrets and password settings are hidden, also in a file that is not known to hold
  *          metadata, such as a snapshot or a copy.
  * OWNER    The arena. No state.
  * FAILURE  What does not parse is shown as it stands: a dump must never fail because of what it shows.
@@ -136,6 +136,10 @@ static bool hide_secrets(const struct message_info *m, void *message)
         r->properties = r->registry_properties = BYTES("");
         return true;
     }
+    if (m == &access_key_record_message) {
+        ((struct access_key_record *)message)->secret = BYTES("");
+        return true;
+    }
     struct config_record *r = message;
     if (m != &config_record_message || r->resource_type != RESOURCE_BROKER || r->value.at == NULL) {
         return false;
@@ -158,7 +162,7 @@ static enum err metadata_text(struct arena *arena, struct bytes value, bool only
         return ERR_MALFORMED;
     }
     if (only_secrets && m != &user_scram_credential_record_message && m != &config_record_message &&
-        m != &link_record_message) {
+        m != &link_record_message && m != &access_key_record_message) {
         return ERR_MALFORMED;
     }
     void *message = arena_alloc(arena, m->body->bytes);
