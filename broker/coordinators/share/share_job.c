@@ -439,6 +439,7 @@ static void group_deleted(struct share_job *job)
     struct delete_groups_response *out = job->rq->out;
 
     out->results.at[job->at].error_code = job->work.error;
+    out->results.at[job->at].error_message = job->work.message;
     delete_from(job->rq, job->at + 1);
 }
 
