@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Kafka Streams with exactly_once_v2 on three nodes: it counts records by the minute while the program and the nodes are killed
-with kill -9 one after the other. Each record is counted, and none twice.
+with kill -9 one after the other. Each record is counted, and none twice. It runs as a classic group and as a streams group.
 
     streams_test.py [kills [records]]
 """
@@ -19,15 +19,19 @@ from writer import PARTITIONS, RDKAFKA, Writer
 HERE = pathlib.Path(__file__).resolve().parent
 KAFKA = str(HERE.parent / "oracle" / "kafka")
 START_S = 120  # a JVM on a busy machine, and transactions of the last one that must time out
+PROTOCOLS = {"classic": ["consumer.session.timeout.ms=6000"], "streams": ["group.protocol=streams"]}
+STREAMS_GROUPS = [f"group.streams.{setting}" for setting in (
+    "min.session.timeout.ms=6000", "session.timeout.ms=6000", "min.heartbeat.interval.ms=500", "heartbeat.interval.ms=500",
+    "initial.rebalance.delay.ms=0")]
 
 
 class Counter:
     """The program, which can be killed and started again."""
 
-    def __init__(self, cluster, source, target):
+    def __init__(self, cluster, source, target, protocol):
         self.cluster, self.log = cluster, f"{cluster.folder}/streams.log"
         self.command = [KAFKA, "streams", str(HERE / "StreamsCounter.java"), cluster.at, source, target, f"{cluster.folder}/state",
-                        "commit.interval.ms=100", "consumer.session.timeout.ms=6000", "producer.transaction.timeout.ms=10000"]
+                        "commit.interval.ms=100", "producer.transaction.timeout.ms=10000", *PROTOCOLS[protocol]]
         self.start()
 
     def start(self):
@@ -60,29 +64,30 @@ def wait_for_all(cluster, topic, count):
         time.sleep(0.5)
 
 
-def each_record_is_counted_once(cluster, kills, count):
-    create(cluster, "numbers")
-    create(cluster, "counts")
+def each_record_is_counted_once(cluster, protocol, kills, count):
+    numbers, results = f"numbers-{protocol}", f"counts-{protocol}"
+    create(cluster, numbers)
+    create(cluster, results)
     dice = random.Random(4711)
-    counter, writer = Counter(cluster, "numbers", "counts"), Writer(cluster, "numbers", count, "linger.ms=20")
+    counter, writer = Counter(cluster, numbers, results, protocol), Writer(cluster, numbers, count, "linger.ms=20")
     writer.start()
     try:
         for i in range(kills):
-            wait_for_all(cluster, "counts", (i + 1) * count // (kills + 1))
+            wait_for_all(cluster, results, (i + 1) * count // (kills + 1))
             kill([cluster.members[i % NODES]])
             time.sleep(dice.random())
             counter.kill()
             counter.start()
         writer.process.wait(timeout=START_S)
         writer.join(PATIENCE_S)
-        wait_for_all(cluster, "counts", count)
+        wait_for_all(cluster, results, count)
         counter.end()
     finally:
         writer.process.kill()
         counter.process.kill()
     assert writer.last == f"{count} passed, 0 failed", writer.last
     totals = collections.Counter()
-    for (digit, minute), said in counts(cluster, "counts").items():
+    for (digit, minute), said in counts(cluster, results).items():
         assert said == list(range(1, len(said) + 1)), f"digit {digit} in minute {minute} was counted like this: {said}"
         totals[digit] += len(said)
     assert totals == {str(d): count // 10 for d in range(10)}, totals
@@ -95,8 +100,11 @@ def main():
     if not os.path.exists(RDKAFKA) or subprocess.run([KAFKA, "get"], capture_output=True, check=False).returncode != 0:
         tests.skip("Kafka Streams", "librdkafka, Java or Maven is not installed")
         tests.end()
-    with Cluster() as cluster:
-        tests.test(each_record_is_counted_once, cluster, kills, count)
+    cluster = Cluster()
+    cluster.set(*STREAMS_GROUPS)
+    with cluster:
+        tests.test(each_record_is_counted_once, cluster, "classic", kills, count)
+        tests.test(each_record_is_counted_once, cluster, "streams", max(kills - 1, 1), count)
     tests.end()
 
 
