@@ -124,10 +124,19 @@ TEST(a_streams_member_that_missed_a_response_gets_its_tasks_again)
 {
     struct fake_host *h = two_members(arena);
 
-    CHECK_STREAMS(h, "3 23", .member = "b", .epoch = 3, .owned = "");
+    CHECK_STREAMS(h, "3 -", .member = "b", .epoch = 3, .owned = "");
+    CHECK_STREAMS(h, "3 23", .member = "b", .epoch = 3);
+    CHECK_STREAMS(h, "3 -", .member = "b", .epoch = 3);
+    fake_restart(h);
+    CHECK_STREAMS(h, "3 23", .member = "b", .epoch = 3);
+    CHECK_STREAMS(h, "3 -", .member = "a", .epoch = 3, .owned = "01");
     CHECK_STREAMS(h, "-1 -", .member = "b", .epoch = -1);
     CHECK_STREAMS(h, "4 0123", .member = "a", .epoch = 3);
-    CHECK_STREAMS(h, "4 0123", .member = "a", .epoch = 3, .owned = "01");
+    CHECK_STREAMS(h, "4 -", .member = "a", .epoch = 3, .owned = "01");
+    /* The member learns of its tasks before it is asked to revoke them. */
+    CHECK_STREAMS(h, "5 ", .member = "c");
+    CHECK_STREAMS(h, "4 0123", .member = "a", .epoch = 4);
+    CHECK_STREAMS(h, "4 01", .member = "a", .epoch = 4, .owned = "0123");
     fake_host_end(h);
 }
 
@@ -140,7 +149,7 @@ TEST(streams_members_that_are_silent_or_keep_their_tasks_are_removed)
     CHECK_STREAMS(h, "2 01", .member = "a", .epoch = 2);
     fake_restart(h);
     fake_wait(h, STREAMS_REBALANCE_MS + 100);
-    CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3);
+    CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3, .owned = "");
     fake_group_set(h, "g", "streams.session.timeout.ms", "50000");
     CHECK_STREAMS(h, "4 -", .member = "b", .epoch = 4);
     fake_wait(h, 49000);
@@ -225,6 +234,12 @@ TEST(a_streams_member_changes_between_active_and_standby_without_a_gap)
     CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3, .owned = "23/01");
     /* That response is lost. The member's standby copies do not get it fenced. */
     CHECK_STREAMS(h, "4 0123", .member = "b", .epoch = 3, .owned = "23/01");
+    /* So is that one. Another thread of its process must wait until it has closed those copies. */
+    CHECK_STREAMS(h, "5 ", .member = "c", .process = "b");
+    CHECK_STREAMS(h, "4 23", .member = "b", .epoch = 4, .owned = "23/01");
+    CHECK_STREAMS(h, "5 -", .member = "c", .epoch = 5);
+    CHECK_STREAMS(h, "5 -", .member = "b", .epoch = 4, .owned = "23");
+    CHECK_STREAMS(h, "5 01", .member = "c", .epoch = 5);
     fake_host_end(h);
 }
 

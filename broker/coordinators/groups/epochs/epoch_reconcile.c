@@ -17,17 +17,6 @@ struct step {
     bool waits;                  /* for parts that other members hold */
 };
 
-/* A member that does not report its parts still owns them. */
-static bool owns_any(struct epoch_owned owned, struct group_parts parts)
-{
-    for (int32_t i = 0; i < owned.parts.len; i++) {
-        if (group_parts_have(parts, owned.parts.at[i])) {
-            return true;
-        }
-    }
-    return !owned.given;
-}
-
 /* The target may be older than the member's subscription. */
 static struct group_parts subscribed(struct groups *g, const struct epoch_member *m,
                                      struct group_parts parts)
@@ -44,6 +33,24 @@ static bool stands_by_for(const struct epoch_member *m, struct group_part part,
     const struct epoch_protocol *p = m->home->protocol;
 
     return p->active_of != NULL && p->active_of(part, active) && group_parts_have(set, *active);
+}
+
+/* Returns true if the member may still own one of the parts in `revoked`, which it does if it reports nothing. `kept` is the rest of its
+ * assignment. A standby copy outside of that counts as its active part: the member has missed the promotion. */
+static bool owns_any(const struct epoch_member *m, struct epoch_owned owned,
+                     struct group_parts revoked, struct group_parts kept)
+{
+    struct group_part active;
+
+    for (int32_t i = 0; i < owned.parts.len; i++) {
+        struct group_part p = owned.parts.at[i];
+
+        if (group_parts_have(revoked, p) ||
+            (stands_by_for(m, p, revoked, &active) && !group_parts_have(kept, p))) {
+            return true;
+        }
+    }
+    return !owned.given;
 }
 
 /* An empty set with room for `len` parts. */
@@ -112,7 +119,7 @@ static void advance(struct groups *g, struct epoch_member *m, struct epoch_owned
         return;
     }
     struct group_parts kept = s.demoted.len == 0 ? s.kept : group_parts_join(a, s.kept, s.demoted);
-    if (s.revoked.len > 0 && owns_any(owned, s.revoked)) {
+    if (s.revoked.len > 0 && owns_any(m, owned, s.revoked, kept)) {
         next.state = MEMBER_UNREVOKED;
         next.epoch = m->epoch;
         next.assigned = group_parts_join(a, kept, s.promoted);
@@ -161,7 +168,7 @@ static void shrink(struct groups *g, struct epoch_member *m, struct epoch_owned 
         return;
     }
     struct group_parts revoking = group_parts_join(&g->base.scratch, m->revoking, gone);
-    if (owns_any(owned, revoking)) {
+    if (owns_any(m, owned, revoking, next.assigned)) {
         next.state = MEMBER_UNREVOKED;
         next.revoking = revoking;
     }
@@ -173,7 +180,7 @@ void epoch_reconcile(struct groups *g, struct epoch_member *m, struct epoch_owne
                      bool resubscribed)
 {
     bool at_target = m->state == MEMBER_STABLE && m->epoch == m->home->target_epoch;
-    bool revokes = m->state == MEMBER_UNREVOKED && owns_any(owned, m->revoking);
+    bool revokes = m->state == MEMBER_UNREVOKED && owns_any(m, owned, m->revoking, m->assigned);
 
     if (g->base.broken || (at_target && !resubscribed)) {
         return;

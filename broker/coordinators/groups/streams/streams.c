@@ -181,6 +181,7 @@ static void streams_loaded(struct groups *g, struct group *group)
             return;
         }
         if (m->named && sg->topology != NULL) {
+            streams_member_of(m)->may_lack_tasks = true;
             epoch_session_start(g, m);
             epoch_rebalance_watch(g, m);
         } else {

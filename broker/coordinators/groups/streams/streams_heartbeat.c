@@ -294,6 +294,40 @@ static void leave(struct beat *b)
     out->member_epoch = b->in->member_epoch;
 }
 
+static bool owns_other_tasks(struct epoch_owned owned, const struct epoch_member *m)
+{
+    for (int32_t i = 0; i < owned.parts.len; i++) {
+        if (!group_parts_have(m->assigned, owned.parts.at[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Moves the member towards its target. Returns true if the response must have its assignment.
+ *
+ * A client reports its tasks only when they have changed or a request has failed. If tasks are missing from a report, it is either
+ * still starting them or has missed a response. So the next heartbeat without a report gets the assignment again, before anything else
+ * changes: a client would never confirm the revocation of a task that it does not know. */
+static bool reconcile(const struct beat *b, struct streams_member *member)
+{
+    const struct epoch_owned owned = b->arrival.owned;
+    struct epoch_member *m = &member->base;
+    bool must_send = b->arrival.join || (member->may_lack_tasks && !owned.given);
+
+    if ((owned.given || !must_send) &&
+        (m->state != MEMBER_STABLE || m->epoch != m->home->target_epoch)) {
+        struct group_parts before =
+            group_parts_join(&b->g->base.scratch, m->assigned, (struct group_parts){0});
+
+        epoch_reconcile(b->g, m, owned, false);
+        must_send = must_send || !group_parts_equal(before, m->assigned);
+    }
+    must_send = must_send || owns_other_tasks(owned, m);
+    member->may_lack_tasks = !must_send && owned.given && owned.parts.len != m->assigned.len;
+    return must_send;
+}
+
 static void serve(struct beat *b, struct epoch_member *m, bool is_first)
 {
     struct groups *g = b->g;
@@ -310,22 +344,13 @@ static void serve(struct beat *b, struct epoch_member *m, bool is_first)
     if (!coordinator_timer_runs(&sg->initial_delay)) {
         epoch_target_update(g, &sg->base);
     }
-    bool is_settled = m->state == MEMBER_STABLE && m->epoch == sg->base.target_epoch;
-    struct group_parts before = m->assigned;
-    if (!is_settled) {
-        before = group_parts_join(&g->base.scratch, m->assigned, (struct group_parts){0});
-        epoch_reconcile(g, m, b->arrival.owned, false);
-    }
+    bool with_tasks = reconcile(b, streams_member_of(m));
     note_shutdown(b);
     if (g->base.broken) {
         return;
     }
     epoch_session_start(g, m);
-    /* After a lost response a client reports its tasks. If they are not its assignment, it may have missed that. */
-    bool is_behind =
-        b->arrival.owned.given && !group_parts_equal(b->arrival.owned.parts, m->assigned);
-    bool is_new = !is_settled && !group_parts_equal(before, m->assigned);
-    streams_respond(g, streams_member_of(m), b->call, b->arrival.join || is_new || is_behind);
+    streams_respond(g, streams_member_of(m), b->call, with_tasks);
 }
 
 static void run(struct beat *b)

@@ -34,6 +34,7 @@ struct streams_member {
     struct streams_group_member_metadata_value_endpoint endpoint;
     struct streams_group_member_metadata_value_client_tags tags; /* one allocation with the text */
     struct streams_offsets offsets, end_offsets;                 /* as last reported; not stored */
+    bool may_lack_tasks; /* it may have missed the response that added tasks to its assignment */
     /* During loading: encoded record values that came before the topology, which is needed to read their tasks. Owned. */
     struct bytes early_target, early_current;
 };
