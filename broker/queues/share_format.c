@@ -32,6 +32,7 @@ enum {
     /* Includes the span's first offset, but not its history. */
     SPAN_BYTES_MAX = 11 * NUMBER_BYTES_MAX + HOLDER_BYTES_MAX,
     HEAD_BYTES_MAX = 8192,
+    HIDDEN_HEAD_SAVES_MAX = 4,
     FLAG_CAUSE = 4,
     FLAG_PRIORITY = 16,
     FLAG_RECEIVED = 256,
@@ -92,6 +93,13 @@ static uint8_t *put_span(uint8_t *to, const struct share_span *span)
     return is_hidden ? put_holder(to, span->member) : to;
 }
 
+/* A stored lock can last for hours. After a few saves, an entry of its own costs less than rewriting it with every head. */
+static bool suits_head(const struct share_span *span)
+{
+    return !span->has_entry && span->history == NULL && span->state != SHARE_RECORD_WAITING &&
+           span->head_saves < HIDDEN_HEAD_SAVES_MAX;
+}
+
 /* Spans that go into the head stay in the list of unsaved spans. */
 static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const uint8_t *head_end,
                            const struct share_output *out)
@@ -103,8 +111,9 @@ static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const uint8_t *
         struct share_span *span = CONTAINER_OF(link, struct share_span, unsaved);
         uint8_t value[SPAN_BYTES_MAX + SHARE_HISTORY_BYTES_MAX];
 
-        if (left-- <= SHARE_HEAD_SPANS_MAX && !span->has_entry && span->history == NULL &&
-            span->state != SHARE_RECORD_WAITING && head_end - head >= SPAN_BYTES_MAX) {
+        if (left-- <= SHARE_HEAD_SPANS_MAX && suits_head(span) &&
+            head_end - head >= SPAN_BYTES_MAX) {
+            span->head_saves = (uint8_t)(span->head_saves + (span->state == SHARE_RECORD_HIDDEN));
             head = put_span(varlong_put(head, span_first(span) - previous), span);
             previous = span_first(span);
             continue;

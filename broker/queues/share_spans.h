@@ -110,7 +110,8 @@ struct share_span {
     uint8_t state; /* enum share_record_state */
     uint8_t cause; /* enum share_cause */
     uint8_t priority;
-    bool has_entry; /* stored as its own map entry, not inside the head entry */
+    uint8_t head_saves; /* how often it was saved inside the head entry while hidden */
+    bool has_entry;     /* stored as its own map entry, not inside the head entry */
 };
 
 struct share_keys {

@@ -4,6 +4,7 @@
  * that load again.
  */
 #include "broker/queues/share_format.h"
+#include "broker/queues/share_hidden.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -42,6 +43,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         share_format_loaded(&state);
         share_spans_trim(&state, OFFSET_PAGE_OFFSETS / 2);
         share_spans_advance(&state, (struct share_time){0}, 100);
+        for (int i = 0; i < 16; i++) {
+            struct share_receipt receipt = {.offset = i,
+                                            .delivery_count = 1,
+                                            .action = (enum share_receipt_action)(i % 3),
+                                            .hide_ms = i % 2};
+
+            (void)share_hidden_use(&state, &receipt, 0);
+        }
         (void)share_format_save(&state, &head, &(struct share_output){put, ignore, &again});
     }
     share_spans_deinit(&state);

@@ -36,6 +36,7 @@ static void begin(struct queue_stage *q, struct scenario_run *run, int brokers)
                          ((bits & 4) != 0 ? QUEUE_FILTER : 0) |
                          ((bits & 8) != 0 ? QUEUE_HEADERS : 0);
     q->is_queue_topic = (q->ledger.features & QUEUE_HEADERS) != 0;
+    q->stores_locks = bits % 3 == 2;
     queue_stage_set(q);
     queue_stage_start(q, NULL);
     if (!q->ledger.is_calm) {

@@ -66,6 +66,7 @@ static void configure_group(struct queue_stage *q)
 
     set_group_if(q, true, "share.auto.offset.reset", "earliest");
     set_group_if(q, true, "share.record.lock.duration.ms", text(q, QUEUE_LOCK_MS));
+    set_group_if(q, q->stores_locks, "weir.share.lock.ms", text(q, QUEUE_LOCK_MS));
     set_group_if(q, true, "share.delivery.count.limit", text(q, QUEUE_DELIVERY_LIMIT));
     set_group_if(q, (l->features & QUEUE_DROPS) == 0, "errors.deadletterqueue.topic.name",
                  QUEUE_DEAD_TOPIC);

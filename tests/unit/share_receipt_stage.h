@@ -103,9 +103,14 @@ static inline enum share_receipt_result hide(struct trio *t, struct share_receip
     return use(t, receipt, SHARE_RECEIPT_HIDE, hide_ms);
 }
 
-__attribute__((noinline, unused)) static void purge(struct trio *t)
+__attribute__((noinline, unused)) static enum kafka_error try_purge(struct trio *t)
 {
-    CHECK_EQ(stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_PURGE}).error, KAFKA_NONE);
+    return stage_admin(t, (struct share_admin){.action = SHARE_ADMIN_PURGE}).error;
+}
+
+static inline void purge(struct trio *t)
+{
+    CHECK_EQ(try_purge(t), KAFKA_NONE);
 }
 
 /* Cuts the leader's power, starts it again, and waits until the cluster has settled. */

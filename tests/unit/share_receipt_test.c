@@ -2,6 +2,7 @@
 #include "broker/queues/share_receipt.h"
 
 #include "base/mem.h"
+#include "schema/delete_records.h"
 #include "tests/unit/share_receipt_stage.h"
 
 #define LETTERS BYTES("dlq.jobs")
@@ -10,7 +11,7 @@
         "true"
 
 /* Loads the group's state, so that a receive without a wait finds what is there. */
-static void start(struct trio *t, const char *const *group)
+__attribute__((noinline)) static void start(struct trio *t, const char *const *group)
 {
     stage_start(t, QUEUE_TOPIC, group);
     CHECK_EQ(
@@ -203,6 +204,19 @@ TEST(share_receives_drain_a_long_backlog_of_one_key_in_full_runs)
     trio_free(&t);
 }
 
+TEST(share_receives_without_a_wait_still_wait_for_the_index)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    start(&t, PAIRS(UNLIMITED, FIFO));
+    stage_configure(&t, RESOURCE_TOPIC, JOBS, PAIRS("weir.durability", "relaxed"));
+    sim_disk_fault_add(sim_node_disk(t.at[0].machine),
+                       &(struct sim_disk_fault){.op = SIM_DISK_ANY, .nth = 1, .slow_us = 300000});
+    stage_produce(&t, (struct stage_batch){.key = "a"}); /* it is indexed only once it is synced */
+    CHECK_RECEIVED(receive(&t, 1, HOUR_MS), 0);
+    trio_free(&t);
+}
+
 TEST(share_receives_are_repeated_by_their_attempt_id_until_a_receipt_is_used)
 {
     struct trio t = {.count = 1, .arena = arena};
@@ -229,6 +243,51 @@ TEST(share_receives_are_repeated_by_their_attempt_id_until_a_receipt_is_used)
     trio_free(&t);
 }
 
+TEST(share_receives_are_not_repeated_once_their_records_are_deleted_from_the_log)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct delete_records_request_partition partition = {.offset = 2};
+    struct delete_records_request_topic topic = {.name = JOBS, .partitions = {&partition, 1}};
+    struct delete_records_request in = {.topics = {&topic, 1}, .timeout_ms = 10000};
+    struct delete_records_response out;
+    struct receive *r;
+
+    start(&t, PAIRS(UNLIMITED, FIFO));
+    stage_produce(&t, (struct stage_batch){.count = 2, .key = "a"});
+    stage_produce(&t, (struct stage_batch){.key = "a"});
+    stage_produce(&t, (struct stage_batch){.key = "b"});
+    r = receive_as(&t, "x", 2, 10000);
+    CHECK_EQ(hide(&t, receive(&t, 1, 1000)->receipts[0], 0), SHARE_RECEIPT_DONE);
+    CHECK_OK(trio_call(&t, 0, 0,
+                       (struct broker_call){.api = API_DELETE_RECORDS, .in = &in, .out = &out}));
+    CHECK_RECEIVED(receive_as(&t, "x", 2, HOUR_MS), 3);
+    CHECK_EQ(erase(&t, r->receipts[1]), SHARE_RECEIPT_DONE);
+    stage_run_ms(&t, 12000);
+    CHECK_RECEIVED(receive(&t, 10, HOUR_MS), 2);
+    check_invariants(&t);
+    trio_free(&t);
+}
+
+TEST(share_receives_whose_commit_is_late_hide_nothing)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct receive *r;
+
+    start(&t, PAIRS(UNLIMITED));
+    stage_produce(&t, (struct stage_batch){.count = 2});
+    CHECK_RECEIVED(receive(&t, 1, HOUR_MS), 0);
+    sim_disk_fault_add(
+        sim_node_disk(t.at[0].machine),
+        &(struct sim_disk_fault){.op = SIM_DISK_ANY, .nth = 1, .slow_us = 8 * (uint64_t)SECOND_US});
+    r = receive_new(&t, 1, HOUR_MS);
+    CHECK_EQ(stage_do(&t, &r->c)->part.error, KAFKA_REQUEST_TIMED_OUT);
+    stage_run_ms(&t, 5000);
+    r = receive(&t, 1, HOUR_MS);
+    CHECK_RECEIVED(r, 1);
+    CHECK_EQ(r->receipts[0].delivery_count, 1);
+    trio_free(&t);
+}
+
 TEST(share_purge_drops_hidden_locked_and_delayed_records_while_receives_wait)
 {
     struct trio t = {.count = 1, .arena = arena};
@@ -245,6 +304,11 @@ TEST(share_purge_drops_hidden_locked_and_delayed_records_while_receives_wait)
     waiting = receive_new(&t, 10, HOUR_MS);
     waiting->c.call.wait_us = 100 * (uint64_t)SECOND_US;
     stage_begin(&t, 0, &waiting->c);
+    stage_run_ms(&t, 2000);
+    (void)mem_fail_nth(1);
+    CHECK_EQ(try_purge(&t), KAFKA_STORAGE_ERROR);
+    (void)mem_fail_nth(0);
+    CHECK_EQ(stage_describe(&t).depth.scheduled, 1);
     purge(&t);
     CHECK_EQ(stage_describe(&t).depth.scheduled, 0);
     CHECK_EQ(hide(&t, old->receipts[0], 0), SHARE_RECEIPT_GONE);
@@ -287,7 +351,7 @@ TEST(share_leaders_that_are_cut_off_confirm_no_receive_and_no_delete)
 TEST(share_locks_of_members_are_stored_when_the_group_asks_for_it)
 {
     struct trio t = {.count = 1, .arena = arena};
-    struct share_inflight inflight[2];
+    struct share_inflight inflight[2] = {0};
     struct stage_call *closing;
 
     start(&t, PAIRS("weir.share.lock.ms", "200000", "share.partition.max.record.locks", "100"));

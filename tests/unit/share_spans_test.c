@@ -5,6 +5,7 @@
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_holders.h"
 #include "broker/queues/share_keys.h"
+#include "protocol/varint.h"
 #include "tests/harness/test.h"
 #include "tests/sim/sim_random.h"
 
@@ -500,6 +501,51 @@ TEST(share_state_with_unlimited_attempts_pauses_and_stops_counting_at_the_larges
         share_spans_advance(&s, at, 1);
     }
     share_spans_deinit(&s);
+}
+
+/* Loads a span entry of these numbers at offset 7. */
+static enum err load_numbers(struct share_spans *s, const int64_t *numbers, size_t count)
+{
+    uint8_t value[200], *to = value;
+
+    for (size_t i = 0; i < count; i++) {
+        to = varlong_put(to, numbers[i]);
+    }
+    return share_format_load(s, 7, (struct bytes){value, (size_t)(to - value)}, NULL);
+}
+
+TEST(share_state_loads_old_spans_and_stored_locks_and_refuses_invalid_ones)
+{
+    static const struct {
+        int state; /* -1: invalid */
+        size_t count;
+        int64_t numbers[10];
+    } cases[] = {
+        {SHARE_RECORD_AVAILABLE, 5, {0, 144, 2, 0, 0}}, /* as before feature level 4 */
+        {SHARE_RECORD_WAITING, 6, {3, 2, 1, 5000, 0, 0}},
+        {SHARE_RECORD_HIDDEN, 9, {0, 257, 1, 5000, 0, 0, 900, 1000, 0}},
+        {SHARE_RECORD_HIDDEN, 9, {0, 1, 1, 5000, 0, 0, 1, 1, 48}},
+        {-1, 9, {0, 257, 0, 5000, 0, 0, 900, 1000, 0}}, /* hidden, but never delivered */
+        {-1, 9, {0, 257, 1, 5000, 0, 0, 0, 1000, 0}},   /* no time of the first receive */
+        {-1, 9, {0, 257, 1, 5000, 0, 0, 900, 1000, 3}}, /* an unknown kind of holder */
+        {-1, 8, {0, 257, 1, 5000, 0, 0, 900, 1000}},
+        {-1, 8, {0, 1, 1, 5000, 0, 0, 1, 129}},
+        {-1, 5, {0, 160, 0, 0, 0}},
+        {-1, 5, {0, 512, 0, 0, 0}},
+    };
+    const struct share_settings settings = {0};
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct share_spans s;
+        size_t memory = 0;
+
+        share_spans_init(&s, &settings, &memory, 1);
+        CHECK_EQ(load_numbers(&s, cases[i].numbers, cases[i].count),
+                 cases[i].state < 0 ? ERR_CORRUPT : OK);
+        CHECK(cases[i].state < 0 || s.records[cases[i].state] == cases[i].numbers[0] + 1);
+        share_spans_deinit(&s);
+        CHECK_EQ(memory, 0);
+    }
 }
 
 TEST(share_key_hashes_never_change)
