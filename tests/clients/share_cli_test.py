@@ -286,6 +286,29 @@ def a_job_that_spans_a_restart_runs_once(broker, folder):
         assert worker.stop() == 0 and len(worker.lines()) == 1 and "1 accepted" in worker.errors(), worker.errors()
 
 
+def a_long_lock_is_stored_and_outlasts_a_restart(broker, folder):
+    def lock_settings():
+        return {row["name"]: row["value"] for row in rows(broker.at, "config", "get", "--group", "long", "--changed") if ".lock." in row["name"]}
+
+    weir(broker.at, "share", "create", "long", "long", "--lock", "13h", expect=REFUSED)
+    create(broker.at, "long", "--lock", "2h", jobs=["a"])
+    assert lock_settings() == {"weir.share.lock.ms": "7200000"}
+    with holding(broker.at, "long", folder / "go") as worker:
+        until(worker.lines, "the job")
+        for end in broker.stop, broker.kill9:
+            end()
+            broker.start()
+            until(lambda: status(broker.at, "long", "locked") == 1, "the stored lock")
+        (folder / "go").touch()
+        until(lambda: status(broker.at, "long", "lag") == 0, "the outcome")
+        assert worker.stop() == 0 and len(worker.lines()) == 1 and "1 accepted" in worker.errors(), worker.errors()
+    create(broker.at, "long", "--lock", "40s")
+    assert lock_settings() == {"share.record.lock.duration.ms": "40000"}
+    with Node("weir.feature.level.max=3", "group.share.max.record.lock.duration.ms=300000") as older:
+        create(older.at, "long", "--lock", "5m")
+        assert "feature level" in weir(older.at, "share", "create", "long", "long", "--lock", "2h", expect=REFUSED)[1]
+
+
 def a_worker_outlasts_the_death_of_each_node():
     with Cluster() as cluster:
         until(lambda: len(rows(cluster.at, "cluster", "status")) == 3, "three nodes")
@@ -319,7 +342,8 @@ with Node("group.share.min.record.lock.duration.ms=1000", "log.cleaner.backoff.m
         tests.skip("transaction markers are acknowledged", "kcat is not installed")
     else:
         tests.test(transaction_markers_are_acknowledged, node.at, None)
-    with tempfile.TemporaryDirectory() as scratch:
-        tests.test(a_job_that_spans_a_restart_runs_once, node, pathlib.Path(scratch))
+    for test in a_job_that_spans_a_restart_runs_once, a_long_lock_is_stored_and_outlasts_a_restart:
+        with tempfile.TemporaryDirectory() as scratch:
+            tests.test(test, node, pathlib.Path(scratch))
 tests.test(a_worker_outlasts_the_death_of_each_node)
 tests.end()

@@ -166,24 +166,45 @@ static void await(struct cli *c, const struct configs_target *t,
     }
 }
 
-static int alter(struct cli *c, const struct configs_target *t,
-                 struct incremental_alter_configs_request_configs changes, bool validate_only)
+/* After OK, `rs` has one result. */
+static enum err send_alter(struct cli *c, const struct configs_target *t,
+                           struct incremental_alter_configs_request_configs changes,
+                           bool validate_only, struct incremental_alter_configs_response *rs)
 {
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = (int8_t)t->resource, .resource_name = t->name, .configs = changes};
     struct incremental_alter_configs_request rq;
-    struct incremental_alter_configs_response rs;
     struct client_call call = {
-        .broker = t->broker, .api = API_INCREMENTAL_ALTER_CONFIGS, .request = &rq, .response = &rs};
-    struct bytes what = configs_target_text(c, t);
+        .broker = t->broker, .api = API_INCREMENTAL_ALTER_CONFIGS, .request = &rq, .response = rs};
 
     incremental_alter_configs_request_init(&rq);
     rq.resources = (struct incremental_alter_configs_request_resources){&resource, 1};
     rq.validate_only = validate_only;
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e == OK && rs.responses.len != 1) {
-        e = fail(ERR_MALFORMED, "the response has %d results instead of one", rs.responses.len);
+    TRY(client_do(c->client, &call, c->arena));
+    if (rs->responses.len != 1) {
+        return fail(ERR_MALFORMED, "the response has %d results instead of one", rs->responses.len);
     }
+    return OK;
+}
+
+bool configs_is_refused(struct cli *c, const struct configs_target *t, struct bytes name,
+                        struct bytes value)
+{
+    struct incremental_alter_configs_request_config change = {.name = name, .value = value};
+    struct incremental_alter_configs_response rs;
+
+    return send_alter(c, t, (struct incremental_alter_configs_request_configs){&change, 1}, true,
+                      &rs) == OK &&
+           rs.responses.at[0].error_code != KAFKA_NONE;
+}
+
+static int alter(struct cli *c, const struct configs_target *t,
+                 struct incremental_alter_configs_request_configs changes, bool validate_only)
+{
+    struct incremental_alter_configs_response rs;
+    struct bytes what = configs_target_text(c, t);
+    enum err e = send_alter(c, t, changes, validate_only, &rs);
+
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, what));
     }
@@ -191,7 +212,7 @@ static int alter(struct cli *c, const struct configs_target *t,
         return cli_fail_kafka(c, what, rs.responses.at[0].error_code,
                               rs.responses.at[0].error_message);
     }
-    if (!rq.validate_only) {
+    if (!validate_only) {
         await(c, t, &changes);
     }
     return CLI_OK;

@@ -52,6 +52,9 @@ enum err configs_find(struct cli *c, const struct configs_target *t, struct byte
 /* Asks the broker to validate the changes without applying them. */
 int configs_validate(struct cli *c, const struct configs_target *t,
                      struct incremental_alter_configs_request_configs changes);
+/* Returns true if the broker answers that it would not set this value. Prints nothing. */
+bool configs_is_refused(struct cli *c, const struct configs_target *t, struct bytes name,
+                        struct bytes value);
 /* Applies all changes or none; with --dry-run only validates them. Then waits briefly until the brokers report the new
  * values, so that the next command sees them. */
 int configs_alter(struct cli *c, const struct configs_target *t,

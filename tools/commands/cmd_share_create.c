@@ -4,6 +4,7 @@
  * by options change. The group's settings are validated first, so that a mistake in them creates nothing.
  */
 #include "tools/cli/cli_internal.h"
+#include "tools/client/share_consumer.h"
 
 #include "broker/config/config_value.h"
 #include "schema/create_topics.h"
@@ -14,6 +15,9 @@
 
 #define ATTEMPTS_LIMIT BYTES("share.delivery.count.limit")
 #define ATTEMPTS_MODE  BYTES("weir.share.attempts")
+#define ATTEMPTS_MAX   BYTES("weir.share.attempts.max")
+#define LOCK           BYTES("share.record.lock.duration.ms")
+#define STORED_LOCK    BYTES("weir.share.lock.ms")
 #define BACKOFF        BYTES("weir.share.backoff.ms")
 
 enum { SETTINGS_MAX = CLI_VALUES_MAX + 16 };
@@ -146,16 +150,42 @@ static struct bytes set_default(struct create *k,
     return own.at == NULL ? value : own;
 }
 
+/* Removes a setting that the group has and that would override `given`, if an option sets only the latter. */
+static bool drop_override(struct create *k, const struct describe_configs_response_configs *now,
+                          struct bytes name, struct bytes given)
+{
+    if (find_setting(k, given) == NULL || find_setting(k, name) != NULL ||
+        own_value(k, now, name).at == NULL) {
+        return false;
+    }
+    k->settings.at[k->settings.len++] = (struct incremental_alter_configs_request_config){
+        .name = name, .config_operation = CONFIGS_DELETE, .value = BYTES_NULL};
+    return true;
+}
+
+/* A long --lock is stored, unless the cluster cannot do that but allows the time for Kafka's setting. */
+static void plan_lock(struct create *k, const struct describe_configs_response_configs *now)
+{
+    struct incremental_alter_configs_request_config *lock = find_setting(k, LOCK);
+    int64_t ms = 0;
+
+    if (lock != NULL && cli_duration(k->cli, CLI_OPT_LOCK, 0, &ms) &&
+        ms > SHARE_SHORT_LOCK_MS_MAX && find_setting(k, STORED_LOCK) == NULL &&
+        (!configs_is_refused(k->cli, &k->group, STORED_LOCK, lock->value) ||
+         configs_is_refused(k->cli, &k->group, LOCK, lock->value))) {
+        lock->name = STORED_LOCK;
+    }
+    (void)drop_override(k, now, STORED_LOCK, LOCK);
+}
+
 static void plan_attempts(struct create *k, const struct describe_configs_response_configs *now)
 {
     struct bytes mode = own_value(k, now, ATTEMPTS_MODE), backoff = own_value(k, now, BACKOFF);
 
-    if (mode.at != NULL && find_setting(k, ATTEMPTS_MODE) == NULL &&
-        find_setting(k, ATTEMPTS_LIMIT) != NULL) {
-        k->settings.at[k->settings.len++] = (struct incremental_alter_configs_request_config){
-            .name = ATTEMPTS_MODE, .config_operation = CONFIGS_DELETE, .value = BYTES_NULL};
-    } else if (bytes_equal(mode, BYTES("unlimited")) &&
-               (backoff.at == NULL || bytes_equal(backoff, BYTES("0")))) {
+    (void)drop_override(k, now, ATTEMPTS_MAX, ATTEMPTS_LIMIT);
+    if (!drop_override(k, now, ATTEMPTS_MODE, ATTEMPTS_LIMIT) &&
+        bytes_equal(mode, BYTES("unlimited")) &&
+        (backoff.at == NULL || bytes_equal(backoff, BYTES("0")))) {
         (void)cli_fail(k->cli, CLI_OK,
                        "warning: with unlimited attempts, jobs that always fail can keep the "
                        "workers from all others; add --backoff");
@@ -172,6 +202,7 @@ static int plan_settings(struct create *k)
         return exit;
     }
     plan_attempts(k, &now);
+    plan_lock(k, &now);
     /* Partitions that are added later are read from their start, also after --from end. */
     (void)set_default(k, &now, SHARE_OFFSET_RESET, BYTES("earliest"));
     k->dead_letters = set_default(k, &now, SHARE_DLQ_TOPIC,
