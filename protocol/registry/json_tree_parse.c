@@ -1,17 +1,22 @@
-/* protocol/registry/json_tree_parse.c: builds a tree from text. It is the registry's only user of jansson.
+/* protocol/registry/json_tree_parse.c: builds a tree from text.
  *
- * jansson decodes the strings that have escapes. The punctuation and the numbers are read here, because jansson's own tree rounds
- * numbers, knows no comments, rejects NUL in names, and takes memory outside the arena's limit.
+ * It does not use jansson, whose tree rounds numbers, knows no comments, rejects NUL in names, and takes memory outside the arena's
+ * limit. Its decoding of escapes took more than half of the CPU time of sending an SQS message.
  */
 #include "protocol/registry/json_tree.h"
 
 #include "base/text.h"
 #include "protocol/registry/json_number.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 enum { END_OF_TEXT = -1, QUOTED_NAME_BYTES_MAX = 60 };
+enum {
+    CODE_UNIT_BYTES = 6,
+    HIGH_SURROGATE = 0xd800,
+    LOW_SURROGATE = 0xdc00,
+    SURROGATE_END = 0xe000
+};
 
 struct parser {
     struct arena *arena;
@@ -100,22 +105,88 @@ static enum err skip_blanks(struct parser *p)
     }
 }
 
-/* `quote` is the opening quote of the string that was just read. */
-static enum err decode_escapes(struct parser *p, const uint8_t *quote, struct bytes *out)
+/* Takes \uXXXX from the front of *rest. Returns -1 if it is not there. */
+static int32_t take_code_unit(struct bytes *rest)
 {
-    json_error_t error;
-    json_t *string = json_loadb((const char *)quote, (size_t)(p->at - quote),
-                                JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    int32_t unit = 0;
 
-    if (string == NULL) {
-        p->at = quote;
-        return refuse(p, ERR_MALFORMED,
-                      "the string has an invalid escape sequence or half of a surrogate pair");
+    if (rest->len < CODE_UNIT_BYTES || rest->at[0] != '\\' || rest->at[1] != 'u') {
+        return -1;
     }
-    *out = arena_copy(p->arena, (struct bytes){(const uint8_t *)json_string_value(string),
-                                               json_string_length(string)});
-    json_decref(string);
-    return out->at == NULL ? out_of_memory() : OK;
+    for (size_t i = 2; i < CODE_UNIT_BYTES; i++) {
+        int c = rest->at[i], letter = c | 0x20;
+
+        if ((c < '0' || c > '9') && (letter < 'a' || letter > 'f')) {
+            return -1;
+        }
+        unit = unit * 16 + (c <= '9' ? c - '0' : letter - 'a' + 10);
+    }
+    *rest = bytes_slice(*rest, CODE_UNIT_BYTES, rest->len);
+    return unit;
+}
+
+/* Takes the escape sequence, or the surrogate pair, at the front of *rest. Returns its character, or -1 if it is invalid. */
+static int32_t take_escape(struct bytes *rest)
+{
+    static const uint8_t characters[UINT8_MAX + 1] = {
+        ['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+        ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+    uint8_t simple = characters[rest->at[1]];
+
+    if (simple != 0) {
+        *rest = (struct bytes){rest->at + 2, rest->len - 2};
+        return simple;
+    }
+    int32_t high = take_code_unit(rest);
+    if (high < HIGH_SURROGATE || high >= SURROGATE_END) {
+        return high;
+    }
+    int32_t low = take_code_unit(rest);
+    return high < LOW_SURROGATE && low >= LOW_SURROGATE && low < SURROGATE_END
+               ? 0x10000 + ((high - HIGH_SURROGATE) << 10) + (low - LOW_SURROGATE)
+               : -1;
+}
+
+/* *text is the content of the string that was just read, so a backslash is never its last unescaped byte. Decoding only
+ * shortens it, so the buffer never grows out of the arena. */
+static enum err decode_escapes(struct parser *p, struct bytes *text)
+{
+    struct buf to = {.at = arena_alloc(p->arena, text->len), .cap = text->len, .max = text->len};
+
+    if (to.at == NULL) {
+        return out_of_memory();
+    }
+    for (struct bytes rest = *text; rest.len > 0;) {
+        if (rest.at[0] != '\\') {
+            to.at[to.len++] = *rest.at++;
+            rest.len--;
+            continue;
+        }
+        int32_t character = take_escape(&rest);
+        if (character < 0) {
+            p->at = text->at - 1;
+            return refuse(p, ERR_MALFORMED,
+                          "the string has an invalid escape sequence or half of a surrogate pair");
+        }
+        if (character <= INT8_MAX) {
+            to.at[to.len++] = (uint8_t)character;
+        } else {
+            TRY(text_add_character(&to, (uint32_t)character));
+        }
+    }
+    *text = buf_view(&to);
+    return OK;
+}
+
+/* Skips the ASCII characters that stand for themselves in a string. */
+static void skip_plain(struct parser *p)
+{
+    const uint8_t *at = p->at;
+
+    while (at < p->end && *at >= ' ' && *at <= INT8_MAX && *at != '"' && *at != '\\') {
+        at++;
+    }
+    p->at = at;
 }
 
 /* The opening quote has been read. */
@@ -124,6 +195,7 @@ static enum err read_string(struct parser *p, struct bytes *out)
     const uint8_t *start = p->at;
     bool has_escapes = false;
 
+    skip_plain(p);
     for (int c = peek(p); c != '"'; c = peek(p)) {
         size_t len = 1;
 
@@ -144,10 +216,11 @@ static enum err read_string(struct parser *p, struct bytes *out)
             return refuse(p, ERR_MALFORMED, "the text is not UTF-8");
         }
         p->at += len;
+        skip_plain(p);
     }
     *out = (struct bytes){start, (size_t)(p->at - start)};
     p->at++;
-    return has_escapes ? decode_escapes(p, start - 1, out) : OK;
+    return has_escapes ? decode_escapes(p, out) : OK;
 }
 
 static size_t take_digits(struct parser *p)

@@ -1,6 +1,6 @@
 /* tests/fuzz/json_tree_fuzz.c: JSON documents.
  *
- * jansson must agree on what is valid, and printed text must read back equal.
+ * jansson must agree on what is valid and on what escapes mean, and printed text must read back equal.
  */
 #include "protocol/registry/json_tree.h"
 
@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-enum { BYTES_MAX = 64 << 20, DEPTH_MAX = 64 };
+enum { BYTES_MAX = 64 << 20, DEPTH_MAX = 64, PIECES_MAX = 4 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -43,6 +43,32 @@ static void print_and_read(struct arena *arena, const struct json_node *root,
     buf_deinit(&out);
 }
 
+/* Each byte of the input chooses a piece of a string, so that random input has many escapes. */
+static void check_escapes(struct arena *arena, struct bytes input)
+{
+    static const char *const pieces[] = {
+        "a",       "\xc3\xa9", "\\\"",    "\\\\",    "\\/",           "\\b",     "\\f",
+        "\\n",     "\\r",      "\\t",     "\\",      "\\u00",         "e9",      "\\u0000",
+        "\\u007f", "\\u0080",  "\\u07FF", "\\u0800", "\\ud7ff",       "\\ud800", "\\uDBFF",
+        "\\udc00", "\\udfff",  "\\ue000", "\\uffff", "\\ud83d\\udc1f"};
+    const struct json_node *ours = NULL;
+    struct bytes text = BYTES("");
+
+    for (size_t i = 0; i < MIN(input.len, (size_t)PIECES_MAX); i++) {
+        text =
+            arena_format(arena, "%.*s%s", BYTES_ARG(text), pieces[input.at[i] % COUNT_OF(pieces)]);
+    }
+    text = arena_format(arena, "\"%.*s\"", BYTES_ARG(text));
+    json_t *theirs =
+        json_loadb((const char *)text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+
+    ASSERT((json_tree_parse(arena, text, &plain, &ours) == OK) == (theirs != NULL));
+    ASSERT(theirs == NULL || bytes_equal(json_tree_string(ours),
+                                         (struct bytes){(const uint8_t *)json_string_value(theirs),
+                                                        json_string_length(theirs)}));
+    json_decref(theirs);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct json_tree_options commented = plain;
@@ -51,6 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena;
 
     arena_init(&arena, BYTES_MAX);
+    check_escapes(&arena, text);
     check_with_jansson(text_without_mark(text), json_tree_parse(&arena, text, &plain, &root));
     commented.allows_comments = commented.borrows_text = true;
     if (json_tree_parse(&arena, text, &commented, &root) == OK) {
