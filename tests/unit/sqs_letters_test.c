@@ -2,12 +2,19 @@
 #include "protocol/sqs_record.h"
 #include "tests/unit/sqs_route_stage.h"
 
-#define POLICY(queue)                                                      \
-    "{\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:000000000000:" queue \
-    "\",\"maxReceiveCount\":1}"
 #define MESSAGE_ID "01234567-89ab-4def-8123-456789abcdef"
 
 static const struct route_wish briefly = {.max = 10, .hidden_ms = 100, .wait_ms = 5000};
+
+static const char *policy_for(struct trio *t, const char *queue)
+{
+    return (const char *)arena_format(
+               t->arena,
+               "{\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:000000000000:%s\","
+               "\"maxReceiveCount\":1}%c",
+               queue, 0)
+        .at;
+}
 
 /* Returns the header's value, or null. The header must not be repeated. */
 static struct bytes header_of(const struct queue_message *m, const char *name)
@@ -37,7 +44,7 @@ TEST(sqs_dead_letter_keeps_its_id_and_time_and_is_not_delayed_again)
 
     trio_start(&t);
     route_alter(&t, "CreateQueue", "dead", NULL);
-    route_alter(&t, "CreateQueue", "jobs", PAIRS("RedrivePolicy", POLICY("dead")));
+    route_alter(&t, "CreateQueue", "jobs", PAIRS("RedrivePolicy", policy_for(&t, "dead")));
     CHECK_EQ(route_send(&t, jobs, from_sqs)->error, KAFKA_NONE);
 
     const struct queue_message *original = route_only(route_receive(&t, jobs, briefly), "a");
@@ -77,7 +84,7 @@ TEST(sqs_fifo_dead_letters_keep_their_order_and_are_no_duplicates_of_other_messa
     trio_start(&t);
     route_alter(&t, "CreateQueue", "dead.fifo", PAIRS("FifoQueue", "true"));
     route_alter(&t, "CreateQueue", "jobs.fifo",
-                PAIRS("FifoQueue", "true", "RedrivePolicy", POLICY("dead.fifo")));
+                PAIRS("FifoQueue", "true", "RedrivePolicy", policy_for(&t, "dead.fifo")));
     CHECK_EQ(route_send(&t, dead, messages[0])->error, KAFKA_NONE);
     route_await(&t, &route_send_start(&t, jobs, &messages[1], 2)->ended);
     CHECK_EQ(route_receive(&t, jobs, briefly)->op.count, 2);
@@ -103,7 +110,7 @@ TEST(sqs_dead_letters_wait_while_their_queue_is_missing)
 
     trio_start(&t);
     route_alter(&t, "CreateQueue", "dead", NULL);
-    route_alter(&t, "CreateQueue", "jobs", PAIRS("RedrivePolicy", POLICY("dead")));
+    route_alter(&t, "CreateQueue", "jobs", PAIRS("RedrivePolicy", policy_for(&t, "dead")));
     route_alter(&t, "DeleteQueue", "dead", NULL);
     CHECK_EQ(route_send(&t, jobs, (struct route_message){.body = "a"})->error, KAFKA_NONE);
     route_only(route_receive(&t, jobs, briefly), "a");
