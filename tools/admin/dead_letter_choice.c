@@ -151,5 +151,7 @@ int dead_letter_choice_find(struct cli *c, struct dead_letters *d, struct dead_l
     for (int32_t i = 0; i < count; i++) {
         d->partitions[i].to = MAX(d->partitions[i].at, s.ends[i]);
     }
-    return out->unchosen > 0 ? check_may_append(c, d->topic.name, out->unchosen) : CLI_OK;
+    return out->unchosen > 0 && d->sqs_queue.len == 0
+               ? check_may_append(c, d->topic.name, out->unchosen)
+               : CLI_OK;
 }

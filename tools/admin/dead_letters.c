@@ -10,6 +10,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/configs.h"
 #include "tools/admin/share_group.h"
+#include "tools/admin/sqs_queue.h"
 
 #include <stdarg.h>
 #include <string.h>
@@ -139,6 +140,22 @@ struct bytes dead_letters_room_for(struct cli *c, struct bytes queue)
                         MIN(bytes, INT32_MAX - ADDED_BYTES_MAX) + ADDED_BYTES_MAX);
 }
 
+/* Returns the group's unfinished records in a partition, or `otherwise` if that number is not known. */
+static int64_t lag_of(const struct describe_share_group_offsets_response_topics *topics,
+                      struct bytes topic, int32_t partition, int64_t otherwise)
+{
+    for (int32_t i = 0; i < topics->len; i++) {
+        const struct describe_share_group_offsets_response_topic *t = &topics->at[i];
+
+        for (int32_t k = 0; bytes_equal(t->topic_name, topic) && k < t->partitions.len; k++) {
+            if (t->partitions.at[k].partition_index == partition && t->partitions.at[k].lag >= 0) {
+                return t->partitions.at[k].lag;
+            }
+        }
+    }
+    return otherwise;
+}
+
 static enum err find_positions(struct cli *c, struct dead_letters *d)
 {
     struct cluster_offset *starts = cluster_offsets_of(c->arena, &d->topic, CLUSTER_OFFSET_START);
@@ -165,8 +182,25 @@ static enum err find_positions(struct cli *c, struct dead_letters *d)
         at = MIN(MAX(at, starts[i].offset), ends[i].offset);
         d->partitions[i] = (struct consumer_partition){
             i, ends[i].leader, starts[i].offset, ends[i].offset, at, ends[i].offset};
+        d->pending += d->sqs_queue.len == 0
+                          ? ends[i].offset - at
+                          : lag_of(&redriven, d->topic.name, i, ends[i].offset - at);
     }
     return OK;
+}
+
+static int find_sqs_queues(struct cli *c, struct dead_letters *d, struct bytes topic)
+{
+    struct bytes group = arena_format(c->arena, SQS_QUEUE_GROUP_PREFIX "%.*s", BYTES_ARG(topic));
+    struct describe_sqs_queue_response source, target = {0};
+    int exit = sqs_queue_of_group(c, d->group, &source);
+
+    exit = exit == CLI_OK && source.name.len > 0 ? sqs_queue_of_group(c, group, &target) : exit;
+    if (exit == CLI_OK && target.name.len > 0) {
+        d->sqs_queue = source.name;
+        d->redrive_group = group;
+    }
+    return exit;
 }
 
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out)
@@ -185,6 +219,7 @@ int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *ou
             BYTES_ARG(group));
     }
     exit = exit == CLI_OK ? cluster_topic(c, c->arena, name, &out->topic) : exit;
+    exit = exit == CLI_OK ? find_sqs_queues(c, out, name) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
@@ -200,6 +235,21 @@ static int64_t sum_of_positions(const struct dead_letters *d)
         sum += d->partitions[i].at;
     }
     return sum;
+}
+
+void dead_letters_warn_deleted(const struct cli *c, const struct dead_letters *d)
+{
+    int64_t deleted = -d->pending;
+
+    for (int32_t i = 0; i < d->topic.partitions.len; i++) {
+        deleted += d->partitions[i].end - d->partitions[i].at;
+    }
+    if (deleted > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: this includes up to %" PRId64
+                       " messages that were deleted from %.*s before older ones",
+                       deleted, BYTES_ARG(d->topic.name));
+    }
 }
 
 bool dead_letters_must_stop(const struct cli *c)
@@ -233,8 +283,10 @@ static int read_all(struct cli *c, const struct dead_letters *d, struct consumer
         } else if (e != OK) {
             return cli_fail_err(c, e, cli_cstr(c->arena, d->topic.name));
         } else if (!dead_letter_parse(&record, &letter)) {
-            (void)cli_fail(c, CLI_OK, "%.*s[%d] @ %" PRId64 " is not a dead letter; skipped",
-                           BYTES_ARG(d->topic.name), record.partition, record.offset);
+            if (d->sqs_queue.len == 0) { /* an SQS queue may also have ordinary messages */
+                (void)cli_fail(c, CLI_OK, "%.*s[%d] @ %" PRId64 " is not a dead letter; skipped",
+                               BYTES_ARG(d->topic.name), record.partition, record.offset);
+            }
         } else if (bytes_equal(letter.group, d->group)) {
             count++;
             exit = v->visit(v->context, &record, &letter);
@@ -283,6 +335,7 @@ int dead_letters_commit(struct cli *c, const struct dead_letters *d)
 {
     struct group_plan plan = {.group = d->redrive_group};
 
+    ASSERT(d->sqs_queue.len == 0);
     for (int32_t i = 0; i < d->topic.partitions.len; i++) {
         struct group_move m = {
             .topic = d->topic.name, .partition = i, .old = -1, .to = d->partitions[i].at};

@@ -5,6 +5,9 @@
  * AlterShareGroupOffsets and the records are read with plain fetches. Fetching as a member would count delivery attempts, and a
  * few failed redrives would then discard a dead letter. A consumer group's offsets would expire.
  *
+ * If the group belongs to an SQS queue, its dead letters are messages of another SQS queue, and pending until they are deleted there.
+ * The position is then that of this queue's own group, and later dead letters may be deleted already (tools/admin/sqs_redrive.h).
+ *
  * Functions that return int print their errors and return an exit code. Results live in c->arena.
  */
 #pragma once
@@ -30,9 +33,12 @@ bool dead_letter_keeps_header(struct bytes name);
 
 struct dead_letters {
     struct bytes group, redrive_group;
+    struct bytes
+        sqs_queue; /* the group's queue, if its dead letters go to an SQS queue; else empty */
     struct metadata_response_topic topic;
     /* By partition number. `at` is the first pending offset, and `to` the end of the log when it was opened. */
     struct consumer_partition *partitions;
+    int64_t pending; /* when it was opened, including the records of other groups */
     int64_t missing; /* number of offsets without a record that dead_letters_read() skipped */
 };
 
@@ -48,6 +54,9 @@ enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes t
 /* Returns the max.message.bytes that a dead-letter topic needs to hold a copy of any record of `queue`, which need not exist yet.
  * Null if the limit of `queue` cannot be read. */
 struct bytes dead_letters_room_for(struct cli *c, struct bytes queue);
+
+/* Warns if reading from `at` would also find dead letters that are no longer pending. Call it before `at` is moved. */
+void dead_letters_warn_deleted(const struct cli *c, const struct dead_letters *d);
 
 /* True after Ctrl-C, and when the HTTP request of a redrive has to end. */
 bool dead_letters_must_stop(const struct cli *c);

@@ -23,7 +23,7 @@ enum { TABLE_ROWS = 100, TABLE_TEXT_BYTES = 60, RECORD_BYTES_MAX = 1 << 30 };
 static int add_group(struct cli *c, struct cli_table *t, struct bytes group, bool *may_share)
 {
     struct dead_letters d;
-    int64_t pending = 0, records = 0;
+    int64_t records = 0;
     int exit = dead_letters_open(c, group, &d);
 
     if (exit != CLI_OK && exit != CLI_DENIED && d.topic.partitions.len > 0) {
@@ -37,19 +37,18 @@ static int add_group(struct cli *c, struct cli_table *t, struct bytes group, boo
         return exit;
     }
     for (int32_t i = 0; i < d.topic.partitions.len; i++) {
-        pending += d.partitions[i].end - d.partitions[i].at;
         records += d.partitions[i].end - d.partitions[i].start;
     }
     if (records > 0 &&
         !bytes_equal(d.topic.name, arena_format(c->arena, "dlq.%.*s", BYTES_ARG(group)))) {
         *may_share = true;
     }
-    if (pending > 1) { /* compaction may have removed some of them */
+    if (d.pending > 1) { /* compaction may have removed some of them */
         (void)dead_letters_check_policy(c, d.topic.name, "warning: the counts may be too high: ");
     }
     cli_cell(t, group);
     cli_cell(t, d.topic.name);
-    cli_cell_number(t, pending);
+    cli_cell_number(t, d.pending);
     cli_cell_number(t, records);
     return CLI_OK;
 }
@@ -219,6 +218,9 @@ int command_dlq_show(struct cli *c)
     exit = exit == CLI_OK ? record_decoder_open(c, &s.decoder) : exit;
     if (exit != CLI_OK) {
         return exit;
+    }
+    if (!cli_has(c, CLI_OPT_ALL)) {
+        dead_letters_warn_deleted(c, &s.letters);
     }
     for (int32_t i = 0; cli_has(c, CLI_OPT_ALL) && i < s.letters.topic.partitions.len; i++) {
         s.letters.partitions[i].at = s.letters.partitions[i].start;

@@ -11,6 +11,7 @@
 #include "tools/admin/dead_letter_choice.h"
 #include "tools/admin/redrive_window.h"
 #include "tools/admin/share_group.h"
+#include "tools/admin/sqs_redrive.h"
 
 #include <stdio.h>
 
@@ -282,6 +283,7 @@ static bool has_unread(const struct dead_letters *d)
 
 static int run(struct redrive *r, int64_t count_max)
 {
+    dead_letters_warn_deleted(r->cli, &r->letters);
     /* Commit first, to verify that the position can be stored before anything is copied. */
     int exit = commit(r);
 
@@ -306,6 +308,29 @@ static int run(struct redrive *r, int64_t count_max)
 
     return env_linux_stop_asked()                       ? CLI_INTERRUPTED
            : exit != CLI_OK || left_out > 0 || has_lost ? CLI_PARTLY
+                                                        : end;
+}
+
+static int run_for_sqs(struct redrive *r, int64_t count_max)
+{
+    const struct sqs_redrive job = {&r->letters, &r->choice, count_max, r->discards};
+    int exit = sqs_redrive_run(r->cli, &job, &r->committed);
+
+    if (exit == CLI_OK && r->cli->embedding != NULL && dead_letters_must_stop(r->cli)) {
+        exit = cli_fail(r->cli, CLI_NO_SERVER,
+                        "the request took too long; send it again for the rest");
+    } else if (exit == CLI_OK && r->committed.redriven + r->committed.skipped < r->choice.count) {
+        exit = cli_fail(r->cli, CLI_NOT_FOUND,
+                        "a chosen dead letter is deleted, is hidden, or waits for an earlier "
+                        "message of its group");
+    }
+    if (exit != CLI_OK && r->committed.redriven + r->committed.skipped == 0) {
+        return exit;
+    }
+    int end = print_counts(r);
+
+    return env_linux_stop_asked()                       ? CLI_INTERRUPTED
+           : exit != CLI_OK || r->committed.skipped > 0 ? CLI_PARTLY
                                                         : end;
 }
 
@@ -348,6 +373,9 @@ int command_dlq_redrive(struct cli *c)
     }
     if (c->embedding != NULL) {
         c->embedding->relay->may_finish = !r.dry_run;
+    }
+    if (r.letters.sqs_queue.len > 0 && !r.dry_run) {
+        return run_for_sqs(&r, r.choice.count > 0 ? -1 : count_max);
     }
     r.window = redrive_window_new(c, &r.letters, r.dry_run);
     if (r.window == NULL) {

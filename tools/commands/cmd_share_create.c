@@ -12,6 +12,7 @@
 #include "tools/admin/configs.h"
 #include "tools/admin/dead_letters.h"
 #include "tools/admin/share_group.h"
+#include "tools/admin/sqs_queue.h"
 
 #define ATTEMPTS_LIMIT BYTES("share.delivery.count.limit")
 #define ATTEMPTS_MODE  BYTES("weir.share.attempts")
@@ -469,6 +470,19 @@ static int ensure_group(struct create *k)
     return exit;
 }
 
+/* This command's defaults would replace the queue's redrive policy. */
+static int check_not_sqs(struct cli *c, struct bytes group)
+{
+    struct describe_sqs_queue_response queue;
+    int exit = sqs_queue_of_group(c, group, &queue);
+
+    return exit != CLI_OK || queue.name.len == 0
+               ? exit
+               : cli_fail(c, CLI_REFUSED,
+                          "%.*s belongs to the SQS queue %.*s; change it with SetQueueAttributes",
+                          BYTES_ARG(group), BYTES_ARG(queue.name));
+}
+
 int command_share_create(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -495,6 +509,7 @@ int command_share_create(struct cli *c)
     exit = exit == CLI_OK ? take_settings(&k) : exit;
     exit = exit == CLI_OK ? share_group_connect(c) : exit;
     exit = exit == CLI_OK ? share_group_check_name(c, k.group.name) : exit;
+    exit = exit == CLI_OK ? check_not_sqs(c, k.group.name) : exit;
     exit = exit == CLI_OK ? plan_settings(&k) : exit;
     if (exit != CLI_OK) {
         return exit;

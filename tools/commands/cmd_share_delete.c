@@ -2,6 +2,9 @@
  *
  * The group is deleted first: if a worker is running, the coordinator refuses, and nothing has changed yet. After a later
  * failure the other parts are still tried, so that the next queue of that name inherits no settings.
+ *
+ * An SQS queue is deleted in one request, which takes its settings, topic and group along. Only if the topic stays is the group left to
+ * delete. The dead-letter queue is a queue of its own, and stays.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -11,10 +14,11 @@
 #include "tools/admin/group_text.h"
 #include "tools/admin/queue_parts.h"
 #include "tools/admin/share_group.h"
+#include "tools/admin/sqs_queue.h"
 
 #include <stdio.h>
 
-enum part_kind { PART_GROUP, PART_TOPIC, PART_SETTINGS };
+enum part_kind { PART_GROUP, PART_TOPIC, PART_SETTINGS, PART_SQS_QUEUE };
 
 struct part {
     enum part_kind kind;
@@ -22,12 +26,15 @@ struct part {
     const char *label;
     struct bytes detail;
     bool is_kept;
+    bool is_implied;     /* deleting the SQS queue deletes it */
     int32_t coordinator; /* only for PART_GROUP */
 };
 
 struct deletion {
     struct cli *cli;
     struct queue_parts queue;
+    struct describe_sqs_queue_response sqs;
+    bool keeps_sqs_topic;
     struct part *parts; /* in the order of deletion */
     int32_t count;
 };
@@ -81,9 +88,29 @@ static void plan_group(struct deletion *d, const struct group_view_group *g, con
     }
 }
 
+/* Adapts the plan of an ordinary queue. */
+static void plan_sqs_queue(struct deletion *d)
+{
+    d->keeps_sqs_topic = true;
+    for (struct part *p = d->parts; p < d->parts + d->count; p++) {
+        bool is_own = bytes_equal(p->name, d->sqs.name);
+
+        if (p->kind == PART_TOPIC && (!is_own || d->sqs.adopted)) {
+            p->is_kept = true;
+            p->detail = is_own ? BYTES("it is older than the queue")
+                               : BYTES("it is not part of the SQS queue");
+        } else if (p->kind == PART_TOPIC) {
+            d->keeps_sqs_topic = p->is_kept;
+        }
+        p->is_implied = p->kind != PART_GROUP;
+    }
+    memmove(d->parts + 1, d->parts, (size_t)d->count++ * sizeof(*d->parts));
+    d->parts[0] = (struct part){.kind = PART_SQS_QUEUE, .name = d->sqs.name, .label = "SQS queue"};
+}
+
 static int plan(struct deletion *d)
 {
-    enum { PARTS_BESIDE_TOPICS = 3 };
+    enum { PARTS_BESIDE_TOPICS = 4 };
     struct cli *c = d->cli;
     const struct queue_parts *q = &d->queue;
 
@@ -114,6 +141,9 @@ static int plan(struct deletion *d)
                                              .label = "settings",
                                              .detail = names_text(c, q->settings)};
     }
+    if (d->sqs.name.len > 0) {
+        plan_sqs_queue(d);
+    }
     return CLI_OK;
 }
 
@@ -130,19 +160,25 @@ static void print_plan(const struct deletion *d)
 
 /* ---- deleting ---- */
 
-static int delete_group(struct cli *c, const struct part *p)
+/* The coordinator of an SQS queue's group refuses until it has heard of the queue's deletion, and may then remove the group itself. */
+static int delete_group(struct cli *c, const struct part *p, bool was_sqs)
 {
     struct bytes name = p->name;
     struct delete_groups_request rq = {.groups_names = {&name, 1}};
     struct delete_groups_response rs;
     struct client_call call = {
         .broker = p->coordinator, .api = API_DELETE_GROUPS, .request = &rq, .response = &rs};
-    enum err e = client_do(c->client, &call, c->arena);
+    enum err e;
 
+    do {
+        e = client_do(c->client, &call, c->arena);
+    } while (was_sqs && e == OK && rs.results.len == 1 &&
+             rs.results.at[0].error_code == KAFKA_NON_EMPTY_GROUP && client_settle(c->client));
     if (e != OK || rs.results.len != 1) {
         return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, cli_cstr(c->arena, name));
     }
-    return rs.results.at[0].error_code == KAFKA_NONE
+    return rs.results.at[0].error_code == KAFKA_NONE ||
+                   (was_sqs && rs.results.at[0].error_code == KAFKA_GROUP_ID_NOT_FOUND)
                ? CLI_OK
                : cli_fail_kafka(c, name, rs.results.at[0].error_code,
                                 rs.results.at[0].error_message);
@@ -171,7 +207,10 @@ static int delete_part(const struct deletion *d, const struct part *p)
 {
     const struct configs_target group = {CONFIGS_GROUP, p->name, CLIENT_ANY_BROKER};
 
-    return p->kind == PART_GROUP   ? delete_group(d->cli, p)
+    if (p->kind == PART_SQS_QUEUE) {
+        return sqs_queue_delete(d->cli, &d->sqs, d->keeps_sqs_topic);
+    }
+    return p->kind == PART_GROUP   ? delete_group(d->cli, p, d->sqs.name.len > 0)
            : p->kind == PART_TOPIC ? delete_topic(d->cli, p->name)
                                    : configs_alter(d->cli, &group, d->queue.settings);
 }
@@ -187,7 +226,7 @@ static int carry_out(const struct deletion *d, bool dry_run)
 
     for (const struct part *p = d->parts; p < d->parts + d->count && (done > 0 || failed == 0);
          p++) {
-        int result = p->is_kept || dry_run ? CLI_OK : delete_part(d, p);
+        int result = p->is_kept || p->is_implied || dry_run ? CLI_OK : delete_part(d, p);
 
         if (result != CLI_OK) {
             exit = result;
@@ -213,6 +252,7 @@ int command_share_delete(struct cli *c)
     exit = exit == CLI_OK
                ? queue_parts_find(c, group.name, cli_has(c, CLI_OPT_KEEP_TOPICS), &d.queue)
                : exit;
+    exit = exit == CLI_OK ? sqs_queue_of_group(c, group.name, &d.sqs) : exit;
     exit = exit == CLI_OK ? plan(&d) : exit;
     if (exit == CLI_OK && d.count == 0 && !cli_has(c, CLI_OPT_IF_EXISTS)) {
         return cli_fail(c, CLI_NOT_FOUND,
@@ -220,7 +260,7 @@ int command_share_delete(struct cli *c)
                         BYTES_ARG(group.name));
     }
     /* Validate first, or a user who may not remove the settings would delete only part of the queue. */
-    if (exit == CLI_OK && d.queue.settings.len > 0) {
+    if (exit == CLI_OK && d.queue.settings.len > 0 && d.sqs.name.len == 0) {
         exit = configs_validate(c, &group, d.queue.settings);
     }
     if (exit == CLI_OK && !dry_run && d.count > 0) {

@@ -1,0 +1,307 @@
+/* tools/admin/sqs_redrive.c: moves dead letters with QueueReceive, Produce and QueueSettle, one partition at a time.
+ *
+ * Messages that are not to be moved stay hidden until their partition is done, so that the next receive gets past them. Their receive is
+ * then undone, which does not count as a receive. If the command is killed, they become visible after HIDE_MS.
+ */
+#include "tools/admin/sqs_redrive.h"
+
+#include "protocol/queue_headers.h"
+#include "protocol/sqs_record.h"
+#include "schema/queue_receive.h"
+#include "schema/queue_settle.h"
+#include "tools/admin/cluster.h"
+#include "tools/client/share_records.h"
+
+enum {
+    RECEIVE_MESSAGES = 10,
+    HIDE_MS = 5 * 60 * 1000,
+    SETTLE_RECEIPTS_MAX = 1000,
+    /* Below the producer's batch size, so that the copies of one flush are stored or refused together. */
+    FLUSH_BYTES = 128 << 10,
+    SCRATCH_BYTES_MAX = 256 << 20,
+    KEPT_BYTES_MAX = 64 << 20,
+};
+
+/* The actions of QueueSettle. */
+enum { SETTLE_DELETE = 0, SETTLE_UNDO = 2 };
+
+struct mover {
+    struct cli *cli;
+    const struct sqs_redrive *job;
+    struct redrive_counts *counts;
+    struct metadata_response_topic source; /* the queue that the dead letters return to */
+    struct producer *producer;
+    struct compression *compression;
+    struct buf unpacked;
+    struct arena scratch; /* for one receive */
+
+    struct consumer_partition partition;
+    int32_t state_epoch;
+    bool is_past_end;
+    int exit;
+    struct buf kept; /* struct queue_settle_request_receipt */
+    /* The messages whose copies the producer has not flushed. They all go to one partition. */
+    struct queue_settle_request_receipt moving[RECEIVE_MESSAGES];
+    int32_t moving_count, moving_partition;
+    size_t moving_bytes;
+};
+
+/* Sends a request to the partition's leader, and follows a change of leader. `error` points into the response. */
+static int call_leader(struct mover *m, struct client_call *call, const enum kafka_error *error)
+{
+    const struct bytes name = m->job->letters->topic.name;
+    struct client_retry retry = {0};
+    struct metadata_response metadata;
+
+    for (;;) {
+        call->broker = m->partition.leader;
+        enum err e = client_do(m->cli->client, call, &m->scratch);
+
+        if (e == OK && *error == KAFKA_NONE) {
+            return CLI_OK;
+        }
+        if (!(e == ERR_CLOSED || (e == OK && kafka_error_info(*error)->retriable)) ||
+            !client_retry(m->cli->client, &retry)) {
+            return e == OK ? cli_fail_kafka(m->cli, name, *error, BYTES_NULL)
+                           : cli_fail_err(m->cli, e, cli_cstr(m->cli->arena, name));
+        }
+        if (client_metadata(m->cli->client, &m->scratch, &name, 1, &metadata) == OK) {
+            m->partition.leader = client_leader(&metadata, name, m->partition.index);
+        }
+    }
+}
+
+static int settle(struct mover *m, int8_t action, struct queue_settle_request_receipts receipts)
+{
+    const struct queue_settle_request rq = {.topic_id = m->job->letters->topic.topic_id,
+                                            .partition = m->partition.index,
+                                            .action = action,
+                                            .receipts = receipts};
+    struct queue_settle_response rs = {0};
+    struct client_call call = {.api = API_QUEUE_SETTLE, .request = &rq, .response = &rs};
+
+    return call_leader(m, &call, &rs.error_code);
+}
+
+static enum err keep(struct mover *m, const struct queue_settle_request_receipt *receipts,
+                     int32_t count)
+{
+    return buf_add(&m->kept,
+                   (struct bytes){(const uint8_t *)receipts, (size_t)count * sizeof(*receipts)});
+}
+
+static int release_kept(struct mover *m)
+{
+    struct queue_settle_request_receipt *all = (void *)m->kept.at;
+    const int32_t count = (int32_t)(m->kept.len / sizeof(*all));
+    int exit = CLI_OK;
+
+    for (int32_t at = 0; at < count && exit == CLI_OK; at += SETTLE_RECEIPTS_MAX) {
+        exit = settle(m, SETTLE_UNDO,
+                      (struct queue_settle_request_receipts){
+                          all + at, MIN(count - at, (int32_t)SETTLE_RECEIPTS_MAX)});
+    }
+    buf_reset(&m->kept);
+    return exit;
+}
+
+/* ---- moving ---- */
+
+/* Sets *is_stored to false if the queue has refused these records, but might take others. */
+static int store_copies(struct mover *m, bool *is_stored)
+{
+    enum err e = producer_flush(m->producer);
+    const struct producer_outcome *o = producer_outcome(m->producer);
+
+    *is_stored = e == OK && o->failed == 0;
+    if (e != OK) {
+        return cli_fail_err(m->cli, e, "redrive");
+    }
+    int exit = *is_stored ? CLI_OK
+                          : cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
+
+    if (o->error == KAFKA_MESSAGE_TOO_LARGE || o->error == KAFKA_INVALID_RECORD) {
+        m->counts->skipped += m->moving_count;
+        exit = CLI_OK;
+    }
+    producer_restart(m->producer, CODEC_NONE, 0);
+    return exit;
+}
+
+static enum err finish_moving(struct mover *m)
+{
+    const int32_t count = m->moving_count;
+    bool is_stored = true;
+
+    if (count > 0 && !m->job->discards) {
+        m->exit = store_copies(m, &is_stored);
+    }
+    m->moving_count = 0;
+    m->moving_bytes = 0;
+    if (count == 0 || !is_stored) {
+        return keep(m, m->moving, count);
+    }
+    m->exit = settle(m, SETTLE_DELETE, (struct queue_settle_request_receipts){m->moving, count});
+    m->counts->redriven += m->exit == CLI_OK ? count : 0;
+    return OK;
+}
+
+/* The copy is a new message for retention, and only the queue's own group gets it. */
+static enum err add_copy(struct mover *m, const struct consumed *record)
+{
+    struct record_header *headers =
+        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 1);
+    struct bytes rest = record->headers;
+    int32_t count = 0;
+
+    if (headers == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a record");
+    }
+    while (record_header_next(&rest, &headers[count])) {
+        count += dead_letter_keeps_header(headers[count].key) &&
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT));
+    }
+    headers[count++] =
+        (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
+    return producer_add(m->producer, &(struct producer_record){env_wall_ms(m->cli->env),
+                                                               record->key, record->value, headers,
+                                                               count, m->moving_partition});
+}
+
+static bool has_enough(const struct mover *m)
+{
+    return m->job->count_max >= 0 && m->counts->redriven + m->moving_count >= m->job->count_max;
+}
+
+static bool is_wanted(const struct mover *m, const struct consumed *record,
+                      struct dead_letter *letter)
+{
+    return dead_letter_parse(record, letter) &&
+           bytes_equal(letter->group, m->job->letters->group) &&
+           bytes_equal(letter->topic, m->job->letters->sqs_queue) &&
+           dead_letter_is_chosen(m->job->choice, letter);
+}
+
+static enum err take(void *context, const struct consumed *record, int16_t receive_count)
+{
+    struct mover *m = context;
+    const struct queue_settle_request_receipt receipt = {
+        .offset = record->offset, .state_epoch = m->state_epoch, .receive_count = receive_count};
+    const size_t bytes = record->key.len + record->value.len + record->headers.len;
+    struct dead_letter letter;
+
+    m->is_past_end = m->is_past_end || record->offset >= m->partition.to;
+    if (m->exit != CLI_OK || record->offset >= m->partition.to || has_enough(m) ||
+        !is_wanted(m, record, &letter)) {
+        return keep(m, &receipt, 1);
+    }
+    /* A queue that was deleted and created again may have fewer partitions. */
+    int32_t partition = letter.partition < m->source.partitions.len ? letter.partition : 0;
+
+    if (m->moving_count == RECEIVE_MESSAGES || partition != m->moving_partition ||
+        m->moving_bytes + bytes > FLUSH_BYTES) {
+        TRY(finish_moving(m));
+    }
+    if (m->exit != CLI_OK) {
+        return keep(m, &receipt, 1);
+    }
+    m->moving_partition = partition;
+    TRY(m->job->discards ? OK : add_copy(m, record));
+    m->moving[m->moving_count++] = receipt;
+    m->moving_bytes += bytes;
+    return OK;
+}
+
+/* A receive hides only offsets that have a record. */
+static enum err skip_gap(void *context, int32_t partition, int64_t first, int64_t last)
+{
+    (void)context, (void)partition, (void)first, (void)last;
+    return OK;
+}
+
+static enum err take_all(struct mover *m, const struct queue_receive_response *rs)
+{
+    const struct share_records_reader reader = {m->compression, &m->unpacked, take, skip_gap, m};
+    const struct share_fetch_response_partition received = {
+        .partition_index = m->partition.index,
+        .records = rs->records,
+        .acquired_records = share_fetch_response_acquired_records_new(&m->scratch, rs->ranges.len)};
+
+    if (m->scratch.exhausted) {
+        return fail(ERR_NOMEM, "out of memory for records");
+    }
+    for (int32_t i = 0; i < rs->ranges.len; i++) {
+        received.acquired_records.at[i].first_offset = rs->ranges.at[i].first_offset;
+        received.acquired_records.at[i].last_offset = rs->ranges.at[i].last_offset;
+        received.acquired_records.at[i].delivery_count = (int16_t)rs->ranges.at[i].receive_count;
+    }
+    m->state_epoch = rs->state_epoch;
+    TRY(share_records_read(&reader, &received));
+    return finish_moving(m);
+}
+
+static int move_partition(struct mover *m)
+{
+    const struct queue_receive_request rq = {.topic_id = m->job->letters->topic.topic_id,
+                                             .partition = m->partition.index,
+                                             .messages_max = RECEIVE_MESSAGES,
+                                             .hide_ms = HIDE_MS,
+                                             .attempt_id = BYTES("")};
+
+    m->is_past_end = m->partition.at >= m->partition.to;
+    while (m->exit == CLI_OK && !m->is_past_end && !has_enough(m) &&
+           !dead_letters_must_stop(m->cli)) {
+        struct queue_receive_response rs = {0};
+        struct client_call call = {.api = API_QUEUE_RECEIVE, .request = &rq, .response = &rs};
+
+        arena_reset(&m->scratch);
+        m->exit = call_leader(m, &call, &rs.error_code);
+        if (m->exit != CLI_OK || rs.ranges.len == 0) {
+            break;
+        }
+        enum err e = take_all(m, &rs);
+
+        m->exit = e == OK ? m->exit : cli_fail_err(m->cli, e, "redrive");
+    }
+    int released = release_kept(m);
+
+    return m->exit != CLI_OK ? m->exit : released;
+}
+
+static int open_source(struct mover *m)
+{
+    struct cli *c = m->cli;
+    int exit = cluster_topic(c, c->arena, m->job->letters->sqs_queue, &m->source);
+    const struct producer_options options = {
+        .env = c->env, .client = c->client, .topic = &m->source, .acks = PRODUCER_ACKS_ALL};
+    enum err e = exit == CLI_OK ? producer_new(&options, &m->producer) : OK;
+
+    return e == OK ? exit : cli_fail_err(c, e, "redrive");
+}
+
+int sqs_redrive_run(struct cli *c, const struct sqs_redrive *job, struct redrive_counts *counts)
+{
+    struct mover m = {.cli = c, .job = job, .counts = counts};
+    enum err e = compression_new(&m.compression);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "redrive");
+    }
+    int exit = job->discards ? CLI_OK : open_source(&m);
+
+    arena_init(&m.scratch, SCRATCH_BYTES_MAX);
+    buf_init(&m.unpacked, c->embedding != NULL ? RELAYED_UNPACKED_BYTES_MAX : SCRATCH_BYTES_MAX);
+    buf_init(&m.kept, KEPT_BYTES_MAX);
+    for (int32_t i = 0; i < job->letters->topic.partitions.len && exit == CLI_OK; i++) {
+        m.partition = job->letters->partitions[i];
+        exit = move_partition(&m);
+    }
+    buf_deinit(&m.kept);
+    buf_deinit(&m.unpacked);
+    arena_deinit(&m.scratch);
+    compression_free(m.compression);
+    if (m.producer != NULL) {
+        producer_free(m.producer);
+    }
+    return exit;
+}
