@@ -5,10 +5,10 @@
 #include "tests/sim/everything/world.h"
 
 extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
-    compaction_part, retention_part, transactions_part, queue_part, sqs_part, access_part,
-    quotas_part, registry_part, validation_part, reassignments_part, replicas_part, health_part,
-    stalls_part, splits_part, restarts_part, outages_part, derived_files_part, full_disks_part,
-    bit_flips_part, new_disks_part, links_part, tiering_part, fetch_memory_part;
+    compaction_part, retention_part, tiering_part, transactions_part, streams_part, queue_part,
+    sqs_part, access_part, quotas_part, registry_part, validation_part, links_part,
+    reassignments_part, fetch_memory_part, stalls_part, splits_part, restarts_part, outages_part,
+    derived_files_part, full_disks_part, bit_flips_part, new_disks_part, replicas_part, health_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -35,6 +35,7 @@ const struct part_row part_rows[] = {
     {.name = "retention",      .percent = 35,  .part = &retention_part, .excludes = "clock_jumps"},
     {.name = "tiering",        .percent = 30,  .part = &tiering_part, .excludes = "level_0,clock_jumps"},
     {.name = "transactions",   .percent = 30,  .part = &transactions_part},
+    {.name = "streams",        .percent = 25,  .part = &streams_part, .excludes = "level_0"},
     {.name = "queue",          .percent = 75,  .part = &queue_part, .excludes = "level_0,clock_jumps"},
     {.name = "sqs",            .percent = 25,  .part = &sqs_part, .excludes = "level_0,clock_jumps"},
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
