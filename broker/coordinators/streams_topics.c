@@ -5,7 +5,8 @@
 #include "broker/coordinators/streams_topics.h"
 
 #include "broker/calls/broker_call.h"
-#include "broker/coordinators/groups/streams/layout.h"
+#include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/groups/streams/topic_creation.h"
 #include "schema/apis.h"
 
 enum {
@@ -19,17 +20,47 @@ struct creation {
     struct streams_group_heartbeat_response *out;
     struct broker_call call;
     struct create_topics_response response;
+    struct streams_creation_failure failure;
 };
 
-static void append_to_status(const struct creation *c, struct bytes text)
+static void add_cause(struct creation *c, struct bytes text)
 {
-    for (int32_t i = 0; text.len > 0 && i < c->out->status.len; i++) {
+    if (text.len > 0) {
+        c->failure.cause =
+            arena_format(c->rq->arena, "%.*s; %.*s", BYTES_ARG(c->failure.cause), BYTES_ARG(text));
+    }
+}
+
+static struct bytes group_of(const struct coordinator_request *r)
+{
+    return ((const struct streams_creation_failure *)r->call.in)->group_id;
+}
+
+/* The next heartbeat reports the failure again. */
+static void ignore_refusal(struct coordinator_call *call, enum kafka_error error)
+{
+    (void)call;
+    (void)error;
+}
+
+/* Tells the member, and also the coordinator, so that operators see the cause. */
+static void report_failure(struct creation *c)
+{
+    struct coordinator_request *r =
+        group_request_new(c->rq, &c->failure, NULL, group_streams_creation_failed);
+
+    for (int32_t i = 0; i < c->out->status.len; i++) {
         struct streams_group_heartbeat_response_status *s = &c->out->status.at[i];
 
         if (s->status_code == STREAMS_MISSING_INTERNAL_TOPICS) {
-            s->status_detail = arena_format(c->rq->arena, "%.*s; %.*s", BYTES_ARG(s->status_detail),
-                                            BYTES_ARG(text));
+            s->status_detail = arena_format(c->rq->arena, "%.*s%.*s", BYTES_ARG(s->status_detail),
+                                            BYTES_ARG(c->failure.cause));
         }
+    }
+    if (r != NULL) {
+        r->key_of = group_of;
+        r->refuse = ignore_refusal;
+        coordinator_request_start(r);
     }
 }
 
@@ -81,12 +112,15 @@ static void created(struct broker_call *call, enum err e)
     struct request *rq = c->rq;
 
     if (e == OK) {
-        append_to_status(c, describe_denied(rq->arena, c->response.topics));
-        append_to_status(c, describe_failed(rq->arena, c->response.topics));
+        add_cause(c, describe_denied(rq->arena, c->response.topics));
+        add_cause(c, describe_failed(rq->arena, c->response.topics));
     } else {
-        append_to_status(c, BYTES("Creation is delayed: the controller did not respond."));
+        add_cause(c, BYTES("Creation is delayed: the controller did not respond."));
     }
     rq->sent = NULL;
+    if (c->failure.cause.len > 0) {
+        report_failure(c);
+    }
     request_release(rq);
 }
 
@@ -106,10 +140,12 @@ void streams_topics_create(struct request *rq, const struct create_topics_reques
     if (c == NULL || out->error_code != KAFKA_NONE) {
         return;
     }
+    const struct streams_group_heartbeat_request *heartbeat = rq->in;
     struct create_topics_request in = *topics;
     in.timeout_ms = 0; /* do not wait for the partitions' leaders */
     *c = (struct creation){.rq = rq,
                            .out = out,
+                           .failure = {heartbeat->group_id, BYTES("")},
                            .call = {.caller = &rq->caller,
                                     .api = API_CREATE_TOPICS,
                                     .in = &in,

@@ -9,7 +9,7 @@
 #include "schema/create_topics.h"
 #include "schema/streams_group_heartbeat.h"
 
-/* Holds the request until the controller has responded, for at most two seconds, and appends the cause of a failure to the status
+/* `rq` is the heartbeat. Holds it until the controller has responded, for at most two seconds, and appends the cause of a failure to the status
  * STREAMS_MISSING_INTERNAL_TOPICS in `out`. `topics` comes from streams_missing_topics(); if it is NULL, nothing happens. Uses
  * rq->handler_state and rq->sent. */
 void streams_topics_create(struct request *rq, const struct create_topics_request *topics,

@@ -1253,6 +1253,44 @@ components:
         pattern: {type: [string, "null"]}
         partitions: {type: array, items: {$ref: "#/components/schemas/Place"}}
         target: {type: [array, "null"], items: {$ref: "#/components/schemas/Place"}}
+        streams: {$ref: "#/components/schemas/StreamsMember"}
+    StreamsTask:
+      required: [subtopology, partition]
+      properties:
+        subtopology: {type: string}
+        partition: {type: integer}
+    StreamsMember:
+      description: Present only in streams groups.
+      required: [process, endpoint_host, endpoint_port, active, standby, target_active, target_standby]
+      properties:
+        process: {type: string}
+        endpoint_host: {type: [string, "null"], description: "From application.server, for interactive queries."}
+        endpoint_port: {type: [integer, "null"]}
+        active: {type: array, items: {$ref: "#/components/schemas/StreamsTask"}}
+        standby: {type: array, items: {$ref: "#/components/schemas/StreamsTask"}}
+        target_active: {type: array, items: {$ref: "#/components/schemas/StreamsTask"}}
+        target_standby: {type: array, items: {$ref: "#/components/schemas/StreamsTask"}}
+    StreamsStatus:
+      required: [status, detail, advice]
+      properties:
+        status: {type: string, description: "A name such as missing_source_topics."}
+        detail: {type: string}
+        advice: {type: string}
+    Subtopology:
+      required: [subtopology, sources, repartition_sources, repartition_sinks, changelogs]
+      properties:
+        subtopology: {type: string}
+        sources: {type: array, items: {type: string}}
+        repartition_sources: {type: array, items: {type: string}}
+        repartition_sinks: {type: array, items: {type: string}}
+        changelogs: {type: array, items: {type: string}}
+    StreamsGroup:
+      description: Present only for streams groups.
+      required: [status, topology_epoch, subtopologies]
+      properties:
+        status: {type: array, items: {$ref: "#/components/schemas/StreamsStatus"}}
+        topology_epoch: {type: [integer, "null"]}
+        subtopologies: {type: [array, "null"], items: {$ref: "#/components/schemas/Subtopology"}}
     GroupOffset:
       required: [topic, partition, committed, end, lag, lag_ms, metadata, member]
       properties:
@@ -1277,6 +1315,7 @@ components:
         assignment_epoch: {type: [integer, "null"]}
         lag: {type: [integer, "null"]}
         lag_ms: {type: [integer, "null"]}
+        streams: {$ref: "#/components/schemas/StreamsGroup"}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         offsets: {type: array, items: {$ref: "#/components/schemas/GroupOffset"}}
     GroupEvent:

@@ -240,6 +240,31 @@ static void write_generation(struct metrics_page *p)
     plain_series(p, p->group->generation);
 }
 
+static void streams_series(struct metrics_page *p, const char *label, const char *text,
+                           int64_t value)
+{
+    if (p->group->streams.is_known && value >= 0) {
+        metrics_text_label(&p->text, "consumergroup", p->group->id);
+        metrics_text_label(&p->text, label, bytes_of(text));
+        plain_series(p, value);
+        metrics_text_unlabel(&p->text);
+    }
+}
+
+static void write_streams_not_ready(struct metrics_page *p)
+{
+    const char *reason = p->group->streams.not_ready;
+
+    streams_series(p, "reason", reason == NULL ? "none" : reason, reason != NULL);
+}
+
+static void write_streams_tasks(struct metrics_page *p)
+{
+    streams_series(p, "state", "active", p->group->streams.active);
+    streams_series(p, "state", "standby", p->group->streams.standby);
+    streams_series(p, "state", "unassigned", p->group->streams.unassigned);
+}
+
 static void label_group_topic(struct metrics_page *p)
 {
     metrics_text_label(&p->text, "consumergroup", p->group->id);
@@ -480,6 +505,10 @@ static const struct family families[] = {
     {"kafka_consumergroup_members", "members of a group", GROUP, write_members},
     {"weir_group_generation", "generation (epoch) of a group; increases with every rebalance",
      GROUP, write_generation},
+    {"weir_streams_not_ready",
+     "1 if a streams group has no tasks because of its topics, with the reason", GROUP,
+     write_streams_not_ready},
+    {"weir_streams_tasks", "tasks of a streams group, by state", GROUP, write_streams_tasks},
     {"kafka_consumergroup_lag_sum", "consumer lag of a group in records, by topic", GROUP_TOPIC,
      write_lag_sum},
     {"kafka_consumergroup_current_offset_sum", "sum of the committed offsets of a group, by topic",

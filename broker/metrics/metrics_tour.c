@@ -25,6 +25,7 @@
 enum {
     VISITS_PER_TURN = 4096,
     SERIES_OF_GROUP = 2,
+    SERIES_OF_STREAMS = 4,
     SERIES_OF_POSITION = 2,
     SERIES_OF_PARTITION = 2,
     SERIES_OF_TOPIC = 5,
@@ -59,7 +60,8 @@ static void take_group(void *context, const struct group_numbers *n)
 
     t->group = NULL;
     t->current = NULL;
-    if (!has_room(t, sizeof(*g) + n->id.len + ALIGN_BYTES, SERIES_OF_GROUP)) {
+    if (!has_room(t, sizeof(*g) + n->id.len + ALIGN_BYTES,
+                  SERIES_OF_GROUP + (n->streams.is_known ? SERIES_OF_STREAMS : 0))) {
         return;
     }
     g = ARENA_NEW(&t->arena, struct metrics_group);
@@ -69,6 +71,7 @@ static void take_group(void *context, const struct group_numbers *n)
     g->id = arena_copy(&t->arena, n->id);
     g->member_count = n->member_count;
     g->generation = n->generation;
+    g->streams = n->streams;
     g->next = t->groups;
     t->groups = t->group = g;
 }

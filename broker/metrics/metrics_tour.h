@@ -38,6 +38,7 @@ struct metrics_group {
     struct bytes id;
     size_t member_count;
     int32_t generation;
+    struct group_streams_numbers streams;
 };
 
 /* One share group on one partition that this node leads. Its names live as long as the tour. */

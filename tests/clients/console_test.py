@@ -13,6 +13,7 @@ import urllib.parse
 import console_links
 import console_records
 import console_schemas
+import console_streams
 import console_tiered
 from acl_cluster import login
 from browser import ENTER, ESCAPE, TAB, axe_source
@@ -560,6 +561,7 @@ def main():
                          a_topic_is_created_tailed_changed_and_deleted, a_group_is_inspected_and_reset, a_dead_letter_is_inspected_and_redriven,
                          a_queue_is_created_and_gets_jobs, cluster_screens_show_nodes_moves_and_transactions,
                          console_links.a_link_is_created_paused_and_failed_over, console_tiered.a_tiered_topic_shows_its_sizes_and_lag,
+                         console_streams.a_streams_group_shows_its_status_and_tasks,
                          users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,
                          incomplete_and_old_data_is_marked, odd_names_are_explained_and_escaped,
                          the_page_works_without_local_storage, dark_theme_and_phone_layout,

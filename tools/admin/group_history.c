@@ -161,7 +161,7 @@ static enum err add_classic(struct group_history *h, struct arena *arena,
     return moved ? tell_group(h, arena, r, GROUP_EVENT_REBALANCED) : OK;
 }
 
-/* ---- consumer ---- */
+/* ---- consumer and streams ---- */
 
 static enum err add_consumer_member(struct group_history *h, struct arena *arena,
                                     const struct group_record *r)
@@ -225,7 +225,8 @@ enum err group_history_add(struct group_history *h, struct arena *arena,
         return OK;
     }
     bool tells = r->kind == GROUP_RECORD_CLASSIC || r->kind == GROUP_RECORD_CONSUMER ||
-                 r->kind == GROUP_RECORD_MEMBER;
+                 r->kind == GROUP_RECORD_MEMBER || r->kind == GROUP_RECORD_STREAMS ||
+                 r->kind == GROUP_RECORD_STREAMS_MEMBER;
     if (tells && !r->gone) {
         revive(h, r);
     }
@@ -233,8 +234,10 @@ enum err group_history_add(struct group_history *h, struct arena *arena,
     case GROUP_RECORD_CLASSIC:
         return r->gone ? forget(h, arena, r) : add_classic(h, arena, r);
     case GROUP_RECORD_CONSUMER:
+    case GROUP_RECORD_STREAMS:
         return r->gone ? forget(h, arena, r) : add_consumer(h, arena, r);
     case GROUP_RECORD_MEMBER:
+    case GROUP_RECORD_STREAMS_MEMBER:
         return add_consumer_member(h, arena, r);
     default:
         return OK;

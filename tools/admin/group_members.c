@@ -12,7 +12,7 @@
 #include "schema/consumer_protocol.h"
 #include "schema/describe_groups.h"
 #include "schema/share_group_describe.h"
-#include "schema/streams_group_describe.h"
+#include "tools/admin/group_streams.h"
 
 #include <stdlib.h>
 
@@ -62,8 +62,9 @@ static void members_new(struct cli *c, struct group_view_group *g, int32_t count
         return p;                                                                                \
     }
 
-/* Defines is_<kind>(), which selects the groups of one type, and describe_<kind>(), which passes their descriptions to take_<kind>(). */
-#define DEFINE_DESCRIBER(kind, group_type, schema, names_field)                           \
+/* Defines is_<kind>(), which selects the groups of one type, and describe_<kind>(), which passes their descriptions to take_<kind>().
+ * A last argument may set further fields of the request `rq`. */
+#define DEFINE_DESCRIBER(kind, group_type, schema, names_field, ...)                      \
     static bool is_##kind(const struct group_view_group *g, uint32_t parts)               \
     {                                                                                     \
         return g->type == (group_type) && !is_memberless(g, parts);                       \
@@ -78,6 +79,7 @@ static void members_new(struct cli *c, struct group_view_group *g, int32_t count
                                    .response = &rs};                                      \
         schema##_request_init(&rq);                                                       \
         rq.names_field = names_of(c, b);                                                  \
+        __VA_ARGS__;                                                                      \
         TRY(client_do(c->client, &call, c->arena));                                       \
         for (int32_t i = 0; i < rs.groups.len; i++) {                                     \
             const struct schema##_response_group *from = &rs.groups.at[i];                \
@@ -198,11 +200,13 @@ static void take_share(struct cli *c, struct group_view_group *g,
     }
 }
 
-/* Tasks are no partitions; what the members have of them is not told. */
+/* group_streams_resolve() adds the members' partitions. */
 static void take_streams(struct cli *c, struct group_view_group *g,
                          const struct streams_group_describe_response_group *from)
 {
+    g->streams = from;
     g->state = from->group_state;
+    g->assignor = from->assignor_name.at == NULL ? BYTES("") : from->assignor_name;
     g->epoch = from->group_epoch;
     g->assignment_epoch = from->assignment_epoch;
     members_new(c, g, from->members.len);
@@ -219,7 +223,8 @@ static void take_streams(struct cli *c, struct group_view_group *g,
 DEFINE_DESCRIBER(classic, GROUP_CLASSIC, describe_groups, groups)
 DEFINE_DESCRIBER(consumer, GROUP_CONSUMER, consumer_group_describe, group_ids)
 DEFINE_DESCRIBER(share, GROUP_SHARE, share_group_describe, group_ids)
-DEFINE_DESCRIBER(streams, GROUP_STREAMS, streams_group_describe, group_ids)
+DEFINE_DESCRIBER(streams, GROUP_STREAMS, streams_group_describe, group_ids,
+                 rq.weir_include_status = true)
 
 enum err group_view_members(struct cli *c, struct group_view *v, uint32_t parts)
 {
@@ -240,5 +245,5 @@ enum err group_view_members(struct cli *c, struct group_view *v, uint32_t parts)
             return e;
         }
     }
-    return OK;
+    return group_streams_resolve(c, v);
 }

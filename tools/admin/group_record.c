@@ -2,7 +2,7 @@
  *
  * WHY      What happened to a group stands there and nowhere else: the protocol tells how things are, not how they came
  *          to be so.
- * FORMAT   protocol/schema/group_records.json and consumer_group_records.json. Headers are Weir's own, and may lack.
+ * FORMAT   protocol/schema/{,consumer_,streams_}group_records.json. Headers are Weir's own, and may lack.
  * OWNER    Everything lives in the arena or in the record's bytes.
  */
 #include "tools/admin/group_record.h"
@@ -11,6 +11,7 @@
 #include "protocol/record.h"
 #include "schema/consumer_group_records.h"
 #include "schema/group_records.h"
+#include "schema/streams_group_records.h"
 
 enum { VERSION_BYTES = 2, JAVA_FACTOR = 31, SUPPLEMENTARY = 0x10000 };
 
@@ -67,10 +68,12 @@ enum err group_record_key(struct arena *arena, struct bytes key, struct group_re
     case GROUP_RECORD_CLASSIC:
     case GROUP_RECORD_CONSUMER:
     case GROUP_RECORD_TARGET:
+    case GROUP_RECORD_STREAMS:
         return read_group_key(arena, key, out);
     case GROUP_RECORD_MEMBER:
     case GROUP_RECORD_TARGET_MEMBER:
     case GROUP_RECORD_CURRENT:
+    case GROUP_RECORD_STREAMS_MEMBER:
         return read_member_key(arena, key, out);
     default:
         return fail(ERR_UNSUPPORTED, "unknown record type %d", out->kind);
@@ -127,18 +130,46 @@ static enum err read_target(struct arena *arena, struct bytes value, int16_t ver
     return OK;
 }
 
+static void set_member(struct arena *arena, struct group_record_member m, struct group_record *out)
+{
+    out->members = ARENA_NEW(arena, struct group_record_member);
+    out->member_count = out->members == NULL ? 0 : 1;
+    if (out->members != NULL) {
+        out->members[0] = m;
+    }
+}
+
 static enum err read_member(struct arena *arena, struct bytes value, int16_t version,
                             struct group_record *out)
 {
     struct consumer_group_member_metadata_value v;
 
     TRY(consumer_group_member_metadata_value_read(arena, value, version, &v));
-    out->members = ARENA_NEW(arena, struct group_record_member);
-    out->member_count = out->members == NULL ? 0 : 1;
-    if (out->member_count == 1) {
-        out->members[0] =
-            (struct group_record_member){out->member, v.client_id, v.client_host, v.instance_id};
-    }
+    set_member(arena,
+               (struct group_record_member){out->member, v.client_id, v.client_host, v.instance_id},
+               out);
+    return OK;
+}
+
+static enum err read_streams_epoch(struct arena *arena, struct bytes value, int16_t version,
+                                   struct group_record *out)
+{
+    struct streams_group_metadata_value v;
+
+    TRY(streams_group_metadata_value_read(arena, value, version, &v));
+    out->epoch = v.epoch;
+    return OK;
+}
+
+static enum err read_streams_member(struct arena *arena, struct bytes value, int16_t version,
+                                    struct group_record *out)
+{
+    struct streams_group_member_metadata_value v;
+
+    TRY(streams_group_member_metadata_value_read(arena, value, version, &v));
+    set_member(arena,
+               (struct group_record_member){out->member, v.client_id, v.client_host, v.instance_id},
+               out);
     return OK;
 }
 
@@ -190,6 +221,10 @@ enum err group_record_value(struct arena *arena, struct bytes value, struct byte
         return read_target(arena, value, version, out);
     case GROUP_RECORD_CURRENT:
         return read_current(arena, value, version, out);
+    case GROUP_RECORD_STREAMS:
+        return read_streams_epoch(arena, value, version, out);
+    case GROUP_RECORD_STREAMS_MEMBER:
+        return read_streams_member(arena, value, version, out);
     default:
         return OK; /* nothing in it is looked at */
     }

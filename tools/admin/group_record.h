@@ -18,6 +18,8 @@ enum group_record_kind {
     GROUP_RECORD_TARGET = 6,        /* epoch of the target assignment */
     GROUP_RECORD_TARGET_MEMBER = 7, /* what a member shall have */
     GROUP_RECORD_CURRENT = 8,       /* what a member has */
+    GROUP_RECORD_STREAMS = 17,      /* epoch of a streams group */
+    GROUP_RECORD_STREAMS_MEMBER = 19,
 };
 
 struct group_record_member {
@@ -28,16 +30,16 @@ struct group_record_member {
 struct group_record {
     int16_t kind; /* of enum group_record_kind, or another */
     struct bytes group;
-    struct bytes member; /* of kinds 5, 7 and 8 */
+    struct bytes member; /* of kinds 5, 7, 8 and 19 */
     bool gone;           /* a tombstone: the fields below are not there */
     int64_t timestamp_ms;
     struct bytes reason; /* header weir.reason; null: not told */
     int64_t pause_ms;    /* header weir.pause_ms; -1: not told */
 
     int64_t commit_ms; /* kinds 0 and 1 */
-    int32_t epoch;     /* kinds 2 (generation), 3, 6, 8 */
+    int32_t epoch;     /* kinds 2 (generation), 3, 6, 8, 17 */
     struct bytes protocol_type;
-    struct group_record_member *members; /* kind 2; kind 5: one */
+    struct group_record_member *members; /* kind 2; kinds 5 and 19: one */
     int32_t member_count;
 };
 

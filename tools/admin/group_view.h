@@ -53,6 +53,8 @@ struct group_offset {
     enum kafka_error commit_error;     /* why `committed` could not be read */
 };
 
+struct streams_group_describe_response_group;
+
 struct group_view_group {
     struct bytes name, state, protocol_type;
     struct bytes assignor; /* "" when there is none */
@@ -63,6 +65,8 @@ struct group_view_group {
     int32_t member_count;         /* -1: not told */
     struct group_offset *offsets; /* by topic and partition */
     int32_t offset_count;
+    /* The description of a streams group (group_streams.h); otherwise NULL. */
+    const struct streams_group_describe_response_group *streams;
     enum kafka_error error; /* of any question about it; the parts that failed are empty */
     struct bytes error_message;
     int64_t rank; /* group_page.c's sort key */

@@ -6,6 +6,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "tools/admin/group_streams.h"
 #include "tools/admin/group_text.h"
 #include "tools/admin/group_unknown.h"
 #include "tools/records/json_text.h"
@@ -67,6 +68,9 @@ static int print_summary(struct cli *c, const struct group_view_group *g)
     if (g->epoch >= 0) {
         (void)printf("  epoch %d, assignment epoch %d\n", g->epoch, g->assignment_epoch);
     }
+    if (g->streams != NULL) {
+        group_streams_print_status(c, g);
+    }
     return CLI_OK;
 }
 
@@ -79,6 +83,9 @@ static int print_text(struct cli *c, const struct group_view_group *g)
         (void)putchar('\n');
         group_members_add(c, members, g, false);
         exit = cli_table_end(members);
+    }
+    if (exit == CLI_OK && g->streams != NULL) {
+        exit = group_streams_print_tables(c, g);
     }
     if (exit == CLI_OK && g->offset_count > 0) {
         struct cli_table *offsets = offsets_begin(c, false);
@@ -137,8 +144,10 @@ static void print_topics(FILE *out, const struct string_array *topics)
     (void)fputs(topics->len <= 0 ? "[]" : "]", out);
 }
 
-static void print_member(FILE *out, const struct group_member *m)
+static void print_member(FILE *out, const struct group_view_group *g, int32_t at)
 {
+    const struct group_member *m = &g->members[at];
+
     (void)fputs("{\"member\":", out);
     json_text_print(out, m->id);
     print_text_or_null(out, "instance", m->instance);
@@ -152,6 +161,9 @@ static void print_member(FILE *out, const struct group_member *m)
         print_places(out, "target", &m->target);
     } else {
         (void)fputs(",\"target\":null", out);
+    }
+    if (g->streams != NULL) {
+        group_streams_print_member_json(out, g, at);
     }
     (void)fputc('}', out);
 }
@@ -183,10 +195,13 @@ static void print_object(FILE *out, const struct group_view_group *g)
     print_number_or_null(out, "assignment_epoch", g->assignment_epoch);
     print_number_or_null(out, "lag", group_lag(g));
     print_number_or_null(out, "lag_ms", group_lag_time_ms(g));
+    if (g->streams != NULL) {
+        group_streams_print_json(out, g);
+    }
     (void)fputs(",\"members\":[", out);
     for (int32_t i = 0; i < g->member_count; i++) {
         (void)fputs(i == 0 ? "" : ",", out);
-        print_member(out, &g->members[i]);
+        print_member(out, g, i);
     }
     (void)fputs("],\"offsets\":[", out);
     for (int32_t i = 0; i < g->offset_count; i++) {

@@ -4,6 +4,7 @@
  *            ok           members read, and are less than a minute behind
  *            behind       the oldest record not consumed is older than that
  *            rebalancing  members agree on who reads what at the moment
+ *            not ready    a streams group lacks topics, or they are wrongly partitioned
  *            unread       there are records, and no members; the table says "no consumers"
  *            idle         no members, and nothing to read
  *            no commit    members read, and nothing was committed yet
@@ -59,6 +60,9 @@ static const char *status_of(const struct group_view_group *g, int64_t lag, int6
     }
     if (is_rebalancing(g->state)) {
         return "rebalancing";
+    }
+    if (bytes_equal(g->state, BYTES("NotReady"))) {
+        return "not ready";
     }
     if (is_past_end(g)) {
         return "past end";

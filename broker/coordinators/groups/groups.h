@@ -78,12 +78,22 @@ struct group_listing {
 void groups_list(const struct groups *g, void (*fn)(void *context, const struct group_listing *l),
                  void *context);
 
+struct group_streams_numbers {
+    bool
+        is_known; /* false unless it is a streams group with members, whose topics were checked since it was loaded */
+    const char *not_ready; /* the reason, as a literal; NULL if it is ready */
+    int32_t active, standby;
+    int32_t
+        unassigned; /* tasks that are active on no member; -1 if the number of tasks is unknown */
+};
+
 /* What is measured of a group. Strings are valid during the call. */
 struct group_numbers {
     struct bytes id;
     size_t member_count;
     int32_t generation; /* of the classic protocol; the epoch of the consumer protocol */
     int32_t position_count;
+    struct group_streams_numbers streams;
 };
 
 /* One committed offset. Those of a topic come one after the other: number `at` of `of`. */

@@ -9,6 +9,7 @@ import { groupColumns, lagSamples, noGroups, recordLag, trendOf } from "./lag.js
 import { openReset } from "./reset.js";
 import { navigate } from "./router.js";
 import { settingsTab } from "./settings.js";
+import { TASK_COLUMNS, streamsNotices, topologyCard } from "./streams.js";
 import { tabbedScreen } from "./tabbed.js";
 import { listing, pageOf } from "./table.js";
 import { badge, code, emptyState, figures, link, nameText, pageHeader, topicLink } from "./widgets.js";
@@ -87,6 +88,7 @@ function lagTab(group) {
       return detail;
     },
     view: (detail) => [
+      streamsNotices(detail),
       figures({
         State: words(detail.state),
         Trend: trendOf(group),
@@ -124,25 +126,29 @@ function offsetList({ offsets, members }) {
 }
 
 export function membersTab(group) {
-  const assignment = (partitions) => [...Map.groupBy(partitions, (place) => place.topic)].map(([topic, places]) =>
-    h("div", topicLink(topic), ` ${places.map((place) => place.partition).join(", ")}`));
-  const columns = [
+  const assignment = (places) => [...Map.groupBy(places, (place) => place.topic)].map(([topic, ofTopic]) =>
+    h("div", topicLink(topic), ` ${ofTopic.map((place) => place.partition).join(", ")}`));
+  const identity = [
     { title: "Client", sort: "client", class: "wrap", cell: (row) => nameText(row.client) },
     { title: "Host", sort: "host", cell: (row) => plain(row.host?.replace(/^\//, "")) },
     { title: "Member id", class: "wrap", minor: true, cell: (row) => [code(row.member), row.instance && [" ", badge("quiet", `static: ${row.instance}`)]] },
-    { title: "Assigned partitions", class: "wrap", cell: (row) => (row.partitions.length > 0 ? assignment(row.partitions) : "None") },
   ];
+  const partitions = { title: "Assigned partitions", class: "wrap", cell: (row) => (row.partitions.length > 0 ? assignment(row.partitions) : "None") };
   return {
     label: "Members",
     needs: [["Describe", "group", group]],
     load: (query, signal) => getOne(["groups", group], signal),
-    view: ({ members }) => listing({
-      label: "Members",
-      columns,
-      key: (row) => row.member,
-      ...pageOf(members, (row) => `${row.client} ${row.host} ${row.member}`),
-      empty: emptyState("No members", "No client is connected to this group.", "groups"),
-    }),
+    view: (detail) => [
+      streamsNotices(detail),
+      listing({
+        label: "Members",
+        columns: detail.streams ? [...identity, ...TASK_COLUMNS] : [...identity, partitions],
+        key: (row) => row.member,
+        ...pageOf(detail.members, (row) => `${row.client} ${row.host} ${row.member}`),
+        empty: emptyState("No members", "No client is connected to this group.", "groups"),
+      }),
+      topologyCard(detail),
+    ],
   };
 }
 

@@ -15,6 +15,7 @@ const STATUSES = {
   idle: ["quiet", "Idle", "No records are waiting, and no consumer is connected"],
   "no commit": ["warn", "No commits", "Consumers are connected, but have not committed an offset"],
   rebalancing: ["info", "Rebalancing", "The consumers are agreeing on who reads which partition"],
+  "not ready": ["bad", "Not ready", "Topics of this Kafka Streams application are missing or wrongly partitioned"],
   unknown: ["warn", "Unknown", "The lag could not be measured"],
 };
 

@@ -243,6 +243,7 @@ static bool count_tasks(struct plan *p, int32_t *task_counts)
         }
         total += task_counts[i];
     }
+    p->layout->task_total = (int32_t)MIN(total, INT32_MAX);
     return total <= STREAMS_TASKS_MAX ||
            reject(p, STREAMS_INCORRECTLY_PARTITIONED_TOPICS,
                   arena_format(&p->scratch,
@@ -341,7 +342,17 @@ void streams_layout_free(struct streams_layout *l)
     if (l != NULL) {
         *l->memory -= l->arena.bytes;
         arena_deinit(&l->arena);
+        mem_counted_free(l->failure);
         mem_counted_free(l);
+    }
+}
+
+void streams_layout_set_failure(struct streams_layout *l, struct bytes text)
+{
+    mem_counted_free(l->failure);
+    l->failure = mem_counted_alloc(l->memory, text.len + 1);
+    if (l->failure != NULL && text.len > 0) {
+        memcpy(l->failure, text.at, text.len);
     }
 }
 

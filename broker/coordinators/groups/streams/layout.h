@@ -32,16 +32,19 @@ struct streams_internal_topic {
     bool is_missing;
 };
 
-/* Immutable. It points into its topology, so free it first. */
+/* Immutable, except for `failure`. It points into its topology, so free it first. */
 struct streams_layout {
     /* STREAMS_READY, or one of the three statuses about topics. Tasks are assigned only if it is STREAMS_READY. */
     enum streams_status status;
     struct bytes detail; /* the text of the status; null if ready */
     /* By subtopology index. NULL unless the status is STREAMS_READY or STREAMS_MISSING_INTERNAL_TOPICS. */
     const int32_t *task_counts;
+    int32_t task_total;
     /* Sorted by name. Empty if task_counts is NULL. */
     const struct streams_internal_topic *internal_topics;
     int32_t internal_topic_count;
+    char
+        *failure; /* why the missing topics were not created, to be appended to `detail`; or NULL */
     struct arena arena;
     size_t *memory;
 };
@@ -63,6 +66,9 @@ enum err streams_layout_new(const struct streams_topology *t, struct streams_top
                             struct streams_layout **out);
 /* NULL is allowed. */
 void streams_layout_free(struct streams_layout *l);
+
+/* Replaces l->failure with a copy of the text, or with NULL if there is no memory. */
+void streams_layout_set_failure(struct streams_layout *l, struct bytes text);
 
 /* The required partition count of an internal topic, or 0 if it is not known. */
 int32_t streams_layout_partitions(const struct streams_layout *l, struct bytes topic);

@@ -223,6 +223,7 @@ static void streams_measure(const struct group *group, struct group_numbers *out
 {
     out->member_count = group->streams->base.members.len;
     out->generation = group->streams->base.epoch;
+    out->streams = streams_numbers(group->streams);
 }
 
 static enum kafka_error streams_check_commit(struct groups *g, struct group *group,

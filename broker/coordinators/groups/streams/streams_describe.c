@@ -173,6 +173,9 @@ void group_streams_describe(struct groups *g, struct coordinator_call *c)
                                           group == NULL ? "not found" : "is not a streams group");
     } else {
         show_group(g, group->streams, c->arena, out);
+        if (in->weir_include_status) {
+            streams_describe_status(group->streams, c->arena, out);
+        }
         if (in->include_topology_description) {
             out->topology_description_status = DESCRIPTION_NOT_STORED;
         }

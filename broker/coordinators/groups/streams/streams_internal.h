@@ -136,6 +136,15 @@ void streams_put_targets(struct groups *g, struct group *group);
 void streams_respond(struct groups *g, const struct streams_member *m,
                      struct coordinator_call *call, bool with_tasks);
 
+/* ---- streams_status.c: what operators see ---- */
+
+struct streams_group_describe_response_group;
+
+/* Sets out->weir_status, from the layout as it is. */
+void streams_describe_status(const struct streams_group *sg, struct arena *a,
+                             struct streams_group_describe_response_group *out);
+struct group_streams_numbers streams_numbers(const struct streams_group *sg);
+
 /* ---- streams_endpoints.c: the map for interactive queries ---- */
 
 /* Members will be sent the map again. */

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "broker/coordinators/groups/groups.h"
 #include "broker/coordinators/groups/streams/layout.h"
 #include "schema/create_topics.h"
 
@@ -17,3 +18,12 @@ enum { STREAMS_CREATED_TOPICS_MAX = 1000 };
  * (broker/coordinators/streams_topics.h) in coordinator_request.done. */
 struct create_topics_request *streams_missing_topics(struct arena *a,
                                                      const struct streams_layout *l);
+
+struct streams_creation_failure {
+    struct bytes group_id;
+    struct bytes cause; /* the text that was appended to the member's status */
+};
+
+/* Keeps the cause in memory for StreamsGroupDescribe, until the group's topics change. call->in is a struct streams_creation_failure,
+ * and call->out is not used. */
+group_operation group_streams_creation_failed;
