@@ -160,7 +160,10 @@ enum kafka_error group_consumer_protocol_refusal(const struct request *rq)
     struct bytes protocols =
         config_text(rq->core->node->config, CONFIG_GROUP_COORDINATOR_REBALANCE_PROTOCOLS);
 
-    return config_list_has(protocols, BYTES("consumer")) ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
+    return config_list_has(protocols, BYTES("consumer")) &&
+                   feature_is_on(rq->image, GROUP_VERSION_FEATURE)
+               ? KAFKA_NONE
+               : KAFKA_UNSUPPORTED_VERSION;
 }
 
 const struct groups *group_machine_groups(const struct machine *m)

@@ -3,6 +3,7 @@
  */
 #include "schema/share_group_describe.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/share/share_feature.h"
 #include "broker/handlers/handler.h"
 #include "broker/security/access.h"
 
@@ -82,6 +83,9 @@ void handle_share_group_describe(struct request *rq, const struct share_group_de
     }
     out->groups = share_group_describe_response_groups_new(rq->arena, in->group_ids.len);
     r->count = out->groups.len;
+    if (image_allows(rq->image, FEATURE_LEVEL_1) && share_feature_refusal(rq).at != NULL) {
+        r->refusal = KAFKA_UNSUPPORTED_VERSION;
+    }
     r->key_of = group_of;
     r->refuse = refuse;
     r->authorize = authorize;

@@ -4,6 +4,7 @@
  * A heartbeat may also prepare partitions that were added to a topic. If that fails, a later heartbeat tries again.
  */
 #include "schema/share_group_heartbeat.h"
+#include "broker/coordinators/share/share_feature.h"
 #include "broker/coordinators/share/share_job.h"
 #include "broker/handlers/handler.h"
 #include "broker/security/access.h"
@@ -23,6 +24,10 @@ void handle_share_group_heartbeat(struct request *rq,
                                   const struct share_group_heartbeat_request *in,
                                   struct share_group_heartbeat_response *out)
 {
+    if (image_allows(rq->image, FEATURE_LEVEL_1) && share_feature_refusal(rq).at != NULL) {
+        out->error_code = KAFKA_UNSUPPORTED_VERSION; /* without a message, as in Kafka */
+        return;
+    }
     for (int32_t i = 0; i < in->subscribed_topic_names.len; i++) {
         if (!access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC, in->subscribed_topic_names.at[i])) {
             out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;

@@ -1,6 +1,6 @@
 /* broker/handlers/update_features.c: UpdateFeatures (KIP-584, KIP-778): changes the cluster's finalized feature levels.
  *
- * Most features have only one level in Weir, so an update to that level does nothing. One invalid update fails the whole request.
+ * An update to the current level does nothing, and metadata.version has no other. One invalid update fails the whole request.
  * A request that changes a level goes to the controller, which validates it again.
  */
 #include "schema/update_features.h"
@@ -19,6 +19,16 @@ struct update {
     struct update_features_response *out;
 };
 
+/* Nodes below FEATURE_LEVEL_4 store only the level of transaction.version, and would ignore that another feature is off. */
+static bool needs_newer_cluster(const struct feature *f, const struct image *now, int16_t level)
+{
+    enum kafka_feature feature = kafka_feature_find(f->name);
+
+    return feature != KAFKA_FEATURE_COUNT && feature != TRANSACTION_VERSION_FEATURE &&
+           !image_allows(now, FEATURE_LEVEL_4) &&
+           (level != f->highest || level != feature_level(f, now));
+}
+
 /* Returns why the update is invalid, or null if it is valid. */
 static struct bytes why_not(const struct request *rq, const struct image *now,
                             const struct update_features_request_feature_update *u)
@@ -35,7 +45,7 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         return BYTES_NULL; /* disables a Kafka feature that Weir lacks: nothing to do */
     }
     if (f == NULL) {
-        return BYTES("the feature is not supported");
+        return BYTES("Weir does not support this feature.");
     }
     if (u->max_version_level < f->lowest || u->max_version_level > f->highest) {
         return arena_format(rq->arena, "level %d is not supported, only levels %d to %d",
@@ -45,6 +55,9 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         return BYTES(
             "it is raised automatically when all nodes support the next level and none has "
             "weir.feature.level.max set; it cannot be lowered");
+    }
+    if (needs_newer_cluster(f, now, u->max_version_level)) {
+        return BYTES(FEATURE_LEVEL_ADVICE);
     }
     bool lower = u->max_version_level < feature_level(f, now);
     bool may_lower = rq->version >= TYPES_FROM ? !upgrade : u->allow_downgrade;
@@ -70,17 +83,33 @@ static bool is_refused(const struct update *u, const struct image *now)
     return false;
 }
 
-/* Returns the new level of transaction.version, the only feature that a request can change, or -1 for no change. */
-static int16_t new_level(const struct update *u, const struct image *now)
+/* Returns the feature's new level, or -1 for no change. The request must be valid. */
+static int16_t new_level(const struct update *u, const struct image *now,
+                         enum kafka_feature feature)
 {
-    int16_t level = feature_level(feature_find(TRANSACTION_VERSION), now), wanted = level;
+    int16_t wanted = -1;
 
-    for (int32_t i = 0; i < u->in->feature_updates.len; i++) {
+    for (int32_t i = 0; i < u->in->feature_updates.len && !u->in->validate_only; i++) {
         const struct update_features_request_feature_update *one = &u->in->feature_updates.at[i];
 
-        wanted = bytes_equal(one->feature, TRANSACTION_VERSION) ? one->max_version_level : wanted;
+        if (kafka_feature_find(one->feature) == feature) {
+            wanted = one->max_version_level;
+        }
     }
-    return wanted == level || u->in->validate_only ? -1 : wanted;
+    if (wanted >= 0 && wanted == feature_level(feature_find(kafka_feature_name(feature)), now)) {
+        return -1;
+    }
+    return wanted;
+}
+
+static bool changes_anything(const struct update *u, const struct image *now)
+{
+    bool changes = false;
+
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
+        changes = changes || new_level(u, now, f) >= 0;
+    }
+    return changes;
 }
 
 static void answer(struct update *u)
@@ -98,10 +127,14 @@ static void answer(struct update *u)
 static void decide_update(struct metadata *m, struct metadata_change *change)
 {
     struct update *u = CONTAINER_OF(change, struct update, change);
-    int16_t level = is_refused(u, metadata_draft(m)) ? -1 : new_level(u, metadata_draft(m));
+    bool is_valid = !is_refused(u, metadata_draft(m));
 
-    if (level >= 0) {
-        metadata_put_kafka_feature(m, TRANSACTION_VERSION_FEATURE, level);
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; is_valid && f < KAFKA_FEATURE_COUNT; f++) {
+        int16_t level = new_level(u, metadata_draft(m), f);
+
+        if (level >= 0) {
+            metadata_put_kafka_feature(m, f, level);
+        }
     }
     answer(u);
 }
@@ -128,7 +161,7 @@ void handle_update_features(struct request *rq, const struct update_features_req
     }
     *u = (struct update){
         .change = {.decide = decide_update, .done = updated}, .rq = rq, .in = in, .out = out};
-    if (is_refused(u, rq->image) || new_level(u, rq->image) < 0) {
+    if (is_refused(u, rq->image) || !changes_anything(u, rq->image)) {
         answer(u);
         return;
     }

@@ -11,9 +11,10 @@
 enum { KAFKA_3_3 = 7, KAFKA_4_4 = 33 }; /* levels of metadata.version */
 
 static const struct feature features[] = {
-    {GROUP_VERSION, 0, 1, 1, API_CONSUMER_GROUP_HEARTBEAT},
+    {GROUP_VERSION, 0, 0, 1, API_CONSUMER_GROUP_HEARTBEAT},
     {BYTES("metadata.version"), KAFKA_3_3, KAFKA_4_4, KAFKA_4_4, API_UPDATE_FEATURES},
-    {SHARE_VERSION, 0, 2, 2, API_SHARE_FETCH},
+    {SHARE_VERSION, 0, 0, 2, API_SHARE_FETCH}, /* level 1 behaves like level 2 */
+    {STREAMS_VERSION, 0, 0, 1, API_STREAMS_GROUP_HEARTBEAT},
     {TRANSACTION_VERSION, 0, 0, 2, API_END_TXN},
     {WEIR_FEATURE_LEVEL, 0, 0, FEATURE_LEVEL_LATEST, API_UPDATE_FEATURES},
 };

@@ -45,6 +45,7 @@ TEST(features_are_told_at_their_highest_level)
     } wanted[] = {{BYTES("group.version"), 0, 1},
                   {BYTES("metadata.version"), 7, 33},
                   {BYTES("share.version"), 0, 2},
+                  {BYTES("streams.version"), 0, 1},
                   {BYTES("transaction.version"), 0, 2},
                   {BYTES("weir.feature.level"), 0, 4}};
 

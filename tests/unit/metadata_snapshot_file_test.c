@@ -57,6 +57,7 @@ static struct bench bench_new(int32_t partitions)
     write_config(&w, RESOURCE_GROUP, BYTES("g"), BYTES("consumer.session.timeout.ms"),
                  BYTES("50000"));
     metadata_write_feature(&w, TRANSACTION_VERSION, 1);
+    metadata_write_feature(&w, SHARE_VERSION, 0);
     metadata_write_feature(&w, WEIR_FEATURE_LEVEL, 1);
     CHECK_OK(metadata_writer_finish(&w, 1000, 0, &batch, &b.image));
     metadata_writer_drop(&w);
@@ -128,8 +129,9 @@ static void check_same_topic(const struct image_topic *x, const struct image_top
 
 static void check_same(const struct image *x, const struct image *y)
 {
-    CHECK_EQ(image_kafka_feature(x, TRANSACTION_VERSION_FEATURE),
-             image_kafka_feature(y, TRANSACTION_VERSION_FEATURE));
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
+        CHECK_EQ(image_kafka_feature(x, f), image_kafka_feature(y, f));
+    }
     CHECK_EQ(image_topic_count(x), image_topic_count(y));
     for (int32_t i = 0; i < image_topic_count(x); i++) {
         check_same_topic(image_topic_at(x, i), image_topic_at(y, i));

@@ -8,6 +8,7 @@
 
 #include "broker/calls/broker_call.h"
 #include "broker/coordinators/group_machine.h"
+#include "broker/coordinators/share/share_feature.h"
 #include "broker/image/leaders.h"
 #include "broker/security/owner.h"
 #include "schema/apis.h"
@@ -402,9 +403,9 @@ void share_job_start(struct share_job *job, group_operation *plan)
     request_hold(job->rq);
     job->rq->handler_state = job;
     job->rq->sent = cancel;
-    if (!image_allows(job->rq->image, FEATURE_LEVEL_1)) {
+    if (share_feature_refusal(job->rq).at != NULL) {
         job->work.error = KAFKA_UNSUPPORTED_VERSION;
-        job->work.message = BYTES("Share groups are not available yet: " FEATURE_LEVEL_ADVICE);
+        job->work.message = share_feature_refusal(job->rq);
         end(job);
     } else if (plan == NULL) {
         call_leaders(job);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "broker/coordinators/share/share_feature.h"
 #include "broker/core/node.h"
 #include "broker/security/access.h"
 
@@ -408,9 +409,8 @@ static void sort_targets(struct share_request *r)
 /* Validates the request. Returns false if it was rejected. */
 static bool check(struct share_request *r)
 {
-    if (!image_allows(r->rq->image, FEATURE_LEVEL_1)) {
-        refuse(r, KAFKA_UNSUPPORTED_VERSION,
-               BYTES("Share groups are not available yet: " FEATURE_LEVEL_ADVICE));
+    if (share_feature_refusal(r->rq).at != NULL) {
+        refuse(r, KAFKA_UNSUPPORTED_VERSION, share_feature_refusal(r->rq));
     } else if (r->call.group.len == 0) {
         refuse(r, KAFKA_INVALID_REQUEST, BYTES("The group id is empty."));
     } else if (r->call.member.len == 0 || r->call.member.len > MEMBER_ID_BYTES_MAX) {
