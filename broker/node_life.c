@@ -79,6 +79,7 @@
 #include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
 #include "broker/sqs/route/router.h"
+#include "broker/telemetry/telemetry_core.h"
 #include "broker/tiering/tiering.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
@@ -185,6 +186,7 @@ static const struct core_module parts[] = {
      .release = cluster_backup_release},
     {.release = broker_calls_free},
     {.free = quota_buckets_free},
+    {.image_changed = telemetry_image_changed, .free = telemetry_free},
     {.open = admission_open, .stop = admission_stop},
     {.turn = connections_go_on,
      .turn_end = connections_send,

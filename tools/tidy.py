@@ -31,7 +31,7 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry objects", "clients": "controller", "maps": "partition",
              "objects": "core", "tiering": "maps objects", "queues": "tiering",
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "sqs": "coordinators",
-             "metrics": "links sqs", "http": "metrics", "restore": "tiering", "handlers": "links restore sqs"}
+             "metrics": "links sqs telemetry", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "telemetry links restore sqs"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|outbound/outbound_settings|"
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`

@@ -7,7 +7,7 @@
 #include "broker/core/client_view.h"
 #include "broker/core/request.h"
 
-enum { CLIENT_ID_BYTES_KEPT = 96, CLIENT_SOFTWARE_BYTES_KEPT = 48 };
+enum { CLIENT_ID_BYTES_KEPT = 96, CLIENT_SOFTWARE_BYTES_KEPT = 80 };
 
 /* Embedded in a connection, and zero-initialized. Strings that do not fit are truncated. */
 struct client_identity {

@@ -254,6 +254,8 @@ void dispatch_serve(struct exchange *e, struct bytes frame)
         return;
     }
     rq->holds = 1;
+    rq->client_software =
+        e->connection == NULL ? BYTES_NULL : bytes_of(e->connection->identity.software);
     if (!e->row->for_controller || !forward_request(e, frame)) {
         request_enter(rq, e->row);
     }

@@ -17,6 +17,7 @@
 #include "broker/controller/queue_topics.h"
 #include "broker/controller/remote_topics.h"
 #include "broker/controller/topic_plan.h"
+#include "broker/image/client_subscriptions.h"
 #include "broker/image/validation_settings.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/owner.h"
@@ -99,6 +100,10 @@ static const struct config_info *info_of(const struct plan *p, struct bytes key)
         enum group_config_key k = group_config_find(key);
         return k == GROUP_CONFIG_KEY_COUNT ? NULL : group_config_info(k);
     }
+    if (p->a->type == RESOURCE_CLIENT_METRICS) {
+        enum subscription_key k = subscription_key_find(key);
+        return k == SUBSCRIPTION_KEY_COUNT ? NULL : subscription_key_info(k);
+    }
     enum config_key k = config_name_of(key).key;
     return k == CONFIG_KEY_COUNT ? NULL : config_info(k);
 }
@@ -112,6 +117,9 @@ static struct bytes default_of(struct plan *p, struct bytes key)
     }
     if (p->a->type == RESOURCE_GROUP) {
         return group_config_default(&p->view, group_config_find(key), &from);
+    }
+    if (p->a->type == RESOURCE_CLIENT_METRICS) {
+        return bytes_of(subscription_key_info(subscription_key_find(key))->default_text);
     }
     return config_view_text(&p->view, config_name_of(key).key, &from);
 }
@@ -201,6 +209,11 @@ static bool unknown_key(struct plan *p, struct bytes key)
 {
     const char *kind = p->a->type == RESOURCE_TOPIC ? "topic" : "group";
 
+    if (p->a->type == RESOURCE_CLIENT_METRICS) {
+        return refuse_alteration(
+            p, KAFKA_INVALID_REQUEST,
+            arena_format(p->arena, "Unknown client metrics configuration: %.*s", BYTES_ARG(key)));
+    }
     return refuse_alteration(
         p, KAFKA_INVALID_CONFIG,
         arena_format(p->arena, "Unknown %s config name: %.*s", kind, BYTES_ARG(key)));
@@ -470,6 +483,39 @@ static bool plan_group(struct plan *p, const struct image *image)
     return check_group_levels(p, image) && set_owner(p, image);
 }
 
+static bool plan_subscription(struct plan *p, const struct image *image)
+{
+    const struct image_resource *r =
+        image_resource_find(image, RESOURCE_CLIENT_METRICS, p->a->name);
+
+    if (p->a->name.len == 0) {
+        return refuse_alteration(p, KAFKA_INVALID_REQUEST,
+                                 BYTES("The subscription name is empty."));
+    }
+    if (!image_allows(image, FEATURE_LEVEL_4)) {
+        return refuse_alteration(
+            p, KAFKA_UNSUPPORTED_VERSION,
+            BYTES("Client telemetry is not available yet: " FEATURE_LEVEL_ADVICE "."));
+    }
+    if (r != NULL) {
+        p->own = (struct own_configs){r->configs, r->config_count};
+    }
+    if (!apply_all(p)) {
+        return false;
+    }
+    p->a->adds_subscription = r == NULL && p->count > 0;
+    if (p->a->adds_subscription &&
+        client_subscription_count(image) + p->a->subscriptions_added >= SUBSCRIPTIONS_MAX) {
+        return refuse_alteration(
+            p, KAFKA_POLICY_VIOLATION,
+            arena_format(p->arena, "A cluster can have at most %d subscriptions. Delete one first.",
+                         SUBSCRIPTIONS_MAX));
+    }
+    p->a->error =
+        client_subscription_check((struct own_configs){p->at, p->count}, p->arena, &p->a->message);
+    return p->a->error == KAFKA_NONE;
+}
+
 static bool plan_thing(struct plan *p, const struct image *image)
 {
     switch (p->a->type) {
@@ -479,6 +525,8 @@ static bool plan_thing(struct plan *p, const struct image *image)
         return plan_broker(p, image);
     case RESOURCE_GROUP:
         return plan_group(p, image);
+    case RESOURCE_CLIENT_METRICS:
+        return plan_subscription(p, image);
     case RESOURCE_LOGGER:
         return plan_loggers(p);
     default:
@@ -487,7 +535,7 @@ static bool plan_thing(struct plan *p, const struct image *image)
             arena_format(
                 p->arena,
                 "Resource type %d cannot be altered. Supported types are topic (2), broker (4), "
-                "broker logger (8) and group (32).",
+                "broker logger (8), client metrics (16) and group (32).",
                 p->a->type));
     }
 }

@@ -27,6 +27,8 @@ struct config_alteration {
     int32_t count;
     bool replace;                /* what is set and not named is taken away */
     const struct caller *caller; /* becomes the owner of a group (broker/security/owner.h) */
+    int32_t subscriptions_added; /* by the earlier items of the same request */
+    bool adds_subscription;      /* set by the plan */
     enum kafka_error error;
     struct bytes message; /* null without error */
     /* What is to be written; a null value takes away. */

@@ -21,11 +21,14 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
 {
     struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
     struct arena *arena = all->rq->arena;
+    int32_t subscriptions_added = 0;
 
     for (int32_t i = 0; i < all->count && !arena->exhausted; i++) {
         struct config_alteration *a = &all->items[i];
         if (is_for_metadata(a)) {
+            a->subscriptions_added = subscriptions_added;
             alter_config_plan(a, metadata_draft(m), metadata_core(m)->config, arena);
+            subscriptions_added += a->adds_subscription && a->error == KAFKA_NONE;
         }
     }
     for (int32_t i = 0; i < all->count && !all->validate_only && !arena->exhausted; i++) {

@@ -12,8 +12,10 @@
 
 #include "broker/controller/readiness.h"
 #include "broker/core/node.h"
+#include "broker/image/client_subscriptions.h"
 #include "broker/image/features.h"
 #include "protocol/message.h"
+#include "schema/apis.h"
 
 enum {
     SOFTWARE_FROM = 3,
@@ -92,6 +94,15 @@ static void fill_features(const struct request *rq, struct api_versions_response
     }
 }
 
+/* Clients begin to send telemetry requests when they see the two APIs, so these are listed only while a subscription exists. */
+static bool is_advertised(const struct request *rq, const struct api_info *api)
+{
+    if (api->key == API_GET_TELEMETRY_SUBSCRIPTIONS || api->key == API_PUSH_TELEMETRY) {
+        return client_subscription_count(rq->image) > 0 && request_may_use(rq, api);
+    }
+    return api->key < API_OWN_FIRST && request_may_use(rq, api);
+}
+
 void handle_api_versions(struct request *rq, const struct api_versions_request *in,
                          struct api_versions_response *out)
 {
@@ -104,7 +115,7 @@ void handle_api_versions(struct request *rq, const struct api_versions_request *
     out->api_keys.len = 0;
     for (int32_t i = 0; i < room; i++) {
         const struct api_info *api = dispatch_rows[i].api;
-        if (api->key < API_OWN_FIRST && request_may_use(rq, api)) {
+        if (is_advertised(rq, api)) {
             out->api_keys.at[out->api_keys.len++] =
                 (struct api_versions_response_api_key){.api_key = api->key,
                                                        .min_version = api->advertise_from,

@@ -1,7 +1,7 @@
 /* broker/handlers/describe_configs.c: DescribeConfigs (KIP-133, KIP-226, KIP-569): topics, this broker, groups.
  *
  * Resource 2 is a topic, 4 a broker: its own number, or "" for what was changed for all brokers; 32 a group
- * (KIP-848), which need not exist; 8 the loggers of a broker. Client metrics (16) are refused: there are none.
+ * (KIP-848), which need not exist; 8 the loggers of a broker. 16 is a subscription to client metrics, which need not exist either.
  */
 #include "schema/describe_configs.h"
 #include "broker/handlers/handler.h"
@@ -175,6 +175,29 @@ static void describe_group(const struct description *d)
     }
 }
 
+static void describe_subscription(const struct description *d)
+{
+    const struct image_resource *r =
+        image_resource_find(d->rq->image, RESOURCE_CLIENT_METRICS, d->resource->resource_name);
+    struct own_configs own = r == NULL ? (struct own_configs){NULL, 0}
+                                       : (struct own_configs){r->configs, r->config_count};
+
+    if (d->resource->resource_name.len == 0) {
+        refuse_describe_configs(d, KAFKA_INVALID_REQUEST, BYTES("The subscription name is empty."));
+        return;
+    }
+    d->out->configs = describe_configs_response_configs_new(d->rq->arena, SUBSCRIPTION_KEY_COUNT);
+    int32_t room = d->out->configs.len;
+    d->out->configs.len = 0;
+    for (int32_t i = 0; i < room; i++) {
+        struct described_config c;
+        describe_subscription_config((enum subscription_key)i, own, &c);
+        if (wanted(d->resource, c.name)) {
+            add(d, &c);
+        }
+    }
+}
+
 void handle_describe_configs(struct request *rq, const struct describe_configs_request *in,
                              struct describe_configs_response *out)
 {
@@ -199,10 +222,13 @@ void handle_describe_configs(struct request *rq, const struct describe_configs_r
             describe_group(&d);
         } else if (d.resource->resource_type == RESOURCE_LOGGER) {
             describe_loggers(&d);
+        } else if (d.resource->resource_type == RESOURCE_CLIENT_METRICS) {
+            describe_subscription(&d);
         } else {
-            refuse_describe_configs(&d, KAFKA_INVALID_REQUEST,
-                                    BYTES("Unsupported resource type. Supported types are topic "
-                                          "(2), broker (4), broker logger (8) and group (32)."));
+            refuse_describe_configs(
+                &d, KAFKA_INVALID_REQUEST,
+                BYTES("Unsupported resource type. Supported types are topic "
+                      "(2), broker (4), broker logger (8), client metrics (16) and group (32)."));
         }
     }
 }

@@ -1,13 +1,12 @@
 /* broker/handlers/list_config_resources.c: ListConfigResources (KIP-1142): what has settings that can be told.
  *
- * Version 0 asks for client metrics, of which there are none. From version 1 on it names types, or none for all:
- * groups that have settings of their own, brokers, topics. Loggers and client metrics are known types with nothing
- * in them.
+ * Version 0 lists the subscriptions to client metrics. From version 1 on the request names types, or none for all: groups that
+ * have settings of their own, subscriptions, brokers and topics. Loggers are a known type without resources.
  */
 #include "schema/list_config_resources.h"
 #include "broker/handlers/handler.h"
 
-enum { TYPES_FROM = 1, TYPE_LOGGER = 8, TYPE_CLIENT_METRICS = 16 };
+enum { TYPES_FROM = 1, TYPE_LOGGER = 8 };
 
 static bool wanted(const struct list_config_resources_request *in, int8_t type)
 {
@@ -24,7 +23,7 @@ static bool types_known(const struct list_config_resources_request *in)
     for (int32_t i = 0; i < in->resource_types.len; i++) {
         int8_t type = in->resource_types.at[i];
         if (type != RESOURCE_TOPIC && type != RESOURCE_BROKER && type != RESOURCE_GROUP &&
-            type != TYPE_LOGGER && type != TYPE_CLIENT_METRICS) {
+            type != TYPE_LOGGER && type != RESOURCE_CLIENT_METRICS) {
             return false;
         }
     }
@@ -40,11 +39,12 @@ static void add(struct list_config_resources_response *out, int8_t type, struct 
     r->resource_name = name;
 }
 
-static void list_groups(const struct image *image, struct list_config_resources_response *out)
+static void list_stored(const struct image *image, int8_t type,
+                        struct list_config_resources_response *out)
 {
     for (int32_t i = 0; i < image_resource_count(image); i++) {
         const struct image_resource *r = image_resource_at(image, i);
-        if (r->type == RESOURCE_GROUP) {
+        if (r->type == type) {
             add(out, r->type, r->name);
         }
     }
@@ -58,9 +58,6 @@ void handle_list_config_resources(struct request *rq,
     int32_t room =
         image_resource_count(image) + image_broker_count(image) + image_topic_count(image);
 
-    if (rq->version < TYPES_FROM) {
-        return;
-    }
     if (!types_known(in)) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
         return;
@@ -70,8 +67,15 @@ void handle_list_config_resources(struct request *rq,
         return;
     }
     out->config_resources.len = 0;
+    if (rq->version < TYPES_FROM) {
+        list_stored(image, RESOURCE_CLIENT_METRICS, out);
+        return;
+    }
     if (wanted(in, RESOURCE_GROUP)) {
-        list_groups(image, out);
+        list_stored(image, RESOURCE_GROUP, out);
+    }
+    if (wanted(in, RESOURCE_CLIENT_METRICS)) {
+        list_stored(image, RESOURCE_CLIENT_METRICS, out);
     }
     for (int32_t i = 0; wanted(in, RESOURCE_BROKER) && i < image_broker_count(image); i++) {
         add(out, RESOURCE_BROKER,

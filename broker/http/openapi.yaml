@@ -970,7 +970,8 @@ components:
         kind: {enum: [topic, dead-letter topic, share group]}
         result: {enum: [created, updated, exists]}
     Client:
-      required: [client_id, principal, address, software, node, listener, connected_ms, bytes]
+      required: [client_id, principal, address, software, node, listener, connected_ms, bytes, instance_id, latency_avg_us, latency_max_us,
+                 errors, retries, metrics_age_ms]
       properties:
         client_id: {type: [string, "null"], description: The first 95 bytes}
         principal: {type: [string, "null"], description: Null until the client has logged in}
@@ -980,6 +981,12 @@ components:
         listener: {type: string}
         connected_ms: {type: integer, description: For how long}
         bytes: {type: integer, description: Received and sent}
+        instance_id: {type: [string, "null"], description: This and the following are null unless the client pushes its metrics over this connection}
+        latency_avg_us: {type: [integer, "null"], description: "Of produce or fetch requests, as the client measures it"}
+        latency_max_us: {type: [integer, "null"]}
+        errors: {type: [integer, "null"], description: "Failed records, rebalances or acknowledgements since the client started"}
+        retries: {type: [integer, "null"], description: Records that the producer sent again since it started}
+        metrics_age_ms: {type: [integer, "null"], description: Time since the client's last push}
     Permissions:
       required: [resource_type, resource_name, operations]
       properties:

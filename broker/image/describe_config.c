@@ -126,6 +126,20 @@ bool describe_group_config(const struct config_view *v, enum group_config_key ke
     return true;
 }
 
+void describe_subscription_config(enum subscription_key key, struct own_configs own,
+                                  struct described_config *out)
+{
+    const struct config_info *info = subscription_key_info(key);
+    struct bytes value = own_config(own, bytes_of(info->name));
+
+    *out = description_of(info);
+    out->value = bytes_of(info->default_text);
+    out->source = DESCRIBED_DEFAULT;
+    if (value.at != NULL) {
+        set_own(out, value, DESCRIBED_CLIENT_METRICS);
+    }
+}
+
 /* A broker key and those that count while it is not set: log.retention.ms, then the minutes, then the hours. */
 static const char *with_coarser(const struct config_info *info)
 {

@@ -2,6 +2,7 @@
  * DescribeConfigs. Everything made lives in the arena. */
 #pragma once
 
+#include "broker/image/client_subscriptions.h"
 #include "broker/image/config_view.h"
 
 /* Numbers of the protocol (ConfigSource); those of brokers are enum config_level. */
@@ -12,6 +13,7 @@ enum described_source {
     DESCRIBED_STATIC_BROKER = CONFIG_LEVEL_STATIC,
     DESCRIBED_DEFAULT = CONFIG_LEVEL_DEFAULT,
     DESCRIBED_LOGGER = 6,
+    DESCRIBED_CLIENT_METRICS = 7,
     DESCRIBED_GROUP = 8,
 };
 
@@ -49,3 +51,5 @@ bool describe_other_config(const struct config_view *v, bool for_all, int32_t at
 /* False: an internal key that is not set. */
 bool describe_group_config(const struct config_view *v, enum group_config_key key,
                            struct own_configs own, struct described_config *out);
+void describe_subscription_config(enum subscription_key key, struct own_configs own,
+                                  struct described_config *out);

@@ -599,7 +599,7 @@ static void advance(struct metrics_page *p, enum unit unit)
 static bool write_unit(struct metrics_page *p)
 {
     if (p->tour.image == NULL || p->family == COUNT_OF(families)) {
-        return false;
+        return metrics_clients_write_next(&p->tour.clients, &p->text);
     }
     const struct family *f = &families[p->family];
     if (!p->begun) {

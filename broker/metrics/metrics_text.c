@@ -12,6 +12,8 @@
 
 #include "base/text.h"
 
+#include <stdio.h>
+
 enum {
     NUMBER_BYTES_MAX = 20, /* of a 64-bit number with its sign */
     LABELS_BYTES_MAX = 8 * METRICS_LABEL_BYTES_MAX,
@@ -215,6 +217,16 @@ void metrics_text_seconds(struct metrics_text *t, uint64_t us)
         put_u8(&t->text, (uint8_t)('0' + us / unit % DECIMAL));
     }
     put_u8(&t->text, '\n');
+}
+
+void metrics_text_real(struct metrics_text *t, double value)
+{
+    char text[2 * NUMBER_BYTES_MAX]; /* what begin_line() reserves */
+
+    if (begin_line(t, METRICS_NO_PARTITION)) {
+        (void)snprintf(text, sizeof(text), "%.15g\n", value);
+        put(&t->text, bytes_of(text));
+    }
 }
 
 void metrics_text_leave_out(struct metrics_text *t, size_t series)

@@ -45,6 +45,8 @@ void metrics_text_unlabel(struct metrics_text *t);
 void metrics_text_series(struct metrics_text *t, int32_t partition, int64_t value);
 /* One line whose value is in seconds, with six decimals. */
 void metrics_text_seconds(struct metrics_text *t, uint64_t us);
+/* One line whose value is finite and need not be whole. */
+void metrics_text_real(struct metrics_text *t, double value);
 /* The lines that follow have this name, and stay in the family: the _bucket, _sum and _count of a histogram. `name` is kept. */
 void metrics_text_rename(struct metrics_text *t, const char *name);
 /* Series that nobody could even name. */

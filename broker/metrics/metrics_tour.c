@@ -446,6 +446,7 @@ static bool first_visit(struct core *on, struct core_collect *tour)
     if (gather_groups(on, t)) {
         return true;
     }
+    metrics_clients_gather_summaries(&t->clients, on);
     begin_core(t);
     return false;
 }
@@ -458,6 +459,7 @@ static bool second_visit(struct core *on, struct core_collect *tour)
     if (gather_partitions(on, t) || gather_lags(on, t)) {
         return true;
     }
+    metrics_clients_gather_points(&t->clients, on);
     begin_core(t);
     return false;
 }
@@ -498,7 +500,9 @@ void metrics_tour_start(struct core *zero, struct metrics_tour *t,
     t->done = done;
     t->oldest_transaction_ms = INT64_MAX;
     t->coordinator = -1;
-    arena_init(&t->arena, (size_t)ARENA_FACTOR * METRICS_TOUR_BYTES_MAX);
+    arena_init(&t->arena,
+               (size_t)ARENA_FACTOR * (METRICS_TOUR_BYTES_MAX + METRICS_CLIENTS_BYTES_MAX));
+    metrics_clients_init(&t->clients, zero->config, &t->arena);
     node_summary_start(zero, &t->summary, summarized);
 }
 

@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "broker/coordinators/groups/groups.h"
 #include "broker/metrics/lag_time.h"
+#include "broker/metrics/metrics_clients.h"
 #include "broker/metrics/metrics_links.h"
 #include "broker/metrics/node_summary.h"
 #include "broker/queues/share_metrics.h"
@@ -82,6 +83,7 @@ struct metrics_tour {
     struct metrics_group *groups;
     struct metrics_share *shares;
     struct metrics_replicas replicas;
+    struct metrics_clients clients;
     int64_t oldest_transaction_ms; /* when it began, since 1970; INT64_MAX: none is open */
     size_t transactions_loading;   /* coordinators whose transactions are not known yet */
     size_t loading;                /* coordinators whose groups are not known yet */

@@ -49,7 +49,6 @@ DELIBERATE = [
     (r"Alter: no such operation", "Kafka fails over it"),
     (r"topic_authorized_operations: -2147483648", "what may be done with a topic that is not there"),
     (r"too many: .*POLICY_VIOLATION", "no policy, a limit"),
-    (r"type 16 name", "there are no client metrics"),
     (r"DeleteRecords: then offsets at -3: .*offset: 3, Kafka 0", "a deleted record is not told"),
     (r"\.configs\.[\w.]+: \{.*, Kafka absent", "Kafka keeps some keys to itself"),
     (r"\.configs\.[\w.]+\.synonyms: .*'source': 5.*, Kafka \[\]$", "we name the default as well"),

@@ -123,7 +123,7 @@ TEST(changes_are_refused_as_by_kafka)
         {{8, "", {{"root", "INFO", 0}}, false}, KAFKA_INVALID_REQUEST},
         {{2, "t", {{"internal.segment.bytes", "1", 0}}, false}, KAFKA_NONE},
         {{2, "t", {{"internal.segment.bytes", "x", 0}}, false}, KAFKA_INVALID_CONFIG},
-        {{16, "m", {{"interval.ms", "1000", 0}}, false}, KAFKA_INVALID_REQUEST},
+        {{16, "m", {{"interval.ms", "1000", 0}}, false}, KAFKA_UNSUPPORTED_VERSION}, /* level 0 */
         {{4, "1", {{"background.threads", "9", 0}}, false}, KAFKA_NONE},
         {{4, "", {{"message.max.bytes", "9000", 0}}, false}, KAFKA_NONE},
         {{4, "1", {{"log.dirs", "/x", 0}}, false}, KAFKA_INVALID_REQUEST},

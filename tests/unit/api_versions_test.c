@@ -31,8 +31,8 @@ static struct api_versions_response answer(struct arena *arena, int16_t version)
         const struct api_info *api = dispatch_rows[i].api;
         for_clients += api->key < API_OWN_FIRST && (api->listeners & API_ON_BROKER) != 0;
     }
-    CHECK_EQ(out.api_keys.len, for_clients);
-    CHECK(for_clients < DISPATCH_COUNT); /* what is for nodes is not told */
+    CHECK_EQ(out.api_keys.len, for_clients - 2); /* the telemetry APIs need a subscription */
+    CHECK(for_clients < DISPATCH_COUNT);         /* what is for nodes is not told */
     image_unref(rq.image);
     return out;
 }
@@ -42,12 +42,9 @@ TEST(features_are_told_at_their_highest_level)
     static const struct {
         struct bytes name;
         int16_t from, level;
-    } wanted[] = {{BYTES("group.version"), 0, 1},
-                  {BYTES("metadata.version"), 7, 33},
-                  {BYTES("share.version"), 0, 2},
-                  {BYTES("streams.version"), 0, 1},
-                  {BYTES("transaction.version"), 0, 2},
-                  {BYTES("weir.feature.level"), 0, 4}};
+    } wanted[] = {{BYTES("group.version"), 0, 1},       {BYTES("metadata.version"), 7, 33},
+                  {BYTES("share.version"), 0, 2},       {BYTES("streams.version"), 0, 1},
+                  {BYTES("transaction.version"), 0, 2}, {BYTES("weir.feature.level"), 0, 4}};
 
     for (int16_t version = 3; version <= 5; version++) {
         struct api_versions_response out = answer(arena, version);

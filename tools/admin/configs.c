@@ -16,9 +16,10 @@ struct configs_target configs_of_broker(struct cli *c, enum configs_resource res
 
 struct bytes configs_target_text(struct cli *c, const struct configs_target *t)
 {
-    const char *kind = t->resource == CONFIGS_TOPIC   ? "topic"
-                       : t->resource == CONFIGS_GROUP ? "group"
-                                                      : "broker";
+    const char *kind = t->resource == CONFIGS_TOPIC          ? "topic"
+                       : t->resource == CONFIGS_GROUP        ? "group"
+                       : t->resource == CONFIGS_SUBSCRIPTION ? "subscription"
+                                                             : "broker";
 
     return t->resource == CONFIGS_BROKER && t->name.len == 0
                ? BYTES("cluster")
@@ -32,6 +33,8 @@ enum configs_source configs_own_source(const struct configs_target *t)
         return CONFIGS_FROM_TOPIC;
     case CONFIGS_GROUP:
         return CONFIGS_FROM_GROUP;
+    case CONFIGS_SUBSCRIPTION:
+        return CONFIGS_FROM_SUBSCRIPTION;
     case CONFIGS_LOGGERS:
         return CONFIGS_FROM_LOGGER;
     case CONFIGS_BROKER:

@@ -13,6 +13,7 @@ enum configs_resource {
     CONFIGS_TOPIC = 2,
     CONFIGS_BROKER = 4,
     CONFIGS_LOGGERS = 8,
+    CONFIGS_SUBSCRIPTION = 16,
     CONFIGS_GROUP = 32
 };
 enum configs_operation { CONFIGS_SET = 0, CONFIGS_DELETE = 1 };
@@ -23,6 +24,7 @@ enum configs_source {
     CONFIGS_FROM_STATIC = 4,
     CONFIGS_FROM_DEFAULT = 5,
     CONFIGS_FROM_LOGGER = 6,
+    CONFIGS_FROM_SUBSCRIPTION = 7,
     CONFIGS_FROM_GROUP = 8,
 };
 

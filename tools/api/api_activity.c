@@ -6,6 +6,7 @@
 
 #include "schema/describe_traffic.h"
 #include "schema/list_clients.h"
+#include "tools/admin/client_reports.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_text.h"
 #include "tools/admin/nodes.h"
@@ -106,38 +107,62 @@ int api_queue_traffic(struct api_request *r)
 
 /* ---- clients ---- */
 
+/* `report` is NULL for a connection over which no metrics are pushed. */
+static void add_report(struct cli *c, struct cli_table *t,
+                       const struct describe_client_metrics_response_client *report)
+{
+    char id[UUID_TEXT_BYTES + 1] = "";
+
+    if (report != NULL) {
+        uuid_text(report->instance_id, id);
+    }
+    group_cell_text(t, arena_copy(c->arena, bytes_of(id)));
+    group_cell(t, report == NULL ? -1 : report->latency_avg_us);
+    group_cell(t, report == NULL ? -1 : report->latency_max_us);
+    group_cell(t, report == NULL ? -1 : report->errors);
+    group_cell(t, report == NULL ? -1 : report->retries);
+    group_cell(t, report == NULL ? -1 : report->age_ms);
+}
+
 static int add_clients(struct cli *c, struct cli_table *t, int32_t node)
 {
     struct list_clients_request rq = {0};
     struct list_clients_response rs = {0};
     struct client_call call = {
         .broker = node, .api = API_LIST_CLIENTS, .request = &rq, .response = &rs};
+    struct client_reports reports = {0};
     int exit = call_node(c, &call, &rs.error_code);
+    bool lacks_reports = exit == CLI_OK && client_reports_of_node(c, node, &reports) != CLI_OK;
 
     for (int32_t i = 0; exit == CLI_OK && i < rs.clients.len; i++) {
         const struct list_clients_response_client *one = &rs.clients.at[i];
 
         group_cell_text(t, one->client_id);
         cli_cell(t, one->principal);
-        cli_cell(t, arena_format(c->arena, bytes_find(one->host, ':') < 0 ? "%.*s:%d" : "[%.*s]:%d",
-                                 BYTES_ARG(one->host), one->port));
+        cli_cell(t, client_address_text(c->arena, one->host, one->port));
         group_cell_text(t, one->software);
         cli_cell_number(t, node);
         cli_cell(t, one->listener);
         cli_cell_number(t, one->connected_ms);
         cli_cell_number(t, one->bytes);
+        add_report(c, t, client_report_of_connection(&reports, one->host, one->port));
     }
-    return exit == CLI_OK && rs.left_out > 0
-               ? cli_fail(c, CLI_PARTLY, "node %d has %d more connections", node, rs.left_out)
-               : exit;
+    if (exit == CLI_OK && rs.left_out > 0) {
+        return cli_fail(c, CLI_PARTLY, "node %d has %d more connections", node, rs.left_out);
+    }
+    return lacks_reports ? CLI_PARTLY : exit;
 }
 
 int api_clients(struct api_request *r)
 {
     static const struct cli_column columns[] = {
-        {"", "client_id", CLI_TEXT},        {"", "principal", CLI_TEXT}, {"", "address", CLI_TEXT},
-        {"", "software", CLI_TEXT},         {"", "node", CLI_NUMBER},    {"", "listener", CLI_TEXT},
-        {"", "connected_ms", CLI_DURATION}, {"", "bytes", CLI_SIZE}};
+        {"", "client_id", CLI_TEXT},        {"", "principal", CLI_TEXT},
+        {"", "address", CLI_TEXT},          {"", "software", CLI_TEXT},
+        {"", "node", CLI_NUMBER},           {"", "listener", CLI_TEXT},
+        {"", "connected_ms", CLI_DURATION}, {"", "bytes", CLI_SIZE},
+        {"", "instance_id", CLI_TEXT},      {"", "latency_avg_us", CLI_NUMBER},
+        {"", "latency_max_us", CLI_NUMBER}, {"", "errors", CLI_NUMBER},
+        {"", "retries", CLI_NUMBER},        {"", "metrics_age_ms", CLI_DURATION}};
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     int64_t node = -1;

@@ -2,7 +2,7 @@
 
 import { getPage } from "./api.js";
 import { h } from "./dom.js";
-import { bytes, duration, plain } from "./format.js";
+import { bytes, count, duration, plain } from "./format.js";
 import { listing } from "./table.js";
 import { code, emptyState, link, nameText } from "./widgets.js";
 
@@ -16,6 +16,20 @@ const COLUMNS = [
   { title: "Bytes moved", sort: "bytes", number: true, minor: true, hint: "Received and sent on this connection", cell: (row) => bytes(row.bytes) },
 ];
 
+const microseconds = (us) => duration(us === null ? null : Number(us) / 1000);
+
+function latency(row) {
+  const title = row.instance_id && `At most ${microseconds(row.latency_max_us)}. Pushed ${duration(row.metrics_age_ms)} ago by instance ${row.instance_id}.`;
+  return h("span", { title }, microseconds(row.latency_avg_us));
+}
+
+// What a client reports about itself appears on the connection over which it pushes its metrics.
+const REPORTED = [
+  { title: "Latency", sort: "latency_avg_us", number: true, hint: "Average of produce or fetch requests, as the client measures it. Needs a telemetry subscription.", cell: latency },
+  { title: "Errors", sort: "errors", number: true, minor: true, hint: "Failed records, rebalances or acknowledgements since the client started", cell: (row) => count(row.errors) },
+  { title: "Retries", sort: "retries", number: true, minor: true, hint: "Records that the producer sent again since it started", cell: (row) => count(row.retries) },
+];
+
 export function clientsTab(node) {
   return {
     label: "Clients",
@@ -23,7 +37,7 @@ export function clientsTab(node) {
     load: (query, signal) => getPage(["clients"], { sort: "client_id", ...query }, signal, { node }),
     view: ({ items, total }) => listing({
       label: "Client ids",
-      columns: COLUMNS,
+      columns: [...COLUMNS, ...REPORTED],
       rows: items,
       total,
       key: (row) => `${row.node} ${row.address}`,

@@ -6,7 +6,7 @@
 
 extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
     compaction_part, retention_part, tiering_part, transactions_part, streams_part, queue_part,
-    sqs_part, access_part, quotas_part, registry_part, validation_part, links_part,
+    sqs_part, access_part, quotas_part, telemetry_part, registry_part, validation_part, links_part,
     reassignments_part, fetch_memory_part, stalls_part, splits_part, restarts_part, outages_part,
     derived_files_part, full_disks_part, bit_flips_part, new_disks_part, replicas_part, health_part;
 
@@ -40,6 +40,7 @@ const struct part_row part_rows[] = {
     {.name = "sqs",            .percent = 25,  .part = &sqs_part, .excludes = "level_0,clock_jumps"},
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
     {.name = "quotas",         .percent = 25,  .part = &quotas_part, .excludes = "level_0"},
+    {.name = "telemetry",      .percent = 15,  .part = &telemetry_part, .excludes = "level_0"},
     {.name = "registry",       .percent = 30,  .part = &registry_part},
     {.name = "validation",     .percent = 25,  .part = &validation_part, .excludes = "level_0"},
     {.name = "links",          .percent = 25,  .part = &links_part, .excludes = "level_0"},

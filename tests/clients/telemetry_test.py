@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""Client telemetry and feature levels as an operator uses them: the commands, the HTTP API, /metrics and access control."""
+import struct
+import subprocess
+
+import metrics
+from acl_cluster import CLUSTER, DENY, AclCluster, acl, login
+from ask import Client, accept
+from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
+from http_api import Api, with_console
+from java_workload import HERE, KAFKA, NO_JAVA, PATIENCE_S, has_java
+from node import Node, Tests, free_port, missing, until
+
+SUBSCRIPTION, GET_SUBSCRIPTIONS = 16, 71
+PRODUCER = "org.apache.kafka.producer."
+
+
+def field(number, content):
+    assert len(content) < 1 << 14
+    return bytes([number << 3 | 2, len(content) & 0x7F | 0x80, len(content) >> 7]) + content
+
+
+def gauge(name, value, **labels):
+    """An OTLP payload with one point. Payloads can be concatenated."""
+    attributes = b"".join(field(7, field(1, k.encode()) + field(2, field(1, v.encode()))) for k, v in labels.items())
+    return field(1, field(2, field(2, field(1, name.encode()) + field(5, field(1, b"\x21" + struct.pack("<d", value) + attributes)))))
+
+
+def push(client, payload):
+    got = accept(client.call("get_telemetry_subscriptions", 0), "the subscription")
+    accept(client.call("push_telemetry", 0, client_instance_id=got["client_instance_id"], subscription_id=got["subscription_id"],
+                       metrics=payload), "the push")
+    return got
+
+
+def is_advertised(client):
+    versions = client.call("api_versions", 3, client_software_name="tester", client_software_version="1.2")
+    return GET_SUBSCRIPTIONS in [api["api_key"] for api in versions["api_keys"]]
+
+
+def subscriptions_are_managed_by_commands(node):
+    with Client(node.at) as client:
+        weir(node.at, "telemetry", "subscribe", "s", "--dry-run")
+        assert not is_advertised(client) and rows(node.at, "telemetry", "list") == []
+        weir(node.at, "telemetry", "subscribe", "s", "--interval", "1h", expect=USAGE)
+        assert "client_software_name" in weir(node.at, "telemetry", "subscribe", "s", "--match", "user=a", expect=REFUSED)[1]
+        weir(node.at, "telemetry", "subscribe", "s", "--metrics", "b,a", "--interval", "2s",
+             "--match", "client_software_name=tester", "--match", r"client_software_version=1\..*")
+        assert rows(node.at, "telemetry", "list") == [{
+            "name": "s", "interval_ms": 2000, "metrics": "b,a", "match": r"client_software_name=tester,client_software_version=1\..*"}]
+        assert is_advertised(client) and push(client, b"")["requested_metrics"] == ["a", "b"]
+        assert [r["resource_name"] for r in client.call("list_config_resources", 0)["config_resources"]] == ["s"]
+        weir(node.at, "telemetry", "subscribe", "s")
+        assert client.settings(SUBSCRIPTION, "s") == {"interval.ms": ("30000", 7), "metrics": ("*", 7), "match": ("", 5)}
+        weir(node.at, "telemetry", "unsubscribe", "s")
+        weir(node.at, "telemetry", "unsubscribe", "s", expect=NOT_FOUND)
+        assert not is_advertised(client)
+
+
+def pushed_metrics_appear_everywhere(node):
+    weir(node.at, "telemetry", "subscribe", "s")
+    with Client(node.at) as client, Client(node.at) as silent:
+        is_advertised(silent)
+        push(client, gauge(PRODUCER + "request.latency.avg", 1.5) + gauge('odd"\nname', 0.25, topic="t"))
+        (one,) = rows(node.at, "telemetry", "clients")
+        assert (one["latency_avg_us"], one["errors"], one["closed"]) == (1500, None, False), one
+        assert "1.5 ms" in weir(node.at, "telemetry", "clients")[0]
+        for name in one["instance_id"], one["client_id"]:
+            assert [(p["name"], p["labels"], p["value"]) for p in rows(node.at, "telemetry", "metrics", name)] == [
+                ('odd"\nname', "topic=t", 0.25), (PRODUCER + "request.latency.avg", None, 1.5)]
+        weir(node.at, "telemetry", "metrics", "nobody", expect=NOT_FOUND)
+        listed = {c["address"]: c["latency_avg_us"] for c in Api(node.http).get("/clients")}
+        assert listed.pop(one["address"]) == 1500 and set(listed.values()) == {None}, listed
+        page, labels = metrics.numbers(node), f'client_id="{one["client_id"]}",client_instance_id="{one["instance_id"]}"'
+        assert page["weir_client_latency_avg_seconds", labels] == 0.0015
+        assert page["weir_client_metric_value", labels + r',name="odd\"\nname",topic="t"'] == 0.25
+        if not missing("promtool"):
+            metrics.promtool_finds_nothing_wrong(node)
+    weir(node.at, "telemetry", "unsubscribe", "s")
+    until(lambda: rows(node.at, "telemetry", "clients") == [], "the end of the metrics")
+
+
+def java_clients_report_their_latency_and_errors(node):
+    def reported():
+        assert java.poll() is None, "the Java clients have ended"
+        return {c["client_id"]: c for c in rows(node.at, "telemetry", "clients") if c["latency_avg_us"] is not None}
+
+    weir(node.at, "topic", "create", "java")
+    weir(node.at, "telemetry", "subscribe", "s", "--interval", "200ms", "--match", "client_software_name=apache-kafka-java")
+    with subprocess.Popen([KAFKA, "run", str(HERE / "JavaTelemetry.java"), node.at, "java"], stdin=subprocess.PIPE) as java:
+        try:
+            until(lambda: len(now := reported()) == 2 and now["writer"]["errors"] == 1, "both clients' metrics", PATIENCE_S)
+            assert reported()["writer"]["retries"] is not None
+            weir(node.at, "telemetry", "subscribe", "s", "--interval", "200ms", "--metrics", PRODUCER + "record.send.total")
+            until(lambda: [(p["name"], p["type"]) for p in rows(node.at, "telemetry", "metrics", "writer")] == [
+                (PRODUCER + "record.send.total", "counter")], "the changed subscription")
+        finally:
+            java.kill()
+    weir(node.at, "telemetry", "unsubscribe", "s")
+
+
+def a_feature_is_turned_off_and_on_by_commands(node):
+    def level():
+        return next(f["level"] for f in rows(node.at, "feature", "list") if f["feature"] == "share.version")
+
+    work = ("share", "work", "crew", "jobs", "-n", "1", "--", "cat")
+    weir(node.at, "topic", "create", "jobs")
+    weir(node.at, "produce", "jobs", stdin="first\n")
+    assert "first" in weir(node.at, *work)[0]
+    weir(node.at, "produce", "jobs", stdin="second\n")
+    weir(node.at, "feature", "set", "share.version", expect=USAGE)
+    weir(node.at, "feature", "set", "share.version=0", expect=USAGE)  # it needs --yes
+    weir(node.at, "feature", "set", "share.version=0", "--dry-run")
+    weir(node.at, "feature", "set", "share.version=0", "other=1", "--yes", expect=REFUSED)
+    assert level() == 2
+    assert rows(node.at, "feature", "set", "share.version=0", "--yes") == [{"feature": "share.version", "before": 2, "level": 0}]
+    assert level() == 0 and "UNSUPPORTED_VERSION" in weir(node.at, *work, expect=REFUSED)[1]
+    weir(node.at, "feature", "set", "share.version=2")
+    assert "second" in weir(node.at, *work)[0]
+
+
+def metrics_are_shown_only_with_the_right_to_describe():
+    def topics(user):
+        with login(cluster.members[0].at, user) as client:
+            answer = client.call("describe_client_metrics", 0, client=client_id)
+        return answer["error_code"], [p["labels"] for c in answer["clients"] for p in c["points"]]
+
+    with AclCluster(["app", "viewer"]) as cluster, login(cluster.members[0].at, "app") as app:
+        cluster.create("open", "secret.one")
+        cluster.add(acl("viewer", "Describe Cluster", CLUSTER), acl("viewer", "Describe Topic", "*"),
+                    acl("viewer", "Describe Topic", "secret.one", permission=DENY))
+        denied = app.call("incremental_alter_configs", 1, resources=[{
+            "resource_type": SUBSCRIPTION, "resource_name": "s", "configs": [{"name": "metrics", "value": "*"}]}])
+        assert denied["responses"][0]["error_code"] == "CLUSTER_AUTHORIZATION_FAILED"
+        cluster.admin.alter(SUBSCRIPTION, "s", {"metrics": "*"})
+        until(lambda: push(app, b"".join(gauge("m", 1, topic=t) for t in ("open", "secret.one", "secret_one")))["requested_metrics"],
+              "the subscription")
+        client_id = cluster.admin.call("describe_client_metrics", 0)["clients"][0]["client_id"]
+        assert topics("app") == ("CLUSTER_AUTHORIZATION_FAILED", [])
+        assert topics("viewer") == ("NONE", ["topic=open"])
+
+
+def main():
+    tests = Tests()
+    port = free_port()
+    with with_console(Node(f"weir.metrics.listener=127.0.0.1:{port}")) as node:
+        node.metrics_port = port
+        tests.test(subscriptions_are_managed_by_commands, node)
+        tests.test(pushed_metrics_appear_everywhere, node)
+        if has_java():
+            tests.test(java_clients_report_their_latency_and_errors, node)
+        else:
+            tests.skip(java_clients_report_their_latency_and_errors.__name__, NO_JAVA)
+        tests.test(a_feature_is_turned_off_and_on_by_commands, node)
+    tests.test(metrics_are_shown_only_with_the_right_to_describe)
+    tests.end()
+
+
+if __name__ == "__main__":
+    main()
