@@ -78,6 +78,7 @@
 #include "broker/security/peer_login.h"
 #include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
+#include "broker/sqs/forward/forwarders.h"
 #include "broker/sqs/route/router.h"
 #include "broker/telemetry/telemetry_core.h"
 #include "broker/tiering/tiering.h"
@@ -140,6 +141,7 @@ static const struct core_module parts[] = {
      .free = leadership_free},
     {.open = mirrors_open},
     {.open = tiering_open},
+    {.open = forwarders_open},
     {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
     {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
     {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
@@ -148,6 +150,10 @@ static const struct core_module parts[] = {
      .stop = share_leaders_stop,
      .release = share_leaders_close,
      .free = share_leaders_free},
+    {.partition_configured = forwarders_partition_configured,
+     .image_changed = forwarders_image_changed,
+     .stop = forwarders_stop,
+     .release = forwarders_release},
     {.partition_configured = band_index_configure, .release = band_indexes_close},
     {.partition_configured = mirrors_partition_configured,
      .image_changed = mirrors_image_changed,
@@ -218,6 +224,7 @@ static const struct core_module parts[] = {
     {.free = sqs_router_free}, /* after everything that starts operations on queues */
     {.free = outbound_core_free},
     {.turn_end = replicas_turn_end, .free = replicas_free},
+    {.free = forwarders_free}, /* the mailbox may still link their messages */
 };
 
 /* In their place, in a start that only mends the metadata. */

@@ -44,6 +44,10 @@ const struct queue_stop_info *queue_stop_info(enum queue_stop stop)
         [QUEUE_STOP_INDEX_FAILED] =
             {"index_failed", "the index of priorities and due times cannot be built",
              "see the node's log, and repair the disk or the partition that it names"},
+        [QUEUE_STOP_FORWARDING] =
+            {"forwarding_paused", "an SNS subscription or an SQS move task is paused",
+             "the node's log names the missing access right or the failing queue, and so do "
+             "GetSubscriptionAttributes and ListMessageMoveTasks"},
     };
 
     ASSERT(stop != QUEUE_RUNNING && (size_t)stop < COUNT_OF(infos));

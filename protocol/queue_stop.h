@@ -19,8 +19,9 @@ enum queue_stop {
     QUEUE_STOP_WAITING_LIMIT,
     QUEUE_STOP_MEMORY,
     QUEUE_STOP_INDEX_FAILED,
+    QUEUE_STOP_FORWARDING, /* the broker itself is the consumer */
 };
-enum { QUEUE_STOP_COUNT = QUEUE_STOP_INDEX_FAILED + 1 };
+enum { QUEUE_STOP_COUNT = QUEUE_STOP_FORWARDING + 1 };
 
 /* Sent with the names of the stops in DescribeLogDirs, for a queue that runs but loses dead letters. */
 #define QUEUE_WARNING_COMPACTED "dead_letters_compacted"

@@ -58,6 +58,7 @@ struct share_partition {
     struct share_read_failure read_failure; /* from the last fetch or sweep */
     struct dead_letters dead_letters;
     struct share_rights rights;
+    bool is_forwarding_paused; /* share_stop_set_forwarding() */
     bool is_corrupt;   /* the stored state is invalid, so the group delivers and saves nothing */
     int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;

@@ -81,6 +81,9 @@ enum queue_stop share_stop_of(struct share_partition *sp)
     if (unread != QUEUE_RUNNING) {
         return unread;
     }
+    if (sp->is_forwarding_paused) {
+        return QUEUE_STOP_FORWARDING;
+    }
     if (denial_of(sp) != SHARE_ALLOWED) {
         return QUEUE_STOP_NOT_AUTHORIZED;
     }
@@ -116,6 +119,17 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
         share_rights_explain(sp, SHARE_ALLOWED, out, size);
     } else {
         out[0] = 0;
+    }
+}
+
+void share_stop_set_forwarding(const struct partition *p, struct bytes group, bool is_paused)
+{
+    struct share_leader *l = share_leader_active(p);
+    struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, group);
+
+    if (sp != NULL) {
+        sp->is_forwarding_paused = is_paused;
+        share_partition_changed(sp);
     }
 }
 

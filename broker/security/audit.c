@@ -92,6 +92,8 @@ static const int16_t administrative_apis[] = {
     API_ALTER_SQS_QUEUE,
     API_CREATE_ACCESS_KEY,
     API_DELETE_ACCESS_KEYS,
+    API_ALTER_SNS,
+    API_ALTER_MOVE_TASK,
     API_PLAN_LINK,
     API_CREATE_LINK,
     API_ALTER_LINK,

@@ -231,7 +231,8 @@ static const struct mutation_api {
 } mutation_apis[] = {{API_CREATE_TOPICS, 2, 6},
                      {API_CREATE_PARTITIONS, 0, 3},
                      {API_DELETE_TOPICS, 1, 5},
-                     {API_ALTER_SQS_QUEUE, 0, 0}};
+                     {API_ALTER_SQS_QUEUE, 0, 0},
+                     {API_ALTER_SNS, 0, 0}};
 
 static const struct mutation_api *mutation_api_of(int16_t key)
 {

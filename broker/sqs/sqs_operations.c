@@ -5,7 +5,9 @@
 #include "broker/sqs/sqs_operations.h"
 
 #include "broker/sqs/catalog/queue_api.h"
+#include "broker/sqs/forward/move_operations.h"
 #include "broker/sqs/messages/message_operations.h"
+#include "broker/sqs/sns/sns_operations.h"
 #include "broker/sqs/sqs_json.h"
 
 enum {
@@ -40,6 +42,9 @@ static const struct operation operations[] = {
     {"RemovePermission", sqs_remove_permission},
     {"PurgeQueue", sqs_purge_queue},
     {"DeleteQueue", sqs_delete_queue},
+    {"StartMessageMoveTask", sqs_start_message_move_task},
+    {"CancelMessageMoveTask", sqs_cancel_message_move_task},
+    {"ListMessageMoveTasks", sqs_list_message_move_tasks},
     {NULL, NULL},
 };
 
@@ -94,11 +99,6 @@ static bool has_sqs_version(struct bytes form)
     return form.len > 0;
 }
 
-static void serve_query(struct sqs_call *call)
-{
-    sqs_fail(call, SQS_INVALID_ACTION, "The action is not valid for this endpoint.");
-}
-
 void sqs_serve(struct sqs_call *call)
 {
     if (call->core->feature_level < FEATURE_LEVEL_4) {
@@ -111,6 +111,6 @@ void sqs_serve(struct sqs_call *call)
                  "This endpoint has SQS's JSON protocol, but not its older query protocol. Upgrade "
                  "the AWS SDK to a release from 2024 or later.");
     } else {
-        serve_query(call);
+        sns_serve(call);
     }
 }

@@ -1,0 +1,470 @@
+/* broker/sqs/forward/forward_batch.c: chooses a queue for each acquired record, and makes one send for each queue.
+ *
+ * The new records are needed only until the sends have started, so they live in the arena of a `plan`.
+ */
+#include "broker/sqs/forward/forward_batch.h"
+
+#include "base/log.h"
+#include "broker/security/owner.h"
+#include "broker/sqs/forward/forward_record.h"
+#include "broker/sqs/route/queue_ops.h"
+
+enum {
+    BATCH_ARENA_BYTES = 4 << 20,
+    PLAN_ARENA_BYTES = 256 << 20,
+    UNPACKED_BYTES_MAX = 128 << 20,
+    WRITE_BYTES_SOFT = 512 << 10, /* further records are released, and come with the next fetch */
+    REFUSED_BYTES_MAX = 64 << 10,
+};
+
+/* Where an acquired record's acknowledgement is. */
+struct source_slot {
+    int64_t offset;
+    int8_t *ack;
+};
+
+/* The records for one queue. */
+struct forward_write {
+    struct queue_send send;
+    struct forward_batch *batch;
+    struct list_link link;
+    struct bytes queue;
+    struct source_slot *slots; /* one for each entry */
+};
+
+struct planned_record {
+    struct batch_builder_record record;
+    const struct sqs_queue_record *queue;
+    struct source_slot slot;
+};
+
+struct plan {
+    struct forward_batch *batch;
+    const struct forwarding_record *forwarding;
+    const struct share_part *part;
+    const struct image *image;
+    bool is_image_current, is_full;
+    struct arena arena, scratch;
+    struct buf unpacked;
+    const struct sns_filter *filter;
+    struct planned_record *records;
+    int8_t *ack_types; /* of all acquired offsets, in order */
+    int32_t count, filtered, dropped;
+};
+
+static enum err no_memory(void)
+{
+    return fail(ERR_NOMEM, "out of memory for forwarded messages");
+}
+
+/* ---- records that a queue has refused ---- */
+
+static int64_t *refused_offsets(const struct forward_batch *b, size_t *count)
+{
+    *count = b->refused.len / sizeof(int64_t);
+    return (int64_t *)(void *)b->refused.at;
+}
+
+static int refusals_of(const struct forward_batch *b, int64_t offset)
+{
+    size_t count = 0;
+    const int64_t *offsets = refused_offsets(b, &count);
+    int refusals = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        refusals += offsets[i] == offset;
+    }
+    return refusals;
+}
+
+static void forget_refusals(struct forward_batch *b, int64_t below)
+{
+    size_t count = 0, kept = 0;
+    int64_t *offsets = refused_offsets(b, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (offsets[i] >= below) {
+            offsets[kept++] = offsets[i];
+        }
+    }
+    b->refused.len = kept * sizeof(int64_t);
+}
+
+/* ---- planning ---- */
+
+/* Sets *out to NULL if the queue does not exist. */
+static enum err find_queue(const struct plan *p, struct bytes name,
+                           const struct sqs_queue_record **out)
+{
+    *out = name.len == 0 ? NULL : image_sqs_queue(p->image, name);
+    return *out == NULL && name.len > 0 && !p->is_image_current ? ERR_AGAIN : OK;
+}
+
+/* The first of the subscription's queue and its dead-letter queue that can take the message. */
+static enum err choose_queue(const struct plan *p, int64_t offset, size_t bytes,
+                             const struct sqs_queue_record **out)
+{
+    const struct bytes names[] = {
+        p->forwarding->target,
+        name_values_get(NAME_VALUES(p->forwarding->attributes), SUBSCRIPTION_DEAD_LETTER_QUEUE)};
+    int refusals = refusals_of(p->batch, offset);
+
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        TRY(find_queue(p, names[i], out));
+        if (*out != NULL && bytes <= (size_t)(*out)->max_message_bytes && refusals-- == 0) {
+            return OK;
+        }
+    }
+    *out = NULL;
+    return OK;
+}
+
+static enum err plan_message(struct plan *p, const struct forward_source *source,
+                             struct planned_record *out)
+{
+    struct sqs_message message;
+    bool matches = true;
+
+    if (record_size(&source->record) > 2 * (size_t)SQS_MESSAGE_BYTES_MAX) {
+        p->dropped++;
+        return OK;
+    }
+    TRY(forward_read_message(&p->arena, source, &message));
+    if (p->filter != NULL) {
+        arena_reset(&p->scratch);
+        TRY(sns_filter_apply(p->filter, &p->scratch, &message, &matches));
+    }
+    if (!matches) {
+        p->filtered++;
+        return OK;
+    }
+    TRY(forward_wrap_message(&p->arena, source, &message));
+    TRY(choose_queue(p, source->place.offset, sqs_message_bytes(&message), &out->queue));
+    if (out->queue == NULL) {
+        p->dropped++;
+        return OK;
+    }
+    return forward_message_record(&p->arena, source, &message, out->queue, &out->record);
+}
+
+/* Anyone who can write to the dead-letter queue can forge a letter's origin. So a letter returns only to a queue whose redrive policy
+ * names this one. */
+static enum err plan_letter(struct plan *p, const struct forward_source *source,
+                            struct planned_record *out)
+{
+    const struct image_topic *topic = image_topic_by_id(p->image, source->place.topic_id);
+    struct bytes target = p->forwarding->target;
+    const struct sqs_queue_record *queue = NULL;
+
+    TRY(find_queue(p, target.len > 0 ? target : forward_letter_origin(&source->record), &queue));
+    if (queue == NULL || (target.len == 0 && !bytes_equal(queue->dead_letter_queue, topic->name))) {
+        p->is_full = true;
+        p->batch->failure = target.len > 0 ? BYTES("AWS.SimpleQueueService.NonExistentQueue")
+                                           : BYTES("CouldNotDetermineMessageSource");
+        return OK;
+    }
+    out->queue = queue;
+    return forward_letter_record(&p->arena, source, queue, &out->record);
+}
+
+static enum err plan_record(struct plan *p, const struct forward_source *source, int8_t *ack)
+{
+    struct planned_record *next = &p->records[p->count];
+
+    *next = (struct planned_record){.slot = {source->place.offset, ack}};
+    if (!p->is_full) {
+        TRY(p->batch->is_move ? plan_letter(p, source, next) : plan_message(p, source, next));
+    }
+    *ack = (int8_t)(next->queue != NULL || p->is_full ? SHARE_ACK_RELEASE : SHARE_ACK_ACCEPT);
+    if (next->queue != NULL) {
+        p->count++;
+        p->batch->bytes += next->record.value.len + source->record.headers.len;
+    }
+    p->is_full =
+        p->is_full || p->batch->bytes >= WRITE_BYTES_SOFT || p->arena.bytes >= PLAN_ARENA_BYTES / 8;
+    return OK;
+}
+
+/* Returns NULL if the offset was not acquired. */
+static int8_t *ack_of(const struct plan *p, int64_t offset)
+{
+    int8_t *types = p->ack_types;
+
+    for (int32_t i = 0; i < p->part->acquired_count; i++) {
+        const struct share_acquired *range = &p->part->acquired[i];
+
+        if (offset <= range->last_offset) {
+            return offset < range->first_offset ? NULL : &types[offset - range->first_offset];
+        }
+        types += range->last_offset - range->first_offset + 1;
+    }
+    return NULL;
+}
+
+static enum err unpack(struct plan *p, const struct batch *batch, struct bytes *out)
+{
+    struct core *c = p->batch->core;
+
+    *out = batch_records(batch->bytes);
+    if (batch_codec(&batch->header) == CODEC_NONE) {
+        return OK;
+    }
+    if (c->compression == NULL) {
+        TRY(compression_new(&c->compression));
+    }
+    buf_reset(&p->unpacked);
+    TRY(compression_unpack(c->compression, (enum codec)batch_codec(&batch->header), *out,
+                           &p->unpacked));
+    *out = buf_view(&p->unpacked);
+    return OK;
+}
+
+static enum err plan_batch(struct plan *p, const struct batch *batch)
+{
+    const struct batch_header *h = &batch->header;
+    struct forward_source source = {
+        .forwarding = p->forwarding,
+        .now_ms = p->batch->core->wall_ms,
+        .place = {.topic_id = p->part->topic_id, .partition = p->part->partition}};
+    struct record *r = &source.record;
+    struct record_reader reader;
+    struct bytes records;
+    enum err e;
+
+    TRY(unpack(p, batch, &records));
+    record_reader_init(&reader, records, h->record_count);
+    while ((e = record_next(&reader, r)) == OK) {
+        int8_t *ack = ack_of(p, h->base_offset + r->offset_delta);
+
+        if (ack == NULL || *ack != SHARE_ACK_GAP) {
+            continue;
+        }
+        source.place.offset = h->base_offset + r->offset_delta;
+        source.place.timestamp_ms =
+            (h->attributes & BATCH_LOG_APPEND_TIME) != 0
+                ? h->max_timestamp
+                : (int64_t)((uint64_t)h->base_timestamp + (uint64_t)r->timestamp_delta);
+        if (batch_codec(h) != CODEC_NONE && !p->is_full) {
+            r->key = arena_copy(&p->arena, r->key);
+            r->value = arena_copy(&p->arena, r->value);
+            r->headers = arena_copy(&p->arena, r->headers);
+        }
+        TRY(p->arena.exhausted ? no_memory() : plan_record(p, &source, ack));
+    }
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* Every acquired offset begins as a gap, which is right for those without a record. */
+static enum err plan_acks(struct plan *p)
+{
+    struct forward_batch *b = p->batch;
+    int32_t total = 0;
+
+    b->acks = ARENA_ARRAY(&b->arena, struct share_ack, p->part->acquired_count);
+    p->ack_types = ARENA_ARRAY(&b->arena, int8_t, FORWARD_RECORDS_MAX);
+    if (b->acks == NULL || p->ack_types == NULL) {
+        return no_memory();
+    }
+    for (; b->ack_count < p->part->acquired_count; b->ack_count++) {
+        const struct share_acquired *range = &p->part->acquired[b->ack_count];
+        int32_t size = (int32_t)(range->last_offset - range->first_offset + 1);
+
+        b->acks[b->ack_count] =
+            (struct share_ack){range->first_offset, range->last_offset, p->ack_types + total, size};
+        total += size;
+        ASSERT(total <= FORWARD_RECORDS_MAX);
+    }
+    p->records = ARENA_ARRAY(&p->arena, struct planned_record, total + 1);
+    return p->records == NULL ? no_memory() : OK;
+}
+
+static void sent(struct queue_send *send);
+
+/* Takes all records that go to the same queue as record number `first` out of the plan. */
+static enum err plan_write(struct plan *p, int32_t first)
+{
+    struct forward_batch *b = p->batch;
+    const struct sqs_queue_record *queue = p->records[first].queue;
+    struct forward_write *w = ARENA_NEW(&b->arena, struct forward_write);
+    int32_t count = 0;
+
+    for (int32_t i = first; i < p->count; i++) {
+        count += p->records[i].queue == queue;
+    }
+    struct queue_send_entry *entries = ARENA_ARRAY(&b->arena, struct queue_send_entry, count);
+    struct source_slot *slots = ARENA_ARRAY(&b->arena, struct source_slot, count);
+
+    if (w == NULL || entries == NULL || slots == NULL) {
+        return no_memory();
+    }
+    *w = (struct forward_write){
+        .send = {.target = {&b->owner, queue->topic_id}, .entries = entries, .done = sent},
+        .batch = b,
+        .queue = arena_copy(&b->arena, queue->name),
+        .slots = slots};
+    for (int32_t i = first; i < p->count; i++) {
+        if (p->records[i].queue == queue) {
+            entries[w->send.count].record = p->records[i].record;
+            slots[w->send.count++] = p->records[i].slot;
+            p->records[i].queue = NULL;
+        }
+    }
+    list_add_last(&b->writes, &w->link);
+    return OK;
+}
+
+static enum err plan_all(struct plan *p)
+{
+    struct forward_batch *b = p->batch;
+    struct batch batch;
+
+    owner_of(b->core->config, arena_copy(&b->arena, p->forwarding->owner), &b->owner);
+    TRY(plan_acks(p));
+    TRY(subscription_filter(&p->arena, NAME_VALUES(p->forwarding->attributes), &p->filter));
+    for (struct bytes rest = p->part->records; rest.len > 0;) {
+        TRY(batch_next(&rest, &batch) == OK ? OK : fail(ERR_MALFORMED, "a batch is invalid"));
+        TRY(batch_is_control(&batch.header) ? OK : plan_batch(p, &batch));
+    }
+    for (int32_t i = 0; i < p->count; i++) {
+        TRY(p->records[i].queue == NULL ? OK : plan_write(p, i));
+    }
+    return b->arena.exhausted ? no_memory() : OK;
+}
+
+/* ---- writing ---- */
+
+static void finish(struct forward_batch *b)
+{
+    b->accepted_end = -1;
+    for (int32_t i = 0; i < b->ack_count; i++) {
+        const struct share_ack *ack = &b->acks[i];
+        const int8_t *released = memchr(ack->types, SHARE_ACK_RELEASE, (size_t)ack->type_count);
+
+        if (released != NULL) {
+            b->accepted_end = ack->first_offset + (released - ack->types);
+            break;
+        }
+        b->accepted_end = ack->last_offset + 1;
+    }
+    b->done(b);
+}
+
+static void note_error(struct forward_write *w, const struct source_slot *slot,
+                       enum kafka_error error)
+{
+    struct forward_batch *b = w->batch;
+    bool is_refused = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE ||
+                      error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP;
+    const struct bytes offset = {(const uint8_t *)&slot->offset, sizeof(slot->offset)};
+
+    if (is_refused && !b->is_move && buf_add(&b->refused, offset) == OK) {
+        return;
+    }
+    if (b->error == KAFKA_NONE) {
+        b->error = error;
+        b->problem = error == KAFKA_TOPIC_AUTHORIZATION_FAILED
+                         ? arena_format(&b->arena, "%.*s needs Write on the topic %.*s",
+                                        BYTES_ARG(b->owner.principal), BYTES_ARG(w->queue))
+                         : arena_format(&b->arena, "a write to the queue %.*s failed with %s",
+                                        BYTES_ARG(w->queue), kafka_error_info(error)->name);
+    }
+    /* Each retry of a move would count as a receive of the message. */
+    if (b->is_move && b->error == error &&
+        (is_refused || error == KAFKA_TOPIC_AUTHORIZATION_FAILED)) {
+        b->failure = b->problem;
+    }
+}
+
+static void sent(struct queue_send *send)
+{
+    struct forward_write *w = CONTAINER_OF(send, struct forward_write, send);
+    struct forward_batch *b = w->batch;
+
+    for (int32_t i = 0; i < send->count; i++) {
+        if (send->entries[i].error == KAFKA_NONE) {
+            *w->slots[i].ack = SHARE_ACK_ACCEPT;
+            b->written++;
+            b->core->stats.sqs_forwarded++;
+        } else {
+            note_error(w, &w->slots[i], send->entries[i].error);
+        }
+    }
+    if (--b->pending == 0) {
+        finish(b);
+    }
+}
+
+static void start_writes(struct plan *p)
+{
+    struct forward_batch *b = p->batch;
+
+    b->core->stats.sns_filtered += (uint64_t)p->filtered;
+    b->core->stats.sqs_forward_dropped += (uint64_t)p->dropped;
+    if (p->dropped > 0) {
+        log_warn(
+            "an SNS subscription dropped messages, because its queue does not exist or "
+            "cannot take them; repair the queue, or give the subscription a RedrivePolicy",
+            "group=%.*s queue=%.*s count=%d", BYTES_ARG(p->forwarding->group),
+            BYTES_ARG(p->forwarding->target), p->dropped);
+    }
+    list_for_each (&b->writes, link) {
+        b->pending++;
+        queue_send_start(b->core, &CONTAINER_OF(link, struct forward_write, link)->send);
+    }
+}
+
+enum err forward_batch_start(struct forward_batch *b, const struct forwarding_record *forwarding,
+                             const struct share_part *part, bool is_image_current)
+{
+    struct plan p = {.batch = b,
+                     .forwarding = forwarding,
+                     .part = part,
+                     .image = b->core->image,
+                     .is_image_current = is_image_current};
+
+    ASSERT(b->acks == NULL && part->acquired_count > 0);
+    b->is_move = forwarding->kind == FORWARDING_MOVE_TASK;
+    forget_refusals(b, part->acquired[0].first_offset);
+    arena_init(&p.arena, PLAN_ARENA_BYTES);
+    arena_init(&p.scratch, PLAN_ARENA_BYTES);
+    buf_init(&p.unpacked, UNPACKED_BYTES_MAX);
+
+    enum err e = plan_all(&p);
+
+    if (e == OK) {
+        start_writes(&p);
+    }
+    arena_deinit(&p.arena);
+    arena_deinit(&p.scratch);
+    buf_deinit(&p.unpacked);
+    if (e != OK) {
+        forward_batch_clear(b);
+    } else if (b->pending == 0) {
+        finish(b);
+    }
+    return e;
+}
+
+void forward_batch_init(struct forward_batch *b, struct core *c,
+                        void (*done)(struct forward_batch *b))
+{
+    *b = (struct forward_batch){.core = c, .done = done};
+    arena_init(&b->arena, BATCH_ARENA_BYTES);
+    buf_init(&b->refused, REFUSED_BYTES_MAX);
+}
+
+void forward_batch_clear(struct forward_batch *b)
+{
+    while (!list_empty(&b->writes)) {
+        queue_send_end(&CONTAINER_OF(list_take(&b->writes), struct forward_write, link)->send);
+    }
+    arena_deinit(&b->arena);
+    *b = (struct forward_batch){.core = b->core, .done = b->done, .refused = b->refused};
+    arena_init(&b->arena, BATCH_ARENA_BYTES);
+}
+
+void forward_batch_deinit(struct forward_batch *b)
+{
+    forward_batch_clear(b);
+    buf_deinit(&b->refused);
+}

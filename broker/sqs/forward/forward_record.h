@@ -1,0 +1,35 @@
+/* broker/sqs/forward/forward_record.h: the record that a queue gets for a published message, or for a moved dead letter.
+ *
+ * Results point into the source record and the arena. The functions fail only with ERR_NOMEM. Any thread; no state.
+ */
+#pragma once
+
+#include "broker/sqs/forward/forwarding.h"
+
+#define SNS_HEADER_SUBJECT "sqs-subject"
+
+/* One record of a forwarding's source. */
+struct forward_source {
+    const struct forwarding_record *forwarding;
+    struct record record;
+    struct sqs_record_place place;
+    int64_t now_ms; /* the timestamp of the new record */
+};
+
+/* Reads a published message. Unlike sqs_message_from_record(), it leaves a body unencoded wherever the subscription can carry it. */
+enum err forward_read_message(struct arena *arena, const struct forward_source *source,
+                              struct sqs_message *out);
+/* Replaces the body by Amazon's JSON notification, unless the subscription has RawMessageDelivery. */
+enum err forward_wrap_message(struct arena *arena, const struct forward_source *source,
+                              struct sqs_message *message);
+enum err forward_message_record(struct arena *arena, const struct forward_source *source,
+                                const struct sqs_message *message,
+                                const struct sqs_queue_record *queue,
+                                struct batch_builder_record *out);
+
+/* The queue that a dead letter came from, according to its headers, or null. */
+struct bytes forward_letter_origin(const struct record *letter);
+/* The letter's key, value and attributes as a new message. */
+enum err forward_letter_record(struct arena *arena, const struct forward_source *source,
+                               const struct sqs_queue_record *queue,
+                               struct batch_builder_record *out);

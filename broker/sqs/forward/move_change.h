@@ -1,0 +1,14 @@
+/* broker/sqs/forward/move_change.h: the controller's side of AlterMoveTask.
+ *
+ * RIGHTS   Start and Cancel need Read on the dead-letter queue's topic and group. Start also needs Write on the destination, or else on
+ *          every queue whose redrive policy names the dead-letter queue; its caller becomes the task's owner. Only nodes report.
+ */
+#pragma once
+
+#include "broker/core/request.h"
+#include "schema/alter_move_task.h"
+
+enum { MOVE_TASKS_KEPT = 10, MOVE_RATE_MAX = 500 }; /* tasks of one queue; messages per second */
+
+/* Holds the request until `out` is filled in. */
+void move_change_submit(struct request *rq, struct alter_move_task_response *out);

@@ -1,0 +1,204 @@
+/* broker/sqs/forward/sns_filter_match.c: applies a compiled filter policy to a message.
+ *
+ * Attributes are converted to a JSON object, so both scopes use the same code. A key's path selects the scalars of a document. Arrays
+ * on the way are searched item by item, and the path "a.b" selects both {"a": {"b": 1}} and {"a.b": 1}, as at Amazon.
+ */
+#include "broker/sqs/forward/sns_filter_internal.h"
+
+#include "base/network.h"
+
+#include <stdlib.h>
+
+enum { DOCUMENT_DEPTH_MAX = 100, NUMBER_BYTES_MAX = 200 };
+
+static bool ends_with(struct bytes text, struct bytes suffix)
+{
+    return text.len >= suffix.len &&
+           bytes_equal(bytes_slice(text, text.len - suffix.len, suffix.len), suffix);
+}
+
+/* An asterisk stands for any text. Taking the first occurrence of each part between asterisks never loses a match. */
+static bool matches_wildcard(struct bytes text, struct bytes pattern)
+{
+    ptrdiff_t star = bytes_find(pattern, '*');
+
+    if (star < 0) {
+        return bytes_equal(text, pattern);
+    }
+    if (!bytes_starts_with(text, bytes_slice(pattern, 0, (size_t)star))) {
+        return false;
+    }
+    text = bytes_slice(text, (size_t)star, text.len);
+    pattern = bytes_slice(pattern, (size_t)star + 1, pattern.len);
+    while ((star = bytes_find(pattern, '*')) >= 0) {
+        const uint8_t *found = memmem(text.at, text.len, pattern.at, (size_t)star);
+
+        if (found == NULL) {
+            return false;
+        }
+        text = bytes_slice(text, (size_t)(found - text.at) + (size_t)star, text.len);
+        pattern = bytes_slice(pattern, (size_t)star + 1, pattern.len);
+    }
+    return ends_with(text, pattern);
+}
+
+/* A value of the message. A number is converted once for all tests. */
+struct scalar {
+    const struct json_node *node;
+    int64_t millionths;
+};
+
+static bool passes(const struct sns_test *t, const struct scalar *value)
+{
+    const struct json_node *node = value->node;
+    bool is_string = node->kind == JSON_KIND_STRING;
+
+    switch (t->op) {
+    case SNS_IS_NULL:
+        return node->kind == JSON_KIND_NULL;
+    case SNS_IS_BOOLEAN:
+        return node->kind == JSON_KIND_BOOLEAN && node->is_true == t->is_true;
+    case SNS_EQUALS:
+        return is_string && bytes_equal(node->text, t->text);
+    case SNS_EQUALS_IGNORING_CASE:
+        return is_string && bytes_equal_ignoring_case(node->text, t->text);
+    case SNS_PREFIX:
+        return is_string && bytes_starts_with(node->text, t->text);
+    case SNS_SUFFIX:
+        return is_string && ends_with(node->text, t->text);
+    case SNS_WILDCARD:
+        return is_string && matches_wildcard(node->text, t->text);
+    case SNS_IN_RANGE:
+        return node->kind == JSON_KIND_NUMBER && value->millionths >= t->low &&
+               value->millionths <= t->high;
+    case SNS_IN_NETWORK:
+        return is_string && address_shared_bits(node->text, t->text) >= t->prefix_bits;
+    case SNS_EXISTS:
+        return t->is_true;
+    case SNS_ANYTHING_BUT:
+        for (int32_t i = 0; i < t->excluded_count; i++) {
+            if (passes(&t->excluded[i], value)) {
+                return false;
+            }
+        }
+        return true;
+    }
+    UNREACHABLE();
+}
+
+/* Does a scalar at `path` below `node` pass one of the key's tests? Sets *exists if there is a scalar. */
+static bool search(const struct sns_condition *key, const struct json_node *node, struct bytes path,
+                   bool *exists)
+{
+    bool found = false;
+
+    if (node->kind == JSON_KIND_ARRAY) {
+        for (int32_t i = 0; i < node->count && !found; i++) {
+            found = search(key, &node->items[i], path, exists);
+        }
+    } else if (node->kind == JSON_KIND_OBJECT) {
+        for (int32_t i = 0; i < node->count && path.len > 0 && !found; i++) {
+            const struct json_member *m = &node->members[i];
+
+            found = bytes_starts_with(path, m->name) &&
+                    (path.len == m->name.len || path.at[m->name.len] == '.') &&
+                    search(key, &m->value, bytes_slice(path, m->name.len + 1, path.len), exists);
+        }
+    } else if (path.len == 0) {
+        const struct scalar value = {
+            node, node->kind == JSON_KIND_NUMBER ? sns_millionths(json_tree_to_double(node)) : 0};
+
+        *exists = true;
+        for (int32_t i = 0; i < key->count && !found; i++) {
+            found = passes(&key->tests[i], &value);
+        }
+    }
+    return found;
+}
+
+static bool holds(const struct sns_condition *c, const struct json_node *document)
+{
+    if (c->kind != SNS_KEY) {
+        for (int32_t i = 0; i < c->count; i++) {
+            if (holds(&c->parts[i], document) == (c->kind == SNS_ANY_OF)) {
+                return c->kind == SNS_ANY_OF;
+            }
+        }
+        return c->kind == SNS_ALL_OF;
+    }
+    bool exists = false;
+    bool found = search(c, document, c->path, &exists);
+
+    for (int32_t i = 0; i < c->count && !exists && !found; i++) {
+        found = c->tests[i].op == SNS_EXISTS && !c->tests[i].is_true;
+    }
+    return found;
+}
+
+/* Leaves *out unchanged if the text is not JSON. */
+static enum err parse(struct arena *arena, struct bytes text, struct json_node *out)
+{
+    const struct json_tree_options options = {
+        .bytes_max = SIZE_MAX, .depth_max = DOCUMENT_DEPTH_MAX, .borrows_text = true};
+    const struct json_node *node = NULL;
+    enum err e = json_tree_parse(arena, text, &options, &node);
+
+    if (e == OK) {
+        *out = *node;
+    }
+    return e == ERR_NOMEM ? e : OK;
+}
+
+/* A Number attribute can be written in ways that JSON forbids, such as +1, 007 or .5. */
+static enum err parse_number(struct arena *arena, struct bytes text, struct json_node *out)
+{
+    char copy[NUMBER_BYTES_MAX];
+    char *end = NULL;
+
+    if (bytes_to_cstr(text, copy, sizeof(copy)) != OK) {
+        return OK;
+    }
+    double number = strtod(copy, &end);
+
+    return end == copy || *end != '\0' ? OK
+                                       : parse(arena, arena_format(arena, "%.17g", number), out);
+}
+
+static enum err read_attributes(struct arena *arena, const struct sqs_message *message,
+                                struct json_node *out)
+{
+    struct json_member *members = ARENA_ARRAY(arena, struct json_member, message->attribute_count);
+
+    *out = (struct json_node){.kind = JSON_KIND_OBJECT, .members = members};
+    for (int32_t i = 0; i < message->attribute_count && members != NULL; i++) {
+        const struct sqs_attribute *a = &message->attributes[i];
+
+        if (bytes_starts_with(a->type, BYTES("Binary"))) {
+            continue;
+        }
+        struct json_member *m = &members[out->count++];
+
+        *m = (struct json_member){a->name, {.kind = JSON_KIND_STRING, .text = a->value}};
+        if (bytes_starts_with(a->type, BYTES("Number"))) {
+            TRY(parse_number(arena, a->value, &m->value));
+        } else if (bytes_equal(a->type, BYTES("String.Array"))) {
+            TRY(parse(arena, a->value, &m->value));
+        }
+    }
+    return arena->exhausted ? fail(ERR_NOMEM, "out of memory for a message's attributes") : OK;
+}
+
+enum err sns_filter_apply(const struct sns_filter *filter, struct arena *scratch,
+                          const struct sqs_message *message, bool *matches)
+{
+    struct json_node document = {.kind = JSON_KIND_NULL};
+
+    *matches = filter->root.count == 0;
+    if (*matches) {
+        return OK;
+    }
+    TRY(filter->scope == SNS_FILTER_BODY ? parse(scratch, message->body, &document)
+                                         : read_attributes(scratch, message, &document));
+    *matches = document.kind == JSON_KIND_OBJECT && holds(&filter->root, &document);
+    return OK;
+}

@@ -1,0 +1,336 @@
+/* tests/unit/sns_forward_test.c: what subscriptions and move tasks write to queues, also when rights, queues or leaders go away. */
+#include "schema/create_partitions.h"
+#include "tests/unit/sns_stage.h"
+
+#define FIFO_NEWS NEWS ".fifo"
+#define KIND                                                                                \
+    "&MessageAttributes.entry.1.Name=kind&MessageAttributes.entry.1.Value.DataType=String&" \
+    "MessageAttributes.entry.1.Value.StringValue="
+#define REDRIVE_TO_DEAD \
+    "'RedrivePolicy':'{`maxReceiveCount`:1,`deadLetterTargetArn`:`" QUEUE_ARN "dead`}'"
+#define DEAD    "{'SourceArn':'" QUEUE_ARN "dead'"
+#define SECURED PAIRS(WITH_AUTHORIZER, "super.users", "User:admin;User:ANONYMOUS")
+
+/* Writes a batch as a Kafka producer does. */
+static void produce(struct trio *t, const char *topic, int32_t partition, struct bytes batch)
+{
+    const struct image_topic *found = stage_topic(t, bytes_of(topic));
+    struct produce_request_partition data = {.index = partition, .records = batch};
+    struct produce_request_topic target = {.topic_id = found->id, .partition_data = {&data, 1}};
+    struct produce_request in = {.acks = -1, .timeout_ms = 5000, .topic_data = {&target, 1}};
+    struct produce_response out;
+
+    CHECK_OK(trio_call(t, stage_any_node(t), leader_of(found, partition).broker,
+                       (struct broker_call){.api = API_PRODUCE, .in = &in, .out = &out}));
+    CHECK_EQ(out.responses.at[0].partition_responses.at[0].error_code, KAFKA_NONE);
+}
+
+TEST(a_subscription_gets_what_is_published_while_it_exists_and_matches)
+{
+    struct trio t = {.seed = 1, .count = 3, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL}, b = {&t, 1, NULL};
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    queue_create(a, "raw", "");
+    queue_create(a, "wrapped", "");
+    SNS_WORKS(b, "", "Publish&Message=early" NEWS);
+    const char *raw = sns_subscribe_queue(a, "raw", NEWS RAW);
+
+    CHECK_STR_EQ(sns_subscribe_queue(b, "raw", NEWS), raw);
+    SNS_WORKS(b, "", "Publish&Message=1" NEWS);
+    CHECK_EQ(STAT(&t, sqs_forwarded), 1);
+    SNS_WORKS(a, "",
+              "SetSubscriptionAttributes&SubscriptionArn=%s&AttributeName=FilterPolicy&"
+              "AttributeValue={'kind':['good']}",
+              raw);
+    SNS_WORKS(b, "FilterPolicyScope</key><value>MessageAttributes<",
+              "GetSubscriptionAttributes&SubscriptionArn=%s", raw);
+    SNS_WORKS(b, "", "Publish&Message=2" NEWS KIND "bad");
+    const char *wrapped = sns_subscribe_queue(a, "wrapped", NEWS);
+    const char *id =
+        text_between(&t, SNS_WORKS(b, "", "Publish&Message=3%%01&Subject=s" NEWS KIND "good"),
+                     "<MessageId>", '<');
+
+    SNS_WORKS(a, "", "Unsubscribe&SubscriptionArn=%s", raw);
+    SNS_WORKS(b, "", "Publish&Message=4" NEWS KIND "good");
+    CHECK_BYTES_EQ(queue_log(&t, "raw"), BYTES("1 3\x01"));
+    CHECK_EQ(STAT(&t, sns_filtered), 1);
+
+    const char *const parts[] = {id,
+                                 wrapped,
+                                 "\"Subject\" : \"s\"",
+                                 "\"Message\" : \"3\\u0001\"",
+                                 ("\"TopicArn\" : \"" TOPIC_ARN "news\""),
+                                 "{\n    \"kind\" : {\"Type\":\"String\",\"Value\":\"good\"}\n  }"};
+
+    for (size_t i = 0; i < COUNT_OF(parts); i++) {
+        CHECK_SAYS(text_has(queue_log(&t, "wrapped"), parts[i]), "no %s", parts[i]);
+    }
+    stage_run_ms(&t, 1000);
+    CHECK_EQ(leader_facts_of(&t, "sns.news").groups, 1);
+    trio_free(&t);
+}
+
+TEST(a_fifo_topic_drops_a_duplicate_without_delaying_its_publisher)
+{
+    struct trio t = {.seed = 2, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    SNS_WORKS(a, "",
+              "CreateTopic&Name=news.fifo" ATTRIBUTE(1, "FifoTopic", "true")
+                  ATTRIBUTE(2, "ContentBasedDeduplication", "true"));
+    queue_create(a, "q.fifo", "'FifoQueue':'true'");
+    queue_create(a, "plain", "");
+    (void)sns_subscribe_queue(a, "q.fifo", FIFO_NEWS RAW);
+    (void)sns_subscribe_queue(a, "plain", FIFO_NEWS RAW);
+    SNS_WORKS(a, "<SequenceNumber>", "Publish&Message=1&MessageGroupId=g" FIFO_NEWS);
+    int64_t before_ms = stage_now_ms(&t);
+
+    SNS_WORKS(a, "", "Publish&Message=1&MessageGroupId=g" FIFO_NEWS);
+    CHECK(stage_now_ms(&t) - before_ms < 500);
+    SNS_WORKS(a, "", "Publish&Message=1&MessageGroupId=g&MessageDeduplicationId=d" FIFO_NEWS);
+    CHECK_BYTES_EQ(queue_log(&t, "q.fifo"), BYTES("1 1"));
+    CHECK_BYTES_EQ(queue_log(&t, "plain"), BYTES("1 1"));
+    trio_free(&t);
+}
+
+TEST(a_subscription_pauses_without_a_right_and_loses_nothing)
+{
+    struct trio t = {.seed = 3, .count = 3, .arena = arena, .settings = SECURED};
+    const struct catalog_client admin = {&t, 0, "User:admin"}, eve = {&t, 1, "User:eve"};
+
+    trio_start(&t);
+    SNS_WORKS(admin, "", "CreateTopic&Name=news");
+    queue_create(admin, "q", "");
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "q");
+    const char *arn = sns_subscribe_queue(eve, "q", NEWS RAW);
+
+    acl_revoke(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    int64_t before_ms = stage_now_ms(&t);
+
+    SNS_WORKS(admin, "", "Publish&Message=1" NEWS);
+    SNS_WORKS(admin, "", "Publish&Message=2" NEWS);
+    CHECK(stage_now_ms(&t) - before_ms < 500);
+    stage_run_ms(&t, 100000);
+    SNS_WORKS(admin, "User:eve needs Read on the topic sns.news",
+              "GetSubscriptionAttributes&SubscriptionArn=%s", arn);
+    CHECK(leader_facts_of(&t, "sns.news").is_forwarding_paused);
+    CHECK_EQ(STAT(&t, sqs_forwarders_paused), 1);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES(""));
+
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    stage_run_ms(&t, 3000);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("1 2"));
+    CHECK(!leader_facts_of(&t, "sns.news").is_forwarding_paused);
+
+    acl_revoke(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "q");
+    SNS_WORKS(admin, "", "Publish&Message=3" NEWS);
+    SNS_WORKS(admin, "needs Write on the topic q", "GetSubscriptionAttributes&SubscriptionArn=%s",
+              arn);
+    CHECK_STR_EQ(sns_subscribe_queue(admin, "q", NEWS), arn);
+    stage_run_ms(&t, 200);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("1 2 3"));
+    CHECK_EQ(STAT(&t, sqs_forwarders_paused), 0);
+    trio_free(&t);
+}
+
+TEST(a_message_that_its_queue_cannot_take_is_dead_lettered_or_dropped)
+{
+    struct trio t = {.seed = 4, .count = 3, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    (void)sns_subscribe_queue(
+        a, "q",
+        NEWS RAW ATTRIBUTE(1, "RedrivePolicy", "{'deadLetterTargetArn':'" QUEUE_ARN "dead'}"));
+    SNS_WORKS(a, "", "Publish&Message=dropped" NEWS);
+    CHECK_EQ(STAT(&t, sqs_forward_dropped), 1);
+    queue_create(a, "dead", "");
+    SNS_WORKS(a, "", "Publish&Message=missing" NEWS);
+    queue_create(a, "q", "'MaximumMessageSize':'1024'");
+    SNS_WORKS(a, "", "Publish&Message=%01025d" NEWS, 0);
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("q"), PAIRS("max.message.bytes", "500"));
+    SNS_WORKS(a, "", "Publish&Message=%0600d" NEWS, 0);
+    SNS_WORKS(a, "", "Publish&Message=fits" NEWS);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("fits"));
+    CHECK_BYTES_EQ(queue_log(&t, "dead"), arena_format(arena, "missing %01025d %0600d", 0, 0));
+
+    SQS_WORKS(a, "DeleteQueue", "{'QueueUrl':'q'}", "");
+    queue_create(a, "q", "");
+    SNS_WORKS(a, "", "Publish&Message=again" NEWS);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("again"));
+
+    SNS_WORKS(a, "", "DeleteTopic" NEWS);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    SNS_WORKS(a, "", "Publish&Message=unseen" NEWS);
+    stage_run_ms(&t, 1000);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("again"));
+    trio_free(&t);
+}
+
+TEST(subscriptions_forward_kafka_batches_also_from_added_partitions)
+{
+    enum { RECORDS = 1500 };
+    struct trio t = {.seed = 5, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+    struct create_partitions_request_topic grown = {
+        .name = BYTES("sns.news"), .count = 2, .assignments.len = -1};
+    struct create_partitions_response out;
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    queue_create(a, "q", "");
+    (void)sns_subscribe_queue(a, "q", NEWS);
+    link_call(&t, NULL, API_CREATE_PARTITIONS,
+              &(struct create_partitions_request){.topics = {&grown, 1}, .timeout_ms = 5000}, &out);
+    CHECK_EQ(out.results.at[0].error_code, KAFKA_NONE);
+    for (int32_t partition = 1; partition >= 0; partition--) {
+        produce(&t, "sns.news", partition,
+                stage_build(
+                    &t, (struct stage_batch){.count = RECORDS,
+                                             .value_bytes = 500,
+                                             .codec = partition == 0 ? CODEC_NONE : CODEC_ZSTD}));
+    }
+    stage_run_ms(&t, 5000);
+    CHECK_EQ(STAT(&t, sqs_forwarded), 2 * RECORDS);
+    trio_stop(&t, 0);
+    trio_up(&t, 0);
+    stage_run_ms(&t, 5000);
+    SNS_WORKS(a, "", "Publish&Message=m" NEWS);
+    CHECK_EQ(STAT(&t, sqs_forwarded), 1);
+    trio_free(&t);
+}
+
+TEST(a_backlog_survives_an_outage_of_its_queue)
+{
+    struct trio t = {.seed = 6, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    queue_create(a, "q", "");
+    const char *arn = sns_subscribe_queue(a, "q", NEWS RAW);
+
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("q"), PAIRS("weir.queue.depth.max", "1"));
+    for (int i = 1; i <= 9; i++) {
+        SNS_WORKS(a, "", "Publish&Message=%d" NEWS, i);
+    }
+    stage_run_ms(&t, 60000);
+    SNS_WORKS(a, "a write to the queue q failed", "GetSubscriptionAttributes&SubscriptionArn=%s",
+              arn);
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("q"), PAIRS("weir.queue.depth.max", "-1"));
+    stage_run_ms(&t, 5000);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("1 2 3 4 5 6 7 8 9"));
+    CHECK_EQ(STAT(&t, sqs_forwarders_paused), 0);
+    trio_free(&t);
+}
+
+/* ---- move tasks ---- */
+
+/* Writes dead letters that name `origin` as their source. */
+static void add_letters(struct trio *t, const char *origin, int count)
+{
+    produce(t, "dead", 0,
+            stage_build(t, (struct stage_batch){.count = count,
+                                                .headers = PAIRS("__dlq.errors.topic", origin)}));
+}
+
+static void await_task(struct catalog_client client, int64_t ms, const char *part)
+{
+    stage_run_ms(client.trio, ms);
+    SQS_WORKS(client, "ListMessageMoveTasks", DEAD "}", part);
+}
+
+TEST(a_move_task_returns_letters_only_to_queues_that_use_the_dead_letter_queue)
+{
+    struct trio t = {.seed = 7, .count = 3, .arena = arena};
+    const struct catalog_client a = {&t, 2, NULL};
+
+    trio_start(&t);
+    queue_create(a, "dead", "");
+    queue_create(a, "other", "");
+    queue_create(a, "f.fifo", "'FifoQueue':'true'");
+    SQS_FAILS(a, "StartMessageMoveTask", DEAD "}", SQS_INVALID_PARAMETER_VALUE,
+              "Dead Letter Queue");
+    queue_create(a, "one", REDRIVE_TO_DEAD);
+    queue_create(a, "two", REDRIVE_TO_DEAD);
+    SQS_WORKS(a, "ListMessageMoveTasks", DEAD "}", "'Results':[]");
+    SQS_FAILS(a, "StartMessageMoveTask", "{'SourceArn':'" QUEUE_ARN "x'}", SQS_RESOURCE_NOT_FOUND,
+              "SourceArn");
+    SQS_FAILS(a, "StartMessageMoveTask", DEAD ",'DestinationArn':'" QUEUE_ARN "x'}",
+              SQS_RESOURCE_NOT_FOUND, "DestinationArn");
+    SQS_FAILS(a, "StartMessageMoveTask", DEAD ",'DestinationArn':'" QUEUE_ARN "dead'}",
+              SQS_INVALID_PARAMETER_VALUE, "same");
+    SQS_FAILS(a, "StartMessageMoveTask", DEAD ",'DestinationArn':'" QUEUE_ARN "f.fifo'}",
+              SQS_INVALID_PARAMETER_VALUE, "FIFO");
+    SQS_FAILS(a, "StartMessageMoveTask", DEAD ",'MaxNumberOfMessagesPerSecond':501}",
+              SQS_INVALID_PARAMETER_VALUE, "500");
+    SQS_FAILS(a, "ListMessageMoveTasks", DEAD ",'MaxResults':11}", SQS_INVALID_PARAMETER_VALUE,
+              "10");
+    SQS_FAILS(a, "CancelMessageMoveTask", "{'TaskHandle':'x'}", SQS_INVALID_PARAMETER_VALUE,
+              "TaskHandle");
+
+    add_letters(&t, "one", 700);
+    add_letters(&t, "two", 2);
+    SQS_WORKS(a, "StartMessageMoveTask", DEAD "}", "TaskHandle");
+    await_task(a, 2000, "Moved':702,'ApproximateNumberOfMessagesToMove':702");
+    await_task(a, 0, "[{'Status':'COMPLETED'");
+    SQS_WORKS(a, "GetQueueAttributes", "{'QueueUrl':'two','AttributeNames':['All']}",
+              "OfMessages':'2'");
+    SQS_WORKS(a, "GetQueueAttributes", "{'QueueUrl':'dead','AttributeNames':['All']}",
+              "OfMessages':'0'");
+
+    add_letters(&t, "other", 1);
+    SQS_WORKS(a, "StartMessageMoveTask", DEAD "}", "");
+    await_task(a, 2000, "'FailureReason':'CouldNotDetermineMessageSource'");
+    CHECK_EQ(STAT(&t, sqs_forwarded), 702);
+    for (int i = 0; i < 10; i++) {
+        SQS_WORKS(a, "StartMessageMoveTask", DEAD ",'DestinationArn':'" QUEUE_ARN "other'}", "");
+        await_task(a, 1000, "COMPLETED");
+    }
+    CHECK_EQ(STAT(&t, sqs_forwarded), 703);
+    CHECK_EQ(image_record_count(trio_image(&t, 2), RECORDS_FORWARDING), 10);
+    trio_free(&t);
+}
+
+TEST(a_move_task_keeps_its_rate_pauses_without_a_right_and_can_be_cancelled)
+{
+    struct trio t = {.seed = 8, .count = 1, .arena = arena, .settings = SECURED};
+    const struct catalog_client admin = {&t, 0, "User:admin"}, eve = {&t, 0, "User:eve"};
+
+    trio_start(&t);
+    queue_create(admin, "dead", "");
+    queue_create(admin, "one", REDRIVE_TO_DEAD);
+    add_letters(&t, "one", 100);
+    SQS_FAILS(eve, "ListMessageMoveTasks", DEAD "}", SQS_ACCESS_DENIED, "");
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_TOPIC, "dead");
+    SQS_FAILS(eve, "StartMessageMoveTask", DEAD "}", SQS_ACCESS_DENIED, "");
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_GROUP, "sqs.dead");
+    SQS_FAILS(eve, "StartMessageMoveTask", DEAD "}", SQS_ACCESS_DENIED, "needs Write");
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "one");
+    const char *handle = text_between(
+        &t, SQS_WORKS(eve, "StartMessageMoveTask", DEAD ",'MaxNumberOfMessagesPerSecond':10}", ""),
+        "\"TaskHandle\":\"", '"');
+
+    SQS_FAILS(eve, "StartMessageMoveTask", DEAD "}", SQS_INVALID_PARAMETER_VALUE, "already a task");
+    await_task(eve, 3000, handle);
+    CHECK(STAT(&t, sqs_forwarded) >= 20 && STAT(&t, sqs_forwarded) <= 33);
+    acl_revoke(&t, "User:eve", ACL_READ, ACL_GROUP, "sqs.dead");
+    await_task(eve, 500, "Paused: User:eve needs Read on the group sqs.dead");
+    const uint64_t moved = STAT(&t, sqs_forwarded);
+
+    CHECK(leader_facts_of(&t, "dead").is_forwarding_paused);
+    (void)catalog_expect(admin, "CancelMessageMoveTask",
+                         arena_format(arena, "{'TaskHandle':'%s'}", handle), SQS_OK,
+                         "ApproximateNumberOfMessagesMoved");
+    await_task(eve, 5000, "CANCELLED");
+    await_task(eve, 0, (const char *)arena_format(arena, "Moved':%" PRIu64 ",", moved).at);
+    SQS_WORKS(admin, "GetQueueAttributes", "{'QueueUrl':'dead','AttributeNames':['All']}",
+              (const char *)arena_format(arena, "OfMessages':'%" PRIu64 "'", 100 - moved).at);
+    CHECK(!leader_facts_of(&t, "dead").is_forwarding_paused);
+    trio_free(&t);
+}
