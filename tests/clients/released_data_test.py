@@ -23,6 +23,7 @@ import format_4
 import format_4_secured
 import format_5
 import format_6
+import format_7
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -261,6 +262,12 @@ def a_cluster_with_a_link_and_tiered_topics_opens_whole():
         format_6.fail_over_and_upload(cluster)
 
 
+def a_cluster_with_sqs_queues_and_a_streams_group_opens_whole():
+    with format_7.unpacked() as cluster:
+        three_nodes.check(cluster)
+        format_7.check(cluster)
+
+
 def format_1_opens_whole(tests):
     ends = {(topic, p): before + after for topic, (partitions, _, before, after) in made.TOPICS.items()
             for p in range(partitions)}
@@ -288,6 +295,7 @@ def main():
     tests.test(a_secured_cluster_with_queues_opens_whole, format_5.ARCHIVE, format_5.finish_jobs)
     tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole)
     tests.test(format_6.restore_from_the_store)
+    tests.test(a_cluster_with_sqs_queues_and_a_streams_group_opens_whole)
     tests.end()
 
 
