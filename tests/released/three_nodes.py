@@ -28,6 +28,7 @@ PLAIN_BEFORE, PLAIN_END, PLAIN_START = 40, 60, 5
 COMMITTED = [b"first", b"second", b"third"]  # in each partition of LEDGER
 OFFSETS = {(LEDGER, 0): (7, ""), (PLAIN, 0): (11, "kept")}  # the open transaction would change the first to 8
 OPEN_MS = 10000
+NOT_YET_COMPACTED = range(320, 400)  # in one follower of the archive of format 5, which may become the leader
 SETTINGS = "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "weir.cores=2"
 # The metadata keep the addresses. These are outside the range from which the kernel gives ports to other tests.
 VOTER_PORTS, CLIENT_PORTS = (22901, 22902, 22903), (22911, 22912, 22913)
@@ -86,9 +87,9 @@ def transact(producer, value, commit):
         repeat(producer.end, commit)
 
 
-def compacted_on_disk(cluster):
-    """In how many replicas."""
-    return len({file.parent for file in pathlib.Path(cluster.folder).glob(f"*/topics/{COMPACTED}/*/*c.log")})
+def compacted_on_disk(cluster, end):
+    """How many replicas are compacted up to that offset."""
+    return len({file.parent for file in pathlib.Path(cluster.folder).glob(f"*/topics/{COMPACTED}/*/*-{end:020}-*c.log")})
 
 
 def before_the_stop(cluster, client):
@@ -102,7 +103,7 @@ def before_the_stop(cluster, client):
     client.alter(TOPIC, COMPACTED, format_2.AT_ONCE)
     keys = len([offset for offset in format_2.left_in(COMPACTED, 0) if offset < count])
     format_2.until([keys] * PARTITIONS, lambda: [len(part) for part in records_in(cluster, COMPACTED)])
-    format_2.until(NODES * PARTITIONS, compacted_on_disk, cluster)
+    format_2.until(NODES * PARTITIONS, compacted_on_disk, cluster, count)
     client.alter(TOPIC, COMPACTED, dict.fromkeys(format_2.AT_ONCE))
     client.coordinator(GROUP)
     client.commit(GROUP, PLAIN, {0: OFFSETS[PLAIN, 0][0]}, metadata=OFFSETS[PLAIN, 0][1])
@@ -172,9 +173,10 @@ def records_in(cluster, topic):
     return found
 
 
-def check_records(cluster, topic, offsets):
-    wanted = [(offset, *format_2.record_of(topic, offset)) for offset in offsets]
+def check_records(cluster, topic, offsets, optional=()):
     for partition, found in enumerate(records_in(cluster, topic)):
+        present = {*offsets, *(offset for offset, *_ in found if offset in optional)}
+        wanted = [(offset, *format_2.record_of(topic, offset)) for offset in sorted(present)]
         assert found == wanted, f"{topic}/{partition} has the offsets {[offset for offset, *_ in found]}"
 
 
@@ -182,7 +184,7 @@ def check(cluster, more=()):
     """All content is there, and the open transaction is aborted. `more`: values committed to LEDGER since."""
     client = AnyNode(cluster)
     check_records(cluster, PLAIN, range(PLAIN_START, PLAIN_END))
-    check_records(cluster, COMPACTED, format_2.left_in(COMPACTED, 0))
+    check_records(cluster, COMPACTED, format_2.left_in(COMPACTED, 0), NOT_YET_COMPACTED)
     for partition in range(PARTITIONS):
         until(lambda p=partition: client.end_of(LEDGER, p) == stable_end(client, LEDGER, p))
         assert committed(client, LEDGER, partition) == [*COMMITTED, *more]
