@@ -139,8 +139,9 @@ static void send_wanted(struct timer *t)
     struct list wanted = {0};
 
     /* A watch that is restarted in ended() belongs to the next round. */
-    while (!list_empty(&r->watches_wanted)) {
-        list_add_last(&wanted, list_take(&r->watches_wanted));
+    list_for_each (&r->watches_wanted, link) {
+        list_remove(&r->watches_wanted, link);
+        list_add_last(&wanted, link);
     }
     while (!list_empty(&wanted)) {
         send_group(r, &wanted);

@@ -246,11 +246,9 @@ static struct consumer_member *find_classic(struct groups *g, struct group *grou
                                     : consumer_find_instance(g, group, by->instance_id);
 
     *error = KAFKA_NONE;
-    if (m == NULL) {
-        *error = KAFKA_UNKNOWN_MEMBER_ID;
-    } else if (!bytes_equal(m->base.id, by->member_id)) {
+    if (m != NULL && !bytes_equal(m->base.id, by->member_id)) {
         *error = KAFKA_FENCED_INSTANCE_ID;
-    } else if (!consumer_member_is_classic(m)) {
+    } else if (m == NULL || !consumer_member_is_classic(m)) {
         *error = KAFKA_UNKNOWN_MEMBER_ID;
     } else if (by->generation != m->base.epoch) {
         *error = KAFKA_ILLEGAL_GENERATION;

@@ -160,8 +160,8 @@ void consumer_remove_all(struct groups *g, struct group *group, struct consumer_
 struct bytes consumer_new_id(struct groups *g, struct arena *a);
 
 /* See epoch_protocol.take_over. */
-struct epoch_member *consumer_take_over(struct groups *g, struct epoch_member *old,
-                                        struct bytes id);
+struct epoch_member *consumer_take_over(struct groups *g, struct epoch_member *previous,
+                                        struct bytes member_id);
 /* The member's metadata as given; true: a new epoch is needed. */
 bool consumer_profile_set(struct groups *g, struct consumer_member *m,
                           const struct consumer_profile *p);

@@ -32,7 +32,10 @@ static const subtopology *subtopology_of(const struct streams_topology *t, struc
 static void add_topic(struct arena *a, const struct image_topic *topic, struct group_parts tasks,
                       topic_partitions *out)
 {
-    struct int32_array list = int32_array_new(a, topic == NULL ? 0 : tasks.len);
+    if (topic == NULL) {
+        return;
+    }
+    struct int32_array list = int32_array_new(a, tasks.len);
     int32_t count = 0;
 
     while (count < list.len && tasks.at[count].partition < topic->partition_count) {
