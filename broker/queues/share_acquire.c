@@ -12,13 +12,13 @@
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
+#include "broker/queues/share_reply.h"
 #include "broker/queues/share_schedule.h"
 
 enum {
     WORK_MAX = 16384, /* budget in share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
     POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
-    BATCH_RANGES_MAX = 512, /* a batch with more acquired ranges is sent whole */
 };
 
 struct walk {
@@ -47,88 +47,8 @@ struct walk {
     int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
     struct share_span
         *fresh; /* the newest locked span, if it has new records and can be extended */
-    struct share_range
-        ranges[BATCH_RANGES_MAX]; /* the ranges acquired in the reader's current batch */
-    size_t range_count;
+    struct share_reply reply;
 };
-
-/* ---- the reply ---- */
-
-static void copy_batch(struct walk *w)
-{
-    if (w->range_count > BATCH_RANGES_MAX) {
-        w->ranges[0] = (struct share_range){0, w->sp->reader.batch.header.record_count};
-        w->range_count = 1;
-    }
-    if (w->range_count > 0) {
-        share_reader_copy(&w->sp->reader, w->ranges, w->range_count, &w->part->record_bytes);
-    }
-    w->range_count = 0;
-}
-
-/* Reserves all that add_to_reply() and copy_batch() need, so that no record is locked without being sent. */
-static bool reserve_reply(struct walk *w)
-{
-    struct share_part *part = w->part;
-    size_t bytes = w->sp->reader.batch.bytes.len;
-    bool is_first = part->is_first && part->record_count == 0;
-
-    if (w->range_count == 0 && !is_first && part->record_bytes.len + bytes > part->bytes_max) {
-        return false;
-    }
-    if (buf_reserve(&part->record_bytes, bytes) != OK ||
-        buf_reserve(&part->acquired_ranges, sizeof(struct share_acquired)) != OK) {
-        part->error = part->record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
-        return false;
-    }
-    return true;
-}
-
-static struct share_acquired *last_acquired(const struct share_part *part)
-{
-    const struct buf *b = &part->acquired_ranges;
-
-    ASSERT(b->len > 0);
-    return (struct share_acquired *)(void *)(b->at + b->len) - 1;
-}
-
-/* As in Kafka, a range ends at the first batch boundary after batch_size records. */
-static bool continues_range(const struct walk *w, int64_t first, const struct share_span *span)
-{
-    if (w->part->record_count == 0) {
-        return false;
-    }
-    const struct share_acquired *last = last_acquired(w->part);
-    const struct share_call *call = w->part->call;
-
-    return last->last_offset + 1 == first && last->delivery_count == span->delivery_count &&
-           last->first_received_ms == span->first_received_ms &&
-           (w->range_count > 0 || call->record_limit || call->batch_size <= 0 ||
-            first - last->first_offset < call->batch_size);
-}
-
-static void add_to_reply(struct walk *w, struct share_range range, const struct share_span *span)
-{
-    struct share_part *part = w->part;
-    size_t count = w->range_count;
-
-    if (!continues_range(w, range.first, span)) {
-        part->acquired_ranges.len += sizeof(struct share_acquired);
-        *last_acquired(part) =
-            (struct share_acquired){.first_offset = range.first,
-                                    .delivery_count = span->delivery_count,
-                                    .first_received_ms = span->first_received_ms};
-    }
-    last_acquired(part)->last_offset = range.last;
-    if (count > 0 && count <= BATCH_RANGES_MAX && w->ranges[count - 1].last + 1 == range.first) {
-        w->ranges[count - 1].last = range.last;
-    } else if (w->range_count++ < BATCH_RANGES_MAX) {
-        w->ranges[count] = range;
-    }
-    part->record_count += (int32_t)(range.last - range.first + 1);
-    w->room -= range.last - range.first + 1;
-    w->last_offset = range.last;
-}
 
 /* ---- pieces ---- */
 
@@ -186,13 +106,20 @@ static void close_runs(struct walk *w)
     }
 }
 
+static void add_to_reply(struct walk *w, struct share_range range, const struct share_span *span)
+{
+    share_reply_add(&w->reply, range, span);
+    w->room -= range.last - range.first + 1;
+    w->last_offset = range.last;
+}
+
 static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
 {
     struct share_range range = {w->offset, last};
     bool is_plain = w->span == NULL && key_hash == 0;
 
     ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
-    if (is_plain && w->fresh != NULL && continues_range(w, range.first, w->fresh)) {
+    if (is_plain && w->fresh != NULL && share_reply_continues(&w->reply, range.first, w->fresh)) {
         share_spans_extend(w->state, w->fresh, last);
         add_to_reply(w, range, w->fresh);
         return;
@@ -265,7 +192,7 @@ static void apply(struct walk *w, int64_t last, const struct share_decision *v)
         w->sp->head_expires_ms = v->expires_ms;
         w->is_over = true;
         return;
-    } else if ((w->room <= 0 && w->is_strict) || !reserve_reply(w)) {
+    } else if ((w->room <= 0 && w->is_strict) || !share_reply_reserve(&w->reply)) {
         w->is_over = true;
         return;
     } else {
@@ -348,10 +275,10 @@ static enum err walk_batch(struct walk *w)
     bool is_deliverable = false;
     int64_t next = 0;
 
-    if (w->range_count > 0 && w->offset >= batch_next_offset(h)) {
-        copy_batch(w);
+    if (w->reply.range_count > 0 && w->offset >= batch_next_offset(h)) {
+        share_reply_flush(&w->reply);
     }
-    enum err e = w->range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
+    enum err e = w->reply.range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
 
     if (e == ERR_NOT_FOUND) {
         skip_to(w, MIN(next, w->end));
@@ -500,7 +427,7 @@ static enum err walk(struct walk *w)
     if (w->failure.err != OK) {
         share_partition_plan_sweep(sp); /* the sweep detects when the log is repaired */
     }
-    copy_batch(w);
+    share_reply_flush(&w->reply);
     share_reader_release(&sp->reader);
     if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
         return scanned;
@@ -525,6 +452,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     const struct share_call *call = part->call;
     struct walk w = {.sp = sp,
                      .part = part,
+                     .reply = {.part = part, .reader = &sp->reader},
                      .holder = {.member = call->member,
                                 .client_id = call->client_id,
                                 .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
