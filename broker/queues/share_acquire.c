@@ -408,7 +408,7 @@ static enum err walk(struct walk *w)
 
     sp->reader.work = 0;
     w->state = &sp->state;
-    w->now_ms = w->hiding.wall_ms = bands_now_ms(sp->partition);
+    w->now_ms = bands_now_ms(sp->partition);
     w->last_offset = -1;
 
     enum err scanned = note_result(w, share_key_scan(sp, WORK_MAX / 2));
@@ -450,21 +450,24 @@ static void plan_receive(struct walk *w, const struct share_receive *receive)
 void share_acquire(struct share_partition *sp, struct share_part *part)
 {
     const struct share_call *call = part->call;
-    struct walk w = {.sp = sp,
-                     .part = part,
-                     .reply = {.part = part, .reader = &sp->reader},
-                     .holder = {.member = call->member,
-                                .client_id = call->client_id,
-                                .now_ms = (int64_t)(sp->partition->core->now_us / US_PER_MS)},
-                     .hiding = {.holder = call->member,
-                                .client_id = call->client_id,
-                                .hide_ms = sp->settings.lock_ms},
-                     .stores_locks = sp->settings.stores_locks,
-                     .needs_decisions = share_decision_is_needed(sp),
-                     .is_strict = call->record_limit || share_decision_uses_keys(sp),
-                     .room = MIN(part->records_max, share_free_locks(sp))};
+    const struct core *c = sp->partition->core;
+    int64_t now_ms = (int64_t)(c->now_us / US_PER_MS);
+    struct walk w = {
+        .sp = sp,
+        .part = part,
+        .reply = {.part = part, .reader = &sp->reader},
+        .holder = {.member = call->member, .client_id = call->client_id, .now_ms = now_ms},
+        .hiding = {.holder = call->member,
+                   .client_id = call->client_id,
+                   .now_ms = now_ms,
+                   .hide_ms = sp->settings.lock_ms,
+                   .wall_ms = c->wall_ms},
+        .stores_locks = sp->settings.stores_locks,
+        .needs_decisions = share_decision_is_needed(sp),
+        .is_strict = call->record_limit || share_decision_uses_keys(sp),
+        .room = MIN(part->records_max, share_free_locks(sp))};
 
-    sp->fetched_us = sp->partition->core->now_us;
+    sp->fetched_us = c->now_us;
     if (call->receive.is_wanted) {
         plan_receive(&w, &call->receive);
     }

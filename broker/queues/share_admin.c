@@ -32,9 +32,9 @@ static void list_span(const struct share_span *span, struct share_time now,
                                    .last_offset = span->last,
                                    .state = (enum share_record_state)span->state,
                                    .delivery_count = span->delivery_count};
-    if (span->state == SHARE_RECORD_WAITING || span->state == SHARE_RECORD_HIDDEN) {
+    if (span->state == SHARE_RECORD_WAITING) {
         out->remaining_ms = MAX(span->by_state.major, now.wall_ms) - now.wall_ms;
-    } else if (span->state == SHARE_RECORD_LOCKED) {
+    } else if (span_is_held(span)) {
         out->remaining_ms = MAX(span->by_state.major - now.monotonic_ms, 0);
     }
     if (span->state == SHARE_RECORD_HIDDEN || span->state == SHARE_RECORD_QUEUED) {

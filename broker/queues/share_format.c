@@ -7,7 +7,7 @@
  *     holder 0 for none, 1 for a member or 2 for an attempt id, [length and bytes of the id]
  *     key    lowest deferred offset, highest minus lowest, number of deferred records, [1 if it is marked]
  *
- * The state LOCKED means a stored lock, and only then is there a holder. That state, receipts, and several spans of one key need
+ * All times are on the wall clock. The state LOCKED means a stored lock, and only then is there a holder. That state, receipts, and several spans of one key need
  * FEATURE_LEVEL_4.
  *
  * Postponed records are stored as bitmap pages, in the format of offset_set.c. The entry SHARE_ENTRY_SCHEDULED exists while
@@ -66,7 +66,7 @@ static uint8_t *put_holder(uint8_t *to, const struct share_member *m)
     return put_bytes(to, (struct bytes){m->id, m->id_len});
 }
 
-static uint8_t *put_span(uint8_t *to, const struct share_span *span)
+static uint8_t *put_span(uint8_t *to, const struct share_spans *s, const struct share_span *span)
 {
     static const uint8_t stored_states[SHARE_RECORD_STATE_COUNT] = {
         [SHARE_RECORD_AVAILABLE] = SHARE_RECORD_AVAILABLE,
@@ -77,18 +77,20 @@ static uint8_t *put_span(uint8_t *to, const struct share_span *span)
         [SHARE_RECORD_QUEUED] = SHARE_RECORD_AVAILABLE};
     bool is_hidden = span->state == SHARE_RECORD_HIDDEN,
          was_received = span->first_received_ms != 0;
+    int64_t to_wall_ms = s->clock.wall_ms - s->clock.monotonic_ms;
 
     to = varlong_put(to, span_size(span) - 1);
     to = varlong_put(to, stored_states[span->state] + FLAG_CAUSE * span->cause +
                              FLAG_PRIORITY * span->priority + FLAG_RECEIVED * was_received);
     to = varlong_put(to, span->delivery_count - (span->state == SHARE_RECORD_LOCKED));
     if (span->state == SHARE_RECORD_WAITING || is_hidden) {
-        to = varlong_put(to, span->by_state.major);
+        to = varlong_put(to, span->by_state.major + (is_hidden ? to_wall_ms : 0));
     }
     to = varlong_put(to, span->key == NULL ? 0 : (int64_t)span->key->hash);
     to = put_bytes(to, span->history == NULL ? BYTES_NULL : bytes_of(span->history));
     if (was_received) {
-        to = varlong_put(varlong_put(to, span->first_received_ms), span->received_ms);
+        to = varlong_put(to, span->first_received_ms);
+        to = varlong_put(to, MAX(span->received_ms + to_wall_ms, 1));
     }
     return is_hidden ? put_holder(to, span->member) : to;
 }
@@ -114,11 +116,11 @@ static uint8_t *save_spans(struct share_spans *s, uint8_t *head, const uint8_t *
         if (left-- <= SHARE_HEAD_SPANS_MAX && suits_head(span) &&
             head_end - head >= SPAN_BYTES_MAX) {
             span->head_saves = (uint8_t)(span->head_saves + (span->state == SHARE_RECORD_HIDDEN));
-            head = put_span(varlong_put(head, span_first(span) - previous), span);
+            head = put_span(varlong_put(head, span_first(span) - previous), s, span);
             previous = span_first(span);
             continue;
         }
-        size_t len = (size_t)(put_span(value, span) - value);
+        size_t len = (size_t)(put_span(value, s, span) - value);
 
         out->put(out->context, (uint64_t)span_first(span), (struct bytes){value, len});
         span->has_entry = true;
@@ -277,6 +279,19 @@ static struct stored_span take_span(struct input *in, int64_t first)
     return v;
 }
 
+/* Converts the times of a lock. If the clock that stored them was ahead, the lock lasts at most its whole duration from now. */
+static void to_monotonic(struct stored_span *v, struct share_time now)
+{
+    int64_t ahead_ms = MAX(v->received_ms - now.wall_ms, 0);
+
+    if (v->state == SHARE_RECORD_HIDDEN) {
+        int64_t until_ms = MIN(MAX(v->until_ms, 0), NUMBER_MAX);
+
+        v->until_ms = now.monotonic_ms + MIN(until_ms - ahead_ms - now.wall_ms, SHARE_HIDE_MS_MAX);
+    }
+    v->received_ms = now.monotonic_ms + (v->received_ms - ahead_ms - now.wall_ms);
+}
+
 static bool may_block(const struct share_spans *s, uint64_t hash, int64_t size)
 {
     return size == 1 && share_key_span_count(share_key_find(s, hash)) < SHARE_KEY_SPANS_MAX;
@@ -284,7 +299,7 @@ static bool may_block(const struct share_spans *s, uint64_t hash, int64_t size)
 
 static struct share_span *load_span(struct share_spans *s, struct input *in, int64_t first)
 {
-    const struct stored_span v = take_span(in, first);
+    struct stored_span v = take_span(in, first);
     struct share_span *span = share_spans_from(s, first);
 
     in->is_bad = in->is_bad || (span != NULL && span_first(span) <= v.last) ||
@@ -292,6 +307,7 @@ static struct share_span *load_span(struct share_spans *s, struct input *in, int
     if (in->is_bad || (span = share_spans_add(s, first, v.last, v.priority)) == NULL) {
         return NULL;
     }
+    to_monotonic(&v, s->clock);
     span->delivery_count = (int16_t)v.delivery_count;
     span->cause = (uint8_t)v.cause;
     span->first_received_ms = v.first_received_ms;

@@ -19,12 +19,12 @@ void share_hidden_lock(struct share_spans *s, struct share_span *span,
     struct share_holder_name name = {hiding->holder, hiding->is_receipt};
 
     ASSERT(span->state == SHARE_RECORD_AVAILABLE);
-    share_spans_hide(s, span, share_hidden_until(hiding->wall_ms, hiding->hide_ms));
+    share_spans_hide(s, span, share_hidden_until(hiding->now_ms, hiding->hide_ms));
     share_spans_count_delivery(s, span);
     if (hiding->is_receipt) {
-        span->received_ms = MAX(hiding->wall_ms, 1);
+        span->received_ms = hiding->now_ms;
         span->first_received_ms =
-            span->first_received_ms == 0 ? span->received_ms : span->first_received_ms;
+            span->first_received_ms == 0 ? MAX(hiding->wall_ms, 1) : span->first_received_ms;
     }
     if (!hiding->is_receipt || hiding->holder.len > 0) {
         (void)share_holder_take(s, span, name, hiding->client_id);
@@ -67,7 +67,7 @@ static void insert_sorted(int64_t *offsets, int count, int64_t offset)
     offsets[count] = offset;
 }
 
-int share_hidden_attempt(struct share_spans *s, struct bytes attempt_id, int64_t wall_ms,
+int share_hidden_attempt(struct share_spans *s, struct bytes attempt_id, int64_t now_ms,
                          int64_t offsets[SHARE_ATTEMPT_RECORDS_MAX])
 {
     struct share_member *attempt = attempt_find(s, attempt_id);
@@ -79,7 +79,7 @@ int share_hidden_attempt(struct share_spans *s, struct bytes attempt_id, int64_t
     list_for_each (&attempt->spans, link) {
         const struct share_span *span = share_holder_span(link);
 
-        if (wall_ms - span->received_ms > SHARE_ATTEMPT_MS || span->by_state.major <= wall_ms ||
+        if (now_ms - span->received_ms > SHARE_ATTEMPT_MS || span->by_state.major <= now_ms ||
             span_size(span) > SHARE_ATTEMPT_RECORDS_MAX - count) {
             forget(s, attempt);
             return 0;
@@ -91,14 +91,14 @@ int share_hidden_attempt(struct share_spans *s, struct bytes attempt_id, int64_t
     return count;
 }
 
-void share_hidden_repeat(struct share_spans *s, struct bytes attempt_id, int64_t wall_ms,
+void share_hidden_repeat(struct share_spans *s, struct bytes attempt_id, int64_t now_ms,
                          int64_t hide_ms)
 {
     struct share_member *attempt = attempt_find(s, attempt_id);
 
     ASSERT(attempt != NULL);
     list_for_each (&attempt->spans, link) {
-        share_spans_hide(s, share_holder_span(link), share_hidden_until(wall_ms, hide_ms));
+        share_spans_hide(s, share_holder_span(link), share_hidden_until(now_ms, hide_ms));
     }
 }
 
@@ -106,12 +106,12 @@ void share_hidden_repeat(struct share_spans *s, struct bytes attempt_id, int64_t
 
 /* Decides whether the receipt may act on the span that has its record. */
 static enum share_receipt_result check(const struct share_spans *s, const struct share_span *span,
-                                       const struct share_receipt *r, int64_t wall_ms)
+                                       const struct share_receipt *r, int64_t now_ms)
 {
     bool is_ordered = s->settings->key_order || span->key != NULL;
     bool is_newest = r->delivery_count == span->delivery_count && !span_has_member(span);
     bool is_current =
-        is_newest && span->state == SHARE_RECORD_HIDDEN && span->by_state.major > wall_ms;
+        is_newest && span->state == SHARE_RECORD_HIDDEN && span->by_state.major > now_ms;
     bool hides = r->action == SHARE_RECEIPT_HIDE;
 
     if (span->first_received_ms == 0 || r->delivery_count > span->delivery_count) {
@@ -129,15 +129,14 @@ static enum share_receipt_result check(const struct share_spans *s, const struct
         return SHARE_RECEIPT_EXPIRED;
     }
     if (hides && r->hide_ms > 0 &&
-        wall_ms + r->hide_ms > span->received_ms + SHARE_HIDE_MS_MAX + HIDE_TOLERANCE_MS) {
+        now_ms + r->hide_ms > span->received_ms + SHARE_HIDE_MS_MAX + HIDE_TOLERANCE_MS) {
         return SHARE_RECEIPT_TOO_LONG;
     }
     return SHARE_RECEIPT_DONE;
 }
 
 /* Does a permitted receipt change the span? */
-static bool has_effect(const struct share_span *span, const struct share_receipt *r,
-                       int64_t wall_ms)
+static bool has_effect(const struct share_span *span, const struct share_receipt *r, int64_t now_ms)
 {
     if (r->action != SHARE_RECEIPT_HIDE) {
         return true;
@@ -146,7 +145,7 @@ static bool has_effect(const struct share_span *span, const struct share_receipt
         return r->hide_ms > 0;
     }
     return r->delivery_count == span->delivery_count ||
-           share_hidden_until(wall_ms, r->hide_ms) > MAX(span->by_state.major, wall_ms);
+           share_hidden_until(now_ms, r->hide_ms) > MAX(span->by_state.major, now_ms);
 }
 
 /* Returns the record as a span of its own, or NULL if out of memory. */
@@ -158,8 +157,8 @@ static struct share_span *separate(struct share_spans *s, struct share_span *spa
     return span != NULL && share_spans_cut(s, span, offset) ? span : NULL;
 }
 
-enum share_receipt_result share_hidden_use(struct share_spans *s,
-                                           const struct share_receipt *receipt, int64_t wall_ms)
+enum share_receipt_result
+share_hidden_use(struct share_spans *s, const struct share_receipt *receipt, struct share_time now)
 {
     if (receipt->offset < 0 || receipt->delivery_count < 1 || receipt->hide_ms < 0) {
         return SHARE_RECEIPT_INVALID;
@@ -169,9 +168,9 @@ enum share_receipt_result share_hidden_use(struct share_spans *s,
     if (span == NULL || span_first(span) > receipt->offset) {
         return SHARE_RECEIPT_GONE;
     }
-    enum share_receipt_result result = check(s, span, receipt, wall_ms);
+    enum share_receipt_result result = check(s, span, receipt, now.monotonic_ms);
 
-    if (result != SHARE_RECEIPT_DONE || !has_effect(span, receipt, wall_ms)) {
+    if (result != SHARE_RECEIPT_DONE || !has_effect(span, receipt, now.monotonic_ms)) {
         return result;
     }
     forget(s, span_has_member(span) ? NULL : span->member);
@@ -185,9 +184,9 @@ enum share_receipt_result share_hidden_use(struct share_spans *s,
     } else if (receipt->action == SHARE_RECEIPT_UNDO) {
         share_hidden_undo(s, span);
     } else if (receipt->hide_ms == 0) {
-        share_spans_release(s, span, wall_ms);
+        share_spans_release(s, span, now.wall_ms);
     } else {
-        share_spans_hide(s, span, share_hidden_until(wall_ms, receipt->hide_ms));
+        share_spans_hide(s, span, share_hidden_until(now.monotonic_ms, receipt->hide_ms));
     }
     return result;
 }

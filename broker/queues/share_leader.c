@@ -283,6 +283,7 @@ static void save_group(struct share_leader *l, struct share_partition *sp)
                          SHARE_ENTRY_FENCE);
     }
     sp->has_skipped = sp->is_fence_unsaved = false;
+    share_partition_read_clock(sp);
     sp->saving_generation =
         share_format_save(&sp->state, &head, &(struct share_output){put_entry, remove_entry, sp});
     list_add_last(&l->saving, &sp->saving);

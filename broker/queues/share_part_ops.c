@@ -71,7 +71,6 @@ static void acknowledge(struct share_partition *sp, struct share_part *part, str
 static void use_receipts(struct share_leader *l, struct share_part *part)
 {
     struct share_partition *sp = share_leader_find(l, part->call->group);
-    int64_t wall_ms = bands_now_ms(l->partition);
 
     if (sp != NULL && (sp->is_corrupt || sp->state.failed)) {
         acknowledged(&part->ack_waiter, KAFKA_STORAGE_ERROR);
@@ -80,7 +79,7 @@ static void use_receipts(struct share_leader *l, struct share_part *part)
     for (struct share_receipt *r = part->receipts; r < part->receipts + part->receipt_count; r++) {
         r->result = sp == NULL || sp->state.failed || r->state_epoch != sp->state_epoch
                         ? SHARE_RECEIPT_GONE
-                        : share_hidden_use(&sp->state, r, wall_ms);
+                        : share_hidden_use(&sp->state, r, share_partition_time(sp));
     }
     if (sp != NULL) {
         sp->state.wants_save = true;

@@ -15,6 +15,7 @@
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_schedule.h"
 #include "broker/queues/share_start.h"
+#include "storage/store.h"
 
 enum {
     SWEEP_US = US_PER_S,
@@ -159,6 +160,15 @@ struct share_time share_partition_time(const struct share_partition *sp)
                                .wall_ms = bands_now_ms(sp->partition)};
 }
 
+/* Not bands_now_ms(): after a long shutdown that clock is behind for some minutes, and a lock that it had stored would end early. */
+void share_partition_read_clock(struct share_partition *sp)
+{
+    const struct core *c = sp->partition->core;
+
+    sp->state.clock = (struct share_time){.monotonic_ms = (int64_t)(env_now_us(c->env) / US_PER_MS),
+                                          .wall_ms = store_now(c->store).latest_ms};
+}
+
 int64_t share_partition_end(const struct share_partition *sp)
 {
     return sp->settings.read_committed ? partition_last_stable(sp->partition)
@@ -184,8 +194,10 @@ static void set_timer(struct share_partition *sp)
     if (locked != NULL) {
         due_us = MIN(due_us, (uint64_t)(locked->by_state.major + 1) * US_PER_MS);
     }
+    if (hidden != NULL) {
+        due_us = MIN(due_us, (uint64_t)MAX(hidden->by_state.major, 0) * US_PER_MS);
+    }
     wall_ms = waiting == NULL ? wall_ms : MIN(wall_ms, waiting->by_state.major);
-    wall_ms = hidden == NULL ? wall_ms : MIN(wall_ms, hidden->by_state.major);
     if (wall_ms != INT64_MAX) {
         int64_t now_ms = bands_now_ms(sp->partition);
         int64_t wait_ms = MIN(MAX(wall_ms, now_ms) - now_ms, WALL_WAIT_MS_MAX);
@@ -307,6 +319,7 @@ struct share_partition *share_partition_new(struct share_leader *leader, struct 
     sp->next_due_ms = sp->head_expires_ms = INT64_MAX;
     buf_init(&sp->filter_text, RECORD_FILTER_BYTES_MAX);
     share_spans_init(&sp->state, &sp->settings, &c->share_core->memory, env_random(c->env));
+    share_partition_read_clock(sp);
     share_reader_init(&sp->reader, sp->partition, read_ended);
     return sp;
 }

@@ -114,6 +114,8 @@ void share_partition_plan_sweep(struct share_partition *sp);
 void share_partition_wake_later(struct share_partition *sp);
 
 struct share_time share_partition_time(const struct share_partition *sp);
+/* Sets state.clock. A new group has it set. */
+void share_partition_read_clock(struct share_partition *sp);
 /* The offset up to which the group may read. */
 int64_t share_partition_end(const struct share_partition *sp);
 /* The order of bands that the settings require. */

@@ -1,6 +1,6 @@
 /* broker/queues/share_receipt.h: the types of receipts, which are stored locks that belong to no member. Needs FEATURE_LEVEL_4.
  *
- * A receive hides each of its records until a time on the wall clock, and is committed before it is reported. Whoever has the
+ * A receive hides each of its records for a given time, and is committed before it is reported. Whoever has the
  * receipt's numbers can then delete the record or change that time, from any connection and at any later leader. Receives and changes
  * are made with a share_call (share_call.h).
  *

@@ -45,8 +45,8 @@ static enum err fill_reply(struct share_partition *sp, struct share_part *part,
 bool share_repeat(struct share_partition *sp, struct share_part *part)
 {
     const struct share_receive *receive = &part->call->receive;
-    int64_t offsets[SHARE_ATTEMPT_RECORDS_MAX], wall_ms = bands_now_ms(sp->partition);
-    int count = share_hidden_attempt(&sp->state, receive->attempt_id, wall_ms, offsets);
+    int64_t offsets[SHARE_ATTEMPT_RECORDS_MAX], now_ms = share_partition_time(sp).monotonic_ms;
+    int count = share_hidden_attempt(&sp->state, receive->attempt_id, now_ms, offsets);
 
     if (count == 0) {
         return false;
@@ -55,7 +55,7 @@ bool share_repeat(struct share_partition *sp, struct share_part *part)
 
     share_reader_release(&sp->reader);
     if (e == OK) {
-        share_hidden_repeat(&sp->state, receive->attempt_id, wall_ms, receive->hide_ms);
+        share_hidden_repeat(&sp->state, receive->attempt_id, now_ms, receive->hide_ms);
         part->record_count = count;
         return true;
     }

@@ -386,7 +386,7 @@ void share_spans_advance(struct share_spans *s, struct share_time now, int max)
         max--;
     }
     while (max > 0 && (span = share_spans_next_to_show(s)) != NULL &&
-           span->by_state.major <= now.wall_ms) {
+           span->by_state.major <= now.monotonic_ms) {
         retry(s, span, FAILURE_TIMED_OUT, now.wall_ms);
         max--;
     }
@@ -500,7 +500,7 @@ static void settle(struct share_spans *s, struct share_span *span, enum share_ac
         break;
     case SHARE_ACK_RENEW:
         if (span->state == SHARE_RECORD_HIDDEN) {
-            share_spans_hide(s, span, share_hidden_until(now.wall_ms, s->settings->lock_ms));
+            share_spans_hide(s, span, share_hidden_until(now.monotonic_ms, s->settings->lock_ms));
         } else {
             set_deadline(s, span, now.monotonic_ms + s->settings->lock_ms);
         }

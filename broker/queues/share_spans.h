@@ -75,8 +75,7 @@ enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
 enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
 
-/* The current time on both clocks. Locks expire by the monotonic clock. Waits and stored locks use the wall clock, because their
- * deadlines are stored. */
+/* The current time on both clocks. All locks expire by the monotonic clock, and waits by the wall clock. */
 struct share_time {
     int64_t monotonic_ms, wall_ms;
 };
@@ -99,8 +98,8 @@ struct share_span {
     int64_t last;
     struct share_member *member; /* the holder of the lock; NULL for a receipt without attempt id */
     struct list_link held;       /* member->spans */
-    /* The wall-clock times of the first and the last receive; 0 if the span never had a receipt. */
-    int64_t first_received_ms, received_ms;
+    int64_t first_received_ms;   /* wall clock; 0 if the span never had a receipt */
+    int64_t received_ms;         /* the last receive, on the monotonic clock; may be negative */
     struct share_span *key_next; /* the key's span with the next higher offset */
     struct share_key
         *key;           /* the key that this span blocks, if any; such a span has a single record */
@@ -143,6 +142,8 @@ struct share_spans {
     bool schedule_is_outdated; /* the scheduled records changed; share_schedule.c clears it */
     uint64_t outcomes[SHARE_OUTCOME_COUNT];
 
+    /* Converts the times of stored locks to the wall clock and back. The owner sets it before each save or load. */
+    struct share_time clock;
     struct list unsaved;     /* spans that have changed or have no entry */
     struct buf removed;      /* uint64_t: map keys that the next save removes */
     int64_t log_start;       /* the last value passed to share_spans_trim() */
@@ -168,9 +169,9 @@ static inline bool span_is_held(const struct share_span *span)
 }
 
 /* The deadline of a stored lock. The clock is rounded down, so one more millisecond keeps the lock from ending early. */
-static inline int64_t share_hidden_until(int64_t wall_ms, int64_t hide_ms)
+static inline int64_t share_hidden_until(int64_t now_ms, int64_t hide_ms)
 {
-    return wall_ms + hide_ms + (hide_ms > 0);
+    return now_ms + hide_ms + (hide_ms > 0);
 }
 
 /* `settings` and `memory` must outlive the state. `seed` is a random number. */
@@ -204,7 +205,7 @@ void share_spans_change(struct share_spans *s, struct share_span *span,
                         enum share_record_state state, int64_t order);
 /* Requests a save that includes the span. */
 void share_spans_save_soon(struct share_spans *s, struct share_span *span);
-/* Makes the span hidden until this wall-clock time. A span that is hidden already keeps its holder. */
+/* Makes the span hidden until this monotonic time. A span that is hidden already keeps its holder. */
 void share_spans_hide(struct share_spans *s, struct share_span *span, int64_t until_ms);
 /* Ends the attempt of a locked or hidden span as failed. */
 void share_spans_release(struct share_spans *s, struct share_span *span, int64_t wall_ms);

@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                             .action = (enum share_receipt_action)(i % 3),
                                             .hide_ms = i % 2};
 
-            (void)share_hidden_use(&state, &receipt, 0);
+            (void)share_hidden_use(&state, &receipt, (struct share_time){0});
         }
         (void)share_format_save(&state, &head, &(struct share_output){put, ignore, &again});
     }
