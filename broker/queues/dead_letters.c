@@ -410,6 +410,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
     share_partition_refresh(sp);
     if (error == KAFKA_NONE) {
         finish_records(&sp->state, w->offsets, w->letters.count);
+        sp->dead_letters.finished_in = sp->state.generation;
         sp->dead_letters.failures = 0;
         sp->dead_letters.problem = NULL;
         dead_letters_close(sp);
@@ -521,6 +522,14 @@ void dead_letters_recheck(struct share_partition *sp)
     } else {
         (void)authorize(sp, cause_to_check(w));
     }
+}
+
+bool dead_letters_are_moving(const struct share_partition *sp)
+{
+    const struct dead_letters *d = &sp->dead_letters;
+
+    return (sp->state.records[SHARE_RECORD_DEAD] > 0 && d->failures == 0) ||
+           d->finished_in > sp->state.committed;
 }
 
 enum share_denial dead_letters_denial(struct share_partition *sp)

@@ -19,11 +19,14 @@ struct dead_letters {
     int failures;             /* consecutive failed attempts */
     const char *problem;      /* why the last attempt failed, as a string literal; or NULL */
     enum share_denial denial; /* the permission that the last attempt lacked */
+    int64_t finished_in;      /* the save generation in which records were last finished */
     uint64_t failed_total;    /* for the metrics */
 };
 
 /* Starts a write if there are dead records and none is in progress. Call share_partition_refresh() first. */
 void dead_letters_write(struct share_partition *sp);
+/* Are dead records being written and finished, without a failure so far? */
+bool dead_letters_are_moving(const struct share_partition *sp);
 /* Cancels a write that is no longer allowed, before that write is retried. Call it after a metadata change. */
 void dead_letters_recheck(struct share_partition *sp);
 void dead_letters_close(struct share_partition *sp);

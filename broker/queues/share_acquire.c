@@ -141,6 +141,15 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
     }
 }
 
+static void give_up_exhausted(struct walk *w, int64_t last)
+{
+    struct share_span *span = take_span(w, last, 0);
+
+    if (span != NULL) {
+        share_spans_give_up(w->state, span, SHARE_CAUSE_EXHAUSTED);
+    }
+}
+
 static void put_aside(struct walk *w, int64_t last, const struct share_decision *v)
 {
     bool is_dropped = v->action == SHARE_SKIP || v->action == SHARE_FILTER;
@@ -192,6 +201,8 @@ static void apply(struct walk *w, int64_t last, const struct share_decision *v)
         w->sp->head_expires_ms = v->expires_ms;
         w->is_over = true;
         return;
+    } else if (w->span != NULL && span_is_exhausted(w->state, w->span)) {
+        give_up_exhausted(w, last);
     } else if ((w->room <= 0 && w->is_strict) || !share_reply_reserve(&w->reply)) {
         w->is_over = true;
         return;
@@ -314,7 +325,8 @@ static bool isolate(struct walk *w, const struct share_span *span)
     int limit = w->sp->settings.delivery_limit, threshold = MAX(2, (limit + 1) / 2);
     int count = span == NULL ? 0 : span->delivery_count;
 
-    if (w->part == NULL || w->hiding.is_receipt || (count < threshold && w->isolated_count == 0)) {
+    if (w->part == NULL || w->hiding.is_receipt || (count < threshold && w->isolated_count == 0) ||
+        (span != NULL && span_is_exhausted(w->state, span))) {
         return true;
     }
     if (w->part->record_count > 0 || span == NULL) {
@@ -435,6 +447,17 @@ static enum err walk(struct walk *w)
     return (e == ERR_NOT_FOUND || e == ERR_AGAIN) && w->rebuilt != OK ? w->rebuilt : e;
 }
 
+/* An empty receive says that the queue is empty, so it waits for the index. It also waits for dead letters: its client may look for
+ * them at once, and each may block the next record of a key. */
+static bool must_wait(struct share_partition *sp, const struct share_part *part)
+{
+    if (part->record_count == 0 && dead_letters_are_moving(sp)) {
+        sp->awaits_dead_letters = true;
+        return true;
+    }
+    return share_awaits_index(sp);
+}
+
 static void plan_receive(struct walk *w, const struct share_receive *receive)
 {
     w->hiding.is_receipt = w->stores_locks = w->is_strict = true;
@@ -480,7 +503,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
 
     if (w.hiding.is_receipt) {
         close_runs(&w);
-        e = e == ERR_NOT_FOUND && share_awaits_index(sp) ? ERR_AGAIN : e;
+        e = e == ERR_NOT_FOUND && must_wait(sp, part) ? ERR_AGAIN : e;
     }
     if (part->record_count > 0 || sp->has_skipped) {
         share_partition_plan_sweep(sp);

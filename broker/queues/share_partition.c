@@ -265,6 +265,10 @@ void share_partition_changed(struct share_partition *sp)
     if (s->wants_save || s->failed || share_format_pending(s) >= SAVE_PENDING_MIN) {
         share_leader_save_soon(sp->leader, sp);
     }
+    if (sp->awaits_dead_letters && !dead_letters_are_moving(sp)) {
+        sp->awaits_dead_letters = false;
+        wake_busy(sp->partition->core, &sp->parked_receives);
+    }
     if (!sp->has_woken) {
         wake_one(sp);
     }

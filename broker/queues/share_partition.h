@@ -65,8 +65,9 @@ struct share_partition {
 
     /* struct share_part: fetches and receives that wait, oldest first. They have different limits. */
     struct list parked, parked_receives;
-    uint64_t fetched_us; /* time of the last fetch; 0: none */
-    bool has_woken;      /* a parked fetch was woken and has not retried yet */
+    uint64_t fetched_us;      /* time of the last fetch; 0: none */
+    bool awaits_dead_letters; /* a parked receive waits until dead_letters_are_moving() is false */
+    bool has_woken;           /* a parked fetch was woken and has not retried yet */
 
     struct timer timer;
     int64_t next_due_ms; /* wall-clock time when the next delayed record is due, or INT64_MAX */

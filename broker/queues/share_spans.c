@@ -343,8 +343,9 @@ static void retry(struct share_spans *s, struct share_span *span, enum failure w
     s->outcomes[why == FAILURE_TIMED_OUT ? SHARE_TIMED_OUT : SHARE_RELEASED] +=
         (uint64_t)span_size(span);
     bool is_at_limit = span->delivery_count >= s->settings->delivery_limit;
+    bool had_receipt = span->first_received_ms != 0 && !span_has_member(span);
 
-    if (is_at_limit && !s->settings->is_unlimited) {
+    if (is_at_limit && !s->settings->is_unlimited && !had_receipt) {
         share_spans_give_up(s, span, SHARE_CAUSE_EXHAUSTED);
     } else if (why != FAILURE_CLOSED && s->settings->backoff_ms > 0) {
         /* The clock is rounded down, so one more millisecond keeps the retry from being early. */

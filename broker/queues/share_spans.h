@@ -9,7 +9,8 @@
  *               +----- WAITING <-----+  the same, with a back-off
  *                         DEAD <-----+  reject or delivery limit; finished once its dead letter is written
  *
- * HIDDEN   A stored lock (share_hidden.h) makes a span HIDDEN instead of LOCKED. It has the same transitions.
+ * HIDDEN   A stored lock (share_hidden.h) makes a span HIDDEN instead of LOCKED. It has the same transitions, except that a receipt at
+ *          the delivery limit leaves its span AVAILABLE, so that a late delete still works. The next fetch makes the span DEAD.
  * QUEUED   A span that would be available is QUEUED while another span of its key must go first (share_keys.h).
  * POSTPONED With per-key ordering, a record that the bands have yielded may have to wait without a span. It then has a bit in
  *          `postponed`, and is either deferred by its key (share_keys.h) or in the group's schedule (share_schedule.h).
@@ -166,6 +167,13 @@ static inline int64_t span_size(const struct share_span *span)
 static inline bool span_is_held(const struct share_span *span)
 {
     return span->state == SHARE_RECORD_LOCKED || span->state == SHARE_RECORD_HIDDEN;
+}
+
+/* Has an available span used all its attempts in receives? It must then be given up instead of being delivered. */
+static inline bool span_is_exhausted(const struct share_spans *s, const struct share_span *span)
+{
+    return span->first_received_ms != 0 && !s->settings->is_unlimited &&
+           span->delivery_count >= s->settings->delivery_limit;
 }
 
 /* The deadline of a stored lock. The clock is rounded down, so one more millisecond keeps the lock from ending early. */

@@ -16,6 +16,13 @@ static const char *policy_for(struct trio *t, const char *queue)
         .at;
 }
 
+/* Waits until the messages are visible again. The next receive then moves them to the dead-letter queue. */
+static void give_up(struct trio *t, struct route_client queue)
+{
+    stage_run_ms(t, 500);
+    CHECK_EQ(route_receive(t, queue, (struct route_wish){0})->op.count, 0);
+}
+
 /* Returns the header's value, or null. The header must not be repeated. */
 static struct bytes header_of(const struct queue_message *m, const char *name)
 {
@@ -49,7 +56,7 @@ TEST(sqs_dead_letter_keeps_its_id_and_time_and_is_not_delayed_again)
 
     const struct queue_message *original = route_only(route_receive(&t, jobs, briefly), "a");
 
-    stage_run_ms(&t, 500);
+    give_up(&t, jobs);
 
     const struct queue_message *letter =
         route_only(route_receive(&t, dead, (struct route_wish){0}), "a");
@@ -64,6 +71,7 @@ TEST(sqs_dead_letter_keeps_its_id_and_time_and_is_not_delayed_again)
                                            .offset = stage_produce(&t, (struct stage_batch){0})};
 
     route_only(route_receive(&t, jobs, briefly), "");
+    give_up(&t, jobs);
     letter = route_only(route_receive(&t, dead, briefly), "");
     CHECK_OK(sqs_derived_id(&place, &id));
     sqs_uuid_text(id, id_text);
@@ -88,7 +96,7 @@ TEST(sqs_fifo_dead_letters_keep_their_order_and_are_no_duplicates_of_other_messa
     CHECK_EQ(route_send(&t, dead, messages[0])->error, KAFKA_NONE);
     route_await(&t, &route_send_start(&t, jobs, &messages[1], 2)->ended);
     CHECK_EQ(route_receive(&t, jobs, briefly)->op.count, 2);
-    stage_run_ms(&t, 1000);
+    give_up(&t, jobs);
 
     const struct route_receive *r = route_receive(&t, dead, briefly);
 
@@ -114,6 +122,7 @@ TEST(sqs_dead_letters_wait_while_their_queue_is_missing)
     route_alter(&t, "DeleteQueue", "dead", NULL);
     CHECK_EQ(route_send(&t, jobs, (struct route_message){.body = "a"})->error, KAFKA_NONE);
     route_only(route_receive(&t, jobs, briefly), "a");
+    give_up(&t, jobs);
     stage_run_ms(&t, 70 * INT64_C(1000));
     CHECK(stage_topic(&t, BYTES("dead")) == NULL);
     route_alter(&t, "CreateQueue", "dead", NULL);
