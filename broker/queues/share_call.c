@@ -232,7 +232,8 @@ static bool may_acquire(const struct share_call *call)
 
 static void publish(struct share_part *part)
 {
-    bool is_unconfirmed = part->ack_proves_leadership && part->ack_error != KAFKA_NONE;
+    bool is_unconfirmed =
+        !part->stores_locks && part->ack_proves_leadership && part->ack_error != KAFKA_NONE;
 
     if (part->record_count > 0 && !is_unconfirmed) {
         part->records = buf_view(&part->record_bytes);

@@ -1,6 +1,7 @@
 /* tests/unit/share_receipt_test.c: receipts, stored locks of members, and purging, on simulated nodes. */
 #include "broker/queues/share_receipt.h"
 
+#include "base/expiry_clock.h"
 #include "base/mem.h"
 #include "schema/delete_records.h"
 #include "tests/unit/share_receipt_stage.h"
@@ -154,6 +155,131 @@ TEST(share_receives_end_in_a_dead_letter_at_the_limit_but_not_at_expiry)
     stage_run_ms(&t, 75000);
     CHECK_EQ(stage_describe(&t).lag, 0);
     CHECK_EQ(letter_count(&t), 1);
+    trio_free(&t);
+}
+
+TEST(share_receipts_of_the_last_attempt_work_until_the_next_receive)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct receive *last;
+
+    start(&t, PAIRS(WITH_LETTERS, "weir.share.attempts.max", "1"));
+    stage_create(&t, LETTERS, PAIRS("errors.deadletterqueue.group.enable", "true"));
+    stage_produce(&t, (struct stage_batch){.count = 4});
+    last = receive(&t, 4, 1000);
+    stage_run_ms(&t, 5000);
+    crash_leader(&t);
+    CHECK_EQ(stage_describe(&t).depth.ready, 4);
+    CHECK_EQ(erase(&t, last->receipts[0]), SHARE_RECEIPT_DONE);
+    CHECK_EQ(hide(&t, last->receipts[3], 10000), SHARE_RECEIPT_DONE);
+    CHECK_EQ(letter_count(&t), 0);
+    CHECK_EQ(receive(&t, 1, 1000)->c.count, 0);
+    CHECK_EQ(letter_count(&t), 2); /* the receive has waited for them */
+    stage_run_ms(&t, 11000);
+    stage_produce(&t, (struct stage_batch){0});
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 0), 4);
+    stage_run_ms(&t, 1000);
+    CHECK_EQ(letter_count(&t), 3);
+    check_invariants(&t);
+    trio_free(&t);
+}
+
+TEST(share_receives_go_on_with_the_key_of_a_dead_letter_unless_it_cannot_be_written)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    start(&t, PAIRS(WITH_LETTERS, FIFO, "weir.share.attempts.max", "1"));
+    stage_produce(&t, (struct stage_batch){.count = 5, .key = "a"});
+    CHECK_RECEIVED(receive(&t, 1, 0), 0);
+
+    int64_t before_ms = stage_now_ms(&t);
+
+    CHECK_EQ(receive(&t, 1, 0)->c.count, 0);
+    CHECK(stage_now_ms(&t) < before_ms + 500);
+    stage_create(&t, LETTERS, PAIRS("errors.deadletterqueue.group.enable", "true"));
+    stage_run_ms(&t, 10000);
+    CHECK_RECEIVED(receive(&t, 3, 0), 1, 2, 3);
+    CHECK_RECEIVED(receive(&t, 3, HOUR_MS), 4);
+    CHECK_EQ(letter_count(&t), 4);
+    check_invariants(&t);
+    trio_free(&t);
+}
+
+/* After a long shutdown, the clock for expiry goes on from the old time for some minutes, and then jumps. */
+TEST(share_receipts_last_their_time_after_a_long_shutdown)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct receive *r;
+
+    start(&t, PAIRS(UNLIMITED));
+    stage_produce(&t, (struct stage_batch){0});
+    CHECK_RECEIVED(receive(&t, 1, HOUR_MS), 0);
+    trio_stop(&t, 0);
+    sim_node_wall_jump(t.at[0].machine, 20 * (int64_t)HOUR_MS);
+    trio_up(&t, 0);
+    stage_run_ms(&t, 500);
+    stage_produce(&t, (struct stage_batch){0});
+    r = receive(&t, 2, HOUR_MS);
+    CHECK_RECEIVED(r, 0, 1);
+    CHECK(r->first_received_ms[1] > stage_now_ms(&t) - 1000);
+    stage_run_ms(&t, EXPIRY_FORWARD_HOLD_MS + 70000);
+    CHECK_EQ(receive(&t, 2, 0)->c.count, 0);
+    CHECK_EQ(hide(&t, r->receipts[0], HOUR_MS), SHARE_RECEIPT_DONE);
+    trio_free(&t);
+}
+
+TEST(share_receipts_last_their_time_when_the_leaders_clock_steps)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    start(&t, PAIRS(UNLIMITED));
+    stage_produce(&t, (struct stage_batch){0});
+    CHECK_RECEIVED(receive(&t, 1, 10000), 0);
+    sim_node_wall_jump(t.at[0].machine, HOUR_MS / 2);
+    CHECK_EQ(receive(&t, 1, 10000)->c.count, 0);
+    sim_node_wall_jump(t.at[0].machine, -HOUR_MS * 3 / 4);
+    stage_run_ms(&t, 10100);
+    CHECK_RECEIVED(receive(&t, 1, 10000), 0);
+    trio_free(&t);
+}
+
+TEST(share_locks_that_were_stored_by_a_clock_in_the_future_still_end)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct share_inflight inflight[2] = {0};
+
+    start(&t, PAIRS(UNLIMITED, "weir.share.lock.ms", "200000"));
+    stage_produce(&t, (struct stage_batch){.count = 2});
+    sim_node_wall_jump(t.at[0].machine, 100 * (int64_t)HOUR_MS);
+    stage_run_ms(&t, 1000);
+    CHECK_RECEIVED(receive(&t, 1, 10000), 0);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 0), 1);
+    sim_node_wall_jump(t.at[0].machine, -100 * (int64_t)HOUR_MS);
+    crash_leader(&t);
+    (void)stage_admin(&t, (struct share_admin){
+                              .action = SHARE_ADMIN_LIST, .inflight = inflight, .inflight_max = 2});
+    CHECK(inflight[0].remaining_ms > 8000 && inflight[0].remaining_ms <= 10002);
+    CHECK(inflight[1].remaining_ms > 200000 && inflight[1].remaining_ms < SHARE_HIDE_MS_MAX + 2000);
+    trio_free(&t);
+}
+
+TEST(share_receipts_do_not_reach_the_records_that_a_reset_brings_back)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct receive *before, *after;
+
+    start(&t, PAIRS(UNLIMITED));
+    stage_produce(&t, (struct stage_batch){.count = 2});
+    before = receive(&t, 2, HOUR_MS);
+    CHECK_EQ(erase(&t, before->receipts[0]), SHARE_RECEIPT_DONE);
+    CHECK_EQ(stage_admin(&t, (struct share_admin){.state_epoch = 1}).error, KAFKA_NONE);
+    after = receive(&t, 2, HOUR_MS);
+    CHECK_RECEIVED(after, 0, 1);
+    crash_leader(&t);
+    CHECK_EQ(erase(&t, before->receipts[0]), SHARE_RECEIPT_GONE);
+    CHECK_EQ(hide(&t, before->receipts[1], 0), SHARE_RECEIPT_GONE);
+    CHECK_EQ(erase(&t, after->receipts[0]), SHARE_RECEIPT_DONE);
+    CHECK_EQ(stage_describe(&t).depth.locked, 1);
     trio_free(&t);
 }
 
@@ -379,6 +505,35 @@ TEST(share_locks_of_members_are_stored_when_the_group_asks_for_it)
     closing->part.release = true;
     CHECK_EQ(stage_do(&t, closing)->part.ack_error, KAFKA_NONE);
     CHECK_ACQUIRED(stage_fetch(&t, "c", 9, 0), 1, 2);
+    trio_free(&t);
+}
+
+TEST(share_fetches_send_their_stored_locks_even_if_their_acknowledgement_is_late)
+{
+    struct trio t = {.count = 3, .arena = arena};
+    struct stage_call *c;
+
+    start(&t, PAIRS("weir.share.lock.ms", "200000"));
+    stage_produce(&t, (struct stage_batch){0});
+    stage_produce(&t, (struct stage_batch){.headers = PAIRS("weir-delay-ms", "4000")});
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 0), 0);
+    for (int node = 0; node < t.count; node++) {
+        for (int core = 0; core < TRIO_CORES; core++) {
+            sim_disk_fault_add(sim_node_disk(t.at[node].machine),
+                               &(struct sim_disk_fault){.op = SIM_DISK_ANY,
+                                                        .nth = 1 + (uint64_t)core,
+                                                        .slow_us = 3000000});
+        }
+    }
+    c = stage_call(&t, "a", 1);
+    c->type = SHARE_ACK_ACCEPT;
+    c->ack = (struct share_ack){0, 0, &c->type, 1};
+    c->part.acks = &c->ack;
+    c->part.ack_count = 1;
+    c->call.wait_us = 10 * (uint64_t)SECOND_US;
+    CHECK_EQ(stage_do(&t, c)->part.ack_error, KAFKA_REQUEST_TIMED_OUT);
+    CHECK_EQ(c->part.error, KAFKA_NONE);
+    CHECK_ACQUIRED(c, 1);
     trio_free(&t);
 }
 
