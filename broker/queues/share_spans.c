@@ -15,6 +15,7 @@
 enum {
     JITTER_PERCENT = 20,
     UNLIMITED_PAUSE_MS = 10,
+    RECEIPT_HISTORY_BYTES_MAX = 512, /* thousands of receipts can end within one save */
     REMOVED_BYTES_MAX = 256 << 20,
     TRIM_STEP_OFFSETS = 64 * OFFSET_PAGE_OFFSETS
 };
@@ -312,7 +313,8 @@ static void add_history(struct share_spans *s, struct share_span *span, int64_t 
         snprintf(text, sizeof(text), "%s%s%" PRId64 " %s %s",
                  span->history == NULL ? "" : span->history, span->history == NULL ? "" : ", ",
                  wall_ms, span->member == NULL ? "-" : span->member->client_id, outcome);
-    char *history = len > SHARE_HISTORY_BYTES_MAX ? NULL : allocate(s, (size_t)len + 1);
+    int max = span->first_received_ms != 0 ? RECEIPT_HISTORY_BYTES_MAX : SHARE_HISTORY_BYTES_MAX;
+    char *history = len > max ? NULL : allocate(s, (size_t)len + 1);
 
     if (history != NULL) {
         mem_counted_free(span->history);

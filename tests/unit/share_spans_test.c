@@ -2,7 +2,9 @@
 #include "broker/queues/share_spans.h"
 
 #include "base/mem.h"
+#include "broker/maps/durable_map.h"
 #include "broker/queues/share_format.h"
+#include "broker/queues/share_hidden.h"
 #include "broker/queues/share_holders.h"
 #include "broker/queues/share_keys.h"
 #include "protocol/varint.h"
@@ -546,6 +548,33 @@ TEST(share_state_loads_old_spans_and_stored_locks_and_refuses_invalid_ones)
         share_spans_deinit(&s);
         CHECK_EQ(memory, 0);
     }
+}
+
+static void add_size(void *bytes, uint64_t key, struct bytes value)
+{
+    *(size_t *)bytes += sizeof(key) + value.len;
+}
+
+TEST(share_receipts_with_long_histories_fit_into_one_save)
+{
+    const struct share_settings settings = {
+        .delivery_limit = 1000, .dead_letter_topic = BYTES("dead"), .dead_letter_copy = true};
+    const struct share_time now = {.wall_ms = INT64_C(1700000000000)};
+    struct share_spans s;
+    size_t memory = 0, bytes = 0;
+
+    share_spans_init(&s, &settings, &memory, 1);
+
+    struct share_span *span = share_spans_add(&s, 0, 0, 0);
+
+    for (int i = 0; i < 200; i++) {
+        share_hidden_lock(&s, span, &(struct share_hiding){.is_receipt = true});
+        share_spans_advance(&s, now, 1);
+    }
+    (void)share_format_save(&s, &(struct share_head){0},
+                            &(struct share_output){.put = add_size, .context = &bytes});
+    CHECK(span->history != NULL && bytes * SHARE_PENDING_MAX < DURABLE_MAP_UNSENT_BYTES_MAX);
+    share_spans_deinit(&s);
 }
 
 TEST(share_key_hashes_never_change)
