@@ -53,6 +53,7 @@ struct share_part {
         *receipts;         /* instead of `acks`; applied in order, and each has its own result */
     int32_t receipt_count; /* at most SHARE_PART_RECEIPTS_MAX */
     bool release;          /* after the acknowledgements, release the member's remaining locks */
+    bool is_shutdown; /* the release is due to this node's shutdown, which stored locks outlast */
     bool acquire;
 
     /* The result. Messages are string literals or null. */

@@ -157,8 +157,7 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     struct share_time now = share_partition_time(sp);
 
     acknowledge(sp, part, now);
-    /* A node that shuts down closes all connections, but stored locks must outlast that. */
-    if (part->release && !(sp->settings.stores_locks && p->core->stopping)) {
+    if (part->release && !(part->is_shutdown && sp->settings.stores_locks)) {
         share_spans_release_all(&sp->state, part->call->member, now);
     }
     share_partition_plan_sweep(sp);

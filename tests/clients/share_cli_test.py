@@ -309,9 +309,25 @@ def a_long_lock_is_stored_and_outlasts_a_restart(broker, folder):
         assert "feature level" in weir(older.at, "share", "create", "long", "long", "--lock", "2h", expect=REFUSED)[1]
 
 
+def a_long_lock_outlasts_the_shutdown_of_its_only_replica(cluster, folder):
+    """A node of a cluster closes its idle connections while it still leads such a partition."""
+    create(cluster.at, "long", "--lock", "2h", "-r", "1", jobs=["a"])
+    leader = cluster.members[rows(cluster.at, "topic", "describe", "long")[0]["partitions"][0]["replicas"][0] - 1]
+    with holding(cluster.at, "long", folder / "go") as worker:
+        until(worker.lines, "the job")
+        time.sleep(0.6)  # after which a connection counts as idle
+        leader.stop()
+        leader.start()
+        inflight = until(lambda: json.loads(attempt(cluster.at, "share", "inflight", "long", "-o", "json").stdout or "[]"), "the state")
+        assert [(row["state"], row["delivery_count"]) for row in inflight] == [("locked", 1)], inflight
+        (folder / "go").touch()
+        assert worker.stop() == 0 and len(worker.lines()) == 1, worker.errors()
+
+
 def a_worker_outlasts_the_death_of_each_node():
-    with Cluster() as cluster:
+    with Cluster() as cluster, tempfile.TemporaryDirectory() as folder:
         until(lambda: len(rows(cluster.at, "cluster", "status")) == 3, "three nodes")
+        a_long_lock_outlasts_the_shutdown_of_its_only_replica(cluster, pathlib.Path(folder))
         weir(cluster.at, "topic", "create", "jobs", "-p", "3", "-r", "3")
         with Running(command(cluster.at, "share", "work", "jobs", "jobs", "-j", "3", "--", "sh", "-c", 'echo "$(cat)"')) as worker:
             sent = set()

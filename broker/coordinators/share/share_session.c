@@ -149,6 +149,7 @@ static void release_due(struct timer *t)
         parts[i].topic_id = s->partitions[i].topic_id;
         parts[i].partition = s->partitions[i].partition;
         parts[i].release = true;
+        parts[i].is_shutdown = s->core->parting || s->core->stopping;
     }
     s->release = (struct share_call){.core = s->core,
                                      .group = s->group,
