@@ -2,6 +2,7 @@
 """The command line on SQS queues: access keys, dead letters, and deleting a queue."""
 import json
 import re
+import tempfile
 
 from cli import NOT_FOUND, PARTLY, REFUSED, USAGE, attempt, rows, weir
 from http_api import Api, with_console
@@ -105,6 +106,22 @@ def a_fifo_redrive_keeps_the_order_and_is_no_duplicate(node, sqs):
     assert sum(count(sqs, jobs)) == len(bodies)
 
 
+def a_seek_says_that_it_brings_messages_back_and_ends_their_handles(node, sqs):
+    url = sqs.create("replayed", VisibilityTimeout=HOUR)
+    await_groups(node, "sqs.replayed")
+    sqs.ok("SendMessage", QueueUrl=url, MessageBody="again")
+    handle = sqs.take(url)[0]["ReceiptHandle"]
+    sqs.ok("DeleteMessage", QueueUrl=url, ReceiptHandle=handle)
+    with tempfile.TemporaryDirectory() as folder:
+        for option in "--dry-run", "--yes", "--yes":
+            assert "even if it was deleted" in weir(node.at, "group", "seek", "sqs.replayed", "--to", "start", option, folder=folder)[1]
+            if option == "--yes":
+                old, handle = handle, sqs.take(url)[0]["ReceiptHandle"]
+                sqs.ok("DeleteMessage", QueueUrl=url, ReceiptHandle=old)
+                assert count(sqs, url) == (0, 1)
+    assert "An SQS queue uses" in weir(node.at, "group", "delete", "sqs.replayed", "--topic", "replayed", "--yes", expect=REFUSED)[1]
+
+
 def results(node, *arguments):
     return {(row["kind"], row["name"]): row["result"] for row in rows(node.at, "share", "delete", *arguments, "--yes")}
 
@@ -134,7 +151,7 @@ def main():
     tests.test(a_key_acts_as_its_user_until_it_is_revoked)
     with with_console(with_sqs(Node("offsets.topic.num.partitions=2", "share.coordinator.state.topic.num.partitions=2"))) as node:
         for test in (a_redrive_moves_only_the_messages_that_are_still_there, a_fifo_redrive_keeps_the_order_and_is_no_duplicate,
-                     share_delete_deletes_the_queue_and_keeps_what_is_not_its_own):
+                     a_seek_says_that_it_brings_messages_back_and_ends_their_handles, share_delete_deletes_the_queue_and_keeps_what_is_not_its_own):
             tests.test(test, node, Sqs(node.sqs))
     tests.end()
 

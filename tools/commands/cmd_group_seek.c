@@ -11,6 +11,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_plan.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/sqs_queue.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"
 
@@ -361,6 +362,22 @@ static int apply(struct seek *s)
     return failed == s->plan.count || failed == 0 ? exit : CLI_PARTLY;
 }
 
+/* SQS consumers are not members, so they do not prevent a reset. */
+static int warn_if_sqs(struct seek *s)
+{
+    struct describe_sqs_queue_response queue;
+    int exit = sqs_queue_of_group(s->cli, s->group, &queue);
+
+    if (exit == CLI_OK && queue.name.len > 0) {
+        (void)fprintf(cli_err(s->cli),
+                      "the SQS queue %.*s will deliver every message from the offset NEW on, even "
+                      "if it was deleted or is in flight, and drop the earlier ones; existing "
+                      "receipt handles will have no effect\n",
+                      BYTES_ARG(queue.name));
+    }
+    return exit;
+}
+
 static int go(struct seek *s)
 {
     bool dry = cli_has(s->cli, CLI_OPT_DRY_RUN);
@@ -370,6 +387,7 @@ static int go(struct seek *s)
         exit = tell_active(s);
         return dry ? CLI_OK : exit;
     }
+    exit = exit == CLI_OK && s->plan.share ? warn_if_sqs(s) : exit;
     if (exit != CLI_OK || dry) {
         return exit;
     }
