@@ -29,6 +29,8 @@ struct group_plan {
     int32_t coordinator;
     struct group_move *moves; /* by topic and partition */
     int32_t count, room;
+    struct bytes
+        refusal; /* why the coordinator refused to delete a share group's offsets; may be null */
 };
 
 /* ERR_NOMEM. Others than out->moves[...] stay at what the caller fills in. */

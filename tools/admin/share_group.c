@@ -343,6 +343,7 @@ enum err share_plan_delete(struct cli *c, struct group_plan *p)
         return OK;
     }
     TRY(client_do(c->client, &call, c->arena));
+    p->refusal = rs.error_message;
     note(p, BYTES_NULL, -1, rs.error_code);
     for (int32_t i = 0; i < rs.responses.len; i++) {
         note(p, rs.responses.at[i].topic_name, -1, rs.responses.at[i].error_code);

@@ -147,7 +147,7 @@ static void tell_commits(struct cli *c, const struct group_view_group *g,
         if (m->error != KAFKA_NONE) {
             struct bytes what = arena_format(c->arena, "%.*s, %.*s[%d]", BYTES_ARG(g->name),
                                              BYTES_ARG(m->topic), m->partition);
-            d->exit = cli_fail_kafka(c, what, m->error, BYTES_NULL);
+            d->exit = cli_fail_kafka(c, what, m->error, p->refusal);
             d->failed++;
             continue;
         }
