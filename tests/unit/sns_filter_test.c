@@ -90,6 +90,9 @@ TEST(an_sns_filter_combines_nested_keys)
         {"{'a': [1], '$or': [{'b': [2]}, {'c': [3]}]}", "{'a': 1, 'c': 3}", true},
         {"{'a': [1], '$or': [{'b': [2]}, {'c': [3]}]}", "{'a': 1, 'c': 2}", false},
         {"{'a': {'$or': [{'b': [2]}, {'c': [3]}]}}", "{'a': {'b': 2}}", true},
+        {"{'a': [null, {'anything-but': ['x']}]}", "{'b': 1}", false},
+        {"{'a': [1]}", "{'a': 1, 'b': []}", true},
+        {"{'a': {'b': [1], 'c': [2]}}", "{'a': [{'b': 1}, {'c': 2}]}", true},
         {"{'$or': ['x', 'y']}", "{'$or': 'y'}", true},
     };
 
@@ -120,6 +123,42 @@ TEST(an_sns_filter_reads_attributes_by_their_types)
     CHECK(!applies(arena, "{'number': ['+007']}", SNS_FILTER_ATTRIBUTES, &m));
     CHECK(!applies(arena, "{'list': ['b']}", SNS_FILTER_ATTRIBUTES, &m));
     CHECK(!applies(arena, "{'text': ['7']}", SNS_FILTER_BODY, &m));
+}
+
+static const char *list_of(struct arena *arena, const char *before, const char *item, int count,
+                           const char *after)
+{
+    struct buf text;
+
+    buf_init(&text, 1 << 20);
+    for (int i = 0; i < count; i++) {
+        CHECK_OK(buf_add_format(&text, "%s%s", i == 0 ? before : ",", item));
+    }
+    struct bytes list = arena_format(arena, "%.*s%s", BYTES_ARG(buf_view(&text)), after);
+
+    buf_deinit(&text);
+    return (const char *)list.at;
+}
+
+TEST(an_sns_filter_passes_a_message_that_would_take_too_long_to_test)
+{
+    static const struct {
+        const char *test, *value;
+        int tests, values;
+        bool passes;
+    } cases[] = {{"0", "1", 150, 10000, false},
+                 {"0", "1", 150, 100000, true},
+                 {"0", "1", 5, 100000, false},
+                 {"{'cidr':'10.0.0.0/8'}", "'::1'", 150, 10000, true}};
+
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const struct sqs_message m = {
+            .body = json(arena, list_of(arena, "{'k':[", cases[i].value, cases[i].values, "]}"))};
+
+        CHECK_EQ(applies(arena, list_of(arena, "{'k':[", cases[i].test, cases[i].tests, "]}"),
+                         SNS_FILTER_BODY, &m),
+                 cases[i].passes);
+    }
 }
 
 static void check_refused(struct arena *arena, const char *policy, enum sns_filter_scope scope,

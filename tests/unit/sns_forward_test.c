@@ -205,9 +205,12 @@ TEST(subscriptions_forward_kafka_batches_also_from_added_partitions)
     trio_free(&t);
 }
 
-TEST(a_backlog_survives_an_outage_of_its_queue)
+TEST(a_backlog_survives_a_full_queue_even_beyond_retention)
 {
-    struct trio t = {.seed = 6, .count = 1, .arena = arena};
+    struct trio t = {.seed = 6,
+                     .count = 1,
+                     .arena = arena,
+                     .settings = PAIRS("log.retention.check.interval.ms", "1000")};
     const struct catalog_client a = {&t, 0, NULL};
 
     trio_start(&t);
@@ -219,13 +222,216 @@ TEST(a_backlog_survives_an_outage_of_its_queue)
     for (int i = 1; i <= 9; i++) {
         SNS_WORKS(a, "", "Publish&Message=%d" NEWS, i);
     }
-    stage_run_ms(&t, 60000);
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("sns.news"), PAIRS("retention.ms", "10000"));
+    stage_run_ms(&t, 100000);
     SNS_WORKS(a, "a write to the queue q failed", "GetSubscriptionAttributes&SubscriptionArn=%s",
               arn);
     stage_configure(&t, RESOURCE_TOPIC, BYTES("q"), PAIRS("weir.queue.depth.max", "-1"));
     stage_run_ms(&t, 5000);
     CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("1 2 3 4 5 6 7 8 9"));
     CHECK_EQ(STAT(&t, sqs_forwarders_paused), 0);
+    trio_free(&t);
+}
+
+TEST(a_notification_may_exceed_the_size_limit_of_its_queue)
+{
+    struct trio t = {.seed = 9, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    queue_create(a, "q", "'MaximumMessageSize':'262144'");
+    (void)sns_subscribe_queue(a, "q", NEWS);
+    SNS_WORKS(a, "", "Publish&Message=%0262144d" NEWS, 0);
+    CHECK_EQ(STAT(&t, sqs_forwarded), 1);
+    trio_free(&t);
+}
+
+struct log_search {
+    const char *text;
+    int lines;
+};
+
+static void count_line(void *search, const char *line, size_t len)
+{
+    struct log_search *s = search;
+
+    s->lines += text_has((struct bytes){(const uint8_t *)line, len}, s->text);
+}
+
+TEST(a_subscription_counts_and_logs_what_it_loses)
+{
+    struct trio t = {.seed = 10,
+                     .count = 1,
+                     .arena = arena,
+                     .settings = PAIRS(WITH_AUTHORIZER, "super.users", "User:admin;User:ANONYMOUS",
+                                       "log.retention.check.interval.ms", "1000")};
+    const struct catalog_client admin = {&t, 0, "User:admin"}, eve = {&t, 0, "User:eve"};
+    struct log_search search = {"SNS subscription has lost messages", 0};
+
+    trio_start(&t);
+    SNS_WORKS(admin, "", "CreateTopic&Name=news");
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "missing");
+    (void)sns_subscribe_queue(eve, "missing", NEWS);
+    log_sink(count_line, &search);
+    log_level_set(LOG_WARN);
+    for (int i = 0; i < 3; i++) {
+        SNS_WORKS(admin, "", "Publish&Message=dropped" NEWS);
+    }
+    acl_revoke(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    const int drop_lines = search.lines;
+
+    SNS_WORKS(admin, "", "Publish&Message=expires" NEWS);
+    SNS_WORKS(admin, "", "Publish&Message=expires" NEWS);
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("sns.news"), PAIRS("retention.ms", "70000"));
+    search = (struct log_search){"expired=2", 0};
+    stage_run_ms(&t, 200000);
+    log_level_set(LOG_OFF);
+    log_sink(NULL, NULL);
+    CHECK_EQ(STAT(&t, sqs_forward_dropped), 5);
+    CHECK_EQ(drop_lines, 1);
+    CHECK_EQ(search.lines, 1);
+    trio_free(&t);
+}
+
+TEST(subscribing_again_takes_over_from_an_owner_who_lost_the_dead_letter_queue)
+{
+    struct trio t = {.seed = 11, .count = 1, .arena = arena, .settings = SECURED};
+    const struct catalog_client admin = {&t, 0, "User:admin"}, eve = {&t, 0, "User:eve"};
+
+    trio_start(&t);
+    SNS_WORKS(admin, "", "CreateTopic&Name=news");
+    queue_create(admin, "dead", "");
+    catalog_allow(&t, "User:eve", ACL_READ, ACL_TOPIC, "sns.news");
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "missing");
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "dead");
+    const char *arn = sns_subscribe_queue(
+        eve, "missing",
+        NEWS RAW ATTRIBUTE(1, "RedrivePolicy", "{'deadLetterTargetArn':'" QUEUE_ARN "dead'}"));
+
+    acl_revoke(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "dead");
+    SNS_WORKS(admin, "", "Publish&Message=1" NEWS);
+    SNS_WORKS(admin, "User:eve needs Write on the topic dead",
+              "GetSubscriptionAttributes&SubscriptionArn=%s", arn);
+    (void)sns_subscribe_queue(admin, "missing", NEWS);
+    stage_run_ms(&t, 3000);
+    CHECK_BYTES_EQ(queue_log(&t, "dead"), BYTES("1"));
+    trio_free(&t);
+}
+
+static int leader_named(const struct trio *t, const char *topic)
+{
+    return leader_of(stage_topic(t, bytes_of(topic)), 0).broker;
+}
+
+TEST(subscribe_waits_for_a_leader_that_hears_of_it_late)
+{
+    struct trio t = {.seed = 15, .count = 3, .arena = arena};
+    int controller = 0, leader = -1;
+
+    trio_start(&t);
+    while (!metadata_decides(node_core(t.at[controller].node, 0))) {
+        CHECK(++controller < t.count);
+    }
+    const struct catalog_client admin = {&t, controller, NULL};
+
+    for (int i = 0; leader < 0 || leader == controller; i++) {
+        CHECK(i < 50);
+        SNS_WORKS(admin, "", "DeleteTopic" NEWS);
+        SNS_WORKS(admin, "", "CreateTopic&Name=other%d", i);
+        SNS_WORKS(admin, "", "CreateTopic&Name=news");
+        stage_run_ms(&t, 500);
+        leader = leader_named(&t, "sns.news");
+    }
+    const struct catalog_client third = {&t, 3 - controller - leader, NULL};
+
+    queue_create(admin, "q", "");
+    SNS_WORKS(third, "", "Publish&Message=early" NEWS);
+    sim_net_clog(t.at[controller].machine, t.at[leader].machine, SECOND_US / 2);
+    (void)sns_subscribe_queue(third, "q", NEWS RAW);
+    SNS_WORKS(third, "", "Publish&Message=1" NEWS);
+    stage_run_ms(&t, 3000);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("1"));
+    trio_free(&t);
+}
+
+static bool has_no_forwardings(void *node)
+{
+    const struct image *image = node_core(node, 0)->image;
+
+    return image_sns_topic(image, BYTES("news")) != NULL &&
+           image_record_count(image, RECORDS_FORWARDING) == 0;
+}
+
+TEST(the_last_subscription_leaves_no_state_if_it_is_removed_without_a_leader)
+{
+    struct trio t = {.seed = 12,
+                     .count = 3,
+                     .arena = arena,
+                     .settings = PAIRS("default.replication.factor", "1")};
+
+    trio_start(&t);
+    SNS_WORKS(((struct catalog_client){&t, 0, NULL}), "", "CreateTopic&Name=news");
+    const int leader = leader_named(&t, "sns.news");
+    const struct catalog_client a = {&t, (leader + 1) % 3, NULL};
+    const char *arn = sns_subscribe_queue(a, "q", NEWS);
+
+    trio_down(&t, leader);
+    SNS_WORKS(a, "", "Unsubscribe&SubscriptionArn=%s", arn);
+    trio_up(&t, leader);
+    CHECK(sim_run_until(t.sim, has_no_forwardings, t.at[leader].node, TRIO_PATIENCE_US));
+    trio_stop(&t, leader);
+    trio_up(&t, leader);
+    stage_run_ms(&t, 10000);
+    CHECK_EQ(leader_facts_of(&t, "sns.news").groups, 0);
+    trio_free(&t);
+}
+
+/* Subscribes new queues that have their only replica on that node, or only elsewhere. */
+static void subscribe_queues(struct catalog_client client, int node, bool are_there, int count,
+                             const char *parameters)
+{
+    for (int i = 0; count > 0; i++) {
+        const char *name =
+            (const char *)arena_format(client.trio->arena, "q%d-%d", are_there, i).at;
+
+        CHECK(i < 200);
+        queue_create(client, name, "");
+        stage_run_ms(client.trio, 50);
+        if ((leader_named(client.trio, name) == node) == are_there) {
+            (void)sns_subscribe_queue(client, name, parameters);
+            count--;
+        }
+    }
+}
+
+TEST(queues_without_a_leader_do_not_delay_other_subscriptions)
+{
+    enum { STALLED = 10 };
+    struct trio t = {.seed = 13,
+                     .count = 3,
+                     .arena = arena,
+                     .settings = PAIRS("default.replication.factor", "1")};
+
+    trio_start(&t);
+    SNS_WORKS(((struct catalog_client){&t, 0, NULL}), "", "CreateTopic&Name=news");
+    const struct catalog_client a = {&t, leader_named(&t, "sns.news"), NULL};
+    const int victim = a.node == 2 ? 1 : 2;
+
+    subscribe_queues(a, victim, true, STALLED, NEWS RAW);
+    subscribe_queues(a, victim, false, 1, NEWS ATTRIBUTE(1, "FilterPolicy", "{'kind':['small']}"));
+    trio_down(&t, victim);
+    stage_run_ms(&t, 5000);
+    produce(&t, "sns.news", 0, stage_build(&t, (struct stage_batch){.value_bytes = 1000000}));
+    for (int i = 1; i <= 10; i++) {
+        SNS_WORKS(a, "", "Publish&Message=m" NEWS KIND "small");
+        CHECK_EQ(STAT(&t, sqs_forwarded), i);
+        stage_run_ms(&t, 4000);
+    }
+    CHECK_EQ(STAT(&t, sqs_forward_dropped), 0);
+    trio_up(&t, victim);
+    AWAIT(&t, STAT(&t, sqs_forwarded) == 10 + STALLED * 11);
     trio_free(&t);
 }
 
@@ -332,5 +538,26 @@ TEST(a_move_task_keeps_its_rate_pauses_without_a_right_and_can_be_cancelled)
     SQS_WORKS(admin, "GetQueueAttributes", "{'QueueUrl':'dead','AttributeNames':['All']}",
               (const char *)arena_format(arena, "OfMessages':'%" PRIu64 "'", 100 - moved).at);
     CHECK(!leader_facts_of(&t, "dead").is_forwarding_paused);
+    trio_free(&t);
+}
+
+TEST(a_move_task_does_not_end_because_a_newer_message_came_first)
+{
+    struct trio t = {.seed = 14, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    queue_create(a, "dead", "");
+    queue_create(a, "one", REDRIVE_TO_DEAD);
+    add_letters(&t, "one", 30);
+    SQS_WORKS(a, "StartMessageMoveTask", DEAD ",'MaxNumberOfMessagesPerSecond':10}", "");
+    stage_run_ms(&t, 500);
+    produce(&t, "dead", 0,
+            stage_build(&t, (struct stage_batch){.headers = PAIRS("__dlq.errors.topic", "one",
+                                                                  "weir-priority", "9")}));
+    stage_run_ms(&t, 500);
+    add_letters(&t, "one", 100);
+    await_task(a, 4000, "COMPLETED");
+    CHECK(STAT(&t, sqs_forwarded) >= 31 && STAT(&t, sqs_forwarded) <= 33);
     trio_free(&t);
 }

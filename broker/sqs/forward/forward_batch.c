@@ -4,7 +4,6 @@
  */
 #include "broker/sqs/forward/forward_batch.h"
 
-#include "base/log.h"
 #include "broker/security/owner.h"
 #include "broker/sqs/forward/forward_record.h"
 #include "broker/sqs/route/queue_ops.h"
@@ -49,7 +48,7 @@ struct plan {
     const struct sns_filter *filter;
     struct planned_record *records;
     int8_t *ack_types; /* of all acquired offsets, in order */
-    int32_t count, filtered, dropped;
+    int32_t count, filtered;
 };
 
 static enum err no_memory(void)
@@ -100,7 +99,8 @@ static enum err find_queue(const struct plan *p, struct bytes name,
     return *out == NULL && name.len > 0 && !p->is_image_current ? ERR_AGAIN : OK;
 }
 
-/* The first of the subscription's queue and its dead-letter queue that can take the message. */
+/* The first of the subscription's queue and its dead-letter queue that can take the message. Its size is as it was published, without
+ * the notification around it. */
 static enum err choose_queue(const struct plan *p, int64_t offset, size_t bytes,
                              const struct sqs_queue_record **out)
 {
@@ -126,7 +126,7 @@ static enum err plan_message(struct plan *p, const struct forward_source *source
     bool matches = true;
 
     if (record_size(&source->record) > 2 * (size_t)SQS_MESSAGE_BYTES_MAX) {
-        p->dropped++;
+        p->batch->dropped++;
         return OK;
     }
     TRY(forward_read_message(&p->arena, source, &message));
@@ -138,12 +138,12 @@ static enum err plan_message(struct plan *p, const struct forward_source *source
         p->filtered++;
         return OK;
     }
-    TRY(forward_wrap_message(&p->arena, source, &message));
     TRY(choose_queue(p, source->place.offset, sqs_message_bytes(&message), &out->queue));
     if (out->queue == NULL) {
-        p->dropped++;
+        p->batch->dropped++;
         return OK;
     }
+    TRY(forward_wrap_message(&p->arena, source, &message));
     return forward_message_record(&p->arena, source, &message, out->queue, &out->record);
 }
 
@@ -399,14 +399,6 @@ static void start_writes(struct plan *p)
     struct forward_batch *b = p->batch;
 
     b->core->stats.sns_filtered += (uint64_t)p->filtered;
-    b->core->stats.sqs_forward_dropped += (uint64_t)p->dropped;
-    if (p->dropped > 0) {
-        log_warn(
-            "an SNS subscription dropped messages, because its queue does not exist or "
-            "cannot take them; repair the queue, or give the subscription a RedrivePolicy",
-            "group=%.*s queue=%.*s count=%d", BYTES_ARG(p->forwarding->group),
-            BYTES_ARG(p->forwarding->target), p->dropped);
-    }
     list_for_each (&b->writes, link) {
         b->pending++;
         queue_send_start(b->core, &CONTAINER_OF(link, struct forward_write, link)->send);

@@ -24,7 +24,7 @@ struct forward_batch {
     /* The result, valid from done() until forward_batch_clear(). */
     struct share_ack *acks;
     int32_t ack_count;
-    int32_t written;
+    int32_t written, dropped;
     int64_t accepted_end;   /* all fetched records below this offset are accepted */
     enum kafka_error error; /* of a write that is worth a retry */
     struct bytes problem;   /* explains `error` */

@@ -5,29 +5,21 @@
  */
 #include "broker/sqs/forward/forwarder.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "broker/partition/remote_log.h"
-#include "broker/queues/share_stop.h"
-#include "broker/security/audit.h"
-#include "broker/security/owner.h"
+#include "broker/sqs/forward/forwarder_status.h"
 
 #include <stdio.h>
 
-#define MEMBER BYTES("weir-forwarder")
-
 enum {
     FETCH_BYTES = 256 << 10,
-    POOL_BYTES_SOFT = 8 << 20,
     OWNER_BYTES_MAX = 64 << 10,
     IDLE_WAIT_US = 600 * US_PER_S,
     MOVE_WAIT_US = 100 * US_PER_MS,
     MOVE_STEPS_PER_S = 10, /* with a rate limit */
+    CROWDED_US = US_PER_S, /* the pause of a retry for which there is no memory */
     SYNC_US = 5 * US_PER_S,
     HELD_US_MAX = 10 * US_PER_S, /* of fetched records before their write; their locks last 30 s */
-    RETRY_US_FIRST = 30 * US_PER_MS,
-    RETRY_DOUBLINGS_MAX = 6,
-    FAILURES_TO_PAUSE = 4, /* fewer are usual during a failover */
 };
 
 static void decide(struct forwarder *f);
@@ -107,15 +99,6 @@ static void start_admin(struct forwarder *f, struct share_admin admin,
     share_admin_start(f->pool->core, &f->admin);
 }
 
-/* Returns NULL unless this node leads the partition. */
-static struct partition *led_partition(const struct forwarder *f)
-{
-    struct core *c = f->pool->core;
-    struct partition *p = c->stopping ? NULL : partition_find(c, &f->topic_id, f->partition);
-
-    return p != NULL && p->replica.role.serving ? p : NULL;
-}
-
 /* Returns NULL if the forwarding is gone, or is a move task that has ended on this partition. */
 static const struct forwarding_record *active_record(const struct forwarder *f)
 {
@@ -129,96 +112,7 @@ static const struct forwarding_record *active_record(const struct forwarder *f)
     return r;
 }
 
-/* ---- failures ---- */
-
-static void set_paused(struct forwarder *f, struct bytes why)
-{
-    struct core *c = f->pool->core;
-    bool was_paused = f->paused[0] != 0;
-
-    if (why.len > 0 && !was_paused) {
-        log_warn("an SNS subscription or a move task is paused; its messages wait",
-                 "group=%s partition=%d: %.*s", f->group, f->partition, BYTES_ARG(why));
-        c->stats.sqs_forwarders_paused++;
-    } else if (why.len == 0 && was_paused) {
-        c->stats.sqs_forwarders_paused--;
-    }
-    (void)snprintf(f->paused, sizeof(f->paused), "%.*s", BYTES_ARG(why.len > 0 ? why : BYTES("")));
-    if (why.len > 0 || was_paused) {
-        share_stop_set_forwarding(led_partition(f), bytes_of(f->group), why.len > 0);
-    }
-}
-
-/* Postpones the next fetch. A cause that lasts, or that `is_certain` to, pauses the forwarder. */
-static void back_off(struct forwarder *f, struct bytes why, bool is_certain)
-{
-    f->not_before_us =
-        f->pool->core->now_us + ((uint64_t)RETRY_US_FIRST << MIN(f->failures, RETRY_DOUBLINGS_MAX));
-    f->failures = MIN(f->failures + 1, INT16_MAX);
-    if (is_certain || f->failures >= FAILURES_TO_PAUSE) {
-        set_paused(f, why.len > 0 ? why : bytes_of(err_text(ERR_NOMEM)));
-    }
-    f->pool->changed(f);
-}
-
-static void group_failed(struct forwarder *f, enum kafka_error error)
-{
-    char why[FORWARD_REASON_BYTES];
-
-    (void)snprintf(why, sizeof(why), "its share group failed with %s",
-                   kafka_error_info(error)->name);
-    back_off(f, bytes_of(why), false);
-}
-
-static void succeeded(struct forwarder *f)
-{
-    f->failures = 0;
-    set_paused(f, BYTES_NULL);
-    f->pool->changed(f);
-}
-
-/* Backs off and returns false if the owner lacks a permission. */
-static bool authorize(struct forwarder *f, const struct forwarding_record *r)
-{
-    struct core *c = f->pool->core;
-    struct forwarding_denial d;
-    char why[FORWARD_REASON_BYTES];
-
-    buf_reset(&f->owner_text);
-    if (buf_add(&f->owner_text, r->owner) != OK) {
-        back_off(f, BYTES_NULL, false);
-        return false;
-    }
-    owner_of(c->config, buf_view(&f->owner_text), &f->owner);
-    if (forwarding_is_allowed(c->config, c->image, r, &d)) {
-        return true;
-    }
-    const char *right = acl_operation_name((int)d.operation),
-               *type = acl_resource_name((int)d.type);
-
-    if (f->paused[0] == 0) {
-        audit_record(c, &(struct audit_event){.kind = AUDIT_DENIED,
-                                              .principal = d.principal,
-                                              .peer = &f->owner.peer,
-                                              .client_id = MEMBER,
-                                              .operation = bytes_of(right),
-                                              .resource_type = bytes_of(type),
-                                              .resource = d.name});
-    }
-    (void)snprintf(why, sizeof(why), "%.*s needs %s on the %s %.*s", BYTES_ARG(d.principal), right,
-                   d.type == ACL_GROUP ? "group" : "topic", BYTES_ARG(d.name));
-    back_off(f, bytes_of(why), true);
-    return false;
-}
-
 /* ---- writing ---- */
-
-static void wake_waiting(struct forwarder_pool *pool)
-{
-    if (pool->bytes < POOL_BYTES_SOFT && !list_empty(&pool->waiting)) {
-        resume(CONTAINER_OF(list_take(&pool->waiting), struct forwarder, waiting_link));
-    }
-}
 
 static void note_moved(struct forwarder *f, const struct forwarding_record *task)
 {
@@ -231,9 +125,10 @@ static void note_moved(struct forwarder *f, const struct forwarding_record *task
     if (b->failure.len > 0) {
         (void)snprintf(f->move.failure, sizeof(f->move.failure), "%.*s", BYTES_ARG(b->failure));
     }
-    /* Older messages are fetched first. Newer ones are not all moved, because consumers may keep returning them. */
-    f->move.progress.is_done =
-        b->failure.len > 0 || b->acks[0].first_offset >= f->move.progress.end_offset;
+    f->move.progress.is_done = b->failure.len > 0;
+    if (b->acks[0].first_offset >= f->move.progress.end_offset) {
+        f->move_phase = MOVE_FOUND_ONLY_NEWER;
+    }
     if (rate > 0) {
         uint64_t partitions = (uint64_t)image_topic_by_id(c->image, f->topic_id)->partition_count;
 
@@ -246,78 +141,68 @@ static void written(struct forwarder *f)
 {
     const struct forward_batch *b = &f->batch;
 
-    f->pool->bytes -= f->bytes;
-    f->bytes = 0;
-    wake_waiting(f->pool);
+    forward_claim_end(&f->claim);
+    forwarder_count_losses(f, b->dropped);
     f->finished_end = MAX(f->finished_end, b->accepted_end);
     f->is_behind = f->is_behind && f->finished_end < f->fetch_end;
     if (f->kind == FORWARDING_MOVE_TASK) {
         note_moved(f, active_record(f));
     }
     if (b->error != KAFKA_NONE) {
-        back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
+        forwarder_back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
     } else {
-        succeeded(f);
+        forwarder_succeeded(f);
     }
     decide(f);
 }
 
-static void write_when_current(struct forwarder *f);
-static void write_when_possible(struct forwarder *f);
-
-/* Starts the writes, or waits for what they need. Returns false if the fetched records must be released instead. */
-static bool try_write(struct forwarder *f, bool is_image_current)
-{
-    struct forwarder_pool *pool = f->pool;
-    const struct forwarding_record *r = led_partition(f) == NULL ? NULL : active_record(f);
-
-    if (r == NULL || pool->core->now_us - f->fetched_us > HELD_US_MAX || !authorize(f, r)) {
-        return false;
-    }
-    if (pool->bytes >= POOL_BYTES_SOFT) {
-        f->next = write_when_possible;
-        list_add_last(&pool->waiting, &f->waiting_link);
-        return true;
-    }
-    f->next = written;
-
-    enum err e = forward_batch_start(&f->batch, r, &f->part, is_image_current);
-
-    if (e == ERR_AGAIN) {
-        catch_up(f, write_when_current);
-    } else if (e == OK) {
-        f->bytes = f->batch.bytes;
-        pool->bytes += f->bytes;
-        share_call_end(&f->call);
-    } else {
-        back_off(f, bytes_of(err_cause(e)), false);
-    }
-    return e == OK || e == ERR_AGAIN;
-}
-
+/* The fetched records are released, and so come again. */
 static void give_back(struct forwarder *f)
 {
     share_call_end(&f->call);
     f->needs_release = true;
-    decide(f);
+    f->next = decide;
+    resume(f);
 }
 
-static void write_when_possible(struct forwarder *f)
+static void caught_up_for_write(struct forwarder *f)
 {
-    bool has_started = try_write(f, !registry_sync_is_needed(f->pool->core));
-
-    wake_waiting(f->pool);
-    if (!has_started) {
+    if (f->sync_result == OK) {
+        f->is_image_current = true;
+        forward_claim_start(&f->claim);
+    } else {
+        forwarder_back_off(f, BYTES("its queue is unknown, and the controller cannot be reached"),
+                           false);
         give_back(f);
     }
 }
 
-static void write_when_current(struct forwarder *f)
+static void start_writes(struct forward_claim *claim)
 {
-    if (f->sync_result != OK) {
-        back_off(f, BYTES("its queue is unknown, and the controller cannot be reached"), false);
+    struct forwarder *f = CONTAINER_OF(claim, struct forwarder, claim);
+    const struct forwarding_record *r = forwarder_partition(f) == NULL ? NULL : active_record(f);
+
+    if (r == NULL || f->pool->core->now_us - f->fetched_us > HELD_US_MAX ||
+        !forwarder_authorize(f, r)) {
+        give_back(f);
+        return;
     }
-    if (f->sync_result != OK || !try_write(f, true)) {
+    if (f->failures > 0 && !forward_budget_admits_retry(claim->budget)) {
+        f->not_before_us = f->pool->core->now_us + CROWDED_US;
+        give_back(f);
+        return;
+    }
+    f->next = written;
+
+    enum err e = forward_batch_start(&f->batch, r, &f->part, f->is_image_current);
+
+    if (e == OK) {
+        forward_claim_hold(claim, f->batch.bytes, f->failures > 0);
+        share_call_end(&f->call);
+    } else if (e == ERR_AGAIN) {
+        catch_up(f, caught_up_for_write);
+    } else {
+        forwarder_back_off(f, bytes_of(err_cause(e)), false);
         give_back(f);
     }
 }
@@ -333,21 +218,22 @@ static void fetched(struct forwarder *f)
     f->fetched_us = f->pool->core->now_us;
     f->found_nothing = false;
     if (error == KAFKA_NONE && part->acquired_count > 0) {
-        write_when_possible(f);
+        f->is_image_current = !registry_sync_is_needed(f->pool->core);
+        forward_claim_start(&f->claim);
         return;
     }
     if (error != KAFKA_NONE) {
         /* The member may hold locks that it does not know of. They must not be overtaken. */
         f->needs_release = true;
-        group_failed(f, error);
+        forwarder_group_failed(f, error);
     } else if (part->acquire && f->kind == FORWARDING_MOVE_TASK) {
         f->found_nothing = true;
-        f->move_phase = MOVE_MAY_BE_DONE;
+        f->move_phase = MOVE_FOUND_NOTHING;
     } else if (part->acquire && f->call.wait_us == 0) {
         f->found_nothing = true;
         f->finished_end = MAX(f->finished_end, f->fetch_end);
         f->is_behind = false;
-        succeeded(f);
+        forwarder_succeeded(f);
     }
     share_call_end(&f->call);
     decide(f);
@@ -364,8 +250,8 @@ static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_u
                                   .acquire = records_max > 0};
     f->call = (struct share_call){.core = f->pool->core,
                                   .group = bytes_of(f->group),
-                                  .member = MEMBER,
-                                  .client_id = MEMBER,
+                                  .member = FORWARDER_MEMBER,
+                                  .client_id = FORWARDER_MEMBER,
                                   .caller = &f->owner,
                                   .parts = &f->part,
                                   .count = 1,
@@ -381,19 +267,21 @@ static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_u
     share_call_start(&f->call);
 }
 
+/* After a failure one record is enough to find out whether the queue works again. */
 static void fetch(struct forwarder *f, const struct partition *p, const struct forwarding_record *r)
 {
-    int64_t end = partition_high_watermark(p);
-    bool is_idle = f->found_nothing && end == f->fetch_end;
+    const int64_t end = partition_high_watermark(p);
+    const bool is_idle = f->found_nothing && end == f->fetch_end;
+    const int32_t records_max = f->failures > 0 ? 1 : FORWARD_RECORDS_MAX;
 
     f->fetch_end = end;
     if (f->kind == FORWARDING_SUBSCRIPTION) {
-        call_group(f, FORWARD_RECORDS_MAX, is_idle ? IDLE_WAIT_US : 0);
+        call_group(f, records_max, is_idle ? IDLE_WAIT_US : 0);
         return;
     }
-    int32_t rate = move_rate_of(r);
+    const int32_t rate = move_rate_of(r);
 
-    call_group(f, rate > 0 ? MAX(rate / MOVE_STEPS_PER_S, 1) : FORWARD_RECORDS_MAX,
+    call_group(f, rate > 0 ? MIN(MAX(rate / MOVE_STEPS_PER_S, 1), records_max) : records_max,
                f->found_nothing ? MOVE_WAIT_US : 0);
 }
 
@@ -402,10 +290,10 @@ static void fetch(struct forwarder *f, const struct partition *p, const struct f
 static void started(struct forwarder *f)
 {
     const struct forwarding_record *r = active_record(f);
-    const struct partition *p = led_partition(f);
+    const struct partition *p = forwarder_partition(f);
 
     if (f->admin.error != KAFKA_NONE && f->admin.error != KAFKA_FENCED_STATE_EPOCH) {
-        group_failed(f, f->admin.error);
+        forwarder_group_failed(f, f->admin.error);
     } else if (r != NULL && p != NULL) {
         f->is_started = true;
         if (f->kind == FORWARDING_MOVE_TASK) {
@@ -414,7 +302,7 @@ static void started(struct forwarder *f)
         if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
             f->move.progress.end_offset = partition_high_watermark(p);
         }
-        succeeded(f);
+        forwarder_succeeded(f);
     }
     decide(f);
 }
@@ -435,15 +323,19 @@ static void start(struct forwarder *f, const struct partition *p, const struct f
     }
 }
 
-/* A move task does not wait for messages that a consumer holds, or for those behind them in their group. */
+/* A move task does not wait for messages that are delayed or that a consumer holds, or for those behind them in their group. Nor does
+ * it move all newer messages, because consumers may keep returning them. */
 static void counted(struct forwarder *f)
 {
     const struct share_summary *s = &f->admin.summary;
     bool is_blocked = s->depth.locked > 0 || s->depth.dead_letters_pending > 0;
+    bool has_no_older =
+        f->move_phase == MOVE_FOUND_ONLY_NEWER && (is_blocked || s->depth.scheduled > 0);
 
+    f->move_phase = MOVE_GOES_ON;
     if (f->admin.error != KAFKA_NONE) {
-        group_failed(f, f->admin.error);
-    } else if (s->start_offset >= f->move.progress.end_offset ||
+        forwarder_group_failed(f, f->admin.error);
+    } else if (s->start_offset >= f->move.progress.end_offset || has_no_older ||
                (s->lag >= 0 && s->depth.ready == 0 && (s->depth.waiting == 0 || is_blocked))) {
         f->move.progress.is_done = f->move.is_unsaved = true;
     }
@@ -454,7 +346,7 @@ static void state_deleted(struct forwarder *f)
 {
     f->is_state_deleted = f->admin.error == KAFKA_NONE;
     if (!f->is_state_deleted) {
-        group_failed(f, f->admin.error);
+        forwarder_group_failed(f, f->admin.error);
     }
     decide(f);
 }
@@ -463,7 +355,7 @@ static void state_deleted(struct forwarder *f)
 static void delete_state(struct forwarder *f)
 {
     if (f->sync_result != OK) {
-        back_off(f, BYTES("the controller cannot be reached"), false);
+        forwarder_back_off(f, BYTES("the controller cannot be reached"), false);
     }
     if (f->sync_result != OK || active_record(f) != NULL) {
         decide(f);
@@ -477,7 +369,7 @@ static void delete_state(struct forwarder *f)
 static void reported(struct forwarder *f)
 {
     if (f->move.is_unsaved) {
-        back_off(f, BYTES("the controller cannot be reached"), false);
+        forwarder_back_off(f, BYTES("the controller cannot be reached"), false);
     } else if (f->move.progress.is_done) {
         catch_up(f, decide);
         return;
@@ -495,7 +387,7 @@ static void report(struct forwarder *f)
 
 static void end(struct forwarder *f)
 {
-    set_paused(f, BYTES_NULL);
+    forwarder_status_end(f);
     f->pool->ended(f);
     forwarder_release(f);
     forwarder_free(f);
@@ -515,11 +407,13 @@ static void retire(struct forwarder *f)
 static void decide(struct forwarder *f)
 {
     struct core *c = f->pool->core;
-    const struct partition *p = led_partition(f);
+    const struct partition *p = forwarder_partition(f);
     const struct forwarding_record *r = active_record(f);
-    bool may_go_on = p != NULL && r != NULL && c->now_us >= f->not_before_us && authorize(f, r);
+    bool may_go_on =
+        p != NULL && r != NULL && c->now_us >= f->not_before_us && forwarder_authorize(f, r);
     bool has_locks = f->batch.ack_count > 0 || (f->needs_release && f->failures == 0);
 
+    forwarder_count_losses(f, 0);
     if (p == NULL) {
         end(f);
     } else if (has_locks && (!may_go_on || f->kind == FORWARDING_MOVE_TASK)) {
@@ -531,8 +425,7 @@ static void decide(struct forwarder *f)
         retire(f);
     } else if (!f->is_started) {
         start(f, p, r);
-    } else if (f->move_phase == MOVE_MAY_BE_DONE) {
-        f->move_phase = MOVE_GOES_ON;
+    } else if (f->move_phase != MOVE_GOES_ON) {
         start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE}, counted);
     } else if (move_report_is_due(&f->move, c->now_us)) {
         report(f);
@@ -556,6 +449,7 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     f->kind = (enum forwarding_kind)key->kind;
     (void)snprintf(f->group, sizeof(f->group), "%.*s", BYTES_ARG(key->group));
     f->timer.fire = timer_fired;
+    f->claim = (struct forward_claim){.budget = &pool->budget, .granted = start_writes};
     f->move.done = report_done;
     f->needs_release = true; /* an earlier forwarder of the group may have left locks */
     f->call.core = pool->core;
@@ -586,6 +480,7 @@ void forwarder_wake(struct forwarder *f)
 void forwarder_release(struct forwarder *f)
 {
     timer_wheel_cancel(&f->pool->core->timers, &f->timer);
+    forward_claim_end(&f->claim);
     registry_sync_cancel(&f->sync);
     share_call_end(&f->call);
     forward_batch_deinit(&f->batch);

@@ -10,9 +10,11 @@
  */
 #pragma once
 
+#include "base/hash_map.h"
 #include "broker/queues/share_admin.h"
 #include "broker/registry/registry_sync.h"
 #include "broker/sqs/forward/forward_batch.h"
+#include "broker/sqs/forward/forward_budget.h"
 #include "broker/sqs/forward/move_report.h"
 
 struct forwarder;
@@ -20,11 +22,19 @@ struct forwarder;
 /* What the forwarders of a core share. */
 struct forwarder_pool {
     struct core *core;
-    size_t bytes;        /* of the records being written */
-    struct list waiting; /* forwarders that wait for `bytes` to fall */
+    struct forward_budget budget;
     /* Called when a public field of the forwarder may have changed, and before it is freed. */
     void (*changed)(struct forwarder *f);
     void (*ended)(struct forwarder *f);
+};
+
+/* Private to forwarder_status.c. */
+struct forward_losses {
+    uint64_t dropped, expired; /* not logged yet */
+    uint64_t quiet_until_us;
+    /* At the last look: the log's start, when the group's state was loaded, and its count of removed records. */
+    int64_t log_start;
+    uint64_t loaded_us, removed;
 };
 
 struct forwarder {
@@ -39,19 +49,20 @@ struct forwarder {
     char paused[FORWARD_REASON_BYTES]; /* why it is paused, or empty */
 
     /* For forwarders.c. The forwarder clears is_behind when it has caught up. */
-    struct list_link link;
+    struct map_link link;
     void *host;
     bool is_behind;
 
-    /* Private to forwarder.c. */
+    /* Private to forwarder.c and forwarder_status.c. */
     void (*next)(struct forwarder *f); /* runs when the current operation or pause has ended */
     struct message message;
     struct timer timer;
-    struct list_link waiting_link;
+    struct forward_claim claim;
+    struct forward_losses losses;
     bool is_scheduled, is_calling, needs_release, found_nothing, is_state_deleted;
+    bool is_image_current; /* it has every queue that existed when the records were fetched */
     uint64_t not_before_us, fetched_us;
     int64_t fetch_end; /* the high watermark when the current fetch began */
-    size_t bytes;      /* its share of pool->bytes */
     struct buf owner_text;
     struct caller owner;
     char group[SQS_GROUP_BYTES_MAX + 1];
@@ -62,7 +73,11 @@ struct forwarder {
     enum err sync_result;
     struct forward_batch batch;
     struct move_report move;
-    enum { MOVE_GOES_ON, MOVE_MAY_BE_DONE } move_phase;
+    enum {
+        MOVE_GOES_ON,
+        MOVE_FOUND_NOTHING,
+        MOVE_FOUND_ONLY_NEWER
+    } move_phase; /* after the last fetch */
 };
 
 /* Starts a forwarder. Only the key, kind and group of `key` are read. A subscription that is not in the image only has its group's state

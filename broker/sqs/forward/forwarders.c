@@ -1,4 +1,4 @@
-/* broker/sqs/forward/forwarders.c: a host for each partition with forwardings, which follows its leadership and serves the waiters.
+/* broker/sqs/forward/forwarders.c: a host for each partition of an SNS topic or with move tasks, which follows its leadership.
  *
  * Events only mark a host. Its next run then compares the forwarders with the image and checks the waiters, once for all events of a turn.
  * A forwarder ends by itself, so a host outlives its partition until the last one has ended.
@@ -10,11 +10,12 @@
 #include "broker/queues/share_leader.h"
 #include "broker/sqs/forward/forwarder.h"
 
-enum { NO_MEMORY_RETRY_US = US_PER_S };
+enum { NO_MEMORY_RETRY_US = US_PER_S, LOAD_POLL_US = US_PER_S };
 
 struct sqs_forwarders {
     struct forwarder_pool pool;
     struct list hosts;
+    uint64_t seed;
     struct timer retry; /* after there was no memory for a host */
     bool is_released;
 };
@@ -24,8 +25,10 @@ struct host {
     struct list_link link;
     struct partition *partition; /* NULL once it is closed */
     struct partition_observer observer;
-    struct list forwarders, waiters;
+    struct map forwarders; /* by id */
+    struct list waiters;
     struct message message;
+    struct timer timer; /* while the search for orphans waits for the state of the groups */
     bool is_scheduled;
     bool is_outdated; /* some forwardings may lack a forwarder */
     bool has_searched_orphans;
@@ -48,19 +51,30 @@ static bool host_leads(const struct host *h)
            !h->all->pool.core->stopping;
 }
 
-static struct forwarder *forwarder_at(struct list_link *link)
+static struct forwarder *forwarder_at(struct map_link *link)
 {
-    return CONTAINER_OF(link, struct forwarder, link);
+    return link == NULL ? NULL : CONTAINER_OF(link, struct forwarder, link);
+}
+
+static uint64_t hash_of(const struct host *h, struct uuid id)
+{
+    return bytes_hash((struct bytes){id.at, sizeof(id.at)}, h->all->seed);
+}
+
+static bool has_id(const struct map_link *link, const void *id)
+{
+    return uuid_equal(CONTAINER_OF(link, const struct forwarder, link)->id,
+                      *(const struct uuid *)id);
 }
 
 static struct forwarder *find_forwarder(const struct host *h, struct uuid id)
 {
-    list_for_each (&h->forwarders, link) {
-        if (uuid_equal(forwarder_at(link)->id, id)) {
-            return forwarder_at(link);
-        }
-    }
-    return NULL;
+    return forwarder_at(map_find(&h->forwarders, hash_of(h, id), has_id, &id));
+}
+
+static bool is_of_sns(const struct partition *p)
+{
+    return bytes_starts_with(p->topic, BYTES(SNS_TOPIC_PREFIX));
 }
 
 static void retry_later(struct sqs_forwarders *all)
@@ -87,13 +101,13 @@ static void add_forwarder(struct host *h, const struct forwarding_record *key)
         return;
     }
     f->host = h;
-    list_add_last(&h->forwarders, &f->link);
+    map_add(&h->forwarders, hash_of(h, f->id), &f->link);
 }
 
 /* The tasks of a queue are members of one group under one name, so a task waits until the previous one has ended. */
 static bool is_blocked(const struct host *h, const struct forwarding_record *r)
 {
-    return r->kind == FORWARDING_MOVE_TASK ? !list_empty(&h->forwarders)
+    return r->kind == FORWARDING_MOVE_TASK ? h->forwarders.len > 0
                                            : find_forwarder(h, r->id) != NULL;
 }
 
@@ -111,15 +125,25 @@ static void add_forwarders(struct host *h)
     }
 }
 
+static bool is_loading(const struct partition *p)
+{
+    const struct share_leader *l = share_leader_of(p);
+
+    return l != NULL && l->waiting_since_us != 0;
+}
+
 /* A subscription that was removed while the partition had no leader has left its group's state. A forwarder deletes it. */
 static void search_orphans(struct host *h)
 {
     const struct share_leader *l = share_leader_active(h->partition);
 
-    if (l == NULL || !bytes_starts_with(h->partition->topic, BYTES(SNS_TOPIC_PREFIX))) {
+    h->has_searched_orphans = l != NULL || !is_of_sns(h->partition);
+    if (!h->has_searched_orphans && is_loading(h->partition) && !timer_pending(&h->timer)) {
+        core_timer(h->partition->core, &h->timer, LOAD_POLL_US);
+    }
+    if (l == NULL || !is_of_sns(h->partition)) {
         return;
     }
-    h->has_searched_orphans = true;
     share_for_each_group(l, sp)
     {
         struct forwarding_record key = {.source_topic_id = h->partition->key.topic_id,
@@ -147,8 +171,9 @@ static void forwarder_ended(struct forwarder *f)
 {
     struct host *h = f->host;
 
-    list_remove(&h->forwarders, &f->link);
-    h->is_outdated = true;
+    map_remove(&h->forwarders, &f->link);
+    h->is_outdated = h->is_outdated || f->kind == FORWARDING_MOVE_TASK ||
+                     image_forwarding(f->pool->core->image, f->topic_id, f->id) != NULL;
     host_schedule(h);
 }
 
@@ -179,7 +204,8 @@ static void waiter_timed_out(struct timer *t)
     struct forward_waiter *w = CONTAINER_OF(t, struct forward_waiter, timer);
     struct host *h = w->host;
 
-    list_for_each (&h->forwarders, link) {
+    map_for_each(&h->forwarders, link)
+    {
         struct forwarder *f = forwarder_at(link);
 
         f->is_behind = f->is_behind || f->finished_end <= w->offset;
@@ -188,14 +214,13 @@ static void waiter_timed_out(struct timer *t)
     finish_waiter(w, KAFKA_REQUEST_TIMED_OUT);
 }
 
-static void check_waiters(struct host *h)
+/* Returns the offset below which all awaited subscriptions have finished, if that is not above `wanted`. */
+static int64_t lowest_finished_end(const struct host *h, int64_t wanted)
 {
-    int64_t finished_end = INT64_MAX, wanted = -1;
+    int64_t finished_end = INT64_MAX;
 
-    list_for_each (&h->waiters, link) {
-        wanted = MAX(wanted, CONTAINER_OF(link, struct forward_waiter, link)->offset);
-    }
-    list_for_each (&h->forwarders, link) {
+    map_for_each(&h->forwarders, link)
+    {
         struct forwarder *f = forwarder_at(link);
 
         if (is_awaited(f) && f->finished_end <= wanted) {
@@ -203,6 +228,18 @@ static void check_waiters(struct host *h)
             forwarder_poll(f); /* a record that the group skips would not end its wait */
         }
     }
+    return finished_end;
+}
+
+static void check_waiters(struct host *h)
+{
+    int64_t wanted = -1;
+
+    list_for_each (&h->waiters, link) {
+        wanted = MAX(wanted, CONTAINER_OF(link, struct forward_waiter, link)->offset);
+    }
+    const int64_t finished_end = wanted < 0 ? INT64_MAX : lowest_finished_end(h, wanted);
+
     list_for_each (&h->waiters, link) {
         struct forward_waiter *w = CONTAINER_OF(link, struct forward_waiter, link);
         const struct forwarder *f =
@@ -222,7 +259,6 @@ static void host_run(struct core *on, struct message *m)
 {
     struct host *h = CONTAINER_OF(m, struct host, message);
 
-    (void)on;
     if (host_leads(h) && h->is_outdated) {
         add_forwarders(h);
     }
@@ -233,17 +269,25 @@ static void host_run(struct core *on, struct message *m)
     if (!list_empty(&h->waiters)) {
         check_waiters(h);
     }
-    if (h->partition == NULL && list_empty(&h->forwarders) && !h->is_scheduled) {
+    if (h->partition == NULL && h->forwarders.len == 0 && !h->is_scheduled) {
+        timer_wheel_cancel(&on->timers, &h->timer);
         list_remove(&h->all->hosts, &h->link);
+        map_deinit(&h->forwarders);
         mem_free(h);
     }
+}
+
+static void timer_fired(struct timer *t)
+{
+    host_schedule(CONTAINER_OF(t, struct host, timer));
 }
 
 static void wake_all(struct host *h)
 {
     h->is_outdated = true;
     h->has_searched_orphans = false;
-    list_for_each (&h->forwarders, link) {
+    map_for_each(&h->forwarders, link)
+    {
         forwarder_wake(forwarder_at(link));
     }
     host_schedule(h);
@@ -287,25 +331,33 @@ static struct host *attach(struct partition *p)
     }
     h->all = all;
     h->partition = p;
+    h->is_outdated = true;
+    h->timer.fire = timer_fired;
     list_add_last(&all->hosts, &h->link);
     partition_observe(p, &h->observer, &hooks);
     return h;
 }
 
-/* Makes the partition's forwarders follow a change of this forwarding. */
+/* Makes the partition's forwarders follow a change of this forwarding. One subscription is started without a look at all others. */
 static void follow(struct partition *p, struct uuid id)
 {
     struct host *h = p == NULL || p->deleted ? NULL : attach(p);
-    struct forwarder *f = h == NULL ? NULL : find_forwarder(h, id);
+
+    if (h == NULL) {
+        return;
+    }
+    struct forwarder *f = find_forwarder(h, id);
+    const struct forwarding_record *r = image_forwarding(p->core->image, p->key.topic_id, id);
 
     if (f != NULL) {
         forwarder_wake(f);
-    } else if (h != NULL) {
+    } else if (r != NULL && r->kind == FORWARDING_SUBSCRIPTION && host_leads(h)) {
+        add_forwarder(h, r);
+    } else {
         h->is_outdated = true;
+        h->has_searched_orphans = false;
     }
-    if (h != NULL) {
-        host_schedule(h);
-    }
+    host_schedule(h);
 }
 
 static void forwarding_changed(void *context, const void *old, const void *now)
@@ -373,6 +425,8 @@ enum err forwarders_open(struct core *c)
     }
     all->pool =
         (struct forwarder_pool){.core = c, .changed = forwarder_changed, .ended = forwarder_ended};
+    forward_budget_init(&all->pool.budget, c);
+    all->seed = env_random(c->env);
     all->retry.fire = retry;
     c->sqs_forwarders = all;
     return OK;
@@ -381,7 +435,7 @@ enum err forwarders_open(struct core *c)
 void forwarders_partition_configured(struct partition *p)
 {
     if (p->core->sqs_forwarders != NULL && host_of(p) == NULL &&
-        image_forwarding_at(p->core->image, p->key.topic_id, 0) != NULL) {
+        (is_of_sns(p) || image_forwarding_at(p->core->image, p->key.topic_id, 0) != NULL)) {
         follow(p, (struct uuid){0});
     }
 }
@@ -415,6 +469,7 @@ void forwarders_release(struct core *c)
     list_for_each (&all->hosts, link) {
         struct host *h = CONTAINER_OF(link, struct host, link);
 
+        timer_wheel_cancel(&c->timers, &h->timer);
         if (h->partition != NULL) {
             partition_unobserve(h->partition, &h->observer);
         }
@@ -423,10 +478,12 @@ void forwarders_release(struct core *c)
                 &c->timers,
                 &CONTAINER_OF(list_take(&h->waiters), struct forward_waiter, link)->timer);
         }
-        list_for_each (&h->forwarders, at) {
+        map_for_each(&h->forwarders, at)
+        {
             forwarder_release(forwarder_at(at));
         }
     }
+    forward_budget_deinit(&all->pool.budget);
 }
 
 void forwarders_free(struct core *c)
@@ -436,9 +493,12 @@ void forwarders_free(struct core *c)
     while (all != NULL && !list_empty(&all->hosts)) {
         struct host *h = CONTAINER_OF(list_take(&all->hosts), struct host, link);
 
-        while (!list_empty(&h->forwarders)) {
-            forwarder_free(forwarder_at(list_take(&h->forwarders)));
+        map_for_each(&h->forwarders, link)
+        {
+            map_remove(&h->forwarders, link);
+            forwarder_free(forwarder_at(link));
         }
+        map_deinit(&h->forwarders);
         mem_free(h);
     }
     mem_free(all);

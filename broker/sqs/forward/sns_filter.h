@@ -26,6 +26,7 @@ enum err sns_filter_compile(struct arena *arena, struct bytes text, enum sns_fil
                             const struct sns_filter **out);
 
 /* Applies the policy to a message. A body that is not a JSON object matches only the empty policy, and binary attributes count as
- * absent. `scratch` needs about 32 bytes per byte of the message. Fails only with ERR_NOMEM. */
+ * absent. So that no message stalls the core, the keys that are undecided after about four million comparisons count as matching.
+ * `scratch` needs about 32 bytes per byte of the message. Fails only with ERR_NOMEM. */
 enum err sns_filter_apply(const struct sns_filter *filter, struct arena *scratch,
                           const struct sqs_message *message, bool *matches);

@@ -9,7 +9,14 @@
 
 #include <stdlib.h>
 
-enum { DOCUMENT_DEPTH_MAX = 100, NUMBER_BYTES_MAX = 200 };
+enum {
+    DOCUMENT_DEPTH_MAX = 100,
+    NUMBER_BYTES_MAX = 200,
+    /* A step is one visit of a value or one test, and takes a few nanoseconds. */
+    STEPS_MAX = 4 * 1000 * 1000,
+    NETWORK_STEPS = 30,
+    BYTES_PER_STEP = 8,
+};
 
 static bool ends_with(struct bytes text, struct bytes suffix)
 {
@@ -48,11 +55,20 @@ struct scalar {
     int64_t millionths;
 };
 
-static bool passes(const struct sns_test *t, const struct scalar *value)
+static int64_t steps_of(const struct sns_test *t, const struct json_node *node)
+{
+    const size_t len = node->kind == JSON_KIND_STRING ? node->text.len : 0;
+    const size_t compared = t->op == SNS_WILDCARD ? len : MIN(len, t->text.len);
+
+    return t->op == SNS_IN_NETWORK ? NETWORK_STEPS : 1 + (int64_t)(compared / BYTES_PER_STEP);
+}
+
+static bool passes(const struct sns_test *t, const struct scalar *value, int64_t *steps)
 {
     const struct json_node *node = value->node;
     bool is_string = node->kind == JSON_KIND_STRING;
 
+    *steps += steps_of(t, node);
     switch (t->op) {
     case SNS_IS_NULL:
         return node->kind == JSON_KIND_NULL;
@@ -77,7 +93,7 @@ static bool passes(const struct sns_test *t, const struct scalar *value)
         return t->is_true;
     case SNS_ANYTHING_BUT:
         for (int32_t i = 0; i < t->excluded_count; i++) {
-            if (passes(&t->excluded[i], value)) {
+            if (passes(&t->excluded[i], value, steps)) {
                 return false;
             }
         }
@@ -86,23 +102,29 @@ static bool passes(const struct sns_test *t, const struct scalar *value)
     UNREACHABLE();
 }
 
-/* Does a scalar at `path` below `node` pass one of the key's tests? Sets *exists if there is a scalar. */
+/* Does a scalar at `path` below `node` pass one of the key's tests? Sets *exists if there is a scalar. After STEPS_MAX
+ * steps the answer is yes. */
 static bool search(const struct sns_condition *key, const struct json_node *node, struct bytes path,
-                   bool *exists)
+                   bool *exists, int64_t *steps)
 {
     bool found = false;
 
+    *steps += node->kind == JSON_KIND_OBJECT ? node->count + 1 : 1;
+    if (*steps > STEPS_MAX) {
+        return true;
+    }
     if (node->kind == JSON_KIND_ARRAY) {
         for (int32_t i = 0; i < node->count && !found; i++) {
-            found = search(key, &node->items[i], path, exists);
+            found = search(key, &node->items[i], path, exists, steps);
         }
     } else if (node->kind == JSON_KIND_OBJECT) {
         for (int32_t i = 0; i < node->count && path.len > 0 && !found; i++) {
             const struct json_member *m = &node->members[i];
 
-            found = bytes_starts_with(path, m->name) &&
-                    (path.len == m->name.len || path.at[m->name.len] == '.') &&
-                    search(key, &m->value, bytes_slice(path, m->name.len + 1, path.len), exists);
+            found =
+                bytes_starts_with(path, m->name) &&
+                (path.len == m->name.len || path.at[m->name.len] == '.') &&
+                search(key, &m->value, bytes_slice(path, m->name.len + 1, path.len), exists, steps);
         }
     } else if (path.len == 0) {
         const struct scalar value = {
@@ -110,24 +132,24 @@ static bool search(const struct sns_condition *key, const struct json_node *node
 
         *exists = true;
         for (int32_t i = 0; i < key->count && !found; i++) {
-            found = passes(&key->tests[i], &value);
+            found = passes(&key->tests[i], &value, steps);
         }
     }
     return found;
 }
 
-static bool holds(const struct sns_condition *c, const struct json_node *document)
+static bool holds(const struct sns_condition *c, const struct json_node *document, int64_t *steps)
 {
     if (c->kind != SNS_KEY) {
         for (int32_t i = 0; i < c->count; i++) {
-            if (holds(&c->parts[i], document) == (c->kind == SNS_ANY_OF)) {
+            if (holds(&c->parts[i], document, steps) == (c->kind == SNS_ANY_OF)) {
                 return c->kind == SNS_ANY_OF;
             }
         }
         return c->kind == SNS_ALL_OF;
     }
     bool exists = false;
-    bool found = search(c, document, c->path, &exists);
+    bool found = search(c, document, c->path, &exists, steps);
 
     for (int32_t i = 0; i < c->count && !exists && !found; i++) {
         found = c->tests[i].op == SNS_EXISTS && !c->tests[i].is_true;
@@ -192,6 +214,7 @@ enum err sns_filter_apply(const struct sns_filter *filter, struct arena *scratch
                           const struct sqs_message *message, bool *matches)
 {
     struct json_node document = {.kind = JSON_KIND_NULL};
+    int64_t steps = 0;
 
     *matches = filter->root.count == 0;
     if (*matches) {
@@ -199,6 +222,6 @@ enum err sns_filter_apply(const struct sns_filter *filter, struct arena *scratch
     }
     TRY(filter->scope == SNS_FILTER_BODY ? parse(scratch, message->body, &document)
                                          : read_attributes(scratch, message, &document));
-    *matches = document.kind == JSON_KIND_OBJECT && holds(&filter->root, &document);
+    *matches = document.kind == JSON_KIND_OBJECT && holds(&filter->root, &document, &steps);
     return OK;
 }

@@ -196,18 +196,29 @@ static bool put_subscription(struct metadata *m, struct sns_change *c, struct fo
     return true;
 }
 
+static bool owner_has_rights(struct metadata *m, const struct forwarding_record *r)
+{
+    const struct config *config = metadata_core(m)->config;
+    struct bytes queue =
+        name_values_get(NAME_VALUES(r->attributes), SUBSCRIPTION_DEAD_LETTER_QUEUE);
+    struct forwarding_denial denial;
+    struct caller owner;
+
+    owner_of(config, r->owner, &owner);
+    return forwarding_is_allowed(config, metadata_draft(m), r, &denial) &&
+           (queue.len == 0 ||
+            caller_allowed(&owner, metadata_draft(m), ACL_WRITE, ACL_TOPIC, queue));
+}
+
 static bool confirm_subscription(struct metadata *m, struct sns_change *c,
                                  const struct forwarding_record *r)
 {
-    struct forwarding_denial denial;
-
     if (!changes_nothing(NAME_VALUES(r->attributes), c->changes)) {
         return REFUSE_INVALID(
             c, "Attributes Reason: Subscription already exists with different attributes");
     }
     c->out->subscription_id = r->id;
-    return forwarding_is_allowed(metadata_core(m)->config, metadata_draft(m), r, &denial) ||
-           put_subscription(m, c, *r, NAME_VALUES(r->attributes));
+    return owner_has_rights(m, r) || put_subscription(m, c, *r, NAME_VALUES(r->attributes));
 }
 
 static bool add_subscription(struct metadata *m, struct sns_change *c, struct bytes queue)

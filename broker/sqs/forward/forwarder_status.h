@@ -1,0 +1,23 @@
+/* broker/sqs/forward/forwarder_status.h: pauses a forwarder after failures, and reports that and what it loses. For forwarder.c only. */
+#pragma once
+
+#include "broker/sqs/forward/forwarder.h"
+
+#define FORWARDER_MEMBER BYTES("weir-forwarder")
+
+/* Returns NULL unless this node leads the forwarder's partition. */
+struct partition *forwarder_partition(const struct forwarder *f);
+
+/* Postpones the next fetch. A cause that lasts, or that `is_certain` to, pauses the forwarder. An empty cause means a lack of memory. */
+void forwarder_back_off(struct forwarder *f, struct bytes why, bool is_certain);
+void forwarder_group_failed(struct forwarder *f, enum kafka_error error);
+/* Ends a pause. */
+void forwarder_succeeded(struct forwarder *f);
+/* Sets f->owner. Backs off and returns false if the owner lacks a permission. */
+bool forwarder_authorize(struct forwarder *f, const struct forwarding_record *r);
+
+/* Counts the messages that a subscription has just dropped, and those that retention has deleted before it forwarded them. They are
+ * logged at most once a minute. */
+void forwarder_count_losses(struct forwarder *f, int32_t dropped);
+/* Ends a pause, and logs the losses that are not logged yet. */
+void forwarder_status_end(struct forwarder *f);
