@@ -99,11 +99,12 @@ static bool is_refused(const struct client *c)
     return c->link.status == 400 || c->link.status == 404;
 }
 
-/* A server error and a throttled request are worth a retry. Only these errors are expected besides. */
+/* A server error and a throttled request are worth a retry. Only these errors are expected besides. A broker may see a new
+ * feature level later than the one that created the queue. */
 static void check_error(const struct client *c)
 {
     static const char *const expected[] = {"#RequestThrottled", "#ReceiptHandleIsInvalid",
-                                           "#MessageNotInflight", "has expired"};
+                                           "#MessageNotInflight", "has expired", "feature level"};
     bool is_expected = c->link.status == 0 || c->link.status >= 500;
 
     for (size_t i = 0; i < COUNT_OF(expected) && !is_expected; i++) {

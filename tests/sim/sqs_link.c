@@ -43,19 +43,21 @@ static void watch(struct sqs_link *l)
                     l->out_sent < l->out.len ? ENV_WRITABLE : ENV_READABLE, l);
 }
 
-bool sqs_link_send(struct sqs_link *l, const char *host, const char *action, struct bytes json)
+bool sqs_link_send(struct sqs_link *l, const char *host, const char *action, struct bytes body)
 {
     struct env_endpoint server = {.port = PORT};
+    const char *type = action == NULL ? "application/x-www-form-urlencoded"
+                                      : "application/x-amz-json-1.0\r\nX-Amz-Target: AmazonSQS.";
 
     buf_reset(&l->in);
     buf_reset(&l->out);
     l->out_sent = 0;
     ASSERT(bytes_to_cstr(bytes_of(host), server.host, sizeof(server.host)) == OK);
     ASSERT(buf_add_format(&l->out,
-                          "POST / HTTP/1.1\r\nHost: %s:%d\r\nX-Amz-Target: AmazonSQS.%s\r\n"
-                          "Content-Type: application/x-amz-json-1.0" LENGTH_HEADER "%zu" HEAD_END
-                          "%.*s",
-                          host, PORT, action, json.len, BYTES_ARG(json)) == OK);
+                          "POST / HTTP/1.1\r\nHost: %s:%d\r\nContent-Type: %s%s" LENGTH_HEADER
+                          "%zu" HEAD_END "%.*s",
+                          host, PORT, type, action == NULL ? "" : action, body.len,
+                          BYTES_ARG(body)) == OK);
     if (l->socket < 0 && env_connect(l->env, &server, &l->socket) != OK) {
         l->socket = -1;
         sqs_link_close(l);

@@ -23,8 +23,9 @@ struct sqs_link {
 
 void sqs_link_init(struct sqs_link *l, struct env *e, struct env_poller *poller);
 void sqs_link_deinit(struct sqs_link *l);
-/* Starts a request. Without a connection it opens one to `host`. Returns false if the request has failed at once. */
-bool sqs_link_send(struct sqs_link *l, const char *host, const char *action, struct bytes json);
+/* Starts a request of SQS in JSON, or if `action` is NULL one of SNS as a form. Without a connection it opens one to `host`. Returns
+ * false if the request has failed at once. */
+bool sqs_link_send(struct sqs_link *l, const char *host, const char *action, struct bytes body);
 /* Returns true if the request has ended. An idle connection that the server closes also ends with status 0. */
 bool sqs_link_ready(struct sqs_link *l);
 /* Closes the connection, and sets the status to 0. */

@@ -1,0 +1,27 @@
+/* tests/sim/sns_clients.h: HTTP clients that publish to SNS topics, subscribe, run move tasks and read the queues, through any broker.
+ *
+ * They check what they see against sns_model.h. The brokers are configured as for tests/sim/sqs_clients.h.
+ */
+#pragma once
+
+#include "tests/sim/cluster_stage.h"
+
+/* The Kafka topics of the two SNS topics. */
+#define SNS_CLIENTS_TOPICS "sns.news", "sns.news.fifo"
+/* In the order of enum sns_model_queue, followed by the sources of the two move tasks. */
+#define SNS_CLIENTS_QUEUES \
+    "all", "even", "brief", "news.fifo", "moved", "moved.fifo", "letters", "letters.fifo"
+
+struct sns_clients;
+
+/* Starts the clients on a new machine. They first create their topics, queues and subscriptions. */
+struct sns_clients *sns_clients_new(struct cluster_stage *s);
+void sns_clients_free(struct sns_clients *all);
+/* For sim_run_until(): are the topics, queues and subscriptions there? */
+bool sns_clients_are_set_up(void *clients);
+/* Each publisher sends one more message, and no task is cancelled any more. Whatever was forwarded twice is ahead of these messages.
+ * It may be called again. */
+void sns_clients_finish(struct sns_clients *all);
+/* NULL once all messages have arrived, the tasks have emptied their sources, and no broker has state of a removed subscription.
+ * Otherwise what is missing, until the next call. */
+const char *sns_clients_pending(struct sns_clients *all);

@@ -1,0 +1,47 @@
+/* tests/sim/sns_model.h: what the clients of SNS topics and of move tasks may see. Messages are numbers, counted from 0 for each source.
+ *
+ * PROMISE  A published message reaches every queue whose subscription matches it, and no other. If its Publish had no response, it
+ *          reaches all of them or none. A subscription gets what is published after Subscribe has returned, and nothing that was
+ *          acknowledged before Subscribe was sent. A completed move task has moved every message. A FIFO queue gets each message once,
+ *          in the order of its group.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+enum { SNS_MODEL_MESSAGES = 1024, SNS_MODEL_LETTERS = 30, SNS_MODEL_GROUPS = 3 };
+
+/* The queues that clients receive from. */
+enum sns_model_queue {
+    SNS_MODEL_ALL,           /* of the standard topic, like the next two */
+    SNS_MODEL_EVEN,          /* its filter passes the even numbers */
+    SNS_MODEL_BRIEF,         /* it subscribes and unsubscribes again and again */
+    SNS_MODEL_ORDERED,       /* of the FIFO topic */
+    SNS_MODEL_MOVED,         /* the destination of a move task */
+    SNS_MODEL_MOVED_ORDERED, /* the same for FIFO queues */
+    SNS_MODEL_QUEUES
+};
+
+/* Initially zero. */
+struct sns_model {
+    int published; /* numbers that were used on the standard topic */
+    int ordered;   /* messages that the FIFO topic has acknowledged */
+    bool has_subscribe_begun;
+    struct sns_model_copy {
+        bool is_owed, is_forbidden, has_arrived;
+        int64_t offset; /* in a FIFO queue */
+    } copies[SNS_MODEL_QUEUES][SNS_MODEL_MESSAGES];
+};
+
+/* Returns the number of the next message for the standard topic. */
+int sns_model_publishing(struct sns_model *m);
+/* The standard topic has acknowledged the message. `is_subscribed`: SNS_MODEL_BRIEF has a subscription until the message arrives. */
+void sns_model_published(struct sns_model *m, int number, bool is_subscribed);
+/* The FIFO topic has acknowledged its next `count` messages. */
+void sns_model_published_in_order(struct sns_model *m, int count);
+void sns_model_move_completed(struct sns_model *m, enum sns_model_queue destination);
+/* Checks a message that a client has received. `offset` is that of its SequenceNumber, or -1 for a standard queue. */
+void sns_model_received(struct sns_model *m, enum sns_model_queue queue, int number,
+                        int64_t offset);
+/* The first message that the queue must still deliver, or -1. */
+int sns_model_missing(const struct sns_model *m, enum sns_model_queue queue);
