@@ -101,6 +101,28 @@ def leak_a_dead_letter(events):
     events.append({**find(events, "stored")[0], "topic": "dlq.guest.jobs", "message": "The record expired.", "timestamp": 0})
 
 
+def receive_again(events, queue):
+    deleted = find(events, "deleted", queue=queue)[0]
+    events += [{**deleted, "event": kind, "poll": "late"} for kind in ("poll", "receive")]
+
+
+def receive_early(events, queue):
+    """A new message comes before its predecessor."""
+    first = find(events, "send", queue=queue)[0]
+    events += [{**first, "id": "first"}, {**first, "id": "second"},
+               *({**first, "event": kind, "id": "second", "poll": "early"} for kind in ("poll", "receive"))]
+
+
+def receive_late(events, queue):
+    """The first message comes again in the end, and no delete of it was confirmed."""
+    first = find(events, "receive", queue=queue)[0]
+    group = find(events, "send", id=first["id"])[0]["group"]
+    drop(events, "deleted", id=first["id"])
+    events.append({**first, "event": "send", "id": "next", "group": group})
+    for name in "next", first["id"]:
+        events += [{**first, "event": kind, "id": name, "poll": f"late {name}"} for kind in ("poll", "receive")]
+
+
 # (workload, part of the violation that must be reported, what is done to the events)
 FALSIFICATIONS = (
     ("log", "acknowledged record is lost", lambda e: e.remove(acknowledged(e)[0])),
@@ -134,6 +156,14 @@ FALSIFICATIONS = (
     ("queues", "without cause", lambda e: add_dead_letter(e, "ordered", message="The record expired before it was processed.")),
     ("access", "without Read got a record", revoke_first),
     ("access", "as a dead letter", leak_a_dead_letter),
+    ("sqs", "message is lost", lambda e: drop(e, "delete", id=find(e, "ack", queue="inbox")[0]["id"])),
+    ("sqs", "never sent", lambda e: find(e, "receive")[0].update(id="other")),
+    ("sqs", "after a confirmed delete", lambda e: receive_again(e, "tasks")),
+    ("sqs", "after a confirmed delete", lambda e: receive_again(e, "journal.fifo")),
+    ("sqs", "out of order", lambda e: receive_early(e, "steps.fifo")),
+    ("sqs", "out of order", lambda e: receive_late(e, "steps.fifo")),
+    ("sqs", "no fault explains", lambda e: e.append({"event": "error", "type": "AccessDenied"})),
+    ("sqs", "nothing was tested", lambda e: drop(e, "deleted")),
 )
 
 

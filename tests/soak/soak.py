@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs Kafka's Java clients against three secured nodes under faults, and checks what they saw. $WEIR names the binary."""
+"""Runs Kafka's Java clients and SQS clients against three secured nodes under faults, and checks what they saw. $WEIR names the binary."""
 import argparse
 import collections
 import os
@@ -36,7 +36,7 @@ def history_path(folder, workload):
 
 
 class Soak:
-    """One run. Workloads and faults use `cluster`, `random`, `size`, `workloads`, and the first three methods."""
+    """One run. Workloads and faults use `cluster`, `random`, `size`, `workloads`, and the first four methods."""
 
     def __init__(self, options, folder, chosen):
         self.options, self.folder, self.workloads, self.size = options, folder, chosen, options.size
@@ -51,8 +51,11 @@ class Soak:
         with open(self.folder / "progress.log", "a", encoding="utf-8") as file:
             print(time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()), time.time_ns() // 1000000, line, file=file)
 
+    def history_path(self, workload):
+        return history_path(self.folder, workload)
+
     def note(self, workload, *events):
-        note(history_path(self.folder, workload), *events)
+        note(self.history_path(workload), *events)
 
     def wait_for_health(self):
         """Apart from the problems that the workloads cause on purpose."""
@@ -84,6 +87,8 @@ class Soak:
         self.wait_for_health()
         self.announce("starting the clients")
         self.start_clients(is_late=False)
+        for workload in self.workloads:
+            workload.start(self)
         groups = collections.defaultdict(list)  # one member of a group may get all of its records
         for _, client in self.clients:
             if not client.is_late:
@@ -118,6 +123,8 @@ class Soak:
         for workload in self.workloads:
             self.cluster.wait(f"the workload {workload.name}", lambda w=workload: w.unfinished(self))
         self.stop_clients("reader", "worker")
+        for workload in self.workloads:
+            workload.stop(self)
         self.cluster.wait("a healthy cluster", self.cluster.problems)
         self.announce("reading the topics")
         for workload in self.workloads:
@@ -139,6 +146,8 @@ class Soak:
                 if not tests.failed:
                     tests.test(phase)
         finally:
+            for workload in self.workloads:
+                workload.close()
             self.cluster.close()
             if self.jvm:
                 self.jvm.close()

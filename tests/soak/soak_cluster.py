@@ -34,9 +34,10 @@ class SoakCluster(TlsCluster):
         super().__init__(3, str(folder))
         self.patience_s, self.watch = patience_s, lambda: None
         self.metrics = [f"127.0.0.1:{free_port()}" for _ in self.members]
-        for member, metrics in zip(self.members, self.metrics, strict=True):
+        self.sqs_ports = [free_port() for _ in self.members]
+        for member, metrics, sqs_port in zip(self.members, self.metrics, self.sqs_ports, strict=True):
             member.listen("CLIENT", "INTERNAL", "CONTROLLER")
-            member.settings["weir.metrics.listener"] = metrics
+            member.set({"weir.metrics.listener": metrics, "weir.sqs.listener": f"127.0.0.1:{sqs_port}", "weir.sqs.tls.listener": "CLIENT"})
         self.set({**SETTINGS, **voters(self.members), **protocols(CLIENT="SASL_SSL", INTERNAL="SASL_SSL", CONTROLLER="SASL_SSL"),
                   **broker_settings(self.node), "sasl.jaas.config": self.jaas("node"), "super.users": "User:admin;User:node"})
         for user in USERS:

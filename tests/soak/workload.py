@@ -35,15 +35,24 @@ class Workload:
     def set_up(self, soak):
         """Creates topics, groups and ACLs. The user "app" may already read and write everything."""
 
+    def start(self, soak):
+        """Starts its own clients, if it has others than the Java ones."""
+
     def faults(self):
         """Its own faults, as in faults.py."""
         return ()
 
     def end_faults(self, soak):
-        """Undoes what they have left."""
+        """Undoes what they have left, and stops its own writers."""
 
     def unfinished(self, soak):
         """What the cluster has yet to do for it, apart from the lag of its groups; nothing if it is done."""
+
+    def stop(self, soak):
+        """Stops the rest of its own clients."""
+
+    def close(self):
+        """Runs after a failure too. It must not wait."""
 
     def probe(self, soak):
         """Runs last, without clients and after the topics were read, for checks that need a calm cluster. It asserts."""
