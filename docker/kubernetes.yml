@@ -2,7 +2,8 @@
 #
 #   kubectl apply -f docker/kubernetes.yml
 #
-# Clients in the namespace use bootstrap.servers=weir:9092. To open the web console at http://localhost:9680:
+# Clients in the namespace use bootstrap.servers=weir:9092, and http://weir:9324 as the endpoint for SQS and SNS.
+# To open the web console at http://localhost:9680:
 #
 #   kubectl port-forward service/weir-console 9680
 ---
@@ -20,7 +21,7 @@ spec:
     - {name: kafka, port: 9092}
     - {name: http, port: 9644}
 ---
-# The bootstrap address. It leads only to pods that are ready.
+# The bootstrap address, and the endpoint for SQS and SNS. It leads only to pods that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -30,6 +31,7 @@ spec:
   selector: {app.kubernetes.io/name: weir}
   ports:
     - {name: kafka, port: 9092}
+    - {name: sqs, port: 9324}
 ---
 # The web console and the HTTP API. Other pods can look, but cannot read records or change anything here.
 apiVersion: v1
@@ -122,6 +124,8 @@ spec:
               value: 0.0.0.0:9680
             - name: KAFKA_WEIR_HTTP_HOSTS
               value: weir-console,weir-console.$(NAMESPACE),weir-console.$(NAMESPACE).svc,weir-console.$(NAMESPACE).svc.cluster.local
+            - name: KAFKA_WEIR_SQS_LISTENER
+              value: 0.0.0.0:9324
             - name: KAFKA_DEFAULT_REPLICATION_FACTOR
               value: "3"
             # A subdirectory, because the root of a volume may hold lost+found.
@@ -131,6 +135,7 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 9644}
             - {name: console, containerPort: 9680}
+            - {name: sqs, containerPort: 9324}
           # The HTTP listener opens after crash recovery, which may take up to 30 minutes here.
           startupProbe:
             httpGet: {path: /livez, port: http}
