@@ -95,6 +95,25 @@ static int32_t partition_count(const struct resolver *r, struct bytes name)
     return found == NULL ? 0 : found->partitions.len;
 }
 
+/* Stores the partitions of `topic` that the tasks of one subtopology read in `out`, unless that is NULL. Returns their number. */
+static int32_t list_input_places(const struct resolver *r, struct bytes topic,
+                                 const struct streams_group_describe_response_task_id *tasks,
+                                 struct group_place *out)
+{
+    int32_t partitions = partition_count(r, topic);
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < tasks->partitions.len; i++) {
+        struct group_place place = {topic, tasks->partitions.at[i]};
+
+        if (place.partition < partitions && out != NULL) {
+            out[count] = place;
+        }
+        count += place.partition < partitions ? 1 : 0;
+    }
+    return count;
+}
+
 /* Stores the partitions of the tasks in `out`, unless that is NULL. Returns their number. */
 static int32_t list_places(const struct resolver *r,
                            struct streams_group_describe_response_task_ids tasks,
@@ -108,16 +127,8 @@ static int32_t list_places(const struct resolver *r,
             bsearch(&key, r->subtopologies.at, (size_t)r->subtopologies.len, sizeof(key), by_id);
 
         for (int32_t n = 0; s != NULL && n < input_count(s); n++) {
-            int32_t partitions = partition_count(r, input_at(s, n));
-
-            for (int32_t k = 0; k < tasks.at[i].partitions.len; k++) {
-                struct group_place place = {input_at(s, n), tasks.at[i].partitions.at[k]};
-
-                if (place.partition < partitions && out != NULL) {
-                    out[count] = place;
-                }
-                count += place.partition < partitions ? 1 : 0;
-            }
+            count += list_input_places(r, input_at(s, n), &tasks.at[i],
+                                       out == NULL ? NULL : out + count);
         }
     }
     return count;

@@ -24,6 +24,6 @@ struct streams_creation_failure {
     struct bytes cause; /* the text that was appended to the member's status */
 };
 
-/* Keeps the cause in memory for StreamsGroupDescribe, until the group's topics change. call->in is a struct streams_creation_failure,
- * and call->out is not used. */
-group_operation group_streams_creation_failed;
+/* Keeps the cause in memory for StreamsGroupDescribe, until the group's topics change. c->in is a struct streams_creation_failure,
+ * and c->out is not used. */
+void group_streams_creation_failed(struct groups *g, struct coordinator_call *c);
