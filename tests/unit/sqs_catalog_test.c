@@ -483,3 +483,82 @@ TEST(sqs_catalog_the_controller_validates_requests_that_do_not_come_through_the_
     CHECK_EQ(out.error_code, KAFKA_INVALID_REQUEST);
     trio_free(&t);
 }
+
+/* Sends the request as a Kafka client could, and checks the error and its message. */
+static void alter_as(struct trio *t, const char *principal, struct alter_sqs_queue_request in,
+                     enum kafka_error error, const char *part)
+{
+    struct alter_sqs_queue_response out;
+
+    link_call(t, &(struct caller){.principal = bytes_of(principal)}, API_ALTER_SQS_QUEUE, &in,
+              &out);
+    CHECK_SAYS(out.error_code == error &&
+                   (error == KAFKA_NONE || text_has(out.error_message, part)),
+               "%.*s: expected error %d and %s, got %d: %.*s", BYTES_ARG(in.operation), error, part,
+               out.error_code, BYTES_ARG(out.error_message));
+}
+
+static struct alter_sqs_queue_request request_for_jobs(const char *operation)
+{
+    struct alter_sqs_queue_request in;
+
+    alter_sqs_queue_request_init(&in);
+    in.operation = bytes_of(operation);
+    in.name = JOBS;
+    return in;
+}
+
+TEST(sqs_catalog_a_kafka_client_gets_no_more_than_the_sqs_api_allows)
+{
+    struct trio t = {.count = 1,
+                     .arena = arena,
+                     .settings =
+                         PAIRS(FEW_PARTITIONS, WITH_AUTHORIZER, "super.users", "User:root")};
+    struct alter_sqs_queue_request_attribute key = {.name = BYTES("KmsMasterKeyId"),
+                                                    .text = BYTES("k")};
+    struct alter_sqs_queue_request in = request_for_jobs("CreateQueue");
+
+    trio_start(&t);
+    alter_as(&t, "User:root", in, KAFKA_INVALID_REQUEST, "random id");
+    in.queue_id = uuid_random(1, 2);
+    alter_as(&t, "User:root", in, KAFKA_NONE, "");
+    in = request_for_jobs("SetQueueAttributes");
+    in.attributes = (struct alter_sqs_queue_request_attributes){&key, 1};
+    alter_as(&t, "User:root", in, KAFKA_INVALID_CONFIG, "would have no effect");
+    in = request_for_jobs("AddPermission");
+    in.label = BYTES("a");
+    in.statement = BYTES("{\"Sid\":\"a\"}");
+    alter_as(&t, "User:root", in, KAFKA_INVALID_CONFIG, "would have no effect");
+
+    in = request_for_jobs("DeleteQueue");
+    in.keeps_topic = true;
+    catalog_allow(&t, "User:eve", ACL_DELETE, ACL_GROUP, "sqs.jobs");
+    alter_as(&t, "User:eve", in, KAFKA_TOPIC_AUTHORIZATION_FAILED, "needs Describe");
+    catalog_allow(&t, "User:eve", ACL_DESCRIBE, ACL_TOPIC, "jobs");
+    alter_as(&t, "User:eve", in, KAFKA_TOPIC_AUTHORIZATION_FAILED, "needs Delete");
+    catalog_allow(&t, "User:eve", ACL_DELETE, ACL_TOPIC, "jobs");
+    alter_as(&t, "User:eve", in, KAFKA_NONE, "");
+    CHECK(stage_topic(&t, JOBS) != NULL && image_sqs_queue(trio_image(&t, 0), JOBS) == NULL);
+    trio_free(&t);
+}
+
+TEST(sqs_catalog_a_kafka_client_cannot_store_a_value_that_the_sqs_api_refuses)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(FEW_PARTITIONS)};
+    struct alter_sqs_queue_request_attribute values[] = {
+        {.name = BYTES("KmsMasterKeyId"), .text = BYTES("\x01")},
+        {.name = BYTES("FifoQueue"), .text = BYTES("yes")}};
+    struct alter_sqs_queue_request in = request_for_jobs("SetQueueAttributes");
+
+    trio_start(&t);
+    SQS_WORKS(((struct catalog_client){.trio = &t}), "CreateQueue", "{'QueueName':'jobs'}", "");
+    for (size_t i = 0; i < COUNT_OF(values); i++) {
+        in.attributes = (struct alter_sqs_queue_request_attributes){&values[i], 1};
+        alter_as(&t, "User:ANONYMOUS", in, KAFKA_INVALID_CONFIG, "Invalid value");
+    }
+    in = request_for_jobs("AddPermission");
+    in.label = BYTES("a");
+    in.statement = BYTES("{\"Sid\":\"b\"}");
+    alter_as(&t, "User:ANONYMOUS", in, KAFKA_INVALID_REQUEST, "Sid");
+    trio_free(&t);
+}

@@ -132,6 +132,9 @@ static bool set_number(struct queue_draft *d, enum queue_attribute attribute, st
 static bool set_fifo_attribute(struct queue_draft *d, enum queue_attribute attribute,
                                struct bytes text)
 {
+    if (attribute <= QUEUE_ATTRIBUTE_CONTENT_DEDUPLICATION && !is_boolean(text)) {
+        return refuse_value(d, attribute);
+    }
     if (attribute == QUEUE_ATTRIBUTE_FIFO) {
         return is_true(text) == d->record.fifo ||
                queue_draft_refuse(d, KAFKA_INVALID_CONFIG,
@@ -143,7 +146,7 @@ static bool set_fifo_attribute(struct queue_draft *d, enum queue_attribute attri
     }
     if (attribute == QUEUE_ATTRIBUTE_CONTENT_DEDUPLICATION) {
         d->record.content_deduplication = is_true(text);
-        return is_boolean(text) || refuse_value(d, attribute);
+        return true;
     }
     if (attribute == QUEUE_ATTRIBUTE_DEDUPLICATION_SCOPE) {
         d->record.deduplication_per_group = bytes_equal(text, SCOPE_GROUP);
@@ -172,7 +175,7 @@ bool queue_attribute_set(struct queue_draft *d, enum queue_attribute attribute, 
     case QUEUE_ATTRIBUTE_REDRIVE_ALLOW_POLICY:
         return queue_redrive_allow_policy_set(d, text);
     case QUEUE_ATTRIBUTE_KMS_KEY:
-        return text.len <= KMS_KEY_BYTES_MAX
+        return text.len <= KMS_KEY_BYTES_MAX && sqs_is_text(text)
                    ? store(d, attribute, text.len == 0 ? BYTES_NULL : text)
                    : refuse_value(d, attribute);
     case QUEUE_ATTRIBUTE_MANAGED_ENCRYPTION:

@@ -2,6 +2,7 @@
  *
  * ORDER    The rights that do not depend on the queue are checked first, so that a denial does not reveal whether it exists. The other
  *          checks run on core 0, and their denial is audited afterwards on the request's core.
+ * INPUT    Any Kafka client can send the request, so nothing that the SQS API has checked is trusted.
  * ATOMIC   An operation writes its first record only when nothing can refuse it any more.
  */
 #include "broker/sqs/catalog/queue_change.h"
@@ -13,6 +14,7 @@
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/catalog/queue_policies.h"
 #include "broker/sqs/catalog/queue_storage.h"
+#include "broker/sqs/catalog/unenforced.h"
 
 /* Setting one of these changes the group's settings. */
 #define GROUP_ATTRIBUTES                                   \
@@ -86,7 +88,8 @@ static bool may_set_attributes(struct queue_change *c)
 
 static bool may_delete(struct queue_change *c)
 {
-    return need(c, ACL_DELETE, ACL_GROUP, c->group);
+    return need(c, ACL_DELETE, ACL_GROUP, c->group) &&
+           need(c, ACL_DESCRIBE, ACL_TOPIC, c->in->name);
 }
 
 /* ---- parts of a decision ---- */
@@ -108,7 +111,16 @@ static bool load_queue(struct metadata *m, struct queue_change *c)
     return true;
 }
 
-static bool apply_attributes(struct queue_change *c)
+static bool check_enforced(struct metadata *m, struct queue_change *c, struct bytes attribute)
+{
+    struct bytes refusal =
+        sqs_unenforced_refusal(metadata_core(m)->config, &c->rq->caller, c->rq->arena, attribute);
+
+    return refusal.at == NULL ||
+           queue_draft_refuse(&c->draft, KAFKA_INVALID_CONFIG, "%.*s", BYTES_ARG(refusal));
+}
+
+static bool apply_attributes(struct metadata *m, struct queue_change *c)
 {
     for (int32_t i = 0; i < c->in->attributes.len; i++) {
         const struct alter_sqs_queue_request_attribute *a = &c->in->attributes.at[i];
@@ -119,7 +131,8 @@ static bool apply_attributes(struct queue_change *c)
             return queue_draft_refuse(&c->draft, KAFKA_RESOURCE_NOT_FOUND,
                                       "Unknown Attribute %.*s.", BYTES_ARG(name));
         }
-        if (!queue_attribute_set(&c->draft, attribute, a->text)) {
+        if ((queue_attribute_is_unenforced(attribute, a->text) && !check_enforced(m, c, name)) ||
+            !queue_attribute_set(&c->draft, attribute, a->text)) {
             return false;
         }
         c->given |= QUEUE_ATTRIBUTE_BIT(attribute);
@@ -209,8 +222,11 @@ static bool create_queue(struct metadata *m, struct queue_change *c)
     const struct image_topic *topic = image_topic_by_name(metadata_draft(m), c->in->name);
     struct queue_draft *d = &c->draft;
 
+    if (uuid_is_zero(c->in->queue_id)) {
+        return queue_draft_refuse(d, KAFKA_INVALID_REQUEST, "A new queue needs a random id.");
+    }
     d->record = queue_draft_defaults(c->in->name);
-    if (!check_type(c) || !apply_attributes(c) || !apply_tags(c, false)) {
+    if (!check_type(c) || !apply_attributes(m, c) || !apply_tags(c, false)) {
         return false;
     }
     if (stored != NULL) {
@@ -238,7 +254,7 @@ static bool set_attributes(struct metadata *m, struct queue_change *c)
 {
     struct queue_draft *d = &c->draft;
 
-    if (!load_queue(m, c) || !apply_attributes(c) || !queue_attributes_check(d)) {
+    if (!load_queue(m, c) || !apply_attributes(m, c) || !queue_attributes_check(d)) {
         return false;
     }
     if ((c->given & GROUP_ATTRIBUTES) == 0) {
@@ -270,7 +286,7 @@ static bool untag_queue(struct metadata *m, struct queue_change *c)
 
 static bool add_permission(struct metadata *m, struct queue_change *c)
 {
-    return load_queue(m, c) &&
+    return load_queue(m, c) && check_enforced(m, c, QUEUE_PERMISSION) &&
            queue_policy_add(&c->draft, c->in->label, c->in->statement, c->in->policy_id) &&
            put_modified_queue(m, c);
 }
@@ -292,8 +308,11 @@ static bool delete_queue(struct metadata *m, struct queue_change *c)
     if (!load_queue(m, c)) {
         return false;
     }
+    if (!c->draft.record.adopted && !need_topic_or_cluster(c, ACL_DELETE)) {
+        return false;
+    }
     if (!c->draft.record.adopted && !c->in->keeps_topic) {
-        return need_topic_or_cluster(c, ACL_DELETE) && queue_topic_delete(m, c->rq, &c->draft);
+        return queue_topic_delete(m, c->rq, &c->draft);
     }
     c->draft.record = (struct sqs_queue_record){
         .name = c->in->name, .removed = true, .dead_letter_queue = BYTES("")};

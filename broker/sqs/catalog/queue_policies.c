@@ -7,6 +7,7 @@
 
 #include "base/json_text.h"
 #include "broker/sqs/catalog/queue_names.h"
+#include "broker/sqs/sqs_message.h"
 #include "protocol/registry/json_tree.h"
 
 enum { DOCUMENT_DEPTH_MAX = 16, SOURCE_QUEUES_MAX = 10, QUOTED_BYTES_MAX = 1024 };
@@ -301,6 +302,12 @@ bool queue_policy_add(struct queue_draft *d, struct bytes label, struct bytes st
         return queue_draft_refuse(d, KAFKA_POLICY_VIOLATION,
                                   "The statement must be a JSON object of at most %d bytes.",
                                   QUEUE_POLICY_BYTES_MAX);
+    }
+    if (!sqs_is_batch_id(label) ||
+        statement_labelled((struct statements){added, 1}, label) == NULL) {
+        return refuse_value(
+            d, "Label", label,
+            "It must be the statement's Sid, of 1 to 80 letters, digits, hyphens and underscores.");
     }
     if (old != NULL) {
         return json_tree_equal(old, added) || refuse_value(d, "Label", label, "Already exists.");

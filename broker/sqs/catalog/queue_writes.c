@@ -59,7 +59,8 @@ static bool check_size(struct sqs_call *call, const struct json_node *node, cons
 
 static bool check_enforced(struct sqs_call *call, enum sqs_error error, struct bytes attribute)
 {
-    struct bytes refusal = sqs_unenforced_refusal(call, attribute);
+    struct bytes refusal =
+        sqs_unenforced_refusal(call->core->config, &call->caller, call->arena, attribute);
 
     return refusal.at == NULL || sqs_fail_with(call, (struct sqs_failure){error, refusal});
 }
@@ -355,7 +356,7 @@ void sqs_add_permission(struct sqs_call *call)
         !sqs_input_list(call, call->input, "Actions", JSON_KIND_STRING, &actions) ||
         !sqs_input_list(call, call->input, "AWSAccountIds", JSON_KIND_STRING, &accounts) ||
         !check_actions(call, actions) || !check_accounts(call, accounts) ||
-        !check_enforced(call, SQS_UNSUPPORTED_OPERATION, BYTES("A permission"))) {
+        !check_enforced(call, SQS_UNSUPPORTED_OPERATION, QUEUE_PERMISSION)) {
         return;
     }
     buf_init(&statement, QUEUE_POLICY_BYTES_MAX);

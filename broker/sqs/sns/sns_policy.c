@@ -42,7 +42,8 @@ bool sns_check_unenforced(struct sns_request *r)
 
     for (int32_t i = 0; i < given.len; i++) {
         struct bytes refusal = sns_attribute_is_unenforced(&given.at[i])
-                                   ? sqs_unenforced_refusal(r->call, given.at[i].name)
+                                   ? sqs_unenforced_refusal(r->call->core->config, &r->call->caller,
+                                                            r->call->arena, given.at[i].name)
                                    : BYTES_NULL;
 
         if (refusal.at != NULL) {
