@@ -97,7 +97,8 @@ static void load_if_queue(struct share_leader *l)
 {
     const struct core *c = l->partition->core;
 
-    if (is_queue(&l->partition->settings) && image_allows(c->image, FEATURE_LEVEL_1) &&
+    if (l->phase == SHARE_LEADER_IDLE && is_queue(&l->partition->settings) &&
+        image_allows(c->image, FEATURE_LEVEL_1) &&
         image_topic_by_name(c->image, SHARE_STATE_TOPIC) != NULL) {
         share_leader_load(l);
     }

@@ -12,6 +12,7 @@
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets/offsets.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
+#include "broker/coordinators/groups/share/share.h"
 #include "broker/coordinators/groups/share/share_queues.h"
 
 enum {
@@ -199,6 +200,7 @@ void groups_image_changed(struct groups *g, const struct image *old)
             group->type->image_changed(g, group, old);
         }
     }
+    share_forget_topics(g, old);
     share_queues_follow(g, old);
     coordinator_end(&g->base);
 }

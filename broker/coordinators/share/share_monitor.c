@@ -15,6 +15,8 @@
 enum {
     SCAN_US = 5 * US_PER_S,
     SOON_US = 100 * US_PER_MS,
+    /* Every metadata change causes a scan, so this bounds their share of the CPU time. */
+    WAKE_US_PER_GROUP = 5 * US_PER_MS,
     PROBES_MAX = 16,
     PROBE_ARENA_BYTES = 64 << 20,
 };
@@ -27,6 +29,8 @@ struct probe {
     struct broker_call call;
     struct describe_share_group_offsets_response out;
 };
+
+static void scan_within(struct share_monitor *u, uint64_t delay_us);
 
 static void probe_free(struct probe *v)
 {
@@ -58,7 +62,7 @@ static void probe_done(struct broker_call *call, enum err e)
     }
     probe_free(v);
     if (list_empty(&u->probes)) {
-        share_monitor_wake(u);
+        scan_within(u, SOON_US);
     }
 }
 
@@ -108,7 +112,9 @@ static void scan_within(struct share_monitor *u, uint64_t delay_us)
 
 void share_monitor_wake(struct share_monitor *u)
 {
-    scan_within(u, SOON_US);
+    uint64_t delay_us = (uint64_t)group_share_count(u->groups) * WAKE_US_PER_GROUP;
+
+    scan_within(u, MIN(MAX(delay_us, (uint64_t)SOON_US), (uint64_t)SCAN_US));
 }
 
 void share_monitor_watch(struct share_monitor *u)

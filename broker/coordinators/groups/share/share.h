@@ -14,3 +14,5 @@ bool share_is_record(int16_t kind);
 enum err share_apply(struct groups *g, const struct group_record *r);
 /* Returns true if some partition may hold state of this share group. A group without such state can be deleted at once. */
 bool share_has_topics(const struct groups *g, const struct group *group);
+/* Removes the topics that were deleted since the image `old`, which may be NULL, from all share groups. */
+void share_forget_topics(struct groups *g, const struct image *old);

@@ -108,21 +108,71 @@ int64_t share_topics_refresh(struct groups *g, struct group *group)
     return hash_of(g, share_topics_assignable(g, group));
 }
 
-/* A topic counts as deleted only if the old image had it, because a new coordinator's image may be older than its log. */
 void share_image_changed(struct groups *g, struct group *group, const struct image *old)
+{
+    (void)g;
+    (void)old;
+    group->share->is_stale = true;
+}
+
+/* The range of the ids of the topics that an image has deleted. It spares most groups a lookup. */
+struct deleted_topics {
+    const struct image *old, *now;
+    struct uuid lowest, highest;
+    bool has_any;
+};
+
+static void note_deletion(void *context, const struct image_topic *old,
+                          const struct image_topic *now)
+{
+    struct deleted_topics *d = context;
+
+    if (now == NULL) {
+        d->lowest = !d->has_any || uuid_compare(old->id, d->lowest) < 0 ? old->id : d->lowest;
+        d->highest = !d->has_any || uuid_compare(old->id, d->highest) > 0 ? old->id : d->highest;
+        d->has_any = true;
+    }
+}
+
+/* A topic counts as deleted only if the old image had it, because a new coordinator's image may be older than its log. */
+static bool is_deleted(const struct deleted_topics *d, struct uuid id)
+{
+    return uuid_compare(id, d->lowest) >= 0 && uuid_compare(id, d->highest) <= 0 &&
+           image_topic_by_id(d->old, id) != NULL && image_topic_by_id(d->now, id) == NULL;
+}
+
+static void forget_deleted(struct groups *g, struct group *group, const struct deleted_topics *d)
 {
     struct share_topics own = group->share->topics, draft = topics_draft(g, group, 0);
 
-    group->share->is_stale = true;
     draft.len = 0;
     for (int32_t i = 0; i < own.len && draft.at != NULL; i++) {
-        if (old == NULL || image_topic_by_id(old, own.at[i].id) == NULL ||
-            image_topic_by_id(groups_image(g), own.at[i].id) != NULL) {
+        if (!is_deleted(d, own.at[i].id)) {
             draft.at[draft.len++] = own.at[i];
         }
     }
     if (draft.len < own.len) {
         share_put_topics(g, group, draft);
+    }
+}
+
+void share_forget_topics(struct groups *g, const struct image *old)
+{
+    struct deleted_topics d = {.old = old, .now = groups_image(g)};
+
+    if (old != NULL && g->share_count > 0) {
+        image_topics_changed(old, d.now, note_deletion, &d);
+    }
+    if (!d.has_any) {
+        return;
+    }
+    map_for_each(&g->by_id, link)
+    {
+        struct group *group = CONTAINER_OF(link, struct group, link);
+
+        if (group->share != NULL) {
+            forget_deleted(g, group, &d);
+        }
     }
 }
 
