@@ -200,6 +200,12 @@ static void serve_signed(struct http_call *http, struct http_identities *ids)
         reject(rq, SQS_INVALID_ACTION, BYTES("The SQS and SNS APIs take only POST and GET."));
         return;
     }
+    /* Before the login, because no access key can exist yet. */
+    const struct sqs_failure level = sqs_level_failure(rq->core);
+    if (level.error != SQS_OK) {
+        reject(rq, level.error, level.message);
+        return;
+    }
     const struct key_login login = key_login_check(ids, rq, http->caller.listener);
     if (login.result != KEY_LOGIN_ACCEPTED) {
         reject(rq, errors[login.result], login.why);

@@ -4,6 +4,7 @@
  */
 #include "broker/sqs/sqs_operations.h"
 
+#include "broker/image/features.h"
 #include "broker/sqs/catalog/queue_api.h"
 #include "broker/sqs/forward/move_operations.h"
 #include "broker/sqs/messages/message_operations.h"
@@ -99,11 +100,29 @@ static bool has_sqs_version(struct bytes form)
     return form.len > 0;
 }
 
+/* A new cluster is at level 0 until all its nodes have registered. SDKs retry status 503, so they can wait for that. */
+struct sqs_failure sqs_level_failure(const struct core *c)
+{
+    if (c->feature_level >= FEATURE_LEVEL_4) {
+        return SQS_NO_FAILURE;
+    }
+    if (feature_level_supported(c->config) < FEATURE_LEVEL_4) {
+        return (struct sqs_failure){
+            SQS_UNSUPPORTED_OPERATION,
+            BYTES("The SQS and SNS APIs are off because " FEATURE_LEVEL_ADVICE ".")};
+    }
+    return (struct sqs_failure){
+        SQS_UNAVAILABLE,
+        BYTES("The SQS and SNS APIs are not available yet. If the cluster is new, try again when "
+              "all its nodes have started. Otherwise " FEATURE_LEVEL_ADVICE ".")};
+}
+
 void sqs_serve(struct sqs_call *call)
 {
-    if (call->core->feature_level < FEATURE_LEVEL_4) {
-        sqs_fail(call, SQS_UNSUPPORTED_OPERATION,
-                 "The SQS and SNS APIs are off because " FEATURE_LEVEL_ADVICE ".");
+    const struct sqs_failure level = sqs_level_failure(call->core);
+
+    if (level.error != SQS_OK) {
+        (void)sqs_fail_with(call, level);
     } else if (call->protocol == SQS_PROTOCOL_JSON) {
         serve_json(call);
     } else if (has_sqs_version(call->body)) {

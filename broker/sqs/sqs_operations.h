@@ -3,5 +3,8 @@
 
 #include "broker/sqs/sqs_call.h"
 
+/* Returns the failure of every request while the cluster's feature level is too low, and otherwise SQS_NO_FAILURE. */
+struct sqs_failure sqs_level_failure(const struct core *c);
+
 /* Serves a call whose transport has set all fields but `input`, `cancel` and `state`. It may end before this returns. */
 void sqs_serve(struct sqs_call *call);

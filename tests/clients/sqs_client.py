@@ -19,7 +19,6 @@ from cluster import Cluster
 from node import WAIT_S, free_port, until
 
 NO_QUEUE = "AWS.SimpleQueueService.NonExistentQueue"
-LOW_LEVEL = "feature level is too low"
 ALGORITHM = "AWS4-HMAC-SHA256"
 
 
@@ -195,7 +194,7 @@ def settled(attempt, what):
         try:
             return [attempt()]
         except SqsError as error:
-            if error.status != 503 and LOW_LEVEL not in error.message:
+            if error.status != 503:
                 raise
             return None
     return until(succeeds, f"{what} without a server error")[0]

@@ -93,8 +93,9 @@ def settings_are_checked_and_used():
                   "weir.sqs.allow.anonymous=true") as node:
         assert Sqs(node.sqs, None).create("a") == "https://example.com/sqs/123456789012/a"
         assert Sqs(node.sqs).error("ListQueues").code == "InvalidClientTokenId"
-    with with_sqs(Node("weir.feature.level.max=3")) as node:
-        assert "feature level is too low" in failure_of(list_queues, Sqs(node.sqs)).message
+    with with_sqs(SaslNode("PLAIN", PLAIN_USERS, "weir.feature.level.max=3")) as node:
+        for error in failure_of(list_queues, Sqs(node.sqs)), failure_of(Sqs(node.sqs).sns_call, "ListTopics"):
+            assert error.status == 400 and "unset weir.feature.level.max" in error.message
 
 
 def weir_dev_prints_the_endpoint(nodes):
