@@ -16,6 +16,7 @@
 #include "broker/controller/names.h"
 #include "broker/controller/queue_topics.h"
 #include "broker/controller/remote_topics.h"
+#include "broker/controller/sqs_settings.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/client_subscriptions.h"
 #include "broker/image/validation_settings.h"
@@ -340,6 +341,10 @@ static bool plan_topic(struct plan *p, const struct image *image)
     }
     why = remote_topic_check_configs(image, &p->view, topic->name,
                                      (struct own_configs){p->at, p->count});
+    if (why.at == NULL) {
+        why =
+            sqs_settings_check_topic(image, &p->view, topic, (struct own_configs){p->at, p->count});
+    }
     return why.at == NULL || refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
 }
 
@@ -478,6 +483,10 @@ static bool plan_group(struct plan *p, const struct image *image)
     }
     if (group_configs_check(&p->view, (struct own_configs){p->at, p->count}, p->arena, &why) !=
         OK) {
+        return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
+    }
+    why = sqs_settings_check_group(image, p->a->name, (struct own_configs){p->at, p->count});
+    if (why.at != NULL) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
     }
     return check_group_levels(p, image) && set_owner(p, image);

@@ -28,6 +28,27 @@ const struct sns_topic_record *image_sns_topic(const struct image *i, struct byt
     return find(i, RECORDS_SNS_TOPIC, &(struct sns_topic_record){.name = name});
 }
 
+const struct sns_topic_record *image_sns_topic_stored_in(const struct image *i,
+                                                         const struct image_topic *topic)
+{
+    const struct bytes prefix = BYTES(SNS_TOPIC_PREFIX);
+
+    if (!bytes_starts_with(topic->name, prefix)) {
+        return NULL;
+    }
+    const struct sns_topic_record *r =
+        image_sns_topic(i, bytes_slice(topic->name, prefix.len, topic->name.len));
+
+    for (int32_t at = 0; r == NULL && topic->name.len > SNS_SHORTENED_BYTES &&
+                         at < image_record_count(i, RECORDS_SNS_TOPIC);
+         at++) {
+        const struct sns_topic_record *other = image_record_at(i, RECORDS_SNS_TOPIC, at);
+
+        r = uuid_equal(other->topic_id, topic->id) ? other : NULL;
+    }
+    return r;
+}
+
 const struct forwarding_record *image_forwarding(const struct image *i, struct uuid source_topic_id,
                                                  struct uuid id)
 {

@@ -17,6 +17,8 @@
 enum {
     SQS_QUEUE_NAME_BYTES_MAX = 80,
     SQS_GROUP_BYTES_MAX = sizeof(SQS_GROUP_PREFIX) - 1 + SQS_QUEUE_NAME_BYTES_MAX,
+    SNS_SHORTENED_BYTES =
+        200, /* that a topic's name keeps of an SNS name that is too long for it */
 };
 
 /* forwarding_record.kind. The numbers are stored. */
@@ -29,6 +31,10 @@ const struct sns_topic_record *image_sns_topic(const struct image *i, struct byt
 const struct forwarding_record *image_forwarding(const struct image *i, struct uuid source_topic_id,
                                                  struct uuid id);
 const struct access_key_record *image_access_key(const struct image *i, struct bytes key_id);
+
+/* The SNS topic whose messages this topic stores, or NULL. For a name that was shortened, it searches all SNS topics. */
+const struct sns_topic_record *image_sns_topic_stored_in(const struct image *i,
+                                                         const struct image_topic *topic);
 
 /* The forwardings of a topic in order of id: `at` counts from 0. Returns NULL after the last one. */
 const struct forwarding_record *image_forwarding_at(const struct image *i,

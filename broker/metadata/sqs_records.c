@@ -93,32 +93,20 @@ enum err forwarding_record_apply(struct image_edit *edit, const struct forwardin
     return OK;
 }
 
-/* A long SNS name is not part of its topic's name, so the records are searched. */
-static void remove_sns_topic(struct image_edit *edit, struct uuid topic_id)
-{
-    const struct image *image = image_edit_image(edit);
-
-    for (int32_t at = 0; at < image_record_count(image, RECORDS_SNS_TOPIC); at++) {
-        const struct sns_topic_record *stored = image_record_at(image, RECORDS_SNS_TOPIC, at);
-
-        if (uuid_equal(stored->topic_id, topic_id)) {
-            struct image_records *held =
-                image_records_ref(image_records_of(image, RECORDS_SNS_TOPIC));
-
-            image_edit_record_remove(edit, RECORDS_SNS_TOPIC, stored);
-            image_records_unref(held);
-            return;
-        }
-    }
-}
-
 void sqs_topic_removal_apply(struct image_edit *edit, struct uuid topic_id)
 {
-    const struct bytes name = image_edit_topic(edit, topic_id)->name;
+    const struct image_topic *topic = image_edit_topic(edit, topic_id);
 
-    remove_queue(edit, name);
+    remove_queue(edit, topic->name);
     remove_forwardings(edit, topic_id);
-    if (bytes_starts_with(name, BYTES(SNS_TOPIC_PREFIX))) {
-        remove_sns_topic(edit, topic_id);
+
+    const struct image *image = image_edit_image(edit);
+    const struct sns_topic_record *stored = image_sns_topic_stored_in(image, topic);
+
+    if (stored != NULL) {
+        struct image_records *held = image_records_ref(image_records_of(image, RECORDS_SNS_TOPIC));
+
+        image_edit_record_remove(edit, RECORDS_SNS_TOPIC, stored);
+        image_records_unref(held);
     }
 }

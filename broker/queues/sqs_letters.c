@@ -16,7 +16,7 @@ bool sqs_letters_apply(const struct image *image, struct bytes group, struct byt
 {
     const struct sqs_queue_record *source = image_sqs_queue_of_group(image, group);
 
-    return source != NULL && !bytes_equal(source->name, target) &&
+    return source != NULL && bytes_equal(source->dead_letter_queue, target) &&
            image_sqs_queue(image, target) != NULL;
 }
 

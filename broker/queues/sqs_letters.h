@@ -9,7 +9,7 @@
 #include "protocol/record.h"
 #include "protocol/sqs_record.h"
 
-/* Is the group that of an SQS queue, and the topic another SQS queue? */
+/* Is the group that of an SQS queue, and the topic the queue that its RedrivePolicy names? */
 bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target);
 
 /* Returns whether the letter keeps this header of the original record. */

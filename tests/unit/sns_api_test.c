@@ -1,6 +1,8 @@
 /* tests/unit/sns_api_test.c: SNS's operations on topics and subscriptions, their errors, and the rights that they need. */
 #include "tests/unit/sns_stage.h"
 
+#include "broker/sqs/sns/sns_change.h"
+
 #define SUBSCRIBE "Subscribe&Protocol=sqs&Endpoint=" QUEUE_ARN
 #define ENTRY     "&PublishBatchRequestEntries.member."
 
@@ -125,6 +127,58 @@ TEST(sns_refuses_bad_parameters)
         SNS_FAILS(a, i < 50 ? SQS_OK : SNS_TAG_LIMIT_EXCEEDED, "",
                   "TagResource&ResourceArn=" TOPIC_ARN "news&Tags.member.1.Key=%d", i);
     }
+    trio_free(&t);
+}
+
+TEST(an_sns_topic_takes_over_the_topic_that_a_link_or_restore_has_copied)
+{
+    struct trio t = {.seed = 6, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    stage_create(&t, BYTES("sns.news"), PAIRS("weir.queue", "true"));
+    stage_create(&t, BYTES("sns.f.fifo"), PAIRS("weir.queue", "true"));
+    SNS_INVALID(a, "weir.queue.dedup.ms",
+                "CreateTopic&Name=f.fifo" ATTRIBUTE(1, "FifoTopic", "true"));
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    queue_create(a, "q", "");
+    (void)sns_subscribe_queue(a, "q", NEWS RAW);
+    SNS_WORKS(a, "", "Publish&Message=m" NEWS);
+    CHECK_BYTES_EQ(queue_log(&t, "q"), BYTES("m"));
+    SNS_WORKS(a, "", "DeleteTopic" NEWS);
+    CHECK(stage_topic(&t, BYTES("sns.news")) == NULL);
+    trio_free(&t);
+}
+
+#define LARGE(n, key) ATTRIBUTE(n, key, "{'deadLetterTargetArn':'" QUEUE_ARN "d'%30000s}")
+
+TEST(large_subscriptions_cannot_fill_the_memory_of_the_cluster)
+{
+    enum { EACH_BYTES = 2 * 30000 };
+    struct trio t = {.seed = 7, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+    struct catalog_call *call = NULL;
+    int count = 0;
+
+    trio_start(&t);
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    do {
+        CHECK(count <= SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX / EACH_BYTES);
+        call = catalog_wait(&t,
+                            sns_start(a, arena_format(arena,
+                                                      SUBSCRIBE "q%d" NEWS LARGE(1, "RedrivePolicy")
+                                                          LARGE(2, "DeliveryPolicy"),
+                                                      count++, "", "")));
+    } while (call->error == SQS_OK);
+    CHECK(call->error == SNS_SUBSCRIPTION_LIMIT_EXCEEDED &&
+          count > SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX / EACH_BYTES * 9 / 10);
+    const char *large = sns_subscribe_queue(a, "q0", NEWS);
+
+    (void)sns_subscribe_queue(a, "small", NEWS RAW);
+    SNS_WORKS(a, "",
+              "SetSubscriptionAttributes&AttributeName=RawMessageDelivery&AttributeValue=true&"
+              "SubscriptionArn=%s",
+              large);
     trio_free(&t);
 }
 

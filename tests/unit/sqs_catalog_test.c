@@ -1,11 +1,12 @@
 /* tests/unit/sqs_catalog_test.c: the life of an SQS queue in a cluster: its topic and group, failures, and rights. */
-#include "tests/unit/sqs_catalog_stage.h"
+#include "tests/unit/sns_stage.h"
 
 #include "broker/coordinators/groups/group_partition.h"
 #include "broker/image/config_view.h"
 #include "broker/image/internal_topics.h"
 #include "broker/metadata/metadata_records.h"
 #include "broker/security/owner.h"
+#include "broker/sqs/sns/sns_names.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/alter_sqs_queue.h"
 #include "schema/delete_groups.h"
@@ -137,7 +138,6 @@ TEST(sqs_catalog_an_adopted_topic_is_neither_changed_nor_deleted)
     trio_start(&t);
     stage_create(&t, JOBS, NULL);
     stage_create(&t, BYTES("f.fifo"), PAIRS("weir.queue", "true"));
-    stage_create(&t, BYTES("sns.fifo"), PAIRS("weir.queue", "true"));
     produce_jobs(&t, 2);
     SQS_FAILS(c, "CreateQueue", "{'QueueName':'jobs'}", SQS_INVALID_PARAMETER_VALUE,
               "weir topic alter jobs -c weir.queue=true");
@@ -157,6 +157,48 @@ TEST(sqs_catalog_an_adopted_topic_is_neither_changed_nor_deleted)
         CHECK(!has_group(&t, "sqs.jobs") && !has_group_settings(&t, "sqs.jobs"));
         CHECK_EQ(stage_topic(&t, JOBS)->config_count, 1);
     }
+    trio_free(&t);
+}
+
+static void check_setting_is_refused(struct trio *t, enum image_resource_type type,
+                                     struct bytes name, const char *key, const char *value)
+{
+    struct incremental_alter_configs_request_config config = {.name = bytes_of(key),
+                                                              .value = bytes_of(value)};
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = (int8_t)type, .resource_name = name, .configs = {&config, 1}};
+    struct incremental_alter_configs_response out;
+
+    link_call(t, NULL, API_INCREMENTAL_ALTER_CONFIGS,
+              &(struct incremental_alter_configs_request){.resources = {&resource, 1}}, &out);
+    CHECK_EQ(out.responses.at[0].error_code, KAFKA_INVALID_CONFIG);
+    CHECK(text_has(out.responses.at[0].error_message, key));
+}
+
+TEST(sqs_catalog_kafka_settings_cannot_turn_off_delays_deduplication_or_fifo_order)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(FEW_PARTITIONS)};
+    const struct catalog_client c = {.trio = &t};
+    const struct bytes long_name = arena_format(arena, "%0251d.fifo", 1);
+
+    trio_start(&t);
+    queue_create(c, "jobs", "");
+    queue_create(c, "f.fifo", "'FifoQueue':'true'");
+    SNS_WORKS(c, "", "CreateTopic&Name=news");
+    SNS_WORKS(c, "", "CreateTopic&Name=%.*s" ATTRIBUTE(1, "FifoTopic", "true"),
+              BYTES_ARG(long_name));
+    check_setting_is_refused(&t, RESOURCE_TOPIC, JOBS, "weir.queue", "false");
+    check_setting_is_refused(&t, RESOURCE_TOPIC, BYTES("sns.news"), "weir.queue", "false");
+    check_setting_is_refused(&t, RESOURCE_TOPIC, BYTES("f.fifo"), "weir.queue.dedup.ms", "299999");
+    check_setting_is_refused(&t, RESOURCE_TOPIC, sns_kafka_topic(arena, long_name),
+                             "weir.queue.dedup.ms", "0");
+    check_setting_is_refused(&t, RESOURCE_GROUP, BYTES("sqs.f.fifo"), "weir.share.order", "none");
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("f.fifo"), PAIRS("weir.queue.dedup.ms", "600000"));
+    stage_configure(&t, RESOURCE_TOPIC, BYTES("sns.news"), PAIRS("weir.queue.dedup.ms", "0"));
+    stage_configure(&t, RESOURCE_GROUP, BYTES("sqs.f.fifo"), PAIRS("weir.share.ttl.ms", "60000"));
+    stage_configure(&t, RESOURCE_GROUP, BYTES("sqs.jobs"), PAIRS("weir.share.order", "none"));
+    SNS_WORKS(c, "", "DeleteTopic&TopicArn=" TOPIC_ARN "%.*s", BYTES_ARG(long_name));
+    CHECK_EQ(image_record_count(trio_image(&t, 0), RECORDS_SNS_TOPIC), 1);
     trio_free(&t);
 }
 
@@ -561,4 +603,19 @@ TEST(sqs_catalog_a_kafka_client_cannot_store_a_value_that_the_sqs_api_refuses)
     in.statement = BYTES("{\"Sid\":\"b\"}");
     alter_as(&t, "User:ANONYMOUS", in, KAFKA_INVALID_REQUEST, "Sid");
     trio_free(&t);
+}
+
+TEST(sqs_catalog_clients_retry_while_a_new_cluster_has_not_reached_its_feature_level)
+{
+    struct config *config;
+    struct core *core = ARENA_NEW(arena, struct core);
+
+    CHECK_OK(config_new(&config));
+    core->config = config;
+    const struct sqs_failure failure = sqs_level_failure(core);
+
+    CHECK(failure.error == SQS_UNAVAILABLE && text_has(failure.message, "upgrade all nodes"));
+    core->feature_level = FEATURE_LEVEL_4;
+    CHECK_EQ(sqs_level_failure(core).error, SQS_OK);
+    config_free(config);
 }

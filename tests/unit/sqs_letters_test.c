@@ -131,3 +131,29 @@ TEST(sqs_dead_letters_wait_while_their_queue_is_missing)
                "a");
     trio_free(&t);
 }
+
+/* RedriveAllowPolicy and the type of the queue are checked only for a RedrivePolicy. */
+TEST(sqs_dead_letters_go_to_no_queue_that_only_a_group_setting_names)
+{
+    struct trio t = {.count = 1,
+                     .arena = arena,
+                     .settings = PAIRS("errors.deadletterqueue.topic.name.prefix", "closed")};
+    const struct route_client jobs = {0};
+
+    trio_start(&t);
+    route_alter(&t, "CreateQueue", "dead", NULL);
+    route_alter(&t, "CreateQueue", "closed",
+                PAIRS("RedriveAllowPolicy", "{\"redrivePermission\":\"denyAll\"}"));
+    route_alter(&t, "CreateQueue", "jobs", PAIRS("RedrivePolicy", policy_for(&t, "dead")));
+    stage_configure(&t, RESOURCE_GROUP, BYTES("sqs.jobs"),
+                    PAIRS("errors.deadletterqueue.topic.name", "closed"));
+    CHECK_EQ(route_send(&t, jobs, (struct route_message){.body = "a"})->error, KAFKA_NONE);
+    route_only(route_receive(&t, jobs, briefly), "a");
+    give_up(&t, jobs);
+    stage_run_ms(&t, 5000);
+    route_alter(&t, "SetQueueAttributes", "jobs", PAIRS("RedrivePolicy", policy_for(&t, "dead")));
+    route_only(route_receive(&t, (struct route_client){.topic = "dead"},
+                             (struct route_wish){.wait_ms = 20000}),
+               "a");
+    trio_free(&t);
+}

@@ -232,6 +232,12 @@ static bool create_queue(struct metadata *m, struct queue_change *c)
     if (stored != NULL) {
         return create_again(c, stored);
     }
+    if ((topic != NULL && topic->internal) ||
+        bytes_starts_with(c->in->name, BYTES(SNS_TOPIC_PREFIX))) {
+        return queue_draft_refuse(d, KAFKA_INVALID_REQUEST,
+                                  "The name %.*s is reserved for an internal topic.",
+                                  BYTES_ARG(c->in->name));
+    }
     if (!queue_attributes_check(d) || !check_redrive(m, c)) {
         return false;
     }

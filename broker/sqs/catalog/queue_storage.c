@@ -8,6 +8,7 @@
 #include "broker/sqs/catalog/queue_storage.h"
 
 #include "broker/controller/alter_config.h"
+#include "broker/controller/sqs_settings.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/cordon.h"
 #include "broker/security/audit_topic.h"
@@ -22,7 +23,6 @@ enum {
     DEFAULT_REPLICAS = 3,
     /* Beside the largest message: its own headers, and those of a dead letter. */
     TOPIC_MESSAGE_BYTES = SQS_MESSAGE_BYTES_MAX + SQS_RECORD_OVERHEAD_BYTES + (64 << 10),
-    DEDUPLICATION_MS = 5 * 60 * MS_PER_S,
     DEDUPLICATION_IDS_MAX = 1000 * 1000,
     FIFO_ONLY_SETTINGS = 2,
     NUMBER_BYTES = 24,
@@ -34,7 +34,7 @@ static struct bytes topic_retention_text(struct queue_draft *d)
     int64_t ms = (int64_t)d->record.retention_seconds * MS_PER_S;
 
     return arena_format(d->arena, "%" PRId64,
-                        d->record.fifo ? MAX(ms, (int64_t)2 * DEDUPLICATION_MS) : ms);
+                        d->record.fifo ? MAX(ms, (int64_t)2 * SQS_DEDUPLICATION_MS) : ms);
 }
 
 static bool refuse_as(struct queue_draft *d, enum kafka_error error, struct bytes message)
@@ -71,7 +71,7 @@ bool queue_topic_create(struct metadata *m, struct request *rq, struct queue_dra
         {.name = BYTES("max.message.bytes"),
          .value = arena_format(d->arena, "%d", TOPIC_MESSAGE_BYTES)},
         {.name = BYTES("weir.queue.dedup.ms"),
-         .value = arena_format(d->arena, "%d", DEDUPLICATION_MS)},
+         .value = arena_format(d->arena, "%d", SQS_DEDUPLICATION_MS)},
         {.name = BYTES("weir.queue.dedup.max"),
          .value = arena_format(d->arena, "%d", DEDUPLICATION_IDS_MAX)}};
     struct create_topics_request_topic wanted = {
@@ -107,18 +107,11 @@ bool queue_topic_create(struct metadata *m, struct request *rq, struct queue_dra
 
 bool queue_topic_adopt(struct queue_draft *d, const struct image_topic *topic)
 {
-    const struct queue_settings *settings = &topic->settings.queue;
-
-    if (topic->internal || bytes_starts_with(topic->name, BYTES(SNS_TOPIC_PREFIX))) {
-        return queue_draft_refuse(d, KAFKA_INVALID_REQUEST,
-                                  "The name %.*s is reserved for an internal topic.",
-                                  BYTES_ARG(topic->name));
-    }
-    if (!settings->enabled || (d->record.fifo && settings->dedup_ms < DEDUPLICATION_MS)) {
+    if (!sqs_settings_suit(&topic->settings.queue, d->record.fifo)) {
         return queue_draft_refuse(
             d, KAFKA_INVALID_REQUEST,
-            "A Kafka topic named %.*s exists. Choose another name, or let the queue use that topic "
-            "with: weir topic alter %.*s -c weir.queue=true%s",
+            "A Kafka topic named %.*s exists. Choose another name, or use that topic "
+            "after running: weir topic alter %.*s -c weir.queue=true%s",
             BYTES_ARG(topic->name), BYTES_ARG(topic->name),
             d->record.fifo ? " -c weir.queue.dedup.ms=5m" : "");
     }

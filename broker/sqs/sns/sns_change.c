@@ -1,6 +1,7 @@
 /* broker/sqs/sns/sns_change.c: decides each change against the draft of the metadata. The error texts are Amazon's.
  *
  * The topic that stores an SNS topic is created like that of a queue, so it de-duplicates a FIFO topic's messages in the same way.
+ * CreateTopic uses a suitable topic that exists, because a cluster link or a restore copies the topic without its record.
  */
 #include "broker/sqs/sns/sns_change.h"
 
@@ -109,13 +110,10 @@ static bool create_topic(struct metadata *m, struct sns_change *c)
         !accept_if_valid(c, sns_topic_attributes_check(attributes, d.record.fifo))) {
         return false;
     }
-    if (image_topic_by_name(metadata_draft(m), c->kafka_topic) != NULL) {
-        return REFUSE_INVALID(c,
-                              "Name Reason: A Kafka topic named %.*s exists. Choose another name, "
-                              "or delete that topic.",
-                              BYTES_ARG(c->kafka_topic));
-    }
-    if (!queue_topic_create(m, c->base.rq, &d, c->in->replication_factor)) {
+    const struct image_topic *existing = image_topic_by_name(metadata_draft(m), c->kafka_topic);
+
+    if (existing == NULL ? !queue_topic_create(m, c->base.rq, &d, c->in->replication_factor)
+                         : !queue_topic_adopt(&d, existing)) {
         return refuse_as_draft(c, &d);
     }
     return put_topic(m, c, d.record.topic_id, attributes, NAME_VALUES(c->in->tags));
@@ -175,6 +173,35 @@ static void put_group_setting(struct metadata *m, struct bytes group, struct byt
     metadata_put_config(m, RESOURCE_GROUP, group, &(struct image_config){key, value});
 }
 
+/* Returns 0 for a small subscription. */
+static size_t large_bytes(const struct forwarding_record *r)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < r->attributes.len; i++) {
+        bytes += r->attributes.at[i].value.len;
+    }
+    return r->kind == FORWARDING_SUBSCRIPTION && bytes > SNS_SMALL_SUBSCRIPTION_BYTES ? bytes : 0;
+}
+
+static bool check_size(struct metadata *m, struct sns_change *c, const struct forwarding_record *r)
+{
+    const struct image *image = metadata_draft(m);
+    size_t total = large_bytes(r);
+
+    for (int32_t i = 0; total > 0 && i < image_record_count(image, RECORDS_FORWARDING); i++) {
+        const struct forwarding_record *other = image_record_at(image, RECORDS_FORWARDING, i);
+
+        total += uuid_equal(other->id, r->id) ? 0 : large_bytes(other);
+    }
+    return total <= SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX ||
+           forwarding_refuse(
+               &c->base, KAFKA_POLICY_VIOLATION,
+               "The subscriptions with more than %d bytes of attributes can have %d bytes in all. "
+               "Shorten their policies, or remove those that are no longer used.",
+               SNS_SMALL_SUBSCRIPTION_BYTES, SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX);
+}
+
 /* Writes the subscription with these attributes, and with the caller as its owner. */
 static bool put_subscription(struct metadata *m, struct sns_change *c, struct forwarding_record r,
                              struct name_values attributes)
@@ -185,7 +212,7 @@ static bool put_subscription(struct metadata *m, struct sns_change *c, struct fo
     if (!accept_if_valid(c, sns_subscription_attributes_check(c->arena, attributes)) ||
         (dead_letter_queue.len > 0 &&
          !forwarding_authorize(&c->base, ACL_WRITE, ACL_TOPIC, dead_letter_queue)) ||
-        !forwarding_owner(&c->base, &r.owner) ||
+        !check_size(m, c, &r) || !forwarding_owner(&c->base, &r.owner) ||
         !forwarding_put(m, &c->base, &forwarding_record_message, &r)) {
         return false;
     }

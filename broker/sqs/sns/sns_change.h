@@ -16,7 +16,13 @@
 #include "broker/core/request.h"
 #include "schema/alter_sns.h"
 
-enum { SNS_TOPIC_SUBSCRIPTIONS_MAX = 2000, SNS_SUBSCRIPTIONS_MAX = 50000 };
+enum {
+    SNS_TOPIC_SUBSCRIPTIONS_MAX = 2000,
+    SNS_SUBSCRIPTIONS_MAX = 50000,
+    /* Every node keeps all attributes in memory. A subscription with more bytes of them is large. */
+    SNS_SMALL_SUBSCRIPTION_BYTES = 2 << 10,
+    SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX = 16 << 20, /* in the whole cluster */
+};
 
 #define SNS_MISSING_TOPIC        "Topic does not exist"
 #define SNS_MISSING_SUBSCRIPTION "Subscription does not exist"

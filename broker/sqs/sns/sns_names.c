@@ -10,7 +10,6 @@
 
 enum {
     KAFKA_TOPIC_BYTES_MAX = 249,
-    SHORTENED_BYTES = 200,
     HASH_DIGITS = 32,
     TOPIC_ARN_FIELDS = 6,
 };
@@ -42,7 +41,7 @@ struct bytes sns_kafka_topic(struct arena *arena, struct bytes name)
         return BYTES_NULL;
     }
     return arena_format(arena, SNS_TOPIC_PREFIX "%.*s.%.*s",
-                        BYTES_ARG(bytes_slice(name, 0, SHORTENED_BYTES)),
+                        BYTES_ARG(bytes_slice(name, 0, SNS_SHORTENED_BYTES)),
                         BYTES_ARG(bytes_slice(hash, 0, HASH_DIGITS)));
 }
 
