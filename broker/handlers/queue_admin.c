@@ -42,6 +42,7 @@ void handle_queue_admin(struct request *rq, const struct queue_admin_request *in
     if (out->error_code != KAFKA_NONE) {
         return;
     }
+    out->purged_group = in->purge ? a->admin.group : BYTES("");
     a->rq = rq;
     a->admin.topic_id = in->topic_id;
     a->admin.partition = in->partition;

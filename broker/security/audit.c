@@ -23,6 +23,7 @@
 #include "schema/apis.h"
 #include "schema/dispatch.h"
 #include "schema/plan_link.h"
+#include "schema/queue_admin.h"
 
 enum {
     LINGER_US = 200 * 1000,
@@ -346,9 +347,17 @@ static bool is_administrative(int16_t api_key)
     return false;
 }
 
+static bool is_purge(const struct request *rq)
+{
+    const struct queue_admin_request *in = rq->api_key == API_QUEUE_ADMIN ? rq->in : NULL;
+
+    return in != NULL && in->purge;
+}
+
 bool audit_covers(const struct request *rq)
 {
-    return rq->core->audit != NULL && !rq->caller.is_node && is_administrative(rq->api_key);
+    return rq->core->audit != NULL && !rq->caller.is_node &&
+           (is_administrative(rq->api_key) || is_purge(rq));
 }
 
 bool audit_starts_with(const struct request *rq)

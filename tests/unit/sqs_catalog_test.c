@@ -160,6 +160,37 @@ TEST(sqs_catalog_an_adopted_topic_is_neither_changed_nor_deleted)
     trio_free(&t);
 }
 
+TEST(sqs_catalog_queues_and_sns_topics_can_be_created_again_on_the_copy_of_a_link)
+{
+    static const char fifo[] = "'FifoQueue':'true'";
+    static const char send[] =
+        "{'QueueUrl':'f.fifo','MessageBody':'m','MessageGroupId':'g','MessageDeduplicationId':'d'}";
+    struct link_stage s;
+    const struct catalog_client old = {.trio = &s.source}, copy = {.trio = &s.target};
+
+    link_stage_start(&s, arena, 1, PAIRS(FEW_PARTITIONS));
+    queue_create(old, "f.fifo", fifo);
+    queue_create(old, "dead", "");
+    queue_create(old, "jobs", REDRIVE_TO_DEAD);
+    SNS_WORKS(old, "", "CreateTopic&Name=news");
+    catalog_expect(old, "SendMessage", bytes_of(send), SQS_OK, "");
+    CHECK_EQ(link_create(&s.target, NULL, link_request(SOURCE_ADDRESS)).error_code, KAFKA_NONE);
+    AWAIT(&s.target,
+          mirror_end(&s.target, "f.fifo") == 1 && mirror_is(&s.target, "sns.news", "copying"));
+    queue_create(copy, "f.fifo", fifo);
+    SNS_WORKS(copy, "", "CreateTopic&Name=news");
+    catalog_expect(copy, "SendMessage", bytes_of(send), SQS_UNAVAILABLE, "weir link promote");
+    SNS_FAILS(copy, SQS_UNAVAILABLE, "weir link promote", "Publish&Message=m" NEWS);
+
+    CHECK_EQ(link_act(&s.target, "promote", NULL), KAFKA_NONE);
+    AWAIT(&s.target, link_is(&s.target, "ended"));
+    SNS_WORKS(copy, "MessageId", "Publish&Message=m" NEWS);
+    catalog_expect(copy, "SendMessage", bytes_of(send), SQS_OK, "");
+    SQS_WORKS(copy, "GetQueueAttributes", "{'QueueUrl':'f.fifo','AttributeNames':['All']}",
+              "'ApproximateNumberOfMessages':'1'");
+    link_stage_free(&s);
+}
+
 static void check_setting_is_refused(struct trio *t, enum image_resource_type type,
                                      struct bytes name, const char *key, const char *value)
 {
@@ -404,6 +435,10 @@ TEST(sqs_catalog_each_change_needs_its_rights_and_is_audited)
     SQS_FAILS(ann, "TagQueue", "{'QueueUrl':'jobs','Tags':{'a':'b'}}", SQS_ACCESS_DENIED,
               "AlterConfigs");
     grant_missing(ann, "PurgeQueue", "{'QueueUrl':'jobs'}", RIGHT(READ, GROUP, "sqs.jobs"));
+    SQS_WORKS(ann, "PurgeQueue", "{'QueueUrl':'jobs'}", "{}");
+    SQS_WORKS(ann, "GetQueueAttributes", COUNTS, "Approximate");
+    grant_missing(bob, "StartMessageMoveTask", "{'SourceArn':'" QUEUE_ARN "jobs'}",
+                  RIGHT(READ, GROUP, "sqs.jobs"));
     grant_missing(ann, "DeleteQueue", "{'QueueUrl':'jobs'}", RIGHT(DELETE, GROUP, "sqs.jobs"));
     grant_missing(ann, "DeleteQueue", "{'QueueUrl':'jobs'}", RIGHT(DELETE, TOPIC, "jobs"));
     SQS_WORKS(ann, "DeleteQueue", "{'QueueUrl':'jobs'}", "{}");
@@ -418,6 +453,8 @@ TEST(sqs_catalog_each_change_needs_its_rights_and_is_audited)
     stage_run_ms(&t, 5000);
     CHECK_EQ(catalog_audited(&t, "User:ann", "\"operation\":\"CreateQueue\""), 1);
     CHECK_EQ(catalog_audited(&t, "User:ann", "\"operation\":\"DeleteQueue\""), 1);
+    CHECK_EQ(catalog_audited(&t, "User:ann", "QueueAdmin"), 1);
+    CHECK_EQ(catalog_audited(&t, "QueueAdmin", "sqs.jobs"), 1);
     CHECK_EQ(catalog_audited(&t, "User:bob", "\"operation\":\"Write\",\"resource_type\""), 1);
     trio_free(&t);
 }

@@ -99,6 +99,7 @@ bool forwarder_authorize(struct forwarder *f, const struct forwarding_record *r)
                                               .principal = d.principal,
                                               .peer = &f->owner.peer,
                                               .client_id = FORWARDER_MEMBER,
+                                              .api = BYTES("Forward"),
                                               .operation = bytes_of(right),
                                               .resource_type = bytes_of(type),
                                               .resource = d.name});

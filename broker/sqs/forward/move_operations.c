@@ -163,6 +163,7 @@ void sqs_start_message_move_task(struct sqs_call *call)
     const int64_t absent = INT64_MIN;
     struct move_call *mc = move_call_of_source(call);
     int64_t rate = absent;
+    struct sqs_group_name room;
 
     if (mc == NULL ||
         !sqs_input_string(call, call->input, "DestinationArn", &mc->change.destination_arn) ||
@@ -177,7 +178,8 @@ void sqs_start_message_move_task(struct sqs_call *call)
     } else if (mc->change.destination_arn.len > ARN_BYTES_MAX) {
         (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
                        "Value for parameter DestinationArn is invalid. It is too long.");
-    } else if (sqs_authorize(call, ACL_READ, ACL_TOPIC, mc->change.source)) {
+    } else if (sqs_authorize(call, ACL_READ, ACL_TOPIC, mc->change.source) &&
+               sqs_authorize(call, ACL_READ, ACL_GROUP, sqs_group_of(mc->change.source, &room))) {
         mc->change.rate = rate == absent ? 0 : (int32_t)rate;
         mc->change.task_id = sqs_uuid_random(call->core);
         catch_up(mc, count_messages);

@@ -4,6 +4,7 @@
  */
 #include "broker/sqs/messages/message_request.h"
 
+#include "broker/partition/mirror_access.h"
 #include "broker/sqs/sqs_message.h"
 
 /* ---- the queue ---- */
@@ -92,6 +93,9 @@ struct sqs_failure message_request_failure(const struct message_request *r, enum
         return sqs_failure(a, SQS_INVALID_PARAMETER_VALUE,
                            "The settings of the topic %.*s do not allow this message (%s).",
                            BYTES_ARG(r->lookup.name), info->name);
+    }
+    if (error == KAFKA_POLICY_VIOLATION) {
+        return sqs_failure(a, SQS_UNAVAILABLE, MIRROR_READ_ONLY_MESSAGE);
     }
     return sqs_failure(a, info->retriable ? SQS_UNAVAILABLE : SQS_INTERNAL_ERROR,
                        "The queue is not available (%s): %s", info->name, info->text);

@@ -5,6 +5,7 @@
  */
 #include "broker/sqs/sns/sns_operations.h"
 
+#include "broker/partition/mirror_access.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/sns/sns_attributes.h"
 #include "broker/sqs/sns/sns_message.h"
@@ -116,7 +117,9 @@ static void sent(struct queue_send *send)
         } else if (e->sent != NULL) {
             failure = e->failure = sqs_failure(
                 r->call->arena, forwarding_error_of(r->call, e->sent->error),
-                "The message could not be written: %s", kafka_error_info(e->sent->error)->text);
+                "The message could not be written: %s",
+                e->sent->error == KAFKA_POLICY_VIOLATION ? MIRROR_READ_ONLY_MESSAGE
+                                                         : kafka_error_info(e->sent->error)->text);
         }
     }
     /* SDKs retry a request that fails, but not its entries. */
