@@ -126,6 +126,15 @@ void load_send(struct load_link *l, int16_t api, int16_t version, const void *re
     flush(l);
 }
 
+void load_send_bytes(struct load_link *l, struct bytes request)
+{
+    ASSERT(load_can_send(l));
+    if (buf_add(&l->out, request) != OK) {
+        load_fail("no memory");
+    }
+    flush(l);
+}
+
 static void answered(struct load_link *l, struct bytes frame)
 {
     const struct api_info *api = api_find(l->api);
@@ -154,7 +163,8 @@ static size_t frame_bytes(struct bytes rest)
 
 static void receive(struct load_link *l)
 {
-    size_t got = 0, frame = frame_bytes(buf_view(&l->in));
+    bool is_kafka = l->load->answer_bytes == NULL;
+    size_t got = 0, frame = is_kafka ? frame_bytes(buf_view(&l->in)) : 0;
 
     if (buf_reserve(&l->in, frame > 0 ? frame - l->in.len : RECEIVE_BYTES) != OK) {
         load_fail("no memory for a response of %zu bytes", frame);
@@ -169,6 +179,11 @@ static void receive(struct load_link *l)
     }
     l->in.len += got;
     struct bytes rest = buf_view(&l->in);
+    if (!is_kafka) {
+        arena_reset(&l->load->arena);
+        l->in.len = l->load->answer_bytes(l, rest) ? 0 : l->in.len;
+        return;
+    }
     while ((frame = frame_bytes(rest)) > 0 && frame <= rest.len) {
         answered(l, bytes_slice(rest, FRAME_LENGTH_BYTES, frame - FRAME_LENGTH_BYTES));
         rest = bytes_slice(rest, frame, rest.len);
@@ -215,6 +230,16 @@ struct env_endpoint load_endpoint(struct bytes host_port)
     }
     out.port = (uint16_t)port;
     return out;
+}
+
+int load_number(const char *text, int max)
+{
+    int64_t n = 0;
+
+    if (bytes_to_i64(bytes_of(text), &n) != OK || n < 1 || n > max) {
+        load_fail("%s: expected 1 to %d", text, max);
+    }
+    return (int)n;
 }
 
 void load_init(struct load *l, int links_max)

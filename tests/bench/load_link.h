@@ -40,6 +40,9 @@ struct load {
     /* All callbacks may send. `due`, `drained` and `tick` may be NULL. */
     void (*up)(struct load_link *l);
     void (*answer)(struct load_link *l, int16_t api, const void *response);
+    /* Replaces `answer` for another protocol than Kafka's. Gets all that has arrived of the only outstanding response, and returns
+     * false if that is incomplete. */
+    bool (*answer_bytes)(struct load_link *l, struct bytes received);
     void (*due)(struct load_link *l);
     /* The socket has taken the rest of a request that did not fit at first. */
     void (*drained)(struct load_link *l);
@@ -52,6 +55,8 @@ _Noreturn void load_fail(const char *format, ...) PRINTF_LIKE(1, 2);
 /* Cleared memory for mem_free(); never NULL. */
 void *load_alloc(size_t count, size_t bytes);
 struct env_endpoint load_endpoint(struct bytes host_port);
+/* Parses an argument between 1 and `max`. */
+int load_number(const char *text, int max);
 
 /* Prepares the event loop, without links. */
 void load_init(struct load *l, int links_max);
@@ -71,3 +76,5 @@ static inline bool load_can_send(const struct load_link *l)
 /* Requires load_can_send(). If the request has exactly one field of records, they are not copied, and must stay unchanged until
  * load_can_send() is true again. */
 void load_send(struct load_link *l, int16_t api, int16_t version, const void *request);
+/* Sends a copy of a request whose response goes to `answer_bytes`. Requires load_can_send(). */
+void load_send_bytes(struct load_link *l, struct bytes request);

@@ -308,16 +308,6 @@ static void answer(struct load_link *l, int16_t api, const void *response)
 
 /* ---- the program ---- */
 
-static int number(const char *text, int max)
-{
-    int64_t n = 0;
-
-    if (bytes_to_i64(bytes_of(text), &n) != OK || n < 1 || n > max) {
-        load_fail("%s: expected 1 to %d", text, max);
-    }
-    return (int)n;
-}
-
 int main(int argc, char **argv)
 {
     bool schedules = argc == 10 && strcmp(argv[2], "schedule") == 0;
@@ -330,16 +320,16 @@ int main(int argc, char **argv)
     struct run r = {.load = {.up = proceed, .answer = answer, .due = proceed},
                     .sends = strcmp(argv[2], "take") != 0,
                     .name = bytes_of(argv[3]),
-                    .active = number(argv[4], WORKERS_MAX),
-                    .batch = number(argv[5], BATCH_MAX),
-                    .wanted = number(argv[6], MESSAGES_MAX)};
+                    .active = load_number(argv[4], WORKERS_MAX),
+                    .batch = load_number(argv[5], BATCH_MAX),
+                    .wanted = load_number(argv[6], MESSAGES_MAX)};
 
     load_open(&r.load, argv[1], r.active);
     buf_init(&r.records, (size_t)2 * BATCH_MAX * MESSAGE_BYTES);
     if (schedules) {
-        r.first_due_ms = env_wall_ms(r.load.env) + number(argv[7], INT32_MAX);
-        r.spread_ms = number(argv[8], INT32_MAX);
-        r.key_count = number(argv[9], MESSAGES_MAX);
+        r.first_due_ms = env_wall_ms(r.load.env) + load_number(argv[7], INT32_MAX);
+        r.spread_ms = load_number(argv[8], INT32_MAX);
+        r.key_count = load_number(argv[9], MESSAGES_MAX);
     }
     for (int i = 0; i < r.active; i++) {
         (void)snprintf(r.workers[i].id, sizeof(r.workers[i].id), "worker%016" PRIx64,

@@ -40,6 +40,12 @@ def rows_give_figures():
     assert lines["read-16k", "mb_per_s"]["medians"]["control"] > 0
 
 
+def sqs_rows_give_figures():
+    output = run(sys.executable, str(ROOT / "tools/bench/sqs.py"), "--no-elasticmq", "--rows", "single,batch,wake", "--clients", "2",
+                 "--pairs", "1", "--seconds", "0.1", timeout=600).decode()
+    assert [line.split()[0] for line in output.splitlines()] == ["single"] * 2 + ["batch"] * 2 + ["wake"] * 2, output
+
+
 def a_failure_loses_no_other_result():
     with tempfile.NamedTemporaryFile() as raw:
         for rows in "small", "small,read-1m":
@@ -169,7 +175,7 @@ def the_generator_follows_a_new_leader():
 
 tests = Tests()
 for check in (rows_give_figures, a_failure_loses_no_other_result, regressions_are_flagged, the_page_gets_medians_and_a_chart,
-              kafka_is_warm_when_it_no_longer_gets_faster, bad_options_are_refused,
+              sqs_rows_give_figures, kafka_is_warm_when_it_no_longer_gets_faster, bad_options_are_refused,
               the_generator_detects_damaged_batches, the_generator_follows_a_new_leader):
     tests.test(check)
 tests.end()

@@ -50,9 +50,9 @@ def last_line(text: str) -> str:
     return text.strip().rpartition("\n")[2][:300]
 
 
-def kafka_folder(verb: str) -> str:
+def kafka_folder(verb: str, *words: str) -> str:
     """The folder of jars that this verb of tests/oracle/kafka prints. They are downloaded on first use."""
-    done = subprocess.run([KAFKA, verb], capture_output=True, text=True, check=False)
+    done = subprocess.run([KAFKA, verb, *words], capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise NotRun(last_line(done.stderr).removeprefix("skipped: "))
     return done.stdout.strip()
