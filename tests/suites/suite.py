@@ -15,17 +15,17 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "clients"))
 sys.dont_write_bytecode = True
-from node import WEIR, Node  # noqa: E402 pylint: disable=wrong-import-position
+from node import WEIR, Node, free_port  # noqa: E402
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "weir"
-SERVED = "core,idem,group,group848,admin,txn,compaction,follower,quota"
+SERVED = "core,idem,group,group848,admin,txn,compaction,follower,quota,share"
 OPEN_AUTHORIZER = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                    "allow.everyone.if.no.acl.found=true")
 
 
 class Suite:
     def __init__(self, name, doc, limit, options=None, security=""):
-        """security: which of acl and sasl the runner sets up. It does so only on a single node of its own."""
+        """security: which of acl and sasl the runner sets up. It does so only on nodes of its own."""
         self.results = {}
         parser = argparse.ArgumentParser(description=doc, formatter_class=argparse.RawDescriptionHelpFormatter)
         parser.add_argument("--bootstrap", help="a server that runs already; without it one is started")
@@ -37,10 +37,10 @@ class Suite:
         if options:
             options(parser)
         self.args = parser.parse_args()
+        if not self.args.bootstrap and self.args.needs == SERVED:
+            self.args.needs += "," + security
         if self.args.nodes > 1:
             self.args.needs += ",nodes"
-        elif not self.args.bootstrap and self.args.needs == SERVED:
-            self.args.needs += "," + security
         self.called(name)
 
     def called(self, name):
@@ -63,13 +63,17 @@ class Suite:
         return found
 
     @contextlib.contextmanager
-    def server(self, *settings, at=None):
-        """The address to run against; `at` is where the suite insists on finding it."""
+    def server(self, *settings, at=None, sasl_at=None):
+        """The address to run against; `at` is where the suite insists on finding it. With `sasl_at`, every node has a SASL listener,
+        the first one at that address."""
         if self.args.bootstrap:
             yield self.args.bootstrap
             return
         nodes = [Node(*settings) for _ in range(self.args.nodes)]
         nodes[0].at = at or nodes[0].at
+        for node in nodes if sasl_at else ():
+            secured = sasl_at if node is nodes[0] else f"127.0.0.1:{free_port()}"
+            node.set(f"listeners=PLAINTEXT://{node.at},SASL_PLAINTEXT://{secured}")
         if len(nodes) > 1:
             make_cluster(nodes)
         with contextlib.ExitStack() as running:
