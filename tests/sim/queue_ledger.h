@@ -86,6 +86,7 @@ struct queue_ledger {
     int32_t backoff_ms, ttl_ms;        /* 0: none */
     bool is_calm;                      /* no process, disk or connection fails */
     bool may_be_denied;                /* workers lose Read on the topic now and then */
+    bool may_be_turned_off;            /* share.version may be 0 for a while */
     bool is_ending;                    /* producers send their remaining jobs without pauses */
     struct job jobs[QUEUE_PARTITIONS][QUEUE_JOBS_MAX];
     int32_t epochs[QUEUE_PARTITIONS]

@@ -117,7 +117,8 @@ static void send_acknowledge(struct queue_worker *w)
 static void settle(struct queue_worker *w, enum kafka_error e)
 {
     bool refused = e == KAFKA_INVALID_RECORD_STATE || e == KAFKA_SHARE_SESSION_NOT_FOUND ||
-                   e == KAFKA_INVALID_SHARE_SESSION_EPOCH || e == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+                   e == KAFKA_INVALID_SHARE_SESSION_EPOCH ||
+                   e == KAFKA_TOPIC_AUTHORIZATION_FAILED || e == KAFKA_UNSUPPORTED_VERSION;
 
     SCENARIO_CHECK(e != KAFKA_INVALID_REQUEST, "a valid acknowledgement is called invalid");
     for (int32_t i = 0; i < w->held_count; i++) {
@@ -240,6 +241,7 @@ static void answer(void *context, const struct kafka_link_waiting *asked, struct
     enum kafka_error e = asked->api == API_SHARE_FETCH ? fetched(w, body) : acknowledged(w, body);
 
     SCENARIO_CHECK(e == KAFKA_NONE || kafka_error_info(e)->retriable ||
+                       (e == KAFKA_UNSUPPORTED_VERSION && w->options.ledger->may_be_turned_off) ||
                        (e == KAFKA_TOPIC_AUTHORIZATION_FAILED && w->options.ledger->may_be_denied),
                    "a worker gets error %d, which Java's client does not retry", e);
     if (e != KAFKA_NONE) {

@@ -4,12 +4,12 @@
  */
 #include "tests/sim/everything/world.h"
 
-extern const struct part settings_part, levels_part, logins_part, stream_part, idle_part,
-    compaction_part, retention_part, tiering_part, transactions_part, streams_part, queue_part,
-    sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part, validation_part,
-    links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part, restarts_part,
-    outages_part, derived_files_part, full_disks_part, bit_flips_part, new_disks_part,
-    replicas_part, health_part;
+extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
+    idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
+    queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
+    validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
+    restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
+    new_disks_part, replicas_part, health_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -30,6 +30,7 @@ const struct part_row part_rows[] = {
     {.name = "settings",       .percent = 100, .part = &settings_part},
     {.name = "levels",         .percent = 100, .part = &levels_part},
     {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},
+    {.name = "switches",       .percent = 15,  .part = &switches_part, .excludes = "level_0"},
     {.name = "stream",         .percent = 100, .part = &stream_part},
     {.name = "idle",           .percent = 60,  .part = &idle_part},
     {.name = "compaction",     .percent = 50,  .part = &compaction_part},

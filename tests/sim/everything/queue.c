@@ -66,6 +66,7 @@ static void draw(struct world *w, void *state)
     q->ledger.ttl_ms =
         world_option(w, "ttl", 25) ? (int32_t)world_pick(w, "ttl_ms", 500, 4000, 15000) : 0;
     q->ledger.may_be_denied = world_has(w, "logins") && world_option(w, "queue_denials", 50);
+    q->ledger.may_be_turned_off = world_has(w, "switches");
     q->is_queue_topic =
         (q->ledger.features & QUEUE_HEADERS) != 0 || world_option(w, "queue_topic", 50);
     q->depth_max =
