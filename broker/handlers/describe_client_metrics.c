@@ -99,6 +99,8 @@ static void describe_client(struct request *rq, const struct telemetry_copy *fro
     to->errors = from->figures[FIGURE_ERRORS];
     to->retries = from->figures[FIGURE_RETRIES];
     to->points_dropped = from->dropped_count;
+    to->problem = bytes_of(push_problem_text(from->problem).name);
+    to->advice = bytes_of(push_problem_text(from->problem).advice);
     to->points = describe_client_metrics_response_points_new(rq->arena, from->point_count);
     to->points.len = 0;
     while (!rq->arena->exhausted && client_point_next(&rest, &p)) {

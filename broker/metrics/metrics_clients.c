@@ -4,7 +4,7 @@
  */
 #include "broker/metrics/metrics_clients.h"
 
-enum content { INFO, AGE, FIGURE_SECONDS, FIGURE_NUMBER, POINTS };
+enum content { INFO, AGE, PROBLEM, FIGURE_SECONDS, FIGURE_NUMBER, POINTS };
 
 static const struct client_family {
     const char *name, *help;
@@ -16,6 +16,8 @@ static const struct client_family {
      INFO, 0},
     {"weir_client_push_age_seconds", "Time since the client last pushed its metrics.", METRIC_GAUGE,
      AGE, 0},
+    {"weir_client_push_problem", "Why the client's last push was not kept in full. Always 1.",
+     METRIC_GAUGE, PROBLEM, 0},
     {"weir_client_latency_avg_seconds",
      "Average latency of produce or fetch requests, as the client measures it.", METRIC_GAUGE,
      FIGURE_SECONDS, FIGURE_LATENCY_AVG_US},
@@ -56,7 +58,7 @@ static bool admit(struct metrics_clients *m, size_t series, size_t bytes)
 void metrics_clients_gather_summaries(struct metrics_clients *m, const struct core *on)
 {
     for (const struct telemetry_client *c = NULL; (c = telemetry_client_next(on, c)) != NULL;) {
-        size_t series = 2; /* INFO and AGE */
+        size_t series = c->metrics.problem == PUSH_COMPLETE ? 2 : 3; /* INFO, AGE and PROBLEM */
 
         for (int f = 0; f < FIGURE_COUNT; f++) {
             series += c->metrics.figures[f] >= 0;
@@ -117,6 +119,11 @@ static void write_summary(struct metrics_text *t, const struct client_family *f,
         metrics_text_series(t, METRICS_NO_PARTITION, 1);
     } else if (f->content == AGE) {
         metrics_text_seconds(t, client->age_us);
+    } else if (f->content == PROBLEM) {
+        if (client->problem != PUSH_COMPLETE) {
+            metrics_text_label(t, "problem", bytes_of(push_problem_text(client->problem).name));
+            metrics_text_series(t, METRICS_NO_PARTITION, 1);
+        }
     } else if (figure >= 0 && f->content == FIGURE_SECONDS) {
         metrics_text_seconds(t, (uint64_t)figure);
     } else if (figure >= 0) {

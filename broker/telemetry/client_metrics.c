@@ -38,6 +38,45 @@ struct draft {
     double figures[FIGURE_COUNT], fallbacks[FIGURE_COUNT]; /* negative: not reported */
 };
 
+/* ---- problems ---- */
+
+#define ADVISE_FEWER "request fewer metrics with 'weir telemetry subscribe NAME --metrics PREFIX'"
+
+struct push_problem_text push_problem_text(enum push_problem problem)
+{
+    static const struct push_problem_text texts[] = {
+        [PUSH_COMPLETE] = {"", ""},
+        [PUSH_UNSUPPORTED_POINTS] =
+            {"unsupported_points",
+             "some data points are neither gauges nor sums, are duplicates, or have unusable names "
+             "or attributes; no broker setting changes this"},
+        [PUSH_TOO_MANY_POINTS] =
+            {"too_many_points",
+             "the push has more data points than a broker keeps for one client; " ADVISE_FEWER},
+        [PUSH_NO_MEMORY] = {"no_memory",
+                            "the node's memory for client metrics is full; raise "
+                            "weir.telemetry.memory.bytes, or " ADVISE_FEWER},
+        [PUSH_TOO_LARGE] = {"too_large",
+                            "the push was rejected because it exceeds telemetry.max.bytes; raise "
+                            "that setting, or " ADVISE_FEWER},
+        [PUSH_INVALID] = {"invalid",
+                          "the push was rejected because it cannot be decompressed or is not valid "
+                          "OTLP; update the client library and restart the client"},
+    };
+
+    return texts[problem];
+}
+
+struct client_metrics client_metrics_rejected(enum push_problem problem)
+{
+    struct client_metrics m = {.problem = problem};
+
+    for (int f = 0; f < FIGURE_COUNT; f++) {
+        m.figures[f] = -1;
+    }
+    return m;
+}
+
 /* ---- the summary ---- */
 
 /* A figure is the highest latency, or the sum of the counts, among its sources. Fallbacks count only if there is no other source. */
@@ -199,6 +238,9 @@ static bool keep_point(struct draft *d, const struct otlp_point *p)
     uint8_t *to =
         count < 0 || total > CLIENT_POINTS_BYTES_MAX ? NULL : arena_alloc(&d->arena, text_bytes);
 
+    if (m->point_count == CLIENT_POINTS_MAX || (count >= 0 && total > CLIENT_POINTS_BYTES_MAX)) {
+        m->problem = PUSH_TOO_MANY_POINTS;
+    }
     if (to == NULL) {
         return false;
     }
@@ -283,6 +325,9 @@ enum err client_metrics_read(struct bytes payload, struct client_metrics *out)
         return e;
     }
     out->dropped_count = (int32_t)MIN(d.reader.skipped, (size_t)(INT32_MAX - CLIENT_POINTS_MAX));
+    if (out->dropped_count > 0 && out->problem == PUSH_COMPLETE) {
+        out->problem = PUSH_UNSUPPORTED_POINTS;
+    }
     finish_summary(&d);
     return OK;
 }

@@ -23,16 +23,36 @@ enum client_figure {
     FIGURE_COUNT,
 };
 
+/* Why a push was not kept in full. If several apply, the last one in this order is reported. */
+enum push_problem {
+    PUSH_COMPLETE,
+    PUSH_UNSUPPORTED_POINTS,
+    PUSH_TOO_MANY_POINTS,
+    PUSH_NO_MEMORY,
+    PUSH_TOO_LARGE, /* this and the next reject the whole push */
+    PUSH_INVALID,
+};
+
+/* A word for programs, and the cause and remedy for people. Both are empty for PUSH_COMPLETE. */
+struct push_problem_text {
+    const char *name, *advice;
+};
+
+struct push_problem_text push_problem_text(enum push_problem problem);
+
 struct client_metrics {
     int64_t figures[FIGURE_COUNT]; /* -1 if the client did not report it */
     /* The points, sorted by name and labels, for client_point_next(). Owned, from mem_alloc(); NULL if there are none. */
     uint8_t *points;
     size_t points_bytes;
     int32_t point_count, dropped_count;
+    enum push_problem problem;
 };
 
 /* Reads an uncompressed OTLP payload. Fails with ERR_MALFORMED or ERR_NOMEM, and then `out` owns nothing. */
 enum err client_metrics_read(struct bytes payload, struct client_metrics *out);
+/* Returns what is kept of a rejected push: no points, and unknown figures. */
+struct client_metrics client_metrics_rejected(enum push_problem problem);
 /* Frees the points and counts them as dropped. The figures stay. */
 void client_metrics_drop_points(struct client_metrics *m);
 

@@ -4,12 +4,14 @@
  */
 #include "broker/telemetry/telemetry_core.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
 
 enum {
     EXPIRY_INTERVALS = 3,
     EXPIRY_MS_MIN = 60 * 1000,
+    WARN_US = 60 * 1000 * 1000,
     DEFAULT_MEMORY_DIVISOR = 64,
     DEFAULT_MEMORY_BYTES_MAX = 64 << 20,
     SUMMARIES_DIVISOR = 4, /* the part of the memory that points may not use */
@@ -23,6 +25,7 @@ struct telemetry_core {
     size_t bytes, points_bytes, bytes_max; /* `bytes` includes `points_bytes` */
     struct client_subscriptions subscriptions;
     uint64_t generation;
+    uint64_t next_warning_us;
     bool is_current; /* `subscriptions` are those of the core's image */
 };
 
@@ -207,6 +210,7 @@ void telemetry_client_store(struct telemetry_client *client, struct client_metri
                 t->bytes_max - t->bytes_max / SUMMARIES_DIVISOR ||
             !make_room(t, metrics->points_bytes)) {
             client_metrics_drop_points(metrics);
+            metrics->problem = PUSH_NO_MEMORY;
         }
         client->metrics = *metrics;
         client->pushed_us = c->now_us;
@@ -214,6 +218,15 @@ void telemetry_client_store(struct telemetry_client *client, struct client_metri
         t->points_bytes += metrics->points_bytes;
     }
     update_gauges(c);
+}
+
+void telemetry_warn(struct core *c, const struct telemetry_identity *who, enum push_problem problem)
+{
+    if (c->now_us >= c->telemetry->next_warning_us) {
+        c->telemetry->next_warning_us = c->now_us + WARN_US;
+        log_warn("client metrics discarded", "host=%s reason=\"%s\" client_id=%.*s", who->peer.host,
+                 push_problem_text(problem).advice, BYTES_ARG(kept_part(who->client_id)));
+    }
 }
 
 const struct telemetry_client *telemetry_client_next(const struct core *c,

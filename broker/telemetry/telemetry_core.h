@@ -58,6 +58,9 @@ struct telemetry_client *telemetry_client_get(struct core *c, const struct telem
 void telemetry_client_renew(struct telemetry_client *client);
 /* Replaces the instance's metrics, and takes ownership of them. Their points are dropped if there is no room. NULL removes them. */
 void telemetry_client_store(struct telemetry_client *client, struct client_metrics *metrics);
+/* Logs that nothing of a push was kept. Each core does so at most once a minute. */
+void telemetry_warn(struct core *c, const struct telemetry_identity *who,
+                    enum push_problem problem);
 
 /* Iterates over the core's instances that have metrics, oldest first. Start with `after` NULL. Returns NULL at the end. */
 const struct telemetry_client *telemetry_client_next(const struct core *c,

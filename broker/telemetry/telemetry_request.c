@@ -160,6 +160,14 @@ static enum err read_payload(struct visit *v, struct client_metrics *out)
 static enum kafka_error store_push(struct visit *v)
 {
     struct client_metrics metrics = {0};
+
+    /* The client has none of the requested metrics. Its requests would keep those of an earlier subscription from expiring. */
+    if (v->push->metrics.len == 0) {
+        if (v->client != NULL && !v->push->terminating) {
+            telemetry_client_store(v->client, NULL);
+        }
+        return KAFKA_NONE;
+    }
     enum err e = read_payload(v, &metrics);
 
     if (e != OK) {
@@ -171,9 +179,21 @@ static enum kafka_error store_push(struct visit *v)
         telemetry_client_store(v->client, &metrics);
     } else {
         client_metrics_drop_points(&metrics);
+        telemetry_warn(v->core, &v->who, PUSH_NO_MEMORY);
     }
     v->core->stats.telemetry_points_dropped += (uint64_t)metrics.dropped_count;
     return KAFKA_NONE;
+}
+
+/* The Java client logs these errors only at debug level. So the reason replaces the client's metrics, where an operator sees it. */
+static void store_rejection(struct visit *v, enum push_problem problem)
+{
+    struct client_metrics none = client_metrics_rejected(problem);
+
+    if (v->client != NULL) {
+        telemetry_client_store(v->client, &none);
+    }
+    telemetry_warn(v->core, &v->who, problem);
 }
 
 static enum kafka_error serve_push(struct visit *v)
@@ -181,8 +201,11 @@ static enum kafka_error serve_push(struct visit *v)
     enum kafka_error error = check_push(v);
 
     /* A client that no subscription asks for metrics cannot put any on the metrics page. */
-    if (error == KAFKA_NONE && v->session->wants_metrics && v->push->metrics.len > 0) {
-        error = store_push(v);
+    if (v->session->wants_metrics) {
+        error = error == KAFKA_NONE ? store_push(v) : error;
+        if (error == KAFKA_TELEMETRY_TOO_LARGE || error == KAFKA_INVALID_RECORD) {
+            store_rejection(v, error == KAFKA_INVALID_RECORD ? PUSH_INVALID : PUSH_TOO_LARGE);
+        }
     }
     v->core->stats.telemetry_pushes += error == KAFKA_NONE;
     return error;

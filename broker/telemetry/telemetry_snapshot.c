@@ -21,6 +21,7 @@ void telemetry_snapshot_add(struct telemetry_snapshot *s, const struct telemetry
     copy->age_us = client->core->now_us - client->pushed_us;
     copy->is_closed = client->session.is_terminated;
     copy->dropped_count = m->dropped_count;
+    copy->problem = m->problem;
     if (with_points) {
         copy->points = arena_copy(s->arena, (struct bytes){m->points, m->points_bytes});
         copy->point_count = m->point_count;

@@ -11,6 +11,7 @@ struct telemetry_copy {
     bool is_closed;
     struct bytes points; /* for client_point_next(); empty unless they were requested */
     int32_t point_count, dropped_count;
+    enum push_problem problem;
 };
 
 /* A list of copies in an arena. Zero-initialize it and set `arena`. */

@@ -52,6 +52,7 @@ TEST(pushed_points_are_sorted_and_valid_for_prometheus)
                          "c{node_id=1,topic=t,}=3+;"));
     CHECK_EQ(m.point_count, 3);
     CHECK_EQ(m.dropped_count, 6);
+    CHECK_EQ(m.problem, PUSH_UNSUPPORTED_POINTS);
     for (int f = 0; f < FIGURE_COUNT; f++) {
         CHECK_EQ(m.figures[f], -1);
     }
@@ -118,6 +119,7 @@ TEST(a_large_push_is_truncated_but_its_summary_is_complete)
         CHECK_OK(client_metrics_read(buf_view(&b), &m));
         CHECK(i == 0 ? m.point_count == CLIENT_POINTS_MAX : m.point_count < CLIENT_POINTS_MAX);
         CHECK(m.points_bytes <= CLIENT_POINTS_BYTES_MAX);
+        CHECK_EQ(m.problem, PUSH_TOO_MANY_POINTS);
         client_metrics_drop_points(&m);
         CHECK_EQ(m.dropped_count, 2 * CLIENT_POINTS_MAX + 1);
         CHECK_EQ(m.figures[FIGURE_RETRIES], 4);

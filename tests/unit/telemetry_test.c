@@ -313,13 +313,45 @@ TEST(bad_pushes_get_kafkas_errors)
     start_subscribed(&t);
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         struct fake_client c = client_at(&t, 0, 5001);
+        char id[UUID_TEXT_BYTES + 1];
 
         CHECK_EQ(get(&c), KAFKA_NONE);
         CHECK_EQ(c.subscription.telemetry_max_bytes, 2000);
         CHECK_SAYS(push_request(&c, cases[i].in) == cases[i].error, "case %zu", i);
         CHECK_SAYS(get(&c) == cases[i].of_next_get, "case %zu", i);
+        uuid_text(c.subscription.client_instance_id, id);
+        struct describe_client_metrics_response_clients found = described(&t, 0, bytes_of(id));
+
+        CHECK_BYTES_EQ(found.len == 0 ? BYTES("not listed") : found.at[0].problem,
+                       cases[i].error == KAFKA_TELEMETRY_TOO_LARGE ? BYTES("too_large")
+                       : cases[i].error == KAFKA_INVALID_RECORD    ? BYTES("invalid")
+                                                                   : BYTES("not listed"));
     }
+    trio_free(&t);
+}
+
+TEST(old_metrics_do_not_outlive_a_rejected_or_empty_push)
+{
+    static const char *const settings[] = {"telemetry.max.bytes", "2000", NULL};
+    struct trio t = {.count = 1, .settings = settings, .arena = arena};
+    struct fake_client c = client_at(&t, 0, 5001);
+
+    start_subscribed(&t);
+    CHECK_EQ(get(&c), KAFKA_NONE);
+    CHECK_EQ(push(&c, 1, 0), KAFKA_NONE);
+    wait_seconds(&t, 1);
+    CHECK_EQ(push(&c, 2, 100), KAFKA_TELEMETRY_TOO_LARGE);
+    CHECK_EQ(described(&t, 0, BYTES_NULL).at[0].retries, -1);
+    wait_seconds(&t, 1);
+    CHECK_EQ(push(&c, 3, 0), KAFKA_NONE);
+    CHECK_EQ(described(&t, 0, BYTES_NULL).at[0].problem.len, 0);
+    wait_seconds(&t, 1);
+    CHECK_EQ(push_request(&c, (struct push_telemetry_request){.metrics = BYTES("")}), KAFKA_NONE);
     CHECK_EQ(described(&t, 0, BYTES_NULL).len, 0);
+    wait_seconds(&t, 1);
+    CHECK_EQ(push(&c, 4, 0), KAFKA_NONE);
+    CHECK_EQ(push_request(&c, (struct push_telemetry_request){.terminating = true}), KAFKA_NONE);
+    CHECK_EQ(described(&t, 0, BYTES_NULL).at[0].retries, 4);
     trio_free(&t);
 }
 
@@ -425,7 +457,8 @@ TEST(full_telemetry_memory_drops_points_first_and_evicts_no_reporting_client)
     struct describe_client_metrics_response_clients all = described(&t, 0, BYTES_NULL);
 
     for (int32_t i = 0; i < all.len; i++) {
-        without_points += all.at[i].points_dropped == 101 && all.at[i].retries == 1;
+        without_points += all.at[i].points_dropped == 101 && all.at[i].retries == 1 &&
+                          bytes_equal(all.at[i].problem, BYTES("no_memory"));
     }
     CHECK(without_points > all.len / 2 && all.len < CLIENTS / 2);
     CHECK_EQ(NODE_GAUGE(&t, telemetry_points_dropped),

@@ -175,6 +175,26 @@ static void cell_latency(struct cli *c, struct cli_table *t, int64_t us)
     }
 }
 
+/* Ends the table, and explains each kind of problem once. */
+static int end_reports(struct cli *c, struct cli_table *t, const struct client_reports *reports)
+{
+    int exit = cli_table_end_partly(t, reports->answered, reports->failed, reports->exit);
+
+    for (int32_t i = 0; i < reports->count; i++) {
+        const struct describe_client_metrics_response_client *one = reports->at[i].client;
+        bool is_new = one->problem.len > 0;
+
+        for (int32_t k = i - 1; is_new && k >= 0; k--) {
+            is_new = !bytes_equal(reports->at[k].client->problem, one->problem);
+        }
+        if (is_new) {
+            (void)cli_fail(c, CLI_OK, "%.*s: %.*s", BYTES_ARG(cli_plain(c->arena, one->problem)),
+                           BYTES_ARG(cli_plain(c->arena, one->advice)));
+        }
+    }
+    return exit;
+}
+
 int command_telemetry_clients(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -183,7 +203,8 @@ int command_telemetry_clients(struct cli *c)
         {"SOFTWARE", "software", CLI_TEXT},        {"NODE", "node", CLI_NUMBER},
         {"LATENCY", "latency_avg_us", CLI_NUMBER}, {"MAX", "latency_max_us", CLI_NUMBER},
         {"ERRORS", "errors", CLI_NUMBER},          {"RETRIES", "retries", CLI_NUMBER},
-        {"AGE", "age_ms", CLI_DURATION},           {"CLOSED", "closed", CLI_BOOLEAN}};
+        {"AGE", "age_ms", CLI_DURATION},           {"CLOSED", "closed", CLI_BOOLEAN},
+        {"PROBLEM", "problem", CLI_TEXT}};
     struct client_reports reports;
     int exit = client_reports_read(c, BYTES_NULL, &reports);
 
@@ -210,8 +231,9 @@ int command_telemetry_clients(struct cli *c)
         group_cell(t, one->retries);
         cli_cell_number(t, one->age_ms);
         cli_cell(t, one->closed ? BYTES("true") : BYTES("false"));
+        group_cell_text(t, one->problem);
     }
-    return cli_table_end_partly(t, reports.answered, reports.failed, reports.exit);
+    return end_reports(c, t, &reports);
 }
 
 static void add_points(struct cli *c, struct cli_table *t,
@@ -227,9 +249,7 @@ static void add_points(struct cli *c, struct cli_table *t,
         cell_instance(t, c->arena, client->instance_id);
     }
     if (client->points_dropped > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "the broker did not keep %d of the client's data points; subscribe to fewer "
-                       "metrics, or raise weir.telemetry.memory.bytes",
+        (void)cli_fail(c, CLI_OK, "the broker did not keep %d of the client's data points",
                        client->points_dropped);
     }
 }
@@ -258,5 +278,5 @@ int command_telemetry_metrics(struct cli *c)
     for (int32_t i = 0; i < reports.count; i++) {
         add_points(c, t, reports.at[i].client);
     }
-    return cli_table_end_partly(t, reports.answered, reports.failed, reports.exit);
+    return end_reports(c, t, &reports);
 }
