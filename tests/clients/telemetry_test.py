@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """Client telemetry and feature levels as an operator uses them: the commands, the HTTP API, /metrics and access control."""
+import gzip
 import struct
 import subprocess
 
 import metrics
 from acl_cluster import CLUSTER, DENY, AclCluster, acl, login
-from ask import Client, accept
-from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
+from ask import Client, accept, patiently
+from cli import NOT_FOUND, PARTLY, REFUSED, USAGE, rows, weir
 from http_api import Api, with_console
 from java_workload import HERE, KAFKA, NO_JAVA, PATIENCE_S, has_java
 from node import Node, Tests, free_port, missing, until
+from streams_member import StreamsMember, word_count
 
-SUBSCRIPTION, GET_SUBSCRIPTIONS = 16, 71
+SUBSCRIPTION, GET_SUBSCRIPTIONS, GZIP = 16, 71, 1
 PRODUCER = "org.apache.kafka.producer."
 
 
@@ -80,6 +82,25 @@ def pushed_metrics_appear_everywhere(node):
     until(lambda: rows(node.at, "telemetry", "clients") == [], "the end of the metrics")
 
 
+def pushes_that_are_not_kept_are_explained(node):
+    weir(node.at, "telemetry", "subscribe", "s")
+    with Client(node.at) as client:
+        for _ in range(2):
+            push(client, b"".join(gauge(f"m{i}", 1) for i in range(2001)))
+        got = client.call("get_telemetry_subscriptions", 0)
+        client.call("push_telemetry", 0, client_instance_id=got["client_instance_id"], subscription_id=got["subscription_id"],
+                    compression_type=GZIP, metrics=gzip.compress(bytes(got["telemetry_max_bytes"] + 1)))
+    instances = {c["problem"]: c["instance_id"] for c in rows(node.at, "telemetry", "clients")}
+    assert weir(node.at, "telemetry", "clients")[1].count("--metrics") == len(instances) == 2
+    assert "telemetry.max.bytes" in weir(node.at, "telemetry", "metrics", instances["too_large"])[1]
+    advice = weir(node.at, "telemetry", "metrics", instances["too_many_points"])[1]
+    assert "did not keep 1 " in advice and "memory" not in advice, advice
+    assert sorted(labels.split('"')[-2] for name, labels in metrics.numbers(node) if name == "weir_client_push_problem") == [
+        "too_large", "too_many_points", "too_many_points"]
+    until(lambda: "exceeds telemetry.max.bytes" in node.log_of_this_start(), "the warning")
+    weir(node.at, "telemetry", "unsubscribe", "s")
+
+
 def java_clients_report_their_latency_and_errors(node):
     def reported():
         assert java.poll() is None, "the Java clients have ended"
@@ -114,9 +135,26 @@ def a_feature_is_turned_off_and_on_by_commands(node):
     weir(node.at, "feature", "set", "share.version=0", "other=1", "--yes", expect=REFUSED)
     assert level() == 2
     assert rows(node.at, "feature", "set", "share.version=0", "--yes") == [{"feature": "share.version", "before": 2, "level": 0}]
-    assert level() == 0 and "UNSUPPORTED_VERSION" in weir(node.at, *work, expect=REFUSED)[1]
+    assert level() == 0 and "share.version" in weir(node.at, *work, expect=REFUSED)[1]
+    assert "share.version" in weir(node.at, "share", "create", "refused", "refused-jobs", expect=REFUSED)[1]
+    assert "refused" not in weir(node.at, "topic", "list")[0]
     weir(node.at, "feature", "set", "share.version=2")
     assert "second" in weir(node.at, *work)[0]
+
+
+def group_commands_name_the_feature_that_is_off(node):
+    weir(node.at, "share", "create", "share", "input")
+    with Client(node.at) as client:
+        StreamsMember(client, "streams", "m", word_count("streams", "input"))
+        patiently(lambda: accept(client.call("consumer_group_heartbeat", 1, group_id="group", member_id="m", rebalance_timeout_ms=1000,
+                                             subscribed_topic_names=["input"], topic_partitions=[]), "the heartbeat"))
+    for name in "group", "share", "streams":
+        weir(node.at, "feature", "set", f"{name}.version=0", "--yes")
+        for verb in "list", "describe", "lag":
+            out, err = weir(node.at, "group", verb, name, expect=PARTLY)
+            assert f"weir feature set {name}.version=" in err and "nothing was committed" not in out, (out, err)
+    assert "committed offsets unknown" in weir(node.at, "group", "delete", "share", "--dry-run")[0]
+    assert rows(node.at, "group", "delete", "share", "--yes") == [{"group": "share", "result": "deleted"}]
 
 
 def metrics_are_shown_only_with_the_right_to_describe():
@@ -147,11 +185,13 @@ def main():
         node.metrics_port = port
         tests.test(subscriptions_are_managed_by_commands, node)
         tests.test(pushed_metrics_appear_everywhere, node)
+        tests.test(pushes_that_are_not_kept_are_explained, node)
         if has_java():
             tests.test(java_clients_report_their_latency_and_errors, node)
         else:
             tests.skip(java_clients_report_their_latency_and_errors.__name__, NO_JAVA)
         tests.test(a_feature_is_turned_off_and_on_by_commands, node)
+        tests.test(group_commands_name_the_feature_that_is_off, node)
     tests.test(metrics_are_shown_only_with_the_right_to_describe)
     tests.end()
 

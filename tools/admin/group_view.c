@@ -11,6 +11,7 @@
 #include "schema/list_groups.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
+#include "tools/client/share_member.h"
 
 #include <fnmatch.h>
 #include <regex.h>
@@ -406,6 +407,22 @@ struct group_view_group *group_of_batch(const struct group_batch *b, struct byte
     return found == NULL ? NULL : *found;
 }
 
+/* Brokers refuse to describe a group whose protocol is off, and do not say why. */
+static struct bytes why_unsupported(enum group_type type)
+{
+    static const struct bytes reasons[GROUP_TYPE_UNKNOWN + 1] = {
+        [GROUP_CONSUMER] =
+            BYTES("The consumer protocol is turned off. It needs 'weir feature set "
+                  "group.version=1', and 'consumer' in group.coordinator.rebalance.protocols."),
+        [GROUP_SHARE] = SHARE_GROUPS_OFF,
+        [GROUP_STREAMS] =
+            BYTES("Streams groups are turned off. They need 'weir feature set streams.version=1', "
+                  "and 'streams' in group.coordinator.rebalance.protocols."),
+    };
+
+    return reasons[type];
+}
+
 struct group_view_group *group_answered(const struct group_batch *b, struct bytes name,
                                         enum kafka_error error, struct bytes message)
 {
@@ -415,7 +432,8 @@ struct group_view_group *group_answered(const struct group_batch *b, struct byte
         return g;
     }
     g->error = error;
-    g->error_message = message;
+    g->error_message =
+        error == KAFKA_UNSUPPORTED_VERSION && message.len == 0 ? why_unsupported(g->type) : message;
     b->view->unsettled = b->view->unsettled || passes(error);
     return NULL;
 }

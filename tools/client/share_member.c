@@ -79,8 +79,10 @@ static enum err take_error(struct share_member *m, const struct share_group_hear
         m->coordinator = -1;
         return fail(ERR_AGAIN, "the group's coordinator is not available: %s", info->name);
     }
+    bool is_off = rs->error_code == KAFKA_UNSUPPORTED_VERSION && rs->error_message.len == 0;
+
     return client_refused(m->client, "cannot join the share group", rs->error_code,
-                          rs->error_message);
+                          is_off ? SHARE_GROUPS_OFF : rs->error_message);
 }
 
 enum err share_member_maintain(struct share_member *m, uint64_t now_us)

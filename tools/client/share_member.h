@@ -6,6 +6,10 @@
 
 #include "tools/client/client.h"
 
+/* Explains UNSUPPORTED_VERSION in the responses that have no message for it. */
+#define SHARE_GROUPS_OFF \
+    BYTES("Share groups are turned off. Turn them on with 'weir feature set share.version=2'.")
+
 struct share_member {
     struct client *client;
     struct bytes group, topic; /* borrowed */

@@ -42,9 +42,12 @@ static void print_plan(const struct cli *c, const struct group_view *v, FILE *to
     for (int32_t i = 0; i < v->count; i++) {
         const struct group_view_group *g = &v->groups[i];
         int32_t commits = count_commits(c, g);
-        (void)fprintf(to, "%.*s: %s, %.*s, %d committed offset%s\n",
-                      BYTES_ARG(cli_plain(c->arena, g->name)), group_type_name(g->type),
-                      BYTES_ARG(g->state), commits, commits == 1 ? "" : "s");
+        struct bytes offsets =
+            g->error != KAFKA_NONE && commits == 0
+                ? BYTES("committed offsets unknown")
+                : arena_format(c->arena, "%d committed offset%s", commits, commits == 1 ? "" : "s");
+        (void)fprintf(to, "%.*s: %s, %.*s, %.*s\n", BYTES_ARG(cli_plain(c->arena, g->name)),
+                      group_type_name(g->type), BYTES_ARG(g->state), BYTES_ARG(offsets));
     }
 }
 
@@ -213,6 +216,10 @@ int command_group_delete(struct cli *c)
         return exit;
     }
     int failed = group_view_tell(c, &v, &exit);
+    /* A group whose protocol is off cannot be described, but it can be deleted. */
+    for (int32_t i = 0; i < v.count && !cli_has(c, CLI_OPT_TOPIC); i++) {
+        failed -= v.groups[i].error == KAFKA_UNSUPPORTED_VERSION;
+    }
     if (v.count == 0) {
         return failed > 0 ? exit : cli_fail(c, CLI_OK, "no group matches, so nothing was deleted");
     }

@@ -228,7 +228,11 @@ static int print_look(struct lag *l)
     bool quiet = l->has_condition && l->matched == 0 && c->format == CLI_TABLE;
     exit = quiet ? cli_table_drop(t) : cli_table_end(t);
     if (c->format == CLI_TABLE && !l->has_condition && v->count > 0) {
-        (void)printf("%.*s\n", BYTES_ARG(group_total_text(c->arena, &l->sum)));
+        bool is_unknown = failed > 0 && l->sum.lag < 0 && l->sum.unmeasured == 0;
+        struct bytes total =
+            is_unknown ? BYTES("total unknown") : group_total_text(c->arena, &l->sum);
+
+        (void)printf("%.*s\n", BYTES_ARG(total));
     }
     if (exit == CLI_OK && fflush(stdout) != 0) {
         return CLI_REFUSED;

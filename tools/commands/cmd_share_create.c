@@ -483,6 +483,15 @@ static int check_not_sqs(struct cli *c, struct bytes group)
                           BYTES_ARG(group), BYTES_ARG(queue.name));
 }
 
+/* Fails before any topic is created if share groups are off, or the user may not describe the group. */
+static int check_group_readable(struct cli *c, struct bytes group)
+{
+    struct describe_share_group_offsets_response_topics known;
+    enum err e = share_group_describe(c, group, -1, &known);
+
+    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, group));
+}
+
 int command_share_create(struct cli *c)
 {
     static const struct cli_column columns[] = {
@@ -511,6 +520,7 @@ int command_share_create(struct cli *c)
     exit = exit == CLI_OK ? share_group_check_name(c, k.group.name) : exit;
     exit = exit == CLI_OK ? check_not_sqs(c, k.group.name) : exit;
     exit = exit == CLI_OK ? plan_settings(&k) : exit;
+    exit = exit == CLI_OK ? check_group_readable(c, k.group.name) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
