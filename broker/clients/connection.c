@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/clients/request_order.h"
 #include "broker/core/close_watch.h"
 #include "broker/core/node.h"
 #include "broker/image/image.h"
@@ -82,7 +83,7 @@ void connection_resume(struct connection *c)
 {
     struct connections *cs = c->core->connections;
     bool waits = c->stash.at != NULL || c->granted > 0 || (c->interest & ENV_READABLE) == 0 ||
-                 transport_has_buffered(&c->transport);
+                 transport_has_buffered(&c->transport) || c->deferred_count > 0;
 
     if (c->open && waits && !list_linked(&c->resume_link)) {
         list_add_last(&cs->resume, &c->resume_link);
@@ -338,6 +339,9 @@ void connection_exchange_done(struct exchange *e)
     connection_pause(c, (uint64_t)e->rq.throttle_ms * US_PER_MS);
     c->fetch_queued_us = e->rq.fetch_queued_us;
     connection_move_note(c, e);
+    if (c->deferred_count > 0) {
+        connection_resume(c);
+    }
     if (!c->serves_alone || connection_login_answered(c, e)) {
         connection_advance(c);
     }
@@ -412,7 +416,10 @@ void connections_go_on(struct core *core)
     for (size_t left = cs->resume.len; left > 0 && cs->resume.len > 0; left--) {
         struct list_link *link = list_take_first(&cs->resume);
         struct connection *c = CONTAINER_OF(link, struct connection, resume_link);
-        connection_go_on(c);
+        request_order_resume(c);
+        if (c->open) {
+            connection_go_on(c);
+        }
         connection_watch(c);
     }
 }

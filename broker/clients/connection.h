@@ -119,6 +119,7 @@ struct connection {
     struct list close_watches; /* broker/core/close_watch.h */
 
     struct list exchanges; /* in order; the first may be running */
+    int deferred_count;    /* those of them that have not started (request_order.h) */
     /* Replies in order: small ones copied together, then exchanges that are too large for that. */
     struct connection_small {
         uint8_t *at; /* NULL: none */

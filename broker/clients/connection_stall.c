@@ -4,10 +4,23 @@
  */
 #include "broker/clients/connection.h"
 
+/* A client can keep its deferred requests waiting for as long as it likes, with a slow fetch. */
+static bool defers_much(const struct connection *c)
+{
+    size_t bytes = 0;
+
+    list_for_each (&c->exchanges, link) {
+        const struct exchange *e = CONTAINER_OF(link, struct exchange, link);
+
+        bytes += e->deferred_frame.at != NULL ? e->charged : 0;
+    }
+    return bytes > CONNECTION_STALL_BYTES;
+}
+
 static bool holds_budget(const struct connection *c)
 {
     return (c->frame.at != NULL && !timer_pending(&c->pause_timer)) || c->output_bytes > 0 ||
-           c->unsent_charged > 0;
+           c->unsent_charged > 0 || defers_much(c);
 }
 
 /* True if the list has a response with attached data, to a request that is at least one stall period old. */

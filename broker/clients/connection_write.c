@@ -14,6 +14,7 @@
 #include "broker/clients/connection.h"
 
 #include "base/mem.h"
+#include "broker/clients/request_order.h"
 
 enum { SMALL_REPLY_BYTES = 2048, SMALL_BYTES_MIN = 1024 };
 
@@ -93,10 +94,13 @@ static void exchanges_drop(struct connection *c)
         e->connection = NULL;
         e->rq.login = NULL;
         e->rq.abandoned = true;
-        if (e->state != EXCHANGE_RUNNING) {
+        if (e->deferred_frame.at != NULL) {
+            request_order_drop(e);
+        } else if (e->state != EXCHANGE_RUNNING) {
             exchange_free(e);
         }
     }
+    c->deferred_count = 0;
 }
 
 void connection_output_drop(struct connection *c)

@@ -19,6 +19,7 @@
 #include "broker/clients/admission.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
+#include "broker/clients/request_order.h"
 #include "broker/clients/tls_change.h"
 #include "broker/core/node.h"
 #include "broker/security/audit.h"
@@ -263,6 +264,13 @@ void dispatch_serve(struct exchange *e, struct bytes frame)
     request_release(rq);
 }
 
+void dispatch_start(struct exchange *e, struct bytes frame)
+{
+    if (!admission_wait(e, frame)) {
+        dispatch_serve(e, frame);
+    }
+}
+
 void dispatch_request(struct exchange *e, struct bytes frame)
 {
     struct request *rq = &e->rq;
@@ -305,7 +313,7 @@ void dispatch_request(struct exchange *e, struct bytes frame)
     }
     exchange_charge_arena(e);
     exchange_allow_answer(e);
-    if (!admission_wait(e, frame)) {
-        dispatch_serve(e, frame);
+    if (!request_order_defer(e, frame)) {
+        dispatch_start(e, frame);
     }
 }

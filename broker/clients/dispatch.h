@@ -8,3 +8,5 @@
 void dispatch_request(struct exchange *e, struct bytes frame);
 /* What is left to do for a decoded request: broker/clients/admission.h. */
 void dispatch_serve(struct exchange *e, struct bytes frame);
+/* Continues with a decoded request whose turn on its connection has come (request_order.h). */
+void dispatch_start(struct exchange *e, struct bytes frame);

@@ -30,7 +30,8 @@ struct exchange {
     struct list_link link;    /* in the connection's order */
     struct list_link running; /* connections->running, while RUNNING */
     struct arena arena;
-    uint8_t *frame; /* the request's bytes, unless they are in the arena; owned */
+    uint8_t *frame;              /* the request's bytes, unless they are in the arena; owned */
+    struct bytes deferred_frame; /* not null: it has not started yet (request_order.h) */
     size_t charged;
     uint8_t *reply; /* encoded part of the reply: `small`, or owned */
     struct env_slice *slices, one_slice;

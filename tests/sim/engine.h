@@ -10,6 +10,7 @@
  *
  * HANDLERS  ApiVersions version 0..2 answers at once. Metadata answers when engine_release() says so. Fetch
  *           answers with records that are attached, not copied. Produce answers at once, acks=0 not at all.
+ *           ListGroups answers at once.
  */
 #pragma once
 
@@ -22,6 +23,7 @@
 #include "schema/api_versions.h"
 #include "schema/dispatch.h"
 #include "schema/fetch.h"
+#include "schema/list_groups.h"
 #include "schema/metadata.h"
 #include "schema/produce.h"
 #include "tests/sim/env_sim.h"
@@ -103,6 +105,12 @@ static inline void engine_metadata(struct request *rq, const void *in, void *out
     request_hold(rq);
 }
 
+static inline void engine_list_groups(struct request *rq, const void *in, void *out)
+{
+    (void)rq, (void)in, (void)out;
+    engine_seen()->served++;
+}
+
 /* Two partitions: "first" in two ranges, "second" in one. */
 static inline void engine_fetch(struct request *rq, const void *in, void *out)
 {
@@ -157,8 +165,13 @@ static inline const struct dispatch_row *engine_api_find(int16_t key)
          .response_bytes = sizeof(struct produce_response),
          .handle = engine_produce,
          .throttle_offset = -1},
+        {.request_bytes = sizeof(struct list_groups_request),
+         .response_bytes = sizeof(struct list_groups_response),
+         .handle = engine_list_groups,
+         .throttle_offset = -1},
     };
-    static const int16_t keys[] = {API_API_VERSIONS, API_METADATA, API_FETCH, API_PRODUCE};
+    static const int16_t keys[] = {API_API_VERSIONS, API_METADATA, API_FETCH, API_PRODUCE,
+                                   API_LIST_GROUPS};
 
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         if (keys[i] == key) {
