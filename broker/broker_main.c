@@ -17,6 +17,7 @@
 #include "broker/config/memory_shares.h"
 #include "broker/controller/readiness.h"
 #include "broker/http/http_listeners.h"
+#include "broker/image/features.h"
 #include "broker/node_life.h"
 #include "broker/objects/object_store.h"
 
@@ -306,7 +307,10 @@ int broker_main(const struct broker_options *options)
     return code;
 }
 
-enum err broker_check_store(struct env *env, struct arena *arena, const struct config *config)
+enum err broker_check_settings(struct env *env, struct arena *arena, const struct config *config)
 {
+    int16_t levels[KAFKA_FEATURE_COUNT];
+
+    TRY(features_initial(config, levels));
     return object_store_check_settings(env, arena, config);
 }

@@ -23,5 +23,6 @@ enum { BROKER_EXIT_OK = 0, BROKER_EXIT_FAILED = 1, BROKER_EXIT_USAGE = 2 };
  *
  * Returns the exit code; why it failed stands in a log line. */
 int broker_main(const struct broker_options *options);
-/* Validates the object store's settings, which config_complete() does not. It creates nothing and sends no request. ERR_USAGE, ERR_NOMEM. */
-enum err broker_check_store(struct env *env, struct arena *arena, const struct config *config);
+/* Validates what config_complete() does not: the object store's settings and weir.initial.features.
+ * It creates nothing and sends no request. ERR_USAGE, ERR_NOMEM. */
+enum err broker_check_settings(struct env *env, struct arena *arena, const struct config *config);

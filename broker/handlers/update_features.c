@@ -40,7 +40,8 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         (!upgrade && (u->upgrade_type < UPGRADE || u->upgrade_type > UNSAFE_DOWNGRADE))) {
         return arena_format(rq->arena, "%d is not a valid upgrade type", u->upgrade_type);
     }
-    if (bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) &&
+    if ((bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) ||
+         bytes_equal(u->feature, BYTES("kraft.version"))) &&
         u->max_version_level == 0) {
         return BYTES_NULL; /* disables a Kafka feature that Weir lacks: nothing to do */
     }
@@ -61,6 +62,9 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
     }
     bool lower = u->max_version_level < feature_level(f, now);
     bool may_lower = rq->version >= TYPES_FROM ? !upgrade : u->allow_downgrade;
+    if (rq->version >= TYPES_FROM && !upgrade && u->max_version_level > feature_level(f, now)) {
+        return BYTES("it is at a lower level, but the request asks for a downgrade");
+    }
     return lower && !may_lower
                ? BYTES("it is at a higher level, and the request does not allow a downgrade")
                : BYTES_NULL;

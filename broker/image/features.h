@@ -77,5 +77,7 @@ const struct feature *feature_next(int *at);
 const struct feature *feature_find(struct bytes name);
 /* Returns the highest enum feature_level that this node accepts. This is the level of its build, capped by weir.feature.level.max. */
 int16_t feature_level_supported(const struct config *config);
+/* Parses weir.initial.features. A feature that it does not name gets -1. Returns ERR_USAGE if the setting is invalid. */
+enum err features_initial(const struct config *config, int16_t levels[KAFKA_FEATURE_COUNT]);
 /* Returns the feature's current level, or its initial level if `image` is NULL. */
 int16_t feature_level(const struct feature *f, const struct image *image);

@@ -244,6 +244,7 @@ static void change_arrived(struct core *on, struct message *message)
         e = metadata_writer_error(&m->writer);
     }
     if (e == OK && metadata_writer_record_count(&m->writer) > 0) {
+        metadata_level_add_initial(m);
         e = commit(m);
     }
     metadata_writer_drop(&m->writer);

@@ -70,6 +70,8 @@ struct metadata {
         struct timer timer;
         int32_t
             logged_limit; /* id of the node that the log last named as preventing a higher level */
+        int16_t initial[KAFKA_FEATURE_COUNT]; /* weir.initial.features; -1: not named */
+        bool began_empty;                     /* a single node that started with an empty log */
         bool under_way;
         bool
             unlogged; /* on a single node: the image has a level that is not yet in the metadata log */

@@ -111,6 +111,45 @@ void metadata_level_review(struct metadata *m)
     metadata_submit(m->core, &m->level.change);
 }
 
+static bool is_new_cluster(const struct metadata *m)
+{
+    if (m->level.began_empty) {
+        return m->level.unlogged;
+    }
+    bool is_new = image_feature_level(m->draft) == 0 && image_topic_count(m->draft) == 0;
+
+    for (int32_t i = 0; is_new && i < image_broker_count(m->draft); i++) {
+        is_new = image_broker_at(m->draft, i)->epoch < 0;
+    }
+    return is_new;
+}
+
+void metadata_level_add_initial(struct metadata *m)
+{
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
+        if (m->level.initial[f] >= 0 && is_new_cluster(m) &&
+            metadata_writer_error(&m->writer) == OK) {
+            /* UpdateFeatures may have set the level already, even in this batch. */
+            int16_t level =
+                image_kafka_feature(image_edit_image(metadata_writer_edit(&m->writer)), f);
+
+            metadata_put_kafka_feature(m, f, (int16_t)(level >= 0 ? level : m->level.initial[f]));
+        }
+    }
+}
+
+static enum err open_initial(struct metadata *m, struct image_edit *edit)
+{
+    TRY(features_initial(m->core->config, m->level.initial));
+    m->level.began_empty = !replica_is_replicated(&m->replica) && plog_end(m->replica.log) == 0;
+    for (enum kafka_feature f = GROUP_VERSION_FEATURE; f < KAFKA_FEATURE_COUNT; f++) {
+        if (m->level.began_empty && m->level.initial[f] >= 0) {
+            image_edit_kafka_feature(edit, f, m->level.initial[f]);
+        }
+    }
+    return OK;
+}
+
 enum err metadata_level_open(struct metadata *m, struct image_edit *edit)
 {
     const struct image *image = image_edit_image(edit);
@@ -122,6 +161,7 @@ enum err metadata_level_open(struct metadata *m, struct image_edit *edit)
                     "and the level cannot be lowered: remove the setting or raise it",
                     own, level);
     }
+    TRY(open_initial(m, edit));
     m->level.timer.fire = timer_fired;
     m->level.logged_limit = -1;
     if (!replica_is_replicated(&m->replica) && level < supported_by_all(m->core, image)) {

@@ -71,6 +71,62 @@ static enum kafka_error describe_progress(struct trio *t, const struct caller *c
     return out.groups.at[0].error_code;
 }
 
+static void restart_all(struct trio *t, const char *initial_features)
+{
+    for (int node = 0; node < t->count; node++) {
+        trio_down(t, node);
+    }
+    for (int node = 0; node < t->count; node++) {
+        trio_set(t->at[node].config, "weir.initial.features", initial_features);
+        trio_up(t, node);
+    }
+    sim_run_for(t->sim, 10 * (uint64_t)SECOND_US);
+}
+
+TEST(initial_levels_are_stored_once_and_only_in_a_new_cluster)
+{
+    static const char *const settings[] = {
+        "weir.initial.features", "group.version=0, share.version = 0,transaction.version=1", NULL};
+
+    for (int count = 1; count <= TRIO_NODES; count += 2) {
+        struct trio t = {.count = count, .settings = settings, .arena = arena};
+
+        trio_start(&t);
+        check_served(&t, false, false);
+        CHECK_EQ(update(&t, 1, 0, UPGRADE, false), KAFKA_NONE); /* a single node's first batch */
+        restart_all(&t, "group.version=0,streams.version=0");
+        check_served(&t, true, false);
+        CHECK_EQ(update(&t, 1, 2, UPGRADE, false), KAFKA_NONE);
+        CHECK_EQ(image_kafka_feature(trio_image(&t, 0), TRANSACTION_VERSION_FEATURE), 1);
+        CHECK(feature_is_on(trio_image(&t, 0), STREAMS_VERSION_FEATURE));
+        trio_free(&t);
+    }
+}
+
+TEST(invalid_initial_levels_are_rejected)
+{
+    static const char *const invalid[] = {"group.version",
+                                          "=0",
+                                          "metadata.version=33",
+                                          "group.version=",
+                                          "group.version=2,share.version=0",
+                                          "group.version=-1",
+                                          "group.version=0,group.version=1"};
+    int16_t levels[KAFKA_FEATURE_COUNT];
+    struct config *config;
+
+    CHECK_OK(config_new(&config));
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
+        trio_set(config, "weir.initial.features", invalid[i]);
+        CHECK_EQ(features_initial(config, levels), ERR_USAGE);
+    }
+    trio_set(config, "weir.initial.features", "group.version=0");
+    CHECK_OK(features_initial(config, levels));
+    trio_set(config, "weir.feature.level.max", "3");
+    CHECK_EQ(features_initial(config, levels), ERR_USAGE);
+    config_free(config);
+}
+
 TEST(features_are_turned_off_on_every_node_until_they_are_turned_on)
 {
     struct trio t = {.count = 3, .arena = arena};
@@ -84,13 +140,8 @@ TEST(features_are_turned_off_on_every_node_until_they_are_turned_on)
     check_served(&t, false, false);
     CHECK_EQ(describe_progress(&t, &user), KAFKA_UNSUPPORTED_VERSION);
     CHECK(describe_progress(&t, NULL) != KAFKA_UNSUPPORTED_VERSION); /* as for a backup */
-    for (int node = 0; node < t.count; node++) {
-        trio_down(&t, node);
-    }
-    for (int node = 0; node < t.count; node++) {
-        trio_up(&t, node);
-    }
-    sim_run_for(t.sim, 10 * (uint64_t)SECOND_US);
+    CHECK_EQ(update(&t, 1, 0, DOWNGRADE, false), KAFKA_INVALID_UPDATE_VERSION);
+    restart_all(&t, "");
     check_served(&t, false, false);
     CHECK_EQ(update(&t, 0, 1, UPGRADE, false), KAFKA_NONE);
     check_served(&t, false, true);

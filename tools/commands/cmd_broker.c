@@ -268,7 +268,7 @@ int command_config_check(struct cli *c)
     }
     int exit = take_all(c, config, c->arguments[0], "");
     if (exit == CLI_OK) {
-        exit = refused(c, broker_check_store(c->env, c->arena, config), "settings");
+        exit = refused(c, broker_check_settings(c->env, c->arena, config), "settings");
     }
     if (exit == CLI_OK) {
         struct bytes ignored = config_ignored(config, c->arena);
