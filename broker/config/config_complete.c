@@ -86,8 +86,10 @@ static enum err one_directory(struct config *c, enum config_key key)
     char path[ENV_PATH_BYTES];
 
     if (dirs.count > 1) {
-        return fail(ERR_USAGE, "%s lists %d directories, but only one is supported", name,
-                    dirs.count);
+        return fail(ERR_USAGE,
+                    "%s lists %d directories, but only one is supported: combine the disks into "
+                    "one volume, or run one broker per disk",
+                    name, dirs.count);
     }
     if (dirs.count == 0) {
         return OK;

@@ -9,6 +9,7 @@
 #include "broker/controller/reassignment.h"
 
 #include "broker/core/node.h"
+#include "broker/image/cordon.h"
 #include "broker/replica/replica_id.h"
 
 struct replicas {
@@ -115,6 +116,11 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
             *message = arena_format(arena, "Broker %d is not registered.", r->brokers[i]);
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
         }
+        if (cordon_is_set(metadata_draft(m), b->id) &&
+            find(&r->topic->partitions[r->partition], b->id) < 0) {
+            *message = arena_format(arena, CORDON_REFUSAL, b->id);
+            return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+        }
         if (is_in(r->brokers, i, r->brokers[i])) {
             *message = arena_format(arena, "Broker %d is listed twice.", r->brokers[i]);
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
@@ -167,9 +173,8 @@ enum kafka_error reassignment_put(struct metadata *m, const struct reassignment 
         return error;
     }
     if (r->keep_count && target.count != count_now(old)) {
-        *message = arena_format(
-            arena, "The reassignment would change the replication factor from %d to %d.",
-            count_now(old), target.count);
+        *message = arena_format(arena, "The replication factor is changed from %d to %d",
+                                count_now(old), target.count);
         return KAFKA_INVALID_REPLICATION_FACTOR;
     }
     if (!plan(m, &target, old, &to)) {

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "broker/core/node.h"
+#include "broker/image/cordon.h"
 #include "broker/queues/share_stop.h"
 #include "broker/security/node_tls.h"
 #include "broker/tiering/tiering.h"
@@ -207,6 +208,7 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
     }
     struct describe_log_dirs_response_result *dir = &out->results.at[0];
     dir->log_dir = bytes_of(rq->core->node->data_dir);
+    dir->is_cordoned = rq->image != NULL && cordon_is_set(rq->image, rq->core->node->broker_id);
     dir->topics = describe_log_dirs_response_topics_new(rq->arena, most);
     for (int32_t i = 0; i < most && count < dir->topics.len; i++) {
         const struct image_topic *topic =
