@@ -123,8 +123,8 @@ enum kafka_error partition_check_epoch(const struct partition *p, int32_t curren
                : partition_check_reader(p, current_leader_epoch);
 }
 
-bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
-                         int64_t *end_offset)
+static bool find_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+                           int64_t *end_offset)
 {
     *found_epoch = epoch;
     if (epoch == -1 || epoch > p->replica.role.epoch) {
@@ -141,6 +141,27 @@ bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *foun
         partition_remote_epoch_end(p, &log, epoch, found_epoch, end_offset);
     }
     return true;
+}
+
+/* Kafka's first epoch is 0, and applications name it when they seek. A replicated log has no records below ELECTED_EPOCH_MIN, so such an
+ * epoch stands for that of the oldest record. After a forced recovery or a restore, the records of epoch 0 may really be lost. */
+bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+                         int64_t *end_offset)
+{
+    enum { ELECTED_EPOCH_MIN = 2, RECOVERED_EPOCH_MIN = 1000 };
+    struct remote_log log = {0};
+
+    if (!find_epoch_end(p, epoch, found_epoch, end_offset)) {
+        return false;
+    }
+    if (epoch < 0 || epoch >= ELECTED_EPOCH_MIN || !replica_is_replicated(&p->replica) ||
+        (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) || *end_offset != log.start) {
+        return true;
+    }
+    int32_t oldest = partition_epoch_at(p, log.start), unused;
+
+    *found_epoch = epoch;
+    return oldest >= RECOVERED_EPOCH_MIN || find_epoch_end(p, oldest, &unused, end_offset);
 }
 
 /* ---- progress ---- */
