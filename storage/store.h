@@ -113,6 +113,8 @@ size_t store_flushes_waiting(const struct store *s);
 bool store_is_compacting(const struct store *s);
 /* The compaction under way may take the whole disk, or no longer. Each begins gently. */
 void store_compaction_hurry(struct store *s, bool hurry);
+/* Replaces plog_compaction.io_bytes_per_second for the running compaction, if any. Its current pause is adjusted too. */
+void store_compaction_limit(struct store *s, double io_bytes_per_second);
 
 /* Does any core append? While one does, consumers that read a backlog from the disk take turns on the backlog lane. */
 void store_disk_busy_set(struct store *s, bool is_busy);

@@ -6,7 +6,7 @@
 #include "broker/clients/tls_change.h"
 
 #include "broker/clients/dispatch.h"
-#include "broker/config/listener_protocol.h"
+#include "broker/clients/local_settings.h"
 #include "broker/controller/alter_config.h"
 #include "broker/core/node.h"
 #include "broker/security/access.h"
@@ -69,7 +69,7 @@ static struct config_alteration alteration_at(const struct request *rq, int32_t 
                : increment_of(rq->arena, &incremental->resources.at[i]);
 }
 
-static void refuse(struct request *rq, int32_t resource, struct bytes why)
+static void refuse(struct request *rq, int32_t resource, enum kafka_error error, struct bytes why)
 {
     struct alter_configs_response *whole = rq->out;
     struct incremental_alter_configs_response *incremental = rq->out;
@@ -87,16 +87,16 @@ static void refuse(struct request *rq, int32_t resource, struct bytes why)
 
         if (rq->api_key == API_ALTER_CONFIGS) {
             whole->responses.at[i] =
-                (struct alter_configs_response_resource){.error_code = KAFKA_INVALID_REQUEST,
+                (struct alter_configs_response_resource){.error_code = error,
                                                          .error_message = message,
                                                          .resource_type = a.type,
                                                          .resource_name = a.name};
         } else {
-            incremental->responses.at[i] = (struct incremental_alter_configs_response_resource){
-                .error_code = KAFKA_INVALID_REQUEST,
-                .error_message = message,
-                .resource_type = a.type,
-                .resource_name = a.name};
+            incremental->responses.at[i] =
+                (struct incremental_alter_configs_response_resource){.error_code = error,
+                                                                     .error_message = message,
+                                                                     .resource_type = a.type,
+                                                                     .resource_name = a.name};
         }
     }
     rq->holds = 1;
@@ -105,61 +105,15 @@ static void refuse(struct request *rq, int32_t resource, struct bytes why)
 
 /* ---- inspecting a change ---- */
 
-/* The name of a setting that would be stored without taking effect; null if there is none. */
-static struct bytes first_static_setting(const struct config_alteration *a)
-{
-    for (int32_t i = 0; i < a->count; i++) {
-        enum config_key key = config_listener_key(a->alters[i].key);
-
-        if (a->alters[i].operation != ALTER_DELETE &&
-            config_is_listener_security(a->alters[i].key) && !listener_tls_reloads(key) &&
-            key != CONFIG_SSL_KEYSTORE_TYPE && key != CONFIG_SSL_TRUSTSTORE_TYPE) {
-            return a->alters[i].key;
-        }
-    }
-    return BYTES_NULL;
-}
-
-static bool names_tls_listener(const struct core *c, struct bytes name, enum config_key key)
-{
-    const struct endpoints *own = &c->node->endpoints;
-    int count = own->count + own->count_controllers;
-
-    for (int i = 0; i <= count; i++) {
-        struct bytes listener = i < count ? own->listeners[i].name : controller_listener(c->config);
-
-        if (listener_setting_is(name, listener, BYTES_NULL, key) &&
-            security_protocol_has_tls(listener_protocol(c->config, listener))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The name of a setting that is meant to keep clients out, but applies to no listener of this node; null if there is none. */
-static struct bytes first_unused_protection(const struct core *c, const struct config_alteration *a)
-{
-    for (int32_t i = 0; i < a->count; i++) {
-        enum config_key key = config_listener_key(a->alters[i].key);
-
-        if (a->alters[i].operation != ALTER_DELETE &&
-            (key == CONFIG_SSL_CLIENT_AUTH || key == CONFIG_WEIR_SSL_CRL_LOCATION) &&
-            !names_tls_listener(c, a->alters[i].key, key)) {
-            return a->alters[i].key;
-        }
-    }
-    return BYTES_NULL;
-}
-
 static bool changes_tls(const struct config_alteration *a)
 {
     bool found = false;
 
     for (int32_t i = 0; i < a->count; i++) {
-        found = found || listener_tls_reloads(config_listener_key(a->alters[i].key));
+        found = found || listener_tls_reloads_name(a->alters[i].key);
     }
     for (int32_t i = 0; i < a->put_count; i++) {
-        found = found || listener_tls_reloads(config_listener_key(a->puts[i].key));
+        found = found || listener_tls_reloads_name(a->puts[i].key);
     }
     return found;
 }
@@ -172,37 +126,23 @@ static void validated(void *owner, enum err e, const char *reason)
     struct request *rq = &c->e->rq;
 
     if (e != OK) {
-        refuse(rq, c->resource, arena_format(rq->arena, "Invalid TLS settings for %s.", reason));
+        refuse(rq, c->resource, KAFKA_INVALID_REQUEST,
+               arena_format(rq->arena, "Invalid TLS settings for %s.", reason));
     } else {
         dispatch_serve(c->e, c->frame);
     }
 }
 
-/* Returns why the change is rejected without reading any file, or null. Sets *is_own if this broker must validate it. */
-static struct bytes refusal_of(struct request *rq, struct config_alteration *a, bool *is_own)
+/* Sets a->error if the change is rejected without reading any file. Returns true if this broker must validate its TLS settings. */
+static bool inspect(struct request *rq, struct config_alteration *a)
 {
-    struct bytes fixed = first_static_setting(a);
-    int64_t broker;
-
-    if (fixed.at != NULL) {
-        return arena_format(
-            rq->arena, "%.*s is read only at startup: change it in the configuration and restart.",
-            BYTES_ARG(fixed));
-    }
     alter_config_plan(a, rq->image, rq->core->config, rq->arena);
-    if (a->error != KAFKA_NONE || !changes_tls(a) || bytes_to_i64(a->name, &broker) != OK) {
-        return BYTES_NULL;
+    if (a->error != KAFKA_NONE) {
+        a->error = KAFKA_NONE; /* the handler rejects it, without failing the other resources */
+        return false;
     }
-    *is_own = broker == rq->core->node->broker_id;
-    struct bytes unused = *is_own ? first_unused_protection(rq->core, a) : BYTES_NULL;
-    if (unused.at != NULL) {
-        return arena_format(rq->arena,
-                            "%.*s would have no effect: it names no TLS listener of this broker.",
-                            BYTES_ARG(unused));
-    }
-    return *is_own || rq->to_controller
-               ? BYTES_NULL
-               : BYTES("TLS settings must be sent to the broker that they are for.");
+    local_settings_check(rq, a);
+    return rq->core->node->tls != NULL && changes_tls(a) && local_settings_are_own(rq, a);
 }
 
 static bool may_alter(const struct request *rq)
@@ -220,7 +160,7 @@ bool tls_change_wait(struct exchange *e, struct bytes frame)
     struct own_configs puts = {0};
 
     if ((rq->api_key != API_ALTER_CONFIGS && rq->api_key != API_INCREMENTAL_ALTER_CONFIGS) ||
-        rq->core->node->tls == NULL || rq->image == NULL || !may_alter(rq)) {
+        rq->image == NULL || !may_alter(rq)) {
         return false;
     }
     if (rq->handler_state != NULL) { /* second call, after validation */
@@ -229,11 +169,10 @@ bool tls_change_wait(struct exchange *e, struct bytes frame)
     }
     for (int32_t i = 0; i < resource_count(rq) && !rq->arena->exhausted; i++) {
         struct config_alteration a = alteration_at(rq, i);
-        bool is_own = false;
-        struct bytes why = a.type == RESOURCE_BROKER ? refusal_of(rq, &a, &is_own) : BYTES_NULL;
+        bool is_own = a.type == RESOURCE_BROKER && inspect(rq, &a);
 
-        if (why.at != NULL) {
-            refuse(rq, i, why);
+        if (a.error != KAFKA_NONE) {
+            refuse(rq, i, a.error, a.message);
             return true;
         }
         found.resource = is_own ? i : found.resource;
@@ -246,8 +185,10 @@ bool tls_change_wait(struct exchange *e, struct bytes frame)
     if (c != NULL) {
         *c = found;
     }
-    if (c == NULL || tls_validation_start(rq->core, puts, validated, c) != OK) {
-        refuse(rq, found.resource, BYTES("The broker cannot validate TLS settings now."));
+    if (c == NULL || rq->arena->exhausted ||
+        tls_validation_start(rq->core, puts, validated, c) != OK) {
+        refuse(rq, found.resource, KAFKA_INVALID_REQUEST,
+               BYTES("The broker cannot validate TLS settings now."));
     }
     return true;
 }

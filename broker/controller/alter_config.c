@@ -142,6 +142,9 @@ static bool check_value(struct plan *p, struct bytes key, struct bytes value)
         why = bytes_of(broker_config_unenforceable(key, value));
         valid = why.len == 0;
     }
+    if (!valid && bytes_starts_with(why, key)) { /* the reason names the setting itself */
+        return refuse_alteration(p, KAFKA_INVALID_CONFIG, why);
+    }
     if (!valid) {
         return refuse_alteration(p, KAFKA_INVALID_CONFIG,
                                  arena_format(p->arena,
@@ -373,6 +376,22 @@ static bool is_other_broker(struct plan *p, const struct image *image)
            bytes_equal(p->a->name, arena_format(p->arena, "%" PRId64, id));
 }
 
+/* An older node would report the new value without using it. */
+static bool check_feature_level(struct plan *p, const struct image *image)
+{
+    for (int32_t i = 0; i < p->a->count && !image_allows(image, FEATURE_LEVEL_4); i++) {
+        const struct config_alter *c = &p->a->alters[i];
+
+        if (c->operation != ALTER_DELETE && config_is_dynamic_from_level_4(config_find(c->key))) {
+            return refuse_alteration(
+                p, KAFKA_INVALID_REQUEST,
+                arena_format(p->arena, "Cannot change %.*s at run time: " FEATURE_LEVEL_ADVICE,
+                             BYTES_ARG(c->key)));
+        }
+    }
+    return true;
+}
+
 static bool plan_broker(struct plan *p, const struct image *image)
 {
     bool for_all = p->a->name.len == 0;
@@ -388,7 +407,7 @@ static bool plan_broker(struct plan *p, const struct image *image)
     } else {
         return false;
     }
-    if (!apply_all(p)) {
+    if (!check_feature_level(p, image) || !apply_all(p)) {
         return false;
     }
     struct own_configs next = {p->at, p->count};

@@ -54,6 +54,20 @@ static bool is_connection_limit(enum config_key key)
            key == CONFIG_MAX_CONNECTION_CREATION_RATE;
 }
 
+bool config_is_general_tls(enum config_key key)
+{
+    return key == CONFIG_SSL_CIPHER_SUITES || key == CONFIG_SSL_CLIENT_AUTH ||
+           key == CONFIG_SSL_ENABLED_PROTOCOLS ||
+           key == CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM;
+}
+
+bool config_is_dynamic_from_level_4(enum config_key key)
+{
+    return key == CONFIG_LOG_CLEANER_BACKOFF_MS || key == CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE ||
+           key == CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND ||
+           key == CONFIG_PRODUCER_ID_EXPIRATION_MS || config_is_general_tls(key);
+}
+
 bool config_is_dynamic(enum config_key key)
 {
     const struct config_info *info = config_info(key);
@@ -63,6 +77,7 @@ bool config_is_dynamic(enum config_key key)
     }
     return info->use == CONFIG_STORED || info->mode == CONFIG_DYNAMIC_ONLY ||
            info->topic_key != NULL || is_group_default(info->name) || is_connection_limit(key) ||
+           config_is_dynamic_from_level_4(key) ||
            key == CONFIG_REMOTE_LOG_MANAGER_COPY_MAX_BYTES_PER_SECOND ||
            key == CONFIG_REMOTE_LOG_MANAGER_FETCH_MAX_BYTES_PER_SECOND ||
            key == CONFIG_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS ||

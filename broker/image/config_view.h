@@ -34,6 +34,10 @@ struct config_view config_view_of(const struct config *c, const struct image *i)
 
 /* May this key of brokers be changed while they run: what comes of it is asked for by a view, or nothing does. */
 bool config_is_dynamic(enum config_key key);
+/* True for the dynamic settings that nodes below FEATURE_LEVEL_4 read only at startup. */
+bool config_is_dynamic_from_level_4(enum config_key key);
+/* True for the ssl.* settings that can be changed without a listener prefix, for all TLS listeners of a broker. */
+bool config_is_general_tls(enum config_key key);
 /* What is said at one level; BYTES_NULL: nothing. */
 struct bytes config_view_at(const struct config_view *v, enum config_key key,
                             enum config_level level);

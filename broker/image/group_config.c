@@ -183,11 +183,13 @@ enum err group_config_check(const struct config_view *v, enum group_config_key k
     bool right = config_number(info->type, value, &number);
     ASSERT(right);
     if (number < least) {
-        *why = arena_format(arena, "Value must be at least %" PRId64 " (%s)", least, info->least);
+        *why = arena_format(arena, "%s must be greater than or equal to %s (%" PRId64 ")",
+                            info->name, info->least, least);
         return ERR_USAGE;
     }
     if (number > most) {
-        *why = arena_format(arena, "Value must be no more than %" PRId64 " (%s)", most, info->most);
+        *why = arena_format(arena, "%s must be less than or equal to %s (%" PRId64 ")", info->name,
+                            info->most, most);
         return ERR_USAGE;
     }
     return OK;
@@ -228,7 +230,7 @@ enum err group_configs_check(const struct config_view *v, struct own_configs own
     for (size_t i = 0; i < COUNT_OF(pairs); i++) {
         if (group_config_number(v, own, pairs[i].session) <=
             group_config_number(v, own, pairs[i].heartbeat)) {
-            *why = arena_format(arena, "%s must be larger than %s",
+            *why = arena_format(arena, "%s must be greater than %s",
                                 group_config_info(pairs[i].session)->name,
                                 group_config_info(pairs[i].heartbeat)->name);
             return ERR_USAGE;

@@ -9,9 +9,9 @@
 #include "broker/partition/maintenance.h"
 
 #include "base/log.h"
-#include "broker/config/config.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/node.h"
+#include "broker/image/config_view.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/partition.h"
@@ -29,9 +29,16 @@ enum {
     ALONE_US = 10 * 1000 * 1000,
 };
 
+static int64_t setting(const struct core *c, enum config_key key)
+{
+    struct config_view view = config_view_of(c->config, c->image);
+
+    return config_view_i64(&view, key);
+}
+
 static uint64_t us_of(const struct core *c, enum config_key key)
 {
-    return (uint64_t)MIN(config_i64(c->config, key), INT64_MAX / US_PER_MS) * US_PER_MS;
+    return (uint64_t)MIN(setting(c, key), INT64_MAX / US_PER_MS) * US_PER_MS;
 }
 
 /* Returns the round's next partition, or NULL at its end. The next call then starts a new round. */
@@ -128,7 +135,7 @@ static uint64_t expire_producers(struct core *c, struct core_chore *chore)
 {
     struct maintenance_round *r = CONTAINER_OF(chore, struct maintenance_round, chore);
     int64_t before_ms =
-        store_now(c->store).earliest_ms - config_i64(c->config, CONFIG_PRODUCER_ID_EXPIRATION_MS);
+        store_now(c->store).earliest_ms - setting(c, CONFIG_PRODUCER_ID_EXPIRATION_MS);
 
     for (int n = PARTITIONS_PER_RUN; n > 0; n--) {
         struct list_link *link = take_next(r);
@@ -147,10 +154,12 @@ static uint64_t expire_producers(struct core *c, struct core_chore *chore)
 /* This core's share of the node's compaction I/O limit. */
 static double io_bytes_per_second(const struct core *c)
 {
+    struct config_view view = config_view_of(c->config, c->image);
+    enum config_level from;
     char text[64];
 
-    return bytes_to_cstr(config_text(c->config, CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND), text,
-                         sizeof(text)) == OK
+    return bytes_to_cstr(config_view_text(&view, CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND, &from),
+                         text, sizeof(text)) == OK
                ? strtod(text, NULL) / node_core_count(c->node)
                : 0;
 }
@@ -177,7 +186,7 @@ static void compact(struct partition *p)
 {
     const struct topic_settings *s = &p->settings;
     const struct core *c = p->core;
-    int64_t keys_bytes = config_i64(c->config, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
+    int64_t keys_bytes = setting(c, CONFIG_LOG_CLEANER_DEDUPE_BUFFER_SIZE);
     int64_t retention_ms_min = replica_is_replicated(&p->replica) ? lag_detection_ms(c) : 0;
     struct plog_compaction how = {
         .min_lag_ms = s->min_compaction_lag_ms,
@@ -269,6 +278,21 @@ void maintenance_start(struct core *c)
     begin(c, &c->maintenance.in_sync, look_at_some);
     if (config_bool(c->config, CONFIG_LOG_CLEANER_ENABLE)) {
         begin(c, &c->maintenance.compaction, compaction_begins);
+    }
+}
+
+void maintenance_image_changed(struct core *c, const struct image *old)
+{
+    struct config_view before = config_view_of(c->config, old);
+    struct core_chore *compaction = &c->maintenance.compaction.chore;
+
+    if (compaction->core == NULL) {
+        return;
+    }
+    store_compaction_limit(c->store, io_bytes_per_second(c));
+    if (setting(c, CONFIG_LOG_CLEANER_BACKOFF_MS) <
+        config_view_i64(&before, CONFIG_LOG_CLEANER_BACKOFF_MS)) {
+        core_chore_wake(compaction);
     }
 }
 

@@ -12,6 +12,8 @@ struct partition;
 
 void maintenance_start(struct core *c);
 void maintenance_stop(struct core *c);
+/* Applies changed log.cleaner.* settings to the running compaction, and to the wait for the next one. */
+void maintenance_image_changed(struct core *c, const struct image *old);
 /* Called when the disk is full. Runs retention now, and then every second until there is free space. */
 void maintenance_make_room(struct core *c);
 /* Milliseconds until retention next deletes records of the partition, assuming no further appends. INT64_MAX means never. */

@@ -628,8 +628,8 @@ static void followed(struct core *c, const struct image *image)
 
 void partitions_image_changed(struct core *c, const struct image *old)
 {
-    (void)old;
     partitions_reconcile(c, c->image);
+    maintenance_image_changed(c, old);
 }
 
 void partitions_reconcile(struct core *c, const struct image *image)

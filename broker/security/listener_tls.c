@@ -35,6 +35,12 @@ bool listener_tls_reloads(enum config_key key)
     return key == CONFIG_SSL_CLIENT_AUTH || key == CONFIG_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM;
 }
 
+bool listener_tls_reloads_name(struct bytes name)
+{
+    return listener_tls_reloads(config_listener_key(name)) ||
+           config_is_general_tls(config_find(name));
+}
+
 enum err listener_tls_settings(const struct config_view *v, struct bytes listener,
                                struct tls_settings *out)
 {

@@ -10,6 +10,8 @@ enum err listener_tls_settings(const struct config_view *v, struct bytes listene
                                struct tls_settings *out);
 /* Returns true if this setting can be changed at run time under a listener prefix, because the TLS reload applies it. */
 bool listener_tls_reloads(enum config_key key);
+/* Returns true if the TLS reload applies the dynamic setting with this name, which may have a listener prefix. */
+bool listener_tls_reloads_name(struct bytes name);
 /* Returns true if the static settings would admit clients that the dynamic settings reject. Such a client has no certificate, a
  * certificate from an arbitrary public CA, or a revoked certificate. */
 bool listener_tls_admits_more(const struct config_view *fixed, const struct config_view *dynamic,

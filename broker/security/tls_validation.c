@@ -34,8 +34,9 @@ static bool names_listener(struct own_configs puts, struct bytes listener)
     for (int32_t i = 0; i < puts.len; i++) {
         enum config_key key = config_listener_key(puts.at[i].key);
 
-        if (listener_tls_reloads(key) &&
-            listener_setting_is(puts.at[i].key, listener, BYTES_NULL, key)) {
+        if (config_is_general_tls(config_find(puts.at[i].key)) ||
+            (listener_tls_reloads(key) &&
+             listener_setting_is(puts.at[i].key, listener, BYTES_NULL, key))) {
             return true;
         }
     }

@@ -298,6 +298,19 @@ static uint64_t pause_us(const struct compaction *x)
     return MAX(throttle_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
 
+void store_compaction_limit(struct store *s, double io_bytes_per_second)
+{
+    struct compaction *x = s->compaction;
+
+    if (x == NULL || x->cleaning.trims) {
+        return;
+    }
+    x->io_bytes_per_second = io_bytes_per_second;
+    if (!x->running) {
+        x->due_us = MIN(x->due_us, env_now_us(s->env) + pause_us(x));
+    }
+}
+
 /* Takes as much memory from the chunk cache as the map may need after the next step. */
 static void lend(struct store *s, const struct compaction *x)
 {

@@ -7,11 +7,12 @@ import sys
 import threading
 
 import certificates
+from ask import BROKER, patiently
 from certificates import broker_settings, write
 from node import Tests, free_port, until
 from sasl import entry
 from tls_cluster import MARK, TlsCluster, is_turned_away, protocols, voters
-from tls_node import AUTHORIZER
+from tls_node import AUTHORIZER, TlsClient
 
 
 def certificates_and_acls_admit_nodes_and_nobody_else():
@@ -47,10 +48,16 @@ def a_node_with_the_wrong_name_in_its_certificate_is_not_dialed():
         cluster.start([first])
         second.begin()
         until(lambda: "hostname mismatch" in second.logged(), "the mismatch is logged")
-        cluster.set({"ssl.endpoint.identification.algorithm": ""})
-        cluster.restart(first)
+        any_name = "ssl.endpoint.identification.algorithm"
         second.stop()
-        cluster.start([second])
+        second.settings[any_name] = ""
+        second.begin()
+        until(lambda: "hostname mismatch" in first.logged(), "the first node checks the name too")
+        context = cluster.ca.context()
+        context.check_hostname = False
+        with TlsClient(first.address("INTERNAL"), context) as admin:
+            patiently(admin.alter, BROKER, "1", {any_name: ""})
+        until(second.serving, "the change at run time lets the first node connect")
 
 
 class Tap:

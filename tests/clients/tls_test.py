@@ -116,6 +116,22 @@ def protocols_and_suites_follow_the_settings(ca, server):
             assert (agreed(node, ssl.TLSVersion.TLSv1_2), agreed(node, ssl.TLSVersion.TLSv1_3)) == (old, new), settings
 
 
+def settings_without_a_prefix_change_at_run_time(ca, server):
+    def cipher():
+        with TlsClient(node.secured, ca.context()) as client:
+            return client.socket.cipher()[0]
+
+    with TlsNode(broker_settings(server)) as node, Client(node.at) as admin:
+        assert "Invalid TLS settings" in refusal(admin.alter, BROKER, "1", {"ssl.cipher.suites": "NONE"}).message
+        admin.alter(BROKER, "1", {"ssl.cipher.suites": "TLS_AES_256_GCM_SHA384"})
+        until(lambda: cipher() == "TLS_AES_256_GCM_SHA384", "the new suite")
+        admin.alter(BROKER, "1", {"ssl.cipher.suites": None, "ssl.enabled.protocols": "TLSv1.2"})
+        until(lambda: cipher().startswith("ECDHE"), "the older protocol")
+        admin.alter(BROKER, "1", {"ssl.client.auth": "required"})
+        until(lambda: not is_served(node.secured, ca.context()), "a certificate is required")
+        assert is_served(node.secured, ca.context(server))
+
+
 def pipelined_requests_and_unread_responses_arrive_whole(ca, server):
     stored = batch(records=record(value=os.urandom(200_000)))
     fetch = api("fetch").request.write({"topics": [{"topic": "t", "partitions": [
@@ -329,6 +345,7 @@ def main():
         tests.end()
     cases = [every_store_format_is_read, unusable_settings_stop_the_start, client_certificates_decide_the_principal,
              protocols_and_suites_follow_the_settings, pipelined_requests_and_unread_responses_arrive_whole,
+             settings_without_a_prefix_change_at_run_time,
              a_changed_file_is_reloaded_unless_it_is_bad, a_dynamic_change_is_validated_and_survives_a_restart,
              the_wrong_protocol_and_silence_end_a_connection, stalled_handshakes_do_not_keep_clients_out,
              a_sasl_listener_serves_nothing_before_the_login, a_start_does_not_fall_back_to_weaker_settings,

@@ -201,8 +201,13 @@ TEST(what_is_refused_of_brokers_is_told_in_kafkas_words)
         {{4, "1", {{"listener.name.a.max.connections", "s", 0}}, false},
          "Invalid value s for configuration max.connections: Not a number of type INT"},
         {{4, "1", {{"log.cleaner.backoff.ms", "3", 0}}, false},
-         "log.cleaner.backoff.ms is read only at startup: change it in the configuration and "
+         "Cannot change log.cleaner.backoff.ms at run time: " FEATURE_LEVEL_ADVICE},
+        {{4, "1", {{"sasl.enabled.mechanisms", "PLAIN", 0}}, false},
+         "sasl.enabled.mechanisms is read only at startup: change it in the configuration and "
          "restart."},
+        {{32, "g", {{"streams.session.timeout.ms", "1", 0}}, false},
+         "streams.session.timeout.ms must be greater than or equal to "
+         "group.streams.min.session.timeout.ms (45000)"},
         {{8, "1", {{"no.such", "INFO", 0}}, false}, "Logger no.such does not exist!"},
         {{8, "1", {{"root", "LOUD", 0}}, false},
          "Cannot set the log level of root to LOUD as it is not a supported log level. Valid log "
