@@ -122,6 +122,27 @@ static void add_holder(const struct application *app, struct holders *all, int32
     }
 }
 
+static int32_t count_of_kind(struct streams_tasks list, bool stateful)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < list.len; i++) {
+        count += (list.at[i].subtopology % 2 == 0) == stateful ? 1 : 0;
+    }
+    return count;
+}
+
+static void check_kind_is_balanced(const struct sticky_group *g, bool stateful)
+{
+    int32_t least = INT32_MAX, most = 0;
+
+    for (int32_t i = 0; i < g->member_count; i++) {
+        least = MIN(least, count_of_kind(g->members[i].new_active, stateful));
+        most = MAX(most, count_of_kind(g->members[i].new_active, stateful));
+    }
+    CHECK(most - least <= 1);
+}
+
 /* One owner for each task, the right number of copies in different processes, sorted lists, and balance. */
 static void check_valid(const struct application *app)
 {
@@ -137,6 +158,8 @@ static void check_valid(const struct application *app)
         most = MAX(most, g->members[i].new_active.len);
     }
     CHECK(most - least <= 1);
+    check_kind_is_balanced(g, true);
+    check_kind_is_balanced(g, false);
     for (int32_t s = 0; s < subtopologies; s++) {
         for (int32_t p = 0; p < app->task_counts[s]; p++) {
             CHECK_EQ(all[s * app->stride + p].active, 1);
@@ -211,6 +234,18 @@ TEST(each_subtopology_is_spread_over_new_and_added_members)
             CHECK_EQ(count_of_subtopology(app->group.members[i].active, s), 2);
         }
     }
+}
+
+TEST(a_member_with_all_the_state_gets_only_its_share_of_stateful_tasks)
+{
+    struct application *app = application_new(arena, 2, 12, 2);
+    const struct sticky_member *first = join(app, 0);
+
+    assign(app);
+    report_state(arena, &(struct sticky_member){.active = {first->active.at, 10}}, join(app, 1));
+    assign(app);
+    CHECK_EQ(count_of_kind(first->active, true), 6);
+    CHECK(contains(first->active, (struct streams_task){0, 11}));
 }
 
 TEST(fewer_tasks_than_members_go_to_different_processes)
@@ -333,16 +368,38 @@ static int32_t random_below(int32_t below)
     return (int32_t)test_random_below((uint64_t)below);
 }
 
-/* The fewest active tasks that members must gain to reach balance. */
-static int32_t moves_needed(const struct application *app, int32_t tasks)
+/* The tasks that must move even if no member keeps an extra task of either kind. */
+static int32_t moves_allowed(const struct application *app)
 {
-    int32_t n = app->group.member_count, quota = tasks / n, kept = 0, above = 0;
+    int32_t totals[2] = {0}, n = app->group.member_count, kept = 0;
 
-    for (int32_t i = 0; i < n; i++) {
-        kept += MIN(app->group.members[i].active.len, quota);
-        above += app->group.members[i].active.len > quota ? 1 : 0;
+    for (int32_t s = 0; s < app->topology.value.subtopologies.len; s++) {
+        totals[s % 2] += app->task_counts[s];
     }
-    return tasks - kept - MIN(above, tasks % n);
+    for (int kind = 0; kind < 2; kind++) {
+        for (int32_t i = 0; i < n; i++) {
+            kept += MIN(count_of_kind(app->group.members[i].active, kind == 0), totals[kind] / n);
+        }
+    }
+    return totals[0] + totals[1] - kept;
+}
+
+static void check_restart_moves_only_its_tasks(struct application *app)
+{
+    struct sticky_member left = leave(app, random_below(app->group.member_count));
+    int32_t others = app->group.member_count;
+    struct streams_tasks *before = ARENA_ARRAY(app->arena, struct streams_tasks, others);
+
+    for (int32_t i = 0; i < others; i++) {
+        before[i] = app->group.members[i].active;
+    }
+    assign(app);
+    CHECK_EQ(app->active_moves, left.active.len);
+    join(app, 0)->process_id = left.process_id;
+    assign(app);
+    for (int32_t i = 0; i < others; i++) {
+        CHECK_EQ(count_new(before[i], app->group.members[i].active), 0);
+    }
 }
 
 static void check_order_does_not_matter(struct application *app)
@@ -367,11 +424,11 @@ static void check_order_does_not_matter(struct application *app)
 static void run_random_group(struct arena *a)
 {
     enum { STEPS = 30, JOINS_MAX = 3, PARTITIONS_MAX = 24 };
-    int32_t subtopologies = 1 + random_below(5), processes = 1 + random_below(8), tasks = 0;
+    int32_t subtopologies = 1 + random_below(5), processes = 1 + random_below(8);
     struct application *app = application_new(a, subtopologies, PARTITIONS_MAX, STEPS * JOINS_MAX);
 
     for (int32_t i = 0; i < subtopologies; i++) {
-        tasks += app->task_counts[i] = 1 + random_below(PARTITIONS_MAX / 2);
+        app->task_counts[i] = 1 + random_below(PARTITIONS_MAX / 2);
     }
     for (int32_t step = 0; step < STEPS; step++) {
         struct sticky_member left = {0};
@@ -387,17 +444,19 @@ static void run_random_group(struct arena *a)
         }
         if (random_below(8) == 0 && app->task_counts[0] < PARTITIONS_MAX) {
             app->task_counts[0]++;
-            tasks++;
         }
-        int32_t needed = moves_needed(app, tasks);
+        int32_t allowed = moves_allowed(app);
         check_order_does_not_matter(app);
-        CHECK_EQ(app->active_moves, needed);
+        CHECK(app->active_moves <= allowed);
         assign(app);
         CHECK_EQ(app->active_moves + app->standby_moves, 0);
+        if (app->group.member_count > 1 && random_below(3) == 0) {
+            check_restart_moves_only_its_tasks(app);
+        }
     }
 }
 
-TEST(random_groups_get_valid_stable_assignments_with_the_fewest_moves)
+TEST(random_groups_get_valid_and_sticky_assignments)
 {
     for (int run = 0; run < 150; run++) {
         arena_reset(arena);

@@ -3,8 +3,8 @@
  * Every task is active on exactly one member. A stateful task also gets standby copies, each in a different process and none in the
  * process of the active task; it gets fewer than requested if there are too few processes.
  *
- * Balance: the members' numbers of active tasks differ by at most one. The tasks of one subtopology, stateful tasks and standby
- * copies are spread over processes and members as far as stickiness allows.
+ * Balance: the members' numbers of active tasks differ by at most one, and so do their numbers of stateful and of stateless ones. The
+ * tasks of one subtopology and standby copies are spread over processes and members as far as stickiness allows.
  *
  * Stickiness: within that balance a task stays on its member. Otherwise it goes to a process that has its state: the process of its
  * previous owner, one with a standby copy, or the one that reported the highest task offset. A balanced assignment is returned

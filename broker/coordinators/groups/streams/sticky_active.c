@@ -1,169 +1,209 @@
 /* broker/coordinators/groups/streams/sticky_active.c: places the active tasks.
  *
- * Every member ends with `quota` tasks, and `extra` members end with one more. A task moves only if its owner has more than it can
- * end with, so the number of moves is the smallest that balance allows. Which tasks move, and where, is decided in three steps:
+ * Stateful and stateless tasks are two kinds. Of each kind every member gets a quota, and some members get one extra task. As few
+ * members as possible get the extra task of both kinds, so the totals are balanced too. Any partial assignment within these limits can
+ * be completed, so no step has to undo an earlier one:
  *
- *   1. Tasks that may move go to members with room whose process has their state.
- *   2. Members that still have too many release tasks.
- *   3. Tasks without an owner are dealt to the least loaded members.
- *
- * Steps 1 and 2 run first for the tasks that moved last, because after a restart those are the tasks of the returning member.
+ *   1. Members keep their tasks while they have room. The tasks that moved last come last, because after a restart those are the
+ *      tasks of the returning member.
+ *   2. The other tasks go to members with room whose process has their state.
+ *   3. The rest is dealt to the least loaded members.
  */
 #include "broker/coordinators/groups/streams/sticky_internal.h"
 
 #include <stdlib.h>
 
+enum task_kind { STATEFUL, STATELESS, KIND_COUNT };
+
+/* A member's load in one kind is TASK_LOAD for each task, plus 1 if it has the extra task of the other kind. */
+enum { TASK_LOAD = 2 };
+
 struct balance {
     struct sticky *sticky;
-    int32_t quota, extra;
-    int32_t above; /* members that now have more than `quota` */
+    int32_t *counts[KIND_COUNT]; /* by slot */
+    int32_t quota[KIND_COUNT], extras_left[KIND_COUNT];
+    int32_t doubles_left; /* members that may still get both extra tasks */
 };
 
-/* A task with the keys that decide how early it moves. */
-struct candidate {
-    int32_t task;
-    int32_t epoch; /* INT32_MAX without an owner */
-    int32_t depth; /* how many earlier tasks of its subtopology its owner has */
-    int32_t partition;
+enum reason_to_move { NO_REASON, HAS_STATE_ELSEWHERE, MOVED_LAST };
+
+/* A member's claim to a task that it has. */
+struct claim {
+    struct sticky_task *task;
+    int32_t reasons; /* bits of enum reason_to_move */
+    int32_t depth;   /* how many earlier tasks of its subtopology the member has */
 };
 
-/* Newest first. Then an owner's most frequent subtopology, then one task of each subtopology in turn. */
-static int by_readiness_to_move(const void *a, const void *b)
+static enum task_kind kind_of(const struct sticky_task *task)
 {
-    const struct candidate *x = a, *y = b;
+    return task->is_stateful ? STATEFUL : STATELESS;
+}
 
-    if (x->epoch != y->epoch) {
-        return x->epoch > y->epoch ? -1 : 1;
+/* ---- room ---- */
+
+static bool has_other_extra(const struct balance *b, enum task_kind kind, int32_t slot)
+{
+    enum task_kind other = kind == STATEFUL ? STATELESS : STATEFUL;
+
+    return b->counts[other][slot] > b->quota[other];
+}
+
+static int32_t load_of(const struct balance *b, enum task_kind kind, int32_t slot)
+{
+    return TASK_LOAD * b->counts[kind][slot] + (has_other_extra(b, kind, slot) ? 1 : 0);
+}
+
+/* A member has room if its load is below this. */
+static int32_t room_limit(const struct balance *b, enum task_kind kind)
+{
+    int32_t extra = b->doubles_left > 0 ? TASK_LOAD : 1;
+
+    return TASK_LOAD * b->quota[kind] + (b->extras_left[kind] > 0 ? extra : 0);
+}
+
+static void take_room(struct balance *b, enum task_kind kind, int32_t slot)
+{
+    if (++b->counts[kind][slot] > b->quota[kind]) {
+        b->extras_left[kind]--;
+        b->doubles_left -= has_other_extra(b, kind, slot) ? 1 : 0;
+    }
+}
+
+static void set_quotas(struct balance *b)
+{
+    const struct sticky *s = b->sticky;
+    int32_t totals[KIND_COUNT] = {0};
+
+    for (int32_t i = 0; i < s->task_count; i++) {
+        totals[kind_of(&s->tasks[i])]++;
+    }
+    for (int kind = 0; kind < KIND_COUNT; kind++) {
+        b->quota[kind] = totals[kind] / s->slot_count;
+        b->extras_left[kind] = totals[kind] % s->slot_count;
+    }
+    b->doubles_left = MAX(b->extras_left[STATEFUL] + b->extras_left[STATELESS] - s->slot_count, 0);
+}
+
+/* ---- tasks that stay ---- */
+
+/* After the reasons to move, the oldest first. Then one task of each subtopology in turn. */
+static int by_strength(const void *a, const void *b)
+{
+    const struct claim *x = a, *y = b;
+
+    if (x->reasons != y->reasons) {
+        return x->reasons < y->reasons ? -1 : 1;
+    }
+    if (x->task->epoch != y->task->epoch) {
+        return x->task->epoch < y->task->epoch ? -1 : 1;
     }
     if (x->depth != y->depth) {
-        return x->depth > y->depth ? -1 : 1;
+        return x->depth < y->depth ? -1 : 1;
     }
-    if (x->partition != y->partition) {
-        return x->partition < y->partition ? -1 : 1;
+    if (x->task->id.partition != y->task->id.partition) {
+        return x->task->id.partition > y->task->id.partition ? -1 : 1;
     }
     return (x->task > y->task) - (x->task < y->task);
 }
 
-/* A member has room if its load is below this. */
-static int32_t room_limit(const struct balance *b)
+/* The strongest first. The slots' loads are still those of the previous assignment. NULL if the arena is exhausted. */
+static struct claim *list_claims(const struct sticky *s, int32_t *count)
 {
-    return b->quota + (b->above < b->extra ? 1 : 0);
-}
-
-static bool may_move(const struct balance *b, const struct sticky_task *task)
-{
-    return task->owner == STICKY_NONE ||
-           b->sticky->slots[task->owner].load > b->quota + (b->above > b->extra ? 0 : 1);
-}
-
-static void change_load(struct balance *b, int32_t slot, int32_t change)
-{
-    if (slot != STICKY_NONE) {
-        b->above -= b->sticky->slots[slot].load > b->quota ? 1 : 0;
-        sticky_add_load(b->sticky, slot, change);
-        b->above += b->sticky->slots[slot].load > b->quota ? 1 : 0;
-    }
-}
-
-static void move(struct balance *b, struct sticky_task *task, int32_t slot)
-{
-    change_load(b, task->owner, -1);
-    change_load(b, slot, 1);
-    task->owner = slot;
-}
-
-/* The tasks that may move, in the order in which they should. NULL if the arena is exhausted. */
-static struct candidate *list_candidates(const struct balance *b, int32_t *count)
-{
-    const struct sticky *s = b->sticky;
-    struct candidate *list = ARENA_ARRAY(s->arena, struct candidate, s->task_count);
-    const struct candidate **last = ARENA_ARRAY(s->arena, const struct candidate *, s->slot_count);
+    struct claim *list = ARENA_ARRAY(s->arena, struct claim, s->task_count);
+    const struct claim **last = ARENA_ARRAY(s->arena, const struct claim *, s->slot_count);
+    int32_t newest = INT32_MIN, share = MAX(s->task_count / s->slot_count, 1);
 
     if (list == NULL || last == NULL) {
         return NULL;
     }
     for (int32_t i = 0; i < s->task_count; i++) {
-        const struct sticky_task *task = &s->tasks[i];
+        struct sticky_task *task = &s->tasks[i];
 
-        if (!may_move(b, task)) {
+        if (task->owner == STICKY_NONE) {
             continue;
         }
-        struct candidate *c = &list[(*count)++];
-        *c = (struct candidate){.task = i, .epoch = INT32_MAX, .partition = task->id.partition};
-        if (task->owner != STICKY_NONE) {
-            const struct candidate *before = last[task->owner];
+        const struct claim *before = last[task->owner];
+        struct claim *c = &list[(*count)++];
 
-            if (before != NULL && s->tasks[before->task].id.subtopology == task->id.subtopology) {
-                c->depth = before->depth + 1;
-            }
-            c->epoch = task->epoch;
-            last[task->owner] = c;
+        c->task = task;
+        if (before != NULL && before->task->id.subtopology == task->id.subtopology) {
+            c->depth = before->depth + 1;
         }
+        if (s->slots[task->owner].load >= share &&
+            sticky_best_with_state(s, task, share, NULL) != STICKY_NONE) {
+            c->reasons = HAS_STATE_ELSEWHERE;
+        }
+        last[task->owner] = c;
+        newest = MAX(newest, task->epoch);
     }
-    qsort(list, (size_t)*count, sizeof(*list), by_readiness_to_move);
+    for (int32_t i = 0; i < *count; i++) {
+        list[i].reasons |= list[i].task->epoch == newest ? MOVED_LAST : NO_REASON;
+    }
+    qsort(list, (size_t)*count, sizeof(*list), by_strength);
     return list;
 }
 
-/* The number of candidates that have no owner or the highest epoch. */
-static int32_t count_newest(const struct candidate *candidates, int32_t count)
+static void keep_or_release(struct balance *b, struct sticky_task *task)
 {
-    int32_t end = MIN(count, 1);
-
-    while (end < count && (candidates[end - 1].epoch == INT32_MAX ||
-                           candidates[end - 1].epoch == candidates[end].epoch)) {
-        end++;
+    if (load_of(b, kind_of(task), task->owner) < room_limit(b, kind_of(task))) {
+        take_room(b, kind_of(task), task->owner);
+    } else {
+        task->owner = STICKY_NONE;
     }
-    return end;
 }
 
-static void move_or_release(struct balance *b, const struct candidate *candidates, int32_t count)
-{
-    struct sticky *s = b->sticky;
-
-    for (int32_t i = 0; i < count; i++) {
-        struct sticky_task *task = &s->tasks[candidates[i].task];
-        int32_t slot =
-            may_move(b, task) ? sticky_best_with_state(s, task, room_limit(b), NULL) : STICKY_NONE;
-
-        if (slot != STICKY_NONE) {
-            move(b, task, slot);
-        }
-    }
-    for (int32_t i = 0; i < count; i++) {
-        if (may_move(b, &s->tasks[candidates[i].task])) {
-            move(b, &s->tasks[candidates[i].task], STICKY_NONE);
-        }
-    }
-}
+/* ---- tasks that move ---- */
 
 /* Dealing in the order of the tasks spreads each subtopology over the members. */
-static void deal(struct balance *b, bool stateful)
+static void deal(struct balance *b, enum task_kind kind, bool needs_state)
 {
     struct sticky *s = b->sticky;
 
     for (int32_t i = 0; i < s->task_count; i++) {
-        if (s->tasks[i].owner == STICKY_NONE && s->tasks[i].is_stateful == stateful) {
-            move(b, &s->tasks[i], sticky_lightest(s, 0, s->process_count));
+        struct sticky_task *task = &s->tasks[i];
+
+        if (task->owner != STICKY_NONE || kind_of(task) != kind) {
+            continue;
+        }
+        task->owner = needs_state ? sticky_best_with_state(s, task, room_limit(b, kind), NULL)
+                                  : sticky_lightest(s, 0, s->process_count);
+        if (task->owner != STICKY_NONE) {
+            take_room(b, kind, task->owner);
+            sticky_add_load(s, task->owner, TASK_LOAD);
         }
     }
 }
 
+static void place_kind(struct balance *b, enum task_kind kind)
+{
+    for (int32_t i = 0; i < b->sticky->slot_count; i++) {
+        b->sticky->slots[i].load = load_of(b, kind, i);
+    }
+    sticky_index_loads(b->sticky);
+    deal(b, kind, true);
+    deal(b, kind, false);
+}
+
 enum err sticky_place_active(struct sticky *s)
 {
-    struct balance b = {s, s->task_count / s->slot_count, s->task_count % s->slot_count, 0};
+    struct balance b = {.sticky = s};
     int32_t count = 0;
+    const struct claim *claims = list_claims(s, &count);
 
-    for (int32_t i = 0; i < s->slot_count; i++) {
-        b.above += s->slots[i].load > b.quota ? 1 : 0;
-    }
-    const struct candidate *candidates = list_candidates(&b, &count);
-    if (candidates == NULL) {
+    b.counts[STATEFUL] = ARENA_ARRAY(s->arena, int32_t, s->slot_count);
+    b.counts[STATELESS] = ARENA_ARRAY(s->arena, int32_t, s->slot_count);
+    if (claims == NULL || b.counts[STATEFUL] == NULL || b.counts[STATELESS] == NULL) {
         return ERR_NOMEM;
     }
-    int32_t newest = count_newest(candidates, count);
-    move_or_release(&b, candidates, newest);
-    move_or_release(&b, candidates + newest, count - newest);
-    deal(&b, true);
-    deal(&b, false);
+    set_quotas(&b);
+    for (int32_t i = 0; i < count; i++) {
+        keep_or_release(&b, claims[i].task);
+    }
+    place_kind(&b, STATEFUL);
+    place_kind(&b, STATELESS);
+    for (int32_t i = 0; i < s->slot_count; i++) {
+        s->slots[i].load = b.counts[STATEFUL][i] + b.counts[STATELESS][i];
+    }
+    sticky_index_loads(s);
     return OK;
 }

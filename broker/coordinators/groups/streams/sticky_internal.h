@@ -13,7 +13,7 @@ struct sticky_slot {
     struct sticky_member *member;
     int32_t process;
     int32_t thread; /* its position among the members of its process */
-    int32_t load;   /* active tasks, and standby copies once those are being placed */
+    int32_t load; /* active tasks and placed standby copies; sticky_active.c has its own measure */
 };
 
 /* How a process came to have a task's state. Lower is better. */
