@@ -183,6 +183,15 @@ TEST(a_static_member_returns_to_what_it_had)
     fake_host_end(h);
 }
 
+TEST(a_static_member_that_lost_its_join_response_joins_again)
+{
+    struct fake_host *h = consumer_host(arena);
+
+    CHECK_BEAT(h, "2 0123", .member = "a", .instance = "i", .topic = "t");
+    CHECK_BEAT(h, "2 0123", .member = "a", .instance = "i", .topic = "t");
+    fake_host_end(h);
+}
+
 TEST(a_static_member_that_does_not_return_is_out)
 {
     struct fake_host *h = consumer_host(arena);

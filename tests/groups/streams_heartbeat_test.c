@@ -268,6 +268,26 @@ TEST(a_static_streams_member_restarts_without_a_rebalance)
     fake_host_end(h);
 }
 
+TEST(a_static_streams_member_joins_again_after_a_lost_response_or_a_crash)
+{
+    struct fake_host *h = streams_host(arena);
+
+    CHECK_STREAMS(h, "2 0123", .member = "a", .instance = "i", .process = "p");
+    CHECK_STREAMS(h, "2 0123", .member = "a", .instance = "i", .process = "p");
+    CHECK_STREAMS(h, "2 0123", .member = "b", .instance = "i", .process = "p");
+    CHECK_EQ(STREAMS_BEAT(h, .member = "a", .instance = "i", .epoch = 2)->error_code,
+             KAFKA_FENCED_INSTANCE_ID);
+    /* A crash during a revocation releases those tasks. */
+    CHECK_STREAMS(h, "3 ", .member = "x", .instance = "k", .process = "");
+    CHECK_STREAMS(h, "2 01", .member = "b", .instance = "i", .epoch = 2);
+    CHECK_STREAMS(h, "3 01", .member = "c", .instance = "i", .process = "p");
+    CHECK_STREAMS(h, "3 23", .member = "x", .instance = "k", .epoch = 3);
+    /* An empty process id proves nothing. */
+    CHECK_EQ(STREAMS_BEAT(h, .member = "y", .instance = "k", .process = "")->error_code,
+             KAFKA_UNRELEASED_INSTANCE_ID);
+    fake_host_end(h);
+}
+
 TEST(a_shutdown_of_a_streams_application_lasts_until_all_members_have_left)
 {
     struct fake_host *h = two_members(arena);

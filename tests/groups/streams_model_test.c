@@ -111,12 +111,10 @@ static void join(struct world *w, struct client *c)
     const struct streams_group_heartbeat_response *r = STREAMS_BEAT(
         w->h, .member = c->id, .instance = c->instance, .process = c->process, .two = true);
 
-    if (c->instance == NULL || r->error_code != KAFKA_UNRELEASED_INSTANCE_ID) {
-        CHECK_EQ(r->error_code, KAFKA_NONE);
-        c->joined = true;
-        c->must_report = false;
-        take_response(w, c, r);
-    }
+    CHECK_EQ(r->error_code, KAFKA_NONE);
+    c->joined = true;
+    c->must_report = false;
+    take_response(w, c, r);
 }
 
 static void apply_assignment(struct client *c)

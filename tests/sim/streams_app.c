@@ -340,7 +340,7 @@ static void heartbeat_answered(struct member *m, struct bytes body)
         accept_assignment(m, &rs);
     } else {
         bool is_expected = e == KAFKA_UNKNOWN_MEMBER_ID || e == KAFKA_FENCED_MEMBER_EPOCH ||
-                           e == KAFKA_UNRELEASED_INSTANCE_ID || e == KAFKA_FENCED_INSTANCE_ID;
+                           e == KAFKA_FENCED_INSTANCE_ID;
         /* The coordinator accepts only the previous epoch, so lost responses can leave a member too far behind. */
         bool is_behind = e == KAFKA_FENCED_MEMBER_EPOCH && m->lost_response;
 

@@ -2,6 +2,7 @@
  *
  * A dynamic member is identified by its member id, and a static member by its instance id. No one else can join with that instance id
  * until the member has left with epoch -2. The next member that joins with it then takes over the assignment under a new member id.
+ * Unlike in Kafka 4.4, the member itself may join again, and so may a successor that the type knows to be its restart.
  *
  * Epoch 0 joins, even if the member exists. Any other request must carry the member's epoch. The previous epoch is accepted if the
  * member owns only parts of its assignment, because the response with the new epoch may have been lost.
@@ -110,6 +111,10 @@ static struct group_refusal check_released(const struct epoch_member *m,
 {
     /* JoinGroup replaces the member that has the instance id, and so does a member that changes over from the classic protocol. */
     if (a->classic || m->classic || m->epoch == EPOCH_LEAVE_STATIC) {
+        return ACCEPTED;
+    }
+    /* A client keeps its member id when it was fenced or has lost the response to its join. */
+    if (a->restarted || bytes_equal(m->id, a->member_id)) {
         return ACCEPTED;
     }
     return (struct group_refusal){

@@ -173,8 +173,9 @@ struct epoch_arrival {
     struct bytes member_id, instance_id; /* instance null: none */
     int32_t epoch;
     struct epoch_owned owned;
-    bool join;    /* epoch 0 */
-    bool classic; /* by JoinGroup, which has no epoch to check */
+    bool join;      /* epoch 0 */
+    bool classic;   /* by JoinGroup, which has no epoch to check */
+    bool restarted; /* the member that has this instance id no longer runs */
 };
 
 /* Refuses a new member if the group is full or the broker has no memory for it. `eg` is NULL if the group does not exist yet. */

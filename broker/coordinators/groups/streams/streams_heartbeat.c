@@ -353,6 +353,18 @@ static void serve(struct beat *b, struct epoch_member *m, bool is_first)
     streams_respond(g, streams_member_of(m), b->call, with_tasks);
 }
 
+/* Kafka Streams keeps its process id in its state directory, which it locks. So a member that joins with the instance id and the
+ * process id of another is that member after a crash. */
+static bool is_restart(const struct beat *b)
+{
+    if (b->in->instance_id.at == NULL || b->in->process_id.len == 0) {
+        return false;
+    }
+    const struct streams_member *old =
+        streams_member_of(epoch_find_instance(b->g, &b->group->streams->base, b->in->instance_id));
+    return old != NULL && bytes_equal(old->process_id, b->in->process_id);
+}
+
 static void run(struct beat *b)
 {
     if (!check_request(b) || !check_type(b) ||
@@ -366,6 +378,7 @@ static void run(struct beat *b)
     }
     if (b->arrival.join) {
         end_shutdown_if_all_left(sg);
+        b->arrival.restarted = is_restart(b);
     }
     bool is_first = list_empty(&sg->base.members);
     struct epoch_member *m =

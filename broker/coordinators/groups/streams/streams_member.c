@@ -157,7 +157,7 @@ struct epoch_member *streams_take_over(struct groups *g, struct epoch_member *ol
     struct group *group = old->group;
     struct arena *a = &g->base.scratch;
     const struct group_parts none = {0};
-    /* The tombstones free the old member. It has left, so it has nothing to revoke. */
+    /* The tombstones free the old member. It has stopped, so it has nothing to revoke. */
     const struct group_parts target = group_parts_join(a, old->target, none);
     const struct epoch_current current = {.state = old->state,
                                           .assigned = group_parts_join(a, old->assigned, none)};
