@@ -10,6 +10,7 @@
 #include "broker/image/image_edit.h"
 #include "protocol/batch_builder.h"
 #include "protocol/wire.h"
+#include "tools/admin/group_record.h"
 
 enum {
     BATCH_BYTES_MAX = 1 << 20,
@@ -27,6 +28,9 @@ enum {
     TARGET_KIND = 7,
     CURRENT_KIND = 8,
     REGEX_KIND = 16,
+    STREAMS_MEMBER_KIND = 19,
+    STREAMS_TARGET_KIND = 21,
+    STREAMS_CURRENT_KIND = 22,
 };
 
 static const uint64_t short_us = 5000000, long_us = 3600000000;
@@ -162,7 +166,9 @@ static size_t put_key(uint8_t *key, uint8_t kind, uint8_t who)
         len += put_text(key + len, (who & 2) != 0 ? "t" : "u");
         wire_store_u32(key + len, (who >> 2) % (PARTITIONS + 2));
         len += sizeof(uint32_t);
-    } else if (kind == MEMBER_KIND || kind == TARGET_KIND || kind == CURRENT_KIND) {
+    } else if (kind == MEMBER_KIND || kind == TARGET_KIND || kind == CURRENT_KIND ||
+               kind == STREAMS_MEMBER_KIND || kind == STREAMS_TARGET_KIND ||
+               kind == STREAMS_CURRENT_KIND) {
         len += put_text(key + len, members[(who >> 1) % COUNT_OF(members)]);
     } else if (kind == REGEX_KIND) {
         len += put_text(key + len, (who & 2) != 0 ? "t.*" : "(");
@@ -170,10 +176,23 @@ static size_t put_key(uint8_t *key, uint8_t kind, uint8_t who)
     return (who & 128) != 0 ? len - 1 : len;
 }
 
+/* `weir group events` has a decoder of its own. */
+static void read_as_command(struct bytes key, struct bytes value)
+{
+    struct group_record record = {0};
+    struct arena a;
+
+    arena_init(&a, BATCH_BYTES_MAX);
+    if (group_record_key(&a, key, &record) == OK) {
+        (void)group_record_value(&a, value, BYTES(""), &record);
+    }
+    arena_deinit(&a);
+}
+
 /* Returns the number of input bytes consumed. */
 static size_t add(struct batch_builder *b, struct bytes from)
 {
-    static const uint8_t kinds[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 16};
+    static const uint8_t kinds[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 16, 17, 19, 20, 21, 22, 23};
     static uint8_t value[2 + UINT16_MAX];
     uint8_t key[KEY_BYTES_MAX];
     struct bytes body = bytes_slice(from, HEAD, wire_load_u16(from.at + 3));
@@ -188,6 +207,7 @@ static size_t add(struct batch_builder *b, struct bytes from)
                                        .key = {key, key_len},
                                        .value = from.at[2] % 16 == TOMBSTONE ? BYTES_NULL : all});
     ASSERT(e == OK);
+    read_as_command((struct bytes){key, key_len}, all);
     return HEAD + body.len;
 }
 
