@@ -16,8 +16,10 @@
 
 enum {
     SCRATCH_BYTES_MAX = 256 << 20,
+    SCRATCH_STEP_BYTES = 48 << 20,
     BATCH_KEPT_BYTES = 32 << 10, /* a larger buffer is given back when the operation ends */
     ROOM_RETRY_MS = 10,
+    ROOM_RETRIES_MAX = 500, /* of a batch */
 };
 
 #define AGE_HEADER BYTES("weir.age_ms")
@@ -118,6 +120,11 @@ void coordinator_begin(struct coordinator *c)
     c->broken = c->transactional = false;
 }
 
+static bool may_begin(const struct coordinator *c)
+{
+    return c->batch.count == 0 && c->host.has_room(c->host.context, COORDINATOR_ROOM_BYTES);
+}
+
 bool coordinator_take(struct coordinator *c, struct coordinator_call *call)
 {
     call->link = call->waiter = (struct list_link){0};
@@ -126,8 +133,7 @@ bool coordinator_take(struct coordinator *c, struct coordinator_call *call)
         refuse_now(call, KAFKA_NOT_COORDINATOR);
         return false;
     }
-    if (c->state == COORDINATOR_LOADING ||
-        !c->host.has_room(c->host.context, COORDINATOR_ROOM_BYTES)) {
+    if (c->state == COORDINATOR_LOADING || !may_begin(c)) {
         refuse_now(call, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
         return false;
     }
@@ -148,6 +154,12 @@ bool coordinator_write(struct coordinator *c, struct coordinator_subject *subjec
         list_add_last(&c->touched, &subject->touched);
     }
     return true;
+}
+
+bool coordinator_step_is_full(const struct coordinator *c, size_t bytes)
+{
+    return c->broken || batch_builder_size(&c->batch) >= bytes ||
+           c->scratch.bytes >= SCRATCH_STEP_BYTES;
 }
 
 bool coordinator_write_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch)
@@ -233,6 +245,48 @@ static void batch_forget(struct coordinator *c)
     }
 }
 
+static void room_timer_stop(struct coordinator *c)
+{
+    if (timer_pending(&c->room_timer)) {
+        c->host.timer_cancel(c->host.context, &c->room_timer);
+    }
+    c->room_retries = 0;
+}
+
+static void room_timer_fired(struct timer *t)
+{
+    struct coordinator *c = CONTAINER_OF(t, struct coordinator, room_timer);
+
+    if (c->state == COORDINATOR_ACTIVE) {
+        c->room_retries++;
+        coordinator_begin(c);
+        coordinator_end(c);
+    }
+}
+
+/* An operation is sure of only COORDINATOR_ROOM_BYTES, and a busy core often has no room for megabytes at once. */
+static bool must_wait_for_room(const struct coordinator *c)
+{
+    size_t bytes = batch_builder_size(&c->batch);
+
+    return bytes > COORDINATOR_ROOM_BYTES && !c->broken && !c->scratch.exhausted &&
+           !c->transactional && c->room_retries < ROOM_RETRIES_MAX &&
+           !c->host.has_room(c->host.context, bytes);
+}
+
+/* Operations that cannot be refused, such as a change of the metadata, add their records to the waiting batch. */
+static void wait_for_room(struct coordinator *c)
+{
+    list_for_each (&c->touched, link) {
+        CONTAINER_OF(link, struct coordinator_subject, touched)->end_offset = INT64_MAX;
+    }
+    arena_reset(&c->scratch);
+    if (!timer_pending(&c->room_timer)) {
+        c->room_timer.fire = room_timer_fired;
+        c->host.timer_add(c->host.context, &c->room_timer, ROOM_RETRY_MS * US_PER_MS);
+    }
+}
+
 void coordinator_end(struct coordinator *c)
 {
     bool wrote = c->batch.count > 0;
@@ -240,6 +294,11 @@ void coordinator_end(struct coordinator *c)
 
     ASSERT(c->running);
     c->running = false;
+    if (must_wait_for_room(c)) {
+        wait_for_room(c);
+        return;
+    }
+    room_timer_stop(c);
     if (!c->broken && wrote) {
         e = batch_append(c);
     }
@@ -276,7 +335,7 @@ static void timer_fired(struct timer *t)
     if (c->state != COORDINATOR_ACTIVE) {
         return;
     }
-    if (!c->host.has_room(c->host.context, COORDINATOR_ROOM_BYTES)) {
+    if (!may_begin(c)) {
         c->host.timer_add(c->host.context, t, ROOM_RETRY_MS * 1000);
         return;
     }
@@ -341,6 +400,7 @@ void coordinator_init(struct coordinator *c, const struct coordinator_host *host
 void coordinator_close(struct coordinator *c)
 {
     ASSERT(!c->running);
+    room_timer_stop(c);
     c->state = COORDINATOR_LOST;
     calls_refuse(c);
 }

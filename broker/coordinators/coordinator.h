@@ -7,6 +7,7 @@
  *          ends the call, now or later. The answer leaves when every record that it may have seen is durable.
  * RECORDS  All records of one operation are one batch, appended at its end: all of it happens or nothing.
  * TIMERS   What a timer does is an operation as well.
+ * ROOM     A batch for which the log has no room yet waits. Calls are refused with COORDINATOR_LOAD_IN_PROGRESS meanwhile.
  * FAILURE  If a batch cannot be appended, or what was appended is lost, memory is ahead of the log: all calls that wait
  *          are refused with NOT_COORDINATOR, and host.lost() makes a new state from the log. Running out of memory
  *          ends the same way.
@@ -31,6 +32,9 @@
 /* Bytes of records that one operation may write. An operation begins only if the log has room for
  * COORDINATOR_ROOM_BYTES; otherwise the call is refused with COORDINATOR_LOAD_IN_PROGRESS, which clients repeat. */
 enum { COORDINATOR_BATCH_BYTES_MAX = 64 << 20, COORDINATOR_ROOM_BYTES = 64 << 10 };
+
+/* Work that can be divided stops at this size and continues in another operation. Deletions that clients wait for take larger steps. */
+enum { COORDINATOR_STEP_BYTES = 4 << 20, COORDINATOR_DELETE_STEP_BYTES = 32 << 20 };
 
 /* Functions are called on the coordinator's core, inside the calls of its headers. */
 struct coordinator_host {
@@ -126,6 +130,9 @@ struct coordinator {
     struct batch_builder batch;
     struct list touched; /* struct coordinator_subject: with records in the batch */
     struct list ended;   /* struct coordinator_call, by `waiter` */
+    /* Runs while the batch waits for room. `touched` and `ended` wait with it. */
+    struct timer room_timer;
+    int32_t room_retries;
 };
 
 /* fire() runs as an operation. Zeroed is unset. */
@@ -165,10 +172,13 @@ void coordinator_end(struct coordinator *c);
 /* Inside an operation. Adds a record; subject NULL: of none. False: there was no memory, coordinator_break() was called. */
 bool coordinator_write(struct coordinator *c, struct coordinator_subject *subject,
                        const struct batch_builder_record *record);
+/* Returns true if the operation has written `bytes`, has used much of its scratch memory, or has failed. */
+bool coordinator_step_is_full(const struct coordinator *c, size_t bytes);
 /* Encodes a message after a 16-bit prefix: a key's kind or a value's version. BYTES_NULL if the arena is exhausted. */
 struct bytes coordinator_encode(struct arena *a, const struct message_info *m, int16_t prefix,
                                 int16_t version, const void *message);
-/* All that the operation writes is part of a producer's transaction. False: the producer is fenced. */
+/* All that the operation writes is part of a producer's transaction. False: the producer is fenced.
+ * Check host.has_room() first: such a batch cannot wait for room, because the transaction's marker could overtake it. */
 bool coordinator_write_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch);
 /* Ends a call: its answer leaves when the subject's records (NULL: all records) and those of the running operation are
  * durable. */

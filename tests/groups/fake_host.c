@@ -96,6 +96,9 @@ static enum err host_append(void *context, struct bytes batch, int64_t *end_offs
 {
     struct fake_host *h = context;
 
+    if (h->room_bytes > 0 && batch.len > h->room_bytes) {
+        return ERR_LIMIT;
+    }
     if (h->fail_append > 0 && --h->fail_append == 0) {
         return fail(ERR_IO, "as the test wants it");
     }
@@ -108,8 +111,9 @@ static enum err host_append(void *context, struct bytes batch, int64_t *end_offs
 
 static bool host_has_room(void *context, size_t bytes)
 {
-    (void)bytes;
-    return !((struct fake_host *)context)->no_room;
+    const struct fake_host *h = context;
+
+    return !h->no_room && (h->room_bytes == 0 || bytes <= h->room_bytes);
 }
 
 static void host_lost(void *context)
@@ -253,10 +257,11 @@ void fake_topic(struct fake_host *h, const char *name, int32_t partitions)
     const struct image_topic *old = image_topic_by_name(h->image, bytes_of(name));
     struct image_partition *p = ARENA_ARRAY(h->arena, struct image_partition, partitions);
     struct image_edit *e = NULL;
-    struct image_topic t = {.id = {{(uint8_t)(h->image_version + 1), 7}},
-                            .name = bytes_of(name),
-                            .partitions = p,
-                            .partition_count = partitions};
+    struct image_topic t = {
+        .id = {{(uint8_t)(h->image_version + 1), 7, (uint8_t)((h->image_version + 1) >> 8)}},
+        .name = bytes_of(name),
+        .partitions = p,
+        .partition_count = partitions};
 
     for (int32_t i = 0; i < partitions; i++) {
         p[i] = (struct image_partition){.leader = 1, .replicas = replicas, .replica_count = 1};

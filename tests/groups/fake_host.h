@@ -52,6 +52,7 @@ struct fake_host {
     int64_t end_offset, durable_offset;
     uint64_t fail_allocation; /* of every call and timer, this allocation fails; 0: none */
     int fail_append;          /* the append so many from now fails; 0: none */
+    size_t room_bytes;        /* the largest batch that the log takes now; 0: any */
     bool slow;                /* nothing is durable before fake_sync() */
     bool no_room;             /* of the log, for new operations */
     bool lost; /* the coordinator threw its state away; fake_restart() makes a new one */

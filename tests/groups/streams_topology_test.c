@@ -209,6 +209,7 @@ TEST(oversized_topologies_are_rejected)
     request_topology t = parse(arena, "0 a");
 
     t.subtopologies.at[0].subtopology_id = (struct bytes){arena_alloc(arena, INT16_MAX), INT16_MAX};
+    check_request_rejected(arena, t, KAFKA_INVALID_REQUEST, "A subtopology id may have at most");
     request_subtopology large = t.subtopologies.at[0];
     t.subtopologies =
         streams_group_heartbeat_request_subtopologies_new(arena, STREAMS_SUBTOPOLOGIES_MAX + 1);
@@ -219,7 +220,7 @@ TEST(oversized_topologies_are_rejected)
     }
     check_request_rejected(arena, t, KAFKA_INVALID_REQUEST, "The topology has 4");
     check_mismatch(arena, "0 <r=2000000000; 1 <s=2000000000", "",
-                   "The topology has 4000000000 tasks, but the limit is 1000000. Use topics with "
+                   "The topology has 4000000000 tasks, but the limit is 100000. Use topics with "
                    "fewer partitions.");
 }
 
@@ -359,8 +360,8 @@ TEST(the_longest_chain_of_subtopologies_is_resolved)
     CHECK_EQ(streams_layout_partitions(l, BYTES("r0")), 3);
     CHECK_EQ(streams_missing_topics(arena, l)->topics.len, STREAMS_CREATED_TOPICS_MAX);
     streams_layout_free(l);
-    CHECK_OK(streams_layout_new(t, (struct streams_topic_source){partitions_in_text, "a=99"}, &l));
-    CHECK_EQ(streams_missing_topics(arena, l)->topics.len, TOPIC_PARTITIONS_MAX / 99);
+    CHECK_OK(streams_layout_new(t, (struct streams_topic_source){partitions_in_text, "a=10"}, &l));
+    CHECK_EQ(streams_missing_topics(arena, l)->topics.len, TOPIC_PARTITIONS_MAX / 10);
     streams_layout_free(l);
     streams_topology_free(t);
 }

@@ -105,7 +105,7 @@ void group_delete(struct groups *g, struct coordinator_call *c)
         return;
     }
     offsets_put_tombstones(g, group);
-    if (group->offsets.count > 0) {
+    if (coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES)) {
         answer->error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
         group_call_end(g, group, c);
         return;

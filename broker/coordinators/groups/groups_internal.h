@@ -241,6 +241,12 @@ static inline void *group_take(struct groups *g, size_t bytes)
 /* True: no new group or member may come in. The log says what to do about it. */
 bool groups_are_full(struct groups *g);
 
+/* Each record of a member has the group's id and the member's in its key, and one operation may write four records for every member.
+ * This limit on the sum of those ids keeps it within a batch. */
+enum { GROUP_IDS_BYTES_MAX = 8 << 20 };
+#define GROUP_IDS_TOO_LONG \
+    BYTES("The group is full, because its id or its members' ids are very long. Use shorter ids.")
+
 /* ---- small things ---- */
 
 /* A copy in memory of our own; null and empty stay what they are. BYTES_NULL with *failed set: no memory. */

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 
 enum { BATCHED_FROM = 4, FENCED_FROM = 2, IMPLICIT_FROM = 5 };
+enum { MERGE_BYTES_MAX = 64 << 20 };
 
 /* One request, in a form independent of its version. */
 struct adding {
@@ -91,8 +92,9 @@ static void merge_topic(struct txns *t, const struct add_partitions_to_txn_reque
     to->partition_ids = (struct int32_array){at, count};
 }
 
-/* Merges all requested partitions into the transaction's list. */
-static void merge(struct txns *t, const struct adding *a,
+/* Merges all requested partitions into the transaction's list. Returns false if that takes too much memory, which happens when a
+ * request repeats a large topic many times. */
+static bool merge(struct txns *t, const struct adding *a,
                   struct transaction_log_value_transaction_partitions *all)
 {
     struct transaction_log_value_transaction_partitions old = *all;
@@ -101,7 +103,7 @@ static void merge(struct txns *t, const struct adding *a,
     *all =
         transaction_log_value_transaction_partitions_new(&t->base.scratch, count + a->topics->len);
     if (all->at == NULL || all->len == 0) {
-        return;
+        return true;
     }
     for (int32_t i = 0; i < count; i++) {
         all->at[i] = old.at[i];
@@ -110,6 +112,12 @@ static void merge(struct txns *t, const struct adding *a,
         const struct add_partitions_to_txn_request_topic *from = &a->topics->at[i];
         int32_t at = 0;
 
+        if (t->base.scratch.bytes > MERGE_BYTES_MAX) {
+            return false;
+        }
+        if (from->partitions.len <= 0) {
+            continue; /* its name was not checked */
+        }
         while (at < count && !bytes_equal(all->at[at].topic, from->name)) {
             at++;
         }
@@ -117,6 +125,7 @@ static void merge(struct txns *t, const struct adding *a,
         count = MAX(count, at + 1);
     }
     all->len = count;
+    return true;
 }
 
 static enum kafka_error check(const struct txn *one, const struct adding *a)
@@ -150,7 +159,9 @@ static enum kafka_error add(struct txns *t, struct txn *one, const struct adding
         v.transaction_start_timestamp_ms = v.transaction_last_update_timestamp_ms;
         v.transaction_partitions = (struct transaction_log_value_transaction_partitions){0};
     }
-    merge(t, a, &v.transaction_partitions);
+    if (!merge(t, a, &v.transaction_partitions)) {
+        return KAFKA_INVALID_REQUEST;
+    }
     v.transaction_status = TXN_ONGOING;
     v.client_transaction_version = a->bumps ? TXN_BUMPS_EPOCH : 0;
     one->last_epoch = TXN_NO_EPOCH; /* the producer has shown that it knows the current epoch */

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 
+enum { EXPIRE_AGAIN_MS = 10 }; /* when there are too many tombstones for one batch */
 enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries
@@ -367,8 +368,12 @@ static void expiry_due(struct coordinator *c, struct coordinator_timer *timer)
     {
         struct txn *one = CONTAINER_OF(link, struct txn, link);
 
+        if (coordinator_step_is_full(c, COORDINATOR_STEP_BYTES)) {
+            coordinator_timer_start(c, timer, EXPIRE_AGAIN_MS, expiry_due);
+            return;
+        }
         one->idle_stamp_ms = expiry_stamp_checked(now, one->idle_stamp_ms);
-        if (is_idle(one) && one->idle_stamp_ms <= before_ms && !c->broken &&
+        if (is_idle(one) && one->idle_stamp_ms <= before_ms &&
             write_record(t, NULL, one->id, NULL)) {
             txn_remove(t, one);
         }

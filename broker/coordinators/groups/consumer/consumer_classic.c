@@ -37,10 +37,20 @@ static bool member_offers(const struct consumer_member *m, struct bytes name)
     return false;
 }
 
+static bool offers_fit(const struct join_group_request_protocols *offers)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < offers->len; i++) {
+        bytes += offers->at[i].name.len + offers->at[i].metadata.len;
+    }
+    return offers->len <= CLASSIC_OFFERS_MAX && bytes <= CONSUMER_SUBSCRIPTION_BYTES_MAX;
+}
+
 /* Is there one that all members of the classic protocol have, too? */
 static bool accepts(const struct group *group, const struct join_group_request *in)
 {
-    if (!bytes_equal(in->protocol_type, BYTES("consumer"))) {
+    if (!bytes_equal(in->protocol_type, BYTES("consumer")) || !offers_fit(&in->protocols)) {
         return false;
     }
     for (int32_t i = 0; i < in->protocols.len; i++) {
@@ -174,8 +184,11 @@ static bool is_full(const struct groups *g, const struct group *group,
     bool known = in->group_instance_id.at == NULL
                      ? consumer_find(g, group, in->member_id) != NULL
                      : consumer_find_instance(g, group, in->group_instance_id) != NULL;
+    const struct epoch_arrival a = {.member_id = in->member_id,
+                                    .instance_id = in->group_instance_id};
 
-    return (int64_t)group->consumer->base.members.len >= max && !known;
+    return ((int64_t)group->consumer->base.members.len >= max && !known) ||
+           !epoch_ids_fit(g, &group->consumer->base, &a);
 }
 
 void consumer_classic_join(struct groups *g, struct group *group, struct coordinator_call *c)

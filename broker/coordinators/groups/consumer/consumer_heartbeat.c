@@ -62,6 +62,16 @@ static bool needs_id(const struct consumer_group_heartbeat_request *in, int16_t 
            (in->member_epoch != EPOCH_JOIN && in->member_epoch != EPOCH_LEAVE_STATIC);
 }
 
+static bool subscription_fits(struct string_array names)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < names.len; i++) {
+        bytes += names.at[i].len;
+    }
+    return names.len <= CONSUMER_TOPICS_MAX && bytes <= CONSUMER_SUBSCRIPTION_BYTES_MAX;
+}
+
 /* NULL: it is sound. */
 static const char *unsound(const struct consumer_group_heartbeat_request *in, int16_t version)
 {
@@ -76,6 +86,9 @@ static const char *unsound(const struct consumer_group_heartbeat_request *in, in
     }
     if (in->rack_id.at != NULL && is_blank(in->rack_id)) {
         return "RackId can't be empty.";
+    }
+    if (!subscription_fits(in->subscribed_topic_names)) {
+        return "SubscribedTopicNames is too large. Subscribe to fewer topics.";
     }
     if (in->member_epoch == EPOCH_JOIN) {
         return unsound_join(in);
@@ -288,7 +301,7 @@ static void assignment_set(const struct beat *b, const struct consumer_member *m
             topic++;
             to->topic_partitions.at[topic].topic_id = p->topic_id;
             to->topic_partitions.at[topic].partitions =
-                int32_array_new(a, m->base.assigned.len - i);
+                int32_array_new(a, group_parts_run_length(m->base.assigned, i));
             to->topic_partitions.at[topic].partitions.len = 0;
         }
         if (a->exhausted) {
@@ -328,7 +341,7 @@ static void serve(struct beat *b, struct consumer_member *m, struct epoch_owned 
     bool is_new = !m->base.named;
 
     if (m->base.assigned.len > 0) {
-        before = group_parts_new(b->call->arena, m->base.assigned.len);
+        before = group_parts_new(&g->base.scratch, m->base.assigned.len);
         if (before.len == 0) {
             groups_break(g);
             return;
@@ -390,6 +403,11 @@ void group_consumer_heartbeat(struct groups *g, struct coordinator_call *c)
     a.owned = owned_of(&b);
     if (a.member_id.len == 0) {
         a.member_id = consumer_new_id(g, c->arena);
+    }
+    /* An incomplete set would release partitions that the member still reads. A join owns none. */
+    if (!a.join && c->arena->exhausted) {
+        refuse_beat(&b, KAFKA_INVALID_REQUEST, BYTES("The request is too large."));
+        return;
     }
     struct consumer_member *m =
         consumer_member_of(epoch_arrive(g, &b.group->consumer->base, &a, c->arena, &why));

@@ -13,6 +13,8 @@
 #include "schema/consumer_group_heartbeat.h"
 
 enum { CONSUMER_REGEX_MAX = 1000 }; /* of one group */
+/* Of one member. Kafka's limit is the size of a batch, 1 MiB by default. */
+enum { CONSUMER_TOPICS_MAX = 250000, CONSUMER_SUBSCRIPTION_BYTES_MAX = 4 << 20 };
 
 struct consumer_names {
     struct bytes *at; /* one allocation with the text; NULL when empty */

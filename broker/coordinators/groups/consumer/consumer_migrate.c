@@ -21,6 +21,10 @@
 
 enum migration { MIGRATE_UP = 1, MIGRATE_DOWN = 2 };
 
+/* A migration rewrites the whole group in one batch, so a larger group keeps its type. The factors say how much the parts of a classic
+ * member grow in the records of a consumer group. */
+enum { MIGRATION_BYTES_MAX = 32 << 20, IDS_FACTOR = 4, OFFER_FACTOR = 2, ASSIGNMENT_FACTOR = 8 };
+
 static int policy(const struct groups *g)
 {
     static const struct {
@@ -205,8 +209,25 @@ static struct bytes metadata_in(const struct classic_member *m, const struct cla
     return BYTES("");
 }
 
+static size_t upgrade_bytes(const struct group *group)
+{
+    size_t bytes = 0;
+
+    list_for_each (&group->classic->members, link) {
+        const struct classic_member *m = CONTAINER_OF(link, const struct classic_member, link);
+
+        bytes += IDS_FACTOR * (group->id.len + m->id.len) + m->instance_id.len + m->client_id.len +
+                 ASSIGNMENT_FACTOR * m->assignment.len;
+        for (int32_t i = 0; i < m->offer_count; i++) {
+            bytes += OFFER_FACTOR * (m->offers[i].protocol->name.len + m->offers[i].metadata.len);
+        }
+    }
+    return bytes;
+}
+
 struct group_refusal consumer_upgrade(struct groups *g, struct group *group, struct arena *a)
 {
+    const char *too_large = "it is too large. Stop all its members before you change the protocol";
     struct classic_group *cg = group->classic;
     int32_t count = (int32_t)cg->members.len, generation = cg->generation, at = 0;
 
@@ -226,6 +247,9 @@ struct group_refusal consumer_upgrade(struct groups *g, struct group *group, str
                 a, "The consumer group has reached its maximum capacity of %" PRId32 " members.",
                 count)};
     }
+    if (upgrade_bytes(group) > MIGRATION_BYTES_MAX) {
+        return not_upgraded(group, a, too_large);
+    }
     classic_refuse_waiting(g, group, KAFKA_REBALANCE_IN_PROGRESS);
     struct newcomer *list = ARENA_ARRAY(&g->base.scratch, struct newcomer, count);
     const struct classic_protocol *protocol = protocol_of(cg);
@@ -237,6 +261,9 @@ struct group_refusal consumer_upgrade(struct groups *g, struct group *group, str
         if (e == ERR_NOMEM) {
             groups_break(g);
             return (struct group_refusal){0};
+        }
+        if (coordinator_step_is_full(&g->base, MIGRATION_BYTES_MAX)) {
+            return not_upgraded(group, a, too_large);
         }
         if (e != OK) {
             return not_upgraded(
@@ -270,6 +297,22 @@ static bool is_leaving(const struct consumer_downgrade *d, const struct consumer
     return false;
 }
 
+static size_t downgrade_bytes(const struct consumer_group *cg)
+{
+    size_t bytes = 0;
+
+    list_for_each (&cg->base.members, link) {
+        const struct consumer_member *m =
+            CONTAINER_OF(link, const struct consumer_member, base.link);
+
+        bytes += m->base.instance_id.len + m->base.client_id.len;
+        for (int32_t i = 0; i < m->offer_count; i++) {
+            bytes += m->offers[i].metadata.len;
+        }
+    }
+    return bytes;
+}
+
 bool consumer_may_downgrade(const struct groups *g, const struct group *group,
                             struct consumer_member *const *leaving, int32_t count)
 {
@@ -281,7 +324,8 @@ bool consumer_may_downgrade(const struct groups *g, const struct group *group,
         classic -= consumer_member_is_classic(leaving[i]);
     }
     return left > 0 && classic == left && (policy(g) & MIGRATE_DOWN) != 0 &&
-           left <= groups_config(g, CONFIG_GROUP_MAX_SIZE);
+           left <= groups_config(g, CONFIG_GROUP_MAX_SIZE) &&
+           downgrade_bytes(cg) <= MIGRATION_BYTES_MAX;
 }
 
 static struct bytes offer_of(const struct consumer_member *m, struct bytes protocol)

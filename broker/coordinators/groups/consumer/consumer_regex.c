@@ -113,6 +113,8 @@ static bool leaves_behind(const struct groups *g, const struct group *group,
     return false;
 }
 
+static void refresh_soon(struct groups *g, struct group *group);
+
 /* `only` null: all expressions. */
 static void refresh(struct groups *g, struct group *group, struct bytes only,
                     const struct caller *caller)
@@ -129,6 +131,10 @@ static void refresh(struct groups *g, struct group *group, struct bytes only,
         if (g->base.broken || r->uses == 0 || (only.at != NULL && !bytes_equal(only, r->text)) ||
             (r->resolved && r->version == image_version(groups_image(g)))) {
             continue;
+        }
+        if (only.at == NULL && coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
+            refresh_soon(g, group);
+            break;
         }
         if (!resolve(g, r, caller, &names, &count)) {
             groups_break(g);

@@ -8,9 +8,14 @@
  */
 #include "broker/coordinators/groups/consumer/consumer_internal.h"
 
+#include "base/log.h"
 #include "broker/coordinators/groups/epochs/topics_hash.h"
 
 #include <stdlib.h>
+
+/* An assignment needs memory for each pair of a member and a topic that it reads. Members cannot be refused for that, because a regular
+ * expression matches more as topics are created. So it has an arena of its own, and a lack of memory affects only its group. */
+enum { PLAN_BYTES_MAX = 256 << 20 };
 
 /* ---- topics that are read ---- */
 
@@ -188,11 +193,11 @@ static void subscribed_add(const struct image *image, const struct topic_list *l
 }
 
 /* Topics as ascending indexes, each once. */
-static void subscribed_set(struct groups *g, const struct consumer_member *m,
+static void subscribed_set(struct groups *g, struct arena *a, const struct consumer_member *m,
                            const struct topic_list *list, struct assignor_member *out)
 {
     struct consumer_names more = consumer_regex_topics(m);
-    int32_t *to = ARENA_ARRAY(&g->base.scratch, int32_t, m->names.len + more.len);
+    int32_t *to = ARENA_ARRAY(a, int32_t, m->names.len + more.len);
     int32_t kept = 0;
 
     if (to == NULL) {
@@ -212,11 +217,10 @@ static void subscribed_set(struct groups *g, const struct consumer_member *m,
     out->topic_count = kept;
 }
 
-static void owned_set(struct groups *g, const struct consumer_member *m,
+static void owned_set(struct arena *a, const struct consumer_member *m,
                       const struct topic_list *list, struct assignor_member *out)
 {
-    struct assignor_part *to =
-        ARENA_ARRAY(&g->base.scratch, struct assignor_part, m->base.target.len);
+    struct assignor_part *to = ARENA_ARRAY(a, struct assignor_part, m->base.target.len);
 
     for (int32_t i = 0; to != NULL && i < m->base.target.len; i++) {
         int32_t index = topic_index(list, m->base.target.at[i].topic_id);
@@ -238,8 +242,9 @@ static int by_member(const void *a, const void *b)
     return bytes_compare(first, second);
 }
 
-/* Everything an assignor looks at, in the scratch arena. */
+/* Everything an assignor looks at. */
 struct plan {
+    struct arena arena;
     struct topic_list topics;
     struct consumer_member **members;
     struct assignor_group group;
@@ -247,7 +252,7 @@ struct plan {
 
 static bool plan_make(struct groups *g, const struct group *group, struct plan *p)
 {
-    struct arena *a = &g->base.scratch;
+    struct arena *a = &p->arena;
     int32_t count = (int32_t)group->consumer->base.members.len;
 
     p->topics = topics_read(g, group, by_topic_id);
@@ -272,8 +277,8 @@ static bool plan_make(struct groups *g, const struct group *group, struct plan *
         p->group.members[i] = (struct assignor_member){.member_id = m->base.id,
                                                        .instance_id = m->base.instance_id,
                                                        .rack_id = m->base.rack_id};
-        subscribed_set(g, m, &p->topics, &p->group.members[i]);
-        owned_set(g, m, &p->topics, &p->group.members[i]);
+        subscribed_set(g, a, m, &p->topics, &p->group.members[i]);
+        owned_set(a, m, &p->topics, &p->group.members[i]);
     }
     p->group.topics = topics;
     p->group.topic_count = p->topics.len;
@@ -307,13 +312,16 @@ void consumer_target_compute(struct groups *g, struct group *group)
     struct consumer_group *cg = group->consumer;
     struct plan p = {0};
 
-    if (!plan_make(g, group, &p) ||
-        consumer_assignor(g, group)->assign(&p.group, &g->base.scratch) != OK) {
-        groups_break(g);
-        return;
+    arena_init(&p.arena, PLAN_BYTES_MAX);
+    if (plan_make(g, group, &p) && consumer_assignor(g, group)->assign(&p.group, &p.arena) == OK) {
+        plan_put(g, group, &p);
+        consumer_put_target_epoch(g, group, cg->base.epoch, groups_wall_ms(g));
+    } else {
+        log_warn("no memory to assign a consumer group",
+                 "group=%.*s members=%zu topics=%d do=\"use fewer members or topics\"",
+                 BYTES_ARG(group->id), cg->base.members.len, p.topics.len);
     }
-    plan_put(g, group, &p);
-    consumer_put_target_epoch(g, group, cg->base.epoch, groups_wall_ms(g));
+    arena_deinit(&p.arena);
 }
 
 bool consumer_target_is_whole(struct groups *g, struct group *group)

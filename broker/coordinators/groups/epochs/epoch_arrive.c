@@ -18,9 +18,22 @@ static struct epoch_member *find(const struct groups *g, const struct epoch_grou
                                      : epoch_find_instance(g, eg, a->instance_id);
 }
 
+bool epoch_ids_fit(const struct groups *g, const struct epoch_group *eg,
+                   const struct epoch_arrival *a)
+{
+    const struct epoch_member *m = find(g, eg, a);
+    size_t after = a->member_id.len +
+                   (m == NULL ? eg->ids_bytes + eg->group->id.len : eg->ids_bytes - m->id.len);
+
+    return after <= MAX(eg->ids_bytes, (size_t)GROUP_IDS_BYTES_MAX);
+}
+
 struct group_refusal epoch_check_room(struct groups *g, const struct epoch_group *eg,
                                       const struct epoch_arrival *a, struct arena *arena)
 {
+    if (a->join && eg != NULL && !epoch_ids_fit(g, eg, a)) {
+        return (struct group_refusal){KAFKA_GROUP_MAX_SIZE_REACHED, GROUP_IDS_TOO_LONG};
+    }
     if (!a->join || (eg != NULL && find(g, eg, a) != NULL)) {
         return ACCEPTED;
     }

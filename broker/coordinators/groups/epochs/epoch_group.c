@@ -163,6 +163,7 @@ bool epoch_member_add(struct groups *g, struct epoch_group *eg, struct epoch_mem
     if (m->id.at == NULL) {
         return false;
     }
+    eg->ids_bytes += eg->group->id.len + id.len;
     m->home = eg;
     m->group = eg->group;
     m->rebalance_timeout_ms = -1;
@@ -188,6 +189,7 @@ void epoch_member_deinit(struct groups *g, struct epoch_member *m)
     instance_unlink(m);
     map_remove(&m->home->by_id, &m->by_id);
     list_remove(&m->home->members, &m->link);
+    m->home->ids_bytes -= m->group->id.len + m->id.len;
     group_copy_free(m->id);
     group_copy_free(m->instance_id);
     group_copy_free(m->rack_id);

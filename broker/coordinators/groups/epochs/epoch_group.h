@@ -62,6 +62,7 @@ struct epoch_group {
     bool topics_changed;   /* the metadata has changed since the hash was computed */
     struct map by_id, by_instance, holders;
     struct list members; /* in the order of joining */
+    size_t ids_bytes;    /* see GROUP_IDS_BYTES_MAX */
     struct coordinator_timer target_timer;
 };
 
@@ -178,6 +179,9 @@ struct epoch_arrival {
     bool restarted; /* the member that has this instance id no longer runs */
 };
 
+/* Returns false if the join would take the group's ids beyond GROUP_IDS_BYTES_MAX. */
+bool epoch_ids_fit(const struct groups *g, const struct epoch_group *eg,
+                   const struct epoch_arrival *a);
 /* Refuses a new member if the group is full or the broker has no memory for it. `eg` is NULL if the group does not exist yet. */
 struct group_refusal epoch_check_room(struct groups *g, const struct epoch_group *eg,
                                       const struct epoch_arrival *a, struct arena *arena);

@@ -264,8 +264,3 @@ void offsets_put_tombstone(struct groups *g, struct group *group, struct bytes t
 
     groups_put(g, group, &GROUP_RECORD(offset_commit, VALUE_VERSION, &key, NULL));
 }
-
-bool offsets_is_batch_full(const struct groups *g, size_t bytes_max)
-{
-    return g->base.broken || batch_builder_size(&g->base.batch) >= bytes_max;
-}

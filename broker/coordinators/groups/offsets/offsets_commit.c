@@ -159,6 +159,10 @@ static enum kafka_error check_group(struct commit *c)
     if (c->records_bytes > REQUEST_RECORDS_BYTES_MAX) {
         return KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     }
+    if (c->by.transactional && c->records_bytes > COORDINATOR_ROOM_BYTES &&
+        !c->g->base.host.has_room(c->g->base.host.context, c->records_bytes)) {
+        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    }
     if (c->group == NULL) {
         return c->by.generation < 0 && groups_are_full(c->g) ? KAFKA_GROUP_MAX_SIZE_REACHED
                : c->by.generation < 0                        ? KAFKA_NONE

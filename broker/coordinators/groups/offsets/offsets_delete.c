@@ -3,8 +3,7 @@
  * WHY      A group that no longer reads a topic would keep its offsets there, and its lag, until they expire.
  * RULES    Offsets of topics that a member reads stay: GROUP_SUBSCRIBED_TO_TOPIC. In a group whose members' topics
  *          cannot be known nothing may be deleted: NON_EMPTY_GROUP. Deleting what is not there is no error.
- * LIMITS   An offset that is there has one tombstone, however often it is named: so a batch holds them all, or
- *          the group has more than OffsetCommit could have written in one.
+ * LIMITS   More tombstones than fit a batch take several tries. COORDINATOR_LOAD_IN_PROGRESS makes the client repeat the request.
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "schema/offset_delete.h"
@@ -60,6 +59,11 @@ void group_offset_delete(struct groups *g, struct coordinator_call *c)
         to->name = from->name;
         to->partitions = offset_delete_response_partitions_new(c->arena, from->partitions.len);
         for (int32_t k = 0; k < to->partitions.len; k++) {
+            if (coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES)) {
+                out->topics.len = 0;
+                group_call_refuse(g, group, c, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+                return;
+            }
             to->partitions.at[k].partition_index = from->partitions.at[k].partition_index;
             to->partitions.at[k].error_code =
                 denial != KAFKA_NONE

@@ -11,14 +11,12 @@
  * TIME     Is the guarded wall clock (base/expiry_clock.h): a clock that is briefly wrong deletes nothing.
  * TOPICS   A topic that is deleted takes its offsets along, at once. A coordinator that was not there then, or had
  *          more of them than fit a batch, finds them in its next run.
- * LIMITS   TOMBSTONES_BYTES_MAX a run; the next one comes after EXPIRE_AGAIN_MS, so that calls come in between.
+ * LIMITS   COORDINATOR_STEP_BYTES a run; the next one comes after EXPIRE_AGAIN_MS, so that calls come in between.
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 
-enum { MINUTE_MS = 60 * 1000, EXPIRE_AGAIN_MS = 10, DELETE_BYTES_MAX = 32 << 20 };
-static_assert((int)DELETE_BYTES_MAX < (int)COORDINATOR_BATCH_BYTES_MAX,
-              "an operation is one batch");
+enum { MINUTE_MS = 60 * 1000, EXPIRE_AGAIN_MS = 10 };
 
 /* Which offsets of a group are too old. */
 struct rule {
@@ -63,7 +61,7 @@ static void expire_topic(struct groups *g, struct group *group, const struct rul
         struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
         bool gone = known == NULL || offsets_of_other_topic(o, known->id);
 
-        if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
+        if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
             return;
         }
         o->stamp_ms = expiry_stamp_checked(rule->now, o->stamp_ms);
@@ -94,7 +92,7 @@ void offsets_put_tombstones(struct groups *g, struct group *group)
         {
             struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
 
-            if (offsets_is_batch_full(g, DELETE_BYTES_MAX)) {
+            if (coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES)) {
                 return;
             }
             offsets_put_tombstone(g, group, t->name, o->partition);
@@ -119,7 +117,7 @@ void groups_expire(struct groups *g)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
-        if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
+        if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
             run_again(g);
             return;
         }
@@ -133,7 +131,7 @@ void groups_expire(struct groups *g)
             group_remove(g, group);
         }
     }
-    if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
+    if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
         run_again(g);
     }
 }
@@ -149,7 +147,7 @@ static void forget_topic(struct groups *g, struct group *group, const struct ima
     {
         struct committed_offset *o = CONTAINER_OF(link, struct committed_offset, link);
 
-        if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
+        if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
             return;
         }
         if (!offsets_of_other_topic(o, gone->id)) {
@@ -179,7 +177,7 @@ static void topic_changed(void *context, const struct image_topic *old,
 void offsets_forget_topics(struct groups *g, const struct image *old)
 {
     image_topics_changed(old, groups_image(g), topic_changed, g);
-    if (offsets_is_batch_full(g, TOMBSTONES_BYTES_MAX)) {
+    if (coordinator_step_is_full(&g->base, COORDINATOR_STEP_BYTES)) {
         run_again(g);
     }
 }

@@ -33,9 +33,6 @@ struct committed_offset {
 
 enum { OFFSET_NONE = -1, OFFSET_NO_EXPIRY = -1, OFFSET_NO_RETENTION = -1, OFFSET_NO_EPOCH = -1 };
 
-/* Tombstones of one operation: more wait for the next one. */
-enum { TOMBSTONES_BYTES_MAX = 4 << 20 };
-
 /* Offsets to be committed, by themselves or within a transaction. */
 struct offsets_commit {
     const struct offset_commit_request *in;
@@ -71,5 +68,3 @@ const struct committed_offset **offsets_sorted(struct arena *a, const struct off
 /* Writes the record that deletes it; it is gone when this returns, and its topic if it was the last one. */
 void offsets_put_tombstone(struct groups *g, struct group *group, struct bytes topic,
                            int32_t partition);
-/* Did this operation write as many tombstones as one should? */
-bool offsets_is_batch_full(const struct groups *g, size_t bytes_max);

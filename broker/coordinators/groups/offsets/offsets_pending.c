@@ -206,7 +206,8 @@ void pending_put_tombstones(struct groups *g, struct group *group)
 {
     const struct pending_offset *o;
 
-    while (!g->base.broken && (o = first_of(g, group->id)) != NULL) {
+    while (!coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES) &&
+           (o = first_of(g, group->id)) != NULL) {
         struct bytes topic = arena_copy(&g->base.scratch,
                                         o->key.topic); /* copied, because the tombstone frees `o` */
 

@@ -16,6 +16,7 @@ enum {
     /* Limits per member. With the largest group.share.max.size, the assignments of all members still fit into one batch. */
     SUBSCRIPTION_TOPICS_MAX = 2000,
     SUBSCRIPTION_BYTES_MAX = 512 << 10,
+    GROUP_SUBSCRIPTIONS_MAX = 500000, /* the sum over all members, for the assignor's memory */
 };
 
 struct beat {
@@ -151,6 +152,33 @@ static bool check_member(struct beat *b)
                          epoch, b->member->epoch));
     }
     return true;
+}
+
+/* Checks the limits on sums over all members, if the request adds to them. */
+static bool check_sums(const struct beat *b)
+{
+    int32_t topics =
+        b->in->subscribed_topic_names.len - (b->member == NULL ? 0 : b->member->topics.len);
+    size_t ids_bytes = b->in->group_id.len + b->in->member_id.len;
+
+    if (b->group == NULL || topics <= 0 || b->in->member_epoch == EPOCH_LEAVE) {
+        return true;
+    }
+    list_for_each (&b->group->share->members, link) {
+        const struct share_group_member *m = CONTAINER_OF(link, struct share_group_member, link);
+
+        topics += m->topics.len;
+        ids_bytes += b->group->id.len + m->id.len;
+    }
+    if (b->member == NULL && ids_bytes > GROUP_IDS_BYTES_MAX) {
+        return refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUP_IDS_TOO_LONG);
+    }
+    return topics <= GROUP_SUBSCRIPTIONS_MAX ||
+           refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED,
+                  arena_format(b->call->arena,
+                               "The members of a share group can have at most %d subscriptions "
+                               "together. Use fewer members or topics.",
+                               GROUP_SUBSCRIPTIONS_MAX));
 }
 
 /* ---- joins and regular heartbeats ---- */
@@ -293,7 +321,7 @@ void group_share_heartbeat(struct groups *g, struct coordinator_call *c)
 {
     struct beat b = {.g = g, .call = c, .in = c->in, .out = c->out};
 
-    if (!check_request(&b) || !check_member(&b)) {
+    if (!check_request(&b) || !check_member(&b) || !check_sums(&b)) {
         group_call_end(g, b.group, c);
         return;
     }

@@ -170,7 +170,9 @@ void share_forget_topics(struct groups *g, const struct image *old)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
-        if (group->share != NULL) {
+        /* Beyond one batch, groups keep the deleted topic, as they do when it is deleted during a failover. */
+        if (group->share != NULL &&
+            !coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES)) {
             forget_deleted(g, group, &d);
         }
     }

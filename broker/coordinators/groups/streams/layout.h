@@ -11,8 +11,8 @@
 
 #include "broker/coordinators/groups/streams/topology.h"
 
-/* A topology with more tasks is reported as STREAMS_INCORRECTLY_PARTITIONED_TOPICS. */
-enum { STREAMS_TASKS_MAX = 1000000 };
+/* A topology with more tasks is reported as STREAMS_INCORRECTLY_PARTITIONED_TOPICS. A whole assignment must fit into one batch. */
+enum { STREAMS_TASKS_MAX = 100000 };
 
 /* The status codes of StreamsGroupHeartbeat. */
 enum streams_status {

@@ -6,6 +6,9 @@
 #include "broker/coordinators/groups/epochs/topics_hash.h"
 #include "broker/coordinators/groups/streams/streams_internal.h"
 
+/* Limits for one assignment. Beyond them tasks get fewer standby copies, and some task offsets are ignored. */
+enum { STANDBY_COPIES_MAX = 2 * STREAMS_TASKS_MAX, GROUP_TASK_OFFSETS_MAX = 1000000 };
+
 /* ---- the group epoch ---- */
 
 static int64_t topics_hash(struct groups *g, const struct streams_topology *t)
@@ -117,7 +120,8 @@ static struct sticky_member assignor_input(struct arena *a, const struct streams
         .standby = tasks_of(a, tasks_in_role(m->base.target, TASK_STANDBY)),
         .active_epochs = epochs,
         .offsets = m->offsets.at,
-        .offset_count = m->offsets.len,
+        .offset_count =
+            MIN(m->offsets.len, GROUP_TASK_OFFSETS_MAX / (int32_t)m->base.home->members.len),
     };
 }
 
@@ -139,7 +143,8 @@ static const struct sticky_member *assign(struct arena *a, const struct streams_
     struct sticky_group input = {
         .topology = sg->topology,
         .task_counts = sg->layout->task_counts,
-        .standby_replicas = sg->inputs.standby_replicas,
+        .standby_replicas =
+            MIN(sg->inputs.standby_replicas, STANDBY_COPIES_MAX / MAX(sg->layout->task_total, 1)),
         .members = ARENA_ARRAY(a, struct sticky_member, sg->base.members.len),
     };
 

@@ -16,7 +16,8 @@
 
 enum {
     STREAMS_SUBTOPOLOGIES_MAX = 10000,
-    STREAMS_TOPOLOGY_BYTES_MAX = 4 << 20, /* of its record */
+    STREAMS_SUBTOPOLOGY_ID_BYTES_MAX = 64, /* assignments repeat it; Kafka Streams sends a number */
+    STREAMS_TOPOLOGY_BYTES_MAX = 4 << 20,  /* of its record */
 };
 
 struct streams_task {

@@ -161,6 +161,10 @@ static struct bytes check_supported(struct arena *a, const struct streams_group_
                             STREAMS_TOPOLOGY_BYTES_MAX);
     }
     for (int32_t i = 0; i < v->subtopologies.len; i++) {
+        if (v->subtopologies.at[i].subtopology_id.len > STREAMS_SUBTOPOLOGY_ID_BYTES_MAX) {
+            return arena_format(a, "A subtopology id may have at most %d bytes.",
+                                STREAMS_SUBTOPOLOGY_ID_BYTES_MAX);
+        }
         if (v->subtopologies.at[i].source_topic_regex.len > 0) {
             return BYTES("Regular expressions for source topics are not supported yet.");
         }
