@@ -1,6 +1,6 @@
 /* broker/handlers/describe_log_dirs.c: DescribeLogDirs: the disk usage of partitions, and the free disk space.
  *
- * Weir has one log directory. Partitions that do not exist are left out of the response, as in Kafka.
+ * Weir has one log directory. Partitions without a replica on this broker are left out of the response, as in Kafka.
  */
 #include "schema/describe_log_dirs.h"
 #include "broker/handlers/handler.h"
@@ -113,14 +113,33 @@ static void size_one(struct request *rq, const struct describe_log_dirs_request 
     }
 }
 
+static bool is_local(const struct request *rq, const struct image_topic *topic, int32_t partition)
+{
+    if (partition < 0 || partition >= topic->partition_count) {
+        return false;
+    }
+    const struct image_partition *p = &topic->partitions[partition];
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (p->replicas[i] == rq->core->node->broker_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void size_all(struct request *rq, const struct describe_log_dirs_request *in,
                      const struct image_topic *topic, struct describe_log_dirs_response_topic *out)
 {
     out->name = topic->name;
     out->partitions = describe_log_dirs_response_partitions_new(rq->arena, topic->partition_count);
+    int32_t count = 0;
     for (int32_t i = 0; i < out->partitions.len; i++) {
-        size_one(rq, in, topic, i, &out->partitions.at[i]);
+        if (is_local(rq, topic, i)) {
+            size_one(rq, in, topic, i, &out->partitions.at[count++]);
+        }
     }
+    out->partitions.len = count;
 }
 
 static void size_some(struct request *rq, const struct describe_log_dirs_request *in,
@@ -132,7 +151,7 @@ static void size_some(struct request *rq, const struct describe_log_dirs_request
     out->partitions = describe_log_dirs_response_partitions_new(rq->arena, some->partitions.len);
     int32_t count = 0;
     for (int32_t i = 0; i < some->partitions.len && count < out->partitions.len; i++) {
-        if (some->partitions.at[i] >= 0 && some->partitions.at[i] < topic->partition_count) {
+        if (is_local(rq, topic, some->partitions.at[i])) {
             size_one(rq, in, topic, some->partitions.at[i], &out->partitions.at[count++]);
         }
     }
@@ -216,10 +235,11 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
                 : access_checked_topic(rq->image, in->topics.at[i].topic);
 
         if (all) {
-            size_all(rq, in, topic, &dir->topics.at[count++]);
+            size_all(rq, in, topic, &dir->topics.at[count]);
         } else if (topic != NULL) {
-            size_some(rq, in, topic, &in->topics.at[i], &dir->topics.at[count++]);
+            size_some(rq, in, topic, &in->topics.at[i], &dir->topics.at[count]);
         }
+        count += dir->topics.at[count].partitions.len > 0;
     }
     dir->topics.len = count;
     query_free_space(rq, dir);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What clients may assume of Kafka's brokers although Weir works differently: the order of requests, the first leader epoch, and which
-node validates a setting."""
+"""What clients may assume of Kafka's brokers although Weir works differently: the order of requests, the first leader epoch, which
+node validates a setting, and what a log directory holds."""
 from ask import BROKER, Client, Refused, api, patiently
 from batch import batch
 from cluster import Cluster, on_leader
@@ -45,9 +45,9 @@ def epoch_0_stands_for_the_first_epoch(cluster):
     on_leader(cluster, check)
 
 
-def only_a_broker_itself_accepts_its_paths(cluster):
+def only_a_broker_itself_accepts_its_tls_settings(cluster):
     for at in cluster.members[0].at, f"127.0.0.1:{cluster.voters[0]}":
-        for name in "cordoned.log.dirs", "listener.name.plaintext.ssl.keystore.location":
+        for name in "ssl.cipher.suites", "listener.name.plaintext.ssl.keystore.location":
             with Client(at) as client:
                 try:
                     patiently(client.alter, BROKER, "2", {name: "/a"})
@@ -57,16 +57,17 @@ def only_a_broker_itself_accepts_its_paths(cluster):
                     raise AssertionError(f"{at} has accepted {name}")
 
 
-def a_cordoned_broker_keeps_replicas_but_gets_none(cluster):
-    with Client(cluster.members[0].at) as client:
-        def reassign(*replicas):
-            return client.call("alter_partition_reassignments", 0, timeout_ms=60000, topics=[{
-                "name": "moved", "partitions": [{"partition_index": 0, "replicas": list(replicas)}]}])["responses"][0]["partitions"][0]["error_code"]
-
-        patiently(client.alter, BROKER, "3", {"cordoned.log.dirs": "*"})
-        client.create("moved", 1, replicas=2)
-        patiently(client.alter, BROKER, "2", {"cordoned.log.dirs": "*"})
-        assert (reassign(1, 3), reassign(2, 1)) == ("INVALID_REPLICA_ASSIGNMENT", "NONE")
+def a_directory_shows_its_cordon_and_only_its_own_replicas(cluster):
+    on_leader(cluster, lambda client: client.alter(BROKER, "3", {"cordoned.log.dirs": "*"}))
+    on_leader(cluster, lambda client: client.create("spread", 2))
+    for topics in None, [{"topic": "spread", "partitions": [0, 1]}]:
+        found = []
+        for member in cluster.members:
+            with Client(member.at) as client:
+                patiently(client.id_once_shown, "spread", 2)
+                directory = client.call("describe_log_dirs", 5, topics=topics)["results"][0]
+            found.append((directory["is_cordoned"], [len(t["partitions"]) for t in directory["topics"] if t["name"] == "spread"]))
+        assert found == [(False, [1]), (False, [1]), (True, [])]
 
 
 def main():
@@ -74,8 +75,8 @@ def main():
     tests.test(a_query_sees_the_results_of_earlier_requests)
     with Cluster() as cluster:
         tests.test(epoch_0_stands_for_the_first_epoch, cluster)
-        tests.test(only_a_broker_itself_accepts_its_paths, cluster)
-        tests.test(a_cordoned_broker_keeps_replicas_but_gets_none, cluster)
+        tests.test(only_a_broker_itself_accepts_its_tls_settings, cluster)
+        tests.test(a_directory_shows_its_cordon_and_only_its_own_replicas, cluster)
     tests.end()
 
 
