@@ -1,4 +1,4 @@
-/* broker/clients/local_settings.c: the checks for the security settings of listeners, and for cordoned.log.dirs.
+/* broker/clients/local_settings.c: the checks for the security settings of listeners.
  *
  * A controller's listener also accepts TLS settings for other brokers, so that a broker which they keep from starting can be repaired.
  */
@@ -6,7 +6,6 @@
 
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
-#include "broker/image/cordon.h"
 #include "broker/image/listener_settings.h"
 #include "broker/security/listener_tls.h"
 
@@ -124,20 +123,6 @@ static const char *security_problem(const struct request *rq, const struct confi
                : NULL;
 }
 
-static const char *cordon_problem(const struct request *rq, const struct config_alteration *a,
-                                  struct bytes value)
-{
-    if (value.len == 0 || bytes_equal(value, BYTES("*"))) {
-        return NULL;
-    }
-    if (!local_settings_are_own(rq, a)) {
-        return "must be *, or be sent to the broker that it is for";
-    }
-    return bytes_equal(value, bytes_of(rq->core->node->data_dir))
-               ? NULL
-               : "must be * or the broker's data directory";
-}
-
 static const char *problem_of(const struct request *rq, const struct config_alteration *a,
                               const struct image_config *put)
 {
@@ -152,8 +137,7 @@ static const char *problem_of(const struct request *rq, const struct config_alte
     if (stored.at != NULL && bytes_equal(stored, put->value)) {
         return NULL;
     }
-    return bytes_equal(put->key, CORDON_SETTING) ? cordon_problem(rq, a, bytes_trim(put->value))
-                                                 : security_problem(rq, a, put);
+    return security_problem(rq, a, put);
 }
 
 void local_settings_check(const struct request *rq, struct config_alteration *a)
@@ -163,10 +147,7 @@ void local_settings_check(const struct request *rq, struct config_alteration *a)
         const char *problem = problem_of(rq, a, &a->puts[i]);
 
         if (problem != NULL) {
-            /* These are the error codes of Kafka's controllers and brokers. */
-            a->error = rq->to_controller && bytes_equal(name, CORDON_SETTING)
-                           ? KAFKA_INVALID_CONFIG
-                           : KAFKA_INVALID_REQUEST;
+            a->error = KAFKA_INVALID_REQUEST;
             a->message = arena_format(rq->arena, "%.*s %s.", BYTES_ARG(name), problem);
         }
     }

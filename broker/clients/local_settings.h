@@ -1,6 +1,6 @@
-/* broker/clients/local_settings.h: rejects changes of broker settings that do not fit the broker's listeners or data directory.
+/* broker/clients/local_settings.h: rejects changes of broker settings that do not fit the broker's listeners.
  *
- * The controller knows neither, so the node that receives the request checks it before forwarding it (tls_change.h). Only new values are
+ * The controller does not know their protocols, so the node that receives the request checks it before forwarding it (tls_change.h). Only new values are
  * checked: a stored setting can always be repeated or deleted.
  */
 #pragma once

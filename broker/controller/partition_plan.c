@@ -7,7 +7,6 @@
  */
 #include "broker/controller/placement.h"
 #include "broker/controller/topic_plan.h"
-#include "broker/image/cordon.h"
 #include "broker/image/internal_topics.h"
 #include "broker/replica/replica_id.h"
 #include "raft/raft.h"
@@ -54,10 +53,6 @@ static bool check_row(struct topic_plan *plan, const struct image *image,
                 plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
                 arena_format(arena, "A manual assignment names broker %d, which is not registered.",
                              row->at[i]));
-        }
-        if (cordon_is_set(image, row->at[i])) {
-            return refuse_partitions(plan, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                                     arena_format(arena, CORDON_REFUSAL, row->at[i]));
         }
         if (is_twice(row, i)) {
             return refuse_partitions(

@@ -9,7 +9,6 @@
 #include "broker/controller/reassignment.h"
 
 #include "broker/core/node.h"
-#include "broker/image/cordon.h"
 #include "broker/replica/replica_id.h"
 
 struct replicas {
@@ -114,11 +113,6 @@ static enum kafka_error check(struct metadata *m, const struct reassignment *r, 
 
         if (b == NULL) {
             *message = arena_format(arena, "Broker %d is not registered.", r->brokers[i]);
-            return KAFKA_INVALID_REPLICA_ASSIGNMENT;
-        }
-        if (cordon_is_set(metadata_draft(m), b->id) &&
-            find(&r->topic->partitions[r->partition], b->id) < 0) {
-            *message = arena_format(arena, CORDON_REFUSAL, b->id);
             return KAFKA_INVALID_REPLICA_ASSIGNMENT;
         }
         if (is_in(r->brokers, i, r->brokers[i])) {

@@ -1,7 +1,7 @@
 /* broker/handlers/describe_quorum.c: DescribeQuorum (KIP-595): the replicas of the metadata log and their progress.
  *
  * As in Kafka, a request that names any other partition is refused as a whole. Each voter is listed with the address that other nodes
- * use to reach it. Voters have no directory id, as in a Kafka cluster without kraft.version: tools need it only for RemoveRaftVoter.
+ * use to reach it.
  */
 #include "schema/describe_quorum.h"
 #include "broker/handlers/handler.h"
@@ -70,8 +70,7 @@ static void fill_replicas(const struct pending_quorum *a, bool voters,
         if (r->voter == voters) {
             out->at[out->len++] = (struct describe_quorum_response_replica_state){
                 .replica_id = replica_node(r->id),
-                .replica_directory_id =
-                    voters ? (struct uuid){{0}} : directory_of(a->rq, replica_node(r->id)),
+                .replica_directory_id = directory_of(a->rq, replica_node(r->id)),
                 .log_end_offset = r->end,
                 .last_fetch_timestamp = r->last_response_ms,
                 .last_caught_up_timestamp = r->caught_up_ms};

@@ -1,16 +1,13 @@
 /* broker/image/cordon.h: a cordoned broker gets no new replicas (KIP-1066).
  *
  * A Weir broker has only one log directory, so any non-empty value of cordoned.log.dirs cordons the whole broker. `weir cluster drain`
- * sets that value. Assignments that name the broker explicitly are rejected. These functions may be called on any core.
+ * sets that value. Assignments that name the broker explicitly are still accepted. These functions may be called on any core.
  */
 #pragma once
 
 #include "broker/image/image.h"
 
 #define CORDON_SETTING BYTES("cordoned.log.dirs")
-/* The format of the error message for such an assignment. */
-#define CORDON_REFUSAL \
-    "Broker %d is cordoned and accepts no new replicas; clear its cordoned.log.dirs first."
 
 /* Returns true if the broker is cordoned, and false if it is not or is unknown. A dynamic setting overrides the static setting. */
 bool cordon_is_set(const struct image *image, int32_t broker);

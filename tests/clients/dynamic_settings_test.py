@@ -76,26 +76,11 @@ def security_settings_without_effect_are_rejected():
         client.alter(BROKER, "1", {"ssl.client.auth": "none"})
 
 
-def a_cordon_is_validated_reported_and_enforced():
-    with Node() as node, Client(node.at) as client:
-        def directory():
-            return client.call("describe_log_dirs", 5, topics=[])["results"][0]
-
-        assert "data directory" in refusal(client, {"cordoned.log.dirs": "/another"})
-        for value, error in (directory()["log_dir"], "INVALID_REPLICA_ASSIGNMENT"), ("*", "INVALID_REPLICA_ASSIGNMENT"), ("", "NONE"):
-            client.alter(BROKER, "1", {"cordoned.log.dirs": value})
-            assert directory()["is_cordoned"] == bool(value)
-            created = client.call("create_topics", 7, topics=[{
-                "name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [{"partition_index": 0, "broker_ids": [1]}]}])
-            assert created["topics"][0]["error_code"] == error
-
-
 def main():
     tests = Tests()
     tests.test(the_cleaner_follows_its_settings)
     tests.test(producers_expire_after_the_new_time)
     tests.test(security_settings_without_effect_are_rejected)
-    tests.test(a_cordon_is_validated_reported_and_enforced)
     tests.end()
 
 

@@ -126,11 +126,12 @@ TEST(the_replicas_of_the_metadata_log_are_described_by_the_controller)
     place_init(p, arena);
     const struct describe_quorum_response_partition *log =
         quorum(p, BYTES("__cluster_metadata"), 0, &out);
+    const struct node *controller = p->at[CONTROLLER].node;
     CHECK_EQ(log->error_code, KAFKA_NONE);
     CHECK_EQ(log->leader_id, CONTROLLER);
     CHECK_EQ(log->current_voters.len, 1);
     CHECK_EQ(log->current_voters.at[0].replica_id, CONTROLLER);
-    CHECK(uuid_equal(log->current_voters.at[0].replica_directory_id, (struct uuid){{0}}));
+    CHECK(uuid_equal(log->current_voters.at[0].replica_directory_id, controller->directory_id));
     CHECK_EQ(log->current_voters.at[0].log_end_offset, log->high_watermark);
     CHECK_EQ(log->observers.len, 1); /* every registered node gets the log */
     CHECK_EQ(log->observers.at[0].replica_id, FIRST);
