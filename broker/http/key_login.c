@@ -139,7 +139,8 @@ static struct key_login verify(struct check *c, const struct access_key_record *
     }
     return (struct key_login){.principal = arena_copy(&rq->arena, key->principal),
                               .region = arena_copy(&rq->arena, c->signature.region),
-                              .key_id = arena_copy(&rq->arena, key->key_id)};
+                              .key_id = arena_copy(&rq->arena, key->key_id),
+                              .service = arena_copy(&rq->arena, c->signature.service)};
 }
 
 static struct key_login check_signed(struct check *c)

@@ -30,6 +30,7 @@ struct key_login {
     struct bytes principal; /* null for an anonymous client */
     struct bytes region;    /* null if the request names none */
     struct bytes key_id;    /* null unless a signature was verified */
+    struct bytes service;   /* of that signature; the caller must check it */
 };
 
 /* `listener` is the name for the audit trail. Failures, and the first success of a key and address in each HTTP_IDENTITY_US, are

@@ -173,6 +173,7 @@ static void start(struct http_call *http, const struct key_login *login)
     call->region =
         login->region.at == NULL ? config_text(config, CONFIG_WEIR_SQS_REGION) : login->region;
     call->key_id = login->key_id;
+    call->service = login->service;
     call->base_url = url;
     call->trace = http_header(m, "X-Amzn-Trace-Id");
     call->action = bytes_starts_with(target, TARGET_PREFIX)

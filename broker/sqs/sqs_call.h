@@ -94,6 +94,7 @@ struct sqs_call {
     struct caller caller;  /* classified, so caller_allowed() takes it */
     struct bytes sender;   /* the user's name, for SenderId; the account id if anonymous */
     struct bytes key_id;   /* of the access key that signed the request; null if none was checked */
+    struct bytes service;  /* that the signature names; null if none was checked */
     struct bytes region;   /* of the signature, or else weir.sqs.region */
     struct bytes account;  /* weir.sqs.account.id */
     struct bytes base_url; /* such as http://host:9324, without a final slash */
@@ -140,6 +141,15 @@ struct sqs_failure sqs_failure(struct arena *a, enum sqs_error error, const char
 /* Returns true if the caller may do this. Otherwise audits the denial and fails the call with SQS_ACCESS_DENIED. */
 bool sqs_authorize(struct sqs_call *call, enum acl_operation operation, enum acl_resource type,
                    struct bytes name);
+
+/* Returns true unless the request was signed for another service. Then it fails the call. */
+static inline bool sqs_check_service(struct sqs_call *call, const char *service)
+{
+    return call->service.at == NULL || bytes_equal(call->service, bytes_of(service)) ||
+           sqs_fail(call, SQS_SIGNATURE_DOES_NOT_MATCH,
+                    "The request is signed for the service '%.*s'. Sign it for '%s'.",
+                    BYTES_ARG(call->service), service);
+}
 
 /* The error's code in the query protocol, which is also the Code of a failed batch entry. */
 const char *sqs_error_code(enum sqs_protocol protocol, enum sqs_error error);

@@ -81,7 +81,7 @@ static void serve_json(struct sqs_call *call)
     if (o == NULL) {
         sqs_fail(call, SQS_INVALID_ACTION, "The action %.*s is not valid for this endpoint.",
                  BYTES_ARG(call->action));
-    } else if (parse_input(call)) {
+    } else if (sqs_check_service(call, "sqs") && parse_input(call)) {
         call->action = bytes_of(o->name);
         o->serve(call);
     }

@@ -121,6 +121,17 @@ def allow(node, user, operation, *resource):
     weir(node.at, "acl", "add", user, "--operation", operation, *resource)
 
 
+def a_signature_works_only_for_its_service(_node, ann):
+    form = {"content-type": "application/x-www-form-urlencoded"}
+    requests = {"sqs": (b"{}", {"x-amz-target": "AmazonSQS.ListQueues"}), "sns": (b"Action=ListTopics", form),
+                "sts": (b"Action=GetCallerIdentity", form)}
+    for service, (body, headers) in requests.items():
+        ann.raw(body, ann.signed(headers, body, service))
+        for other in {*requests, "s3"} - {service}:
+            error = failure_of(ann.raw, body, ann.signed(headers, body, other))
+            assert error.code == "SignatureDoesNotMatch" and f"Sign it for '{service}'" in error.message, error
+
+
 def only_a_valid_signature_is_accepted(node, ann):
     assert list_queues(ann) == {}
     for client, code in ((Sqs(node.sqs, None), "MissingAuthenticationToken"), (Sqs(node.sqs, ("other", ann.key[1])), "InvalidClientTokenId"),
@@ -198,7 +209,8 @@ def main():
     with with_metrics(with_sqs(SaslNode("PLAIN", PLAIN_USERS, "weir.cores=1", f"authorizer.class.name={AUTHORIZER}",
                                         "super.users=User:ANONYMOUS;User:admin", "weir.sasl.failures.per.minute=1"))) as node:
         ann = Sqs(node.sqs, new_key(node, "ann"))
-        for test in (only_a_valid_signature_is_accepted, failures_are_audited_and_throttled_but_lock_no_key_out,
+        for test in (only_a_valid_signature_is_accepted, a_signature_works_only_for_its_service,
+                     failures_are_audited_and_throttled_but_lock_no_key_out,
                      the_users_rights_apply_to_messages, a_deleted_key_gets_nothing_more):
             tests.test(test, node, ann)
     tests.test(settings_are_checked_and_used)

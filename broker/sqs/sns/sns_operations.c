@@ -61,7 +61,10 @@ void sns_serve(struct sqs_call *call)
     for (size_t i = 0; i < COUNT_OF(operations); i++) {
         if (bytes_equal(action, bytes_of(operations[i].name))) {
             call->action = bytes_of(operations[i].name);
-            operations[i].serve(r);
+            if (sqs_check_service(call,
+                                  operations[i].serve == get_caller_identity ? "sts" : "sns")) {
+                operations[i].serve(r);
+            }
             return;
         }
     }
