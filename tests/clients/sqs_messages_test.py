@@ -211,6 +211,9 @@ def a_topics_own_limit_is_reported(node, sqs):
     url = sqs.create("limited")
     weir(node.at, "topic", "alter", "limited", "-c", "max.message.bytes=1000")
     assert "MESSAGE_TOO_LARGE" in sqs.error("SendMessage", QueueUrl=url, MessageBody="x" * 2000).message
+    url = sqs.create("validated")
+    weir(node.at, "topic", "alter", "validated", "-c", "weir.schema.validation=id")
+    assert "schema validation" in sqs.error("SendMessage", QueueUrl=url, MessageBody="x").message
 
 
 def any_node_serves_a_queue_and_its_handles():

@@ -91,8 +91,11 @@ struct sqs_failure message_request_failure(const struct message_request *r, enum
     if (error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE ||
         error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP) {
         return sqs_failure(a, SQS_INVALID_PARAMETER_VALUE,
-                           "The settings of the topic %.*s do not allow this message (%s).",
-                           BYTES_ARG(r->lookup.name), info->name);
+                           "The settings of the topic %.*s do not allow this message (%s).%s",
+                           BYTES_ARG(r->lookup.name), info->name,
+                           error == KAFKA_INVALID_RECORD
+                               ? " Check its schema validation and weir.queue.delay.max.ms."
+                               : "");
     }
     if (error == KAFKA_POLICY_VIOLATION) {
         return sqs_failure(a, SQS_UNAVAILABLE, MIRROR_READ_ONLY_MESSAGE);
