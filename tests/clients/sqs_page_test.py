@@ -89,17 +89,41 @@ def the_node_worker_deletes_its_message(terminal, modules):
     wait_until_empty(terminal.node, "mail")
 
 
+@contextlib.contextmanager
+def celery_worker(terminal, script):
+    """Yields a function that waits for a text in the worker's log."""
+    path = terminal.folder / "celery.log"
+    with path.open("w") as log, terminal.start(script, stdout=log, stderr=log) as worker:
+        def wait_for(text):
+            until(lambda: text in path.read_text() or worker.poll() is not None, f"{text!r} in the worker's log", SCRIPT_S)
+            assert worker.poll() is None, "the worker has exited"
+
+        try:
+            yield wait_for
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{path.read_text()}") from error
+
+
 def the_celery_worker_runs_the_task(terminal):
     (script,), (shown,) = blocks(CELERY, "sh"), blocks(CELERY, "text")
     terminal.save_code(CELERY)
-    path = terminal.folder / "celery.log"
-    with path.open("w") as log, terminal.start(script, stdout=log, stderr=log) as worker:
-        try:
-            until(lambda: shown in path.read_text() or worker.poll() is not None, "the task's output", SCRIPT_S)
-            assert worker.poll() is None, "the worker has exited"
-            wait_until_empty(terminal.node, "celery")
-        except AssertionError as error:
-            raise AssertionError(f"{error}\n{path.read_text()}") from error
+    with celery_worker(terminal, script) as wait_for:
+        wait_for(shown)
+        wait_until_empty(terminal.node, "celery")
+
+
+def celery_works_over_https_and_outlasts_an_outage(terminal):
+    (script,), (shown,) = blocks(CELERY, "sh"), blocks(CELERY, "text")
+    code = "\n".join(blocks(CELERY, "python") + blocks("Celery over HTTPS", "python"))
+    (terminal.folder / "tasks.py").write_text(terminal.local(code), encoding="utf-8")
+    add_task, run_worker = script.splitlines()
+    with celery_worker(terminal, f"{run_worker} --loglevel info") as wait_for:
+        wait_for(" ready.")
+        terminal.node.kill9()
+        wait_for("Cannot receive")
+        terminal.node.start()
+        terminal.run(add_task)
+        wait_for(shown)
 
 
 def a_key_has_its_users_rights(programs):
@@ -121,6 +145,7 @@ def a_key_has_its_users_rights(programs):
             (terminal.folder / "shop.py").write_text(code.replace('"jobs"', '"shop-jobs"'), encoding="utf-8")
             assert terminal.run("python3 shop.py") == shown
             assert Sqs(node.sqs, key, context=context).error("CreateQueue", QueueName="jobs").code == "AccessDenied"
+            celery_works_over_https_and_outlasts_an_outage(terminal)
 
 
 def installed(tests, name, installation):
