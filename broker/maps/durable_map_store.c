@@ -7,7 +7,7 @@
  * RETRIES  The sequence number is stored with each write, so a delayed duplicate is not applied again, even after a failover.
  * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. This node's
  *          metadata image may lag. So a topic that is missing from the image counts as deleted only if the image is newer than the
- *          topic's creation.
+ *          topic's creation. The search for deleted topics reads the whole table, so the metadata changes of REVIEW_US share one.
  */
 #include "broker/maps/durable_map_store.h"
 
@@ -25,6 +25,7 @@ enum {
     SWEEP_RECORDS = 512,
     SWEEP_BYTES = 64 << 10,
     SWEEP_RETRY_US = 1000 * 1000,
+    REVIEW_US = 500 * 1000,
 };
 
 struct waiter {
@@ -41,7 +42,7 @@ struct durable_map_store {
     struct list waiters; /* by end_offset */
     int64_t end_offset, committed_offset, swept_offset;
     bool topics_changed; /* a topic may have been deleted since the last sweep */
-    struct timer sweep_timer;
+    struct timer sweep_timer, review_timer;
     struct batch_builder builder;
     struct buf record, batch;
 };
@@ -510,13 +511,23 @@ static enum err load(void *state, struct bytes batch)
     return e == ERR_NOT_FOUND ? OK : fail(ERR_CORRUPT, "a batch of a state topic is malformed");
 }
 
+static void review_topics(struct timer *t)
+{
+    struct durable_map_store *s = CONTAINER_OF(t, struct durable_map_store, review_timer);
+
+    s->topics_changed = s->table.partitions.len > 0;
+    sweep(s);
+}
+
 static void image_changed(void *state, const struct image *old)
 {
     struct durable_map_store *s = state;
 
     (void)old;
-    s->topics_changed = s->table.partitions.len > 0;
-    sweep(s);
+    if (s->table.partitions.len > 0 && !timer_pending(&s->review_timer)) {
+        s->review_timer.fire = review_topics;
+        core_timer(s->core, &s->review_timer, REVIEW_US);
+    }
 }
 
 static void loaded(void *state, int64_t end_offset)
@@ -527,7 +538,7 @@ static void loaded(void *state, int64_t end_offset)
     if (durable_map_mark_if_lost(machine_owner(s->machine), &s->table)) {
         machine_reload(s->machine);
     }
-    image_changed(s, NULL);
+    review_topics(&s->review_timer);
 }
 
 static void committed(void *state, int64_t end_offset)
@@ -567,6 +578,7 @@ static void destroy(void *state)
         mem_free(w);
     }
     timer_wheel_cancel(&s->core->timers, &s->sweep_timer);
+    timer_wheel_cancel(&s->core->timers, &s->review_timer);
     durable_map_table_deinit(&s->table);
     buffers_deinit(s);
     mem_free(s);

@@ -37,6 +37,7 @@ enum {
 #define ENABLE_KEY    "errors.deadletterqueue.group.enable"
 
 struct dead_letter_write {
+    struct list_link link; /* share_core.dead_letter_writes */
     struct share_partition *sp;
     struct broker_produce produce;
     struct share_reader reader;
@@ -70,6 +71,7 @@ void dead_letters_close(struct share_partition *sp)
 
     timer_wheel_cancel(&sp->partition->core->timers, &sp->dead_letters.retry);
     if (w != NULL) {
+        list_remove(&sp->partition->core->share_core->dead_letter_writes, &w->link);
         broker_produce_cancel(&w->produce);
         share_reader_close(&w->reader);
         batch_builder_deinit(&w->letters);
@@ -481,6 +483,7 @@ static struct dead_letter_write *write_new(struct share_partition *sp)
 
     if (w != NULL) {
         w->sp = sp;
+        list_add_last(&sp->partition->core->share_core->dead_letter_writes, &w->link);
         share_reader_init(&w->reader, sp->partition, read_ended);
         batch_builder_init(&w->letters, INT32_MAX);
         buf_init(&w->headers, INT32_MAX);
@@ -504,11 +507,12 @@ static void discard(struct share_partition *sp)
     }
 }
 
-void dead_letters_recheck(struct share_partition *sp)
+/* May free `w`. */
+static void recheck(const struct dead_letter_write *w)
 {
-    const struct dead_letter_write *w = sp->dead_letters.write;
+    struct share_partition *sp = w->sp;
 
-    if (w == NULL || w->letters.count == 0) {
+    if (w->letters.count == 0) {
         return;
     }
     share_partition_refresh(sp);
@@ -521,6 +525,13 @@ void dead_letters_recheck(struct share_partition *sp)
         retry_later(sp, problem);
     } else {
         (void)authorize(sp, cause_to_check(w));
+    }
+}
+
+void dead_letters_recheck(struct share_core *sc)
+{
+    list_for_each (&sc->dead_letter_writes, link) {
+        recheck(CONTAINER_OF(link, struct dead_letter_write, link));
     }
 }
 

@@ -11,6 +11,7 @@
 
 struct share_partition;
 struct dead_letter_write;
+struct share_core;
 
 /* The dead-letter state of one share_partition. It starts out zeroed. */
 struct dead_letters {
@@ -27,8 +28,8 @@ struct dead_letters {
 void dead_letters_write(struct share_partition *sp);
 /* Are dead records being written and finished, without a failure so far? */
 bool dead_letters_are_moving(const struct share_partition *sp);
-/* Cancels a write that is no longer allowed, before that write is retried. Call it after a metadata change. */
-void dead_letters_recheck(struct share_partition *sp);
+/* Cancels the core's writes that are no longer allowed, before they are retried. Call it after a metadata change. */
+void dead_letters_recheck(struct share_core *sc);
 void dead_letters_close(struct share_partition *sp);
 
 /* These report why pending dead letters cannot be written. dead_letters_denial() returns the missing permission.

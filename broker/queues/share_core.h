@@ -35,6 +35,12 @@ struct share_core {
     uint64_t image_number; /* incremented for each new metadata image */
     size_t memory;         /* bytes used by the state of all groups */
 
+    struct list dead_letter_writes; /* broker/queues/dead_letters.c */
+
+    /* A review applies new metadata to all leaders. The timer is the pause after one. */
+    uint64_t reviewed_image_number;
+    struct timer review_timer;
+
     /* Both caches are emptied when they have not been used for a while. */
     struct share_open_batch batches[SHARE_OPEN_BATCHES];
     struct buf spare[SHARE_SPARE_BUFFERS];

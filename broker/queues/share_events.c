@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 enum {
+    REVIEW_PAUSE_US = 250 * US_PER_MS,
     DRAIN_US = US_PER_S,
     DRAIN_END_US = 3 * US_PER_S, /* if leadership has not moved by then, delivery resumes */
     DRAIN_TICK_US = 10 * US_PER_MS,
@@ -278,23 +279,39 @@ void share_leader_configure(struct partition *p)
     }
 }
 
-void share_leaders_image_changed(struct core *c, const struct image *old)
+/* Visits every group of the core. Without the pause, creating n queues would take n * n steps. */
+static void review_leaders(struct timer *t)
 {
-    (void)old;
-    if (c->share_core == NULL) {
+    struct share_core *sc = CONTAINER_OF(t, struct share_core, review_timer);
+
+    if (timer_pending(t) || sc->reviewed_image_number == sc->image_number ||
+        list_empty(&sc->leaders)) {
         return;
     }
-    c->share_core->image_number++;
-    list_for_each (&c->share_core->leaders, link) {
+    sc->reviewed_image_number = sc->image_number;
+    t->fire = review_leaders;
+    core_timer(sc->core, t, REVIEW_PAUSE_US);
+    list_for_each (&sc->leaders, link) {
         struct share_leader *l = CONTAINER_OF(link, struct share_leader, link);
 
         /* The sweep applies the new settings to groups that get no request. */
         share_for_each_group(l, sp)
         {
-            dead_letters_recheck(sp);
             share_partition_wake_later(sp);
         }
         load_if_queue(l);
+    }
+}
+
+void share_leaders_image_changed(struct core *c, const struct image *old)
+{
+    struct share_core *sc = c->share_core;
+
+    (void)old;
+    if (sc != NULL) {
+        sc->image_number++;
+        dead_letters_recheck(sc);
+        review_leaders(&sc->review_timer);
     }
 }
 
@@ -318,6 +335,7 @@ void share_leaders_close(struct core *c)
     while (!list_empty(&sc->leaders)) {
         leader_free(CONTAINER_OF(list_first(&sc->leaders), struct share_leader, link));
     }
+    timer_wheel_cancel(&c->timers, &sc->review_timer);
     share_searches_close(sc);
 }
 

@@ -1,4 +1,5 @@
 /* tests/unit/share_rights_test.c: dead letters, expiry and filters are authorized as the group's owner and consumer. */
+#include "broker/queues/share_core.h"
 #include "broker/security/owner.h"
 #include "schema/alter_configs.h"
 #include "schema/create_acls.h"
@@ -196,6 +197,31 @@ TEST(share_records_do_not_expire_by_the_settings_of_a_user_without_read)
     CHECK_EQ(set_as(&t, ADMIN, "weir.share.filter", NULL), KAFKA_NONE);
     expect(&t, 0, 2, NULL);
     CHECK_ACQUIRED(fetch_as(&t, ADMIN, 2), 0, 1);
+    trio_free(&t);
+}
+
+static bool awaits_review(struct trio *t)
+{
+    struct core *c = stage_enter_partition(t, 0)->core;
+    bool awaits = c->share_core->reviewed_image_number != c->share_core->image_number;
+
+    trio_leave(c);
+    return awaits;
+}
+
+TEST(share_groups_are_not_visited_for_each_metadata_change_but_follow_the_last)
+{
+    struct trio t = {.count = 1, .arena = arena, .settings = PAIRS(SECURED)};
+
+    start(&t, PAIRS(COPY));
+    CHECK_EQ(fetch_as(&t, ADMIN, 1)->count, 0);
+    stage_produce(&t, (struct stage_batch){.count = 2});
+    expect(&t, 0, 2, NULL);
+    CHECK_EQ(set_as(&t, ADMIN, TARGET), KAFKA_NONE);
+    CHECK_EQ(set_as(&t, ADMIN, SHORT_TTL), KAFKA_NONE);
+    CHECK(awaits_review(&t));
+    expect(&t, 2, 0, NULL);
+    CHECK(!awaits_review(&t));
     trio_free(&t);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/sqs/route/queue_ops.h"
 
 #include "base/mem.h"
+#include "broker/image/image_records.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/security/authorizer.h"
 #include "broker/sqs/route/partition_watch.h"
@@ -234,21 +235,41 @@ static bool watch_all(struct polled_queue *q, const struct image_topic *topic)
     return true;
 }
 
-void polled_queues_review(struct sqs_router *r)
+static void review(struct sqs_router *r, struct uuid topic_id)
 {
-    map_for_each(&r->polled_queues, link)
-    {
-        struct polled_queue *q = CONTAINER_OF(link, struct polled_queue, link);
-        const struct image_topic *topic = route_queue_topic(r->core->image, q->topic_id);
+    struct polled_queue *q = queue_find(r, &topic_id);
 
-        if (topic != NULL) {
-            (void)watch_all(q, topic); /* the next receive tries again */
-            continue;
-        }
-        list_for_each (&q->waiting, waiting) {
-            finish_soon(CONTAINER_OF(waiting, struct queue_receive, link), KAFKA_UNKNOWN_TOPIC_ID);
-        }
+    if (q == NULL) {
+        return;
     }
+    const struct image_topic *topic = route_queue_topic(r->core->image, topic_id);
+
+    if (topic != NULL) {
+        (void)watch_all(q, topic); /* the next receive tries again */
+        return;
+    }
+    list_for_each (&q->waiting, waiting) {
+        finish_soon(CONTAINER_OF(waiting, struct queue_receive, link), KAFKA_UNKNOWN_TOPIC_ID);
+    }
+}
+
+static void topic_changed(void *router, const struct image_topic *old,
+                          const struct image_topic *now)
+{
+    review(router, (now != NULL ? now : old)->id);
+}
+
+static void queue_changed(void *router, const void *old, const void *now)
+{
+    const struct sqs_queue_record *queue = old != NULL ? old : now;
+
+    review(router, queue->topic_id);
+}
+
+void polled_queues_review(struct sqs_router *r, const struct image *old)
+{
+    image_topics_changed(old, r->core->image, topic_changed, r);
+    image_records_changed(old, r->core->image, RECORDS_SQS_QUEUE, queue_changed, r);
 }
 
 void polled_queues_end_waits(struct sqs_router *r)

@@ -34,9 +34,8 @@ int32_t route_next_partition(struct sqs_router *r, const struct image_topic *top
 
 void sqs_router_image_changed(struct core *c, const struct image *old)
 {
-    (void)old;
     if (c->sqs_router != NULL) {
-        polled_queues_review(c->sqs_router);
+        polled_queues_review(c->sqs_router, old);
     }
 }
 

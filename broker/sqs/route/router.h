@@ -59,6 +59,6 @@ void sqs_router_free(struct core *c);
 
 /* The parts of these hooks. */
 void send_streams_free(struct sqs_router *r);
-void polled_queues_review(struct sqs_router *r);
+void polled_queues_review(struct sqs_router *r, const struct image *old);
 void polled_queues_end_waits(struct sqs_router *r);
 void polled_queues_free(struct sqs_router *r);
