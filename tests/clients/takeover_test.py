@@ -154,6 +154,10 @@ def a_stale_replica_leads_only_when_forced(cluster, force):
     try:
         produce(cluster, topic, b"last")
         assert values(one, topic) == [b"kept", b"new", b"last"]
+        with Client(one.at) as client:  # epoch 0 does not stand for an epoch that a recovery has begun
+            client.trim(topic, 0, 1)
+            end = client.call("offset_for_leader_epoch", 4, topics=[{"topic": topic, "partitions": [{"partition": 0, "leader_epoch": 0}]}])
+            assert end["topics"][0]["partitions"][0]["end_offset"] == 1, end
     finally:
         two.start()
 
