@@ -115,7 +115,9 @@ static const char *security_problem(const struct request *rq, const struct confi
         key == CONFIG_SSL_TRUSTSTORE_TYPE) {
         return tls_problem(rq, a, put);
     }
-    if (config_is_listener_security(put->key)) {
+    /* A node without a secured listener stores sasl.* settings, as release 0.1.0 did. */
+    if (config_is_listener_security(put->key) &&
+        (rq->core->node->tls != NULL || key == CONFIG_SSL_PRINCIPAL_MAPPING_RULES)) {
         return "is read only at startup: change it in the configuration and restart";
     }
     return parts.of_listener && bytes_starts_with(parts.base, BYTES("ssl."))

@@ -169,10 +169,11 @@ static enum err check_dates(struct env *env, struct tls_pair p)
 static enum err check_own_trust(struct env *env, struct tls_pair p)
 {
     if (p.server != NULL && p.client != NULL && tls_contexts_agree(env, p.client, p.server) != OK) {
-        return fail(ERR_USAGE,
-                    "nodes connect through this listener, but its trust store rejects its own "
-                    "certificate: %s",
-                    err_reason());
+        return fail(
+            ERR_USAGE,
+            "nodes connect through this listener, but with these settings it rejects its own "
+            "certificate: %s",
+            err_reason());
     }
     return OK;
 }

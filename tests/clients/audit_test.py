@@ -122,7 +122,7 @@ def the_trail_goes_on_after_its_leader_is_killed(cluster):
 def secrets_stay_out_of_the_trail_and_of_dumps(cluster):
     salt = b"salt-" + SECRET.encode()
     with login(cluster.members[0], "admin") as admin:
-        admin.alter(BROKER, "1", {"listener.name.users.ssl.key.password": SECRET})
+        admin.alter(BROKER, "1", {"plugin.password": SECRET})
         accept(admin.call("alter_user_scram_credentials", 0, upsertions=[{
             "name": "bob", "mechanism": 1, "iterations": 4096, "salt": salt, "salted_password": bytes(32)}])["results"][0], "add bob")
     wait_for(cluster, api="AlterUserScramCredentials")
