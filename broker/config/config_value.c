@@ -75,7 +75,8 @@ struct bytes config_without_units(const struct config_info *info, struct bytes t
     int64_t n;
 
     text = bytes_trim(text);
-    if (info->type != CONFIG_INT && info->type != CONFIG_SHORT && info->type != CONFIG_LONG) {
+    if (info->type != CONFIG_INT && info->type != CONFIG_SHORT && info->type != CONFIG_LONG &&
+        (info->type != CONFIG_DOUBLE || strstr(info->name, ".bytes") == NULL)) {
         return text;
     }
     while (digits < text.len && text.at[digits] >= '0' && text.at[digits] <= '9') {

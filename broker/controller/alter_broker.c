@@ -11,6 +11,8 @@
 #include "broker/config/config_value.h"
 #include "broker/config/ip_overrides.h"
 
+#include <stdlib.h>
+
 enum { OTHERS_MAX = 256, NAMES_BYTES_MAX = 1 << 20 };
 
 struct candidate {
@@ -118,12 +120,22 @@ struct bytes broker_configs_wrong(struct own_configs next, bool for_all, struct 
     return wrong;
 }
 
+static bool is_positive(struct bytes number)
+{
+    char text[64];
+
+    return bytes_to_cstr(number, text, sizeof(text)) == OK && strtod(text, NULL) > 0;
+}
+
 const char *broker_config_unenforceable(struct bytes name, struct bytes value)
 {
     enum config_key key = config_name_of(name).key;
 
     if (key == CONFIG_MAX_CONNECTIONS_PER_IP_OVERRIDES && !ip_overrides_valid(value, false)) {
         return "Expected address:count,address:count. Host names are resolved only at startup";
+    }
+    if (key == CONFIG_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND && !is_positive(value)) {
+        return "Value must be a positive number. To remove the limit, delete the setting";
     }
     return config_guard(key, value);
 }

@@ -4,6 +4,7 @@ import pathlib
 
 from ask import BROKER, TOPIC, Client, Refused
 from batch import batch, record
+from cli import weir
 from node import Node, Tests, until
 
 KEYS, PER_BATCH = 5000, 500
@@ -36,11 +37,13 @@ def the_cleaner_follows_its_settings():
         fill(client, "early")
         client.alter(BROKER, "", {"log.cleaner.backoff.ms": "100"})
         until(lambda: passes(node, "early"), "compaction after a shorter wait")
+        for rate in "0", "-5", "NaN":
+            assert "positive" in refusal(client, {RATE: rate})
         client.alter(BROKER, "1", {RATE: "1"})
         fill(client, "slow")
         client.fetch("slow", 0, 2 * KEYS, wait_ms=1000)
         assert not passes(node, "slow")
-        client.alter(BROKER, "1", {RATE: None})
+        weir(node.at, "config", "set", f"{RATE}=100MiB", "--broker", "1")
         until(lambda: passes(node, "slow"), "the end of the throttled compaction")
         client.alter(BROKER, "1", {"log.cleaner.dedupe.buffer.size": "1"})
         fill(client, "small")
@@ -68,7 +71,7 @@ def security_settings_without_effect_are_rejected():
             ("listener.name.absent.ssl.keystore.location", "/a", "names no TLS listener"),
             ("listener.name.absent.ssl.truststore.type", "PEM", "names no TLS listener"),
             ("listener.name.plaintext.ssl.provider", "a", "does not use"),
-            ("listener.name.plaintext.sasl.enabled.mechanisms", "PLAIN", "only at startup"),
+            ("listener.name.plaintext.ssl.principal.mapping.rules", "DEFAULT", "only at startup"),
             ("ssl.client.auth", "required", "no listener of this broker uses it"),
         ):
             assert words in (message := refusal(client, {name: value})), message
