@@ -384,21 +384,28 @@ static int32_t moves_allowed(const struct application *app)
     return totals[0] + totals[1] - kept;
 }
 
-static void check_restart_moves_only_its_tasks(struct application *app)
+/* Up to three members leave one by one, and then return with reports of their state. */
+static void check_restart_moves_only_their_tasks(struct application *app)
 {
-    struct sticky_member left = leave(app, random_below(app->group.member_count));
-    int32_t others = app->group.member_count;
-    struct streams_tasks *before = ARENA_ARRAY(app->arena, struct streams_tasks, others);
+    int32_t all = app->group.member_count, others = all - 1 - random_below(MIN(all - 1, 3));
+    struct sticky_member *before = ARENA_ARRAY(app->arena, struct sticky_member, all);
 
-    for (int32_t i = 0; i < others; i++) {
-        before[i] = app->group.members[i].active;
+    memcpy(before, app->group.members, (size_t)all * sizeof(*before));
+    for (int32_t i = all - 1; i >= others; i--) {
+        int32_t had = leave(app, i).active.len;
+
+        assign(app);
+        CHECK_EQ(app->active_moves, had);
     }
-    assign(app);
-    CHECK_EQ(app->active_moves, left.active.len);
-    join(app, 0)->process_id = left.process_id;
-    assign(app);
+    for (int32_t i = others; i < all; i++) {
+        struct sticky_member *back = join(app, 0);
+
+        back->process_id = before[i].process_id;
+        report_state(app->arena, &before[i], back);
+        assign(app);
+    }
     for (int32_t i = 0; i < others; i++) {
-        CHECK_EQ(count_new(before[i], app->group.members[i].active), 0);
+        CHECK_EQ(count_new(before[i].active, app->group.members[i].active), 0);
     }
 }
 
@@ -451,7 +458,7 @@ static void run_random_group(struct arena *a)
         assign(app);
         CHECK_EQ(app->active_moves + app->standby_moves, 0);
         if (app->group.member_count > 1 && random_below(3) == 0) {
-            check_restart_moves_only_its_tasks(app);
+            check_restart_moves_only_their_tasks(app);
         }
     }
 }

@@ -25,13 +25,11 @@ struct balance {
     int32_t doubles_left; /* members that may still get both extra tasks */
 };
 
-enum reason_to_move { NO_REASON, HAS_STATE_ELSEWHERE, MOVED_LAST };
-
 /* A member's claim to a task that it has. */
 struct claim {
     struct sticky_task *task;
-    int32_t reasons; /* bits of enum reason_to_move */
-    int32_t depth;   /* how many earlier tasks of its subtopology the member has */
+    bool is_wanted; /* a process with too few tasks has its state */
+    int32_t depth;  /* how many earlier tasks of its subtopology the member has */
 };
 
 static enum task_kind kind_of(const struct sticky_task *task)
@@ -86,16 +84,16 @@ static void set_quotas(struct balance *b)
 
 /* ---- tasks that stay ---- */
 
-/* After the reasons to move, the oldest first. Then one task of each subtopology in turn. */
+/* The oldest first, and of those the unwanted ones. Then one task of each subtopology in turn. */
 static int by_strength(const void *a, const void *b)
 {
     const struct claim *x = a, *y = b;
 
-    if (x->reasons != y->reasons) {
-        return x->reasons < y->reasons ? -1 : 1;
-    }
     if (x->task->epoch != y->task->epoch) {
         return x->task->epoch < y->task->epoch ? -1 : 1;
+    }
+    if (x->is_wanted != y->is_wanted) {
+        return y->is_wanted ? -1 : 1;
     }
     if (x->depth != y->depth) {
         return x->depth < y->depth ? -1 : 1;
@@ -111,7 +109,7 @@ static struct claim *list_claims(const struct sticky *s, int32_t *count)
 {
     struct claim *list = ARENA_ARRAY(s->arena, struct claim, s->task_count);
     const struct claim **last = ARENA_ARRAY(s->arena, const struct claim *, s->slot_count);
-    int32_t newest = INT32_MIN, share = MAX(s->task_count / s->slot_count, 1);
+    int32_t share = MAX(s->task_count / s->slot_count, 1);
 
     if (list == NULL || last == NULL) {
         return NULL;
@@ -129,15 +127,9 @@ static struct claim *list_claims(const struct sticky *s, int32_t *count)
         if (before != NULL && before->task->id.subtopology == task->id.subtopology) {
             c->depth = before->depth + 1;
         }
-        if (s->slots[task->owner].load >= share &&
-            sticky_best_with_state(s, task, share, NULL) != STICKY_NONE) {
-            c->reasons = HAS_STATE_ELSEWHERE;
-        }
+        c->is_wanted = s->slots[task->owner].load >= share &&
+                       sticky_best_with_state(s, task, share, NULL) != STICKY_NONE;
         last[task->owner] = c;
-        newest = MAX(newest, task->epoch);
-    }
-    for (int32_t i = 0; i < *count; i++) {
-        list[i].reasons |= list[i].task->epoch == newest ? MOVED_LAST : NO_REASON;
     }
     qsort(list, (size_t)*count, sizeof(*list), by_strength);
     return list;
