@@ -20,7 +20,9 @@ struct beat {
     struct coordinator_call *call;
     const struct streams_group_heartbeat_request *in;
     struct epoch_arrival arrival;
-    struct streams_group_topology_value topology; /* of a joining member */
+    struct streams_group_topology_value
+        topology; /* of a joining member, unless it has the group's */
+    bool has_group_topology;
     struct task_lists owned[TASK_ROLE_COUNT];
     struct group_refusal why;
 };
@@ -95,6 +97,20 @@ static bool tags_fit(const struct streams_group_heartbeat_request_key_values *ta
     return tags->len <= CLIENT_TAGS_MAX;
 }
 
+static bool check_topology(struct beat *b)
+{
+    const struct streams_group *sg = b->group == NULL ? NULL : b->group->streams;
+    struct arena *a = b->call->arena;
+
+    b->has_group_topology = sg != NULL && sg->topology != NULL &&
+                            streams_topology_matches(a, sg->topology, b->in->topology);
+    if (!b->has_group_topology) {
+        b->why.error =
+            streams_topology_from_request(a, b->in->topology, &b->topology, &b->why.message);
+    }
+    return b->why.error == KAFKA_NONE;
+}
+
 static bool check_request(struct beat *b)
 {
     const char *problem = request_problem(b->in);
@@ -115,11 +131,7 @@ static bool check_request(struct beat *b)
                                    "A member may have at most %d client tags of at most %d bytes.",
                                    CLIENT_TAGS_MAX, CLIENT_TAG_BYTES_MAX));
     }
-    if (b->arrival.join) {
-        b->why.error =
-            streams_topology_from_request(a, b->in->topology, &b->topology, &b->why.message);
-    }
-    return b->why.error == KAFKA_NONE;
+    return !b->arrival.join || check_topology(b);
 }
 
 /* ---- the group ---- */
@@ -160,15 +172,13 @@ static bool check_join(struct beat *b)
     const struct streams_group *sg = b->group == NULL ? NULL : b->group->streams;
 
     b->why = epoch_check_room(b->g, sg == NULL ? NULL : &sg->base, &b->arrival, b->call->arena);
-    if (b->why.error != KAFKA_NONE || sg == NULL || sg->topology == NULL) {
+    if (b->why.error != KAFKA_NONE || sg == NULL || sg->topology == NULL || b->has_group_topology) {
         return b->why.error == KAFKA_NONE;
     }
     if (b->topology.epoch < sg->topology->value.epoch) {
         return check_topics_visible(b, sg->topology);
     }
-    return (b->topology.epoch == sg->topology->value.epoch &&
-            streams_topology_equal(sg->topology, &b->topology)) ||
-           refuse(b, KAFKA_INVALID_REQUEST, BYTES("Topology updates are not supported yet."));
+    return refuse(b, KAFKA_INVALID_REQUEST, BYTES("Topology updates are not supported yet."));
 }
 
 /* Creates the group or converts it, and stores the first topology. Returns false if there is no memory. */

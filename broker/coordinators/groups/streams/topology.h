@@ -50,6 +50,10 @@ streams_topology_from_request(struct arena *a,
                               const struct streams_group_heartbeat_request_topology *in,
                               struct streams_group_topology_value *out, struct bytes *message);
 
+/* Returns true if the member's topology is `t`, with the same epoch. That is the usual case, and much cheaper than validation. */
+bool streams_topology_matches(struct arena *a, const struct streams_topology *t,
+                              const struct streams_group_heartbeat_request_topology *in);
+
 /* Copies a record value, which may come from the log and need not be valid. *memory includes the copy's size until it is freed.
  * ERR_NOMEM. */
 enum err streams_topology_new(size_t *memory, const struct streams_group_topology_value *value,
@@ -57,7 +61,7 @@ enum err streams_topology_new(size_t *memory, const struct streams_group_topolog
 /* NULL is allowed. */
 void streams_topology_free(struct streams_topology *t);
 
-/* Compares the subtopologies, not the epochs. `other` comes from streams_topology_from_request(). */
+/* Compares the subtopologies, not the epochs. Those of `other` must be sorted. */
 bool streams_topology_equal(const struct streams_topology *t,
                             const struct streams_group_topology_value *other);
 

@@ -316,3 +316,16 @@ streams_topology_from_request(struct arena *a,
     }
     return error;
 }
+
+bool streams_topology_matches(struct arena *a, const struct streams_topology *t,
+                              const struct streams_group_heartbeat_request_topology *in)
+{
+    struct streams_group_topology_value value;
+
+    if (in->epoch != t->value.epoch || in->subtopologies.len != t->value.subtopologies.len) {
+        return false;
+    }
+    convert(a, in, &value);
+    streams_sort_subtopologies(&value);
+    return !a->exhausted && streams_topology_equal(t, &value);
+}
