@@ -1,5 +1,5 @@
 # tests/bench/module.cmake: the load generators behind `tools/dev bench`.
-foreach(load group record queue sqs)
+foreach(load group record queue sqs streams)
   add_executable(weir_${load}_load tests/bench/${load}_load.c tests/bench/load_link.c)
   target_include_directories(weir_${load}_load PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(weir_${load}_load PRIVATE weir_protocol weir_base)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from comparison import client_workloads, controls, linked, tiered, workloads
+from comparison import client_workloads, controls, linked, streams, tiered, workloads
 from comparison.clusters import Cluster, WeirCluster
 from comparison.loads import Figures
 from comparison.slow_disks import CappedDisk, SlowFollower
@@ -58,6 +58,8 @@ QUEUE = {f"{action}_{key}": Figure(f"{action.capitalize()}, {label}", better) fo
          for key, label, better in (("per_s", "messages/s", HIGHER), ("cpu_us", "CPU µs/message", LOWER))}
 TRANSACTIONS = {"transactions_per_s": Figure("Transactions/s", HIGHER), "cpu_us": Figure("CPU µs/transaction", LOWER),
                 "p50_ms": Figure("Median, ms"), "p99_ms": Figure("p99, ms")}
+STREAMS = {"stable_s": Figure("Stable after, s", LOWER), "cpu_ms": Figure("CPU ms until stable", LOWER),
+           "restart_cpu_ms": Figure("CPU ms for a restart"), "others_moved": Figure("Other members' tasks moved, most in a run", combine=max)}
 FOLLOWER = {"received": Figure("Bytes received per byte", LOWER), "caught_up_s": Figure("Caught up after, s")} | ELECTIONS
 FAILOVER = {"writable_s": Figure("Writable after kill -9, s", LOWER), "healthy_s": Figure("Healthy after restart, s", LOWER)}
 TIER_READ = BULK | {"download_mb_per_s": Figure("Parallel download, MB/s"), "download_share": Figure("Consumer / download"),
@@ -95,6 +97,7 @@ ROWS = (
     Row("queue-100", "Work queue, batches of 100", 1, partial(client_workloads.work_queue, 4, 100, 70_000), QUEUE),
     Row("transactions", "Transactions, 16 librdkafka producers", 1, client_workloads.transactions, TRANSACTIONS, default=False),
     Row("java-transactions", "Transactions, one Java producer", 1, client_workloads.java_transactions, TRANSACTIONS),
+    Row("streams", "Streams group, 1,000 members", 1, streams.rebalance, STREAMS, default=False),
     Row("tier-read", "Tiered: one consumer", 1, tiered.read, TIER_READ, cluster=tiered.OnMinio, default=False),
     Row("tier-upload", "Tiered: uploads", 1, tiered.upload, TIER_UPLOAD, cluster=tiered.OnMinio, default=False),
     Row("tier-latency", "Tiered: producers", 1, tiered.produce_latency, TIER_LATENCY, cluster=tiered.OnIdleMinio, default=False),
