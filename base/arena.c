@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 enum { ARENA_BLOCK_BYTES = 2048, ARENA_BLOCK_BYTES_MAX = 256 << 10, ARENA_ALIGN = 16 };
+enum { FORMAT_ONCE_BYTES = 512 }; /* a longer text is measured first, and then formatted again */
 
 struct arena_block {
     struct arena_block *next;
@@ -132,15 +133,19 @@ struct bytes arena_copy(struct arena *a, struct bytes b)
 
 struct bytes arena_format(struct arena *a, const char *format, ...)
 {
+    char text[FORMAT_ONCE_BYTES];
     va_list args;
 
     va_start(args, format);
-    int n = vsnprintf(NULL, 0, format, args);
+    int n = vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     ASSERT(n >= 0);
     char *at = arena_alloc(a, (size_t)n + 1);
     if (at == NULL) {
         return BYTES_NULL;
+    }
+    if ((size_t)n < sizeof(text)) {
+        return (struct bytes){memcpy(at, text, (size_t)n), (size_t)n};
     }
     va_start(args, format);
     (void)vsnprintf(at, (size_t)n + 1, format, args);

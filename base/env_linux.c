@@ -13,6 +13,8 @@
 #include <sys/random.h>
 #include <time.h>
 
+enum { RANDOM_BYTES = 256 }; /* the most that getrandom(2) never returns in part */
+
 /* For the signal handler. */
 static struct {
     _Atomic(struct env *) env;
@@ -70,16 +72,23 @@ static int64_t wall_ms(struct env *e)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+/* One system call serves several draws. A used number is erased, because it may be part of a secret. A forked child would repeat
+ * the unused ones, so it must not draw before exec. */
 static uint64_t random_u64(struct env *e)
 {
-    uint64_t out;
-    ssize_t n;
+    static _Thread_local uint64_t numbers[RANDOM_BYTES / sizeof(uint64_t)];
+    static _Thread_local size_t unused;
 
     (void)e;
-    do {
-        n = getrandom(&out, sizeof(out), 0);
-    } while (n < 0 && errno == EINTR);
-    ASSERT(n == (ssize_t)sizeof(out)); /* up to 256 bytes are never cut: getrandom(2) */
+    while (unused == 0) {
+        ssize_t n = getrandom(numbers, sizeof(numbers), 0);
+
+        ASSERT(n == (ssize_t)sizeof(numbers) || (n < 0 && errno == EINTR));
+        unused = n < 0 ? 0 : COUNT_OF(numbers);
+    }
+    uint64_t out = numbers[--unused];
+
+    numbers[unused] = 0;
     return out;
 }
 

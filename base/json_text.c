@@ -76,6 +76,20 @@ static bool is_plain_word(const uint8_t *at)
     return (others & ones << 7) == 0;
 }
 
+size_t json_text_plain_prefix(struct bytes text)
+{
+    size_t len = 0;
+
+    while (text.len - len >= sizeof(uint64_t) && is_plain_word(text.at + len)) {
+        len += sizeof(uint64_t);
+    }
+    while (len < text.len && text.at[len] >= ' ' && text.at[len] < DELETE && text.at[len] != '"' &&
+           text.at[len] != '\\') {
+        len++;
+    }
+    return len;
+}
+
 /* Takes the printable ASCII at the start of `text`, up to CHUNK_BYTES. All styles escape it alike. Returns the length of `to`. */
 static size_t escape_printable(struct bytes *text, uint8_t to[2 * CHUNK_BYTES])
 {

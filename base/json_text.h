@@ -36,3 +36,6 @@ struct json_text_escaper {
  * character boundary at or after `run_bytes`. e->rest must not be empty, and `run_bytes` must not be 0. The result is valid until
  * the next call. */
 struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes);
+
+/* Returns how many leading bytes are printable ASCII other than a quote or a backslash. They stand for themselves in a string. */
+size_t json_text_plain_prefix(struct bytes text);

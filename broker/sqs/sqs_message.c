@@ -26,9 +26,23 @@ enum {
 
 /* ---- Amazon's rules ---- */
 
+/* Are these eight bytes ASCII from the space upwards? A lower byte gets its high bit from the subtraction. */
+static bool is_ascii_word(const uint8_t *at)
+{
+    const uint64_t ones = UINT64_MAX / UINT8_MAX;
+    uint64_t word;
+
+    memcpy(&word, at, sizeof(word));
+    return ((word | (word - ones * ' ')) & ones << 7) == 0;
+}
+
 bool sqs_is_text(struct bytes text)
 {
     for (size_t at = 0; at < text.len;) {
+        if (text.len - at >= sizeof(uint64_t) && is_ascii_word(text.at + at)) {
+            at += sizeof(uint64_t);
+            continue;
+        }
         if (text.at[at] >= ' ' && text.at[at] <= INT8_MAX) {
             at++;
             continue;

@@ -5,6 +5,7 @@
  */
 #include "protocol/registry/json_tree.h"
 
+#include "base/json_text.h"
 #include "base/text.h"
 #include "protocol/registry/json_number.h"
 
@@ -181,12 +182,7 @@ static enum err decode_escapes(struct parser *p, struct bytes *text)
 /* Skips the ASCII characters that stand for themselves in a string. */
 static void skip_plain(struct parser *p)
 {
-    const uint8_t *at = p->at;
-
-    while (at < p->end && *at >= ' ' && *at <= INT8_MAX && *at != '"' && *at != '\\') {
-        at++;
-    }
-    p->at = at;
+    p->at += json_text_plain_prefix((struct bytes){p->at, (size_t)(p->end - p->at)});
 }
 
 /* The opening quote has been read. */

@@ -101,6 +101,11 @@ TEST(copies_and_formats_live_in_the_arena)
     CHECK(arena_copy(arena, BYTES_NULL).at == NULL);
     CHECK_BYTES_EQ(arena_copy(arena, BYTES("")), BYTES(""));
     CHECK_BYTES_EQ(arena_format(arena, "%d/%s", 7, "x"), BYTES("7/x"));
+    for (int len = 500; len < 520; len++) {
+        struct bytes padded = arena_format(arena, "%*d", len, 7);
+
+        CHECK(padded.len == (size_t)len && padded.at[len - 1] == '7' && padded.at[len] == 0);
+    }
 }
 
 TEST(a_reset_arena_keeps_one_small_block)

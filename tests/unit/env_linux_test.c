@@ -32,11 +32,16 @@ static struct env_poller *new_poller(struct env *e)
 TEST(clock_and_randomness_come_from_the_machine)
 {
     struct env *e = new_env();
-    uint64_t before = env_now_us(e), after = env_now_us(e);
+    uint64_t before = env_now_us(e), after = env_now_us(e), drawn[100];
 
     CHECK(before <= after);
     CHECK(env_wall_ms(e) > INT64_C(1700000000000));
-    CHECK(env_random(e) != env_random(e));
+    for (size_t i = 0; i < COUNT_OF(drawn); i++) {
+        drawn[i] = env_random(e);
+        for (size_t k = 0; k < i; k++) {
+            CHECK(drawn[k] != drawn[i]);
+        }
+    }
     env_linux_free(e);
 }
 

@@ -124,3 +124,19 @@ TEST(every_byte_is_escaped_alike_at_every_position_of_a_long_text)
     buf_deinit(&whole);
     buf_deinit(&parts);
 }
+
+TEST(a_plain_prefix_ends_at_any_other_byte)
+{
+    uint8_t text[19];
+
+    for (size_t at = 0; at < sizeof(text); at++) {
+        for (int c = 0; c <= UINT8_MAX; c++) {
+            bool is_plain = c >= ' ' && c <= '~' && c != '"' && c != '\\';
+
+            memset(text, ' ', sizeof(text));
+            text[at] = (uint8_t)c;
+            CHECK(json_text_plain_prefix((struct bytes){text, sizeof(text)}) ==
+                  (is_plain ? sizeof(text) : at));
+        }
+    }
+}

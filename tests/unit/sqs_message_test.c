@@ -223,3 +223,18 @@ TEST(a_damaged_handle_is_refused)
         CHECK(!receipt_handle_parse(arena, bytes_slice(text, 0, i), &read));
     }
 }
+
+TEST(a_byte_that_is_not_text_is_found_at_any_position)
+{
+    uint8_t text[19];
+
+    for (size_t at = 0; at < sizeof(text); at++) {
+        for (int c = 0; c <= UINT8_MAX; c++) {
+            bool is_text = (c >= ' ' && c <= INT8_MAX) || c == '\t' || c == '\n' || c == '\r';
+
+            memset(text, ' ', sizeof(text));
+            text[at] = (uint8_t)c;
+            CHECK(sqs_is_text((struct bytes){text, sizeof(text)}) == is_text);
+        }
+    }
+}
