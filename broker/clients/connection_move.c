@@ -6,13 +6,14 @@
  *          than this one. So the clients of one hot partition stay spread. For the same reason a connection returns to the core that
  *          the listener chose when its current core is overloaded, and then stays there for RETURNED_US.
  * HOW      Reading stops at the end of a frame. When every response is sent, the connection's only state on its core is a timer
- *          and perhaps a fetch session, which moves with it. No request is in flight during the move, so order is preserved.
- * EXCEPT   A connection stays if it has a share session (close_watch.h), is logging in, is throttled or waits for memory.
+ *          and its fetch and share sessions, which move with it. No request is in flight during the move, so order is preserved.
+ * EXCEPT   A connection stays if it is logging in, is throttled or waits for memory.
  * LIMITS   At most MOVES_PER_WINDOW connections leave a core before its load is measured again.
  * OWNER    The connection's core, and no core while the connection is in a mailbox.
  */
 #include "broker/clients/connection.h"
 
+#include "broker/core/close_watch.h"
 #include "broker/core/node.h"
 
 enum {
@@ -78,8 +79,8 @@ static bool should_follow(const struct connection *c)
 
 static bool may_move(const struct connection *c)
 {
-    return !c->input_ended && c->login.state == LOGIN_DONE && list_empty(&c->close_watches) &&
-           !timer_pending(&c->pause_timer) && !list_linked(&c->waiter.link) && c->granted == 0;
+    return !c->input_ended && c->login.state == LOGIN_DONE && !timer_pending(&c->pause_timer) &&
+           !list_linked(&c->waiter.link) && c->granted == 0;
 }
 
 void connection_move_note(struct connection *c, const struct exchange *e)
@@ -118,6 +119,7 @@ static void moved(struct core *on, struct message *message)
         m->state.kind->put(on, m->carried);
         m->carried = NULL;
     }
+    close_watches_move(on, &c->close_watches);
     if (connection_enter(on, c)) {
         connection_logged_in(c);
         connection_watch(c);
@@ -141,6 +143,7 @@ void connection_move_if_ready(struct connection *c)
     }
     m->is_due = false;
     m->carried = m->state.kind == NULL ? NULL : m->state.kind->take(from, m->state.id);
+    close_watches_move(NULL, &c->close_watches);
     connection_leave(c);
     c->core = NULL;
     c->message.run = moved;
@@ -153,6 +156,7 @@ void connection_drop_in_transit(struct connection *c)
     if (c->move.carried != NULL) {
         c->move.state.kind->put(NULL, c->move.carried);
     }
+    close_watches_fire(NULL, &c->close_watches);
     transport_close(&c->transport);
     login_deinit(&c->login);
 }

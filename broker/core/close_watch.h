@@ -10,8 +10,12 @@ struct core;
 
 /* A zeroed watch is inactive. */
 struct close_watch {
-    /* Called when the connection has closed. The watch is already cancelled, so the callback may free it. */
+    /* Called when the connection has closed. The watch is already cancelled, so the callback may free it. `c` is NULL if the
+     * node is freed while the connection is between two cores. */
     void (*closed)(struct core *c, struct close_watch *w);
+    /* Called twice when the connection moves: with NULL on the core that it leaves, and then on its new core. The second call may
+     * cancel and free this watch. */
+    void (*moved)(struct core *to, struct close_watch *w);
     struct list *watches; /* the connection's list; NULL while inactive */
     struct list_link link;
 };
@@ -39,5 +43,14 @@ static inline void close_watches_fire(struct core *c, struct list *watches)
 
         close_watch_cancel(w);
         w->closed(c, w);
+    }
+}
+
+static inline void close_watches_move(struct core *to, struct list *watches)
+{
+    list_for_each (watches, link) {
+        struct close_watch *w = CONTAINER_OF(link, struct close_watch, link);
+
+        w->moved(to, w);
     }
 }

@@ -117,6 +117,16 @@ def a_closed_connection_releases_its_records_once(node, admin):
         assert m.acquire({0: []}) == [(0, 0, 2)]
 
 
+def a_session_survives_the_move_of_its_connection(node, admin):
+    """Connections are dealt to the cores in turn, and move to the partition's core after 16 requests."""
+    topic_id = queue(admin, "moving", records=1)
+    for delivery in range(1, CORES + 2):
+        with Member(node.at, "moving", topic_id, f"member{delivery}") as m:
+            assert m.acquire({0: []}) == [(0, 0, delivery)]
+            for _ in range(20):
+                assert parts(m.acknowledge({0: [ack(0, 0, RENEW)]}, is_renew_ack=True))[0]["error_code"] == "NONE"
+
+
 def a_session_is_found_from_every_connection(node, admin):
     topic_id = queue(admin, "roaming", records=CORES + 1)
     members = [Member(node.at, "roaming", topic_id) for _ in range(CORES + 1)]
@@ -263,6 +273,7 @@ def main():
     with Node(f"weir.cores={CORES}", f"group.share.max.share.sessions={SESSIONS_MAX}") as node, Client(node.at) as admin:
         for test in (session_epochs_are_checked, malformed_acknowledgements_change_nothing, a_session_remembers_and_forgets_partitions,
                      no_partition_starves_the_others, a_closed_connection_releases_its_records_once,
+                     a_session_survives_the_move_of_its_connection,
                      a_session_is_found_from_every_connection, sessions_are_limited_over_all_cores, added_partitions_start_at_zero,
                      offsets_are_described_reset_and_deleted, a_node_stops_while_a_fetch_waits):
             tests.test(test, node, admin)

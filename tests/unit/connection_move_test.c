@@ -174,14 +174,19 @@ TEST(the_load_is_the_busy_part_of_a_window_and_expires)
 static void watch_closed(struct core *c, struct close_watch *w)
 {
     (void)w;
-    CHECK_EQ(c->index, 0);
+    CHECK_EQ(c->index, 1);
 }
 
-TEST(a_connection_with_a_close_watch_stays)
+static void watch_moved(struct core *to, struct close_watch *w)
+{
+    w->closed = to != NULL && to->index == 1 ? watch_closed : NULL;
+}
+
+TEST(a_close_watch_moves_with_its_connection)
 {
     struct engine e = two_cores(arena);
     struct client c = client_connect(&e);
-    struct close_watch watch = {.closed = watch_closed};
+    struct close_watch watch = {.moved = watch_moved};
 
     (void)use(&c, CORE_1, ENOUGH - 2);
     (void)begin(&c, CORE_1);
@@ -189,8 +194,10 @@ TEST(a_connection_with_a_close_watch_stays)
     engine_release(&e, ENOUGH - 2); /* the move is due already */
     close_watch_add(last_held()->close_watches, &watch);
     finish(&c);
-    CHECK_EQ(use(&c, CORE_1, ENOUGH), 0);
+    CHECK_EQ(use(&c, CORE_1, 1), 1);
+    CHECK(watch.closed != NULL);
     end(&c);
+    CHECK(watch.watches == NULL);
 }
 
 TEST(a_moved_connection_is_closed_when_it_is_idle)

@@ -170,6 +170,7 @@ static void make_parts(struct share_request *r)
         previous = t;
         *part = part_of(r, t, error);
         if (part->ack_count > 0 || part->acquire || part->release) {
+            request_uses_partition(r->rq, &t->id.topic_id, t->id.partition);
             t->part = part;
             r->call.count++;
         }

@@ -57,11 +57,31 @@ size_t share_session_count(const struct core *c)
     return c->share_sessions == NULL ? 0 : c->share_sessions->by_name.len;
 }
 
+static size_t session_bytes(const struct share_session *s)
+{
+    return sizeof(*s) + s->group.len + s->member.len + (size_t)s->count * sizeof(*s->partitions);
+}
+
+static void session_attach(struct share_session *s, struct core *c)
+{
+    s->core = c;
+    c->groups_memory.bytes += session_bytes(s);
+    c->stats.share_sessions++;
+    map_add(&c->share_sessions->by_name, hash_of(c->share_sessions, s->group, s->member), &s->link);
+}
+
 static void session_unlist(struct share_session *s)
 {
     map_remove(&s->core->share_sessions->by_name, &s->link);
-    close_watch_cancel(&s->watch);
     s->core->stats.share_sessions--;
+}
+
+/* The session belongs to no core. */
+static void detached_free(struct share_session *s)
+{
+    close_watch_cancel(&s->watch);
+    mem_free(s->partitions);
+    mem_free(s);
 }
 
 static void session_free(struct share_session *s)
@@ -75,8 +95,8 @@ static void session_free(struct share_session *s)
         share_call_end(&s->release);
         mem_free(s->release.parts);
     }
-    mem_counted_free(s->partitions);
-    mem_counted_free(s);
+    s->core->groups_memory.bytes -= session_bytes(s);
+    detached_free(s);
 }
 
 /* ---- fetches ---- */
@@ -91,6 +111,17 @@ static void fetches_hurry(struct share_session *s)
 {
     list_for_each (&s->fetches, link) {
         share_call_stop_waiting(CONTAINER_OF(link, struct share_session_fetch, link)->call);
+    }
+}
+
+static void fetches_end(struct share_session *s)
+{
+    while (!list_empty(&s->fetches)) {
+        struct share_session_fetch *fetch =
+            CONTAINER_OF(list_first(&s->fetches), struct share_session_fetch, link);
+
+        fetch_unlink(fetch);
+        share_call_stop_waiting(fetch->call);
     }
 }
 
@@ -164,6 +195,10 @@ static void connection_closed(struct core *c, struct close_watch *w)
 {
     struct share_session *s = CONTAINER_OF(w, struct share_session, watch);
 
+    if (c == NULL) {
+        detached_free(s);
+        return;
+    }
     session_unlist(s);
     list_add_last(&c->share_sessions->closing, &s->closing_link);
     s->timer.fire = release_due;
@@ -172,12 +207,11 @@ static void connection_closed(struct core *c, struct close_watch *w)
 
 /* ---- lifecycle ---- */
 
-static void *session_alloc(struct core *c, size_t bytes)
+static void *session_alloc(const struct core *c, size_t bytes)
 {
-    struct groups_memory *memory = &c->groups_memory;
+    const struct groups_memory *memory = &c->groups_memory;
 
-    return memory->bytes + bytes > memory->bytes_max ? NULL
-                                                     : mem_counted_alloc(&memory->bytes, bytes);
+    return memory->bytes + bytes > memory->bytes_max ? NULL : mem_zalloc(1, bytes);
 }
 
 static struct share_sessions *sessions_of(struct core *c)
@@ -187,6 +221,35 @@ static struct share_sessions *sessions_of(struct core *c)
         c->share_sessions->seed = env_random(c->env);
     }
     return c->share_sessions;
+}
+
+/* The member may have opened another session during a move. The newer one stays. */
+static void session_arrive(struct share_session *s, struct core *c)
+{
+    struct share_session *other = share_session_find(c, s->group, s->member);
+
+    if (sessions_of(c) == NULL || (other != NULL && other->opened_us >= s->opened_us)) {
+        detached_free(s);
+        return;
+    }
+    if (other != NULL) {
+        share_session_drop(other);
+    }
+    session_attach(s, c);
+}
+
+static void connection_moved(struct core *to, struct close_watch *w)
+{
+    struct share_session *s = CONTAINER_OF(w, struct share_session, watch);
+
+    if (to != NULL) {
+        session_arrive(s, to);
+        return;
+    }
+    session_unlist(s);
+    fetches_end(s); /* those of other connections */
+    s->core->groups_memory.bytes -= session_bytes(s);
+    s->core = NULL;
 }
 
 struct share_session *share_session_open(struct core *c, struct bytes group, struct bytes member,
@@ -202,12 +265,11 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
     uint8_t *text = (uint8_t *)(s + 1);
     s->group = (struct bytes){memcpy(text, group.at, group.len), group.len};
     s->member = (struct bytes){memcpy(text + group.len, member.at, member.len), member.len};
-    s->core = c;
+    s->opened_us = c->now_us;
     s->epoch = 1;
-    s->watch.closed = connection_closed;
+    s->watch = (struct close_watch){.closed = connection_closed, .moved = connection_moved};
     close_watch_add(close_watches, &s->watch);
-    map_add(&all->by_name, hash_of(all, group, member), &s->link);
-    c->stats.share_sessions++;
+    session_attach(s, c);
     return s;
 }
 
@@ -219,9 +281,11 @@ bool share_session_resize(struct share_session *s, int32_t count)
     if (partitions == NULL) {
         return false;
     }
-    mem_counted_free(s->partitions);
+    s->core->groups_memory.bytes -= session_bytes(s);
+    mem_free(s->partitions);
     s->partitions = partitions;
     s->count = count;
+    s->core->groups_memory.bytes += session_bytes(s);
     return true;
 }
 
@@ -240,13 +304,8 @@ int32_t share_session_lock_ms(struct share_session *s, const struct image *image
 void share_session_drop(struct share_session *s)
 {
     session_unlist(s);
-    while (!list_empty(&s->fetches)) {
-        struct share_session_fetch *fetch =
-            CONTAINER_OF(list_first(&s->fetches), struct share_session_fetch, link);
-
-        fetch_unlink(fetch);
-        share_call_stop_waiting(fetch->call);
-    }
+    close_watch_cancel(&s->watch);
+    fetches_end(s);
     session_free(s);
 }
 

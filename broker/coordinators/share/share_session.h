@@ -3,6 +3,8 @@
  * A session is identified by group and member. It lives on the core of the connection that opened it. When that connection closes,
  * the session ends and the member's locks are released. Its memory is charged to the core's group memory. All functions run on the
  * session's core.
+ *
+ * A session moves to another core with its connection. During the move, a request on another connection does not find it.
  */
 #pragma once
 
@@ -25,7 +27,8 @@ struct share_session {
     int32_t count;
 
     /* Private to share_session.c. */
-    struct core *core;
+    struct core *core; /* NULL during a move */
+    uint64_t opened_us;
     struct bytes group, member;
     int32_t lock_ms;      /* 0: not known yet */
     int64_t lock_version; /* version of the image that lock_ms was read from */
