@@ -40,7 +40,8 @@ from servers import free_port
 ELASTICMQ = "org.elasticmq:elasticmq-server_2.13:1.6.14"
 ROWS = ("single", "batch", "wake", "polls", "in-flight")
 POLLS, IN_FLIGHT = 10_000, 100_000
-WARM_ROUND_S, WARM_ROUNDS_MAX, WARM_GAIN, WARM_COMPILER_CORES = 5, 20, 0.95, 0.1
+WARM_ROUND_S, WARM_ROUNDS_MAX, WARM_GAIN, WARM_COMPILER_CORES = 5, 120, 0.95, 0.1
+WARM_CLIENTS = 4  # more would leave the JIT compiler little CPU time
 
 
 class SqsServer(Cluster):
@@ -111,7 +112,7 @@ class ElasticMq(SqsServer):
         best_us = float("inf")
         for _ in range(WARM_ROUNDS_MAX):
             before_s = self.compiler_cpu_s()
-            cpu_us = sum(measure(self, "cycle", 16, batch, WARM_ROUND_S / 2)["CPU µs/message"] for batch in (1, 10))
+            cpu_us = sum(measure(self, "cycle", WARM_CLIENTS, batch, WARM_ROUND_S / 2)["CPU µs/message"] for batch in (1, 10))
             compiler_cores = (self.compiler_cpu_s() - before_s) / WARM_ROUND_S
             print(f"warming up ElasticMQ: {cpu_us:.0f} µs; its compiler uses {compiler_cores:.2f} cores", file=sys.stderr)
             if cpu_us > WARM_GAIN * best_us and compiler_cores < WARM_COMPILER_CORES:
@@ -130,9 +131,13 @@ def measure(server: SqsServer, mode: str, clients: int, batch: int, seconds: flo
 
 def paired_row(row: str, servers: list[SqsServer], clients: int, options: argparse.Namespace) -> None:
     runs: dict[str, list[Figures]] = {server.name: [] for server in servers}
+    load = ("wake" if row == "wake" else "cycle", clients, 10 if row == "batch" else 1, options.seconds)
+    for server in servers:
+        measure(server, *load)  # warms it up for this load
+        server.wait_until_idle()
     for pair in range(options.pairs):
         for server in servers[::-1 if pair % 2 else 1]:
-            runs[server.name].append(measure(server, "wake" if row == "wake" else "cycle", clients, 10 if row == "batch" else 1, options.seconds))
+            runs[server.name].append(measure(server, *load))
             server.wait_until_idle()
     for figure in runs["weir"][0]:
         text = "".join(f"  {name} {medians(results)[figure]:9.2f}" for name, results in runs.items())
