@@ -31,6 +31,8 @@ enum {
     WATCH_TRUST_MAX = 8,
     WATCH_TRY_EVERY = 32, /* waits, without trust */
     CHORES_PER_TURN = 4,
+    LOCAL_ROUNDS_MAX = 4,
+    LOCAL_ROUNDS_US = 200,
 };
 
 static _Thread_local const struct core *current;
@@ -383,6 +385,19 @@ static void handle_event(struct core *c, const struct env_event *event)
     own->done(c, own);
 }
 
+/* An operation often takes a few short local messages in a row. Running them in one turn saves a poll for each. Work that posts
+ * itself again in order to yield takes longer than LOCAL_ROUNDS_US, so it still gets one step per turn. */
+static void run_local(struct core *c)
+{
+    uint64_t until_us = c->mailbox.local_first == NULL ? 0 : env_now_us(c->env) + LOCAL_ROUNDS_US;
+    int rounds = 0;
+
+    do {
+        (void)mailbox_run_local(c);
+    } while (++rounds < LOCAL_ROUNDS_MAX && c->mailbox.local_first != NULL &&
+             env_now_us(c->env) < until_us);
+}
+
 static void finish_turn(struct core *c)
 {
     const struct node *n = c->node;
@@ -438,7 +453,7 @@ bool core_turn(void *context)
     if (timer_wheel_run(&c->timers, c->now_us, CORE_TIMERS_PER_TURN) == CORE_TIMERS_PER_TURN) {
         c->again = true;
     }
-    (void)mailbox_run_local(c);
+    run_local(c);
     if (mailbox_signalled(c)) {
         stop_asked(c);
     }
