@@ -224,6 +224,7 @@ enum err node_tls_validate(const struct node *n, const struct image *image,
 
     ASSERT(i >= 0);
     TRY(listener_tls_settings(next, listener, &s));
+    TRY(node_certificate_check_still_requested(&change));
     enum err e = load_replacement(&n->tls->entries[i], n->options.clustered, &change);
     e = e == OK ? check_same_identity(n->config, current, change.next) : e;
     pair_replace(&change.next, (struct tls_pair){0});

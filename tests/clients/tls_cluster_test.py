@@ -7,7 +7,7 @@ import sys
 import threading
 
 import certificates
-from ask import BROKER, patiently
+from ask import BROKER, Refused, patiently
 from certificates import broker_settings, write
 from node import Tests, free_port, until
 from sasl import entry
@@ -29,6 +29,14 @@ def certificates_and_acls_admit_nodes_and_nobody_else():
         assert is_turned_away(founders[0], "CLIENT", cluster.ca.context(cluster.node), "only for clients")
         assert is_turned_away(founders[0], "INTERNAL", alice, "without ClusterAction")
         assert is_turned_away(founders[0], "CONTROLLER", alice, "without ClusterAction")
+        with TlsClient(founders[0].at, cluster.ca.context(cluster.node)) as admin:
+            for prefix in "", "listener.name.internal.", "listener.name.controller.":
+                try:
+                    patiently(admin.alter, BROKER, "1", {prefix + "ssl.client.auth": "none"})
+                    raise AssertionError(f"{prefix}ssl.client.auth=none was accepted")
+                except Refused as error:
+                    assert "lock them out" in error.message, error
+            patiently(admin.alter, BROKER, "1", {"ssl.client.auth": "requested"})
 
         late.settings.update({"weir.seeds": founders[1].address("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
         late.begin()
