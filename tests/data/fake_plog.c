@@ -209,6 +209,12 @@ bool store_is_compacting(const struct store *s)
     return s != NULL;
 }
 
+void store_compaction_limit(struct store *s, double io_bytes_per_second)
+{
+    (void)s;
+    (void)io_bytes_per_second;
+}
+
 void plog_want_written(struct plog *l)
 {
     l->wants_written = true;
