@@ -61,6 +61,7 @@ struct group *group_add(struct groups *g, struct bytes id)
     }
     group->id = copy;
     map_add(&g->by_id, hash_of(g, copy), &group->link);
+    list_add_last(&g->non_share, &group->non_share_link);
     g->base.host.stats->groups++;
     return group;
 }
@@ -92,6 +93,7 @@ void group_drop_type(struct groups *g, struct group *group)
 static void group_free(struct groups *g, struct group *group)
 {
     group_drop_type(g, group);
+    list_remove(&g->non_share, &group->non_share_link);
     offsets_deinit(group);
     group_copy_free(group->id);
     mem_counted_free(group);
@@ -192,9 +194,8 @@ void groups_image_changed(struct groups *g, const struct image *old)
     }
     coordinator_begin(&g->base);
     offsets_forget_topics(g, old);
-    map_for_each(&g->by_id, link)
-    {
-        struct group *group = CONTAINER_OF(link, struct group, link);
+    list_for_each (&g->non_share, link) {
+        struct group *group = CONTAINER_OF(link, struct group, non_share_link);
 
         if (group->type->image_changed != NULL) {
             group->type->image_changed(g, group, old);

@@ -84,7 +84,8 @@ struct group_offsets {
 
 struct group {
     struct map_link link; /* groups->by_id */
-    struct bytes id;      /* owned */
+    struct list_link non_share_link;
+    struct bytes id; /* owned */
     struct coordinator_subject subject;
     struct group_offsets offsets;
     const struct group_type *type; /* NULL while it is being set, or if memory ran out then */
@@ -115,6 +116,8 @@ struct groups {
     uint64_t seed; /* of hashes of what clients choose */
     struct map by_id;
     size_t share_count; /* of these, share groups */
+    /* The others. A new image visits only those, because each SQS queue has a share group. */
+    struct list non_share;
     struct pending_offsets pending;
     struct coordinator_timer expiry;
     struct group_load load;

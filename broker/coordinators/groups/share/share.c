@@ -102,6 +102,7 @@ static void share_free(struct groups *g, struct group *group)
     mem_counted_free(group->share);
     group->share = NULL;
     g->share_count--;
+    list_add_last(&g->non_share, &group->non_share_link);
     group->type = NULL;
 }
 
@@ -144,7 +145,6 @@ static void share_measure(const struct group *group, struct group_numbers *out)
 static const struct group_type share_type = {
     .free = share_free,
     .loaded = share_loaded,
-    .image_changed = share_image_changed,
     .is_empty = share_is_empty,
     .put_tombstones = share_put_tombstones,
     .list = share_list,
@@ -160,6 +160,7 @@ enum err share_new(struct groups *g, struct group *group)
     }
     group->type = &share_type;
     g->share_count++;
+    list_remove(&g->non_share, &group->non_share_link);
     group->share->epoch = group->share->target_epoch = SHARE_FIRST_EPOCH;
     return OK;
 }

@@ -297,7 +297,8 @@ static void stay(struct beat *b)
     if (g->base.broken) {
         return;
     }
-    int64_t hash = sg->is_stale ? share_topics_refresh(g, b->group) : sg->metadata_hash;
+    bool is_stale = sg->is_stale || sg->hashed_image_version != image_version(groups_image(g));
+    int64_t hash = is_stale ? share_topics_refresh(g, b->group) : sg->metadata_hash;
     if (has_new_subscription || hash != sg->metadata_hash) {
         share_put_next_epoch(g, b->group, hash);
     }

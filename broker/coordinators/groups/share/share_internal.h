@@ -52,6 +52,7 @@ struct share_group {
 
     /* In memory only. */
     bool is_stale; /* subscriptions or topics have changed since the hash was computed */
+    int64_t hashed_image_version;
     bool
         needs_work; /* a subscribed topic has partitions that need initializing before they are assigned */
     uint64_t work_token; /* identifies the share_work in progress; 0 if none */
@@ -117,8 +118,6 @@ int64_t share_topics_refresh(struct groups *g, struct group *group);
  * Does nothing while other work is running or has failed recently. `call` is the member's heartbeat. */
 void share_topics_prepare(struct groups *g, const struct share_group_member *member,
                           const struct coordinator_call *call);
-/* Removes deleted topics from the group. */
-void share_image_changed(struct groups *g, struct group *group, const struct image *old);
 bool share_is_working(const struct groups *g, const struct group *group);
 
 /* ---- share_assignor.c ---- */

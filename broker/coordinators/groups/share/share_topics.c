@@ -105,14 +105,8 @@ int64_t share_topics_refresh(struct groups *g, struct group *group)
         share_put_topics(g, group, draft);
     }
     sg->is_stale = false;
+    sg->hashed_image_version = image_version(groups_image(g));
     return hash_of(g, share_topics_assignable(g, group));
-}
-
-void share_image_changed(struct groups *g, struct group *group, const struct image *old)
-{
-    (void)g;
-    (void)old;
-    group->share->is_stale = true;
 }
 
 /* The range of the ids of the topics that an image has deleted. It spares most groups a lookup. */
