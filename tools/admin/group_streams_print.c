@@ -23,7 +23,8 @@ static struct status_kind status_kind_of(int8_t code)
         {"stale_topology", "Upgrade the instances that run the older topology."},
         {"missing_source_topics", "Create the topics with 'weir topic create'."},
         {"incorrectly_partitioned_topics",
-         "Give joined topics equal partition counts. If a source topic has grown, stop the "
+         "If joined topics differ in their partition counts, make them equal. If a source topic "
+         "has grown, stop the "
          "application and reset it."},
         {"missing_internal_topics",
          "The broker creates them with the application's rights and settings, and tries again at "
