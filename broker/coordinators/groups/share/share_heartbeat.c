@@ -327,6 +327,7 @@ void group_share_heartbeat(struct groups *g, struct coordinator_call *c)
         return;
     }
     if (b.in->member_epoch == EPOCH_LEAVE) {
+        ASSERT(b.member != NULL);
         remove_member(g, b.member);
         b.out->member_id = b.in->member_id;
         b.out->member_epoch = EPOCH_LEAVE;
