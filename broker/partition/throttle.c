@@ -19,7 +19,6 @@
 enum {
     LOOK_US = 10 * 1000,
     RECOUNT_US = 1000 * 1000,
-    GRANT_BYTES_MIN = 16 << 10,
     FOLLOWERS_MAX = 128,
     ID_BYTES = 16,
 };
@@ -229,7 +228,7 @@ static bool grant(struct throttle_state *s, struct replica_throttle *r)
         if (!is_open(buckets[i])) {
             return false;
         }
-        bytes = MIN(bytes, MAX(buckets[i]->rate, GRANT_BYTES_MIN));
+        bytes = MIN(bytes, buckets[i]->rate);
     }
     r->bytes = bytes;
     charge(s, r);

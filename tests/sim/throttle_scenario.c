@@ -85,3 +85,30 @@ SCENARIO(the_throttle_holds_for_any_number_of_partitions, SIM_FEW_SEEDS)
     }
     script_client_end(c);
 }
+
+SCENARIO(a_rate_of_one_byte_pauses_the_move_of_a_small_partition, SIM_FEW_SEEDS)
+{
+    enum { SMALL_BATCH_BYTES = 100 };
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    struct script_topic topic = {
+        names[0], 1, {0, TARGET}, 1, {"leader.replication.throttled.replicas", "*"}};
+    const struct script_batch b = {names[0], 0, 1, SMALL_BATCH_BYTES, 1};
+
+    script_set_broker_config(c, 0, "leader.replication.throttled.rate", "1");
+    script_create(c, &topic);
+    for (int32_t i = 0; i < BATCHES; i++) {
+        SCENARIO_CHECK(script_produce(c, 0, &b).error == KAFKA_NONE, "no record");
+    }
+    topic.replicas = 2;
+    script_reassign(c, &topic);
+    sim_run_for(run->sim, SLACK_US);
+    const struct partition *p = script_replica(c, TARGET, names[0], 0);
+    SCENARIO_CHECK(p != NULL && plog_end(p->log) <= 1, "more than one batch was copied");
+
+    script_set_broker_config(c, 0, "leader.replication.throttled.rate", "100000");
+    sim_run_for(run->sim, SLACK_US);
+    p = script_replica(c, TARGET, names[0], 0);
+    SCENARIO_CHECK(p != NULL && plog_end(p->log) == BATCHES, "the move did not resume");
+    script_client_end(c);
+}
