@@ -202,6 +202,11 @@ def a_regex_matches_only_topics_that_may_be_described(cluster, _):
         until(lambda: assigned() == {first, second}, "both topics")
         cluster.add(acl("alice", "Describe Topic", "re-1", permission=DENY))
         until(lambda: assigned() == {second}, "the second topic")
+        (named,) = cluster.create("named")
+        cluster.add(acl("alice", "Read Group", "re-named"), acl("alice", "Read Topic", "named"))
+        member.update(group_id="re-named", member_epoch=0, subscribed_topic_names=["named"], topic_partitions=[])
+        assert until(assigned, "an assignment") == {named}
+        until(lambda: assigned() == {named, second}, "the named topic and the match")
 
 
 def a_share_group_gives_no_access_to_its_topic(cluster, _):

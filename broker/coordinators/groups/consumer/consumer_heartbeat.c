@@ -357,7 +357,7 @@ static void serve(struct beat *b, struct consumer_member *m, struct epoch_owned 
                              arena_format(&g->base.scratch, "%.*s %s", BYTES_ARG(m->base.id),
                                           is_new ? "joined" : "changed its subscription"));
     if (m->regex.len > 0 && !g->base.broken) {
-        consumer_regex_heartbeat(g, m, b->call->caller);
+        consumer_regex_heartbeat(g, m, other_regex, b->call->caller);
     }
     if (b->upgraded && !g->base.broken) {
         upgrade_finish(b);

@@ -137,8 +137,8 @@ bool consumer_reads(const struct groups *g, const struct consumer_member *m, str
 /* ---- consumer_regex.c: expressions ---- */
 
 /* For a heartbeat of a member with an expression. Resolves what the current metadata has not resolved yet, now or a moment later; may
- * raise the group epoch. */
-void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m,
+ * raise the group epoch. `is_new` is true if this heartbeat has changed the member's expression. */
+void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m, bool is_new,
                               const struct caller *caller);
 /* Does somebody subscribe by it, and are its topics known? */
 bool consumer_regex_is_resolved(const struct group *group, struct bytes text);

@@ -177,15 +177,17 @@ static void refresh_soon(struct groups *g, struct group *group)
     }
 }
 
-void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m,
+void consumer_regex_heartbeat(struct groups *g, const struct consumer_member *m, bool is_new,
                               const struct caller *caller)
 {
+    /* A member that also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
     if (access_is_enabled(g->base.host.config)) {
-        refresh(g, m->base.group, m->regex, caller);
+        if (m->names.len == 0 || !is_new) {
+            refresh(g, m->base.group, m->regex, caller);
+        }
     } else if (m->names.len == 0) {
         refresh(g, m->base.group, BYTES_NULL, NULL);
     } else {
-        /* A member that also names topics gets these first, as with Kafka, and the others with a later heartbeat. */
         refresh_soon(g, m->base.group);
     }
 }
