@@ -1,6 +1,7 @@
 /* broker/clients/local_settings.c: the checks for the security settings of listeners.
  *
  * A controller's listener also accepts TLS settings for other brokers, so that a broker which they keep from starting can be repaired.
+ * The exception is ssl.client.auth=none, which repairs nothing and can lock the other nodes out.
  */
 #include "broker/clients/local_settings.h"
 
@@ -86,19 +87,20 @@ static const char *tls_problem(const struct request *rq, const struct config_alt
                                const struct image_config *put)
 {
     enum config_key general = config_find(put->key);
+    bool ends_client_auth = config_name_of(put->key).key == CONFIG_SSL_CLIENT_AUTH &&
+                            bytes_equal_ignoring_case(bytes_trim(put->value), BYTES("none"));
 
     if (!local_settings_are_own(rq, a)) {
-        return rq->to_controller && (stored_value(rq, a, put->key).at != NULL ||
-                                     names_registered_tls_listener(rq, broker_of(a), put->key))
+        return rq->to_controller && !ends_client_auth &&
+                       (stored_value(rq, a, put->key).at != NULL ||
+                        names_registered_tls_listener(rq, broker_of(a), put->key))
                    ? NULL
                    : wrong_broker;
     }
     if (general == CONFIG_KEY_COUNT && !names_own_tls_listener(rq->core, put->key)) {
         return "would have no effect: it names no TLS listener of this broker";
     }
-    if (general == CONFIG_SSL_CLIENT_AUTH &&
-        !bytes_equal_ignoring_case(bytes_trim(put->value), BYTES("none")) &&
-        !uses_general_client_auth(rq)) {
+    if (general == CONFIG_SSL_CLIENT_AUTH && !ends_client_auth && !uses_general_client_auth(rq)) {
         return "would have no effect: no listener of this broker uses it. For a TLS listener, set "
                "listener.name.NAME.ssl.client.auth";
     }

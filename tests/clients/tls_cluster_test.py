@@ -37,6 +37,13 @@ def certificates_and_acls_admit_nodes_and_nobody_else():
                 except Refused as error:
                     assert "lock them out" in error.message, error
             patiently(admin.alter, BROKER, "1", {"ssl.client.auth": "requested"})
+        with TlsClient(founders[1].address("CONTROLLER"), cluster.ca.context(cluster.node)) as admin:
+            for prefix in "", "listener.name.internal.":
+                try:
+                    patiently(admin.alter, BROKER, "1", {prefix + "ssl.client.auth": "none"})
+                    raise AssertionError(f"a controller has accepted {prefix}ssl.client.auth=none")
+                except Refused as error:
+                    assert "sent to the broker" in error.message, error
 
         late.settings.update({"weir.seeds": founders[1].address("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
         late.begin()
