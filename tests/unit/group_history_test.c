@@ -9,6 +9,7 @@ struct told {
     struct group_history history;
     struct arena *arena;
     int64_t now;
+    struct bytes instance; /* of the members that record() adds */
 };
 
 static struct told begin(struct arena *arena)
@@ -39,7 +40,7 @@ static void generation(struct told *t, int32_t epoch, const char *members, int64
 
 static void record(struct told *t, int16_t kind, struct bytes member, bool gone, int32_t epoch)
 {
-    struct group_record_member m = {member, BYTES("client"), BYTES("/h"), BYTES_NULL};
+    struct group_record_member m = {member, BYTES("client"), BYTES("/h"), t->instance};
     struct group_record r = {.kind = kind,
                              .group = BYTES("billing"),
                              .member = member,
@@ -125,6 +126,24 @@ TEST(members_and_epochs_of_a_consumer_group_are_records_of_their_own)
     record(&t, GROUP_RECORD_CONSUMER, BYTES(""), false, 4);
     CHECK_BYTES_EQ(events(&t), BYTES("joined a -1, rebalanced 2, joined b 2, rebalanced 3, "
                                      "left a 3, left b 3, empty 3"));
+}
+
+TEST(a_replaced_static_member_has_a_reason_and_leaves_no_empty_group)
+{
+    struct told t = begin(arena);
+
+    t.instance = BYTES("i");
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("a"), false, -1);
+    record(&t, GROUP_RECORD_STREAMS, BYTES(""), false, 2);
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("a"), true, -1);
+    t.now--; /* the same batch */
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("b"), false, -1);
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("b"), true, -1);
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("c"), false, -1);
+    CHECK_BYTES_EQ(events(&t), BYTES("joined a -1, rebalanced 2, left a 2, joined b 2, "
+                                     "left b 2, empty 2, joined c 2"));
+    CHECK(bytes_starts_with(t.history.events[2].reason, BYTES("replaced")));
+    CHECK_EQ(t.history.events[4].reason.len, 0);
 }
 
 TEST(a_deleted_group_begins_anew)

@@ -163,6 +163,20 @@ static enum err add_classic(struct group_history *h, struct arena *arena,
 
 /* ---- consumer and streams ---- */
 
+/* The coordinator replaces a static member by deleting it and adding its successor in one batch, so the group was never empty. */
+static void explain_replacement(struct group_history *h, const struct group_record *r)
+{
+    struct bytes instance = r->members[0].instance;
+    int32_t count = h->count - (h->count > 0 && h->events[h->count - 1].kind == GROUP_EVENT_EMPTY);
+    struct group_event *last = count > 0 ? &h->events[count - 1] : NULL;
+
+    if (last != NULL && last->kind == GROUP_EVENT_LEFT && last->timestamp_ms == r->timestamp_ms &&
+        instance.len > 0 && bytes_equal(last->member.instance, instance)) {
+        last->reason = BYTES("replaced by a member with the same instance id");
+        h->count = count;
+    }
+}
+
 static enum err add_consumer_member(struct group_history *h, struct arena *arena,
                                     const struct group_record *r)
 {
@@ -178,6 +192,7 @@ static enum err add_consumer_member(struct group_history *h, struct arena *arena
     if (r->gone || there != NULL || r->member_count == 0) {
         return OK;
     }
+    explain_replacement(h, r);
     struct group_record_member m = copy(arena, &r->members[0]);
     TRY(add_member(h, arena, &m));
     return tell_member(h, arena, r, GROUP_EVENT_JOINED, &m);
