@@ -103,6 +103,30 @@ TEST(initial_levels_are_stored_once_and_only_in_a_new_cluster)
     }
 }
 
+TEST(features_that_weir_lacks_can_only_be_turned_off)
+{
+    static const char *const names[] = {"kraft.version", "eligible.leader.replicas.version"};
+    struct trio t = {.count = 1, .arena = arena};
+
+    trio_start(&t);
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
+        for (int16_t level = 0; level <= 1; level++) {
+            struct update_features_request_feature_update change = {
+                .feature = bytes_of(names[i]),
+                .max_version_level = level,
+                .upgrade_type = level == 0 ? DOWNGRADE : UPGRADE};
+            struct update_features_request in = {.feature_updates = {&change, 1}};
+            struct update_features_response out;
+
+            CHECK_OK(trio_call(
+                &t, 0, 0,
+                (struct broker_call){.api = API_UPDATE_FEATURES, .in = &in, .out = &out}));
+            CHECK_EQ(out.error_code, level == 0 ? KAFKA_NONE : KAFKA_INVALID_UPDATE_VERSION);
+        }
+    }
+    trio_free(&t);
+}
+
 TEST(invalid_initial_levels_are_rejected)
 {
     static const char *const invalid[] = {"group.version",
