@@ -971,7 +971,7 @@ components:
         result: {enum: [created, updated, exists]}
     Client:
       required: [client_id, principal, address, software, node, listener, connected_ms, bytes, instance_id, latency_avg_us, latency_max_us,
-                 errors, retries, metrics_age_ms]
+                 errors, retries, metrics_age_ms, metrics_problem, metrics_advice]
       properties:
         client_id: {type: [string, "null"], description: The first 95 bytes}
         principal: {type: [string, "null"], description: Null until the client has logged in}
@@ -987,6 +987,8 @@ components:
         errors: {type: [integer, "null"], description: "Failed records, rebalances or acknowledgements since the client started"}
         retries: {type: [integer, "null"], description: Records that the producer sent again since it started}
         metrics_age_ms: {type: [integer, "null"], description: Time since the client's last push}
+        metrics_problem: {type: [string, "null"], description: "Why the last push was not kept in full, such as too_large"}
+        metrics_advice: {type: [string, "null"], description: What to do about that problem}
     Permissions:
       required: [resource_type, resource_name, operations]
       properties:

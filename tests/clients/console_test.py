@@ -14,6 +14,7 @@ import console_links
 import console_records
 import console_schemas
 import console_streams
+import console_telemetry
 import console_tiered
 from acl_cluster import login
 from browser import ENTER, ESCAPE, TAB, axe_source
@@ -562,6 +563,7 @@ def main():
                          a_queue_is_created_and_gets_jobs, cluster_screens_show_nodes_moves_and_transactions,
                          console_links.a_link_is_created_paused_and_failed_over, console_tiered.a_tiered_topic_shows_its_sizes_and_lag,
                          console_streams.a_streams_group_shows_its_status_and_tasks,
+                         console_telemetry.a_client_shows_its_latency_and_that_metrics_were_dropped,
                          users_and_acls_are_managed, a_preview_is_not_confirmed_by_accident,
                          incomplete_and_old_data_is_marked, odd_names_are_explained_and_escaped,
                          the_page_works_without_local_storage, dark_theme_and_phone_layout,

@@ -90,6 +90,8 @@ def pushes_that_are_not_kept_are_explained(node):
         got = client.call("get_telemetry_subscriptions", 0)
         client.call("push_telemetry", 0, client_instance_id=got["client_instance_id"], subscription_id=got["subscription_id"],
                     compression_type=GZIP, metrics=gzip.compress(bytes(got["telemetry_max_bytes"] + 1)))
+        (listed,) = [c for c in Api(node.http).get("/clients") if c["metrics_problem"]]
+        assert "--metrics" in listed["metrics_advice"], listed
     instances = {c["problem"]: c["instance_id"] for c in rows(node.at, "telemetry", "clients")}
     assert weir(node.at, "telemetry", "clients")[1].count("--metrics") == len(instances) == 2
     assert "telemetry.max.bytes" in weir(node.at, "telemetry", "metrics", instances["too_large"])[1]

@@ -122,6 +122,8 @@ static void add_report(struct cli *c, struct cli_table *t,
     group_cell(t, report == NULL ? -1 : report->errors);
     group_cell(t, report == NULL ? -1 : report->retries);
     group_cell(t, report == NULL ? -1 : report->age_ms);
+    group_cell_text(t, report == NULL ? BYTES_NULL : report->problem);
+    group_cell_text(t, report == NULL ? BYTES_NULL : report->advice);
 }
 
 static int add_clients(struct cli *c, struct cli_table *t, int32_t node)
@@ -162,7 +164,8 @@ int api_clients(struct api_request *r)
         {"", "connected_ms", CLI_DURATION}, {"", "bytes", CLI_SIZE},
         {"", "instance_id", CLI_TEXT},      {"", "latency_avg_us", CLI_NUMBER},
         {"", "latency_max_us", CLI_NUMBER}, {"", "errors", CLI_NUMBER},
-        {"", "retries", CLI_NUMBER},        {"", "metrics_age_ms", CLI_DURATION}};
+        {"", "retries", CLI_NUMBER},        {"", "metrics_age_ms", CLI_DURATION},
+        {"", "metrics_problem", CLI_TEXT},  {"", "metrics_advice", CLI_TEXT}};
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     int64_t node = -1;

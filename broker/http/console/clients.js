@@ -4,7 +4,7 @@ import { getPage } from "./api.js";
 import { h } from "./dom.js";
 import { bytes, count, duration, plain } from "./format.js";
 import { listing } from "./table.js";
-import { code, emptyState, link, nameText } from "./widgets.js";
+import { badge, code, emptyState, link, nameText } from "./widgets.js";
 
 const COLUMNS = [
   { title: "Client id", sort: "client_id", class: "wrap", cell: (row) => nameText(row.client_id) },
@@ -20,7 +20,8 @@ const microseconds = (us) => duration(us === null ? null : Number(us) / 1000);
 
 function latency(row) {
   const title = row.instance_id && `At most ${microseconds(row.latency_max_us)}. Pushed ${duration(row.metrics_age_ms)} ago by instance ${row.instance_id}.`;
-  return h("span", { title }, microseconds(row.latency_avg_us));
+  const problem = row.metrics_problem && badge("warn", "Metrics dropped", row.metrics_advice);
+  return h("span", { title }, problem, problem && " ", microseconds(row.latency_avg_us));
 }
 
 // What a client reports about itself appears on the connection over which it pushes its metrics.
