@@ -21,6 +21,9 @@ set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g") # CMake's default adds -DNDEBUG
+if(CMAKE_C_FLAGS MATCHES "(^| )-g[01]( |$)") # a later -g would override this level from CFLAGS
+  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2")
+endif()
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 add_compile_options(

@@ -82,6 +82,8 @@ target_link_libraries(weir_unit_failing PRIVATE weir_harness weir_base)
 
 file(GLOB fuzz_files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/fuzz/*_fuzz.c)
 add_custom_target(weir_fuzz)
+add_library(weir_fuzz_smoke OBJECT tests/harness/fuzz_smoke.c)
+target_include_directories(weir_fuzz_smoke PRIVATE ${CMAKE_SOURCE_DIR})
 foreach(file ${fuzz_files})
   get_filename_component(name ${file} NAME_WE)
   string(REGEX REPLACE "_fuzz$" "" name ${name})
@@ -90,7 +92,16 @@ foreach(file ${fuzz_files})
   if(WEIR_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   else()
-    target_sources(fuzz_${name} PRIVATE tests/harness/fuzz_smoke.c)
+    target_link_libraries(fuzz_${name} PRIVATE weir_fuzz_smoke)
   endif()
   add_dependencies(weir_fuzz fuzz_${name})
 endforeach()
+
+# This code takes longer to compile than to run. Without optimization and inline checks, it compiles almost three times as fast and is
+# checked for the same faults. Its stack frames are larger.
+if(WEIR_SANITIZE MATCHES "address" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
+  file(GLOB briefly_run tests/unit/*.c tests/data/*.c tests/groups/*.c tests/fuzz/*.c tests/sim/*_scenario.c
+       tools/admin/*.c tools/api/*.c tools/commands/*.c tools/links/*.c tools/registry/*.c)
+  set_property(SOURCE ${briefly_run} APPEND PROPERTY COMPILE_OPTIONS
+               -O0 --param=asan-instrumentation-with-call-threshold=0 -Wno-frame-larger-than)
+endif()

@@ -94,7 +94,7 @@ static inline void place_init(struct place *p, struct arena *arena)
         (void)snprintf(n->host, sizeof(n->host), "10.0.0.%d", id);
         n->machine = sim_node_add(p->sim, n->host);
         CHECK_OK(config_new(&n->config));
-        (void)snprintf(text, sizeof(text), "PLAINTEXT://%s:9092", n->host);
+        (void)snprintf(text, sizeof(text), "PLAINTEXT://%.40s:9092", n->host);
         CHECK_OK(config_set(n->config, BYTES("listeners"), bytes_of(text), CONFIG_FROM_SET));
         (void)snprintf(text, sizeof(text), "%d", id);
         CHECK_OK(config_set(n->config, BYTES("node.id"), bytes_of(text), CONFIG_FROM_SET));

@@ -66,7 +66,7 @@ static void place_init_with(struct place *p, const char *snapshot_every)
         char text[64];
         n->machine = sim_node_add(p->sim, p->voters[id].at.host);
         CHECK_OK(config_new(&n->config));
-        (void)snprintf(text, sizeof(text), "PLAINTEXT://%s:9092", p->voters[id].at.host);
+        (void)snprintf(text, sizeof(text), "PLAINTEXT://%.40s:9092", p->voters[id].at.host);
         CHECK_OK(config_set(n->config, BYTES("listeners"), bytes_of(text), CONFIG_FROM_SET));
         (void)snprintf(text, sizeof(text), "%d", id);
         CHECK_OK(config_set(n->config, BYTES("node.id"), bytes_of(text), CONFIG_FROM_SET));
