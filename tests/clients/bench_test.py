@@ -154,6 +154,10 @@ def the_generator_detects_damaged_batches():
         listener.shutdown(socket.SHUT_RDWR)
 
 
+def the_benchmark_needs_only_the_standard_library():
+    assert b"latency" in run(sys.executable, "-S", COMPARE, "--list")
+
+
 def the_generator_follows_a_new_leader():
     loads = importlib.import_module("comparison.loads")
     with importlib.import_module("comparison.clusters").WeirCluster(3) as cluster:
@@ -176,6 +180,6 @@ def the_generator_follows_a_new_leader():
 tests = Tests()
 for check in (rows_give_figures, a_failure_loses_no_other_result, regressions_are_flagged, the_page_gets_medians_and_a_chart,
               sqs_rows_give_figures, kafka_is_warm_when_it_no_longer_gets_faster, bad_options_are_refused,
-              the_generator_detects_damaged_batches, the_generator_follows_a_new_leader):
+              the_benchmark_needs_only_the_standard_library, the_generator_detects_damaged_batches, the_generator_follows_a_new_leader):
     tests.test(check)
 tests.end()

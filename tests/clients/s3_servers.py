@@ -25,13 +25,15 @@ import shutil
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import threading
 import time
 import urllib.parse
 from xml.sax.saxutils import escape
 
-import crc32c
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "oracle"))
+from batch import crc32c
 from node import WAIT_S, free_port, until
 
 os.environ["no_proxy"] = "127.0.0.1,localhost"
@@ -197,7 +199,7 @@ class S3Mock(Server):
         if "crc32c" in self.lacks and "x-amz-checksum-crc32c" in request.headers:
             return error(501, "NotImplemented")
         digests = {"content-md5": lambda body: hashlib.md5(body).digest(),
-                   "x-amz-checksum-crc32c": lambda body: crc32c.crc32c(body).to_bytes(4, "big")}
+                   "x-amz-checksum-crc32c": lambda body: crc32c(body).to_bytes(4, "big")}
         for name, digest in digests.items():
             if name in request.headers and base64.b64decode(request.headers[name]) != digest(request.body):
                 return error(400, "BadDigest")
