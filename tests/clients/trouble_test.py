@@ -146,6 +146,12 @@ def fill_until_another_leads(machine, topic):
         until(is_replaced, "another leader")
 
 
+def read_until_empty(client, topic, offset):
+    """A former leader can still learn that its last records are committed. Nothing is being produced, so this ends."""
+    while (end := client.fetch(topic, 0, offset, WAIT_S * 1000)["high_watermark"]) > offset:
+        offset = end
+
+
 def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
     """Followers serve fetches, so the consumer of a leader that was replaced would notice nothing. What is there it may read."""
     topic, (leader, *others) = f"read-{why}", lab.members
@@ -160,7 +166,8 @@ def a_consumer_is_sent_away_from_a_replica_that_gets_no_records(lab, why):
                 fill_until_another_leads(leader, topic)
             end = patiently(client.fetch, topic, 0, 0)["high_watermark"]
             began = time.monotonic()
-            assert refusal(client.fetch, topic, 0, end, WAIT_S * 1000) == "NOT_LEADER_OR_FOLLOWER"
+            error = refusal(read_until_empty, client, topic, end)
+            assert error == "NOT_LEADER_OR_FOLLOWER", error
             assert time.monotonic() - began < WAIT_S, "its fetch has waited to its end"
         finally:
             leader.heal()
