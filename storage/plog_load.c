@@ -6,11 +6,6 @@
  * WHERE     The core itself copies from the page cache, up to TURN_BYTES per turn: that is cheaper than waking a helper. Other
  *           loads are jobs, at most LOADS_MAX per core; reads of the same offset share one. While producers write, consumers of a
  *           backlog share one helper of low priority and read small pieces, so that a journal write waits for one piece at most.
- * DIRECT    Large or sequential reads of records that the page cache lacks bypass it (load_fill.c), and are read ahead
- *           (read_ahead.c). The page cache is asked first, because even a read that fails there starts the kernel's read-ahead.
- * SLOW DISK Where the disk limits the rate, the page cache is worth its CPU time, because it spares later readers the disk. So
- *           direct reads are timed. On a slow disk only a log's single reader beside producers still reads directly, because the
- *           kernel's read-ahead would delay their writes.
  * MEMORY    A log's only sequential reader loads into its previous chunk. That memory is likely in the processor's cache, and the
  *           backlog does not evict the chunks that readers at the tail need.
  * JUMPS     A reader of scattered records would not use what follows its batch. In a log that is larger than the cache, such a load
@@ -23,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/load_fill.h"
+#include "storage/load_source.h"
 #include "storage/read_ahead.h"
 
 enum {
@@ -32,11 +28,6 @@ enum {
     FOLLOWER_PART = 2,
     KEPT_LOADS = 64,
     JUMP_BYTES_MIN = 16 << 10,
-    DIRECT_BYTES_MIN = 64 << 10,
-    /* A disk counts as slow for SLOW_US after SLOW_BYTES in a row came at less than SLOW_BYTES_PER_US. */
-    SLOW_BYTES = 32 << 20,
-    SLOW_BYTES_PER_US = 200,
-    SLOW_US = 30 * 1000 * 1000,
 };
 
 static void load_work(struct store_job *j)
@@ -85,11 +76,6 @@ static bool verify_epochs(const struct plog *l, struct load *d)
     return load_has_wanted(d);
 }
 
-static bool is_disk_slow(const struct store *s)
-{
-    return s->now_us < s->loads.slow_until_us;
-}
-
 static bool is_near_tail(const struct load *d)
 {
     return d->log->flushed_at - (d->segment->at + d->position) <= d->log->store->chunks->bytes_max;
@@ -123,7 +109,7 @@ static void cache(struct load *d)
     l->loads.end_offset = c->next_offset;
     /* Writing through the page cache costs as much CPU time as it saves a lagging reader. So it pays only on a slow disk, and not
      * for a reader that is far behind and reads from the disk anyway. */
-    if (is_disk_slow(l->store) && (!d->has_missed || is_near_tail(d))) {
+    if (load_is_disk_slow(l->store) && (!d->has_missed || is_near_tail(d))) {
         l->files_read_us = l->store->now_us;
     }
 }
@@ -207,20 +193,6 @@ static enum err accept_result(struct store *s, struct load *d, enum err e, const
     return e;
 }
 
-/* Decides from the duration of a direct load whether the disk is slow. One fast load outweighs many slow ones, because a busy CPU or
- * newly allocated memory can also make a load slow. */
-static void rate_disk(struct store *s, const struct load *d)
-{
-    struct store_loads *loads = &s->loads;
-    uint64_t bytes = d->position - d->from.position + d->have;
-
-    loads->slow_bytes = bytes < d->direct_us * SLOW_BYTES_PER_US ? loads->slow_bytes + bytes : 0;
-    if (loads->slow_bytes >= SLOW_BYTES) {
-        loads->slow_until_us = s->now_us + SLOW_US;
-        loads->slow_bytes = 0;
-    }
-}
-
 static void load_done(struct store *s, struct store_job *j)
 {
     struct load *d = CONTAINER_OF(j, struct load, job);
@@ -229,7 +201,7 @@ static void load_done(struct store *s, struct store_job *j)
     s->loads.job_count--;
     s->stats.cold_reads++;
     if (d->source == LOAD_DIRECT) {
-        rate_disk(s, d);
+        load_note_direct(s, d);
     }
     segment_opened(d->segment, s, d->file);
     enum err e = accept_result(s, d, j->err, j->why);
@@ -321,9 +293,15 @@ static void aim(const struct plog_read *r, const struct chunk *before, struct lo
     d->from = (struct damage_place){d->position, d->expect, false};
 }
 
-void load_note_second_reader(struct plog *l)
+bool load_note_second_reader(struct plog *l, uint64_t at)
 {
-    l->loads.keep_count = KEPT_LOADS;
+    bool follows =
+        at < l->loads.end_at && l->loads.end_at - at <= l->store->chunks->bytes_max / FOLLOWER_PART;
+
+    if (follows) {
+        l->loads.keep_count = KEPT_LOADS;
+    }
+    return follows;
 }
 
 /* Tracks the log's readers. Returns true if this load is the log's first or continues the last one, and no other reader seems to follow. */
@@ -333,10 +311,7 @@ static bool note_reader(const struct load *d)
     uint64_t at = d->segment->at + d->position;
     bool continues = loads->end_at == 0 || d->target == loads->end_offset;
 
-    if (!continues && at < loads->end_at &&
-        loads->end_at - at <= d->log->store->chunks->bytes_max / FOLLOWER_PART) {
-        load_note_second_reader(d->log);
-    } else if (loads->keep_count > 0) {
+    if ((continues || !load_note_second_reader(d->log, at)) && loads->keep_count > 0) {
         loads->keep_count--;
     }
     return continues && loads->keep_count == 0;
@@ -397,35 +372,6 @@ static struct load *load_new(struct segment *g, int64_t target)
     return d;
 }
 
-/* -- through the page cache or directly -- */
-
-bool load_is_cached(const struct segment *g, uint64_t at, uint64_t len)
-{
-    return g->file >= 0 && env_is_cached(g->log->store->env, g->file, at - g->at, (size_t)len);
-}
-
-bool load_prefers_direct(const struct plog *l, int64_t offset)
-{
-    const struct store *s = l->store;
-    bool is_single = offset == l->loads.end_offset && l->loads.keep_count == 0;
-
-    return l->role == PLOG_RECORDS && l->failure == OK &&
-           (!is_disk_slow(s) || (s->loads.is_disk_busy && is_single));
-}
-
-/* Chooses between the page cache and direct I/O. Small and scattered reads use the page cache, which keeps their bytes for later reads. */
-static enum load_source source_of(const struct load *d)
-{
-    bool is_bulk = d->run_bytes > 0 || d->work->read->bytes_max >= LOAD_PIECE_BYTES;
-
-    if (!is_bulk || d->is_jump || !load_prefers_direct(d->log, d->target) ||
-        d->limit - d->position < DIRECT_BYTES_MIN ||
-        load_is_cached(d->segment, d->segment->at + d->position, d->bytes_max)) {
-        return LOAD_BUFFERED;
-    }
-    return d->file >= 0 ? LOAD_DIRECT : LOAD_UNDECIDED;
-}
-
 /* Decides where the load begins and how it reads. Returns the chunk that it continues, or NULL. */
 static struct chunk *plan(struct load *d, struct plog_read_work *w)
 {
@@ -447,7 +393,7 @@ static struct chunk *plan(struct load *d, struct plog_read_work *w)
     aim(r, before, d);
     if (d->position < d->limit) {
         d->bytes_max = (size_t)MIN((uint64_t)load_bytes(w), d->limit - d->position);
-        d->source = source_of(d);
+        d->source = load_source_of(d);
     }
     return before;
 }

@@ -64,9 +64,6 @@ void load_ahead(struct segment *g, const struct chunk *before, uint64_t end, str
                 bool is_for_replica);
 /* True if a job is loading this offset. */
 bool load_is_running(const struct plog *l, int64_t offset);
-/* True if a load of this offset should use direct I/O when the page cache does not have the bytes. */
-bool load_prefers_direct(const struct plog *l, int64_t offset);
-/* True if the page cache is known to have `len` bytes at log position `at`. */
-bool load_is_cached(const struct segment *g, uint64_t at, uint64_t len);
-/* Call when a second reader follows the first closely. The log's next loads then stay cached for it. */
-void load_note_second_reader(struct plog *l);
+/* Call when another reader is at log position `at`. Returns true if that is closely behind the last load. The log's next loads then
+ * stay cached for it. */
+bool load_note_second_reader(struct plog *l, uint64_t at);

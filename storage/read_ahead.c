@@ -11,6 +11,7 @@
  */
 #include "storage/read_ahead.h"
 
+#include "storage/load_source.h"
 #include "storage/storage_internal.h"
 
 enum {
@@ -66,7 +67,7 @@ static void read_after(struct plog *l, struct chunk *c, bool is_for_replica)
     uint64_t at = c->log_at + c->used, end = g == NULL ? 0 : end_of_gap(l, g, c);
 
     if (end <= at || chunk_buffer_bytes(s->chunks) == 0 ||
-        !load_prefers_direct(l, c->next_offset) || load_is_running(l, c->next_offset) ||
+        !load_prefers_direct(g, c->next_offset) || load_is_running(l, c->next_offset) ||
         load_is_cached(g, at, MIN(end - at, (uint64_t)chunk_buffer_bytes(s->chunks)))) {
         c->wants_next = false;
         return;
@@ -85,7 +86,7 @@ static void note_buffer(const struct plog_read *r, struct chunk *c)
     c->used_us = env_now_us(r->log->store->env);
     if (r->next_offset >= c->next_offset) {
         if (c->is_finished) {
-            load_note_second_reader(r->log);
+            (void)load_note_second_reader(r->log, c->log_at + c->used - 1);
         }
         c->is_finished = true;
     }

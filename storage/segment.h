@@ -20,6 +20,13 @@ struct segment_name {
     bool part;           /* 'p' and not 'c': its last records were not looked at yet */
 };
 
+/* The recent direct reads of a segment (load_source.c). */
+struct direct_reads {
+    uint64_t begin, end; /* the range of the file that contains them all */
+    uint64_t bytes;      /* their sum */
+    uint64_t until_us;   /* they are forgotten at this time */
+};
+
 struct segment {
     struct list_link link; /* plog.segments, by base offset */
     struct plog *log;      /* NULL: cut off or deleted; freed by its last user */
@@ -41,6 +48,7 @@ struct segment {
     bool names_unsynced;        /* created since the last sync of its directory */
     uint32_t delta;             /* internal entries before it */
     struct list index_waiters;  /* struct read_wait: for the index to be loaded */
+    struct direct_reads direct_reads;
 };
 
 /* ERR_NOMEM. At the end of the log's list. */
