@@ -44,6 +44,11 @@ if(WEIR_SANITIZE)
   # -O1 -g1 halves the compile time, and reports still have files and lines.
   add_compile_options(-O1 -g1 -fsanitize=${WEIR_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${WEIR_SANITIZE})
+  include(CheckLinkerFlag)
+  check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
+  if(HAVE_GOLD AND CMAKE_C_COMPILER_ID STREQUAL "GNU") # faster for the many test programs
+    add_link_options(-fuse-ld=gold)
+  endif()
   if(WEIR_SANITIZE MATCHES "address" AND NOT WEIR_FUZZ)
     add_library(sanitizer_options OBJECT tests/harness/sanitizer_options.c)
     link_libraries(sanitizer_options)

@@ -2,6 +2,7 @@
 """tools/run_tests.py: runs the test programs of a build in parallel; `tools/dev test` calls it.
 
     tools/run_tests.py BUILD [FILTER]             run the tests whose name contains FILTER
+    tools/run_tests.py --thorough BUILD [FILTER]  the same with more simulator seeds
     tools/run_tests.py --targets BUILD [FILTER]   print the build targets that they need
     tools/run_tests.py --unit-files BUILD FILTER  print the unit test files that they need, separated by |
 
@@ -37,8 +38,8 @@ SCRIPT_TARGETS = ("weir", "weir_unit_failing", "weir_rdkafka", "weir_record_load
 FAILURE_LINES_SHOWN = 100
 # Sanitizers make the simulators four times slower, so most seeds run without them. Scenarios of whole clusters get a tenth of the
 # seeds, and a scenario gets no further seed once it has had so many events. 300,000 take about a second without sanitizers.
-SANITIZED_SIM_SEEDS, SANITIZED_SIM_EVENTS = 10, 200_000
-SIM_SEEDS, SIM_EVENTS = 90, 200_000
+SANITIZED_SIM_SEEDS, SIM_SEEDS, SIM_EVENTS = 4, 30, 70_000
+THOROUGH_FACTOR = 3  # multiplies those three
 SANITIZED_RAFT_SEEDS, RAFT_SEEDS = 20, 180
 # These run the command line with sanitizers. Other scripts only use it to set up and inspect their brokers.
 COMMAND_LINE_TESTS = re.compile(r"(^|_)cli_test|^(completion|doctor|health|health_advice|log_verify)_test")
@@ -78,14 +79,15 @@ def scenarios_of_planted_bugs() -> str:
     return ",".join(sorted({head[1].strip() for head in heads if head}))
 
 
-def background_steps(build: Path, text: str) -> list[Step]:
+def background_steps(build: Path, text: str, factor: int) -> list[Step]:
     def program(name: str, target: str, *arguments: object, kind: str = "debug") -> Step:
         return Step(name, [str(build / kind / target), *map(str, arguments)], [target])
 
+    sanitized_seeds, seeds, events = factor * SANITIZED_SIM_SEEDS, factor * SIM_SEEDS, factor * SIM_EVENTS
     steps = [program("raft-sim-sanitized", "weir_raft_sim", "--seeds", 1, SANITIZED_RAFT_SEEDS),
              program("raft-sim", "weir_raft_sim", "--seeds", 1 + SANITIZED_RAFT_SEEDS, RAFT_SEEDS, kind="fast"),
-             program("sim-sanitized", "weir_sim", "--seeds", 1, SANITIZED_SIM_SEEDS, "--events", SANITIZED_SIM_EVENTS),
-             program("sim", "weir_sim", "--seeds", 1 + SANITIZED_SIM_SEEDS, SIM_SEEDS, "--events", SIM_EVENTS,
+             program("sim-sanitized", "weir_sim", "--seeds", 1, sanitized_seeds, "--events", events),
+             program("sim", "weir_sim", "--seeds", 1 + sanitized_seeds, seeds, "--events", events,
                      "--except", scenarios_of_planted_bugs(), kind="fast"),
              program("raft-scenarios", "weir_raft_scenarios", *sorted(Path("tests/raft/scenarios").glob("*.txt"))),
              program("vectors", "weir_vectors")]
@@ -264,13 +266,14 @@ def summarise(totals: Totals, run: Run) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--thorough", action="store_true")
     parser.add_argument("--targets", action="store_true")
     parser.add_argument("--unit-files", action="store_true")
     parser.add_argument("build", type=Path)
     parser.add_argument("filter", nargs="?", default="")
     options = parser.parse_args()
     build = options.build.resolve()
-    steps = background_steps(build, options.filter) + foreground_steps(build, options.filter)
+    steps = background_steps(build, options.filter, THOROUGH_FACTOR if options.thorough else 1) + foreground_steps(build, options.filter)
     if options.unit_files:
         print("|".join(test_files("unit", options.filter)))
         return 0
