@@ -1,9 +1,14 @@
 /* broker/coordinators/groups/streams/streams_endpoints.c: tells members which endpoint serves which partitions, for interactive queries.
  *
  * A member gets the map only when its endpoint epoch differs from the group's. The map is written straight from the members'
- * assignments, in time proportional to its size. A cached copy would cost as much to put into a response.
+ * assignments. A cached copy would cost almost as much to put into a response.
+ *
+ * The threads of an instance share an endpoint and get one entry. Kafka sends one for each thread, of which Streams 4.3 keeps only the
+ * last (KAFKA-20782).
  */
 #include "broker/coordinators/groups/streams/streams_internal.h"
+
+#include <stdlib.h>
 
 typedef struct streams_group_heartbeat_response_topic_partitions topic_partitions;
 typedef struct streams_group_topology_value_subtopology subtopology;
@@ -76,29 +81,80 @@ static topic_partitions partitions_of(struct arena *a, const struct image *image
     return out;
 }
 
+static int by_endpoint(const void *a, const void *b)
+{
+    const struct streams_member *const *x = a, *const *y = b;
+    int order = bytes_compare((*x)->endpoint.host, (*y)->endpoint.host);
+
+    return order != 0 ? order : (*x)->endpoint.port - (*y)->endpoint.port;
+}
+
+/* Returns the sg->endpoint_count members that have an endpoint, sorted by it. NULL if the arena is exhausted. */
+static const struct streams_member **sorted_members(struct arena *a, const struct streams_group *sg)
+{
+    const struct streams_member **members =
+        ARENA_ARRAY(a, const struct streams_member *, sg->endpoint_count);
+    int32_t count = 0;
+
+    if (members == NULL) {
+        return NULL;
+    }
+    list_for_each (&sg->base.members, link) {
+        const struct streams_member *m = streams_member_of(epoch_member_of(link));
+
+        if (m->endpoint.host.at != NULL) {
+            ASSERT(count < sg->endpoint_count);
+            members[count++] = m;
+        }
+    }
+    ASSERT(count == sg->endpoint_count);
+    qsort(members, (size_t)count, sizeof(members[0]), by_endpoint);
+    return members;
+}
+
+/* The tasks of several members, sorted. */
+static struct group_parts tasks_of(struct arena *a, const struct streams_member *const *members,
+                                   int32_t count)
+{
+    int32_t total = 0;
+
+    if (count == 1) {
+        return members[0]->base.assigned;
+    }
+    for (int32_t i = 0; i < count; i++) {
+        total += members[i]->base.assigned.len;
+    }
+    struct group_parts all = group_parts_new(a, total);
+    for (int32_t i = 0, at = 0; at < all.len; i++) {
+        for (int32_t k = 0; k < members[i]->base.assigned.len; k++) {
+            all.at[at++] = members[i]->base.assigned.at[k];
+        }
+    }
+    group_parts_sort(all);
+    return all;
+}
+
 struct streams_group_heartbeat_response_endpoint_assignments
 streams_endpoints(const struct image *image, const struct streams_group *sg, struct arena *a)
 {
     struct streams_group_heartbeat_response_endpoint_assignments all =
         streams_group_heartbeat_response_endpoint_assignments_new(a, sg->endpoint_count);
-    int32_t at = 0;
+    const struct streams_member **members = all.len == 0 ? NULL : sorted_members(a, sg);
 
-    list_for_each (&sg->base.members, link) {
-        const struct streams_member *m = streams_member_of(epoch_member_of(link));
+    all.len = 0;
+    for (int32_t first = 0, end = 0; members != NULL && first < sg->endpoint_count; first = end) {
+        while (end < sg->endpoint_count && by_endpoint(&members[first], &members[end]) == 0) {
+            end++;
+        }
+        struct streams_group_heartbeat_response_endpoint_assignment *out = &all.at[all.len++];
+        struct group_parts tasks = tasks_of(a, &members[first], end - first);
 
-        if (at == all.len) {
-            break;
-        }
-        if (m->endpoint.host.at == NULL) {
-            continue;
-        }
-        struct streams_group_heartbeat_response_endpoint_assignment *out = &all.at[at++];
-        out->user_endpoint.host = arena_copy(a, m->endpoint.host);
-        out->user_endpoint.port = m->endpoint.port;
+        out->user_endpoint.host = arena_copy(a, members[first]->endpoint.host);
+        out->user_endpoint.port = members[first]->endpoint.port;
         out->active_partitions =
-            partitions_of(a, image, sg->topology, tasks_in_role(m->base.assigned, TASK_ACTIVE));
+            partitions_of(a, image, sg->topology, tasks_in_role(tasks, TASK_ACTIVE));
         out->standby_partitions =
-            partitions_of(a, image, sg->topology, tasks_in_role(m->base.assigned, TASK_STANDBY));
+            partitions_of(a, image, sg->topology, tasks_in_role(tasks, TASK_STANDBY));
     }
     return all;
 }

@@ -151,6 +151,6 @@ struct group_streams_numbers streams_numbers(const struct streams_group *sg);
 void streams_endpoints_changed(struct streams_group *sg);
 /* Chooses an endpoint epoch that members cannot have from the previous coordinator. */
 void streams_endpoints_loaded(struct groups *g, struct streams_group *sg);
-/* Returns the partitions of each member that has an endpoint, copied into `a`. */
+/* Returns the partitions that each endpoint serves, copied into `a`. */
 struct streams_group_heartbeat_response_endpoint_assignments
 streams_endpoints(const struct image *image, const struct streams_group *sg, struct arena *a);
