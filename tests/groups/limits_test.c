@@ -341,6 +341,58 @@ TEST(a_consumer_group_that_is_too_large_is_not_downgraded)
     end_unharmed(h);
 }
 
+/* With a limit of `bytes_max`, sends a larger subscription for a member of each type. Returns how many were refused. */
+static int refused_growths(struct arena *arena, size_t (*bytes_max)(size_t held))
+{
+    struct fake_host *h = default_host(arena);
+    const char *longer = name_of(h, 0, 200);
+    const struct fake_call *first = JOIN(h, .group = "k", .version = 3);
+    int refused = 0;
+
+    fake_wait(h, DELAY_MS);
+    struct bytes classic = joined(first)->member_id;
+    BEAT(h, .group = "c", .member = "a", .topic = "t");
+    BEAT(h, .group = "c", .member = "b", .topic = "t");
+    share_join(h, "s", "a", names_of(h, 1, 1));
+    STREAMS_BEAT(h, .member = "a");
+    h->memory.bytes_max = bytes_max(h->memory.bytes);
+
+    CHECK_EQ(BEAT(h, .group = "c", .member = "a", .topic = "t")->error_code, KAFKA_NONE);
+    CHECK_EQ(share_join(h, "s", "a", names_of(h, 1, 1)), KAFKA_NONE);
+    CHECK_EQ(STREAMS_BEAT(h, .member = "a")->error_code, KAFKA_NONE);
+    CHECK_EQ(joined(JOIN(h, .group = "k", .id = classic))->error_code, KAFKA_NONE);
+
+    const int errors[] = {
+        BEAT(h, .group = "c", .member = "a", .topic = longer)->error_code,
+        BEAT(h, .group = "c", .member = "b", .regex = longer)->error_code,
+        share_join(h, "s", "a", names_of(h, 2, 200)),
+        STREAMS_BEAT(h, .member = "a", .tag = longer)->error_code,
+        joined(JOIN(h, .group = "k", .id = classic, .metadata = longer))->error_code,
+    };
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        CHECK(errors[i] == KAFKA_NONE || errors[i] == KAFKA_GROUP_MAX_SIZE_REACHED);
+        refused += errors[i] != KAFKA_NONE;
+    }
+    end_unharmed(h);
+    return refused;
+}
+
+static size_t just_below(size_t held)
+{
+    return held - 1;
+}
+
+static size_t half_of(size_t held)
+{
+    return held / 2;
+}
+
+TEST(subscriptions_stop_growing_well_above_the_memory_limit)
+{
+    CHECK_EQ(refused_growths(arena, just_below), 0);
+    CHECK_EQ(refused_growths(arena, half_of), 5);
+}
+
 static void add_topics(struct fake_host *h, int count, int name_bytes)
 {
     for (int i = 0; i < count; i++) {

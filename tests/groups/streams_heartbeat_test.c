@@ -268,6 +268,25 @@ TEST(a_static_streams_member_restarts_without_a_rebalance)
     fake_host_end(h);
 }
 
+TEST(a_static_member_that_leaves_while_revoking_stays_for_its_session)
+{
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        struct fake_host *h = streams_host(arena);
+
+        CHECK_STREAMS(h, "2 0123", .member = "a", .instance = "i", .process = "p");
+        CHECK_STREAMS(h, "3 ", .member = "b", .offsets = "23");
+        CHECK_STREAMS(h, "2 01", .member = "a", .instance = "i", .epoch = 2);
+        CHECK_STREAMS(h, "-2 -", .member = "a", .instance = "i", .epoch = -2);
+        if (restarts > 0) {
+            fake_restart(h);
+        }
+        fake_wait(h, STREAMS_REBALANCE_MS + 100);
+        CHECK_STREAMS(h, "3 23", .member = "b", .epoch = 3, .owned = "");
+        CHECK_STREAMS(h, "3 01", .member = "c", .instance = "i", .process = "p");
+        fake_host_end(h);
+    }
+}
+
 TEST(a_static_streams_member_joins_again_after_a_lost_response_or_a_crash)
 {
     struct fake_host *h = streams_host(arena);
@@ -361,5 +380,20 @@ TEST(the_endpoints_of_a_streams_group_are_sent_when_they_change)
     CHECK_BYTES_EQ(endpoints_text(arena, r), BYTES("80: t 0123 mid 0123;"));
     r = STREAMS_BEAT(h, .member = "a", .two = true);
     CHECK_BYTES_EQ(endpoints_text(arena, r), BYTES(""));
+    fake_host_end(h);
+}
+
+TEST(the_threads_of_an_instance_share_one_endpoint_entry)
+{
+    struct fake_host *h = streams_host(arena);
+
+    CHECK_STREAMS(h, "2 0123", .member = "a", .process = "p", .port = 80);
+    CHECK_STREAMS(h, "3 ", .member = "b", .port = 81, .offsets = "2");
+    CHECK_STREAMS(h, "4 ", .member = "c", .process = "p", .port = 80);
+    CHECK_STREAMS(h, "2 01", .member = "a", .epoch = 2, .owned = "0123");
+    CHECK_STREAMS(h, "4 -", .member = "a", .epoch = 2, .owned = "01");
+    STREAMS_BEAT(h, .member = "b", .epoch = 3);
+    CHECK_BYTES_EQ(endpoints_text(arena, STREAMS_BEAT(h, .member = "c", .epoch = 4)),
+                   BYTES("80: t 013;81: t 2;"));
     fake_host_end(h);
 }

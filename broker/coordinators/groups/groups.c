@@ -18,6 +18,7 @@
 enum {
     MEMBER_ID_RANDOM_BYTES = 16,
     FULL_LOG_US = 60 * 1000 * 1000,
+    GROWTH_PART = 4, /* of the memory limit */
 };
 
 /* ---- groups ---- */
@@ -283,7 +284,25 @@ bool groups_are_full(struct groups *g)
     return true;
 }
 
+bool groups_refuse_growth(struct groups *g, size_t before, size_t after)
+{
+    const struct groups_memory *m = g->base.host.memory;
+
+    return after > before && groups_are_full(g) &&
+           m->bytes - m->bytes_max > m->bytes_max / GROWTH_PART;
+}
+
 /* ---- small things ---- */
+
+size_t group_names_bytes(const struct bytes *names, int32_t count)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        bytes += names[i].len;
+    }
+    return bytes;
+}
 
 struct bytes group_copy(struct groups *g, struct bytes b)
 {

@@ -243,6 +243,13 @@ static inline void *group_take(struct groups *g, size_t bytes)
 }
 /* True: no new group or member may come in. The log says what to do about it. */
 bool groups_are_full(struct groups *g);
+/* True if a member's subscription must not grow from `before` to `after` bytes. Subscriptions grow in ordinary rebalances, so existing
+ * members may exceed the memory limit by a quarter. */
+bool groups_refuse_growth(struct groups *g, size_t before, size_t after);
+#define GROUPS_NO_MEMORY                                                                 \
+    BYTES(                                                                               \
+        "The broker has no memory for new group members or larger subscriptions: raise " \
+        "the container's memory or weir.memory.limit.bytes, or delete groups.")
 
 /* Each record of a member has the group's id and the member's in its key, and one operation may write four records for every member.
  * This limit on the sum of those ids keeps it within a batch. */
@@ -252,6 +259,8 @@ enum { GROUP_IDS_BYTES_MAX = 8 << 20 };
 
 /* ---- small things ---- */
 
+/* The total length of `count` names. A negative count is a null list. */
+size_t group_names_bytes(const struct bytes *names, int32_t count);
 /* A copy in memory of our own; null and empty stay what they are. BYTES_NULL with *failed set: no memory. */
 struct bytes group_copy(struct groups *g, struct bytes b);
 void group_copy_free(struct bytes b);

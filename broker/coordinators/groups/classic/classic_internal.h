@@ -133,6 +133,8 @@ void classic_sync_seen(struct classic_member *m);
 void classic_offers_set(struct groups *g, struct classic_member *m,
                         const struct join_group_request_protocols *p);
 /* For who goes: its offers do not count any more. */
+/* The total size of the protocols' metadata. */
+size_t classic_metadata_bytes(const struct join_group_request_protocols *p);
 void classic_offers_drop(struct classic_member *m);
 bool classic_offers_equal(const struct classic_member *m,
                           const struct join_group_request_protocols *p);

@@ -357,6 +357,31 @@ static bool comes_new(const struct groups *g, const struct join_group_request *i
                                    : classic_find_instance(g, group, in->group_instance_id) == NULL;
 }
 
+/* The size of the protocol metadata that the group already holds for the request's member. */
+static size_t stored_bytes(const struct groups *g, const struct join_group_request *in)
+{
+    const struct group *group = group_find_consumers(g, in->group_id);
+    bool is_static = in->group_instance_id.at != NULL;
+    size_t bytes = 0;
+
+    if (group != NULL && group->consumer != NULL) {
+        const struct consumer_member *m =
+            is_static ? consumer_find_instance(g, group, in->group_instance_id)
+                      : consumer_find(g, group, in->member_id);
+
+        for (int32_t i = 0; m != NULL && i < m->offer_count; i++) {
+            bytes += m->offers[i].metadata.len;
+        }
+    } else if (group != NULL) {
+        const struct classic_member *m =
+            is_static ? classic_find_instance(g, group, in->group_instance_id)
+                      : classic_find(g, group, in->member_id);
+
+        bytes = m == NULL ? 0 : m->offer_bytes;
+    }
+    return bytes;
+}
+
 void group_join(struct groups *g, struct coordinator_call *c)
 {
     const struct join_group_request *in = c->in;
@@ -376,7 +401,8 @@ void group_join(struct groups *g, struct coordinator_call *c)
         refuse_join(g, NULL, c, KAFKA_INCONSISTENT_GROUP_PROTOCOL, BYTES(""));
         return;
     }
-    if (comes_new(g, in) && groups_are_full(g)) {
+    if ((comes_new(g, in) && groups_are_full(g)) ||
+        groups_refuse_growth(g, stored_bytes(g, in), classic_metadata_bytes(&in->protocols))) {
         refuse_join(g, NULL, c, KAFKA_GROUP_MAX_SIZE_REACHED, BYTES(""));
         return;
     }

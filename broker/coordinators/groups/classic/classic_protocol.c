@@ -87,7 +87,7 @@ void classic_offers_drop(struct classic_member *m)
     m->offer_bytes = 0;
 }
 
-static size_t metadata_bytes(const struct join_group_request_protocols *p)
+size_t classic_metadata_bytes(const struct join_group_request_protocols *p)
 {
     size_t bytes = 0;
 
@@ -100,7 +100,7 @@ static size_t metadata_bytes(const struct join_group_request_protocols *p)
 void classic_offers_set(struct groups *g, struct classic_member *m,
                         const struct join_group_request_protocols *p)
 {
-    size_t bytes = metadata_bytes(p);
+    size_t bytes = classic_metadata_bytes(p);
     struct classic_offer *offers = group_take(g, (size_t)p->len * sizeof(*offers) + bytes + 1);
 
     if (offers == NULL) {
@@ -152,7 +152,7 @@ bool classic_accepts(const struct groups *g, const struct group *group, struct b
     const struct classic_group *cg = group->classic;
 
     if (p->len > CLASSIC_OFFERS_MAX ||
-        cg->offer_bytes + metadata_bytes(p) > CLASSIC_OFFER_BYTES_MAX) {
+        cg->offer_bytes + classic_metadata_bytes(p) > CLASSIC_OFFER_BYTES_MAX) {
         return false;
     }
     if (cg->state == CLASSIC_EMPTY) {

@@ -64,12 +64,8 @@ static bool needs_id(const struct consumer_group_heartbeat_request *in, int16_t 
 
 static bool subscription_fits(struct string_array names)
 {
-    size_t bytes = 0;
-
-    for (int32_t i = 0; i < names.len; i++) {
-        bytes += names.at[i].len;
-    }
-    return names.len <= CONSUMER_TOPICS_MAX && bytes <= CONSUMER_SUBSCRIPTION_BYTES_MAX;
+    return names.len <= CONSUMER_TOPICS_MAX &&
+           group_names_bytes(names.at, names.len) <= CONSUMER_SUBSCRIPTION_BYTES_MAX;
 }
 
 /* NULL: it is sound. */
@@ -277,6 +273,27 @@ static struct consumer_profile profile_of(const struct beat *b, const struct con
     return p;
 }
 
+static size_t subscription_bytes(struct consumer_profile p)
+{
+    return group_names_bytes(p.names, p.name_count) + p.regex.len;
+}
+
+/* True: refused, because the subscription would grow and there is no memory for that. */
+static bool refuse_growth(const struct beat *b, const struct epoch_arrival *a)
+{
+    if (b->in->subscribed_topic_names.len < 0 && b->in->subscribed_topic_regex.at == NULL) {
+        return false;
+    }
+    const struct consumer_member *m =
+        consumer_member_of(epoch_find_sender(b->g, &b->group->consumer->base, a));
+    if (m == NULL || !groups_refuse_growth(b->g, subscription_bytes(consumer_profile_of(m)),
+                                           subscription_bytes(profile_of(b, m)))) {
+        return false;
+    }
+    refuse_beat(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
+    return true;
+}
+
 /* ---- 7. the answer ---- */
 
 static void assignment_set(const struct beat *b, const struct consumer_member *m)
@@ -397,7 +414,7 @@ void group_consumer_heartbeat(struct groups *g, struct coordinator_call *c)
         leave(&b, &a);
         return;
     }
-    if ((b.upgraded && refuse_full(&b, b.group, &a)) || refuse_regex(&b)) {
+    if ((b.upgraded && refuse_full(&b, b.group, &a)) || refuse_regex(&b) || refuse_growth(&b, &a)) {
         return;
     }
     a.owned = owned_of(&b);

@@ -11,8 +11,8 @@
 
 #define ACCEPTED ((struct group_refusal){KAFKA_NONE, BYTES_NULL})
 
-static struct epoch_member *find(const struct groups *g, const struct epoch_group *eg,
-                                 const struct epoch_arrival *a)
+struct epoch_member *epoch_find_sender(const struct groups *g, const struct epoch_group *eg,
+                                       const struct epoch_arrival *a)
 {
     return a->instance_id.at == NULL ? epoch_find(g, eg, a->member_id)
                                      : epoch_find_instance(g, eg, a->instance_id);
@@ -21,7 +21,7 @@ static struct epoch_member *find(const struct groups *g, const struct epoch_grou
 bool epoch_ids_fit(const struct groups *g, const struct epoch_group *eg,
                    const struct epoch_arrival *a)
 {
-    const struct epoch_member *m = find(g, eg, a);
+    const struct epoch_member *m = epoch_find_sender(g, eg, a);
     size_t after = a->member_id.len +
                    (m == NULL ? eg->ids_bytes + eg->group->id.len : eg->ids_bytes - m->id.len);
 
@@ -34,14 +34,11 @@ struct group_refusal epoch_check_room(struct groups *g, const struct epoch_group
     if (a->join && eg != NULL && !epoch_ids_fit(g, eg, a)) {
         return (struct group_refusal){KAFKA_GROUP_MAX_SIZE_REACHED, GROUP_IDS_TOO_LONG};
     }
-    if (!a->join || (eg != NULL && find(g, eg, a) != NULL)) {
+    if (!a->join || (eg != NULL && epoch_find_sender(g, eg, a) != NULL)) {
         return ACCEPTED;
     }
     if (groups_are_full(g)) {
-        return (struct group_refusal){
-            KAFKA_GROUP_MAX_SIZE_REACHED,
-            BYTES("The broker has no memory for new group members: raise the container's "
-                  "memory or weir.memory.limit.bytes, or delete groups.")};
+        return (struct group_refusal){KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY};
     }
     if (eg == NULL) {
         return ACCEPTED;
@@ -97,7 +94,7 @@ static struct group_refusal check_epoch(const struct epoch_member *m, const stru
                      m->home->protocol->name, how, a->epoch, m->epoch)};
 }
 
-/* For a request that does not join. `m` is the result of find(). */
+/* For a request that does not join. `m` is the result of epoch_find_sender(). */
 static struct group_refusal check_known(const struct epoch_group *eg, const struct epoch_member *m,
                                         const struct epoch_arrival *a, struct arena *arena)
 {
@@ -144,7 +141,7 @@ struct epoch_member *epoch_arrive(struct groups *g, struct epoch_group *eg,
                                   const struct epoch_arrival *a, struct arena *arena,
                                   struct group_refusal *why)
 {
-    struct epoch_member *m = find(g, eg, a);
+    struct epoch_member *m = epoch_find_sender(g, eg, a);
 
     *why = ACCEPTED;
     if (!a->join) {
@@ -181,12 +178,13 @@ static void leave_static(struct groups *g, struct epoch_member *m)
                                                            .previous_epoch = m->previous_epoch,
                                                            .state = m->state,
                                                            .assigned = kept});
+    coordinator_timer_stop(&g->base, &m->rebalance);
 }
 
 struct group_refusal epoch_leave(struct groups *g, struct epoch_group *eg,
                                  const struct epoch_arrival *a, struct arena *arena)
 {
-    struct epoch_member *m = find(g, eg, a);
+    struct epoch_member *m = epoch_find_sender(g, eg, a);
     struct group_refusal why = check_known(eg, m, a, arena);
 
     if (why.error != KAFKA_NONE) {

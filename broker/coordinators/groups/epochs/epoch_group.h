@@ -179,6 +179,9 @@ struct epoch_arrival {
     bool restarted; /* the member that has this instance id no longer runs */
 };
 
+/* Returns the member that has the request's instance id, or its member id if it has none. NULL if there is none. */
+struct epoch_member *epoch_find_sender(const struct groups *g, const struct epoch_group *eg,
+                                       const struct epoch_arrival *a);
 /* Returns false if the join would take the group's ids beyond GROUP_IDS_BYTES_MAX. */
 bool epoch_ids_fit(const struct groups *g, const struct epoch_group *eg,
                    const struct epoch_arrival *a);

@@ -45,7 +45,7 @@ void epoch_rebalance_start(struct groups *g, struct epoch_member *m)
 
 void epoch_rebalance_watch(struct groups *g, struct epoch_member *m)
 {
-    if (m->state == MEMBER_UNREVOKED) {
+    if (m->state == MEMBER_UNREVOKED && m->epoch != EPOCH_LEAVE_STATIC) {
         epoch_rebalance_start(g, m);
     } else if (!m->classic) {
         coordinator_timer_stop(&g->base, &m->rebalance);

@@ -80,11 +80,8 @@ static bool check_request(const struct beat *b)
 {
     const struct share_group_heartbeat_request *in = b->in;
     const char *problem = NULL;
-    size_t bytes = 0;
+    size_t bytes = group_names_bytes(in->subscribed_topic_names.at, in->subscribed_topic_names.len);
 
-    for (int32_t i = 0; i < in->subscribed_topic_names.len; i++) {
-        bytes += in->subscribed_topic_names.at[i].len;
-    }
     if (in->subscribed_topic_names.len > SUBSCRIPTION_TOPICS_MAX ||
         bytes > SUBSCRIPTION_BYTES_MAX) {
         return refuse(b, KAFKA_INVALID_REQUEST,
@@ -117,10 +114,17 @@ static bool check_room(const struct beat *b)
                                    " members (group.share.max.size).",
                                    most));
     }
-    return !groups_are_full(b->g) ||
-           refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED,
-                  BYTES("The broker has no memory for new group members: raise the container's "
-                        "memory or weir.memory.limit.bytes, or delete groups."));
+    return !groups_are_full(b->g) || refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
+}
+
+static bool check_growth(const struct beat *b)
+{
+    struct string_array before = b->member->topics, after = b->in->subscribed_topic_names;
+
+    return after.len < 0 || b->in->member_epoch == EPOCH_LEAVE ||
+           !groups_refuse_growth(b->g, group_names_bytes(before.at, before.len),
+                                 group_names_bytes(after.at, after.len)) ||
+           refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
 }
 
 /* Finds the group and the member. For a join, either may be NULL. */
@@ -151,7 +155,7 @@ static bool check_member(struct beat *b)
                          "The member sent epoch %d, but its epoch is %d. It must rejoin the group.",
                          epoch, b->member->epoch));
     }
-    return true;
+    return check_growth(b);
 }
 
 /* Checks the limits on sums over all members, if the request adds to them. */

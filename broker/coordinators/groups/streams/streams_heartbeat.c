@@ -181,6 +181,29 @@ static bool check_join(struct beat *b)
     return refuse(b, KAFKA_INVALID_REQUEST, BYTES("Topology updates are not supported yet."));
 }
 
+static bool check_growth(struct beat *b)
+{
+    const struct streams_group_heartbeat_request_key_values *tags = &b->in->client_tags;
+    const struct streams_member *m =
+        tags->len <= 0
+            ? NULL
+            : streams_member_of(epoch_find_sender(b->g, &b->group->streams->base, &b->arrival));
+    size_t before = 0, after = 0;
+
+    if (m == NULL) {
+        return true;
+    }
+    const streams_profile stored = streams_profile_of(m);
+    for (int32_t i = 0; i < stored.client_tags.len; i++) {
+        before += stored.client_tags.at[i].key.len + stored.client_tags.at[i].value.len;
+    }
+    for (int32_t i = 0; i < tags->len; i++) {
+        after += tags->at[i].key.len + tags->at[i].value.len;
+    }
+    return !groups_refuse_growth(b->g, before, after) ||
+           refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
+}
+
 /* Creates the group or converts it, and stores the first topology. Returns false if there is no memory. */
 static bool group_prepare(struct beat *b)
 {
@@ -384,6 +407,9 @@ static void run(struct beat *b)
     struct streams_group *sg = b->group->streams;
     if (b->in->member_epoch < EPOCH_JOIN) {
         leave(b);
+        return;
+    }
+    if (!check_growth(b)) {
         return;
     }
     if (b->arrival.join) {
