@@ -40,16 +40,32 @@ static bool applies_to_tls(const struct config *config, struct bytes name, struc
            security_protocol_has_tls(listener_protocol(config, listener));
 }
 
-static bool names_own_tls_listener(const struct core *c, struct bytes name)
+/* Returns the listener that the setting's prefix names, among those that this node opens or connects to. Null if there is none. */
+static struct bytes own_listener_of(const struct core *c, struct bytes name)
 {
     const struct endpoints *own = &c->node->endpoints;
-    bool found = applies_to_tls(c->config, name, controller_listener(c->config)) ||
-                 applies_to_tls(c->config, name, inter_broker_listener(c->config));
+    const struct bytes dialed[] = {controller_listener(c->config),
+                                   inter_broker_listener(c->config)};
+    int opened = own->count + own->count_controllers;
 
-    for (int i = 0; !found && i < own->count + own->count_controllers; i++) {
-        found = applies_to_tls(c->config, name, own->listeners[i].name);
+    for (int i = 0; i < opened + (int)COUNT_OF(dialed); i++) {
+        struct bytes listener = i < opened ? own->listeners[i].name : dialed[i - opened];
+
+        if (listener.len > 0 &&
+            listener_setting_is(name, listener, BYTES_NULL, config_listener_key(name))) {
+            return listener;
+        }
     }
-    return found;
+    return BYTES_NULL;
+}
+
+/* Settings can be stored before the restart that adds their listener, as in Kafka. On a secured node, an unknown name is more likely a
+ * misspelling that would leave a listener unprotected. */
+static bool names_present_or_future_tls_listener(const struct core *c, struct bytes name)
+{
+    struct bytes listener = own_listener_of(c, name);
+
+    return listener.at == NULL ? c->node->tls == NULL : applies_to_tls(c->config, name, listener);
 }
 
 /* Registrations have no protocols, so this relies on this node's listener.security.protocol.map. */
@@ -97,7 +113,7 @@ static const char *tls_problem(const struct request *rq, const struct config_alt
                    ? NULL
                    : wrong_broker;
     }
-    if (general == CONFIG_KEY_COUNT && !names_own_tls_listener(rq->core, put->key)) {
+    if (general == CONFIG_KEY_COUNT && !names_present_or_future_tls_listener(rq->core, put->key)) {
         return "would have no effect: it names no TLS listener of this broker";
     }
     if (general == CONFIG_SSL_CLIENT_AUTH && !ends_client_auth && !uses_general_client_auth(rq)) {

@@ -68,8 +68,6 @@ def security_settings_without_effect_are_rejected():
     with Node() as node, Client(node.at) as client:
         for name, value, words in (
             ("listener.name.plaintext.ssl.client.auth", "required", "names no TLS listener"),
-            ("listener.name.absent.ssl.keystore.location", "/a", "names no TLS listener"),
-            ("listener.name.absent.ssl.truststore.type", "PEM", "names no TLS listener"),
             ("listener.name.plaintext.ssl.provider", "a", "does not use"),
             ("listener.name.plaintext.ssl.principal.mapping.rules", "DEFAULT", "only at startup"),
             ("ssl.client.auth", "required", "no listener of this broker uses it"),

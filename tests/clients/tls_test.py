@@ -226,6 +226,20 @@ def a_dynamic_change_is_validated_and_survives_a_restart(ca, server):
         assert is_served(node.secured, ca.context(alice))
 
 
+def settings_can_be_stored_before_their_listener_exists(ca, server):
+    node = TlsNode({})
+    node.set(f"listeners=PLAINTEXT://{node.at}")
+    with node:
+        with Client(node.at) as admin:
+            prefix = "listener.name.ssl."
+            admin.alter(BROKER, "1", {**broker_settings(server, prefix), prefix + "ssl.client.auth": "required"})
+        node.stop()
+        node.set(f"listeners=PLAINTEXT://{node.at},SSL://{node.secured}")
+        node.start()
+        assert is_served(node.secured, ca.context(ca.issue("alice")))
+        assert not is_served(node.secured, ca.context())
+
+
 def a_start_does_not_fall_back_to_weaker_settings(ca, server):
     trusted = shutil.copy(ca.certificate, ca.base + ".trusted")
     with TlsNode({"ssl.keystore.location": server.pem}) as node:
@@ -345,7 +359,7 @@ def main():
         tests.end()
     cases = [every_store_format_is_read, unusable_settings_stop_the_start, client_certificates_decide_the_principal,
              protocols_and_suites_follow_the_settings, pipelined_requests_and_unread_responses_arrive_whole,
-             settings_without_a_prefix_change_at_run_time,
+             settings_without_a_prefix_change_at_run_time, settings_can_be_stored_before_their_listener_exists,
              a_changed_file_is_reloaded_unless_it_is_bad, a_dynamic_change_is_validated_and_survives_a_restart,
              the_wrong_protocol_and_silence_end_a_connection, stalled_handshakes_do_not_keep_clients_out,
              a_sasl_listener_serves_nothing_before_the_login, a_start_does_not_fall_back_to_weaker_settings,
