@@ -297,6 +297,11 @@ struct tls_context *tls_context_ref(struct tls_context *c)
     return c;
 }
 
+bool tls_context_requests_certificates(const struct tls_context *c)
+{
+    return SSL_CTX_get_verify_mode(c->native) != SSL_VERIFY_NONE;
+}
+
 void tls_context_unref(struct tls_context *c)
 {
     if (c != NULL && atomic_fetch_sub(&c->references, 1) == 1) {

@@ -50,6 +50,8 @@ void tls_context_unref(struct tls_context *c);
 enum err tls_context_replaces(struct tls_context *next, const struct tls_context *old);
 /* Returns the earliest nextUpdate time of the context's revocation lists, in ms since 1970, or 0 if none has one. */
 int64_t tls_context_crl_expiry_ms(const struct tls_context *c);
+/* True if a server's context asks clients for their certificates. */
+bool tls_context_requests_certificates(const struct tls_context *c);
 
 /* Blocks. A hash of the settings and of the files that they name, to detect when a context must be reloaded. */
 uint64_t tls_settings_hash(struct env *e, const struct tls_settings *s);

@@ -146,11 +146,9 @@ enum err node_certificate_check_for_clients(const struct node_certificate_change
 enum err node_certificate_check_still_requested(const struct node_certificate_change *c)
 {
     const struct config *config = c->node->config;
-    struct config_view now = config_view_of(config, c->image);
-    struct bytes auth = listener_setting(&now, c->listener, BYTES_NULL, CONFIG_SSL_CLIENT_AUTH);
 
-    if (!c->node->options.clustered || c->settings->client_auth != TLS_CLIENT_AUTH_NONE ||
-        bytes_equal_ignoring_case(bytes_trim(auth), BYTES("none")) ||
+    if (c->settings->client_auth != TLS_CLIENT_AUTH_NONE || c->current.server == NULL ||
+        !tls_context_requests_certificates(c->current.server) ||
         listener_protocol(config, c->listener) != SECURITY_SSL ||
         !listener_accepts_nodes(config, c->listener) || has_cluster_action(c, CALLER_ANONYMOUS)) {
         return OK;

@@ -184,6 +184,7 @@ static enum err load_replacement(const struct entry *entry, bool is_clustered,
 {
     struct env *env = change->node->env;
 
+    TRY(is_clustered ? node_certificate_check_still_requested(change) : OK);
     TRY(load(env, entry, change->settings, &change->next));
     TRY(check_dates(env, change->next));
     if (!is_clustered || !entry->is_dialed) {
@@ -224,7 +225,6 @@ enum err node_tls_validate(const struct node *n, const struct image *image,
 
     ASSERT(i >= 0);
     TRY(listener_tls_settings(next, listener, &s));
-    TRY(node_certificate_check_still_requested(&change));
     enum err e = load_replacement(&n->tls->entries[i], n->options.clustered, &change);
     e = e == OK ? check_same_identity(n->config, current, change.next) : e;
     pair_replace(&change.next, (struct tls_pair){0});

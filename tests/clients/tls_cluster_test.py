@@ -44,6 +44,12 @@ def certificates_and_acls_admit_nodes_and_nobody_else():
                     raise AssertionError(f"a controller has accepted {prefix}ssl.client.auth=none")
                 except Refused as error:
                     assert "sent to the broker" in error.message, error
+        own = {f"listener.name.{name}.ssl.client.auth": "required" for name in ("internal", "controller")}
+        with TlsClient(founders[0].at, cluster.ca.context(cluster.node)) as admin:
+            patiently(admin.alter, BROKER, "1", {**own, "listener.name.client.ssl.client.auth": "required", "ssl.client.auth": "none"})
+        with TlsClient(founders[1].address("CONTROLLER"), cluster.ca.context(cluster.node)) as admin:
+            patiently(admin.alter, BROKER, "1", dict.fromkeys(own))
+        until(lambda: "lock them out" in founders[0].logged(), "the broker rejects the deletion that a controller has stored")
 
         late.settings.update({"weir.seeds": founders[1].address("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
         late.begin()
