@@ -144,6 +144,10 @@ TEST(a_replaced_static_member_has_a_reason_and_leaves_no_empty_group)
                                      "left b 2, empty 2, joined c 2"));
     CHECK(bytes_starts_with(t.history.events[2].reason, BYTES("replaced")));
     CHECK_EQ(t.history.events[4].reason.len, 0);
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("c"), true, -1);
+    t.now--;
+    record(&t, GROUP_RECORD_STREAMS_MEMBER, BYTES("c"), false, -1);
+    CHECK(bytes_starts_with(t.history.events[7].reason, BYTES("left temporarily")));
 }
 
 TEST(a_deleted_group_begins_anew)

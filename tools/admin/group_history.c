@@ -172,7 +172,9 @@ static void explain_replacement(struct group_history *h, const struct group_reco
 
     if (last != NULL && last->kind == GROUP_EVENT_LEFT && last->timestamp_ms == r->timestamp_ms &&
         instance.len > 0 && bytes_equal(last->member.instance, instance)) {
-        last->reason = BYTES("replaced by a member with the same instance id");
+        last->reason = bytes_equal(last->member.id, r->members[0].id)
+                           ? BYTES("left temporarily and rejoined")
+                           : BYTES("replaced by a member with the same instance id");
         h->count = count;
     }
 }
