@@ -40,10 +40,14 @@ static struct bytes why_not(const struct request *rq, const struct image *now,
         (!upgrade && (u->upgrade_type < UPGRADE || u->upgrade_type > UNSAFE_DOWNGRADE))) {
         return arena_format(rq->arena, "%d is not a valid upgrade type", u->upgrade_type);
     }
-    if ((bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) ||
-         bytes_equal(u->feature, BYTES("kraft.version"))) &&
-        u->max_version_level == 0) {
-        return BYTES_NULL; /* disables a Kafka feature that Weir lacks: nothing to do */
+    /* Weir lacks these features of Kafka, so turning them off does nothing. `kafka-features --release-version` turns them on. */
+    if (bytes_equal(u->feature, BYTES("eligible.leader.replicas.version")) ||
+        bytes_equal(u->feature, BYTES("kraft.version"))) {
+        return u->max_version_level == 0
+                   ? BYTES_NULL
+                   : BYTES(
+                         "Weir does not need this feature and cannot turn it on. Use --feature "
+                         "NAME=LEVEL instead of --release-version");
     }
     if (f == NULL) {
         return BYTES("Weir does not support this feature.");

@@ -122,6 +122,8 @@ TEST(features_that_weir_lacks_can_only_be_turned_off)
                 &t, 0, 0,
                 (struct broker_call){.api = API_UPDATE_FEATURES, .in = &in, .out = &out}));
             CHECK_EQ(out.error_code, level == 0 ? KAFKA_NONE : KAFKA_INVALID_UPDATE_VERSION);
+            CHECK(level == 0 ||
+                  memmem(out.error_message.at, out.error_message.len, "--feature", 9) != NULL);
         }
     }
     trio_free(&t);
