@@ -21,10 +21,18 @@ struct groups_listing {
     bool sees_all; /* the caller may describe the cluster */
 };
 
-static bool passes(const struct string_array *filter, struct bytes word, bool trim)
+/* Kafka's broker expects "not_ready" in a filter, but its clients send the state's name. */
+static struct bytes state_named(struct bytes text)
+{
+    return bytes_equal_ignoring_case(bytes_trim(text), BYTES("not_ready")) ? BYTES("NotReady")
+                                                                           : bytes_trim(text);
+}
+
+static bool passes(const struct string_array *filter, struct bytes word, bool is_state)
 {
     for (int32_t i = 0; i < filter->len; i++) {
-        if (bytes_equal_ignoring_case(trim ? bytes_trim(filter->at[i]) : filter->at[i], word)) {
+        if (bytes_equal_ignoring_case(is_state ? state_named(filter->at[i]) : filter->at[i],
+                                      word)) {
             return true;
         }
     }

@@ -23,6 +23,8 @@ def a_missing_source_topic_is_shown(node, client):
     member = StreamsMember(client, "waiting", "a", word_count("waiting", "later"))
     assert member.status == "Source topics later are missing.", member.status
     assert [(g["type"], g["state"], g["status"]) for g in rows(node.at, "group", "list", "waiting")] == [("streams", "NotReady", "not ready")]
+    for state in "NotReady", "not_ready":
+        assert [g["group_id"] for g in client.call("list_groups", 5, states_filter=[state], types_filter=[])["groups"]] == ["waiting"]
     text = weir(node.at, "group", "describe", "waiting")[0]
     assert "status: Source topics later are missing." in text and "weir topic create" in text, text
     assert statuses(node, "waiting") == [("missing_source_topics", member.status)]
