@@ -40,7 +40,7 @@ struct draft {
 
 /* ---- problems ---- */
 
-#define ADVISE_FEWER "request fewer metrics with 'weir telemetry subscribe NAME --metrics PREFIX'"
+#define ADVISE_FEWER "repeat your 'weir telemetry subscribe' command with fewer --metrics"
 
 struct push_problem_text push_problem_text(enum push_problem problem)
 {

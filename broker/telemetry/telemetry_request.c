@@ -13,6 +13,8 @@
 #include "broker/telemetry/telemetry_core.h"
 #include "protocol/compression.h"
 
+enum { EARLY_MS_MAX = 2 };
+
 /* A request on its way to the instance's core and back. It lends the request's arena. */
 struct visit {
     struct message message;
@@ -78,9 +80,10 @@ static enum err refresh_session(struct visit *v, uint64_t generation)
     return OK;
 }
 
+/* Clients count whole milliseconds, so a punctual one can arrive slightly before its interval has passed. */
 static uint64_t after_interval_us(const struct visit *v)
 {
-    return v->rq->received_us + (uint64_t)v->session->interval_ms * US_PER_MS;
+    return v->rq->received_us + (uint64_t)(v->session->interval_ms - EARLY_MS_MAX) * US_PER_MS;
 }
 
 static int32_t payload_bytes_max(const struct visit *v)

@@ -286,6 +286,22 @@ TEST(telemetry_requests_are_throttled_to_the_interval)
     trio_free(&t);
 }
 
+TEST(a_client_that_counts_whole_milliseconds_is_not_throttled)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    struct fake_client c = client_at(&t, 0, 5001);
+
+    start_subscribed(&t);
+    CHECK_EQ(get(&c), KAFKA_NONE);
+    for (int i = 1; i <= 3; i++) {
+        uint64_t next_us = sim_now(t.sim) + SECOND_US - US_PER_MS;
+
+        CHECK_EQ(push(&c, i, 0), KAFKA_NONE);
+        sim_run_for(t.sim, next_us - sim_now(t.sim));
+    }
+    trio_free(&t);
+}
+
 TEST(bad_pushes_get_kafkas_errors)
 {
     static const char *const settings[] = {"telemetry.max.bytes", "2000", NULL};
