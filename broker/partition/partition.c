@@ -1,18 +1,15 @@
-/* broker/partition/partition.c: the partitions of a core follow the image, and visitors come to them.
+/* broker/partition/partition.c: opens, updates and closes the partitions of a core as the metadata image changes.
  *
- * WHY      Who owns a partition is a hash (core_of_partition), so nothing is stored and nothing moves: a core
- *          compares the image that its partitions follow with the new one, makes what came and lets go what is
- *          gone. What did not change is not looked at. Only when a log could not be made are all compared,
- *          after RETRY_US or with the next image.
- * VISITS   A partition_op runs where the partition lives. While it does, and while a read of it is lent out,
- *          the partition cannot be freed (`ops`); a deleted one is out of the map at once, so no new visitor
- *          finds it, and goes with the last one.
- * PROGRESS The log calls when more of it is written or durable. Then, in this order: producers are answered, appends
- *          that waited for memory are tried again, and fetches that wait are told.
- * MARKS    A waiting fetch wants a number of bytes (min_bytes), the log knows offsets. After each append a
- *          mark says how many bytes lie below the new end; when the high watermark passes a mark, its bytes
- *          are visible. With all marks in use the last one is moved: its bytes count a little later.
- * OWNER    Every function runs on the partition's core.
+ * A hash (core_of_partition) assigns each partition to a core, so partitions never move between cores. A core looks only at the topics
+ * that differ between two images. If a log could not be opened, it compares all of them after RETRY_US or with the next image.
+ *
+ * A deleted partition leaves the map at once, but is freed only when its last running op or lent read has ended (`ops`).
+ *
+ * When the log advances, producers are answered first, then appends that waited for memory are retried, and then fetches are woken.
+ * A waiting fetch asks for bytes (min_bytes), but the log counts offsets. So each append leaves a mark with the bytes below its end, and
+ * those bytes become visible when the high watermark passes the mark. If all marks are in use, the last one moves and its bytes count later.
+ *
+ * Every function runs on the partition's core.
  */
 #include "broker/partition/partition.h"
 
@@ -31,7 +28,6 @@
 #include "broker/partition/marker.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/reassignment_apply.h"
-#include "broker/partition/remote_log.h"
 #include "broker/partition/throttle.h"
 #include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
@@ -65,103 +61,6 @@ struct partition *partition_find(struct core *c, const struct uuid *topic_id, in
                                      &(struct place){topic_id, partition});
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct partition, link);
-}
-
-int64_t partition_high_watermark(const struct partition *p)
-{
-    return replica_committed(&p->replica);
-}
-
-struct transactions *partition_transactions(const struct partition *p)
-{
-    return producers_transactions(plog_producers(p->log));
-}
-
-int64_t partition_last_stable(const struct partition *p)
-{
-    int64_t end = transactions_stable_end(partition_transactions(p), partition_high_watermark(p));
-
-    return MAX(end, plog_start(p->log)); /* a transaction may have begun before what is left */
-}
-
-struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id)
-{
-    return (struct producer_fence){
-        .leader_epoch = p->replica.role.epoch,
-        .last_end = producers_last_end(plog_producers(p->log), producer_id),
-    };
-}
-
-enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
-                                       struct producer_fence was)
-{
-    if (was.leader_epoch != p->replica.role.epoch) {
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    }
-    return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||
-                   producer_fence_equal(partition_producer_fence(p, producer_id), was)
-               ? KAFKA_NONE
-               : KAFKA_NOT_ENOUGH_REPLICAS;
-}
-
-enum kafka_error partition_check_reader(const struct partition *p, int32_t current_leader_epoch)
-{
-    if (!plog_is_known(p->log)) { /* "no such offset" would send a consumer elsewhere */
-        return KAFKA_STORAGE_ERROR;
-    }
-    if (current_leader_epoch == -1 || current_leader_epoch == p->replica.role.epoch) {
-        return KAFKA_NONE;
-    }
-    return current_leader_epoch < p->replica.role.epoch ? KAFKA_FENCED_LEADER_EPOCH
-                                                        : KAFKA_UNKNOWN_LEADER_EPOCH;
-}
-
-enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch)
-{
-    return plog_is_known(p->log) && !p->replica.role.serving
-               ? KAFKA_NOT_LEADER_OR_FOLLOWER
-               : partition_check_reader(p, current_leader_epoch);
-}
-
-static bool find_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
-                           int64_t *end_offset)
-{
-    *found_epoch = epoch;
-    if (epoch == -1 || epoch > p->replica.role.epoch) {
-        *found_epoch = -1;
-        *end_offset = -1;
-    } else if (epoch == p->replica.role.epoch) {
-        *end_offset = plog_end(p->log);
-    } else if (!plog_epoch_end(p->log, epoch, found_epoch, end_offset)) {
-        struct remote_log log = {0};
-
-        if (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) {
-            return false;
-        }
-        partition_remote_epoch_end(p, &log, epoch, found_epoch, end_offset);
-    }
-    return true;
-}
-
-/* Kafka's first epoch is 0, and applications name it when they seek. A replicated log has no records below ELECTED_EPOCH_MIN, so such an
- * epoch stands for that of the oldest record. After a forced recovery or a restore, the records of epoch 0 may really be lost. */
-bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
-                         int64_t *end_offset)
-{
-    enum { ELECTED_EPOCH_MIN = 2, RECOVERED_EPOCH_MIN = 1000 };
-    struct remote_log log = {0};
-
-    if (!find_epoch_end(p, epoch, found_epoch, end_offset)) {
-        return false;
-    }
-    if (epoch < 0 || epoch >= ELECTED_EPOCH_MIN || !replica_is_replicated(&p->replica) ||
-        (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) || *end_offset != log.start) {
-        return true;
-    }
-    int32_t oldest = partition_epoch_at(p, log.start), unused;
-
-    *found_epoch = epoch;
-    return oldest >= RECOVERED_EPOCH_MIN || find_epoch_end(p, oldest, &unused, end_offset);
 }
 
 /* ---- progress ---- */
@@ -686,61 +585,4 @@ void partitions_close(struct core *c)
     timer_wheel_cancel(&c->timers, &c->partitions_timer);
     image_unref(c->followed);
     c->followed = NULL;
-}
-
-/* ---- visits ---- */
-
-static void visit(struct core *on, struct partition_op *op)
-{
-    struct partition *p = partition_find(on, &op->topic_id, op->partition);
-
-    op->owner = on;
-    op->at = p;
-    if (p != NULL) {
-        partition_enter(p);
-    }
-    op->run(op, p);
-}
-
-static void op_at_owner(struct core *on, struct message *m)
-{
-    visit(on, CONTAINER_OF(m, struct partition_op, message));
-}
-
-static void op_back_home(struct core *on, struct message *m)
-{
-    struct partition_op *op = CONTAINER_OF(m, struct partition_op, message);
-
-    ASSERT(on == op->from);
-    op->done(op);
-}
-
-void partition_op_submit(struct core *from, struct partition_op *op)
-{
-    int owner = core_of_partition(from->node, &op->topic_id, op->partition);
-
-    op->from = from;
-    if (owner == from->index) {
-        visit(from, op);
-        return;
-    }
-    op->message.run = op_at_owner;
-    mailbox_send(from, owner, &op->message);
-}
-
-void partition_op_finish(struct partition_op *op)
-{
-    struct core *owner = op->owner;
-
-    ASSERT_ON_CORE(owner);
-    if (op->at != NULL) {
-        partition_leave(op->at);
-        op->at = NULL;
-    }
-    if (op->from == owner) {
-        op->done(op);
-        return;
-    }
-    op->message.run = op_back_home;
-    mailbox_send(owner, op->from->index, &op->message);
 }

@@ -1,0 +1,103 @@
+/* broker/partition/partition_offsets.c: the offsets and leader epochs of a partition, and the checks that requests make against them.
+ *
+ * partition.h declares these functions. They run on the partition's core and change nothing.
+ */
+#include "broker/partition/partition.h"
+#include "broker/partition/remote_log.h"
+
+int64_t partition_high_watermark(const struct partition *p)
+{
+    return replica_committed(&p->replica);
+}
+
+struct transactions *partition_transactions(const struct partition *p)
+{
+    return producers_transactions(plog_producers(p->log));
+}
+
+int64_t partition_last_stable(const struct partition *p)
+{
+    int64_t end = transactions_stable_end(partition_transactions(p), partition_high_watermark(p));
+
+    return MAX(end, plog_start(p->log)); /* a transaction may have begun before what is left */
+}
+
+struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id)
+{
+    return (struct producer_fence){
+        .leader_epoch = p->replica.role.epoch,
+        .last_end = producers_last_end(plog_producers(p->log), producer_id),
+    };
+}
+
+enum kafka_error partition_check_stand(const struct partition *p, int64_t producer_id,
+                                       struct producer_fence was)
+{
+    if (was.leader_epoch != p->replica.role.epoch) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    return transactions_begun_at(partition_transactions(p), producer_id) >= 0 ||
+                   producer_fence_equal(partition_producer_fence(p, producer_id), was)
+               ? KAFKA_NONE
+               : KAFKA_NOT_ENOUGH_REPLICAS;
+}
+
+enum kafka_error partition_check_reader(const struct partition *p, int32_t current_leader_epoch)
+{
+    if (!plog_is_known(p->log)) { /* "no such offset" would send a consumer elsewhere */
+        return KAFKA_STORAGE_ERROR;
+    }
+    if (current_leader_epoch == -1 || current_leader_epoch == p->replica.role.epoch) {
+        return KAFKA_NONE;
+    }
+    return current_leader_epoch < p->replica.role.epoch ? KAFKA_FENCED_LEADER_EPOCH
+                                                        : KAFKA_UNKNOWN_LEADER_EPOCH;
+}
+
+enum kafka_error partition_check_epoch(const struct partition *p, int32_t current_leader_epoch)
+{
+    return plog_is_known(p->log) && !p->replica.role.serving
+               ? KAFKA_NOT_LEADER_OR_FOLLOWER
+               : partition_check_reader(p, current_leader_epoch);
+}
+
+static bool find_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+                           int64_t *end_offset)
+{
+    *found_epoch = epoch;
+    if (epoch == -1 || epoch > p->replica.role.epoch) {
+        *found_epoch = -1;
+        *end_offset = -1;
+    } else if (epoch == p->replica.role.epoch) {
+        *end_offset = plog_end(p->log);
+    } else if (!plog_epoch_end(p->log, epoch, found_epoch, end_offset)) {
+        struct remote_log log = {0};
+
+        if (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) {
+            return false;
+        }
+        partition_remote_epoch_end(p, &log, epoch, found_epoch, end_offset);
+    }
+    return true;
+}
+
+/* Kafka's first epoch is 0, and applications name it when they seek. A replicated log has no records below ELECTED_EPOCH_MIN, so such an
+ * epoch stands for that of the oldest record. After a forced recovery or a restore, the records of epoch 0 may really be lost. */
+bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *found_epoch,
+                         int64_t *end_offset)
+{
+    enum { ELECTED_EPOCH_MIN = 2, RECOVERED_EPOCH_MIN = 1000 };
+    struct remote_log log = {0};
+
+    if (!find_epoch_end(p, epoch, found_epoch, end_offset)) {
+        return false;
+    }
+    if (epoch < 0 || epoch >= ELECTED_EPOCH_MIN || !replica_is_replicated(&p->replica) ||
+        (plog_start(p->log) > 0 && !partition_remote_log(p, &log)) || *end_offset != log.start) {
+        return true;
+    }
+    int32_t oldest = partition_epoch_at(p, log.start), unused;
+
+    *found_epoch = epoch;
+    return oldest >= RECOVERED_EPOCH_MIN || find_epoch_end(p, oldest, &unused, end_offset);
+}
