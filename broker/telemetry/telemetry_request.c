@@ -10,6 +10,7 @@
 #include "broker/telemetry/telemetry_request.h"
 
 #include "base/crc32c.h"
+#include "broker/telemetry/old_librdkafka.h"
 #include "broker/telemetry/telemetry_core.h"
 #include "protocol/compression.h"
 
@@ -56,7 +57,13 @@ static enum err match_subscriptions(struct visit *v)
         [SELECTOR_SOURCE_PORT] = arena_format(arena, "%d", v->who.peer.port),
     };
 
-    return client_subscriptions_match(v->subscriptions, client, arena, &v->demand);
+    TRY(client_subscriptions_match(v->subscriptions, client, arena, &v->demand));
+    if (v->demand.metric_count > 0 &&
+        is_old_librdkafka(client[SELECTOR_SOFTWARE_NAME], client[SELECTOR_SOFTWARE_VERSION])) {
+        v->demand.metrics[0] = BYTES("*");
+        v->demand.metric_count = 1;
+    }
+    return OK;
 }
 
 /* Brings the session up to date with the subscriptions. */

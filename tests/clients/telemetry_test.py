@@ -59,6 +59,32 @@ def subscriptions_are_managed_by_commands(node):
         assert not is_advertised(client)
 
 
+def old_versions_of_librdkafka_are_asked_for_all_metrics(node):
+    def requested(name, version):
+        with Client(node.at) as client:
+            client.call("api_versions", 3, client_software_name=name, client_software_version=version)
+            return push(client, b"")["requested_metrics"]
+
+    weir(node.at, "telemetry", "subscribe", "s", "--metrics", "a,b")
+    for old in (("librdkafka", "2.5.0"), ("librdkafka", "v2.10.0-RC3"), ("confluent-kafka-go", "2.8.0"),
+                ("confluent-kafka-python", "2.12.0-rdkafka-2.6.1")):
+        assert requested(*old) == ["*"], old
+    for other in (("librdkafka", "2.10.1"), ("librdkafka", "99999999999"), ("apache-kafka-java", "2.5.0"),
+                  ("confluent-kafka-javascript", "1.4.0-librdkafka-2.11.0")):
+        assert requested(*other) == ["a", "b"], other
+    weir(node.at, "telemetry", "subscribe", "s", "--metrics", "")
+    assert requested("librdkafka", "2.5.0") == []
+    weir(node.at, "telemetry", "unsubscribe", "s")
+
+
+def a_null_payload_counts_as_empty(node):
+    weir(node.at, "telemetry", "subscribe", "s")
+    with Client(node.at) as client:
+        push(client, None)
+        assert is_advertised(client)
+    weir(node.at, "telemetry", "unsubscribe", "s")
+
+
 def pushed_metrics_appear_everywhere(node):
     weir(node.at, "telemetry", "subscribe", "s")
     with Client(node.at) as client, Client(node.at) as silent:
@@ -186,6 +212,8 @@ def main():
     with with_console(Node(f"weir.metrics.listener=127.0.0.1:{port}")) as node:
         node.metrics_port = port
         tests.test(subscriptions_are_managed_by_commands, node)
+        tests.test(old_versions_of_librdkafka_are_asked_for_all_metrics, node)
+        tests.test(a_null_payload_counts_as_empty, node)
         tests.test(pushed_metrics_appear_everywhere, node)
         tests.test(pushes_that_are_not_kept_are_explained, node)
         if has_java():
