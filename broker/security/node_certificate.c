@@ -143,12 +143,11 @@ enum err node_certificate_check_for_clients(const struct node_certificate_change
     return fail(ERR_USAGE, "%s, or set ssl.allow.san.changes", err_reason());
 }
 
-enum err node_certificate_check_still_requested(const struct node_certificate_change *c)
+enum err node_certificate_check_client_auth(const struct node_certificate_change *c)
 {
     const struct config *config = c->node->config;
 
-    if (c->settings->client_auth != TLS_CLIENT_AUTH_NONE || c->current.server == NULL ||
-        !tls_context_requests_certificates(c->current.server) ||
+    if (c->settings->client_auth != TLS_CLIENT_AUTH_NONE ||
         listener_protocol(config, c->listener) != SECURITY_SSL ||
         !listener_accepts_nodes(config, c->listener) || has_cluster_action(c, CALLER_ANONYMOUS)) {
         return OK;

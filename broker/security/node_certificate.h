@@ -23,6 +23,6 @@ enum err node_certificate_check(const struct node_certificate_change *change);
 /* Like node_certificate_check(), for a listener that only clients connect to. Clients verify only the host name. The setting
  * ssl.allow.san.changes turns this check off. */
 enum err node_certificate_check_for_clients(const struct node_certificate_change *change);
-/* Returns ERR_USAGE if the new settings stop asking for the certificates that give other nodes their ClusterAction. Only for a
- * node of a cluster. */
-enum err node_certificate_check_still_requested(const struct node_certificate_change *change);
+/* Returns ERR_USAGE if the new settings do not ask for the certificates that give other nodes their ClusterAction. Call it only in a
+ * cluster, for a listener that asked for certificates before. It does not use `current` and `next`. */
+enum err node_certificate_check_client_auth(const struct node_certificate_change *change);

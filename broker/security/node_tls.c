@@ -183,8 +183,10 @@ static enum err load_replacement(const struct entry *entry, bool is_clustered,
                                  struct node_certificate_change *change)
 {
     struct env *env = change->node->env;
+    bool requested_certificates =
+        change->current.server != NULL && tls_context_requests_certificates(change->current.server);
 
-    TRY(is_clustered ? node_certificate_check_still_requested(change) : OK);
+    TRY(is_clustered && requested_certificates ? node_certificate_check_client_auth(change) : OK);
     TRY(load(env, entry, change->settings, &change->next));
     TRY(check_dates(env, change->next));
     if (!is_clustered || !entry->is_dialed) {
@@ -436,6 +438,23 @@ static enum err load_first(struct node_tls *t, const struct config_view *v, int 
     return t->zero->node->options.clustered ? check_own_trust(env, l->pair) : OK;
 }
 
+/* Fails if the dynamic settings turn off the client certificates that the static ones request, and other nodes need them. */
+static enum err check_dynamic_client_auth(const struct node_tls *t, const struct config_view *fixed,
+                                          const struct config_view *dynamic, int i)
+{
+    const struct entry *entry = &t->entries[i];
+    struct tls_settings s;
+
+    if (!t->zero->node->options.clustered || !entry->is_opened ||
+        listener_tls_settings(fixed, entry->name, &s) != OK ||
+        s.client_auth == TLS_CLIENT_AUTH_NONE) {
+        return OK;
+    }
+    TRY(listener_tls_settings(dynamic, entry->name, &s));
+    return node_certificate_check_client_auth(&(struct node_certificate_change){
+        .node = t->zero->node, .image = t->zero->image, .listener = entry->name, .settings = &s});
+}
+
 static enum err open_entry(struct node_tls *t, int i)
 {
     const struct config *config = t->zero->config;
@@ -443,8 +462,8 @@ static enum err open_entry(struct node_tls *t, int i)
     struct config_view fixed = config_view_of(config, NULL);
     struct entry *entry = &t->entries[i];
 
-    if (load_first(t, &v, i) !=
-        OK) { /* the first reload check will log what is wrong with the dynamic settings */
+    /* The first reload check will log what is wrong with the dynamic settings. */
+    if (check_dynamic_client_auth(t, &fixed, &v, i) != OK || load_first(t, &v, i) != OK) {
         if (listener_tls_admits_more(&fixed, &v, entry->name)) {
             return fail(
                 ERR_USAGE,

@@ -50,6 +50,11 @@ def certificates_and_acls_admit_nodes_and_nobody_else():
         with TlsClient(founders[1].address("CONTROLLER"), cluster.ca.context(cluster.node)) as admin:
             patiently(admin.alter, BROKER, "1", dict.fromkeys(own))
         until(lambda: "lock them out" in founders[0].logged(), "the broker rejects the deletion that a controller has stored")
+        founders[0].stop()
+        rejections = founders[0].logged().count("lock them out")
+        founders[0].begin()
+        until(lambda: founders[0].logged().count("lock them out") > rejections, "the broker starts with the settings of its file")
+        until(founders[0].serving, "the restarted broker serves")
 
         late.settings.update({"weir.seeds": founders[1].address("INTERNAL"), **broker_settings(cluster.ca.issue("late"))})
         late.begin()

@@ -29,8 +29,8 @@ static void check_node(struct findings *f, int32_t id)
                            .wrong = true,
                            .what = arena_format(c->arena, "node %d: %.*s", id,
                                                 BYTES_ARG(rs.weir_tls_problems.at[i])),
-                           .advice = BYTES("correct or renew the files before you restart this "
-                                           "node; it reloads them within seconds")});
+                           .advice = BYTES("correct the files or the settings before you restart "
+                                           "this node; it reloads them within seconds")});
     }
 }
 
