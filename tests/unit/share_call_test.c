@@ -177,7 +177,7 @@ static void restart(struct trio *t)
     stage_run_ms(t, 2000);
 }
 
-TEST(share_state_is_started_reset_listed_and_deleted)
+TEST(share_state_is_started_and_listed)
 {
     struct trio t = {.count = 1, .arena = arena};
     struct share_inflight inflight[1];
@@ -199,7 +199,18 @@ TEST(share_state_is_started_reset_listed_and_deleted)
     CHECK(stage_admin(&t, list).has_more);
     CHECK(inflight[0].first_offset == 2 && inflight[0].state == SHARE_RECORD_LOCKED);
     CHECK(strcmp(inflight[0].member, "a") == 0 && inflight[0].remaining_ms > 29000);
+    trio_stop(&t, 0);
+    trio_free(&t);
+}
 
+TEST(share_state_is_reset_and_deleted)
+{
+    struct trio t = {.count = 1, .arena = arena};
+
+    stage_start(&t, NULL, PAIRS("share.auto.offset.reset", "earliest"));
+    stage_produce(&t, (struct stage_batch){.count = 4});
+    CHECK_EQ(change(&t, SHARE_ADMIN_INITIALIZE, 3, 2), KAFKA_NONE);
+    CHECK_ACQUIRED(stage_fetch(&t, "a", 9, 0), 2, 3);
     CHECK_EQ(change(&t, SHARE_ADMIN_INITIALIZE, 2, 0), KAFKA_FENCED_STATE_EPOCH);
     CHECK_EQ(change(&t, SHARE_ADMIN_INITIALIZE, 3, 0), KAFKA_NONE);
     CHECK_EQ(stage_describe(&t).depth.locked, 2);
