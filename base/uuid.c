@@ -5,6 +5,8 @@
  */
 #include "base/uuid.h"
 
+#include "base/env.h"
+
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 bool uuid_equal(struct uuid a, struct uuid b)
@@ -34,6 +36,13 @@ struct uuid uuid_random(uint64_t high, uint64_t low)
         u.at[0] &= 0x7f; /* 62 is written '-' */
     }
     return u;
+}
+
+struct uuid uuid_draw(struct env *env)
+{
+    uint64_t low = env_random(env);
+
+    return uuid_random(env_random(env), low);
 }
 
 void uuid_text(struct uuid u, char out[UUID_TEXT_BYTES + 1])

@@ -20,6 +20,9 @@ int uuid_compare(struct uuid a, struct uuid b);
 /* A version-4 uuid out of two random numbers (env_random). Never begins with '-' in text, as in Kafka,
  * so that it can stand on a command line. */
 struct uuid uuid_random(uint64_t high, uint64_t low);
+struct env;
+/* uuid_random() of two numbers from `env`. It draws them in a fixed order, which two arguments of one call would not have. */
+struct uuid uuid_draw(struct env *env);
 /* Writes 22 characters and a NUL. */
 void uuid_text(struct uuid u, char out[UUID_TEXT_BYTES + 1]);
 /* ERR_MALFORMED unless it is exactly 22 characters of base64url whose unused bits are zero. */

@@ -183,10 +183,10 @@ enum err identity_write(struct env *env, const char *data_dir, const struct iden
 static enum err make(struct env *env, int32_t node_id, struct bytes cluster_id,
                      struct identity *out)
 {
-    struct uuid made_up = uuid_random(env_random(env), env_random(env));
+    struct uuid made_up = uuid_draw(env);
 
     out->node_id = node_id;
-    out->directory_id = uuid_random(env_random(env), env_random(env));
+    out->directory_id = uuid_draw(env);
     if (cluster_id.len == 0) {
         uuid_text(made_up, out->cluster_id);
         return OK;

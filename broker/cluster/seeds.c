@@ -160,7 +160,7 @@ static enum err request_node_id(struct env *env, struct config *config,
                                    .seed_count = a->seed_count};
     struct node *n = NULL;
 
-    a->directory = uuid_random(env_random(env), env_random(env));
+    a->directory = uuid_draw(env);
     a->wanted =
         config_is_set(config, CONFIG_NODE_ID) ? (int32_t)config_i64(config, CONFIG_NODE_ID) : -1;
     TRY(node_new(&options, &n));

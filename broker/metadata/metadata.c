@@ -292,7 +292,7 @@ struct uuid metadata_put_topic(struct metadata *m, const struct metadata_new_top
     struct uuid id;
 
     do {
-        id = uuid_random(env_random(m->core->env), env_random(m->core->env));
+        id = uuid_draw(m->core->env);
     } while (image_topic_by_id(m->draft, id) != NULL);
     metadata_write_topic(&m->writer, id, topic->name);
     for (int32_t i = 0; i < topic->partition_count; i++) {

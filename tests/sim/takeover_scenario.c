@@ -259,8 +259,9 @@ static void race(struct cluster_stage *s, const int pair[2])
 
     sim_net_cut_both(a, b);
     for (int i = 0; what == 0 && i < s->count; i++) { /* its request arrives late */
-        sim_net_clog(sim_random_below(s->random, 2) == 0 ? a : b, s->brokers[i].machine,
-                     sim_random_below(s->random, 2 * RACE_US_MAX));
+        uint64_t delay_us = sim_random_below(s->random, 2 * RACE_US_MAX);
+
+        sim_net_clog(sim_random_below(s->random, 2) == 0 ? a : b, s->brokers[i].machine, delay_us);
     }
     sim_run_for(s->run->sim, sim_random_below(s->random, RACE_US_MAX));
     if (what == 1) {

@@ -20,7 +20,7 @@ void share_member_init(struct share_member *m, struct env *env, struct client *c
                        struct bytes group, struct bytes topic)
 {
     *m = (struct share_member){.client = client, .group = group, .topic = topic, .coordinator = -1};
-    uuid_text(uuid_random(env_random(env), env_random(env)), m->id);
+    uuid_text(uuid_draw(env), m->id);
     arena_init(&m->assigned, ARENA_BYTES_MAX);
     arena_init(&m->scratch, ARENA_BYTES_MAX);
 }

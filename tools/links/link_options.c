@@ -301,7 +301,7 @@ int link_options_create(struct cli *c, const struct link_options *o, struct byte
     struct create_link_request rq = creation_of(&o->link);
     struct create_link_response rs = {0};
 
-    rq.link_id = uuid_random(env_random(c->env), env_random(c->env));
+    rq.link_id = uuid_draw(c->env);
     rq.source_cluster_id = source_cluster_id;
     return link_request(
         c, (struct client_call){.api = API_CREATE_LINK, .request = &rq, .response = &rs},
