@@ -95,8 +95,11 @@ static inline bool server_take_requests(struct server *s, struct server_peer *p)
         arena_reset(&s->arena);
         if (!s->scripts_greeting && (rq.key == API_METADATA || rq.key == API_API_VERSIONS)) {
             server_greet(s, p, &rq);
-        } else if (s->served++, !s->serve(s, p, &rq)) {
-            return false;
+        } else {
+            s->served++;
+            if (!s->serve(s, p, &rq)) {
+                return false;
+            }
         }
         p->in.len -= FRAME_LENGTH_BYTES + frame.len;
         memmove(p->in.at, frame.at + frame.len, p->in.len);

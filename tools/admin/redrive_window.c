@@ -129,13 +129,15 @@ bool redrive_window_keep(struct redrive_window *w, const struct consumed *letter
 bool redrive_window_gone(struct redrive_window *w, const struct consumed *letter)
 {
     return add(
-        w, (struct letter){.state = LETTER_GONE, .record = {letter->partition, letter->offset}});
+        w, (struct letter){.state = LETTER_GONE,
+                           .record = {.partition = letter->partition, .offset = letter->offset}});
 }
 
 bool redrive_window_discard(struct redrive_window *w, const struct consumed *letter)
 {
     return add(
-        w, (struct letter){.state = LETTER_SENT, .record = {letter->partition, letter->offset}});
+        w, (struct letter){.state = LETTER_SENT,
+                           .record = {.partition = letter->partition, .offset = letter->offset}});
 }
 
 bool redrive_window_is_full(const struct redrive_window *w)

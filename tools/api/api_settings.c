@@ -39,7 +39,7 @@ int api_setting_descriptions(struct api_request *r)
     static const struct cli_column columns[] = {{"", "name", CLI_TEXT},
                                                 {"", "description", CLI_TEXT}};
     struct cli *c = &r->cli;
-    struct configs_target target = {0};
+    struct configs_target target = {.resource = CONFIGS_TOPIC};
     int exit = find_target(c, &target);
 
     if (exit != CLI_OK) {
