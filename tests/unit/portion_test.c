@@ -80,7 +80,7 @@ static void elect(struct many *m, uint8_t term)
 {
     const struct plog_internal entry = {INTERNAL_TERM_START, BYTES(""), term, 5};
     struct plog_appended at;
-    uint64_t ticket;
+    uint64_t ticket = 0;
 
     for (int i = 0; i < LOGS; i++) {
         CHECK_OK(plog_note_set(m->logs[i], (struct bytes){&term, 1}, &ticket));
