@@ -14,6 +14,8 @@
  *              if sleeping was 1 (now 0): eventfd     else epoll_wait
  *                                                     sleeping = 0; signal = 0; then look at everything
  *
+ *          Both writes are exchanges, because qemu on x86 lets an ARM load overtake a sequentially consistent store.
+ *
  *          The eventfd is watched edge-triggered and never read: each write is an edge. A write that comes
  *          when the sleeper was just about to return ends its next wait early, which harms nobody.
  * OWNER    The actor that polls; only `finished`, `signal`, `sleeping` and the eventfd are for others.
@@ -146,7 +148,7 @@ void env_linux_poller_awake(struct env_poller *p)
 void env_linux_wake(struct env *e, struct env_poller *p)
 {
     (void)e;
-    atomic_store(&p->signal, true);
+    (void)atomic_exchange(&p->signal, true);
     if (atomic_load(&p->sleeping) && atomic_exchange(&p->sleeping, false)) {
         env_linux_poller_interrupt(p);
     }
@@ -210,7 +212,7 @@ static int wait_for_sockets(struct env_poller *p, struct epoll_event *events, in
         timeout_us = 0;
     }
     if (timeout_us != 0) {
-        atomic_store(&p->sleeping, true);
+        (void)atomic_exchange(&p->sleeping, true);
         if (atomic_load(&p->signal) || atomic_load(&p->finished) != NULL) {
             timeout_us = 0;
         }
