@@ -1,6 +1,7 @@
 /* tests/sim/streams_app.c: the members of the simulated Kafka Streams application, and the checks of their responses.
  *
- * A member has one request in flight. It gives up a revoked task some heartbeats later, and reports its tasks in every heartbeat.
+ * A member has one request in flight. It gives up a revoked task some heartbeats later, and reports its tasks in its heartbeats.
+ * Like Kafka Streams, it omits the report after the one that follows a lost response, which makes the coordinator repeat the assignment.
  * Sets of tasks are bit masks; subtopology 1 is the stateful one.
  */
 #include "tests/sim/streams_app.h"
@@ -51,7 +52,7 @@ struct member {
     int index, incarnation;
     bool is_static, knows_coordinator, is_leaving, stopping;
     bool lost_response; /* since its last successful heartbeat */
-    bool has_status;
+    bool has_status, omits_report;
     int32_t epoch;
     struct tasks assigned, held;         /* by the last response; and with those not yet given up */
     uint64_t next_us, sent_us, heard_us; /* heard_us: when the last successful heartbeat was sent */
@@ -217,7 +218,7 @@ static void send_heartbeat(struct member *m, int32_t epoch)
     rq.member_id = member_id(m);
     rq.member_epoch = epoch;
     rq.instance_id = instance_id(m);
-    if (epoch >= 0) {
+    if (epoch == 0 || (epoch > 0 && (!m->omits_report || m->lost_response))) {
         rq.active_tasks = encode_tasks(&m->arena, m->held.active);
         rq.standby_tasks = encode_tasks(&m->arena, m->held.standby);
         rq.warmup_tasks = encode_tasks(&m->arena, 0);
@@ -314,6 +315,7 @@ static void accept_assignment(struct member *m, const struct streams_group_heart
     m->held.active |= assigned.active;
     m->held.standby |= assigned.standby;
     m->heard_us = m->sent_us;
+    m->omits_report = m->lost_response;
     m->lost_response = false;
     m->has_status = rs->status.len < 0 ? m->has_status : rs->status.len > 0;
     check_ownership(m);
