@@ -7,4 +7,4 @@ def binary(variable):
 
 
 LAST, LEVEL_0 = binary("WEIR_OLD"), binary("WEIR_LEVEL_0")
-LAST_LEVEL, LATEST_LEVEL = 1, 4  # the feature levels of the last release and of this build
+LAST_LEVEL, LATEST_LEVEL = 1, 5  # the feature levels of the last release and of this build
