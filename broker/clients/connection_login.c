@@ -237,6 +237,10 @@ const char *connection_node_refusal(struct connection *c, struct caller *caller)
         return "a node has connected without the SASL authentication that this listener requires";
     }
     if (peer_login_admit(c->core, caller)) {
+        caller->is_provisional = c->login.is_provisional || peer_login_lacks_acls(c->core, caller);
+        if (caller->is_provisional) {
+            peer_login_note_refusal(c->core);
+        }
         return NULL;
     }
     return peer_login_ignores_default(c->core, caller)

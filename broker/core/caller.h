@@ -21,6 +21,8 @@ struct caller {
     struct env_address peer;  /* the client's address */
     bool token_authenticated; /* the caller logged in with a delegation token */
     bool is_node; /* the caller is a node of this cluster acting for itself, and has every right */
+    /* The caller claims to be a node, and this node cannot check that yet. It gets only a hello (security/peer_login.h). */
+    bool is_provisional;
     /* How ACLs apply to this caller. request_enter() sets the field, and never lowers it to a less strict value. */
     enum caller_checks checks;
 };

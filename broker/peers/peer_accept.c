@@ -325,6 +325,13 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     bool is_offer = (theirs->flags & PEER_IS_OFFER) != 0;
     char why[PEER_REASON_BYTES];
 
+    if (g->caller.is_provisional) {
+        h.refusal = BYTES("the node has no metadata to verify this connection yet");
+        if (peer_link_send_hello(l, &h) == OK) {
+            peer_link_end(l, "this node has no metadata to verify it yet");
+        }
+        return;
+    }
     g->metadata_version = theirs->metadata_version;
     if (check_greeting(p, g, &h, theirs) != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,

@@ -9,6 +9,7 @@
  * ERRORS   Nothing is queued for an unreachable node: messages are refused until the next attempt.
  */
 #include "base/log.h"
+#include "broker/peers/peer_guard.h"
 #include "broker/peers/peers_internal.h"
 
 enum {
@@ -62,6 +63,9 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         peers_report_refusal(n->peers, theirs, is_expected ? &n->at : NULL);
         peer_link_end(l, err_reason());
         return;
+    }
+    if (l->core->index == 0 && l->core->node->peer_guard != NULL) {
+        l->core->node->peer_guard->reached(l->core, theirs->metadata_version);
     }
     if (theirs->refusal.len > 0) {
         char why[PEER_REFUSAL_BYTES_MAX + 1] = "";

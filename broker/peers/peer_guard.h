@@ -13,6 +13,8 @@ struct peer_guard {
     void (*cancel)(struct handshake *h);
     /* True if this caller is authorized to act as a node. */
     bool (*admits)(struct core *c, const struct caller *caller);
+    /* Reports the metadata offset in the hello of a node that this node has dialed. Call on core 0. */
+    void (*reached)(struct core *c, int64_t metadata_version);
 
     /* The remaining callbacks are used by peer_catch_up.c. */
     /* Call on core 0. Returns a counter that grows whenever any core refuses a login or a node. */

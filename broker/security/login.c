@@ -53,6 +53,10 @@ const char *login_refusal(const struct login *l, int16_t api_key, uint64_t now_u
 {
     switch (l->state) {
     case LOGIN_DONE:
+        if (l->is_provisional) {
+            return "this node did not have the current credentials at the login; the client should "
+                   "connect again";
+        }
         return l->expires_us != 0 && now_us >= l->expires_us && api_key != API_SASL_HANDSHAKE
                    ? "the session has expired, and the client did not authenticate again"
                    : NULL;

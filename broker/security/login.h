@@ -29,6 +29,8 @@ struct login {
     bool by_token;        /* authenticated with a delegation token */
     bool bare_tokens; /* SaslHandshake had version 0, so tokens are sent without Kafka framing */
     bool never_waits; /* if set, a throttled login (login_throttle.h) ends the connection at once */
+    /* The password may be outdated (see EMPTY in peer_login.h), so no request is served. */
+    bool is_provisional;
     uint64_t expires_us; /* when the session expires, on the core's clock; 0 for never */
     /* Private to the SASL handlers. session_free() is called when the connection ends, if session is not NULL. */
     void *session;

@@ -24,8 +24,9 @@ struct route {
     struct bytes listener; /* empty if this node's settings name no such listener */
     enum security_protocol protocol;
     struct sasl_credentials credentials;
-    struct bytes problem; /* why there are no credentials, or null */
-    bool is_super_user;   /* this node's principal on that listener was a super user at startup */
+    struct bytes problem;   /* why there are no credentials, or null */
+    struct bytes principal; /* this node's own; null if unknown, as with OAuth and Kerberos */
+    bool is_super_user;     /* this node's principal on that listener was a super user at startup */
 };
 
 /* A message that reports a refused login to core 0, and then returns to its own core. Refusals that happen while the message is away
@@ -36,13 +37,22 @@ struct refusal_note {
     bool is_away;
 };
 
-/* Immutable after startup, except for `notes` and `refusals`. */
+/* One core's copy of the highest metadata offset that a dialed node has announced, and the message that brings it from core 0. */
+struct version_note {
+    struct message message;
+    int64_t known; /* used only on that core; -1 until a node has answered */
+    int64_t sent;
+    bool is_away;
+};
+
+/* Immutable after startup, except for the last three fields. */
 struct peer_login {
     struct peer_guard guard;
     struct route to_broker, to_controller;
     struct arena arena;
     struct refusal_note notes[CORE_COUNT_MAX];
     uint32_t refusals; /* used only on core 0 */
+    struct version_note versions[CORE_COUNT_MAX];
 };
 
 static struct peer_login *login_of(const struct core *c)
@@ -207,14 +217,75 @@ static bool lacks_metadata(const struct core *c)
            (b == NULL || b->epoch < 0 || !uuid_equal(b->directory, n->directory_id));
 }
 
+static int64_t metadata_version(const struct core *c)
+{
+    return c->image == NULL ? 0 : image_version(c->image);
+}
+
+static void reached(struct core *zero, int64_t version);
+
+static void version_returned(struct core *zero, struct message *m)
+{
+    struct version_note *note = CONTAINER_OF(m, struct version_note, message);
+
+    note->is_away = false;
+    reached(zero, note->sent);
+}
+
+static void version_arrived(struct core *on, struct message *m)
+{
+    struct version_note *note = CONTAINER_OF(m, struct version_note, message);
+
+    note->known = note->sent;
+    m->run = version_returned;
+    mailbox_send(on, 0, m);
+}
+
+static void reached(struct core *zero, int64_t version)
+{
+    struct version_note *notes = login_of(zero)->versions;
+
+    notes[0].known = MAX(notes[0].known, version);
+    for (int i = 1; lacks_metadata(zero) && i < node_core_count(zero->node); i++) {
+        if (!notes[i].is_away && notes[i].sent < notes[0].known) {
+            notes[i].is_away = true;
+            notes[i].sent = notes[0].known;
+            notes[i].message.run = version_arrived;
+            mailbox_send(zero, i, &notes[i].message);
+        }
+    }
+}
+
+bool peer_login_awaits_metadata(const struct core *c)
+{
+    if (c->node->peer_guard == NULL || !lacks_metadata(c)) {
+        return false;
+    }
+    const int64_t needed = login_of(c)->versions[c->index].known;
+
+    return needed < 0 || metadata_version(c) < needed;
+}
+
+static const struct route *route_of(const struct core *c, struct bytes listener)
+{
+    const struct peer_login *p = login_of(c);
+
+    return bytes_equal(listener, p->to_controller.listener) ? &p->to_controller : &p->to_broker;
+}
+
+bool peer_login_lacks_acls(const struct core *c, const struct caller *caller)
+{
+    struct caller classified = *caller;
+
+    access_classify(c->config, &classified);
+    return classified.checks != CALLER_UNCHECKED && peer_login_awaits_metadata(c) &&
+           !bytes_equal(caller_principal(caller), route_of(c, caller->listener)->principal);
+}
+
 /* Returns true if this node must ignore allow.everyone.if.no.acl.found on this listener now. See EMPTY in peer_login.h. */
 static bool distrusts_default(const struct core *c, struct bytes listener)
 {
-    const struct peer_login *p = login_of(c);
-    const struct route *r =
-        bytes_equal(listener, p->to_controller.listener) ? &p->to_controller : &p->to_broker;
-
-    return r->is_super_user && lacks_metadata(c);
+    return route_of(c, listener)->is_super_user && lacks_metadata(c);
 }
 
 bool peer_login_is_super_user(const struct core *c)
@@ -261,11 +332,6 @@ static uint32_t refusals(const struct core *c)
     return login_of(c)->refusals;
 }
 
-static int64_t metadata_version(const struct core *c)
-{
-    return c->image == NULL ? 0 : image_version(c->image);
-}
-
 static int32_t controller(const struct core *c)
 {
     return c->image == NULL ? -1 : image_controller_id(c->image);
@@ -307,8 +373,8 @@ static enum err route_open(struct node *n, struct peer_login *p, struct route *r
                : OK;
 }
 
-/* True if this node's own principal on the route is a super user. False if the principal is unknown here, as with OAuth and Kerberos. */
-static bool is_super_user_on(const struct core *c, const struct route *r)
+/* Sets the route's `principal` and `is_super_user`. */
+static void find_own_principal(const struct core *c, struct route *r)
 {
     const struct principal_rules *rules = node_tls_rules(c->node, r->listener);
     struct tls_context *client = node_tls_pair(c, r->listener).client;
@@ -326,8 +392,11 @@ static bool is_super_user_on(const struct core *c, const struct route *r)
     }
     struct caller caller = {.principal = buf_view(&principal)};
     access_classify(c->config, &caller);
+    r->is_super_user = e == OK && caller.checks == CALLER_UNCHECKED;
+    r->principal = e == OK ? arena_copy(&login_of(c)->arena, caller.principal)
+                   : r->protocol == SECURITY_PLAINTEXT ? CALLER_ANONYMOUS
+                                                       : BYTES_NULL;
     buf_deinit(&principal);
-    return e == OK && caller.checks == CALLER_UNCHECKED;
 }
 
 enum err peer_login_open(struct core *c)
@@ -344,16 +413,20 @@ enum err peer_login_open(struct core *c)
     p->guard = (struct peer_guard){.secure = secure,
                                    .cancel = handshake_cancel,
                                    .admits = peer_login_admit,
+                                   .reached = reached,
                                    .refusals = refusals,
                                    .metadata_version = metadata_version,
                                    .controller = controller,
                                    .may_control = may_control};
+    for (int i = 0; i < CORE_COUNT_MAX; i++) {
+        p->versions[i].known = p->versions[i].sent = -1;
+    }
     arena_init(&p->arena, CREDENTIALS_BYTES_MAX);
     n->peer_guard = &p->guard;
     TRY(route_open(n, p, &p->to_broker, inter_broker_listener(n->config)));
     TRY(route_open(n, p, &p->to_controller, controller_listener(n->config)));
-    p->to_broker.is_super_user = is_super_user_on(c, &p->to_broker);
-    p->to_controller.is_super_user = is_super_user_on(c, &p->to_controller);
+    find_own_principal(c, &p->to_broker);
+    find_own_principal(c, &p->to_controller);
     return OK;
 }
 

@@ -12,9 +12,11 @@
  * ClusterAction. A new cluster has neither ACLs nor SCRAM users, so its nodes must be in super.users.
  * A node whose metadata is too old for that check gets the metadata another way: broker/peers/peer_catch_up.h.
  *
- * EMPTY  With allow.everyone.if.no.acl.found, a node with empty metadata would accept any principal, because it has no ACLs. So a node
- *        whose own principal is in super.users ignores that setting until it has caught up. Any other node must honor the setting,
- *        because the nodes of a new cluster have empty metadata too, and rely on the setting to accept each other.
+ * EMPTY  A node with an empty disk has no ACLs and only its initial passwords. That is right in a new cluster, and outdated after a disk
+ *        replacement. The node learns which is the case from the metadata offsets in the hellos of the nodes that it dials. Until one
+ *        has answered and the node has reached that offset, other users' SCRAM logins and rights are *provisional*. A provisional
+ *        connection gets this node's hello and is closed, which is enough for the nodes of a new cluster to recognize each other.
+ *        A node whose own principal is in super.users is stricter: it ignores allow.everyone.if.no.acl.found until it has registered.
  */
 #pragma once
 
@@ -25,6 +27,10 @@
 bool peer_login_admit(struct core *c, const struct caller *caller);
 /* True if allow.everyone.if.no.acl.found is currently ignored for this caller. See EMPTY above. */
 bool peer_login_ignores_default(const struct core *c, const struct caller *caller);
+/* True if this node has a new disk, and the cluster may have users and ACLs that it has not received. See EMPTY above. Any core. */
+bool peer_login_awaits_metadata(const struct core *c);
+/* True if the caller's right to act as a node depends on such ACLs. */
+bool peer_login_lacks_acls(const struct core *c, const struct caller *caller);
 /* True if this node is known to log in to the others as a super user. */
 bool peer_login_is_super_user(const struct core *c);
 /* True if the listener is reserved for other nodes. */

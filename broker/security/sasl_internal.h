@@ -65,6 +65,7 @@ struct sasl_session {
     struct bytes user;  /* without "User:"; until the login succeeds, only what the client claims */
     int64_t expires_ms; /* when the credential expires; 0: never */
     bool by_token;
+    bool is_provisional; /* as in struct login */
 
     /* The current step. The request is held, so the token stays valid; a job must use a copy. */
     struct request *rq;

@@ -3,6 +3,8 @@
  * An unknown user must look like a wrong password. PLAIN does the same work for both. SCRAM answers the first message with a decoy
  * credential and fails at the second.
  */
+#include "broker/security/login.h"
+#include "broker/security/peer_login.h"
 #include "broker/security/sasl_internal.h"
 
 #include "base/base64.h"
@@ -122,6 +124,13 @@ static void scram_begin_token(struct sasl_session *s, const struct delegation_to
     sasl_session_offload(s, derive_token_keys, scram_challenge);
 }
 
+/* False for a listener that is only for clients, for HTTP logins, and above the connection limit. */
+static bool may_be_node(const struct sasl_session *s)
+{
+    return s->rq->login != NULL && !s->rq->login->never_waits &&
+           listener_accepts_nodes(s->core->config, s->offer->scope.listener);
+}
+
 static void scram_begin(struct sasl_session *s)
 {
     const struct image *image = s->rq->image;
@@ -133,7 +142,12 @@ static void scram_begin(struct sasl_session *s)
     if (e == OK) {
         e = scram_users_decoy(s->core->node, image, x);
     }
-    if (e == OK && x->delegation_token) {
+    s->is_provisional = e == OK && peer_login_awaits_metadata(s->core) &&
+                        !scram_users_is_own_login(s->core->node, image, x, s->offer->module);
+    if (s->is_provisional && !may_be_node(s)) {
+        s->decoy_cause = "this node has no metadata yet";
+        s->began_behind = true;
+    } else if (e == OK && x->delegation_token) {
         const struct delegation_token_record *token =
             delegation_tokens_enabled(s->core->config) ? delegation_token_find(image, x->username)
                                                        : NULL;

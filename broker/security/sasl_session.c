@@ -230,6 +230,7 @@ void sasl_session_succeed(struct sasl_session *s, struct bytes reply)
         sasl_session_abort(s, "out of memory for a login");
         return;
     }
+    login->is_provisional = s->is_provisional;
     s->out->auth_bytes = reply.at == NULL ? BYTES("") : arena_copy(rq->arena, reply);
     s->out->session_lifetime_ms = lifetime_ms;
     struct login_attempt attempt = attempt_of(s);

@@ -18,6 +18,7 @@ struct initial_user {
     enum sasl_mechanism mechanism;
     struct scram_credential credential;
     struct bytes salted_password;
+    struct bytes password; /* empty if the setting has only the salted password */
 };
 
 bool scram_user_name_is_valid(struct bytes name)
@@ -87,7 +88,8 @@ static enum err initial_add(const struct node *n, enum sasl_mechanism mechanism,
                                .name = f->name,
                                .mechanism = mechanism,
                                .credential = {.salt = salt, .iterations = (int32_t)iterations},
-                               .salted_password = salted};
+                               .salted_password = salted,
+                               .password = f->password};
     TRY(scram_keys_from_salted(mechanism, salted, &u->credential));
     if (initial_find(n->sasl, f->name, mechanism) == NULL) {
         n->sasl->initial_users = u;
@@ -257,13 +259,31 @@ void scram_user_put_initial(struct metadata *m, struct bytes name, enum sasl_mec
     put_marker(m, name, mechanism, BYTES(""));
 }
 
+/* The initial user whose credential applies to this login, or NULL. */
+static const struct initial_user *initial_in_force(const struct node *n, const struct image *image,
+                                                   const struct scram_exchange *x)
+{
+    return scram_user_stored(image, x->username, scram_type(x->mechanism)) != NULL ||
+                   has_marker(image, x->username, x->mechanism)
+               ? NULL
+               : initial_find(n->sasl, x->username, x->mechanism);
+}
+
+bool scram_users_is_own_login(const struct node *n, const struct image *image,
+                              const struct scram_exchange *x, const struct jaas_module *module)
+{
+    const struct initial_user *u = initial_in_force(n, image, x);
+
+    return u != NULL && module != NULL && u->password.len > 0 && !x->delegation_token &&
+           bytes_equal(u->name, jaas_option(module, "username")) &&
+           bytes_equal(u->password, jaas_option(module, "password"));
+}
+
 bool scram_users_find(const struct node *n, const struct image *image, struct scram_exchange *x)
 {
     const struct user_scram_credential_record *r =
         scram_user_stored(image, x->username, scram_type(x->mechanism));
-    const struct initial_user *initial = r != NULL || has_marker(image, x->username, x->mechanism)
-                                             ? NULL
-                                             : initial_find(n->sasl, x->username, x->mechanism);
+    const struct initial_user *initial = initial_in_force(n, image, x);
     size_t len = crypto_hash_bytes(scram_hash(x->mechanism));
 
     if (initial != NULL) {

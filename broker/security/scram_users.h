@@ -3,7 +3,8 @@
  * Credentials are stored in the metadata. Weir has no format step that could put the first credentials there, so a node also has
  * initial users. These are the users in weir.sasl.scram.initial.users, and the user that the node itself logs in with. The node
  * accepts them from its settings until the metadata has them, which covers the time before the cluster has formed. The node asks the
- * controller to store them (credential_maintenance.h), and they then become ordinary users.
+ * controller to store them (credential_maintenance.h), and they then become ordinary users. A node with a new disk
+ * first finds out whether the cluster has them already; see EMPTY in peer_login.h.
  *
  * Each initial credential is stored only once, so that a deleted user does not come back at the next startup. A marker records that it
  * was stored. The marker is a credential record with the same name and the negated mechanism number, which no login or API can reach.
@@ -31,6 +32,10 @@ bool scram_users_find(const struct node *n, const struct image *image, struct sc
  * same at every attempt and on every node. `image` may be NULL. */
 enum err scram_users_decoy(const struct node *n, const struct image *image,
                            struct scram_exchange *x);
+/* True if this login is checked against the password that the node itself uses, according to the listener's JAAS entry (may be NULL).
+ * Unlike other initial passwords, that one is known to be current. */
+bool scram_users_is_own_login(const struct node *n, const struct image *image,
+                              const struct scram_exchange *x, const struct jaas_module *module);
 
 /* The stored credential, or NULL. */
 const struct user_scram_credential_record *scram_user_stored(const struct image *image,

@@ -18,6 +18,7 @@ from tls_node import AUTHORIZER
 
 CATCHES_UP = "receiving metadata on a connection to a node that cannot be verified yet"
 FAILURE_BURST = 20
+METADATA_REQUEST = bytes.fromhex("0000000e 0003 0000 00000001 ffff 00000000")
 SMALL = {"offsets.topic.num.partitions": 1, "weir.audit.enable": "false"}
 
 
@@ -159,6 +160,71 @@ def a_node_that_is_behind_does_not_refuse_users():
             assert Api(port, basic(user, "wrong")).raw("GET", "/api/v1/session")[0] == 401
 
 
+def start_alone_with_an_empty_disk(cluster):
+    """Pauses the other nodes, so that the last one stays empty."""
+    *others, last = cluster.members
+    replace_disk(last)
+    for member in others:
+        member.process.send_signal(signal.SIGSTOP)
+    last.begin()
+    until(lambda: last.logged().count("ready in") == 2, "the empty node listens")
+
+
+def resume_and_rejoin(cluster):
+    for member in cluster.members[:-1]:
+        member.process.send_signal(signal.SIGCONT)
+    until(lambda: cluster.members[-1].serving() == 2, "the empty node rejoins")
+
+
+def an_initial_password_does_not_return_with_a_new_disk():
+    with TlsCluster(3) as cluster:
+        first, _, third = cluster.members
+        with_scram(cluster, "ann")
+        cluster.set({**voters(cluster.members), **jaas("node", "node")})
+        port = free_port()
+        third.settings["weir.http.listener"] = f"127.0.0.1:{port}"
+        cluster.start()
+        until(lambda: "ann" in cluster.weir(first, "user", "list"), "the user is stored")
+        cluster.weir(first, "user", "password", "ann", stdin="changed\n")
+        start_alone_with_an_empty_disk(cluster)
+        assert login_at(third, "ann", "ann") == "closed"
+        assert Api(port, basic("ann", "ann")).raw("GET", "/api/v1/session")[0] == 503
+        with SaslClient(third.address("INTERNAL")) as early:  # it might be a node of a new cluster
+            early.scram("ann", "ann")
+            resume_and_rejoin(cluster)
+            early.socket.sendall(METADATA_REQUEST)
+            assert early.socket.recv(1) == b""
+        until(lambda: login_at(third, "ann", "ann") == "refused", "the refusal")
+        assert login_at(third, "ann", "changed") == "accepted"
+
+
+def an_empty_node_waits_for_the_acls_if_nodes_are_no_super_users():
+    """The cluster forms by the default rule. Later an ACL excludes the fourth certificate, whose node then dials the empty one."""
+    with TlsCluster(4) as cluster:
+        first, second, stranger, last = cluster.members
+        founders = [first, second, last]
+        cluster.set({**SMALL, **protocols(CLIENT="SSL", INTERNAL="SSL", CONTROLLER="SSL"), "ssl.client.auth": "required",
+                     "authorizer.class.name": AUTHORIZER, "super.users": "User:CN=admin", "allow.everyone.if.no.acl.found": "true"})
+        for member in cluster.members:
+            member.listen("CLIENT", "INTERNAL", "CONTROLLER")
+            member.settings.update(broker_settings(cluster.ca.issue(f"n{member.number}")))
+        cluster.set({**voters(founders), "ssl.endpoint.identification.algorithm": ""})
+        cluster.client.update({**broker_settings(cluster.ca.issue("admin")), "ssl.endpoint.identification.algorithm": ""})
+        cluster.start(founders)
+        cluster.weir(first, "acl", "add", "User:*", "--operation", "ClusterAction", "--cluster")
+        cluster.weir(first, "acl", "add", f"User:CN=n{stranger.number}", "--operation", "ClusterAction", "--cluster", "--deny")
+        stranger.settings["process.roles"] = "broker"
+        stranger.listen("CLIENT", "INTERNAL")
+        stranger.begin()
+        until(lambda: "without ClusterAction" in last.logged(), "the refusal")
+        start_alone_with_an_empty_disk(cluster)
+        stranger.process.send_signal(signal.SIGCONT)
+        until(lambda: "has no metadata to verify" in stranger.logged() or "connected to a node" in stranger.logged(), "an answer")
+        resume_and_rejoin(cluster)
+        assert "connected to a node" not in stranger.logged()
+        cluster.check_replication(founders)
+
+
 def dedicated_controllers_with_one_user_each():
     with TlsCluster(4) as cluster:
         controllers, broker = cluster.members[:3], cluster.members[3]
@@ -207,6 +273,7 @@ def a_node_that_lost_its_right_stays_out():
 tests = Tests()
 for case in (cluster_action_by_acl_with_mutual_tls, an_empty_node_does_not_take_missing_acls_for_permission,
              the_password_changed_while_a_node_was_down, a_node_that_is_behind_does_not_refuse_users,
+             an_initial_password_does_not_return_with_a_new_disk, an_empty_node_waits_for_the_acls_if_nodes_are_no_super_users,
              dedicated_controllers_with_one_user_each, a_node_that_lost_its_right_stays_out):
     if not certificates.available():
         tests.skip(case.__name__, "openssl is not installed")
