@@ -11,10 +11,10 @@
 #include "schema/list_groups.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
+#include "tools/cli/cli_regex.h"
 #include "tools/client/share_member.h"
 
 #include <fnmatch.h>
-#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -164,8 +164,10 @@ static int chosen_init(struct cli *c, struct bytes one, struct chosen *out)
     out->regexes = ARENA_ARRAY(c->arena, regex_t, count);
     for (int i = 0; i < count && out->regexes != NULL; i++) {
         (void)cli_value_at(c, CLI_OPT_REGEX, i, &text);
-        if (regcomp(&out->regexes[i], cli_cstr(c->arena, text), REG_EXTENDED | REG_NOSUB) != 0) {
-            return cli_fail(c, CLI_USAGE, "-r %.*s: not a regular expression", BYTES_ARG(text));
+        int exit = cli_regex_compile(c, "-r", text, &out->regexes[i]);
+
+        if (exit != CLI_OK) {
+            return exit;
         }
         out->regex_count++;
     }

@@ -212,9 +212,10 @@ static int take_regexes(struct consume *k)
     k->regexes = ARENA_ARRAY(c->arena, regex_t, c->value_count);
     for (; k->regexes != NULL && cli_value_at(c, CLI_OPT_REGEX, k->regex_count, &text);
          k->regex_count++) {
-        if (regcomp(&k->regexes[k->regex_count], cli_cstr(c->arena, text),
-                    REG_EXTENDED | REG_NOSUB) != 0) {
-            return cli_fail(c, CLI_USAGE, "-r %.*s: not a regular expression", BYTES_ARG(text));
+        int exit = cli_regex_compile(c, "-r", text, &k->regexes[k->regex_count]);
+
+        if (exit != CLI_OK) {
+            return exit;
         }
     }
     return c->argument_count + k->regex_count > 0

@@ -6,9 +6,9 @@
 
 #include "schema/delete_topics.h"
 #include "tools/admin/cluster.h"
+#include "tools/cli/cli_regex.h"
 
 #include <fnmatch.h>
-#include <regex.h>
 #include <stdlib.h>
 
 enum { VERSION_WITH_TOPIC_IDS = 6 };
@@ -63,12 +63,15 @@ static int match_regex(struct deletion *d, struct bytes text)
     regex_t regex;
 
     /* Reject an empty regex. It matches every topic, and usually comes from an unset shell variable. */
-    if (text.len == 0 ||
-        regcomp(&regex, cli_cstr(d->cli->arena, text), REG_EXTENDED | REG_NOSUB) != 0) {
-        return cli_fail(d->cli, CLI_USAGE, "-r '%.*s': not a regular expression", BYTES_ARG(text));
+    if (text.len == 0) {
+        return cli_fail(d->cli, CLI_USAGE, "-r '': not a regular expression");
     }
-    int exit = match(d, text, &regex);
-    regfree(&regex);
+    int exit = cli_regex_compile(d->cli, "-r", text, &regex);
+
+    if (exit == CLI_OK) {
+        exit = match(d, text, &regex);
+        regfree(&regex);
+    }
     return exit;
 }
 

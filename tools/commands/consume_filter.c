@@ -21,12 +21,10 @@ int consume_filter_init(struct consume *k)
     if (cli_value_at(c, CLI_OPT_GREP, 1, &second)) {
         return cli_fail(c, CLI_USAGE, "--grep can be given only once; write alternatives as 'a|b'");
     }
-    if (regex.at != NULL &&
-        regcomp(&k->grep, cli_cstr(c->arena, regex), REG_EXTENDED | REG_NOSUB) != 0) {
-        return cli_fail(c, CLI_USAGE, "--grep %.*s: not a regular expression", BYTES_ARG(regex));
-    }
-    k->has_grep = regex.at != NULL;
-    return CLI_OK;
+    int exit = regex.at == NULL ? CLI_OK : cli_regex_compile(c, "--grep", regex, &k->grep);
+
+    k->has_grep = regex.at != NULL && exit == CLI_OK;
+    return exit;
 }
 
 void consume_filter_deinit(struct consume *k)

@@ -13,11 +13,10 @@
 #pragma once
 
 #include "tools/cli/cli.h"
+#include "tools/cli/cli_regex.h"
 #include "tools/client/consumer.h"
 #include "tools/client/group_session.h"
 #include "tools/registry/record_decoder.h"
-
-#include <regex.h>
 
 /* A set of partitions of one topic, and the reader for them. Partitions that are added to the topic later get a new source. */
 struct consume_source {
