@@ -8,7 +8,7 @@
 # The SQS and SNS APIs are at http://localhost:9324, 9325 and 9326, and for containers at http://weir-1:9324 and so on.
 # Containers in the same network connect to weir-1:9092, weir-2:9092 and weir-3:9092.
 # The ports are published on the host's loopback only. For clients on other machines, set WEIR_HOST to the name or address by which
-# they reach this machine. Anyone who can reach it can then read and delete everything.
+# they reach this machine. Anyone who can reach its ports 9092-9094, 8081-8083 or 9324-9326 can then read and delete data.
 name: weir
 
 x-node: &node
