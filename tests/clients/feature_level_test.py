@@ -12,7 +12,7 @@ import tempfile
 from ask import Client
 from joining import Joining, nodes_of, refusal, voters
 from node import CLI, WAIT_S, WEIR, Tests, run, until
-from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
+from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0, LEVEL_1
 
 HOLD = ["--set", "weir.feature.level.max=0"]
 
@@ -116,7 +116,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
         tests.test(a_single_node_is_at_its_level_at_once, folder)
         tests.test(a_node_that_is_down_holds_the_level, folder)
-        for old, old_level in (LEVEL_0, 0), (LAST, LAST_LEVEL):
+        for old, old_level in (LEVEL_0, 0), (LEVEL_1, 1), (LAST, LAST_LEVEL):
             if old:
                 tests.test(an_upgrade_can_be_rolled_back_until_the_level_rises, folder, old, old_level)
             else:

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""A node of the last release and nodes of this build get each other's counters for the console."""
+"""A node of an earlier release and nodes of this build get each other's counters for the console."""
 from cluster import Cluster
 from http_api import Api
 from node import Tests, free_port, until
-from releases import LAST
+from releases import LAST, LEVEL_1
 
 
-def the_last_release_and_this_build_exchange_their_counters():
+def a_release_and_this_build_exchange_their_counters(binary):
     cluster, ports = Cluster(), [free_port(), free_port()]
-    cluster.members[0].binary = LAST
+    cluster.members[0].binary = binary
     for member, port in zip(cluster.members[:2], ports, strict=True):
         member.set(f"weir.http.listener=127.0.0.1:{port}")
     with cluster:
@@ -19,10 +19,11 @@ def the_last_release_and_this_build_exchange_their_counters():
 
 def main():
     tests = Tests()
-    if LAST:
-        tests.test(the_last_release_and_this_build_exchange_their_counters)
-    else:
-        tests.skip(the_last_release_and_this_build_exchange_their_counters.__name__, "the last release was not built")
+    for binary in LAST, LEVEL_1:
+        if binary:
+            tests.test(a_release_and_this_build_exchange_their_counters, binary)
+        else:
+            tests.skip(a_release_and_this_build_exchange_their_counters.__name__, "the release was not built")
     tests.end()
 
 

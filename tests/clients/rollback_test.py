@@ -9,7 +9,7 @@ import subprocess
 import runbook
 from cluster import NODES, Cluster, create, wait_for_replicas
 from node import CLI, WAIT_S, WEIR, Tests, until
-from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0
+from releases import LAST, LAST_LEVEL, LATEST_LEVEL, LEVEL_0, LEVEL_1
 from runbook import Machines
 
 PAGE = runbook.PAGE.with_name("upgrades.md")
@@ -71,8 +71,9 @@ def readiness_of_an_old_node_follows_the_replicas():
 
 
 tests = Tests()
-if LAST and LEVEL_0:
+if LAST and LEVEL_1 and LEVEL_0:
     tests.test(an_upgrade_is_rolled_back, LAST, LAST_LEVEL)
+    tests.test(an_upgrade_is_rolled_back, LEVEL_1, 1)
     tests.test(an_upgrade_is_rolled_back, LEVEL_0, 0)
     tests.test(readiness_of_an_old_node_follows_the_replicas)
 else:

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Three nodes of an older build are replaced one by one by this one, under a librdkafka producer and a group that commits. In
 between, nodes of both builds elect leaders, make topics and move partitions together. Nothing is lost, no client has an error.
-The old nodes start on an archive that their release wrote: the last release on a secured cluster with queues. Its content is
+The old nodes start on an archive of a release: from feature level 1 on, that of a secured cluster with queues. Its content is
 checked after every step, and each step commits a transaction that was begun before it.
 
-    WEIR_OLD=path/to/the/last/release WEIR_LEVEL_0=path/to/29774cf upgrade_test.py [records]
+    WEIR_OLD=path/to/the/last/release WEIR_LEVEL_1=path/to/675b5c4 WEIR_LEVEL_0=path/to/29774cf upgrade_test.py [records]
 
-A release without a binary is skipped. `tools/dev suite upgrade` builds both and runs this test with them.
+A release without a binary is skipped. `tools/dev suite upgrade` builds them and runs this test with them.
 """
 import os
 import pathlib
@@ -17,7 +17,7 @@ from ask import Client, Refused, accept, patiently
 from cli import OK, attempt, retry
 from cluster import NODES, create, wait_for_replicas
 from node import WEIR, Tests, until
-from releases import LAST, LATEST_LEVEL, LEVEL_0
+from releases import LAST, LATEST_LEVEL, LEVEL_0, LEVEL_1
 from replicas import move, write_meanwhile
 from transaction_client import Producer, repeat
 from writer import RDKAFKA
@@ -43,9 +43,9 @@ def commit(cluster, offset):
     raise Refused("NOT_COORDINATOR", f"no node says that it coordinates: {found}")  # it has moved between the questions
 
 
-def kept_by_last_release(cluster):
-    """Returns the partitions that a node of the last release leads although it is not their preferred replica."""
-    old = {member.number for member in cluster.members if member.binary == LAST}
+def kept_by_675b5c4(cluster):
+    """Returns the partitions that a node of 675b5c4 leads although it is not their preferred replica."""
+    old = {member.number for member in cluster.members if member.binary == LEVEL_1}
     with Client(cluster.members[0].at) as client:
         topics = client.call("metadata", 12, topics=None)["topics"]
     return [{"topic": t["name"], **p} for t in topics for p in t["partitions"] if p["leader_id"] in old - {p["replica_nodes"][0]}]
@@ -58,10 +58,10 @@ def balance(cluster):
     if attempt(cluster.at, *command).returncode == OK:
         return
     attempt(cluster.at, *command, "--timeout", "30")  # outlasts the controller's wait, so that slow transfers finish
-    kept = kept_by_last_release(cluster)
+    kept = kept_by_675b5c4(cluster)
     for member in cluster.members:
         if waiting := [p for p in kept if p["replica_nodes"][0] == member.number]:
-            print(f"restarting node {member.number}, because the last release does not transfer {waiting}")
+            print(f"restarting node {member.number}, because 675b5c4 does not transfer {waiting}")
             member.stop()
             member.start()
     retry(cluster.at, *command)
@@ -104,13 +104,13 @@ def replace_one_by_one(cluster, count, check_more=lambda cluster: None):
     until(lambda: format_4.feature_level(three_nodes.AnyNode(cluster)) == LATEST_LEVEL)
 
 
-def a_cluster_at_level_0_is_upgraded(count):
-    with three_nodes.unpacked(format_3_cluster.ARCHIVE, binary=LEVEL_0) as cluster:
+def a_cluster_at_level_0_is_upgraded(binary, count):
+    with three_nodes.unpacked(format_3_cluster.ARCHIVE, binary=binary) as cluster:
         replace_one_by_one(cluster, count)
 
 
-def a_secured_cluster_with_queues_is_upgraded(count):
-    with format_4_secured.unpacked(LAST) as cluster:
+def a_secured_cluster_with_queues_is_upgraded(binary, count):
+    with format_4_secured.unpacked(binary) as cluster:
         replace_one_by_one(cluster, count, format_4_secured.check)
         format_4_secured.check(cluster)
         format_4_secured.finish_jobs(cluster)
@@ -119,9 +119,10 @@ def a_secured_cluster_with_queues_is_upgraded(count):
 def main():
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 50000
     tests = Tests()
-    for test, binary in (a_secured_cluster_with_queues_is_upgraded, LAST), (a_cluster_at_level_0_is_upgraded, LEVEL_0):
+    for test, binary in ((a_secured_cluster_with_queues_is_upgraded, LAST), (a_secured_cluster_with_queues_is_upgraded, LEVEL_1),
+                         (a_cluster_at_level_0_is_upgraded, LEVEL_0)):
         if binary and os.path.exists(RDKAFKA):
-            tests.test(test, count)
+            tests.test(test, binary, count)
         else:
             tests.skip(test.__name__, "the earlier release was not built, or librdkafka is not installed")
     tests.end()

@@ -22,6 +22,7 @@ static void draw(struct world *w, void *state)
 
     l->next_limit = world_has(w, "level_0")                       ? FEATURE_LEVEL_0
                     : world_option(w, "level_1", level_1_percent) ? FEATURE_LEVEL_1
+                    : world_option(w, "level_4", 15)              ? FEATURE_LEVEL_4
                                                                   : FEATURE_LEVEL_LATEST;
     l->is_raised = l->next_limit < FEATURE_LEVEL_LATEST && world_option(w, "level_raised", 75);
     l->holder = world_any_broker(w);
