@@ -2,9 +2,10 @@
 """tools/run_tests.py: runs the test programs of a build in parallel; `tools/dev test` calls it.
 
     tools/run_tests.py BUILD [FILTER]             run the tests whose name contains FILTER
-    tools/run_tests.py --thorough BUILD [FILTER]  the same with more simulator seeds
     tools/run_tests.py --targets BUILD [FILTER]   print the build targets that they need
     tools/run_tests.py --unit-files BUILD FILTER  print the unit test files that they need, separated by |
+
+WEIR_DEPTH=ci adds the simulator runs that find the planted bugs, and WEIR_DEPTH=thorough also triples the seeds.
 
 There are two kinds of step. A foreground step (scripts that drive real brokers, unit tests) has timeouts and suffers when it gets
 no CPU; another one starts whenever the running ones leave enough CPU unused. A background step (simulators, fuzz inputs) runs at
@@ -29,6 +30,8 @@ from pathlib import Path
 
 CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.MULTILINE)
 STEP_SECONDS_MAX = 1500
+BACKGROUND_SECONDS_MAX = 4500  # such a step gets little CPU time until the foreground steps have ended
+DEPTHS = "usual", "ci", "thorough"
 FOREGROUND_PER_CORE_MAX = 4
 BUSY_SHARE_MAX = 0.8  # of all cores, used at normal priority; above it no further foreground step starts
 ADMISSION_SECONDS, POLL_SECONDS, PROGRESS_SECONDS = 1.0, 0.05, 30
@@ -79,18 +82,25 @@ def scenarios_of_planted_bugs() -> str:
     return ",".join(sorted({head[1].strip() for head in heads if head}))
 
 
-def background_steps(build: Path, text: str, factor: int) -> list[Step]:
+def background_steps(build: Path, text: str, depth: str) -> list[Step]:
     def program(name: str, target: str, *arguments: object, kind: str = "debug") -> Step:
         return Step(name, [str(build / kind / target), *map(str, arguments)], [target])
 
+    def chosen_runs(which: str, *targets: str) -> Step:
+        return Step(f"sim-{which}", [sys.executable, "tests/sim/runs.py", which, str(build / "fast")], list(targets))
+
+    factor = THOROUGH_FACTOR if depth == "thorough" else 1
     sanitized_seeds, seeds, events = factor * SANITIZED_SIM_SEEDS, factor * SIM_SEEDS, factor * SIM_EVENTS
     steps = [program("raft-sim-sanitized", "weir_raft_sim", "--seeds", 1, SANITIZED_RAFT_SEEDS),
              program("raft-sim", "weir_raft_sim", "--seeds", 1 + SANITIZED_RAFT_SEEDS, RAFT_SEEDS, kind="fast"),
              program("sim-sanitized", "weir_sim", "--seeds", 1, sanitized_seeds, "--events", events),
              program("sim", "weir_sim", "--seeds", 1 + sanitized_seeds, seeds, "--events", events,
-                     "--except", scenarios_of_planted_bugs(), kind="fast"),
+                     "--except", "" if depth == "usual" else scenarios_of_planted_bugs(), kind="fast"),
+             chosen_runs("parts", "weir_sim"),
              program("raft-scenarios", "weir_raft_scenarios", *sorted(Path("tests/raft/scenarios").glob("*.txt"))),
              program("vectors", "weir_vectors")]
+    if depth != "usual":
+        steps.append(chosen_runs("planted", "weir_sim", "weir_raft_sim"))
     for source in sorted(Path("tests/fuzz").glob("*_fuzz.c")):
         name = source.name.removesuffix("_fuzz.c")
         corpus = Path("tests/fuzz/corpus", name)
@@ -235,7 +245,7 @@ class Run:
             if pid != 0:
                 self.running.remove(step)
                 self.report(step, os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime)
-            elif time.monotonic() - step.started > STEP_SECONDS_MAX:
+            elif time.monotonic() - step.started > (STEP_SECONDS_MAX if step.foreground else BACKGROUND_SECONDS_MAX):
                 os.killpg(step.pid, signal.SIGKILL)
 
     def complete(self) -> Totals:
@@ -266,14 +276,16 @@ def summarise(totals: Totals, run: Run) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--thorough", action="store_true")
     parser.add_argument("--targets", action="store_true")
     parser.add_argument("--unit-files", action="store_true")
     parser.add_argument("build", type=Path)
     parser.add_argument("filter", nargs="?", default="")
     options = parser.parse_args()
     build = options.build.resolve()
-    steps = background_steps(build, options.filter, THOROUGH_FACTOR if options.thorough else 1) + foreground_steps(build, options.filter)
+    depth = os.environ.get("WEIR_DEPTH") or "usual"
+    if depth not in DEPTHS:
+        parser.error(f"WEIR_DEPTH must be one of {', '.join(DEPTHS)}")
+    steps = background_steps(build, options.filter, depth) + foreground_steps(build, options.filter)
     if options.unit_files:
         print("|".join(test_files("unit", options.filter)))
         return 0

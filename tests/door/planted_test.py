@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tests/door/planted_test.py: every planted bug still applies to the tree.
+"""tests/door/planted_test.py: every planted bug still applies to the tree, and names a run for CI.
 
 tests/sim/planted.py takes too long for every test run, and a patch that no longer applies tests nothing.
 """
@@ -18,6 +18,13 @@ def applies(patch):
     return done.returncode == 0
 
 
-results = [applies(patch) for patch in sorted(ROOT.glob("tests/*/planted/*.patch"))]
+def has_run(patch):
+    found = "\n# run: --seed " in patch.read_text()
+    if not found:
+        print(f"{patch.relative_to(ROOT)} names no run. Find one with tests/sim/planted.py --record.")
+    return found
+
+
+results = [applies(patch) and has_run(patch) for patch in sorted(ROOT.glob("tests/*/planted/*.patch"))]
 print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
 sys.exit(0 if results and all(results) else 1)

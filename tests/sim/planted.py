@@ -4,47 +4,38 @@
     tests/sim/planted.py                    every planted bug
     tests/sim/planted.py commit session     those whose name holds one of the words
     tests/sim/planted.py --raft             bugs of the Raft core: weir_raft_sim, tests/raft/planted
-    --seeds N      give up after so many seeds of a scenario (default 1000; with --raft 10000)
+    --record       if a bug's run does not find it, search for a seed that does, and write it into the patch
+    --seeds N      give up that search after so many seeds (default 1000; with --raft 10000)
     --build DIR    keep the copy of the tree and its build there, for the next time
 
-Each NAME.patch plants one bug in a copy of the tree; its first lines say what it breaks and what is to find it: a
-scenario, or laws (tests/raft/check.h). The copy is built with sanitizers and the simulator runs, seed after seed, until
-one fails. Prints for each bug the seed that found it, the check that failed and the time it took. Exits 1 if one is not
-found or no longer applies, or if the tree without any bug fails.
+Each NAME.patch plants one bug in a copy of the tree. Its first lines say what it breaks, which scenario or laws
+(tests/raft/check.h) find it, and the options of a run that does. CI repeats those runs without the bugs (runs.py), so the
+copy is built like CI's simulator. A bug counts as found if its run fails with the bug and passes without it.
+The last line is "N passed, N failed".
 """
 import argparse
 import os
 import re
 import shutil
-import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
+
+from runs import planted_run
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-FIRST_SEEDS, SOUND_SEEDS = 4, 40
-HEADS = r"^# (breaks|found by): (.*)$"
 
 
 class Simulator:
-    """Which program plays the seeds, what is planted, and what a run of it plays."""
+    """Which program runs the seeds, and where its planted bugs are."""
 
     def __init__(self, raft):
         self.program = "weir_raft_sim" if raft else "weir_sim"
         self.folder = os.path.join(ROOT, "tests", "raft" if raft else "sim", "planted")
         self.seeds_max = 10000 if raft else 1000
-        self.scenarios = not raft
-
-    def arguments(self, head):
-        return [head["found by"]] if self.scenarios else []
-
-    def plays(self, head):
-        return head["found by"] if self.scenarios else self.program
-
-    def failed(self, line):
-        return re.match(r"FAILED \S+ seed (\d+)" if self.scenarios else r"FAILED seed (\d+)", line)
 
 
 def run(command, **more):
@@ -86,63 +77,61 @@ def build(tree, directory, sim):
     return run(["nice", "ninja", "-C", directory, sim.program], cwd=tree)
 
 
-def head_of(patch):
-    with open(patch) as f:
-        text = f.read()
-    return {key: value.strip() for key, value in re.findall(HEADS, text, re.M)}
-
-
 def why_of(lines):
     """The line that says what failed."""
     for pattern in (r"^law |^assertion failed", r"\.[ch]:\d+:|ERROR|signal"):
         for line in lines:
             if re.search(pattern, line):
                 return line
-    return lines[-1]
+    return lines[-1] if lines else "no output"
 
 
-def find(directory, sim, head, seeds_max):
-    """(seed, what failed), or None."""
-    first, count = 1, FIRST_SEEDS
-    while first <= seeds_max:
-        count = min(count, seeds_max - first + 1)
-        done = run(["nice", os.path.join(directory, sim.program), *sim.arguments(head),
-                    "--seeds", str(first), str(count)])
-        if done.returncode != 0:
-            lines = done.stdout.splitlines()
-            for at, line in enumerate(lines):
-                found = sim.failed(line)
-                if found:
-                    return int(found.group(1)), why_of(lines[:at + 1]).strip()[:150]
-            return first, (lines or ["?"])[-1]
-        first, count = first + count, count * 2
+def failure(program, arguments):
+    """What failed, or None."""
+    done = run(["nice", program, *arguments])
+    return why_of(done.stdout.splitlines()).strip()[:150] if done.returncode != 0 else None
+
+
+def find(program, recorded, seeds_max):
+    """Tries the recorded run, and then the same with other seeds. Returns the first that finds the bug and what failed, or None."""
+    for seed in dict.fromkeys([recorded.seed, *range(1, seeds_max + 1)]):
+        attempt = recorded._replace(seed=seed)
+        if why := failure(program, attempt.arguments()):
+            if not (anyway := failure(program + ".intact", attempt.arguments())):
+                return attempt, why
+            print(f"fails without any bug: {attempt}\n    {anyway}")
+            return None
     return None
 
 
+def record(patch, found):
+    line = " ".join(["# run: --seed", str(found.seed), *found.options])
+    patch.write_text(re.sub(r"^(# found by: .*\n)(# run: .*\n)?", rf"\1{line}\n", patch.read_text(), count=1, flags=re.M))
+
+
 def plant(tree, directory, sim, patch, seeds_max):
-    """The seconds it took to find the bug, or None."""
-    name, head = os.path.basename(patch)[:-len(".patch")], head_of(patch)
-    command = ["patch", "-p1", "--no-backup-if-mismatch", "-i", patch]
+    """True if the bug was found. With `seeds_max` 0, only its recorded run is tried."""
+    command = ["patch", "-p1", "--force", "--no-backup-if-mismatch", "-i", str(patch)]
     applies = run([*command, "--dry-run"], cwd=tree)
     if applies.returncode != 0:
-        print(f"{name}: does not apply any more\n{applies.stdout}")
-        return None
+        print(f"{patch.stem}: does not apply any more\n{applies.stdout}")
+        return False
     must(command, cwd=tree)
     built = build(tree, directory, sim)
-    found, took = None, 0.0
+    found, start = None, time.monotonic()
     if built.returncode != 0:
-        print(f"{name}: does not build\n{built.stdout[-2000:]}")
+        print(f"{patch.stem}: does not build\n{built.stdout[-2000:]}")
+    elif found := find(os.path.join(directory, sim.program), planted_run(patch), seeds_max):
+        print(f"{patch.stem}: found by seed {found[0].seed} in {time.monotonic() - start:.1f} s\n    {found[1]}")
+        if seeds_max > 0:
+            record(patch, found[0])
+    elif seeds_max > 0:
+        print(f"{patch.stem}: NOT FOUND by {seeds_max} seeds in {time.monotonic() - start:.1f} s")
     else:
-        start = time.monotonic()
-        found = find(directory, sim, head, seeds_max)
-        took = time.monotonic() - start
-        if found:
-            print(f"{name}: found by seed {found[0]} of {sim.plays(head)} in {took:.1f} s\n    {found[1]}")
-        else:
-            print(f"{name}: NOT FOUND by {seeds_max} seeds of {sim.plays(head)} in {took:.1f} s")
+        print(f"{patch.stem}: NOT FOUND by its run. Use --record to search for another seed.")
     sys.stdout.flush()
     must([*command, "-R"], cwd=tree)
-    return took if found else None
+    return found is not None
 
 
 def prepare(home, sim):
@@ -150,46 +139,33 @@ def prepare(home, sim):
     tree, directory = os.path.join(home, "tree"), os.path.join(home, "build")
     os.makedirs(tree, exist_ok=True)
     copy_tree(tree)
-    must(["cmake", "-S", tree, "-B", directory, "-G", "Ninja", "-DWEIR_SANITIZE=address,undefined",
-          "-DWEIR_TEST_HOOKS=ON"])
+    must(["cmake", "-S", tree, "-B", directory, "-G", "Ninja", "-DCMAKE_C_FLAGS=-g0", "-DWEIR_WERROR=OFF"])
     built = build(tree, directory, sim)
     if built.returncode != 0:
         sys.exit(built.stdout[-4000:])
+    program = os.path.join(directory, sim.program)
+    shutil.copy(program, program + ".intact")
     return tree, directory
 
 
-def sound(directory, sim, heads):
-    """How many scenarios fail without any bug."""
-    wrong = 0
-    for head in {sim.plays(h): h for h in heads}.values():
-        failed = find(directory, sim, head, SOUND_SEEDS)
-        if failed:
-            print(f"without any bug: seed {failed[0]} of {sim.plays(head)} fails: {failed[1]}")
-            wrong += 1
-    return wrong
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("words", nargs="*")
     parser.add_argument("--raft", action="store_true")
+    parser.add_argument("--record", action="store_true")
     parser.add_argument("--seeds", type=int)
-    parser.add_argument("--build")
+    parser.add_argument("--build", type=os.path.abspath)
     options = parser.parse_args()
     sim = Simulator(options.raft)
     home = options.build or tempfile.mkdtemp(prefix="weir-planted-")
     tree, directory = prepare(home, sim)
-    patches = [os.path.join(sim.folder, n) for n in sorted(os.listdir(sim.folder)) if n.endswith(".patch")]
-    patches = [p for p in patches
-               if not options.words or any(w in os.path.basename(p) for w in options.words)]
-    wrong = sound(directory, sim, [head_of(p) for p in patches])
-    took = [plant(tree, directory, sim, p, options.seeds or sim.seeds_max) for p in patches]
-    found = [seconds for seconds in took if seconds is not None]
-    print(f"{len(patches)} planted, {len(took) - len(found)} not found; "
-          f"found in {statistics.median(found or [0]):.1f} s (median), {max(found, default=0):.1f} s at most")
+    patches = [p for p in sorted(Path(sim.folder).glob("*.patch")) if not options.words or any(w in p.name for w in options.words)]
+    seeds_max = (options.seeds or sim.seeds_max) if options.record else 0
+    found = sum(plant(tree, directory, sim, p, seeds_max) for p in patches)
     if not options.build:
         shutil.rmtree(home)
-    return 1 if wrong or len(found) < len(took) else 0
+    print(f"{found} passed, {len(patches) - found} failed")
+    return 0 if 0 < found == len(patches) else 1
 
 
 sys.exit(main())
