@@ -2,7 +2,8 @@
 #
 #   weir_env_sim   the library: base/env.h for many nodes in one thread, trouble, toys; stands on base alone
 #   weir_sim       main.c, the scenarios (*_scenario.c) and what they share; sees every module
-file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/sim/*.c ${CMAKE_SOURCE_DIR}/tests/sim/everything/*.c)
+file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/sim/*.c ${CMAKE_SOURCE_DIR}/tests/sim/everything/*.c
+     ${CMAKE_SOURCE_DIR}/tests/sim/operator/*.c)
 set(sim_program ${sim_sources})
 set(sim_library "/(env_sim[^/]*|sim_[^/]*|nemesis|toy_client|toy_server)[.]c$")
 list(FILTER sim_sources INCLUDE REGEX ${sim_library})

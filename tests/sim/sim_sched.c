@@ -12,6 +12,7 @@
 #include "tests/sim/sim_mem.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 void sim_sched_init(struct sim_sched *q, struct sim_random random)
 {
@@ -41,11 +42,13 @@ void sim_sched_say(struct sim_sched *q, struct sim_what what, uint64_t a, uint64
     if (!q->trace) {
         return;
     }
+    /* Not through stdout, which command_run() redirects. */
     if (what.node == SIM_NODE_NONE) {
-        printf("%12" PRIu64 "  world    %s %" PRIu64 " %" PRIu64 "\n", q->now_us, what.name, a, b);
+        (void)dprintf(STDOUT_FILENO, "%12" PRIu64 "  world    %s %" PRIu64 " %" PRIu64 "\n",
+                      q->now_us, what.name, a, b);
     } else {
-        printf("%12" PRIu64 "  node %-3u %s %" PRIu64 " %" PRIu64 "\n", q->now_us, what.node,
-               what.name, a, b);
+        (void)dprintf(STDOUT_FILENO, "%12" PRIu64 "  node %-3u %s %" PRIu64 " %" PRIu64 "\n",
+                      q->now_us, what.node, what.name, a, b);
     }
 }
 

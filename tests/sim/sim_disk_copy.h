@@ -1,0 +1,11 @@
+/* tests/sim/sim_disk_copy.h: backups of simulated directories. The calls take no time, never fail, and are durable at once. */
+#pragma once
+
+#include "tests/sim/sim_disk.h"
+
+/* Like rm -rf. No process may have a file in it open. */
+void sim_disk_remove(struct sim_disk *d, const char *path);
+/* Replaces `to_dir` with a copy of `from_dir`, which must exist. Neither may contain the other. The copy has what reads see, so for a
+ * running node it is an atomic snapshot. */
+void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
+                   const char *to_dir);
