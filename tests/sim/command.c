@@ -152,6 +152,13 @@ static enum err send_and_count(struct env *e, int socket, const struct env_slice
     return result;
 }
 
+static void drop_line(void *context, const char *text, size_t len)
+{
+    (void)context;
+    (void)text;
+    (void)len;
+}
+
 /* Keeps the developer's variables from the command, and its signal handlers and log level from the simulator. */
 static int call_main(struct runner *r, char *line)
 {
@@ -169,6 +176,9 @@ static int call_main(struct runner *r, char *line)
     for (size_t i = 0; i < COUNT_OF(variables); i++) {
         (void)unsetenv(variables[i]);
     }
+    if (level == LOG_OFF) {
+        log_sink(drop_line, NULL);
+    }
     r->process->env.v = &r->functions;
     swap_streams(r);
     const int status = cli_main(&r->process->env, count, words);
@@ -179,6 +189,9 @@ static int call_main(struct runner *r, char *line)
     (void)signal(SIGINT, SIG_DFL);
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGPIPE, SIG_DFL);
+    if (level == LOG_OFF) {
+        log_sink(NULL, NULL);
+    }
     log_level_set(level);
     return status;
 }

@@ -183,13 +183,31 @@ void sim_tree_deinit(struct sim_tree *t)
     *t = (struct sim_tree){0};
 }
 
+/* Moves a place from a directory to its parent. The root is its own parent. */
+static void go_up(const struct sim_tree *t, struct sim_place *at)
+{
+    *at = (struct sim_place){.inode = at->dir == NULL ? t->root : at->dir};
+    list_for_each (&t->inodes, l) {
+        struct sim_inode *dir = CONTAINER_OF(l, struct sim_inode, link);
+
+        for (size_t i = 0; i < dir->now.len; i++) {
+            if (dir->now.at[i].inode == at->inode) {
+                at->dir = dir;
+                memcpy(at->name, dir->now.at[i].name, strlen(dir->now.at[i].name) + 1);
+            }
+        }
+    }
+}
+
 bool sim_tree_find(const struct sim_tree *t, const char *path, struct sim_place *out)
 {
     *out = (struct sim_place){.inode = t->root};
     for (const char *at = path; *at != '\0';) {
         size_t len = strcspn(at, "/");
 
-        if (len > 0 && !(len == 1 && at[0] == '.')) {
+        if (len == 2 && memcmp(at, "..", len) == 0 && out->inode != NULL && out->inode->is_dir) {
+            go_up(t, out);
+        } else if (len > 0 && !(len == 1 && at[0] == '.')) {
             if (out->inode == NULL || !out->inode->is_dir || len >= sizeof(out->name)) {
                 return false;
             }
