@@ -1,11 +1,14 @@
 /* protocol/registry/avro/avro_from_json.c: encodes JSON as a binary payload. README.md describes the notations.
  *
  * A union's branch is found by trying: first the branch that a wrapper names, then those that are normally shown as this kind of
- * JSON value, then the others. Nested unions can make that exponential, so the number of steps is limited. If no branch fits,
+ * JSON value, then the others. A double, and then a float, that would round the number comes last.
+ * Nested unions can make that exponential, so the number of steps is limited. If no branch fits,
  * the error is the one that was found deepest in the value.
  */
+#include "base/json_text.h"
 #include "protocol/registry/avro/avro_logical.h"
 #include "protocol/registry/avro/avro_path.h"
+#include "protocol/registry/json_number.h"
 #include "protocol/varint.h"
 
 #include <math.h>
@@ -21,6 +24,7 @@ enum {
     BYTES_PER_STEP = 8,
     CAUSE_BYTES_MAX = 128,
     FLOAT_TEXT_BYTES_MAX = 64,
+    LAST_ROUND = 3,
 };
 
 struct mismatch {
@@ -361,27 +365,11 @@ static enum err encode_bare(struct encoder *e, const struct avro_type *t,
     UNREACHABLE();
 }
 
-static bool resembles_number(struct bytes text)
-{
-    size_t digits = 0;
-
-    for (size_t i = 0; i < text.len; i++) {
-        bool is_digit = text.at[i] >= '0' && text.at[i] <= '9';
-
-        if (!is_digit && text.at[i] != '.' && (text.at[i] != '-' || i > 0)) {
-            return false;
-        }
-        digits += is_digit;
-    }
-    return digits > 0;
-}
-
-/* Encodes a value that has no wrapper. For a decimal, "12" could mean twelve or two bytes, and a wrong guess would go unnoticed. */
+/* Encodes a value that has no wrapper. For a decimal, a string could be an amount in some notation or the bytes, and a wrong guess would go unnoticed. */
 static enum err encode_unwrapped(struct encoder *e, const struct avro_type *t,
                                  const struct json_node *json)
 {
-    if (t->logical == AVRO_LOGICAL_DECIMAL && !e->is_default &&
-        resembles_number(json_tree_string(json))) {
+    if (t->logical == AVRO_LOGICAL_DECIMAL && !e->is_default && json->kind == JSON_KIND_STRING) {
         TRY(spend(e, json->text.len));
         return MISMATCH(e, "write a decimal without quotes, or its bytes as {\"%.*s\": \"...\"}",
                         BYTES_ARG(avro_excerpt(t->full_name)));
@@ -397,7 +385,23 @@ static const struct json_member *wrapper_member(const struct encoder *e,
                                                                                 : NULL;
 }
 
-/* The round in which a branch is tried: 0, 1, or -1 for never. A default takes the first branch that fits. */
+/* Would a float or a double be shown as this very number? */
+static bool keeps_number(const struct avro_type *t, const struct json_node *json)
+{
+    const double value = t->kind == AVRO_FLOAT ? to_float(json) : json_tree_to_double(json);
+    struct buf shown;
+
+    buf_init(&shown, FLOAT_TEXT_BYTES_MAX);
+    const bool keeps = isfinite(value) &&
+                       (t->kind == AVRO_FLOAT ? json_text_add_float(&shown, (float)value)
+                                              : json_text_add_double(&shown, value)) == OK &&
+                       json_number_compare(buf_view(&shown), json->text) == 0;
+
+    buf_deinit(&shown);
+    return keeps;
+}
+
+/* The round in which a branch is tried: 0 to LAST_ROUND, or -1 for never. A default takes the first branch that fits. */
 static int round_of(const struct encoder *e, const struct avro_type *t,
                     const struct json_node *json)
 {
@@ -405,6 +409,10 @@ static int round_of(const struct encoder *e, const struct avro_type *t,
 
     if (e->is_default) {
         return is_integer && !json->is_integer ? -1 : 0;
+    }
+    if (json->kind == JSON_KIND_NUMBER && (t->kind == AVRO_FLOAT || t->kind == AVRO_DOUBLE) &&
+        !keeps_number(t, json)) {
+        return t->kind == AVRO_FLOAT ? LAST_ROUND : LAST_ROUND - 1;
     }
     if (json->kind == avro_json_kind(t)) {
         return is_integer && json->kind == JSON_KIND_NUMBER && !json->is_integer ? 1 : 0;
@@ -433,7 +441,7 @@ static enum err try_branches(struct encoder *e, const struct avro_type *t,
         result = encode_bare(e, t->branches[named], &member->value);
         is_open = e->mismatch.is_open;
     }
-    for (int round = 0; round <= 1; round++) {
+    for (int round = 0; round <= (json->kind == JSON_KIND_NUMBER ? LAST_ROUND : 1); round++) {
         for (int32_t i = 0; i < t->names.count && result == ERR_MALFORMED; i++) {
             TRY(spend(e, 0));
             if (round_of(e, t->branches[i], json) != round) {
