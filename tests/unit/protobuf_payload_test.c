@@ -123,6 +123,29 @@ TEST(protobuf_names_the_message_of_a_payload)
     CHECK_BYTES_EQ(proto_from_json(arena, forwarder, ".p.W", "{}"), BYTES("\2\2"));
 }
 
+TEST(protobuf_reads_indexes_that_count_map_entries)
+{
+    const struct schema *s =
+        proto_parse(arena,
+                    PROTO3
+                    "message O { map<string, string> a = 1; map<string, string> b = 2;"
+                    "message Text { string s = 1; } message Number { int64 n = 1; }"
+                    "message Pair { int64 n = 1; int64 m = 2; } }",
+                    NULL);
+    struct bytes names[PROTOBUF_READINGS_MAX];
+
+    CHECK_OK(protobuf_format.validate(s, BYTES("\4\0\4\x0a\1x"), arena));
+    CHECK_BYTES_EQ(protobuf_format.record_name(s, BYTES("\4\0\4\x0a\1x")), BYTES("O.Text"));
+    CHECK_BYTES_EQ(protobuf_format.record_name(s, BYTES("\4\0\2\x0a\1x")), BYTES("O.Text"));
+    CHECK_EQ(protobuf_record_names(s, BYTES("\4\0\6\x08\1\x10\1"), names), 1);
+    CHECK_BYTES_EQ(names[0], BYTES("O.Pair"));
+    CHECK_EQ(protobuf_record_names(s, BYTES("\4\0\4\x08\1"), names), 2);
+    CHECK_BYTES_EQ(names[0], BYTES("O.Pair"));
+    CHECK_BYTES_EQ(names[1], BYTES("O.Number"));
+    proto_check_error(protobuf_format.validate(s, BYTES("\4\0\6\x0a\1x"), arena), ERR_MALFORMED,
+                      "expected int64");
+}
+
 struct conversion {
     const char *json;
     struct bytes payload;

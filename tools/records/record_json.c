@@ -55,6 +55,7 @@ static void print_schema(FILE *to, const char *name, const struct record_decoded
     print_member(to, "context", d->schema.context);
     print_member(to, "format", bytes_of(d->format));
     print_member(to, "message", d->schema.message);
+    print_member(to, "or_message", d->other_message);
     (void)fputc('}', to);
 }
 
@@ -264,7 +265,7 @@ static enum err take_schema_member(struct arena *arena, const char *name, struct
         out->context = text;
     } else if (strcmp(name, "message") == 0) {
         out->message = text;
-    } else if (strcmp(name, "format") != 0) {
+    } else if (strcmp(name, "format") != 0 && strcmp(name, "or_message") != 0) {
         return fail(ERR_MALFORMED, "a schema has no \"%s\"", name);
     }
     return OK;

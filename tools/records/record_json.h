@@ -23,8 +23,9 @@
 struct record_decoded {
     struct bytes json;
     struct schema_name schema;
-    const char *format; /* only printed */
-    struct bytes error; /* only printed: why there is no JSON */
+    const char *format;         /* only printed */
+    struct bytes error;         /* only printed: why there is no JSON */
+    struct bytes other_message; /* only printed: a Protobuf message that fits as well */
     bool is_raw; /* only parsed: the input has the bytes themselves, which must not be encoded */
 };
 

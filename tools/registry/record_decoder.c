@@ -31,7 +31,7 @@ struct side {
     struct buf json;
     uint64_t
         misses_paid_us[2]; /* by whether the identifier is likely: when the budget is full again */
-    bool has_reported[FAILURE_KINDS];
+    bool has_reported[FAILURE_KINDS], has_warned;
 };
 
 struct record_decoder {
@@ -104,6 +104,26 @@ static enum err add_length(struct arena *arena, struct bytes *payload)
     return OK;
 }
 
+/* The names are copied, because the next look-up may free the schema. */
+static void name_message(struct record_decoder *d, const struct part *p,
+                         const struct schema *schema, struct bytes payload)
+{
+    struct bytes names[PROTOBUF_READINGS_MAX];
+    const int32_t count = protobuf_record_names(schema, payload, names);
+
+    p->out->schema.message = arena_copy(&d->scratch, count > 0 ? names[0] : BYTES_NULL);
+    p->out->other_message = arena_copy(&d->scratch, count > 1 ? names[1] : BYTES_NULL);
+    if (count > 1 && !p->side->has_warned && d->cli->embedding == NULL) {
+        p->side->has_warned = true;
+        (void)cli_fail(d->cli, CLI_OK,
+                       "warning: %.*s: a %s is shown as %.*s, but may be %.*s\n  clients number "
+                       "nested messages differently next to a map; -o jsonl marks each such record "
+                       "with \"or_message\"",
+                       BYTES_ARG(p->topic), p->side->name, BYTES_ARG(names[0]),
+                       BYTES_ARG(names[1]));
+    }
+}
+
 static enum err convert(struct record_decoder *d, const struct part *p, const struct schema *schema)
 {
     const struct schema_format *format = schema->format;
@@ -115,8 +135,8 @@ static enum err convert(struct record_decoder *d, const struct part *p, const st
     TRY(format->to_json(schema, payload, &d->scratch, &p->side->json));
     p->out->json = buf_view(&p->side->json);
     p->out->format = format->name;
-    if (format == &protobuf_format) { /* the next look-up may free the schema */
-        p->out->schema.message = arena_copy(&d->scratch, format->record_name(schema, payload));
+    if (format == &protobuf_format) {
+        name_message(d, p, schema, payload);
     }
     return OK;
 }

@@ -190,6 +190,27 @@ static enum err load(struct record_check *c, const struct field *f,
     return e == OK ? OK : reject_for(c, f, e);
 }
 
+/* Of the messages that a Protobuf payload may be, the first whose subject has the schema; otherwise the first of all. */
+static struct bytes choose_message(const struct record_check *c, const struct field *f,
+                                   struct bytes payload)
+{
+    const struct record_check_options *o = &c->options;
+    struct bytes names[PROTOBUF_READINGS_MAX];
+    const int32_t count = protobuf_record_names(f->slot->parsed, payload, names);
+    struct stored_schema stored;
+
+    for (int32_t i = 0; count > 1 && i < count; i++) {
+        struct bytes alias = subject_name(o->topic, o->settings, f->is_key, names[i], o->scratch);
+
+        if (alias.at != NULL &&
+            find_in_subject(o->view.store, &f->wire,
+                            subject_follow_alias(o->view.store, alias, o->scratch), &stored)) {
+            return names[i];
+        }
+    }
+    return count > 0 ? names[0] : BYTES_NULL;
+}
+
 static enum err read_record_name(struct record_check *c, const struct field *f, struct bytes *out)
 {
     const struct schema *s = f->slot->parsed;
@@ -199,7 +220,8 @@ static enum err read_record_name(struct record_check *c, const struct field *f, 
     if (e != OK) {
         return reject_for(c, f, e);
     }
-    *out = s->format->record_name(s, payload);
+    *out = s->format == &protobuf_format ? choose_message(c, f, payload)
+                                         : s->format->record_name(s, payload);
     if (out->len == 0) {
         return reject_for(c, f,
                           fail(ERR_UNSUPPORTED, "%s, which the subject name strategy needs",
@@ -259,6 +281,18 @@ static enum err look_up(struct record_check *c, const struct field *f)
     return OK;
 }
 
+static bool may_be_message(const struct accepted_schema *a, struct bytes payload)
+{
+    struct bytes names[PROTOBUF_READINGS_MAX];
+
+    for (int32_t i = protobuf_record_names(a->parsed, payload, names); i > 0; i--) {
+        if (names[i - 1].at == a->record_name) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static inline bool is_accepted(const struct record_check *c, const struct field *f)
 {
     const struct accepted_schema *a = f->slot;
@@ -271,7 +305,7 @@ static inline bool is_accepted(const struct record_check *c, const struct field 
     }
     return a->record_name == NULL ||
            (wire_format_payload(&f->wire, &protobuf_format, c->options.scratch, &payload) == OK &&
-            protobuf_format.record_name(a->parsed, payload).at == a->record_name);
+            may_be_message(a, payload));
 }
 
 static inline enum err check_data(struct record_check *c, const struct field *f)

@@ -56,35 +56,6 @@ const struct protobuf_type *protobuf_indexed_scope(const struct protobuf_file *f
     return &file->top;
 }
 
-enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *payload,
-                               const struct protobuf_type **out)
-{
-    struct varint_reader r = protobuf_reader_of(*payload);
-    const struct protobuf_type *scope = protobuf_indexed_scope(file);
-    int32_t count = 0, index = 0;
-
-    if (!varint_take(&r, &count) || count < 0) {
-        return fail(ERR_MALFORMED,
-                    "the message indexes after the schema id are missing or invalid");
-    }
-    for (int32_t level = 0; level < MAX(count, 1); level++) {
-        if (count > 0 && !varint_take(&r, &index)) {
-            return fail(ERR_MALFORMED, "the message indexes after the schema id are truncated");
-        }
-        /* Confluent counts only the declared messages. Clients that count in a compiled descriptor include map entries. */
-        struct protobuf_list messages =
-            index < scope->explicit_messages.count ? scope->explicit_messages : scope->messages;
-
-        if (index < 0 || index >= messages.count) {
-            return fail(ERR_MALFORMED, "the message index %d does not exist in the schema", index);
-        }
-        scope = messages.at[index];
-    }
-    *payload = (struct bytes){r.at, (size_t)(r.end - r.at)};
-    *out = scope;
-    return OK;
-}
-
 /* Is `inner` the name of `type` or of something in it? `skipped` bytes of the type's name are left out. */
 static bool contains(const struct protobuf_type *type, size_t skipped, struct bytes inner)
 {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "protocol/registry/protobuf/encoding.h"
+#include "protocol/registry/protobuf/protobuf.h"
 
 /* The way from the payload's message to a value, for errors and for the depth limit. It lives on the stack. */
 struct protobuf_path {
@@ -29,9 +30,18 @@ enum err protobuf_check_depth(const struct protobuf_path *path);
 
 /* The top level that message indexes refer to. It is that of the imported file if `file` only forwards one public import. */
 const struct protobuf_type *protobuf_indexed_scope(const struct protobuf_file *file);
-/* Reads the indexes and removes them from `payload`. ERR_MALFORMED. */
+
+/* The messages that a payload's indexes can mean, the likeliest first. */
+struct protobuf_readings {
+    int32_t count;
+    const struct protobuf_type *types[PROTOBUF_READINGS_MAX];
+};
+
+/* Reads the indexes and removes them from `payload`. There is at least one reading. ERR_MALFORMED. */
 enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *payload,
-                               const struct protobuf_type **out);
+                               struct protobuf_readings *out);
+/* Leaves the readings that `body` fits best. */
+void protobuf_keep_best(struct protobuf_readings *readings, struct bytes body);
 /* Writes the indexes of the message called `name`, with or without its package; null selects the first. ERR_MALFORMED. */
 enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,
                                 struct protobuf_writer *w, const struct protobuf_type **out);
@@ -52,6 +62,14 @@ struct protobuf_list protobuf_decode(struct arena *scratch, const struct protobu
 /* `parts` for a message that is all of `body`. */
 struct protobuf_list protobuf_whole(struct arena *scratch, struct bytes body);
 
+enum protobuf_fit {
+    PROTOBUF_FITS_NOT,
+    PROTOBUF_FITS_WITHOUT_REQUIRED,
+    PROTOBUF_FITS_WITH_UNKNOWN_FIELDS,
+    PROTOBUF_FITS_EXACTLY,
+};
+
+enum protobuf_fit protobuf_fit_of(const struct protobuf_type *type, struct bytes body);
 /* Checks everything except required fields. */
 enum err protobuf_check_encoding(const struct protobuf_type *type, struct bytes body,
                                  const struct protobuf_path *path);

@@ -152,13 +152,27 @@ static enum err compare(struct schema_comparison *c, struct arena *scratch)
 }
 
 /* Without a payload, the name is that of the first message. */
-static struct bytes record_name(const struct schema *s, struct bytes payload)
+int32_t protobuf_record_names(const struct schema *s, struct bytes payload,
+                              struct bytes names[PROTOBUF_READINGS_MAX])
 {
-    const struct protobuf_type *type = NULL;
+    struct protobuf_readings readings;
 
     payload = payload.len > 0 ? payload : BYTES("\0");
-    return protobuf_read_indexes(protobuf_file_of(s), &payload, &type) == OK ? type->full_name
-                                                                             : BYTES_NULL;
+    if (protobuf_read_indexes(protobuf_file_of(s), &payload, &readings) != OK) {
+        return 0;
+    }
+    protobuf_keep_best(&readings, payload);
+    for (int32_t i = 0; i < readings.count; i++) {
+        names[i] = readings.types[i]->full_name;
+    }
+    return readings.count;
+}
+
+static struct bytes record_name(const struct schema *s, struct bytes payload)
+{
+    struct bytes names[PROTOBUF_READINGS_MAX];
+
+    return protobuf_record_names(s, payload, names) > 0 ? names[0] : BYTES_NULL;
 }
 
 static enum err can_validate(const struct schema *s)

@@ -353,10 +353,12 @@ enum err protobuf_to_json(const struct protobuf_file *file, struct bytes payload
                           struct arena *scratch, struct buf *out)
 {
     struct converter c = {file, scratch, out};
-    const struct protobuf_type *type = NULL;
+    struct protobuf_readings readings;
 
-    TRY(protobuf_read_indexes(file, &payload, &type));
+    TRY(protobuf_read_indexes(file, &payload, &readings));
+    protobuf_keep_best(&readings, payload);
 
+    const struct protobuf_type *type = readings.types[0];
     struct protobuf_path path = protobuf_path_to(NULL, type->name);
 
     TRY(protobuf_check_encoding(type, payload, &path));

@@ -9,12 +9,16 @@
 
 enum { TRACKED_REQUIRED_MAX = 63 }; /* per message, as bits of a word */
 
+struct doubts {
+    bool may_lack_required, has_unknown_fields;
+};
+
 /* The fields of one message. */
 struct body {
     const struct protobuf_type *type;
     const struct protobuf_path *path;
     int32_t group_number; /* of the tag that ends it; 0 if it ends with its bytes */
-    bool *may_lack_required;
+    struct doubts *doubts;
 };
 
 static enum err check_body(struct varint_reader *r, const struct body *body);
@@ -66,8 +70,7 @@ static enum err check_field(struct varint_reader *r, const struct body *body,
                                 BYTES_ARG(field->type_name));
     }
     if (item->wire == PROTOBUF_WIRE_GROUP && accepts_group(body->type, field)) {
-        return check_body(
-            r, &(struct body){field->type, &path, item->number, body->may_lack_required});
+        return check_body(r, &(struct body){field->type, &path, item->number, body->doubts});
     }
     if (item->wire != wire && (item->wire != PROTOBUF_WIRE_BYTES || wire == PROTOBUF_WIRE_GROUP ||
                                field->label != PROTOBUF_REPEATED)) {
@@ -80,7 +83,7 @@ static enum err check_field(struct varint_reader *r, const struct body *body,
     if (field->kind == PROTOBUF_MESSAGE) {
         struct varint_reader inner = protobuf_reader_of(item->bytes);
 
-        return check_body(&inner, &(struct body){field->type, &path, 0, body->may_lack_required});
+        return check_body(&inner, &(struct body){field->type, &path, 0, body->doubts});
     }
     /* The libraries do not check the strings of proto2. */
     if (field->kind == PROTOBUF_STRING && body->type->file->syntax == PROTOBUF_PROTO3 &&
@@ -107,6 +110,7 @@ static enum err check_body(struct varint_reader *r, const struct body *body)
         if (item.wire == PROTOBUF_WIRE_GROUP_END && item.number == body->group_number) {
             is_closed = true;
         } else if (field == NULL) {
+            body->doubts->has_unknown_fields = true;
             TRY(in_place(protobuf_read_value(r, &item, body->path->depth), body->path));
         } else {
             TRY(check_field(r, body, field, &item));
@@ -119,16 +123,31 @@ static enum err check_body(struct varint_reader *r, const struct body *body)
         return protobuf_fail_in(ERR_MALFORMED, body->path, "the group is not closed");
     }
     if (required_count > TRACKED_REQUIRED_MAX || seen != (UINT64_C(1) << required_count) - 1) {
-        *body->may_lack_required = true;
+        body->doubts->may_lack_required = true;
     }
     return OK;
+}
+
+enum protobuf_fit protobuf_fit_of(const struct protobuf_type *type, struct bytes body)
+{
+    const struct protobuf_path path = protobuf_path_to(NULL, type->name);
+    struct varint_reader r = protobuf_reader_of(body);
+    struct doubts doubts = {0};
+
+    if (check_body(&r, &(struct body){type, &path, 0, &doubts}) != OK) {
+        return PROTOBUF_FITS_NOT;
+    }
+    if (doubts.may_lack_required) {
+        return PROTOBUF_FITS_WITHOUT_REQUIRED;
+    }
+    return doubts.has_unknown_fields ? PROTOBUF_FITS_WITH_UNKNOWN_FIELDS : PROTOBUF_FITS_EXACTLY;
 }
 
 enum err protobuf_check_encoding(const struct protobuf_type *type, struct bytes body,
                                  const struct protobuf_path *path)
 {
     struct varint_reader r = protobuf_reader_of(body);
-    bool ignored = false;
+    struct doubts ignored = {0};
 
     return check_body(&r, &(struct body){type, path, 0, &ignored});
 }
@@ -179,15 +198,18 @@ static enum err check_merged(struct arena *scratch, const struct protobuf_type *
 enum err protobuf_validate(const struct protobuf_file *file, struct bytes payload,
                            struct arena *scratch)
 {
-    const struct protobuf_type *type = NULL;
-    bool may_lack_required = false;
+    struct protobuf_readings readings;
+    struct doubts doubts = {0};
 
-    TRY(protobuf_read_indexes(file, &payload, &type));
+    TRY(protobuf_read_indexes(file, &payload, &readings));
+    protobuf_keep_best(&readings, payload);
 
+    const struct protobuf_type *type = readings.types[0];
     struct protobuf_path path = protobuf_path_to(NULL, type->name);
     struct varint_reader r = protobuf_reader_of(payload);
 
-    TRY(check_body(&r, &(struct body){type, &path, 0, &may_lack_required}));
-    return may_lack_required ? check_merged(scratch, type, protobuf_whole(scratch, payload), &path)
-                             : OK;
+    TRY(check_body(&r, &(struct body){type, &path, 0, &doubts}));
+    return doubts.may_lack_required
+               ? check_merged(scratch, type, protobuf_whole(scratch, payload), &path)
+               : OK;
 }
