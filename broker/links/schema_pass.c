@@ -6,6 +6,8 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/links/link_steps.h"
+#include "broker/links/link_sync.h"
 #include "broker/outbound/outbound_security.h"
 #include "broker/registry/api/registry_api.h"
 #include "protocol/registry/client/registry_read.h"
@@ -22,7 +24,7 @@ struct pass {
     struct schema_pass result;
     struct outbound_job job;
     size_t bytes_max;
-    bool with_settings;
+    bool with_settings, renumbers, has_import_route;
     struct arena arena;
     struct outbound_security security;
     const struct schema_store *store;
@@ -116,16 +118,20 @@ static enum err send_each(struct registry_client *r, const struct registry_batch
 static void add_write(struct pass *p, const char *method, struct bytes target, struct bytes body)
 {
     p->result.writes[p->result.write_count++] =
-        (struct schema_write){method, target, body, p->stage};
+        (struct schema_write){method, target, body, p->stage, false};
 }
 
 static void add_version(struct pass *p, struct registry_version v)
 {
-    struct bytes target = registry_target(&p->arena, "/subjects/", v.subject, "/versions");
+    struct bytes target = registry_target(&p->arena, "/subjects/", v.subject,
+                                          p->renumbers ? "/versions?renumber=true" : "/versions");
+    const struct registry_entry *existing = registry_contents_find(&p->to, v.subject, v.version);
 
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     add_write(p, "POST", target, registry_version_json(&p->arena, &v));
+    p->result.writes[p->result.write_count - 1].renumbers =
+        existing != NULL && existing->v.id != v.id;
 }
 
 static void remove_subject(struct pass *p, struct bytes subject)
@@ -144,7 +150,9 @@ static void reserve_id(struct pass *p, const struct copy_scope *s)
     if (s->has_placeholder) {
         remove_subject(p, placeholder.subject);
     }
-    if (s->reserved_id > 0) {
+    if (s->reserved_id > 0 && p->has_import_route) {
+        add_write(p, "POST", COPY_IMPORT_ROUTE, copy_reservation(&p->arena, s));
+    } else if (s->reserved_id > 0) {
         p->stage++;
         add_version(p, placeholder);
         remove_subject(p, placeholder.subject);
@@ -192,7 +200,11 @@ static enum err compare(struct pass *p)
 {
     struct registry_reader local = {
         .registry = &p->local, .contents = &p->to, .bytes_max = p->bytes_max};
-    struct copy_plan plan = {.arena = &p->arena, .from = &p->from, .to = &p->to};
+    struct copy_plan plan = {.arena = &p->arena,
+                             .from = &p->from,
+                             .to = &p->to,
+                             .renumbering =
+                                 p->renumbers ? COPY_RENUMBERS_ALL : COPY_RENUMBERS_NOTHING};
 
     TRY(registry_read_versions(&local));
     TRY(copy_plan_versions(&plan));
@@ -248,6 +260,23 @@ static void release(struct outbound_job *job)
     mem_free(p);
 }
 
+bool link_is_only_schema_source(const struct image *image, const struct link_record *link)
+{
+    for (int32_t i = 0; i < image_record_count(image, RECORDS_LINK); i++) {
+        const struct link_record *other = image_record_at(image, RECORDS_LINK, i);
+        const bool has_same_source =
+            uuid_equal(other->link_id, link->link_id) ||
+            bytes_equal(other->source_cluster_id, link->source_cluster_id) ||
+            (link->registry_url.len > 0 && bytes_equal(other->registry_url, link->registry_url));
+
+        if (!has_same_source && !other->ended && !link_skips_step(other, &link_sync_schemas) &&
+            (other->registry_url.len > 0 || link->registry_url.len == 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
                            struct schema_pass **out)
 {
@@ -261,6 +290,8 @@ enum err schema_pass_start(struct core *c, const struct link_record *link, bool 
     p->job.release = release;
     p->job.is_long = true;
     p->with_settings = with_settings;
+    p->has_import_route = image_allows(c->image, FEATURE_LEVEL_5);
+    p->renumbers = link_is_only_schema_source(c->image, link);
     p->bytes_max = (size_t)(c->node->options.memory_bytes / MEMORY_PART);
     p->store = schema_store_ref(image_schemas(c->image));
     p->source =

@@ -13,7 +13,8 @@
 struct schema_write {
     const char *method;
     struct bytes target, body;
-    int32_t stage; /* all writes of earlier stages must have ended; the list is in that order */
+    int32_t stage;  /* all writes of earlier stages must have ended; the list is in that order */
+    bool renumbers; /* this cluster has another schema under the version's number */
 };
 
 struct schema_pass {
@@ -26,6 +27,10 @@ struct schema_pass {
     struct schema_write *writes;
     size_t write_count;
 };
+
+/* False if another link may copy schemas from another registry. A link that names a registry has precedence over those that do not.
+ * Only a sole source may renumber versions here, or two links would undo each other's work. */
+bool link_is_only_schema_source(const struct image *image, const struct link_record *link);
 
 /* Compares with the registry of c->image. Settings are compared only `with_settings`, because that doubles the requests. ERR_USAGE: the
  * link's settings for the registry are invalid. ERR_NOMEM. */

@@ -97,17 +97,29 @@ static void repeat_outcome(struct sync_call *call)
 static void conclude(struct schema_sync *s)
 {
     const struct schema_pass *pass = s->state->pass;
+    size_t renumbered = 0;
 
     sync_fail(&s->call, "%s", pass->failure);
     for (size_t i = 0; i < MIN(pass->conflicts.count, (size_t)COPY_PROBLEMS_KEPT); i++) {
         link_run_note(s->call.run, "A schema cannot be copied: %.*s.",
                       SYNC_NAME(pass->conflicts.texts[i]));
     }
+    for (size_t i = 0; i < pass->write_count; i++) {
+        renumbered += pass->writes[i].renumbers;
+    }
+    if (renumbered > 0) {
+        link_run_note(
+            s->call.run,
+            "%zu schema versions here give their numbers to the source's. They keep their "
+            "ids, and may be soft-deleted.",
+            renumbered);
+    }
     if (pass->conflicts.count > 0 && !s->call.run->is_dry_run) {
         sync_fail(
             &s->call,
-            "%zu schema versions cannot keep their ids. For example, %.*s. Delete the schemas "
-            "here permanently, or skip this step.",
+            "%zu schema versions cannot keep their ids. For example, %.*s. Use a cluster without "
+            "those "
+            "schemas, or skip this step and let the mirrors' consumers use the source's registry.",
             pass->conflicts.count, SYNC_NAME(pass->conflicts.texts[0]));
     }
     s->state->count = pass->version_count;
@@ -135,6 +147,8 @@ static void written(struct sync_call *call)
         if (!is_gone) {
             sync_fail(call, "This cluster's registry refused %s %.*s: %.*s", w->write->method,
                       SYNC_NAME(w->write->target), SYNC_NAME(reply.message));
+            /* The number still means another schema here, so nothing may refer to it or delete it. */
+            s->next = w->write->renumbers ? s->state->pass->write_count : s->next;
         }
     }
     sync_fail(&s->call, "%s", call->failure);

@@ -1,7 +1,7 @@
 /* broker/metadata/metadata_rebuild.c: converts the old quorum's metadata for the rebuilt quorum.
  *
  * TAIL     The source keeps records that it does not know to be committed: the lost voters may have acknowledged them.
- * IDS      The old quorum may have allocated producer ids that the source never received. The new one skips PRODUCER_ID_GAP ids.
+ * IDS      The old quorum may have allocated producer ids and schema ids that the source never received. The new one skips ahead.
  * NODES    It may also have granted takeovers. So every node is marked as not registered since the rebuild (takeover_awaits_node()).
  */
 #include "broker/metadata/metadata_rebuild.h"
@@ -9,12 +9,11 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/image_edit.h"
+#include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/quorum_term.h"
 #include "broker/replica/replica_restart.h"
 #include "storage/plog_raft.h"
-
-#define PRODUCER_ID_GAP (INT64_C(1) << 40)
 
 static void forget_incarnations(struct image_edit *edit)
 {
@@ -39,6 +38,7 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
     }
     if (e == OK) {
         forget_incarnations(metadata_writer_edit(&m->writer));
+        schema_ids_leave_range_in(metadata_writer_edit(&m->writer));
         out->next_producer_id = metadata_writer_next_producer_id(&m->writer);
         e = metadata_writer_replayed(&m->writer, MAX(end, metadata_snapshots_last(snapshots)),
                                      &out->image);
@@ -79,7 +79,7 @@ static enum err write_first_snapshot(struct metadata *m)
         .id = {image_version(all.image), (int32_t)n->quorum_term},
         .image = all.image,
         .broker_id = n->broker_id,
-        .next_producer_id = all.next_producer_id + PRODUCER_ID_GAP,
+        .next_producer_id = producer_id_after_skip(n->env, all.next_producer_id),
         .now_ms = m->core->wall_ms};
     enum err e = metadata_snapshot_write(n->env, n->data_dir, &snapshot, &bytes);
 

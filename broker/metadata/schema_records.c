@@ -74,6 +74,15 @@ void metadata_put_schema_change(struct metadata *m, const struct schema_change *
     metadata_put_record(m, type, &record);
 }
 
+const struct schema_store *metadata_pending_schemas(struct metadata *m)
+{
+    const struct image *image = metadata_writer_error(&m->writer) == OK
+                                    ? image_edit_image(metadata_writer_edit(&m->writer))
+                                    : m->draft;
+
+    return image_schemas(image);
+}
+
 int64_t metadata_next_offset(const struct metadata *m)
 {
     return image_version(m->draft) + metadata_writer_record_count(&m->writer);

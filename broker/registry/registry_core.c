@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/image_records.h"
 #include "broker/registry/registry_service.h"
 #include "broker/registry/registry_writer.h"
 #include "broker/security/audit.h"
@@ -79,6 +80,13 @@ static int64_t within_memory(const struct core *c, enum config_key key, uint64_t
     return setting == 0 ? room : MIN(setting, room);
 }
 
+/* This also covers what happened under a release that did not mark it in the store. */
+static bool shares_records(const struct core *c, const struct image *image)
+{
+    return image_record_count(image, RECORDS_LINK) > 0 ||
+           image_record_count(image, RECORDS_RESTORED_TOPIC) > 0 || c->node->quorum_term > 0;
+}
+
 struct registry_api_request registry_request_for(const struct core *c, struct registry_user *user,
                                                  enum registry_place place)
 {
@@ -88,6 +96,9 @@ struct registry_api_request registry_request_for(const struct core *c, struct re
 
     return (struct registry_api_request){
         .place = place,
+        .imports_without_mode = image_allows(user->image, FEATURE_LEVEL_5),
+        .shares_records = place == REGISTRY_ON_CONTROLLER && shares_records(c, user->image),
+        .image = user->image,
         .rights = {user->caller->checks == CALLER_UNCHECKED ? NULL : allows, user},
         .cluster_id = image_cluster_id(user->image),
         .default_level = config_text(c->config, CONFIG_WEIR_REGISTRY_COMPATIBILITY),

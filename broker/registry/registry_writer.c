@@ -1,7 +1,7 @@
 /* broker/registry/registry_writer.c: runs and commits batches of registry writes on core 0 of the controller.
  *
  * FLOW     request's core -> queue on core 0 -> job -> metadata change -> request's core
- * SAFETY   Only this file changes the store on a controller. The store can still change during the job, if this node loses its
+ * SAFETY   The store can change during the job: through a restore, a skip of ids, or if this node loses its
  *          leadership and regains it. So a batch is committed only if the draft has the very store that its job began with.
  * FAIRNESS Slow writes have their own queue, and a batch of their own after each batch of the others. So a write waits for at most
  *          one slow write per batch.
@@ -310,6 +310,7 @@ static void add_step(struct registry_writer *w, struct write *write)
     step->request.target = write->in->target;
     step->request.body = write->in->body;
     step->request.is_copied = write->in->copied;
+    step->request.random = env_random(c->env);
     registry_api_response_init(&step->response);
 }
 
@@ -347,7 +348,10 @@ static void arrived(struct core *zero, struct message *message)
     struct write *write = CONTAINER_OF(message, struct write, message);
     struct registry_core *r = zero->registry;
 
-    if (r->writer == NULL && (r->writer = mem_zalloc(1, sizeof(*r->writer))) == NULL) {
+    if (r->writer == NULL && (r->writer = mem_zalloc(1, sizeof(*r->writer))) != NULL) {
+        r->writer->core = zero;
+    }
+    if (r->writer == NULL) {
         refuse(zero, write, REGISTRY_FAILS_STORE, REGISTRY_NO_MEMORY_MESSAGE);
         return;
     }
@@ -357,7 +361,6 @@ static void arrived(struct core *zero, struct message *message)
         refuse(zero, write, REGISTRY_FAILS_BUSY, REGISTRY_BUSY_MESSAGE);
         return;
     }
-    w->core = zero;
     w->queued_bytes += queued_bytes(write);
     list_add_last(&w->queues[write->in->slow], &write->link);
     start_batch(w);

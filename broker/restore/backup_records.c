@@ -6,9 +6,10 @@
 
 #include "broker/image/config_view.h"
 #include "broker/image/image_records.h"
-#include "broker/image/schema_store.h"
+#include "broker/image/schema_ids.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/metadata_state.h"
+#include "broker/restore/version_clash.h"
 #include "broker/security/acl_index.h"
 
 enum { HEADER_BYTES = 8, RECORD_ARENA_BYTES = 16 << 20 };
@@ -25,6 +26,13 @@ static const struct {
     {&schema_setting_record_message, BACKUP_SCHEMAS},
     {&schema_context_record_message, BACKUP_SCHEMAS},
 };
+
+/* A restored cluster must not continue in the old cluster's range of schema ids. */
+static bool is_id_cursor(const struct message_info *type, const void *record)
+{
+    return type == &schema_context_record_message &&
+           bytes_equal(((const struct schema_context_record *)record)->name, SCHEMA_IDS_CURSOR);
+}
 
 /* ---- writing ---- */
 
@@ -54,7 +62,7 @@ static void add_record(struct snapshot_output *out, const struct message_info *t
 {
     struct buf *b = CONTAINER_OF(out, struct backup_output, output)->bytes;
 
-    if (out->err != OK ||
+    if (out->err != OK || is_id_cursor(type, record) ||
         (type == &config_record_message &&
          ((const struct config_record *)record)->resource_type != RESOURCE_GROUP)) {
         return;
@@ -173,6 +181,7 @@ static enum backup_verdict compare_schemas(const struct schema_store *s,
         struct stored_version own;
         bool exists = schema_store_version(s, x->subject, x->version, &own);
 
+        exists = exists && (own.id == x->id || !version_clash_is_solvable(s, own));
         return verdict_of(exists, exists && own.id == x->id);
     }
     if (r->type == &schema_setting_record_message) {
@@ -184,7 +193,8 @@ static enum backup_verdict compare_schemas(const struct schema_store *s,
     }
     const struct schema_context_record *x = r->record;
 
-    return verdict_of(schema_store_highest_id(s, x->name) >= x->highest_id, true);
+    return verdict_of(
+        is_id_cursor(r->type, x) || schema_store_highest_id(s, x->name) >= x->highest_id, true);
 }
 
 enum backup_verdict backup_record_compare(const struct image *image, const struct backup_record *r)

@@ -78,17 +78,31 @@ def schemas_follow_the_source(source, target):
     until(lambda: contents(target) == contents(source), "the changes")
 
 
-def a_conflict_holds_up_a_promotion_until_it_is_removed(source, target):
+def both_sides_register_and_a_subject_begins_again(source, target):
     theirs, ours = Registry(source.registry), Registry(target.registry)
     ours.ok("PUT", "/mode", {"mode": "READWRITE"})
-    assert ours.register("ours", record("Ours", "int")) == theirs.register("theirs", record("Theirs", "int"))
+    ids = {ours.register("both", record("Here", "int")): "Here", theirs.register("both", record("There", "int")): "There", 1: "R0"}
+    theirs.ok("DELETE", "/subjects/many")
+    theirs.ok("DELETE", "/subjects/many?permanent=true")
+    ids[theirs.register("many", record("Again", "int"))] = "Again"
+    until(lambda: set(contents(target)) >= set(contents(source)) and not schema_step(status(target))["failure"], "the source's versions")
+    assert len(ids) == 4 and all(name in ours.ok("GET", f"/schemas/ids/{number}")["schema"] for number, name in ids.items())
+    assert [ours.ok("GET", f"/subjects/{subject}/versions") for subject in ("both", "many")] == [[1, 2], [1]]
+
+
+def a_conflict_holds_up_a_promotion_until_it_is_removed(source, target):
+    theirs, ours = Registry(source.registry), Registry(target.registry)
+    taken = theirs.register("last", record("Last", "int")) + 1
+    ours.ok("POST", "/subjects/ours/versions?weirImport=true", {"schema": '"int"', "id": taken})
+    assert theirs.register("theirs", record("Theirs", "int")) == taken
+    theirs.register("user", record("User", "Theirs"), references=[{"name": "Theirs", "subject": "theirs", "version": 1}])
     accept(ask(target, "alter_mirrors", name="old", action="promote", topics=None, quiet_ms=100), "promote")
     until(lambda: "cannot keep their ids" in schema_step(status(target))["failure"], "the conflict")
     assert status(target)["state"] != "ended"
     ours.ok("DELETE", "/subjects/ours")
     ours.ok("DELETE", "/subjects/ours?permanent=true")
     until(lambda: status(target)["state"] == "ended", "the promotion")
-    assert contents(target) == contents(source)
+    assert set(contents(target)) >= set(contents(source))
 
 
 def a_silent_registry_delays_no_other_step(source, target):
@@ -110,6 +124,7 @@ def main():
         fill(Registry(source.registry))
         tests.test(a_dry_run_counts_and_explains, source, target)
         tests.test(schemas_follow_the_source, source, target)
+        tests.test(both_sides_register_and_a_subject_begins_again, source, target)
         tests.test(a_conflict_holds_up_a_promotion_until_it_is_removed, source, target)
         tests.test(a_silent_registry_delays_no_other_step, source, target)
     tests.end()

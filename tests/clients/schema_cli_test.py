@@ -212,7 +212,7 @@ def a_backup_restores_everything(node, empty):
     weir(empty.at, "schema", "import", path)
     assert exported(empty) == exported(node)
     assert rows(empty.at, "schema", "import", path) == [{"copied": 0, "present": count, "deleted": 0, "settings": 0, "refused": 0}]
-    assert rows(empty.at, "schema", "add", "next", "-", stdin='"double"')[0]["id"] == highest + 1
+    assert rows(empty.at, "schema", "add", "next", "-", stdin='"double"')[0]["id"] > highest + 50_000  # the backup may be old
 
 
 def conflicts_and_refusals(node):
@@ -223,9 +223,18 @@ def conflicts_and_refusals(node):
     broken = {**fresh, "subject": "broken", "id": 501, "schema": "{"}
     assert "version 1 of broken" in weir(node.at, "schema", "import", "-", stdin=backup(broken, fresh), expect=PARTLY)[1]
     assert rows(node.at, "schema", "get", "fresh")[0]["id"] == fresh["id"]
-    weir(node.at, "schema", "config", "--mode", "import")  # as a killed import leaves it
+    weir(node.at, "schema", "config", "--mode", "import")  # as a killed import leaves another registry
     assert "weir schema config --unset mode" in weir(node.at, "schema", "import", "-", stdin=backup(fresh))[1]
     assert rows(node.at, "schema", "config", "--unset", "mode")[0]["mode"] == "READWRITE"
+
+
+def a_killed_import_leaves_no_mode_behind(node):
+    path = write("long.jsonl", backup(*({"subject": f":.long:s{i}", "version": 1, "id": i + 1, "schema": record(f"R{i}")} for i in range(1000))))
+    with cli.Running(cli.command(node.at, "schema", "import", path)) as running:
+        until(lambda: cli.attempt(node.at, "schema", "get", ":.long:s0").returncode == 0, "the first version")
+        running.process.kill()
+    assert rows(node.at, "schema", "add", ":.long:other", "-", stdin='"int"')[0]["id"] > 1000
+    assert "IMPORT" not in weir(node.at, "schema", "import", path)[1]
 
 
 def the_advice_after_a_killed_import_ends_import_mode_everywhere(node):
@@ -357,6 +366,7 @@ with tempfile.TemporaryDirectory(prefix="weir-test-") as FOLDER:
         tests.test(conflicts_and_refusals, NODE)
         tests.test(an_old_registry_is_imported_repeatedly, NODE)
         tests.test(the_advice_after_a_killed_import_ends_import_mode_everywhere, EMPTY)
+        tests.test(a_killed_import_leaves_no_mode_behind, EMPTY)
     for check in (a_stopped_import_restores_the_mode, logins_stay_secret_and_with_their_url, a_server_cannot_send_terminal_escapes,
                   a_broker_without_a_registry_is_named):
         tests.test(check)

@@ -6,7 +6,7 @@ import os
 import pty
 import subprocess
 
-from cli import NOT_FOUND, PARTLY, REFUSED, USAGE, command, rows, weir
+from cli import CHECK, NOT_FOUND, PARTLY, REFUSED, USAGE, command, rows, weir
 from node import WAIT_S, Node, Tests
 from registry import Registry, with_registry
 
@@ -86,11 +86,38 @@ def a_record_that_the_broker_refuses_is_named(node, _):
     assert "record 2: compacted[0]: INVALID_RECORD" in errors and "none of the 3 records" in errors, errors
 
 
+def nested_messages_are_found_however_the_client_counts(node, registry):
+    text = """syntax = "proto3"; message Order { map<string, string> labels = 1;
+        message Paid { string id = 1; } message Refunded { string id = 1; } message Shipped { int64 parcel = 1; } }"""
+    weir(node.at, "topic", "create", "nested", "-p", "1", "-c", "weir.schema.validation=data",
+         "-c", "confluent.value.subject.name.strategy=RecordNameStrategy")
+    for name, data in ("Paid", "0400020a0161"), ("Refunded", "0400040a0161"):
+        value = registry.register(f"Order.{name}", text, "PROTOBUF").to_bytes(5, "big") + bytes.fromhex(data)
+        weir(node.at, "produce", "nested", "--input", "jsonl", json.dumps({"value_base64": base64.b64encode(value).decode()}))
+    out, errors = consume(node, "nested", "--decode", "-o", "jsonl")
+    assert [json.loads(line)["value_schema"].get("or_message") for line in out.splitlines()] == ["Order.Paid", None]
+    assert "may be Order.Paid" in errors, errors
+    weir(node.at, "produce", "nested", "--input", "jsonl", stdin=out)
+
+
+def a_schema_is_refused_if_its_topic_could_not_check_it(node, registry):
+    weir(node.at, "topic", "create", "places", "-c", "weir.schema.validation=data", "-c", "confluent.key.schema.validation=true")
+    registry.ok("PUT", "/config/places-key", {"alias": "place"})
+    text = json.dumps({"title": "Link", "type": "string", "format": "iri"})
+    for verb, status in ("check", CHECK), ("add", REFUSED):
+        for subject in "places-value", "place", "Link":
+            errors = weir(node.at, "schema", verb, subject, "-", "--type", "json", stdin=text, expect=status)[1]
+            assert "would reject every record" in errors and "iri" in errors, errors
+    registry.register("unchecked-value", text, "JSON")
+    registry.ok("POST", "/subjects/places-value/versions?force=true", {"schemaType": "JSON", "schema": text})
+
+
 def main():
     tests = Tests()
     with with_registry(Node()) as node:
         for test in (json_is_encoded_and_decoded, decoded_lines_can_be_produced_again, undecodable_records_are_shown_and_counted,
-                     errors_name_the_record_and_the_field, a_record_that_the_broker_refuses_is_named):
+                     errors_name_the_record_and_the_field, a_record_that_the_broker_refuses_is_named,
+                     nested_messages_are_found_however_the_client_counts, a_schema_is_refused_if_its_topic_could_not_check_it):
             tests.test(test, node, Registry(node.registry))
     tests.end()
 

@@ -6,6 +6,7 @@
  */
 #include "tests/sim/registry_model.h"
 
+#include "protocol/registry/schema_id_range.h"
 #include "schema/registry_request.h"
 #include "tests/sim/kafka_link.h"
 #include "tests/sim/script_client.h"
@@ -32,7 +33,8 @@ struct entry {
     enum field_type fields[FIELDS];
     int shared; /* the index of its subject; -1 if it has its own */
     bool is_temporary;
-    bool may_be_gone; /* its deletion has begun */
+    bool may_be_gone;  /* its deletion has begun */
+    bool follows_link; /* the cluster had a link before its registration */
     int32_t wanted_id;
     int32_t id; /* 0 until acknowledged */
 };
@@ -58,7 +60,7 @@ struct registry_model {
     struct entry *acked[SCHEMAS_MAX];
     int acked_count, awaited_count;
     int32_t imports;
-    bool is_stopped, is_freed;
+    bool has_link, is_stopped, is_freed;
 };
 
 static uint64_t below(const struct registry_model *m, uint64_t limit)
@@ -102,6 +104,7 @@ static struct entry *entry_new(struct registry_model *m, int shared)
     }
     e->text = arena_format(m->arena, "%.*s]}", BYTES_ARG(text));
     e->shared = shared;
+    e->follows_link = m->has_link;
     e->subject = shared >= 0 ? arena_format(m->arena, "shared%d", shared)
                              : arena_format(m->arena, "own%d", number);
     return e;
@@ -140,6 +143,8 @@ static void acknowledge(struct registry_model *m, struct entry *e, int32_t id)
     for (int i = 0; i < m->acked_count; i++) {
         SCENARIO_CHECK(m->acked[i]->id != id, "the id %d was given twice", id);
     }
+    SCENARIO_CHECK(!e->follows_link || e->wanted_id != 0 || schema_id_is_from_range(id),
+                   "the id %d may belong to the source of a link", id);
     e->id = id;
     m->acked[m->acked_count++] = e;
 }
@@ -321,6 +326,11 @@ struct registry_model *registry_model_new(struct cluster_stage *s)
             "no thread");
     }
     return m;
+}
+
+void registry_model_note_link(struct registry_model *m)
+{
+    m->has_link = true;
 }
 
 void registry_model_stop(struct registry_model *m)

@@ -5,6 +5,7 @@
  *
  * CHECKED  An acknowledged id resolves to the same text on every broker, and never gets "not found". No id is given twice, even
  *          after hard deletes and imports. A subject's versions have no gaps, and each is compatible with the one before.
+ *          Once the cluster has a link, new ids come from its own range.
  */
 #pragma once
 
@@ -14,6 +15,8 @@ struct registry_model;
 
 /* Starts the clients. They log in as s->user. */
 struct registry_model *registry_model_new(struct cluster_stage *s);
+/* The cluster has committed a link. */
+void registry_model_note_link(struct registry_model *m);
 /* The clients begin nothing new. */
 void registry_model_stop(struct registry_model *m);
 /* Runs the simulation until that many more schemas have been acknowledged. There must be no faults. */

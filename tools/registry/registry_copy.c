@@ -51,6 +51,16 @@ static enum err note_refusal(struct run *run, const struct registry_call *call,
     return OK;
 }
 
+/* Marks a write as part of an import, if the destination takes that instead of IMPORT mode. */
+static void mark(const struct run *run, struct arena *arena, struct registry_call *call)
+{
+    if (run->plan.keeps_modes && call->target.at != NULL) {
+        call->target =
+            arena_format(arena, "%.*s%cweirImport=true&renumber=true", BYTES_ARG(call->target),
+                         bytes_find(call->target, '?') < 0 ? '?' : '&');
+    }
+}
+
 /* ---- versions ---- */
 
 static enum err prepare_addition(void *context, size_t index, struct arena *arena,
@@ -64,6 +74,7 @@ static enum err prepare_addition(void *context, size_t index, struct arena *aren
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     call->body = registry_version_json(arena, &v);
+    mark(run, arena, call);
     return OK;
 }
 
@@ -75,7 +86,10 @@ static enum err take_addition(void *context, size_t index, const struct registry
     int32_t id = -1;
 
     if (call->status != REGISTRY_OK) {
-        return note_refusal(run, call, v->subject, v->version);
+        /* If the number still means another schema there, nothing may refer to it or delete it. */
+        return registry_contents_find(run->plan.to, v->subject, v->version) != NULL
+                   ? registry_expect_ok(run->copy->to, call, v->subject)
+                   : note_refusal(run, call, v->subject, v->version);
     }
     if (!registry_json_number(json_tree_get(call->json, "id"), 0, &id) || id != v->id) {
         return fail(ERR_UNSUPPORTED,
@@ -96,6 +110,7 @@ static enum err prepare_deletion(void *context, size_t index, struct arena *aren
     call->method = "DELETE";
     call->target = registry_version_target(arena, run->steps[index].v->subject,
                                            run->steps[index].v->version, "");
+    mark(run, arena, call);
     return OK;
 }
 
@@ -142,12 +157,21 @@ static enum err remove_placeholder(struct run *run, struct bytes subject)
                                      .target =
                                          registry_target(arena, "/subjects/", subject, queries[i])};
 
+        mark(run, arena, &call);
         TRY(registry_send(run->copy->to, arena, &call));
         TRY(call.status == REGISTRY_OK || call.status == REGISTRY_NOT_FOUND
                 ? OK
                 : note_refusal(run, &call, subject, 0));
     }
     return OK;
+}
+
+static enum err reserve_in_weir(struct run *run, struct bytes body)
+{
+    struct registry_call call = {.method = "POST", .target = COPY_IMPORT_ROUTE, .body = body};
+
+    TRY(registry_send(run->copy->to, run->copy->arena, &call));
+    return registry_expect_ok(run->copy->to, &call, BYTES("cannot reserve the ids"));
 }
 
 static enum err reserve_id(struct run *run, const struct copy_scope *s)
@@ -165,6 +189,9 @@ static enum err reserve_id(struct run *run, const struct copy_scope *s)
     TRY(s->has_placeholder ? remove_placeholder(run, subject) : OK);
     if (s->reserved_id == 0) {
         return OK;
+    }
+    if (run->plan.keeps_modes) {
+        return reserve_in_weir(run, copy_reservation(arena, s));
     }
     TRY(registry_send(run->copy->to, arena, &call));
     return call.status == REGISTRY_OK ? remove_placeholder(run, subject)
@@ -215,6 +242,7 @@ static enum err prepare_config(void *context, size_t index, struct arena *arena,
         *call = (struct registry_call){.method = "PUT",
                                        .target = registry_target(arena, "/config/", s->name, ""),
                                        .body = s->config};
+        mark(run, arena, call);
     }
     return OK;
 }
@@ -261,6 +289,20 @@ static enum err take_mode(void *context, size_t index, const struct registry_cal
 
 /* ---- the whole ---- */
 
+/* Weir can import without IMPORT mode, which a killed command would leave on. Other registries do not have this route. */
+static enum err ask_about_modes(struct run *run)
+{
+    struct registry_call call = {.method = "GET", .target = COPY_IMPORT_ROUTE};
+    const enum err e = registry_send(run->copy->to, run->copy->arena, &call);
+
+    TRY(e == ERR_MALFORMED ? OK : e);
+    run->plan.keeps_modes =
+        e == OK && call.status == REGISTRY_OK && json_tree_get(call.json, "weirImport") != NULL;
+    run->plan.renumbering =
+        run->plan.keeps_modes ? COPY_RENUMBERS_RANGE_IDS : COPY_RENUMBERS_NOTHING;
+    return OK;
+}
+
 static enum err write_all(struct run *run)
 {
     const struct copy_plan *plan = &run->plan;
@@ -271,6 +313,7 @@ static enum err write_all(struct run *run)
                                     .progress = run->copy->progress,
                                     .stage = "preparing subjects"};
 
+    TRY(plan->keeps_modes && plan->addition_count > 0 ? reserve_in_weir(run, BYTES("{}")) : OK);
     TRY(registry_send_batch(run->copy->to, &scopes));
     TRY(run_by_depth(run, plan->additions,
                      (struct registry_batch){.count = plan->addition_count,
@@ -316,6 +359,7 @@ static enum err make_plan(struct run *run)
                                      .stage = "reading the destination"};
 
     TRY(registry_read_versions(&reader));
+    TRY(ask_about_modes(run));
     TRY(copy_plan_versions(&run->plan));
     copy->problems = run->plan.conflicts;
     copy->present = run->plan.present_count;

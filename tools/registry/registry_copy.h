@@ -1,7 +1,8 @@
 /* tools/registry/registry_copy.h: makes a registry contain everything of another, with the same ids. It prints nothing.
  *
- * A copy can be repeated, and then sends only what is missing. While it writes, the contexts that it changes are in IMPORT mode,
- * so that no other client takes an id. Their modes are restored at the end, also after an error or an interrupt.
+ * A copy can be repeated, and then sends only what is missing. No other client may take an id meanwhile. Weir ensures that by
+ * assigning ids from a range. In other registries the contexts that change are put in IMPORT mode, and their modes are restored at the end,
+ * also after an error or an interrupt.
  */
 #pragma once
 

@@ -65,6 +65,7 @@ struct rest_call {
     int64_t schema_work; /* bytes parsed, plus the steps of linking and comparing */
     struct schema_change *changes;
     int32_t change_capacity;
+    bool is_copied; /* it runs as in IMPORT mode, whatever the mode is */
     bool has_ended;
 };
 

@@ -10,6 +10,7 @@
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/schema_text.h"
 #include "broker/registry/api/subject.h"
+#include "broker/registry/api/topics.h"
 #include "protocol/registry/schema_fields.h"
 #include "protocol/registry/schema_work.h"
 
@@ -309,6 +310,11 @@ bool rest_test_compatibility(struct rest_call *x)
         say(&k, c.defect);
         return (c.schema.reference_count == 0 || rest_needs(x, REGISTRY_ON_CONTROLLER)) &&
                answer(x, &k, true);
+    }
+    const struct bytes obstacle = rest_validation_obstacle(x, &c);
+
+    if (obstacle.at != NULL) {
+        say(&k, obstacle);
     }
     return run(&k, x->argument.at != NULL ? v.version : 0) && answer(x, &k, is_verbose);
 }

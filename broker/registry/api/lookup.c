@@ -61,10 +61,30 @@ static bool has_same_meaning(struct rest_call *x, const struct rest_candidate *c
     return is_same;
 }
 
+/* After a renumbering, one schema can be the target under two numbers. */
+static bool has_same_targets(const struct rest_call *x, const struct stored_schema *a,
+                             const struct stored_schema *b)
+{
+    bool is_same = a->reference_count == b->reference_count;
+
+    for (int32_t i = 0; is_same && i < a->reference_count; i++) {
+        const struct stored_reference *p = &a->references[i], *q = &b->references[i];
+        struct stored_version v, w;
+
+        is_same = bytes_equal(p->name, q->name) && bytes_equal(p->subject, q->subject) &&
+                  schema_store_version(x->store, p->target, p->version, &v) &&
+                  schema_store_version(x->store, q->target, q->version, &w) && v.id == w.id;
+    }
+    return is_same;
+}
+
 bool rest_is_same_schema(struct rest_call *x, const struct rest_candidate *c,
                          const struct stored_schema *s)
 {
-    return has_same_extras(&c->schema, s) &&
+    struct stored_schema ours = c->schema;
+
+    ours.references = has_same_targets(x, &ours, s) ? s->references : ours.references;
+    return has_same_extras(&ours, s) &&
            (bytes_equal(c->schema.text, s->text) || has_same_meaning(x, c, s));
 }
 

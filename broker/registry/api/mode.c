@@ -45,7 +45,7 @@ enum rest_mode rest_mode_in_scope(const struct rest_call *x, struct bytes scope)
     const struct bytes scopes[] = {REST_GLOBAL_SCOPE, rest_subject_prefix(scope), scope};
     enum rest_mode mode = REST_READWRITE;
 
-    if (x->request->is_copied) {
+    if (x->is_copied) {
         return REST_IMPORT;
     }
     for (size_t i = 0; i < COUNT_OF(scopes) && mode != REST_READONLY_OVERRIDE; i++) {

@@ -5,12 +5,15 @@
  */
 #include "broker/registry/api/compatibility.h"
 #include "broker/registry/api/data_contract.h"
+#include "broker/registry/api/ids.h"
 #include "broker/registry/api/lookup.h"
 #include "broker/registry/api/mode.h"
+#include "broker/registry/api/renumber.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/schema_text.h"
 #include "broker/registry/api/subject.h"
+#include "broker/registry/api/topics.h"
 
 static bool has_defaults_or_overrides(const struct rest_config *c)
 {
@@ -116,27 +119,30 @@ static bool choose_version(struct rest_call *x, const struct rest_candidate *c, 
 {
     struct schema_range all = schema_store_versions(x->store, c->subject);
     int64_t next = next_version(x);
-    struct stored_version taken;
+    struct stored_version taken = {0};
+    const bool is_taken = c->version > 0 &&
+                          schema_store_version(x->store, c->subject, c->version, &taken) &&
+                          taken.id != c->schema.id;
 
     if (c->version > 0 && !c->is_import && c->version != next) {
         return rest_refuse(x, REST_INVALID_SCHEMA,
                            "Version is not one more than previous version: the next is %" PRId64,
                            next);
     }
-    if (c->version > 0 && schema_store_version(x->store, c->subject, c->version, &taken) &&
-        taken.id != c->schema.id) {
+    if (is_taken && !(x->is_copied && rest_target_flag(&x->target, "renumber"))) {
         return rest_refuse(x, REST_NOT_PERMITTED,
                            "Version %d of subject '%.*s' already exists, with id %d", c->version,
                            BYTES_ARG(c->subject), taken.id);
     }
-    if (all.end - all.first >= REST_SUBJECT_VERSIONS_MAX || (c->version <= 0 && next > INT32_MAX)) {
+    if (all.end - all.first >= REST_SUBJECT_VERSIONS_MAX ||
+        ((c->version <= 0 || is_taken) && next > INT32_MAX)) {
         return rest_refuse(x, REST_NOT_PERMITTED,
                            "Subject '%.*s' has no room for another version: the limit is %d, "
                            "numbered below 2^31. Delete versions permanently",
                            BYTES_ARG(c->subject), REST_SUBJECT_VERSIONS_MAX);
     }
     *out = c->version > 0 ? c->version : (int32_t)next;
-    return true;
+    return !is_taken || rest_renumber(x, taken, c->schema.id, (int32_t)next);
 }
 
 /* Records carry the GUID of the registry that they were written with. If that is the hash of the text as it was sent, an import
@@ -205,16 +211,13 @@ static bool put_schema(struct rest_call *x, struct stored_schema s)
 /* Gives the candidate its id, and stores the schema if the context does not have it yet. */
 static bool choose_id(struct rest_call *x, struct rest_candidate *c)
 {
-    int32_t highest = schema_store_highest_id(x->store, c->schema.context);
     struct stored_schema *s = &c->schema, existing;
+    const bool has_id = s->id != REST_NO_ID
+                            ? rest_accept_id(x, s->id)
+                            : rest_find_id(x, c, &s->id) || rest_assign_id(x, s->context, &s->id);
 
-    if (s->id == REST_NO_ID && !rest_find_id(x, c, &s->id)) {
-        if (highest == INT32_MAX) {
-            return rest_refuse(x, REST_NOT_PERMITTED,
-                               "The context '%.*s' has used all ids. Use another context",
-                               BYTES_ARG(s->context));
-        }
-        s->id = highest + 1;
+    if (!has_id) {
+        return false;
     }
     if (!schema_store_schema(x->store, s->context, s->id, &existing)) {
         return rest_has_room(x, bytes_of_schema(s) + c->subject.len) && put_schema(x, *s);
@@ -255,7 +258,10 @@ static bool require_compatible(struct rest_call *x, const struct rest_candidate 
     if (rest_target_flag(&x->target, "force")) {
         return rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, c->subject);
     }
-    return rest_require_compatible(x, c);
+    const struct bytes obstacle = rest_validation_obstacle(x, c);
+
+    return obstacle.at == NULL ? rest_require_compatible(x, c)
+                               : rest_refuse(x, REST_INVALID_SCHEMA, "%.*s", BYTES_ARG(obstacle));
 }
 
 static bool add_version(struct rest_call *x, struct rest_candidate *c, struct bytes sent_text)

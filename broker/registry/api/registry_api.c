@@ -6,6 +6,7 @@
 
 #include "base/version.h"
 #include "broker/registry/api/config.h"
+#include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
 
@@ -112,6 +113,8 @@ static const struct route {
     {"GET", {"v1", "metadata", "id"}, get_cluster_id},
     {"GET", {"v1", "metadata", "version"}, get_server_version},
     {"GET", {"master_available"}, get_controller_state},
+    {"GET", {"weir", "import"}, rest_get_import},
+    {"POST", {"weir", "import"}, rest_begin_import},
     {"GET", {NULL}, get_root},
     {"POST", {NULL}, get_root},
 };
@@ -160,6 +163,19 @@ static bool read_path_context(struct rest_call *x)
     return x->path_context.at != NULL || rest_out_of_memory(x);
 }
 
+/* The parameter needs the right that could also change the mode. */
+static bool read_import_flag(struct rest_call *x)
+{
+    const bool is_asked =
+        x->request->imports_without_mode && rest_target_flag(&x->target, "weirImport");
+
+    x->is_copied = x->request->is_copied || is_asked;
+    return !is_asked ||
+           (rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, BYTES("")) &&
+            (schema_store_setting(x->store, SCHEMA_SETTING_MODE, x->subject).len == 0 ||
+             rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, x->subject)));
+}
+
 static bool run_route(struct rest_call *x, const struct route *r)
 {
     for (int32_t i = 0; i < x->target.segment_count; i++) {
@@ -178,7 +194,7 @@ static bool run_route(struct rest_call *x, const struct route *r)
         }
         x->alias = bytes_equal(named, x->subject) ? BYTES_NULL : named;
     }
-    return x->scratch->exhausted ? rest_out_of_memory(x) : r->run(x);
+    return x->scratch->exhausted ? rest_out_of_memory(x) : read_import_flag(x) && r->run(x);
 }
 
 static bool route(struct rest_call *x)

@@ -46,7 +46,12 @@ struct registry_api_request {
     struct bytes target; /* the path and the query, still percent-encoded */
     struct bytes body;
     enum registry_place place;
-    bool is_copied; /* it runs as in IMPORT mode, whatever the mode is */
+    bool is_copied;            /* it runs as in IMPORT mode, whatever the mode is */
+    bool imports_without_mode; /* the parameter weirImport=true may ask for the same */
+    /* The cluster may have records whose schema ids another history assigned, even if the store does not say so. */
+    bool shares_records;
+    uint64_t random;           /* places a new range of ids */
+    const struct image *image; /* for its topics, not for its store; may be NULL */
     struct registry_rights rights;
     struct bytes cluster_id;    /* for /v1/metadata/id */
     struct bytes default_level; /* of compatibility, in capitals; BACKWARD if empty */

@@ -28,6 +28,10 @@ bool rest_look_up(struct rest_call *x);
 bool rest_register(struct rest_call *x);
 bool rest_test_compatibility(struct rest_call *x);
 
+/* ids.c */
+bool rest_get_import(struct rest_call *x);
+bool rest_begin_import(struct rest_call *x);
+
 /* delete.c */
 bool rest_delete_version(struct rest_call *x);
 bool rest_delete_subject(struct rest_call *x);

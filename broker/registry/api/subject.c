@@ -4,6 +4,8 @@
  */
 #include "broker/registry/api/subject.h"
 
+#include "broker/image/schema_ids.h"
+
 #include "base/text.h"
 
 struct bytes rest_subject_prefix(struct bytes subject)
@@ -117,7 +119,8 @@ struct bytes rest_next_namesake(struct rest_call *x, struct bytes subject, int32
         struct bytes context = schema_store_context_at(x->store, (*cursor)++).name;
         struct bytes other = join(x, rest_context_prefix(x, context), subject);
 
-        if (other.len > subject.len && rest_has_subject(x, other, true)) {
+        if (other.len > subject.len && !bytes_equal(context, SCHEMA_IDS_CURSOR) &&
+            rest_has_subject(x, other, true)) {
             return other;
         }
     }

@@ -4,6 +4,8 @@
  */
 #include "protocol/registry/client/copy_plan.h"
 
+#include "protocol/registry/schema_id_range.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,6 +39,14 @@ struct registry_version copy_placeholder(struct arena *arena, const struct copy_
         .id = s->reserved_id,
         .text = arena_format(arena, "{\"type\":\"fixed\",\"name\":\"ReservedId%d\",\"size\":1}",
                              s->reserved_id)};
+}
+
+struct bytes copy_reservation(struct arena *arena, const struct copy_scope *s)
+{
+    const struct bytes context = registry_json_string(arena, s->name);
+
+    return arena_format(arena, "{\"context\":%.*s,\"highestId\":%d}", BYTES_ARG(context),
+                        s->reserved_id);
 }
 
 /* ---- is it the same schema? ---- */
@@ -80,9 +90,22 @@ static struct bytes normalized(struct arena *scratch, const struct registry_cont
                          schema->format->print(schema, SCHEMA_FORM_NORMALIZED, scratch, &out));
 }
 
+/* One of the registries may have given the target another number. */
+static bool has_same_target(const struct copy_plan *plan, struct arena *scratch,
+                            struct bytes context, const struct schema_link *x,
+                            const struct schema_link *y)
+{
+    const struct registry_entry *a = referenced(&(struct local_finder){plan->from, scratch},
+                                                context, x),
+                                *b = referenced(&(struct local_finder){plan->to, scratch}, context,
+                                                y);
+
+    return a != NULL && b != NULL && a->v.id == b->v.id;
+}
+
 /* The order of references may differ; the search begins where an equal order has the match. */
-static bool has_same_links(struct arena *scratch, const struct registry_version *a,
-                           const struct registry_version *b)
+static bool has_same_links(const struct copy_plan *plan, struct arena *scratch,
+                           const struct registry_version *a, const struct registry_version *b)
 {
     struct bytes context = registry_context_of(a->subject);
     bool is_same = a->link_count == b->link_count;
@@ -94,7 +117,8 @@ static bool has_same_links(struct arena *scratch, const struct registry_version 
         for (int32_t n = 0; !is_same && n < b->link_count; n++) {
             const struct schema_link *y = &b->links[(i + n) % b->link_count];
             is_same = bytes_equal(x->name, y->name) &&
-                      (x->version == y->version || x->version < 0 || y->version < 0) &&
+                      (x->version == y->version || x->version < 0 || y->version < 0 ||
+                       has_same_target(plan, scratch, context, x, y)) &&
                       bytes_equal(registry_qualify(scratch, context, x->subject),
                                   registry_qualify(scratch, context, y->subject));
         }
@@ -107,7 +131,8 @@ static bool is_same_schema(const struct copy_plan *plan, struct arena *scratch,
                            const struct registry_version *source,
                            const struct registry_version *existing)
 {
-    if (!bytes_equal(source->type, existing->type) || !has_same_links(scratch, source, existing)) {
+    if (!bytes_equal(source->type, existing->type) ||
+        !has_same_links(plan, scratch, source, existing)) {
         return false;
     }
     if (bytes_equal(source->text, existing->text)) {
@@ -149,7 +174,14 @@ static void note_work(struct copy_plan *plan, struct bytes name)
         .has_work = true;
 }
 
-static void plan_version(struct copy_plan *plan, struct arena *scratch, struct copy_step step)
+static bool may_renumber(const struct copy_plan *plan, const struct registry_version *existing)
+{
+    return plan->renumbering == COPY_RENUMBERS_ALL ||
+           (plan->renumbering == COPY_RENUMBERS_RANGE_IDS && schema_id_is_from_range(existing->id));
+}
+
+/* Returns false for a conflict. */
+static bool plan_version(struct copy_plan *plan, struct arena *scratch, struct copy_step step)
 {
     const struct registry_version *v = step.v;
     const struct registry_entry *existing =
@@ -157,11 +189,11 @@ static void plan_version(struct copy_plan *plan, struct arena *scratch, struct c
     const struct registry_entry *same_id =
         registry_contents_find_id(plan->to, registry_context_of(v->subject), v->id);
 
-    if (existing != NULL && existing->v.id != v->id) {
+    if (existing != NULL && existing->v.id != v->id && !may_renumber(plan, &existing->v)) {
         copy_problems_add(&plan->conflicts, plan->arena,
                           "version %d of %.*s has id %d in the source, but id %d here", v->version,
                           BYTES_ARG(v->subject), v->id, existing->v.id);
-        return;
+        return false;
     }
     if (same_id != NULL && !is_same_schema(plan, scratch, v, &same_id->v)) {
         copy_problems_add(&plan->conflicts, plan->arena,
@@ -169,9 +201,11 @@ static void plan_version(struct copy_plan *plan, struct arena *scratch, struct c
                           "(version %d of %.*s)",
                           v->id, v->version, BYTES_ARG(v->subject), same_id->v.version,
                           BYTES_ARG(same_id->v.subject));
-        return;
+        return false;
     }
-    if (existing == NULL) {
+    existing = existing != NULL && existing->v.id == v->id ? existing : NULL;
+    if (existing == NULL ||
+        (plan->renumbering == COPY_RENUMBERS_ALL && existing->v.is_deleted && !v->is_deleted)) {
         plan->additions[plan->addition_count++] = step;
         note_work(plan, v->subject);
     } else {
@@ -181,6 +215,32 @@ static void plan_version(struct copy_plan *plan, struct arena *scratch, struct c
         plan->deletions[plan->deletion_count++] = step;
         note_work(plan, v->subject);
     }
+    return true;
+}
+
+/* A version that refers to a conflict would be read with the destination's schema. Such versions are marked and removed
+ * from `steps`. Returns how many are left. */
+static size_t drop_referrers(const struct copy_plan *plan, bool *is_left_out,
+                             struct copy_step *steps, size_t count)
+{
+    const struct local_finder finder = {plan->from, plan->arena};
+    size_t kept = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct registry_version *v = steps[i].v;
+        bool *is_out =
+            &is_left_out[registry_contents_find(plan->from, v->subject, v->version)->index];
+
+        for (int32_t k = 0; k < v->link_count; k++) {
+            const struct registry_entry *target =
+                referenced(&finder, registry_context_of(v->subject), &v->links[k]);
+
+            *is_out = *is_out || (target != NULL && is_left_out[target->index]);
+        }
+        steps[kept] = steps[i];
+        kept += !*is_out;
+    }
+    return kept;
 }
 
 static int by_rising_depth(const void *a, const void *b)
@@ -241,14 +301,15 @@ enum err copy_plan_versions(struct copy_plan *plan)
 {
     const struct registry_contents *from = plan->from;
     int32_t *depths = ARENA_ARRAY(plan->arena, int32_t, from->count);
+    bool *is_left_out = ARENA_ARRAY(plan->arena, bool, from->count);
     bool has_memory = true;
     struct arena scratch;
 
     plan->additions = ARENA_ARRAY(plan->arena, struct copy_step, from->count);
     plan->deletions = ARENA_ARRAY(plan->arena, struct copy_step, from->count);
     plan->scopes = ARENA_ARRAY(plan->arena, struct copy_scope, from->scope_count);
-    if (depths == NULL || plan->additions == NULL || plan->deletions == NULL ||
-        plan->scopes == NULL) {
+    if (depths == NULL || is_left_out == NULL || plan->additions == NULL ||
+        plan->deletions == NULL || plan->scopes == NULL) {
         return fail(ERR_NOMEM, "out of memory for the plan");
     }
     arena_init(&scratch, SCRATCH_BYTES_MAX);
@@ -256,14 +317,21 @@ enum err copy_plan_versions(struct copy_plan *plan)
         const struct registry_entry *entry = registry_contents_at(from, i);
 
         arena_reset(&scratch);
-        plan_version(plan, &scratch,
-                     (struct copy_step){&entry->v, depth_of(&(struct local_finder){from, &scratch},
-                                                            depths, entry, 0)});
+        is_left_out[i] = !plan_version(
+            plan, &scratch,
+            (struct copy_step){&entry->v,
+                               depth_of(&(struct local_finder){from, &scratch}, depths, entry, 0)});
         has_memory = !scratch.exhausted;
     }
     arena_deinit(&scratch);
     qsort(plan->additions, plan->addition_count, sizeof(struct copy_step), by_rising_depth);
     qsort(plan->deletions, plan->deletion_count, sizeof(struct copy_step), by_falling_depth);
+    if (plan->conflicts.count > 0) {
+        plan->addition_count =
+            drop_referrers(plan, is_left_out, plan->additions, plan->addition_count);
+        plan->deletion_count =
+            drop_referrers(plan, is_left_out, plan->deletions, plan->deletion_count);
+    }
     TRY(choose_settings(plan));
     return has_memory && !plan->arena->exhausted ? OK
                                                  : fail(ERR_NOMEM, "out of memory for the plan");
@@ -337,9 +405,9 @@ enum err copy_plan_settings(struct copy_plan *plan)
     for (size_t i = 0; i < plan->from->scope_count; i++) {
         struct copy_scope *s = &plan->scopes[i];
 
-        s->is_unlocked =
-            s->has_work && (s->old_mode.at != NULL ||
-                            registry_scope_is_context(registry_contents_scope_at(plan->from, i)));
+        s->is_unlocked = s->has_work && !plan->keeps_modes &&
+                         (s->old_mode.at != NULL ||
+                          registry_scope_is_context(registry_contents_scope_at(plan->from, i)));
     }
     return has_memory && !plan->arena->exhausted ? OK
                                                  : fail(ERR_NOMEM, "out of memory for the plan");

@@ -12,10 +12,20 @@ enum { COPY_PROBLEMS_KEPT = 10 };
 /* The subject under which the highest id is registered for a moment, so that the registry never gives it out. */
 #define COPY_PLACEHOLDER_SUBJECT "weir-import-reserved-id"
 
+/* Weir's own route, from feature level 5 on. */
+#define COPY_IMPORT_ROUTE BYTES("/weir/import")
+
 /* The first few are kept as text. */
 struct copy_problems {
     size_t count;
     struct bytes texts[COPY_PROBLEMS_KEPT];
+};
+
+/* What a copy does if the destination has another schema under a version's number. Weir can move that schema to another number. */
+enum copy_renumbering {
+    COPY_RENUMBERS_NOTHING,   /* it is a conflict */
+    COPY_RENUMBERS_RANGE_IDS, /* only a schema that was registered after the two registries parted */
+    COPY_RENUMBERS_ALL, /* the destination follows this one source; so a version that is live there also becomes live again */
 };
 
 struct copy_step {
@@ -40,6 +50,8 @@ struct copy_plan {
     struct arena *arena;
     const struct registry_contents *from;
     struct registry_contents *to;
+    enum copy_renumbering renumbering;
+    bool keeps_modes; /* the destination accepts the writes in any mode */
 
     struct copy_step *additions,
         *deletions; /* additions by rising depth, deletions by falling depth */
@@ -59,6 +71,8 @@ enum err copy_plan_settings(struct copy_plan *plan);
 /* The version that reserves s->reserved_id. The API has no way to set the highest id, but a registry remembers that of a deleted
  * schema. Its texts are null if the arena is exhausted. */
 struct registry_version copy_placeholder(struct arena *arena, const struct copy_scope *s);
+/* The body for COPY_IMPORT_ROUTE that does the same without ever giving the id a schema. Null if the arena is exhausted. */
+struct bytes copy_reservation(struct arena *arena, const struct copy_scope *s);
 
 void copy_problems_add(struct copy_problems *problems, struct arena *arena, const char *format, ...)
     PRINTF_LIKE(3, 4);

@@ -1,0 +1,37 @@
+/* broker/image/schema_ids.h: schema ids for a cluster that shares records with another history.
+ *
+ * That history may be a link's source, a lost cluster, or this cluster before its state went back in time. It may have assigned ids that
+ * are unknown here, and may still do so. So this cluster stops counting from the highest id, and takes the ids of all contexts from a
+ * range of its own, which lies at a random place far above every known id.
+ *
+ * KEEPING  A cluster keeps its range through any number of failovers, so they use up no ids. It leaves the range when that is full, or
+ *          when a copy of the cluster may have used it too. The next range is chosen only when an id is needed.
+ * OTHERS   A context reports the end of the range as its highest id, so a registry that copies it continues after the range.
+ * FORMAT   The last id that was assigned is the highest id of a deleted context that no client can name. So every release with a registry
+ *          can store it.
+ *
+ * Any thread.
+ */
+#pragma once
+
+#include "broker/image/schema_store.h"
+#include "protocol/registry/schema_id_range.h"
+
+/* That context. It belongs to one cluster, and must not be copied to another. */
+#define SCHEMA_IDS_CURSOR BYTES("id-range")
+
+/* True after one of the changes below, or if the context has ids from another cluster's range. */
+bool schema_ids_need_range(const struct schema_store *s, struct bytes context);
+/* The next id of the current range, or the first of a new one, which `random` places. 0 if there is no room for another range. */
+int32_t schema_ids_next(const struct schema_store *s, uint64_t random);
+/* The last id of the range that contains `id`. */
+int32_t schema_ids_range_end(int32_t id);
+/* Is the id in the part of the current range that is assigned? Is it in the other part? */
+bool schema_ids_is_own(const struct schema_store *s, int32_t id);
+bool schema_ids_is_upcoming(const struct schema_store *s, int32_t id);
+
+/* The change that marks the result of schema_ids_next() as assigned. */
+struct schema_change schema_ids_assign(int32_t id);
+/* The change after which ids come from a range, or from another range than so far. They return false if no change is needed. */
+bool schema_ids_require_range(const struct schema_store *s, struct schema_change *out);
+bool schema_ids_leave_range(const struct schema_store *s, struct schema_change *out);

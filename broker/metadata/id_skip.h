@@ -1,0 +1,20 @@
+/* broker/metadata/id_skip.h: keeps a cluster from assigning ids that another history of its data may have assigned.
+ *
+ * The functions work at every feature level, and may be repeated. Those that take `m` run inside decide() on core 0.
+ * broker/image/schema_ids.h describes the ranges of schema ids.
+ */
+#pragma once
+
+#include "broker/image/image_edit.h"
+#include "broker/metadata/metadata.h"
+
+/* The cluster's state may be old, or a copy. Schema ids and producer ids continue far ahead. */
+void metadata_skip_ids(struct metadata *m);
+/* The same for schema ids only. */
+void metadata_skip_schema_ids(struct metadata *m);
+/* The cluster has records of another cluster. Its schema ids come from a range from now on; it keeps one that it has. */
+void metadata_require_schema_range(struct metadata *m);
+
+/* The two parts of metadata_skip_ids(), for metadata that is rewritten as a snapshot. */
+void schema_ids_leave_range_in(struct image_edit *edit);
+int64_t producer_id_after_skip(struct env *env, int64_t next_producer_id);

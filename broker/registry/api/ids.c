@@ -1,0 +1,89 @@
+/* broker/registry/api/ids.c: assigns schema ids, and serves /weir/import.
+ *
+ * Ids count up from a context's highest, as in Confluent, until the cluster shares records with another history. From then on they come
+ * from the cluster's range (broker/image/schema_ids.h).
+ */
+#include "broker/registry/api/ids.h"
+
+#include "broker/image/schema_ids.h"
+#include "broker/registry/api/rights.h"
+#include "broker/registry/api/routes.h"
+#include "broker/registry/api/subject.h"
+
+static bool assign_from_range(struct rest_call *x, struct bytes context, int32_t *out)
+{
+    *out = schema_ids_next(x->store, x->request->random);
+    if (*out == 0) {
+        return rest_refuse(x, REST_NOT_PERMITTED,
+                           "This cluster has used all ranges of schema ids. Register the schema in "
+                           "IMPORT mode, with an id that no record has");
+    }
+    const struct stored_context reserved = {.name = rest_keep(x, context),
+                                            .highest_id = schema_ids_range_end(*out)};
+
+    return rest_change(x, schema_ids_assign(*out)) &&
+           (schema_store_highest_id(x->store, context) >= reserved.highest_id ||
+            rest_change(x, (struct schema_change){SCHEMA_CONTEXT_PUT, .context = reserved}));
+}
+
+bool rest_assign_id(struct rest_call *x, struct bytes context, int32_t *out)
+{
+    const int32_t highest = schema_store_highest_id(x->store, context);
+
+    if (x->request->shares_records || schema_ids_need_range(x->store, context)) {
+        return assign_from_range(x, context, out);
+    }
+    if (highest == INT32_MAX) {
+        return rest_refuse(x, REST_NOT_PERMITTED,
+                           "The context '%.*s' has used all ids. Use another context",
+                           BYTES_ARG(context));
+    }
+    *out = highest + 1;
+    return true;
+}
+
+/* An id from the rest of this cluster's range shows that another registry uses the range too. */
+bool rest_accept_id(struct rest_call *x, int32_t id)
+{
+    struct schema_change change;
+
+    return !schema_ids_is_upcoming(x->store, id) || !schema_ids_leave_range(x->store, &change) ||
+           rest_change(x, change);
+}
+
+/* Success tells the caller that every node knows the parameter weirImport. */
+bool rest_get_import(struct rest_call *x)
+{
+    json_out_text(&x->out, "{\"weirImport\":true}");
+    return x->request->imports_without_mode ||
+           rest_refuse(x, REST_NO_ROUTE, "This route needs feature level 5");
+}
+
+/* After this, clients cannot take the ids of an import, so the import needs no IMPORT mode. The body may raise a context's highest id. */
+bool rest_begin_import(struct rest_call *x)
+{
+    struct schema_change range,
+        reserved = {.kind = SCHEMA_CONTEXT_PUT, .context = {.highest_id = 0}};
+    const struct json_node *body = NULL;
+    struct bytes scope = BYTES_NULL;
+
+    if (!rest_require(x, REGISTRY_MAY_ALTER_CONFIGS, BYTES("")) ||
+        !rest_needs(x, REGISTRY_ON_CONTROLLER) || !rest_get_import(x) ||
+        !rest_read_body(x, &body) || !rest_read_string(x, body, "context", &scope) ||
+        !rest_read_int(x, body, "highestId", &reserved.context.highest_id)) {
+        return false;
+    }
+    scope = rest_qualify(x, x->path_context, scope);
+    reserved.context.name = rest_keep(x, schema_subject_context(scope));
+    if (reserved.context.highest_id > schema_store_highest_id(x->store, reserved.context.name) &&
+        (!rest_check_scope(x, scope) || !rest_has_room(x, scope.len) ||
+         !rest_change(x, reserved))) {
+        return false;
+    }
+    if (schema_ids_require_range(x->store, &range) && !rest_change(x, range)) {
+        return false;
+    }
+    x->response->summary =
+        x->response->change_count > 0 ? BYTES("reserve ids for an import") : BYTES_NULL;
+    return true;
+}

@@ -1,0 +1,14 @@
+/* protocol/registry/schema_id_range.h: which schema ids come from a cluster's own range. See broker/image/schema_ids.h. */
+#pragma once
+
+#include "base/bytes.h"
+
+enum {
+    SCHEMA_RANGES_START = 100 * 1000 * 1000,
+    SCHEMA_RANGES_END = 2100 * 1000 * 1000, /* exclusive */
+};
+
+static inline bool schema_id_is_from_range(int32_t id)
+{
+    return id >= SCHEMA_RANGES_START && id < SCHEMA_RANGES_END;
+}
