@@ -8,10 +8,12 @@
 
 #include "broker/controller/topic_plan.h"
 #include "broker/image/restored_topics.h"
+#include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/restore/backup_records.h"
+#include "broker/restore/version_clash.h"
 
 struct application {
     struct metadata_change change;
@@ -70,6 +72,7 @@ static void put_topic(struct metadata *m, const struct apply_restore_request *in
                                                        .owner_id = in->owner_id});
     metadata_put_record(m, &restored_topic_record_message, restored);
     metadata_put_producer_id_floor(m, in->next_producer_id);
+    metadata_skip_schema_ids(m);
 }
 
 static void decide_topic(struct metadata *m, struct application *a)
@@ -117,7 +120,8 @@ static void decide_records(struct metadata *m, struct application *a)
             }
             enum backup_verdict verdict = backup_record_compare(metadata_draft(m), &r);
 
-            if (verdict == BACKUP_CONFLICT) {
+            if (verdict == BACKUP_CONFLICT || (pass == 1 && verdict == BACKUP_MISSING &&
+                                               !version_clash_solve(m, &r, a->rq->arena))) {
                 refuse(a, KAFKA_POLICY_VIOLATION,
                        BYTES("A client has registered a schema whose id or version is in the "
                              "snapshot."));
@@ -127,6 +131,9 @@ static void decide_records(struct metadata *m, struct application *a)
                 metadata_put_record(m, r.type, r.record);
             }
         }
+    }
+    if (!a->in->validate_only) {
+        metadata_skip_schema_ids(m);
     }
 }
 

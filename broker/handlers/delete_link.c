@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/links/link_change.h"
+#include "broker/metadata/id_skip.h"
 
 static void decide_delete_link(struct metadata *m, struct link_change *c)
 {
@@ -30,6 +31,7 @@ static void decide_delete_link(struct metadata *m, struct link_change *c)
     } else {
         metadata_put_record(m, &remove_link_record_message,
                             &(struct remove_link_record){.name = link->name});
+        metadata_require_schema_range(m);
     }
 }
 

@@ -43,6 +43,34 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
     return CLI_OK;
 }
 
+/* `is_restored`: the snapshot was applied, or would be. */
+static void warn_about_schemas(struct cli *c,
+                               const struct restore_remote_snapshot_response *response,
+                               bool is_restored)
+{
+    struct restore_remote_snapshot_response_kind schemas = {0};
+
+    for (int32_t i = 0; i < response->kinds.len; i++) {
+        schemas = bytes_equal(response->kinds.at[i].name, BYTES("schemas")) ? response->kinds.at[i]
+                                                                            : schemas;
+    }
+    if (schemas.refusal.at != NULL) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: this cluster's schemas conflict with the old cluster's, so "
+                       "restored records may be decoded with the wrong schema");
+    } else if (!is_restored && schemas.added > 0) {
+        (void)cli_fail(
+            c, CLI_OK,
+            "warning: this cluster lacks %d schemas of the old cluster; --all restores them",
+            schemas.added);
+    } else {
+        (void)cli_fail(c, CLI_OK, "%s; their ids are not assigned again",
+                       response->written_ms < 0
+                           ? "without a snapshot, any schemas are missing"
+                           : "any schemas that were registered after the snapshot are missing");
+    }
+}
+
 int restore_find_protections(struct cli *c, struct bytes cluster,
                              struct restore_remote_snapshot_response_protections *out)
 {
@@ -54,6 +82,9 @@ int restore_find_protections(struct cli *c, struct bytes cluster,
         return exit;
     }
     *out = response.protections;
+    if (response.error_code == KAFKA_NONE) {
+        warn_about_schemas(c, &response, false);
+    }
     return response.error_code == KAFKA_NONE
                ? CLI_OK
                : cli_fail_kafka(c, BYTES("checking the old cluster's ACLs"), response.error_code,
@@ -70,6 +101,7 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster,
         restore_report_count(r, exit);
         return exit == CLI_NOT_FOUND;
     }
+    warn_about_schemas(r->cli, &response, true);
     for (int32_t i = 0; i < response.kinds.len; i++) {
         const struct restore_remote_snapshot_response_kind *kind = &response.kinds.at[i];
         struct restore_row row = RESTORE_ROW("metadata", kind->name);

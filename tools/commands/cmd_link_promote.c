@@ -286,6 +286,11 @@ int command_link_failover(struct cli *c)
         (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
         exit = print_current(c, &link);
     }
+    if (exit == CLI_OK) {
+        (void)cli_fail(c, CLI_OK,
+                       "schemas that the link has not copied will be missing; their ids are not "
+                       "assigned again");
+    }
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
     }

@@ -1,0 +1,106 @@
+#!/usr/bin/env python3
+"""After a restore or a rebuild of the quorum, no schema gets an id that the lost history has assigned."""
+import contextlib
+import json
+import pathlib
+import signal
+import tempfile
+
+from cli import attempt, retry, rows, weir
+from joining import Nodes, listed_cluster, recover
+from node import Node, Tests, until
+
+TIERED = ("-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0")
+FAR = 50_000
+EARLIER = '{"weirSchemaExport":1}\n{"subject":"first","version":1,"id":1,"schema":"\\"int\\""}\n{"end":true}\n'
+
+
+@contextlib.contextmanager
+def directory():
+    with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
+        yield pathlib.Path(folder), (f"weir.remote.url=file://{folder}", "weir.remote.snapshot.interval.ms=100",
+                                     "weir.remote.heartbeat.interval.ms=200", "weir.remote.state.topic.num.partitions=1")
+
+
+def archive(at, topic, *arguments):
+    weir(at, "produce", topic, *arguments)
+    until(lambda: rows(at, "topic", "describe", topic)[0]["partitions"][0]["remote"]["remote_end"] == 1, "the upload")
+
+
+def await_snapshots(store, text):
+    def has_text():
+        with contextlib.suppress(FileNotFoundError):
+            return any(text in path.read_bytes() for path in store.glob("clusters/*/metadata-*[0-9]"))
+        return False
+    until(lambda: has_text() and any(store.glob("clusters/*/offsets-*[0-9]")), "the snapshots")
+
+
+def record(name, field="int"):
+    return json.dumps({"type": "record", "name": name, "fields": [{"name": "f", "type": field}]})
+
+
+def add(at, subject, text, *options):
+    return json.loads(weir(at, "schema", "add", subject, "-", *options, "-o", "jsonl", stdin=text)[0])["id"]
+
+
+def add_order(at, field):
+    add(at, "part", record("Part", field))
+    return add(at, "orders-value", record(f"Order_{field}", "Part"), "--reference", "Part=part")
+
+
+def a_topic_is_restored_and_used_before_its_schemas():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            theirs = add_order(old.at, "int")
+            archive(old.at, "orders", "--value-schema", str(theirs), '{"f":{"f":1}}')
+            await_snapshots(store, b"Order_int")
+        with Node(*settings) as new:
+            assert "2 schemas" in weir(new.at, "remote", "restore", "orders", "--force")[1]
+            ours = add_order(new.at, "string")
+            assert ours > theirs + FAR
+            weir(new.at, "produce", "orders", "--value-schema", str(ours), '{"f":{"f":"a"}}')
+            assert "after the snapshot" in weir(new.at, "remote", "restore", "--all", "--force")[1]
+            assert weir(new.at, "consume", "orders", "-e", "--decode")[0].split() == ['{"f":{"f":1}}', '{"f":{"f":"a"}}']
+
+
+def a_restored_cluster_leaves_the_old_range():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            weir(old.at, "schema", "import", "-", stdin=EARLIER)
+            known = add(old.at, "known", record("Known"))
+            archive(old.at, "orders", "a")
+            await_snapshots(store, b"Known")
+        with Node(*settings) as new:
+            weir(new.at, "remote", "restore", "--all", "--force")
+            assert add(new.at, ":.unknown:next", record("Next")) > known + FAR
+
+
+def a_rebuilt_quorum_leaves_the_old_range():
+    with Nodes() as nodes:
+        listed_cluster(nodes)
+        until(lambda: attempt(nodes.at(3), "schema", "list").returncode == 0, "the registry")
+        weir(nodes.at(3), "schema", "import", "-", stdin=EARLIER)
+        add(nodes.at(3), "known", record("Known"))
+        retry(nodes.at(3), "schema", "get", "known")
+        nodes[3].end()
+        lost = add(nodes.at(1), "orders-value", record("Lost"))
+        saved = weir(nodes.at(1), "schema", "export", "-")[0]
+        for number in 1, 2:
+            nodes[number].end(signal.SIGKILL)
+        recover(nodes, 3, "--yes")
+        nodes[3].begin().wait()
+        retry(nodes.at(3), "schema", "list")
+        assert add(nodes.at(3), "orders-value", record("Next")) > lost + FAR
+        weir(nodes.at(3), "schema", "import", "-", stdin=saved)
+        assert "Lost" in retry(nodes.at(3), "schema", "get", "orders-value", "1")
+        assert "Next" in retry(nodes.at(3), "schema", "get", "orders-value")
+
+
+if __name__ == "__main__":
+    tests = Tests()
+    tests.test(a_topic_is_restored_and_used_before_its_schemas)
+    tests.test(a_restored_cluster_leaves_the_old_range)
+    tests.test(a_rebuilt_quorum_leaves_the_old_range)
+    tests.end()
