@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/links/mirror_schemas.h"
 #include "schema/apis.h"
 #include "storage/plog_mirror.h"
 
@@ -398,6 +399,7 @@ void mirror_client_leave(struct mirror_partition *m)
         mirror_fetcher_free(CONTAINER_OF(link, struct mirror_fetcher, link));
     }
     timer_wheel_cancel(&core_of(c)->timers, &c->timer);
+    mirror_schemas_free(c->schemas);
     outbound_free(c->source);
     arena_deinit(&c->arena);
     map_deinit(&c->partitions);

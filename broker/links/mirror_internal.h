@@ -94,6 +94,8 @@ struct mirror_client {
     int64_t counted_version;
     uint64_t free_us; /* the rate limit allows no fetch before this time */
     uint64_t logged_us;
+
+    struct mirror_schemas *schemas; /* may be NULL */
 };
 
 /* The part of a fetch response that is being appended. */
@@ -103,6 +105,9 @@ struct mirror_cursor {
     struct bytes rest;    /* of that partition's records; not checked yet */
     struct bytes checked; /* to be appended; in the frame or in `converted` */
     uint64_t blocked_us;  /* since when the log takes nothing; 0: it does */
+
+    struct bytes unscanned; /* the end of `checked` whose schemas may be missing here */
+    bool awaits_schema;
 };
 
 struct mirror_fetcher {

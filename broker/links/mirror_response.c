@@ -8,6 +8,7 @@
  */
 #include "broker/links/mirror_internal.h"
 
+#include "broker/links/mirror_schemas.h"
 #include "broker/partition/mirror_log.h"
 #include "protocol/batch_copy.h"
 
@@ -170,6 +171,7 @@ static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition
     const struct bytes all = f->cursor.checked;
     struct batch_header first;
 
+    TRY(mirror_schemas_await(f, m));
     if (p->appended_bytes - p->visible_bytes > UNCOMMITTED_BYTES_MAX &&
         plog_end(p->log) > partition_high_watermark(p)) {
         return ERR_LIMIT;
@@ -299,6 +301,7 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
             return MIRROR_RESPONSE_MORE;
         } else {
             check_some(f, m, work);
+            at->unscanned = at->checked;
         }
     }
     if (e == OK && m->fetcher == f) {
@@ -310,7 +313,9 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
             return MIRROR_RESPONSE_BLOCKED;
         }
         m->is_blocked = true;
-        mirror_client_retry(m, "The partition's disk or its followers do not keep up.");
+        mirror_client_retry(m, at->awaits_schema
+                                   ? "The next records wait for their schema."
+                                   : "The partition's disk or its followers do not keep up.");
     } else if (e != OK) {
         mirror_client_retry(m, mirror_reason_of(e));
     }

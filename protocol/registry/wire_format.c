@@ -42,18 +42,31 @@ static bool take_identifier(struct bytes *rest, struct wire_field *out)
     return true;
 }
 
-enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out)
+static struct bytes header_name(bool is_key)
 {
-    struct bytes name = is_key ? BYTES(WIRE_FORMAT_KEY_HEADER) : BYTES(WIRE_FORMAT_VALUE_HEADER);
+    return is_key ? BYTES(WIRE_FORMAT_KEY_HEADER) : BYTES(WIRE_FORMAT_VALUE_HEADER);
+}
 
+bool wire_format_find(const struct record *record, bool is_key, struct wire_field *out)
+{
     *out = (struct wire_field){.data = is_key ? record->key : record->value};
     if (out->data.at == NULL) {
-        return ERR_NOT_FOUND;
+        return false;
     }
-    out->header_rest = last_header(record->headers, name);
+    out->header_rest = last_header(record->headers, header_name(is_key));
     out->is_in_header = out->header_rest.at != NULL;
-    if (take_identifier(out->is_in_header ? &out->header_rest : &out->data, out)) {
+    return take_identifier(out->is_in_header ? &out->header_rest : &out->data, out);
+}
+
+enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out)
+{
+    const struct bytes name = header_name(is_key);
+
+    if (wire_format_find(record, is_key, out)) {
         return OK;
+    }
+    if (out->data.at == NULL) {
+        return ERR_NOT_FOUND;
     }
     if (out->is_in_header) {
         return fail(ERR_MALFORMED, "the header %.*s is not a schema id or GUID", BYTES_ARG(name));

@@ -30,6 +30,8 @@ struct wire_field {
 /* Reads the identifier of the record's key or value. Only `key`, `value` and `headers` of the record are used.
  * ERR_NOT_FOUND if the key or value is null. ERR_MALFORMED, with err_reason(), if it has no identifier. */
 enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out);
+/* The same without a reason, which is much faster for data that has no identifier. */
+bool wire_format_find(const struct record *record, bool is_key, struct wire_field *out);
 
 /* The payload for the operations of `format`. It is a copy in `arena` only for Protobuf with the identifier in a header.
  * ERR_MALFORMED if that header has no message indexes; ERR_NOMEM. */

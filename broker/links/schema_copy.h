@@ -1,0 +1,35 @@
+/* broker/links/schema_copy.h: copies one schema, and those that it refers to, from a Weir source over the Kafka connection.
+ *
+ * It reads with the link's login and writes as the link's owner. It may be repeated, and may run on many cores at once.
+ * OWNER: the core that started it.
+ */
+#pragma once
+
+#include "broker/outbound/outbound.h"
+#include "protocol/registry/wire_format.h"
+
+enum schema_copy_result {
+    SCHEMA_COPIED,     /* it is committed here, or was here already */
+    SCHEMA_UNKNOWN,    /* the source has no such schema */
+    SCHEMA_REFUSED,    /* by one of the registries; another attempt would fail too */
+    SCHEMA_UNANSWERED, /* another attempt may succeed */
+};
+
+struct schema_copy_options {
+    struct core *core;
+    struct uuid link_id;
+    struct outbound *source; /* must outlive the copy */
+    int32_t broker;          /* of the source */
+    struct bytes subject;    /* TOPIC-key or TOPIC-value, which selects the context; copied */
+    struct wire_field field; /* only its id or GUID is read */
+    /* Called once, never inside schema_copy_start(). The copy is freed after it returns. */
+    void (*done)(void *owner, enum schema_copy_result result, const char *reason);
+    void *owner;
+};
+
+struct schema_copy;
+
+/* NULL if out of memory. */
+struct schema_copy *schema_copy_start(const struct schema_copy_options *options);
+/* Frees a copy whose done() has not been called. `copy` may be NULL. */
+void schema_copy_cancel(struct schema_copy *copy);

@@ -1,0 +1,211 @@
+/* tests/unit/link_schemas_test.c: between Weir clusters a schema arrives before its first record, and its id keeps its meaning. */
+#include "broker/image/schema_ids.h"
+#include "protocol/registry/wire_format.h"
+#include "protocol/wire.h"
+#include "schema/registry_request.h"
+#include "tests/sim/link_stage.h"
+#include "tests/unit/registry_api_support.h"
+
+#include <stdlib.h>
+
+static const char *rest(struct trio *t, const char *method, const char *target, const char *body)
+{
+    const struct registry_request_request in = {
+        .method = bytes_of(method), .target = bytes_of(target), .body = expanded(t->arena, body)};
+    struct registry_request_response out;
+
+    link_call(t, NULL, API_REGISTRY_REQUEST, &in, &out);
+    return abbreviated(t->arena, out.body);
+}
+
+static int32_t add(struct trio *t, const char *subject, const char *body)
+{
+    const char *reply = rest(t, "POST", TEXT(t, "/subjects/%s/versions?force=true", subject), body);
+
+    CHECK_SAYS(strstr(reply, "'id':") != NULL, "%s", reply);
+    return (int32_t)strtol(strstr(reply, "'id':") + strlen("'id':"), NULL, 10);
+}
+
+static bool resolves(struct trio *t, int32_t id, const char *part)
+{
+    return strstr(rest(t, "GET", TEXT(t, "/schemas/ids/%d?subject=jobs-value&format=resolved", id),
+                       ""),
+                  part) != NULL;
+}
+
+static struct bytes framed(struct arena *arena, int32_t id)
+{
+    uint8_t *at = arena_alloc(arena, WIRE_FORMAT_ID_BYTES);
+
+    wire_store_u32(at + 1, (uint32_t)id);
+    return (struct bytes){at, WIRE_FORMAT_ID_BYTES};
+}
+
+/* Returns the end of the log. */
+static int64_t produce(struct trio *t, struct batch_builder_record record, enum codec codec)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder builder;
+    struct buf batch;
+
+    record.timestamp_ms = stage_now_ms(t);
+    options.codec = codec;
+    options.level = codec_level_default(codec);
+    batch_builder_init(&builder, 1 << 20);
+    buf_init(&batch, 1 << 20);
+    CHECK_OK(batch_builder_add(&builder, &record));
+    CHECK_OK(compression_new(&options.compression));
+    CHECK_OK(batch_builder_finish(&builder, &options, &batch));
+    const struct produce_response_partition out = stage_send(t, buf_view(&batch));
+
+    compression_free(options.compression);
+    buf_deinit(&batch);
+    batch_builder_deinit(&builder);
+    CHECK_EQ(out.error_code, KAFKA_NONE);
+    return out.base_offset + 1;
+}
+
+static int64_t produce_id(struct trio *t, int32_t id)
+{
+    return produce(t, (struct batch_builder_record){.value = framed(t->arena, id)},
+                   (enum codec)(id % CODEC_COUNT));
+}
+
+static void copy_id(struct link_stage *s, int32_t id)
+{
+    const int64_t end = produce_id(&s->source, id);
+
+    AWAIT(&s->target, mirror_end(&s->target, "jobs") == end);
+}
+
+static void link_jobs(struct link_stage *s, struct create_link_request link)
+{
+    stage_create(&s->source, JOBS, NULL);
+    CHECK_EQ(link_create(&s->target, NULL, link).error_code, KAFKA_NONE);
+    AWAIT(&s->target, mirror_end(&s->target, "jobs") == 0);
+}
+
+TEST(link_schemas_arrive_first_whenever_the_source_is_lost)
+{
+    int arrived = 0, lost = 0;
+
+    for (uint64_t delay_us = 100; delay_us < SECOND_US; delay_us *= 3) {
+        struct link_stage s;
+
+        link_stage_start(&s, arena, 1, NULL);
+        link_jobs(&s, link_request(SOURCE_ADDRESS));
+        (void)add(&s.source, "address", SCHEMA(ADDRESS));
+        const int32_t id = add(&s.source, "jobs-value", WITH(USES_ADDRESS, TO("address", "1")));
+
+        (void)produce_id(&s.source, id);
+        sim_run_for(s.source.sim, delay_us);
+        trio_down(&s.source, 0);
+        stage_run_ms(&s.target, 3000);
+        const bool has_record = mirror_end(&s.target, "jobs") == 1;
+
+        CHECK_EQ(link_act(&s.target, "failover", NULL), KAFKA_NONE);
+        CHECK(!has_record || resolves(&s.target, id, "zip"));
+        CHECK(schema_id_is_from_range(add(&s.target, "stock-value", SCHEMA("~int~"))));
+        arrived += has_record;
+        lost += !has_record;
+        link_stage_free(&s);
+    }
+    CHECK(arrived > 0 && lost > 0);
+}
+
+TEST(link_schemas_follow_contexts_guids_and_recreated_subjects)
+{
+    struct link_stage s;
+    struct stored_schema key;
+    uint8_t guid[WIRE_FORMAT_GUID_BYTES] = {1};
+    const struct record_header header = {BYTES(WIRE_FORMAT_KEY_HEADER), {guid, sizeof(guid)}};
+
+    link_stage_start(&s, arena, 3, NULL);
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    CHECK_EQ(add(&s.source, "by.Name", SCHEMA("~int~")), 1);
+    (void)rest(&s.source, "DELETE", "/subjects/by.Name", "");
+    CHECK(schema_store_schema(image_schemas(trio_image(&s.source, 0)), BYTES("."), 1, &key));
+    memcpy(guid + 1, key.guid.at, sizeof(key.guid));
+    (void)produce(
+        &s.source,
+        (struct batch_builder_record){.key = BYTES("k"), .headers = &header, .header_count = 1},
+        CODEC_NONE);
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
+    CHECK_STR_EQ(rest(&s.target, "GET", "/subjects?deletedOnly=true", ""), "['by.Name']");
+
+    copy_id(&s, add(&s.source, ":.team:jobs-value", SCHEMA("~long~")));
+    CHECK(resolves(&s.target, 1, "long"));
+
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~float~")));
+    (void)rest(&s.source, "DELETE", "/subjects/jobs-value", "");
+    (void)rest(&s.source, "DELETE", "/subjects/jobs-value?permanent=true", "");
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~double~")));
+    CHECK(resolves(&s.target, 2, "float") && resolves(&s.target, 3, "double"));
+    CHECK_STR_EQ(rest(&s.target, "GET", "/subjects/jobs-value/versions", ""), "[1]");
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_that_are_refused_or_unknown_stop_no_record)
+{
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, PAIRS("weir.registry.schema.max.bytes", "1024"));
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    copy_id(&s, add(&s.source, "jobs-value",
+                    TEXT(&s.source, SCHEMA("{~type~:~int~,~n~:~%02000d~}"), 1)));
+    CHECK(resolves(&s.target, 1, "not found"));
+    for (int32_t i = 0; i < 100; i++) {
+        (void)produce(&s.source, (struct batch_builder_record){.key = framed(arena, 1000 + i)},
+                      CODEC_NONE);
+    }
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~long~")));
+    CHECK(resolves(&s.target, 2, "long"));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
+{
+    struct link_stage s = {.source = {.count = 3, .voter_count = 1, .arena = arena},
+                           .target = {.count = 1, .arena = arena, .beside = &s.source}};
+    int32_t broker = 1;
+    struct create_topics_request_assignment place = {.broker_ids = {&broker, 1}};
+    struct create_topics_request_topic topic = {
+        .name = JOBS, .num_partitions = -1, .replication_factor = -1, .assignments = {&place, 1}};
+    struct create_topics_response created;
+
+    trio_start(&s.source);
+    trio_start(&s.target);
+    link_call(&s.source, NULL, API_CREATE_TOPICS,
+              &(struct create_topics_request){.topics = {&topic, 1}, .timeout_ms = 5000}, &created);
+    CHECK_EQ(link_create(&s.target, NULL, link_request(BYTES("10.0.0.2:9092"))).error_code,
+             KAFKA_NONE);
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 0);
+    trio_down(&s.source, 0);
+    (void)produce_id(&s.source, 7);
+    AWAIT(&s.target, text_has(link_mirror(&s.target, "jobs").partitions.at[0].message,
+                              "wait for their schema"));
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_keep_their_ids_if_they_are_skipped_and_the_link_is_deleted)
+{
+    struct create_link_request link = link_request(SOURCE_ADDRESS);
+    struct bytes step = BYTES("schemas");
+    struct delete_link_response deleted;
+    struct link_stage s;
+
+    link.skipped_steps = (struct string_array){&step, 1};
+    link_stage_start(&s, arena, 1, NULL);
+    link_jobs(&s, link);
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~int~")));
+    link_call(&s.target, NULL, API_DELETE_LINK,
+              &(struct delete_link_request){.name = LINK, .fail_over = true}, &deleted);
+    CHECK_EQ(deleted.error_code, KAFKA_NONE);
+    trio_down(&s.target, 0);
+    trio_up(&s.target, 0);
+    stage_run_ms(&s.target, 3000);
+    CHECK(schema_id_is_from_range(add(&s.target, ":.new:s", SCHEMA("~long~"))));
+    CHECK(resolves(&s.target, 1, "not found"));
+    link_stage_free(&s);
+}
