@@ -64,7 +64,7 @@ static void warn_about_schemas(struct cli *c,
             "warning: this cluster lacks %d schemas of the old cluster; --all restores them",
             schemas.added);
     } else {
-        (void)cli_fail(c, CLI_OK, "%s; their ids are not assigned again",
+        (void)cli_fail(c, CLI_OK, "%s",
                        response->written_ms < 0
                            ? "without a snapshot, any schemas are missing"
                            : "any schemas that were registered after the snapshot are missing");

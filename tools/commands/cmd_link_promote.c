@@ -287,9 +287,7 @@ int command_link_failover(struct cli *c)
         exit = print_current(c, &link);
     }
     if (exit == CLI_OK) {
-        (void)cli_fail(c, CLI_OK,
-                       "schemas that the link has not copied will be missing; their ids are not "
-                       "assigned again");
+        (void)cli_fail(c, CLI_OK, "schemas that the link has not copied will be missing");
     }
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
