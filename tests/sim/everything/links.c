@@ -14,6 +14,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
+#include "tests/sim/everything/link_schemas.h"
 #include "tests/sim/everything/replicas.h"
 
 #define TOPIC       "mirrored"
@@ -126,8 +127,9 @@ static void take(void *history, const struct script_record *r)
 static struct script_ack try_write(struct world *w, struct script_client *c, int32_t partition,
                                    int64_t value)
 {
-    const struct batch_builder_record record = {.value =
-                                                    bytes_of(world_text(w, "%" PRId64, value))};
+    const struct batch_builder_record record = {
+        .key = value == LOCAL ? BYTES_NULL : link_schemas_key(w, c, TOPIC),
+        .value = bytes_of(world_text(w, "%" PRId64, value))};
 
     return script_try_produce(c, TOPIC, partition, &record, 1);
 }
@@ -365,6 +367,9 @@ static void verify(struct world *w, void *state)
 
     if (l->ending == PROMOTES && l->committed > 0) {
         verify_group(w, l);
+    }
+    if (l->is_active) {
+        link_schemas_verify(node_core(l->source.brokers[0].node, 0)->image, replicas_image(w));
     }
     for (int32_t i = 0; l->is_active && i < PARTITIONS; i++) {
         const struct image_topic *topic = image_topic_by_name(replicas_image(w), BYTES(TOPIC));
