@@ -11,7 +11,7 @@
 #include "protocol/record_stream.h"
 #include "protocol/wire.h"
 
-enum { AT_MAGIC = 16 };
+enum { AT_MAGIC = 16, PACKED_BYTES_MAX = 16 << 10 };
 
 static enum err check_header(const struct batch_header *h)
 {
@@ -163,7 +163,7 @@ static enum err to_records(struct bytes messages, struct batch_header *h, struct
 
 struct converting {
     struct legacy_message outer;
-    struct bytes entry; /* all of `outer` */
+    struct bytes entry; /* all of `outer`, and the messages that share its batch */
     struct compression *compression;
     struct buf unpacked, records;
 };
@@ -204,6 +204,23 @@ static enum err convert(struct converting *c, struct buf *out)
     return OK;
 }
 
+/* Takes the uncompressed messages that can share a batch with *last, and leaves the last of them there. A gap ends the batch, because no
+ * checksum covers the offsets, and callers check only where a batch begins. A batch has only one append time. */
+static void take_following(struct bytes *rest, size_t room, struct legacy_message *last)
+{
+    const size_t before = rest->len;
+    struct bytes after = *rest;
+    struct legacy_message m = {0};
+
+    while (batch_copy_is_legacy(after) && take_message(&after, &m) == OK &&
+           before - after.len <= room && m.offset - 1 == last->offset && m.magic == last->magic &&
+           m.attributes == last->attributes &&
+           ((m.attributes & BATCH_LOG_APPEND_TIME) == 0 || m.timestamp == last->timestamp)) {
+        *last = m;
+        *rest = after;
+    }
+}
+
 enum err batch_copy_convert(struct bytes *entries, struct compression *compression, struct buf *out)
 {
     struct converting c = {.compression = compression};
@@ -212,6 +229,10 @@ enum err batch_copy_convert(struct bytes *entries, struct compression *compressi
 
     ASSERT(out->max <= INT32_MAX);
     TRY(take_message(&rest, &c.outer));
+    if ((c.outer.attributes & BATCH_CODEC_MASK) == CODEC_NONE &&
+        entries->len - rest.len < PACKED_BYTES_MAX) {
+        take_following(&rest, PACKED_BYTES_MAX - (entries->len - rest.len), &c.outer);
+    }
     c.entry = bytes_slice(*entries, 0, entries->len - rest.len);
     buf_init(&c.unpacked, out->max);
     buf_init(&c.records, out->max);

@@ -94,6 +94,42 @@ TEST(a_compressed_old_message_becomes_a_batch_with_its_offsets_and_times)
     converter_deinit(&c);
 }
 
+TEST(consecutive_old_messages_share_a_batch_that_is_smaller_than_they_are)
+{
+    enum { COUNT = 100, APPEND_TIME = BATCH_LOG_APPEND_TIME };
+    const struct old_message apart[][2] = {
+        {{1, 5, 1, 0, BYTES("a")}, {3, 5, 1, 0, BYTES("gap")}},
+        {{1, 0, 0, 0, BYTES("a")}, {2, 5, 1, 0, BYTES("format")}},
+        {{1, 5, 1, 0, BYTES("a")}, {2, 5, 1, CODEC_GZIP, BYTES("codec")}},
+        {{1, 5, 1, APPEND_TIME, BYTES("a")}, {2, 6, 1, APPEND_TIME, BYTES("time")}}};
+    struct record_reader reader;
+    struct converter c;
+    struct record r;
+
+    converter_init(&c);
+    for (int i = 0; i < COUNT; i++) {
+        add_message(&c.entry, (struct old_message){7 + i, 1000 - i, 1, 0, BYTES("value")});
+    }
+    CHECK_OK(convert(&c));
+    CHECK(c.out.len < c.entry.len && c.batch.header.max_timestamp == 1000);
+    record_reader_init(&reader, batch_records(c.batch.bytes), c.batch.header.record_count);
+    for (int i = 0; i < COUNT; i++) {
+        CHECK_OK(record_next(&reader, &r));
+        CHECK_EQ(c.batch.header.base_offset + r.offset_delta, 7 + i);
+        CHECK_EQ(c.batch.header.base_timestamp + r.timestamp_delta, 1000 - i);
+    }
+    for (size_t i = 0; i < COUNT_OF(apart); i++) {
+        buf_reset(&c.entry);
+        add_message(&c.entry, apart[i][0]);
+        add_message(&c.entry, apart[i][1]);
+        struct bytes rest = buf_view(&c.entry);
+
+        CHECK_OK(batch_copy_convert(&rest, c.compression, &c.out));
+        CHECK_SAYS(rest.len > 0, "pair %zu shares a batch", i);
+    }
+    converter_deinit(&c);
+}
+
 TEST(a_damaged_old_message_is_refused_and_a_cut_one_is_incomplete)
 {
     struct converter c;
