@@ -179,3 +179,17 @@ int64_t plog_segment_created_ms(const struct plog *l, int64_t offset)
 
     return g == NULL ? 0 : g->summary.created_ms;
 }
+
+int64_t plog_surviving_timestamp(const struct plog *l)
+{
+    int64_t most = BATCH_NO_TIMESTAMP;
+
+    list_for_each (&l->segments, link) {
+        const struct segment_summary *s = &CONTAINER_OF(link, const struct segment, link)->summary;
+
+        most = MAX(most, s->max_timestamp_offset < l->end.offset
+                             ? s->max_timestamp
+                             : plog_time_bounds(l, l->end.offset - 1).earliest_ms);
+    }
+    return most;
+}

@@ -11,3 +11,5 @@ int64_t plog_retained_from(const struct plog *l, const struct plog_retention *r,
 uint64_t plog_bytes_from(const struct plog *l, int64_t offset);
 /* The wall-clock time of the first append to the segment that holds `offset`; 0 if there is none. */
 int64_t plog_segment_created_ms(const struct plog *l, int64_t offset);
+/* Like plog_max_timestamp(), but without the times of records that were truncated. It may then be too small. */
+int64_t plog_surviving_timestamp(const struct plog *l);

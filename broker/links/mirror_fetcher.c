@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/memory_held.h"
+#include "broker/links/mirror_query.h"
 #include "schema/apis.h"
 #include "storage/plog_mirror.h"
 
@@ -123,6 +124,7 @@ enum err mirror_fetcher_add(struct mirror_partition *m, int32_t broker)
     }
     m->fetcher = f;
     m->source_stable = -1;
+    m->tombstone_valid_us = 0;
     list_add_last(&f->partitions, &m->place);
     mirror_fetcher_touch(m);
     if (uuid_is_zero(m->source_id) && !f->lacks_ids) {
@@ -137,6 +139,7 @@ void mirror_fetcher_remove(struct mirror_partition *m)
     struct mirror_fetcher *f = m->fetcher;
 
     m->confirmed_us = mirror_confirmed_us(m);
+    mirror_marks_confirm(m);
     f->must_reset = f->must_reset || m->is_sent;
     m->is_sent = m->is_answered = m->is_out_of_range = false;
     if (list_linked(&m->dirty_link)) {
@@ -163,6 +166,7 @@ void mirror_fetcher_free(struct mirror_fetcher *f)
 
     ASSERT(list_empty(&f->partitions));
     outbound_cancel(&f->call);
+    mirror_markers_end(f);
     release_large(f);
     timer_wheel_cancel(&mirrors->core->timers, &f->timer);
     if (list_linked(&f->ready_link)) {
@@ -278,6 +282,7 @@ static void end_response(struct mirror_fetcher *f)
     if (f->request.session_epoch != SESSION_NONE &&
         (f->response.throttle_time_ms <= 0 || f->response.responses.len > 0)) {
         f->answered_us = f->sent_us;
+        f->answered_ms = f->sent_ms;
     }
     f->wants_large =
         f->isolated_left > 0 || (f->wants_large && f->call.response_bytes > USUAL_BATCH_BYTES_MAX);
@@ -441,6 +446,7 @@ static void fetch(struct mirror_fetcher *f)
                                      .done = fetched};
     f->state = FETCHER_FETCHING;
     f->sent_us = core_of(f)->now_us;
+    f->sent_ms = core_of(f)->wall_ms;
     core_of(f)->stats.link_fetches++;
     outbound_start(f->client->source, f->broker, &f->call);
 }
@@ -467,6 +473,9 @@ void mirror_fetcher_run(struct mirror_fetcher *f)
     if (f->state == FETCHER_APPENDING) {
         enum mirror_progress progress = mirror_response_apply(f);
 
+        if (mirror_query_is_pending(f)) {
+            return;
+        }
         if (progress != MIRROR_RESPONSE_DONE) {
             mirror_fetcher_wake(f, progress == MIRROR_RESPONSE_MORE ? 0 : BLOCKED_US);
             return;

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "broker/links/mirror_marks.h"
 #include "broker/links/mirror_status.h"
 #include "broker/outbound/outbound.h"
 #include "schema/fetch.h"
@@ -67,6 +68,9 @@ struct mirror_partition {
     int64_t pending_end;   /* once this is committed, complete_us becomes pending_us */
     uint64_t pending_us;
     int64_t newest_ms; /* largest timestamp of the last batch that was copied, or -1 */
+    struct mirror_marks marks;
+    int64_t tombstone_ms;        /* the last result of mirror_query_retention() */
+    uint64_t tombstone_valid_us; /* until when that is used */
     int64_t lost_from, lost_end;
     enum mirror_stop stop;
     char *error; /* owned; may be NULL */
@@ -108,6 +112,10 @@ struct mirror_cursor {
 
     struct bytes unscanned; /* the end of `checked` whose schemas may be missing here */
     bool awaits_schema;
+
+    bool is_first;                    /* the mirror keeps no record from before this response */
+    bool has_tombstones, has_markers; /* the response's gaps hide none that the mirror needs */
+    int64_t stable_end;               /* the source's last stable offset */
 };
 
 struct mirror_fetcher {
@@ -130,6 +138,7 @@ struct mirror_fetcher {
     uint64_t sent_us,
         answered_us;  /* when the newest request, and the newest one with a response, was started */
     uint64_t next_us; /* no request before this time */
+    int64_t sent_ms, answered_ms; /* sent_us and answered_us on the wall clock */
 
     struct outbound_call call;
     struct arena arena;
@@ -139,6 +148,9 @@ struct mirror_fetcher {
     struct list_offsets_request list_request;
     struct list_offsets_response list_response;
     struct mirror_cursor cursor;
+    /* About the cursor's partition. Owned; may be NULL. */
+    struct mirror_query *query;
+    struct marker_search *search;
 };
 
 /* ---- mirror_core.c ---- */
@@ -203,6 +215,23 @@ enum mirror_progress { MIRROR_RESPONSE_DONE, MIRROR_RESPONSE_MORE, MIRROR_RESPON
 
 /* Appends a bounded part of f->response, from f->cursor on. */
 enum mirror_progress mirror_response_apply(struct mirror_fetcher *f);
+
+/* ---- mirror_gaps.c and mirror_markers.c ----
+ * These are for the partition at its fetcher's cursor, and may stop it. Errors as in mirror_query.h and mirror_log.h. */
+
+/* Sets *len to how many bytes of the cursor's `checked` may be appended. If that is 0, it has made other progress. */
+enum err mirror_gaps_admit(struct mirror_partition *m, size_t *len);
+/* Call it when the first batch in `checked` is empty or follows a gap. If it writes abort markers, it empties the cursor. */
+enum err mirror_markers_repair(struct mirror_partition *m, const struct batch_header *first);
+/* Like mirror_log_skip(), but every transaction that stays open will get a marker from the source. */
+enum err mirror_markers_skip(struct mirror_partition *m, int64_t offset);
+/* Frees the fetcher's search and query. */
+void mirror_markers_end(struct mirror_fetcher *f);
+
+/* ---- mirror_retention.c ---- */
+
+/* The hook of that name in struct partition_hooks. */
+int64_t mirror_retention_bytes(const struct partition_observer *o);
 
 /* ---- mirror_range.c ---- */
 

@@ -8,8 +8,10 @@
  */
 #include "broker/links/mirror_internal.h"
 
+#include "broker/links/mirror_query.h"
 #include "broker/links/mirror_schemas.h"
 #include "broker/partition/mirror_log.h"
+#include "broker/partition/remote_log.h"
 #include "protocol/batch_copy.h"
 
 #include <stdio.h>
@@ -165,11 +167,44 @@ static void count_copied(struct mirror_partition *m, struct bytes batches)
     c->stats.link_copied_records += records;
 }
 
+/* Offsets are given up only before the first copied batch, or after mirror_range.c has reported their loss. */
+static enum err skip_lost(struct mirror_partition *m, int64_t offset)
+{
+    const struct plog *log = m->partition->log;
+
+    ASSERT(plog_mirror_source_epoch(log) == MIRROR_EPOCH_NOTHING_COPIED ||
+           m->skip_to > plog_end(log));
+    TRY(mirror_markers_skip(m, offset));
+    ASSERT(plog_end(log) == offset);
+    return OK;
+}
+
+/* A transaction that stays open across skipped offsets may get the marker of its producer's next one. So its records are deleted first. */
+static enum err await_start(struct mirror_partition *m, const struct batch_header *first,
+                            size_t *len)
+{
+    const struct partition *p = m->partition;
+    const struct transactions *t = partition_transactions(p);
+    const int64_t oldest = transactions_oldest(t);
+
+    if (oldest < 0 || transactions_begun_at(t, oldest) >= m->source_start) {
+        return OK;
+    }
+    if (m->source_start > plog_end(p->log)) { /* the start is inside this batch */
+        *len = batch_size(first);
+    } else if (m->source_start > replica_promised(&p->replica)) {
+        return ERR_LIMIT;
+    }
+    mirror_follow_start(m);
+    return OK;
+}
+
 static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition *m)
 {
     struct partition *p = m->partition;
     const struct bytes all = f->cursor.checked;
     struct batch_header first;
+    size_t len = 0;
 
     TRY(mirror_schemas_await(f, m));
     if (p->appended_bytes - p->visible_bytes > UNCOMMITTED_BYTES_MAX &&
@@ -185,12 +220,21 @@ static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition
     TRY(batch_header_read(all, &first));
     if (m->skip_to > plog_end(p->log) && first.base_offset > plog_end(p->log) &&
         plog_mirror_source_epoch(p->log) != MIRROR_EPOCH_NOTHING_COPIED) {
-        TRY(mirror_log_skip(p, first.base_offset));
+        TRY(skip_lost(m, first.base_offset));
     }
-    enum err e = mirror_log_append(p, &f->cursor.checked);
+    TRY(mirror_gaps_admit(m, &len));
+    if (len == 0) {
+        return OK;
+    }
+    TRY(await_start(m, &first, &len));
+    ASSERT(m->stop == MIRROR_STOP_NONE && first.base_offset >= plog_end(p->log));
+    struct bytes rest = bytes_slice(all, 0, len);
+    enum err e = mirror_log_append(p, &rest);
 
-    if (f->cursor.checked.len < all.len) {
-        count_copied(m, bytes_slice(all, 0, all.len - f->cursor.checked.len));
+    ASSERT(e != OK || (rest.len == 0 && plog_end(p->log) >= batch_next_offset(&first)));
+    if (rest.len < len) {
+        f->cursor.checked = bytes_slice(all, len - rest.len, SIZE_MAX);
+        count_copied(m, bytes_slice(all, 0, len - rest.len));
         f->cursor.blocked_us = 0;
         f->has_records = true;
         m->is_blocked = false;
@@ -199,9 +243,8 @@ static enum err append_checked(struct mirror_fetcher *f, struct mirror_partition
     return e;
 }
 
-/* Compaction on the source removes a transaction's marker some time after its records. If the mirror had the records and was away for that long,
- * the transaction would stay open here, and the producer's next marker would decide it. The same follows from a skipped gap that was too short
- * to abort all open transactions. A transaction that is open on the source holds its last stable offset at its first record, or at the log start
+/* The source may lack a marker without having a gap for it, or an older version of Weir may have passed that gap.
+ * A transaction that is open on the source holds its last stable offset at its first record, or at the log start
  * if that is later. Kafka reads that offset after the high watermark, so only the previous response's is certain to be covered. */
 static void check_open_transactions(struct mirror_partition *m,
                                     const struct fetch_response_partition *r)
@@ -229,7 +272,7 @@ static enum err end_partition(struct mirror_partition *m, const struct fetch_res
 
     if (m->source_end == offset && (offset > plog_end(p->log) || plog_mirror_source_epoch(p->log) ==
                                                                      MIRROR_EPOCH_NOTHING_COPIED)) {
-        TRY(mirror_log_skip(p, offset)); /* the source's log is empty */
+        TRY(skip_lost(m, offset)); /* the source's log is empty */
     }
     if (r->records.len == 0) {
         m->failures = m->doubts = 0;
@@ -245,6 +288,7 @@ static enum err end_partition(struct mirror_partition *m, const struct fetch_res
         list_add_last(&m->fetcher->partitions, &m->place);
     }
     mirror_error_set(m, NULL);
+    ASSERT(m->source_start <= now.offset); /* no record that is still to be copied is deleted */
     mirror_follow_start(m);
     check_open_transactions(m, r);
     return OK;
@@ -276,6 +320,10 @@ static bool begin_partition(struct mirror_fetcher *f, struct mirror_partition *m
         mirror_client_retry(m, "The source reports invalid offsets.");
         return false;
     }
+    f->cursor.is_first = m->sent.offset > plog_end(m->partition->log) ||
+                         partition_log_start_min(m->partition) >= m->sent.offset;
+    f->cursor.stable_end = r->last_stable_offset;
+    mirror_marks_note(m, r->high_watermark, f->cursor.is_first);
     mirror_note_source(m, r);
     /* The start is read before the records, so a valid one is not after the offset that was served. */
     m->source_start = MIN(m->source_start, m->sent.offset);
@@ -306,6 +354,9 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
     }
     if (e == OK && m->fetcher == f) {
         e = end_partition(m, r);
+    }
+    if (mirror_query_is_pending(f)) {
+        return MIRROR_RESPONSE_BLOCKED;
     }
     if (e == ERR_LIMIT) {
         at->blocked_us = at->blocked_us == 0 ? now_us : at->blocked_us;
@@ -343,6 +394,7 @@ enum mirror_progress mirror_response_apply(struct mirror_fetcher *f)
             if (progress != MIRROR_RESPONSE_DONE) {
                 return progress;
             }
+            mirror_markers_end(f);
         }
     }
     return MIRROR_RESPONSE_DONE;

@@ -125,6 +125,7 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         .lag_ms = -1,
         .lost_from = m->lost_from,
         .lost_end = m->lost_end,
+        .mark = m->generation == record->epoch ? mirror_marks_due(m) : (struct mirror_mark){0},
         .stop =
             m->revision == record->revision ? m->stop : MIRROR_STOP_NONE, /* it may be resumed */
         .error = m->error == NULL ? "" : m->error};

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "broker/image/cluster_links.h"
+#include "broker/links/mirror_marks.h"
 #include "broker/partition/partition.h"
 
 /* An offset or a time that is not known is -1. */
@@ -26,6 +26,7 @@ struct mirror_status {
 
     /* The newest range of offsets that the source deleted before it was copied. Empty if this leader knows of none. */
     int64_t lost_from, lost_end;
+    struct mirror_mark mark; /* from mirror_marks_due() */
 
     enum mirror_stop
         stop; /* the leader stays stopped until the state in the mirror record changes */

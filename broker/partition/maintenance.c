@@ -57,12 +57,22 @@ static struct list_link *take_next(struct maintenance_round *r)
 
 /* ---- retention ---- */
 
+static int64_t retention_bytes(const struct partition *p)
+{
+    for (const struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->retention_bytes != NULL) {
+            return o->hooks->retention_bytes(o);
+        }
+    }
+    return p->settings.retention_bytes;
+}
+
 static struct plog_retention retention_of(const struct partition *p)
 {
     bool deletes = (p->settings.cleanup & CLEANUP_DELETE) != 0;
 
     return (struct plog_retention){.ms = deletes ? p->settings.retention_ms : -1,
-                                   .bytes = deletes ? p->settings.retention_bytes : -1,
+                                   .bytes = deletes ? retention_bytes(p) : -1,
                                    .from_record = p->settings.retention_from_record};
 }
 

@@ -384,12 +384,11 @@ static struct bytes batch_of(struct fetch_stage *s, int64_t offset, int64_t prod
     return batch;
 }
 
-/* The gap has one offset, so only the oldest transaction is aborted. The marker of another may still come, or may have been in the gap. */
-SCENARIO(mirror_stops_when_a_skipped_gap_had_the_end_of_a_transaction, 0)
+/* The source has lost the batches of two open transactions, and its gap has one offset. */
+SCENARIO(mirror_stops_when_a_gap_has_no_room_for_its_abort_markers, 0)
 {
-    struct fetch_stage s = {.topic = "app-repartition"};
+    struct fetch_stage s = {0};
     struct source_partition *p = &s.partitions[0];
-    struct mirror_status status;
 
     fetch_stage_begin(&s, run);
     write_up_to(&s, HALF);
@@ -399,14 +398,13 @@ SCENARIO(mirror_stops_when_a_skipped_gap_had_the_end_of_a_transaction, 0)
 
     serve_once(&s, batch_of(&s, end, id, BATCH_TRANSACTIONAL), end + 1);
     serve_once(&s, batch_of(&s, end + 1, id + 1, BATCH_TRANSACTIONAL), end + 2);
-    p->start = end + 3;
-    serve_once(&s, batch_of(&s, end + 3, id + 2, 0), end + 4);
-    p->instead = batch_of(&s, end + 3, id + 2, 0); /* keeps the partition in every response */
-    sim_run_for(run->sim, SECOND_US);
-    SCENARIO_CHECK(!fetch_stage_status(&s, 0, &status) || status.stop == MIRROR_STOP_NONE,
-                   "it stops while the transaction is open on the source: %s", status.error);
-    p->stable_end = end + 4;
-    SCENARIO_CHECK(fetch_stage_await_stop(&s, 0).stop == MIRROR_STOP_INVALID, "a wrong reason");
+    struct bytes next = batch_of(&s, end + 3, id, BATCH_TRANSACTIONAL);
+
+    SCENARIO_CHECK(batch_next(&next, &p->log.batches[HALF]) == OK, "no batch");
+    const struct mirror_status status = fetch_stage_await_stop(&s, 0);
+
+    SCENARIO_CHECK(status.stop == MIRROR_STOP_INVALID && status.end == end + 2,
+                   "it stops at offset %" PRId64 ": %s", status.end, status.error);
     fetch_stage_end(&s);
 }
 

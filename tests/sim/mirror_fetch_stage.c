@@ -6,6 +6,8 @@
 
 #include "broker/metadata/metadata.h"
 #include "broker/partition/remote_log.h"
+#include "protocol/batch_copy.h"
+#include "schema/describe_configs.h"
 #include "schema/list_offsets.h"
 #include "tests/sim/scenario_core.h"
 #include "tests/sim/tiered_model.h"
@@ -71,6 +73,15 @@ static void answer_offsets(struct fetch_stage *s, const struct list_offsets_requ
     }
 }
 
+static void answer_configs(struct fetch_stage *s, struct describe_configs_response *out)
+{
+    describe_configs_response_init(out);
+    out->results = describe_configs_response_results_new(&s->server.arena, 1);
+    out->results.at[0].configs = describe_configs_response_configs_new(&s->server.arena, 1);
+    out->results.at[0].configs.at[0].name = BYTES("cleanup.policy");
+    out->results.at[0].configs.at[0].value = BYTES("delete");
+}
+
 /* As Kafka: true if the epoch ends before the offset. */
 static bool diverges(const struct source_partition *p, const struct fetch_request_partition *q)
 {
@@ -86,7 +97,14 @@ static struct bytes records_at(struct fetch_stage *s, const struct source_partit
                                int64_t offset, int32_t bytes_max)
 {
     int first = mirror_source_find(&p->log, offset), end = first + (int)draw(s, 1, 20);
-    struct bytes all = mirror_source_bytes(&p->log, first, MIN(end, p->available));
+
+    end = MIN(end, p->available);
+    for (int i = first + 1; i < end; i++) { /* a scenario may have replaced batches */
+        const struct bytes before = p->log.batches[i - 1].bytes;
+
+        end = p->log.batches[i].bytes.at == before.at + before.len ? end : i;
+    }
+    struct bytes all = mirror_source_bytes(&p->log, first, end);
 
     if (all.len == 0) {
         return all;
@@ -124,6 +142,12 @@ static void answer_partition(struct fetch_stage *s, const struct fetch_request_p
     out->records = p->instead.len > 0 && (p->instead_end == 0 || q->fetch_offset < p->instead_end)
                        ? p->instead
                        : records_at(s, p, q->fetch_offset, bytes_max);
+    while (batch_copy_is_legacy(out->records) &&
+           (int64_t)wire_load_u64(out->records.at) < q->fetch_offset) {
+        out->records = bytes_slice(
+            out->records, BATCH_OVERHEAD_BYTES + wire_load_u32(out->records.at + sizeof(int64_t)),
+            SIZE_MAX);
+    }
     s->sent_bytes += out->records.len;
 }
 
@@ -170,6 +194,25 @@ static void answer_fetch(struct fetch_stage *s, struct source_session *session,
     }
 }
 
+/* A fetch of mirror_query.c reads the log, and leaves the session alone. Some are throttled, fail, or get no records. */
+static void answer_query(struct fetch_stage *s, const struct fetch_request *in,
+                         struct fetch_response *out)
+{
+    struct source_partition *p = &s->partitions[in->topics.at[0].partitions.at[0].partition];
+    const struct bytes instead = p->instead;
+    const uint64_t fault = draw(s, 0, 30);
+
+    p->instead = BYTES("");
+    answer_fetch(s, &(struct source_session){0}, in, out);
+    p->instead = instead;
+    if (fault < 2) {
+        out->responses.len = 0;
+        out->throttle_time_ms = (int32_t)fault;
+    } else if (fault == 2) {
+        out->responses.at[0].partitions.at[0].records = BYTES("");
+    }
+}
+
 static bool serve(struct server *server, struct server_peer *peer, const struct frame_request *rq)
 {
     struct fetch_stage *s = server->context;
@@ -180,6 +223,7 @@ static bool serve(struct server *server, struct server_peer *peer, const struct 
     } in;
     union {
         struct metadata_response metadata;
+        struct describe_configs_response configs;
         struct list_offsets_response offsets;
         struct fetch_response fetch;
     } out;
@@ -199,10 +243,14 @@ static bool serve(struct server *server, struct server_peer *peer, const struct 
     }
     if (rq->key == API_METADATA) {
         answer_metadata(s, server, &out.metadata);
+    } else if (rq->key == API_DESCRIBE_CONFIGS) {
+        answer_configs(s, &out.configs);
     } else if (rq->key != API_FETCH && rq->key != API_LIST_OFFSETS) {
         return false;
     } else if (message_read(&body, &server->arena, rq->api->request, rq->version, &in) != OK) {
         scenario_fail(__FILE__, __LINE__, "a malformed request");
+    } else if (rq->key == API_FETCH && in.fetch.min_bytes == 0) {
+        answer_query(s, &in.fetch, &out.fetch);
     } else if (rq->key == API_FETCH) {
         answer_fetch(s, &s->sessions[peer - server->peers], &in.fetch, &out.fetch);
     } else {
