@@ -64,6 +64,7 @@ def a_migration_and_the_way_back(source):
         produce(new.at, "orders", "g", partition=1)
         assert values(new.at, "orders", "--group", "billing") == ["b", "c", "e", "f", "g"]
         page.follow("The way back to Kafka")
+        assert by_topic(rows(new.at, "link", "copy-back", "old"), "appended") == {"orders": 0}
         assert records(old, "orders") == records(new.at, "orders")
         assert values(old, "orders", "--group", "billing") == []
         assert "after the end of the copy" in weir(new.at, "link", "verify", "old", expect=CHECK)[0]

@@ -130,6 +130,22 @@ def a_refused_record_is_named_and_stays_pending(at):
     assert counts == (1, 0, 1) and "no longer pending: keeping it needs Write" in errors, errors
 
 
+def no_record_of_a_recreated_topic_is_redriven(at, reason="created again"):
+    """The new record has an old timestamp, unless only the timestamp can give it away."""
+    create = "share", "create", "reborn", "reborn", "-c", "errors.deadletterqueue.copy.record.enable=false"
+    weir(at, *create)
+    weir(at, "produce", "reborn", "failed")
+    reject(at, "reborn", "reborn", 1)
+    weir(at, "topic", "delete", "reborn", "--yes")
+    weir(at, *create)
+    weir(at, "produce", "reborn", "--input", "jsonl", stdin=json.dumps({"value": "other", **({} if reason == "newer" else {"timestamp": 1})}))
+    work(at, "reborn", "reborn", 1)
+    for _ in range(2):
+        counts, errors = redrive(at, "reborn", expect=PARTLY)
+        assert counts == (0, 0, 1) and reason in errors and values(at, "reborn") == ["other"], (counts, errors)
+    assert redrive(at, "reborn", "--force")[0] == (1, 0, 0)
+
+
 def the_list_says_that_a_shared_topic_counts_for_both_groups(at):
     weir(at, "share", "create", "host", "host")
     weir(at, "share", "create", "guest", "guest", "--dlq", "dlq.host")
@@ -144,20 +160,20 @@ def a_second_redrive_repeats_nothing_after_one_partition_failed(at):
     weir(at, "produce", "deep", "blocker", "-p", "1")
     write_dead_letters(at, "deep", *(("deep", n % 2, f"job{n}") for n in range(6)))
     counts, errors = redrive(at, "deep", "--timeout", "3", expect=PARTLY)
-    assert counts == (3, 0, 0) and "NOT_ENOUGH_REPLICAS" in errors and pending(at, "deep") == 3, (counts, errors)
+    assert counts == (1, 0, 0) and "NOT_ENOUGH_REPLICAS" in errors and pending(at, "deep") == 5, (counts, errors)
     refused = subprocess.run(command(at, "produce", "deep", "more", "-p", "1", "--timeout", "1"),
                              capture_output=True, text=True, timeout=WAIT_S, check=False)
     for text in errors, refused.stderr:
         assert "Share group deep has reached weir.queue.depth.max" in text, text
     weir(at, "topic", "alter", "deep", "--unset", "weir.queue.depth.max")
-    assert redrive(at, "deep")[0] == (3, 0, 0)
+    assert redrive(at, "deep")[0] == (5, 0, 0)
     assert sorted(values(at, "deep")) == ["blocker", *(f"job{n}" for n in range(6))]
 
-    write_dead_letters(at, "deep", *(("deep", n % 2, "many") for n in range(2500)))
-    assert redrive(at, "deep", "-n", "2400")[0] == (2400, 0, 0)
+    write_dead_letters(at, "deep", *(("deep", n % 2, "many") for n in range(250)))
+    assert redrive(at, "deep", "-n", "150")[0] == (150, 0, 0)
     allow_only(at, "Read,DescribeConfigs", "--topic", "deep")
     weir(at, "dlq", "redrive", "deep", expect=DENIED)
-    assert (pending(at, "deep"), values(at, "deep").count("many")) == (100, 2400)
+    assert (pending(at, "deep"), values(at, "deep").count("many")) == (100, 150)
 
 
 def delete(at, group, *options):
@@ -273,10 +289,12 @@ tests = Tests()
 with Node(f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0") as node:
     for test in (redrive_writes_only_to_the_topics_of_the_group, what_a_topic_accepted_can_be_redriven,
                  a_refused_record_is_named_and_stays_pending, a_second_redrive_repeats_nothing_after_one_partition_failed,
-                 the_list_says_that_a_shared_topic_counts_for_both_groups,
+                 the_list_says_that_a_shared_topic_counts_for_both_groups, no_record_of_a_recreated_topic_is_redriven,
                  attempts_can_be_one_or_unlimited, delete_removes_everything_of_a_queue, a_new_queue_says_what_it_inherits,
                  delete_keeps_the_topics_that_others_may_use):  # the last one gives up the rights on the cluster
         tests.test(test, node.at)
+with Node("weir.feature.level.max=4") as node:
+    tests.test(no_record_of_a_recreated_topic_is_redriven, node.at, "newer")
 with Cluster() as three:
     for member in three.members:
         until(lambda at=member.at: len(rows(at, "cluster", "status")) == 3, "three nodes")

@@ -51,6 +51,9 @@ bool dead_letter_parse(const struct consumed *record, struct dead_letter *out)
                                 .delivery_count = number_of(record, ERRORS_PREFIX "delivery.count"),
                                 .message = header_of(record, ERRORS_PREFIX "message"),
                                 .history = header_of(record, QUEUE_HEADER_HISTORY)};
+    if (uuid_parse(header_of(record, ERRORS_PREFIX "topic.id"), &out->topic_id) != OK) {
+        out->topic_id = (struct uuid){0};
+    }
     return out->group.len > 0 && out->topic.len > 0 && out->partition >= 0 && out->offset >= 0 &&
            out->offset < INT64_MAX;
 }

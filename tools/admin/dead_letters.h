@@ -20,6 +20,7 @@
 /* The parsed headers of a dead letter. Strings point into the record. */
 struct dead_letter {
     struct bytes group, topic;
+    struct uuid topic_id; /* zero: not given */
     int32_t partition;
     int64_t offset;
     int64_t delivery_count;        /* -1: not given */

@@ -399,6 +399,29 @@ void producer_restart(struct producer *p, enum codec codec, int level)
     p->compression_level = level;
 }
 
+void producer_codec_set(struct producer *p, enum codec codec)
+{
+    p->options.codec = codec;
+    p->compression_level = codec_level_default(codec);
+}
+
+void producer_identity_set(struct producer *p, int32_t partition, struct producer_identity identity)
+{
+    ASSERT(!producer_has_pending(p) && partition >= 0 && partition < p->part_count);
+    p->producer_id = identity.id;
+    p->producer_epoch = identity.epoch;
+    p->parts[partition].sequence = identity.sequence;
+}
+
+int64_t producer_id_derived(struct uuid topic_id, const uint64_t *numbers, size_t count)
+{
+    const uint64_t seed = bytes_hash((struct bytes){topic_id.at, sizeof(topic_id.at)}, 0);
+    const uint64_t hash =
+        bytes_hash((struct bytes){(const uint8_t *)numbers, count * sizeof(*numbers)}, seed);
+
+    return (int64_t)(hash >> 2 | UINT64_C(1) << 62);
+}
+
 static int32_t partition_for(struct producer *p, const struct producer_record *r)
 {
     if (r->partition != PRODUCER_PARTITION_BY_KEY) {
@@ -490,7 +513,7 @@ static enum err start(struct producer *p)
     take_leaders(p, p->options.topic);
     choose_sticky(p);
     TRY(compression_new(&p->compression));
-    return p->options.acks == PRODUCER_ACKS_ALL ? ask_id(p) : OK;
+    return p->options.acks == PRODUCER_ACKS_ALL && !p->options.has_own_identity ? ask_id(p) : OK;
 }
 
 enum err producer_new(const struct producer_options *options, struct producer **out)

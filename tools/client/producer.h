@@ -23,6 +23,7 @@ struct producer_options {
     enum codec codec;
     partitioner *partitioner; /* NULL: murmur2 */
     bool stops_at_failure;    /* a refusal also fails the later pending records of its partition */
+    bool has_own_identity;    /* the caller uses producer_identity_set() */
     /* A batch was stored; offset -1: unknown (acks=0, or a repetition that the broker had). */
     void (*on_sent)(void *context, int32_t partition, int64_t offset, int32_t count);
     void *context;
@@ -64,4 +65,19 @@ bool producer_has_pending(const struct producer *p);
 enum err producer_flush(struct producer *p);
 /* Clears the outcome, and sets the compression of later batches. Nothing may be pending. */
 void producer_restart(struct producer *p, enum codec codec, int level);
+/* Sets the compression of the pending and later records, at the default level. */
+void producer_codec_set(struct producer *p, enum codec codec);
 const struct producer_outcome *producer_outcome(const struct producer *p);
+
+/* Two processes that write with the same identity are one producer to the broker, so it recognizes what one of them repeats. */
+struct producer_identity {
+    int64_t id;
+    int16_t epoch;
+    int32_t sequence; /* of the next record */
+};
+
+/* Sets the identity of the next records, which must all be for this partition. Nothing may be pending. */
+void producer_identity_set(struct producer *p, int32_t partition,
+                           struct producer_identity identity);
+/* A producer id that depends only on the arguments. It is at least 2^62, far above those that clusters give out. */
+int64_t producer_id_derived(struct uuid topic_id, const uint64_t *numbers, size_t count);

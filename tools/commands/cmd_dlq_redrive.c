@@ -9,13 +9,13 @@
 #include "base/env_linux.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/dead_letter_choice.h"
-#include "tools/admin/redrive_window.h"
+#include "tools/admin/redrive_sender.h"
 #include "tools/admin/share_group.h"
 #include "tools/admin/sqs_redrive.h"
 
 #include <stdio.h>
 
-enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S };
+enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S, LETTERS_PER_COMMIT = 50 };
 
 struct redrive {
     struct cli *cli;
@@ -24,12 +24,11 @@ struct redrive {
     struct describe_share_group_offsets_response_topics
         topics;                     /* the topics that the group consumes */
     struct redrive_target *targets; /* one per topic; its metadata is loaded on first use */
-    struct redrive_window *window;
+    struct redrive_sender sender;
     struct arena scratch;
     bool dry_run, discards;
-    bool has_failed;   /* sending or committing has failed, so do not commit again */
-    bool has_unchosen; /* the window has dead letters that --only does not name */
-    struct redrive_counts committed;
+    bool has_failed;     /* committing has failed, so do not try it again */
+    int32_t uncommitted; /* dead letters since the last commit */
     uint64_t shown_us;
 };
 
@@ -37,34 +36,24 @@ static int commit(void *context)
 {
     struct redrive *r = context;
     struct cli *c = r->cli;
-    struct redrive_counts counts = r->committed;
-    int exit = redrive_window_settle(r->window, &counts);
-    int stored = r->dry_run ? CLI_OK : dead_letters_commit(c, &r->letters);
+    int exit = r->dry_run ? CLI_OK : dead_letters_commit(c, &r->letters);
 
-    if (stored == CLI_OK) {
-        r->committed = counts;
-    }
     if (c->terminal_err && env_now_us(c->env) - r->shown_us > PROGRESS_US) {
         r->shown_us = env_now_us(c->env);
-        (void)fprintf(cli_err(c), "%" PRId64 " so far\n", r->committed.redriven);
+        (void)fprintf(cli_err(c), "%" PRId64 " so far\n", r->sender.counts.redriven);
     }
-    r->has_unchosen = false;
-    r->has_failed = exit != CLI_OK || stored != CLI_OK;
-    return exit != CLI_OK ? exit : stored;
+    r->uncommitted = 0;
+    r->has_failed = exit != CLI_OK;
+    return exit;
 }
 
 /* ---- one dead letter ---- */
 
-/* Converts the result of a redrive_window_*() call into an exit code. */
-static int added(const struct redrive *r, bool fitted)
-{
-    return fitted ? CLI_OK : cli_fail(r->cli, CLI_REFUSED, "out of memory for a record");
-}
-
 static int add_gone(struct redrive *r, const struct consumed *record, const char *why)
 {
     dead_letters_report(r->cli, &r->letters, record, "%s", why);
-    return added(r, redrive_window_gone(r->window, record));
+    r->sender.counts.gone++;
+    return CLI_OK;
 }
 
 /* Returns NULL if the group does not consume the topic, or if that is unknown because of *error. */
@@ -109,7 +98,7 @@ static int add_foreign(struct redrive *r, const struct consumed *record, struct 
     }
     dead_letters_report(r->cli, &r->letters, record,
                         "the group does not consume that topic, or this user may not describe it");
-    return added(r, redrive_window_skip(r->window, record));
+    return redrive_skip(&r->sender, record);
 }
 
 /* Handles a dead letter whose original record could not be read; `e` is the error. */
@@ -124,10 +113,31 @@ static int add_unread(struct redrive *r, const struct consumed *record, struct b
     if (e == ERR_LIMIT || e == ERR_CORRUPT || e == ERR_MALFORMED) {
         dead_letters_report(r->cli, &r->letters, record, "the original cannot be read: %s",
                             err_reason());
-        return added(r, redrive_window_skip(r->window, record));
+        return redrive_skip(&r->sender, record);
     }
     return e == ERR_USAGE ? cli_fail_kafka(r->cli, topic, error, BYTES_NULL)
                           : cli_fail_err(r->cli, e, "redrive");
+}
+
+/* A link or a restore also gives a topic a new id, with the same records. Without an id, only the timestamps can show a new topic, and
+ * producers choose those. So a dead letter in doubt stays pending. */
+static int send_original(struct redrive *r, const struct consumed *record,
+                         const struct dead_letter *letter, const struct consumed *original,
+                         struct redrive_target *t)
+{
+    const bool has_id = !uuid_is_zero(letter->topic_id);
+    const bool is_in_doubt = has_id ? !uuid_equal(letter->topic_id, t->topic.topic_id)
+                                    : original->timestamp_ms > record->timestamp_ms;
+
+    if (is_in_doubt && !cli_has(r->cli, CLI_OPT_FORCE)) {
+        dead_letters_report(r->cli, &r->letters, record,
+                            "%s, so that offset may hold another record; --force sends it, and "
+                            "--discard drops the dead letter",
+                            has_id ? "the topic was created again, or copied from another cluster"
+                                   : "the record is newer than its dead letter");
+        return redrive_skip(&r->sender, record);
+    }
+    return redrive_send(&r->sender, record, original, t, letter->partition);
 }
 
 /* Redrives a dead letter without key and value by fetching the original record. */
@@ -158,7 +168,7 @@ static int add_original(struct redrive *r, const struct consumed *record,
     place.to = MIN(place.to, end.offset); /* a fetch at the end would wait for ever */
     while ((e = topic_reader_next(reader, &original)) == ERR_AGAIN) {
     }
-    int exit = e == OK ? added(r, redrive_window_send(r->window, record, &original, t, place.index))
+    int exit = e == OK ? send_original(r, record, letter, &original, t)
                        : add_unread(r, record, t->topic.name, reader, e);
 
     topic_reader_free(reader);
@@ -168,17 +178,20 @@ static int add_original(struct redrive *r, const struct consumed *record,
 static int add_letter(struct redrive *r, const struct consumed *record,
                       const struct dead_letter *letter)
 {
+    if (redrive_was_passed(&r->sender, record)) {
+        r->sender.counts.repeated++;
+        return CLI_OK;
+    }
     if (!dead_letter_is_chosen(&r->choice, letter)) {
-        r->has_unchosen = true;
-        return added(r, redrive_window_keep(r->window, record));
+        return redrive_keep(&r->sender, record);
     }
     if (r->discards) {
-        return added(r, redrive_window_discard(r->window, record));
+        r->sender.counts.redriven++;
+        return CLI_OK;
     }
     enum kafka_error error;
     struct redrive_target *t = target_of(r, letter->topic, &error);
 
-    arena_reset(&r->scratch);
     if (t == NULL && error != KAFKA_NONE) {
         return cli_fail_kafka(
             r->cli, letter->topic, error,
@@ -196,30 +209,22 @@ static int add_letter(struct redrive *r, const struct consumed *record,
         return add_gone(r, record, "the partition is gone");
     }
     return record->key.at != NULL || record->value.at != NULL
-               ? added(r, redrive_window_send(r->window, record, record, t, letter->partition))
+               ? redrive_send(&r->sender, record, record, t, letter->partition)
                : add_original(r, record, letter, t);
 }
 
 static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
 {
     struct redrive *r = context;
-    int64_t *position = &r->letters.partitions[record->partition].at, next = *position;
-    int exit = CLI_OK;
 
-    *position = record->offset; /* it is pending until it is in the window */
-    /* Pass the unchosen ones first. If that failed after the copy was sent, the next redrive would send it again. */
-    if (r->has_unchosen && dead_letter_is_chosen(&r->choice, letter)) {
-        exit = commit(r);
-        if (exit != CLI_OK || dead_letters_must_stop(r->cli)) {
-            return exit;
-        }
-    }
-    exit = add_letter(r, record, letter);
+    arena_reset(&r->scratch);
+    int exit = add_letter(r, record, letter);
+
     if (exit != CLI_OK) {
+        r->letters.partitions[record->partition].at = record->offset; /* it stays pending */
         return exit;
     }
-    *position = next;
-    return redrive_window_is_full(r->window) ? commit(r) : CLI_OK;
+    return !r->discards && ++r->uncommitted == LETTERS_PER_COMMIT ? commit(r) : CLI_OK;
 }
 
 /* ---- the command ---- */
@@ -237,16 +242,23 @@ static int print_counts(const struct redrive *r)
                                       : cli_table_begin(c, columns, COUNT_OF(columns));
 
     cli_cell(t, r->letters.group);
-    cli_cell_number(t, r->committed.redriven);
+    cli_cell_number(t, r->sender.counts.redriven);
     if (!r->discards) {
-        cli_cell_number(t, r->committed.gone);
-        cli_cell_number(t, r->committed.skipped);
+        cli_cell_number(t, r->sender.counts.gone);
+        cli_cell_number(t, r->sender.counts.skipped);
     }
     int end = cli_table_end(t);
 
+    if (r->sender.counts.repeated > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "another redrive had already handled %" PRId64
+                       " dead letters, so they were not sent\n  to repeat them on purpose, reset "
+                       "%.*s and add --again",
+                       r->sender.counts.repeated, BYTES_ARG(r->letters.redrive_group));
+    }
     if (r->dry_run) {
         (void)fputs("dry run: nothing was changed\n", cli_err(c));
-    } else if (r->committed.skipped > 0) {
+    } else if (r->sender.counts.skipped > 0) {
         (void)cli_fail(c, CLI_OK,
                        "fix what made it skip dead letters, and run it again; 'weir dlq show' "
                        "lists the pending ones");
@@ -292,7 +304,7 @@ static int run(struct redrive *r, int64_t count_max)
                                    &(struct dead_letter_visitor){visit, commit, r, count_max})
                : exit;
     int last = r->has_failed ? CLI_OK : commit(r);
-    int64_t left_out = r->committed.gone + r->committed.skipped;
+    int64_t left_out = r->sender.counts.gone + r->sender.counts.skipped;
 
     exit = exit == CLI_OK ? last : exit;
     if (exit == CLI_OK && r->cli->embedding != NULL && dead_letters_must_stop(r->cli) &&
@@ -300,7 +312,7 @@ static int run(struct redrive *r, int64_t count_max)
         exit = cli_fail(r->cli, CLI_NO_SERVER,
                         "the request took too long; send it again for the rest");
     }
-    if (exit != CLI_OK && r->committed.redriven + left_out == 0) {
+    if (exit != CLI_OK && r->sender.counts.redriven + left_out == 0) {
         return exit;
     }
     int end = print_counts(r);
@@ -314,24 +326,25 @@ static int run(struct redrive *r, int64_t count_max)
 static int run_for_sqs(struct redrive *r, int64_t count_max)
 {
     const struct sqs_redrive job = {&r->letters, &r->choice, count_max, r->discards};
-    int exit = sqs_redrive_run(r->cli, &job, &r->committed);
+    int exit = sqs_redrive_run(r->cli, &job, &r->sender.counts);
 
     if (exit == CLI_OK && r->cli->embedding != NULL && dead_letters_must_stop(r->cli)) {
         exit = cli_fail(r->cli, CLI_NO_SERVER,
                         "the request took too long; send it again for the rest");
-    } else if (exit == CLI_OK && r->committed.redriven + r->committed.skipped < r->choice.count) {
+    } else if (exit == CLI_OK &&
+               r->sender.counts.redriven + r->sender.counts.skipped < r->choice.count) {
         exit = cli_fail(r->cli, CLI_NOT_FOUND,
                         "a chosen dead letter is deleted, is hidden, or waits for an earlier "
                         "message of its group");
     }
-    if (exit != CLI_OK && r->committed.redriven + r->committed.skipped == 0) {
+    if (exit != CLI_OK && r->sender.counts.redriven + r->sender.counts.skipped == 0) {
         return exit;
     }
     int end = print_counts(r);
 
-    return env_linux_stop_asked()                       ? CLI_INTERRUPTED
-           : exit != CLI_OK || r->committed.skipped > 0 ? CLI_PARTLY
-                                                        : end;
+    return env_linux_stop_asked()                           ? CLI_INTERRUPTED
+           : exit != CLI_OK || r->sender.counts.skipped > 0 ? CLI_PARTLY
+                                                            : end;
 }
 
 static int find_topics(struct redrive *r)
@@ -377,16 +390,18 @@ int command_dlq_redrive(struct cli *c)
     if (r.letters.sqs_queue.len > 0 && !r.dry_run) {
         return run_for_sqs(&r, r.choice.count > 0 ? -1 : count_max);
     }
-    r.window = redrive_window_new(c, &r.letters, r.dry_run);
-    if (r.window == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
-    }
     arena_init(&r.scratch, SCRATCH_BYTES_MAX);
-    exit = run(&r, r.choice.count > 0 ? -1 : count_max);
+    r.sender = (struct redrive_sender){.cli = c,
+                                       .letters = &r.letters,
+                                       .scratch = &r.scratch,
+                                       .dry_run = r.dry_run,
+                                       .salt = cli_has(c, CLI_OPT_AGAIN) ? env_random(c->env) : 0};
+    exit = redrive_sender_open(&r.sender);
+    exit = exit == CLI_OK ? run(&r, r.choice.count > 0 ? -1 : count_max) : exit;
     for (int32_t i = 0; i < r.topics.len; i++) {
         redrive_target_close(&r.targets[i]);
     }
-    redrive_window_free(r.window);
+    redrive_sender_close(&r.sender);
     arena_deinit(&r.scratch);
     return exit;
 }

@@ -1,14 +1,15 @@
 /* tools/commands/cmd_link_verify.c: `weir link verify` reads both clusters and compares every record.
  *
  * It compares the offsets that both sides have, up to the offset at which copying ended. Each cluster compacts on its own schedule, so
- * in a compacted topic a record may be on one side only, and batches may be cut differently.
+ * in a compacted topic a record may be on one side only, and batches may be cut differently. A partition with such records, or
+ * with transactions, is read again as a read_committed consumer reads it.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "protocol/record_batch.h"
 #include "tools/admin/configs.h"
-#include "tools/links/link_options.h"
-#include "tools/links/partition_pair.h"
+#include "tools/links/last_values.h"
+#include "tools/links/link_source.h"
 
 enum { TOPIC_BYTES_MAX = 256 << 20, PROGRESS_US = 5 * 1000 * 1000, PROGRESS_RECORDS = 4096 };
 
@@ -18,8 +19,12 @@ struct comparison {
     struct cli *cli;
     struct topic_side source, local;
     const struct describe_links_response_mirror *mirror;
+    const struct cluster_offset *source_stable, *local_stable;
     bool is_compacted;
     int32_t partition;
+    int64_t
+        from; /* a batch that begins earlier may have been rewritten without its deleted records */
+    bool may_look_different; /* to a consumer of this partition */
     int64_t compared, one_sided, not_copied;
     enum verdict verdict;
     struct bytes detail; /* the first difference or failure */
@@ -60,6 +65,8 @@ static enum err compare_records(void *context, const struct consumed *source,
 {
     struct comparison *x = context;
 
+    x->may_look_different = x->may_look_different || source == NULL || local == NULL ||
+                            batch_is_transactional(source->batch);
     if (source == NULL || local == NULL) {
         x->one_sided++;
         if (!x->is_compacted) {
@@ -71,14 +78,80 @@ static enum err compare_records(void *context, const struct consumed *source,
     const char *field = records_difference(source, local);
     if (field != NULL) {
         differ_at(x, source->offset, "different ", field);
-    } else if (!x->is_compacted && (source->batch->crc != local->batch->crc ||
-                                    source->batch->base_offset != local->batch->base_offset)) {
+    } else if (!x->is_compacted && source->batch->base_offset >= x->from &&
+               (source->batch->crc != local->batch->crc ||
+                source->batch->base_offset != local->batch->base_offset)) {
         differ_at(x, source->offset, "different ", "batch");
     }
     if (x->compared++ % PROGRESS_RECORDS == 0) {
         show_progress(x);
     }
     return OK;
+}
+
+static enum err compare_outcomes(void *context, const struct consumed *source,
+                                 const struct consumed *local)
+{
+    if (source != NULL && local == NULL) {
+        differ_at(context, source->offset, "the record is committed only on ", "the source");
+    } else if (source == NULL && local != NULL) {
+        differ_at(context, local->offset, "the record is committed only on ", "this cluster");
+    }
+    return OK;
+}
+
+/* 0: the option is invalid. */
+static size_t keys_max(const struct cli *c)
+{
+    int64_t count = 0;
+
+    return cli_number(c, CLI_OPT_MAX_KEYS, LAST_VALUES_KEYS_MAX, &count) ? (size_t)MAX(count, 0)
+                                                                         : 0;
+}
+
+static enum err compare_keys(struct comparison *x, int64_t from, int64_t to)
+{
+    struct last_values v = {.source = &x->source,
+                            .local = &x->local,
+                            .partition = x->partition,
+                            .from = from,
+                            .to = to,
+                            .has_local_writes = link_mirror_has_ended(x->mirror) &&
+                                                x->local.ends[x->partition].offset > to,
+                            .keys_max = keys_max(x->cli)};
+
+    TRY(last_values_compare(&v));
+    if (v.differing > 0) {
+        conclude(x, DIFFERENT,
+                 arena_format(x->cli->arena,
+                              "partition %d: the last committed value differs for %" PRId64
+                              " keys, such as that of offset %" PRId64 " on %s",
+                              x->partition, v.differing, v.first_offset,
+                              v.is_first_local ? "this cluster" : "the source"));
+    }
+    return OK;
+}
+
+static enum err compare_range(struct comparison *x, int64_t from, int64_t to)
+{
+    const int32_t p = x->partition;
+    struct partition_cursor source = {.side = &x->source, .from = from, .to = to},
+                            local = {.side = &x->local, .from = from, .to = to};
+
+    x->from = from;
+    x->may_look_different = false;
+    TRY(partition_pair_walk(p, source, local, compare_records, x));
+    if (to == x->source.ends[p].offset &&
+        MAX(x->local_stable[p].offset, from) < MIN(x->source_stable[p].offset, to)) {
+        differ_at(x, x->local_stable[p].offset, "the transaction has ended only on ", "the source");
+    }
+    if (!x->may_look_different || x->verdict == DIFFERENT) {
+        return OK;
+    }
+    source.to = local.to = MIN(to, MIN(x->source_stable[p].offset, x->local_stable[p].offset));
+    source.reading = local.reading = READ_COMMITTED;
+    return x->is_compacted ? compare_keys(x, from, source.to)
+                           : partition_pair_walk(p, source, local, compare_outcomes, x);
 }
 
 static void compare_partition(struct comparison *x)
@@ -104,11 +177,13 @@ static void compare_partition(struct comparison *x)
     const int64_t to = MIN(end, source_end);
     if (x->local.starts[p].offset > x->source.starts[p].offset && x->source.starts[p].offset < to) {
         x->one_sided += MIN(from, to) - x->source.starts[p].offset;
+        if (x->detail.len == 0) {
+            x->detail = arena_format(
+                x->cli->arena, "partition %d starts at offset %" PRId64 ", later than its source",
+                p, from);
+        }
     }
-    if (partition_pair_walk(p,
-                            (struct partition_cursor){.side = &x->source, .from = from, .to = to},
-                            (struct partition_cursor){.side = &x->local, .from = from, .to = to},
-                            compare_records, x) != OK) {
+    if (compare_range(x, from, to) != OK) {
         conclude(x, UNKNOWN, arena_format(x->cli->arena, "partition %d: %s", p, err_reason()));
     }
 }
@@ -122,13 +197,22 @@ static bool is_compacted(struct cli *c, struct bytes topic)
            policy.value.len > 0 && strstr(cli_cstr(c->arena, policy.value), "compact") != NULL;
 }
 
+/* This cluster's ends are listed first, so that they cannot be beyond those of a source that grows. The source's ends are listed last, so
+ * that they include the markers that moved its last stable offsets. */
+static enum err load_sides(struct comparison *x, struct cli *source, struct arena *arena)
+{
+    TRY(topic_side_load(x->cli, arena, x->mirror->name, &x->local));
+    TRY(topic_side_stable_ends(&x->local, arena, &x->local_stable));
+    TRY(topic_side_load(source, arena, x->mirror->name, &x->source));
+    TRY(topic_side_stable_ends(&x->source, arena, &x->source_stable));
+    return topic_side_refresh_ends(&x->source, arena);
+}
+
 static void compare_topic(struct comparison *x, struct cli *source, struct arena *arena)
 {
     const struct bytes name = x->mirror->name;
 
-    /* This cluster's ends are listed first, so that they cannot be beyond those of a source that grows. */
-    if (topic_side_load(x->cli, arena, name, &x->local) != OK ||
-        topic_side_load(source, arena, name, &x->source) != OK) {
+    if (load_sides(x, source, arena) != OK) {
         conclude(x, UNKNOWN, arena_format(x->cli->arena, "%s", err_reason()));
         return;
     }
@@ -193,59 +277,8 @@ static int compare_topics(struct cli *c, struct cli *source,
                     counts[DIFFERENT], counts[UNKNOWN]);
 }
 
-static int connect_source(const struct cli *c, struct cli *source,
-                          const struct describe_links_response_link *link)
-{
-    struct bytes id = BYTES_NULL;
-
-    if (!cli_has(c, CLI_OPT_SOURCE_CONFIG) && !cli_has(c, CLI_OPT_SOURCE) &&
-        !bytes_equal(link->security, BYTES("PLAINTEXT"))) {
-        return cli_fail(c, CLI_USAGE,
-                        "the source needs %.*s, and brokers never reveal a link's login\n  add "
-                        "--source-config FILE",
-                        BYTES_ARG(link->security));
-    }
-    int exit = cli_connect(source);
-    if (exit != CLI_OK) {
-        return cli_fail(c, exit,
-                        "this command reads the source itself; --source and --source-config say "
-                        "how to reach it from here");
-    }
-    exit = link_cluster_id(source, &id);
-    if (exit == CLI_OK && !bytes_equal(id, link->source_cluster_id)) {
-        return cli_fail(c, CLI_REFUSED, "%.*s is cluster %.*s, but the link copies cluster %.*s",
-                        BYTES_ARG(cli_bootstrap(source)), BYTES_ARG(id),
-                        BYTES_ARG(link->source_cluster_id));
-    }
-    return exit;
-}
-
 int command_link_verify(struct cli *c)
 {
-    struct describe_links_response_link link;
-    struct link_options o;
-    struct cli *source = ARENA_NEW(c->arena, struct cli);
-
-    if (source == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
-    }
-    int exit = link_options_read_source(c, &o);
-
-    exit = exit == CLI_OK ? link_connect(c) : exit;
-    exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
-    exit = exit == CLI_OK ? link_select_mirrors(c, &link) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    if (link.mirrors.len == 0) {
-        return cli_fail(c, CLI_CHECK, "link %.*s has no topics, so nothing was compared",
-                        BYTES_ARG(link.name));
-    }
-    link_source_init(
-        c, &o, o.link.bootstrap_servers.len > 0 ? o.link.bootstrap_servers : link.bootstrap_servers,
-        source);
-    exit = connect_source(c, source, &link);
-    exit = exit == CLI_OK ? compare_topics(c, source, &link) : exit;
-    link_source_close(source);
-    return exit;
+    return keys_max(c) == 0 ? cli_fail(c, CLI_USAGE, "--max-keys must be at least 1")
+                            : link_with_source(c, compare_topics);
 }

@@ -22,15 +22,14 @@ static int compare_partitions(const void *a, const void *b)
 }
 
 static enum err list_offsets(const struct topic_side *s, struct arena *arena, int64_t at,
-                             const struct cluster_offset **out)
+                             int8_t isolation, const struct cluster_offset **out)
 {
     struct cluster_offset *offsets = cluster_offsets_of(arena, &s->topic, at);
 
     if (offsets == NULL) {
         return fail(ERR_NOMEM, "out of memory");
     }
-    (void)cluster_offsets(s->cli->client, arena, offsets, s->topic.partitions.len,
-                          CLUSTER_READ_ALL);
+    (void)cluster_offsets(s->cli->client, arena, offsets, s->topic.partitions.len, isolation);
     for (int32_t i = 0; i < s->topic.partitions.len; i++) {
         if (offsets[i].error != KAFKA_NONE || offsets[i].offset < 0 || offsets[i].partition != i) {
             err_crumbs_reset();
@@ -62,11 +61,22 @@ enum err topic_side_load(struct cli *c, struct arena *arena, struct bytes name,
     }
     qsort(out->topic.partitions.at, (size_t)out->topic.partitions.len,
           sizeof(*out->topic.partitions.at), compare_partitions);
-    TRY(list_offsets(out, arena, CLUSTER_OFFSET_START, &out->starts));
-    return list_offsets(out, arena, CLUSTER_OFFSET_END, &out->ends);
+    TRY(list_offsets(out, arena, CLUSTER_OFFSET_START, CLUSTER_READ_ALL, &out->starts));
+    return topic_side_refresh_ends(out, arena);
 }
 
-static enum err open_cursor(struct partition_cursor *c, int32_t partition)
+enum err topic_side_refresh_ends(struct topic_side *s, struct arena *arena)
+{
+    return list_offsets(s, arena, CLUSTER_OFFSET_END, CLUSTER_READ_ALL, &s->ends);
+}
+
+enum err topic_side_stable_ends(const struct topic_side *s, struct arena *arena,
+                                const struct cluster_offset **out)
+{
+    return list_offsets(s, arena, CLUSTER_OFFSET_END, CLUSTER_READ_COMMITTED, out);
+}
+
+enum err partition_cursor_open(struct partition_cursor *c, int32_t partition)
 {
     c->has_ended = c->from >= c->to;
     if (c->has_ended) {
@@ -88,8 +98,7 @@ static enum err open_cursor(struct partition_cursor *c, int32_t partition)
     return OK;
 }
 
-/* Afterwards the cursor has a record or has ended. */
-static enum err fill(struct partition_cursor *c)
+enum err partition_cursor_fill(struct partition_cursor *c)
 {
     struct client_retry retry = {0};
     int idle_rounds = 0;
@@ -127,8 +136,8 @@ static enum err merge(struct partition_cursor *a, struct partition_cursor *b,
                       void *context)
 {
     for (;;) {
-        TRY(fill(a));
-        TRY(fill(b));
+        TRY(partition_cursor_fill(a));
+        TRY(partition_cursor_fill(b));
         if (!a->has_record && !b->has_record) {
             return OK;
         }
@@ -143,7 +152,7 @@ static enum err merge(struct partition_cursor *a, struct partition_cursor *b,
     }
 }
 
-static void close_cursor(const struct partition_cursor *c)
+void partition_cursor_close(const struct partition_cursor *c)
 {
     if (c->consumer != NULL) {
         topic_reader_free(c->consumer);
@@ -157,12 +166,12 @@ enum err partition_pair_walk(int32_t partition, struct partition_cursor a,
                              void *context)
 {
     err_crumbs_reset();
-    enum err e = open_cursor(&a, partition);
+    enum err e = partition_cursor_open(&a, partition);
 
-    e = e == OK ? open_cursor(&b, partition) : e;
+    e = e == OK ? partition_cursor_open(&b, partition) : e;
     e = e == OK ? merge(&a, &b, visit, context) : e;
-    close_cursor(&a);
-    close_cursor(&b);
+    partition_cursor_close(&a);
+    partition_cursor_close(&b);
     return e;
 }
 

@@ -17,6 +17,10 @@ struct topic_side {
 /* Loads the topic and the offsets of all its partitions into `arena`. ERR_NOT_FOUND: the topic does not exist. */
 enum err topic_side_load(struct cli *c, struct arena *arena, struct bytes name,
                          struct topic_side *out);
+enum err topic_side_refresh_ends(struct topic_side *s, struct arena *arena);
+/* Lists the current last stable offsets of all partitions. */
+enum err topic_side_stable_ends(const struct topic_side *s, struct arena *arena,
+                                const struct cluster_offset **out);
 
 enum partition_reading {
     READ_EVERYTHING, /* also aborted records and transaction markers */
@@ -35,6 +39,12 @@ struct partition_cursor {
     struct consumed record;
     bool has_record, has_ended;
 };
+
+/* For reading one side alone. Close the cursor even if it failed to open. */
+enum err partition_cursor_open(struct partition_cursor *c, int32_t partition);
+/* Afterwards the cursor has a record or has ended. Clear `has_record` to get the next one. */
+enum err partition_cursor_fill(struct partition_cursor *c);
+void partition_cursor_close(const struct partition_cursor *c);
 
 /* Calls visit() for each offset at which either side has a record; the other one is then NULL. The records are valid during the call.
  * An error of visit() ends the walk and is returned. */

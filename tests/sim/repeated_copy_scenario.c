@@ -1,0 +1,151 @@
+/* tests/sim/repeated_copy_scenario.c: `weir dlq redrive` and `weir link copy-back` are killed, repeated and run twice at once.
+ *
+ * Each command is disturbed once at every one of its requests.
+ */
+#include "tests/sim/command_pair.h"
+#include "tools/cli/cli.h"
+
+#define COPY_BACK "link copy-back dr -o jsonl" ON_TARGET
+#define REDRIVE   "dlq redrive g -o jsonl" ON_TARGET
+
+static const char *const settings[] = {"weir.link.sync.interval.ms", "1000",
+                                       "offsets.topic.num.partitions", "1", NULL};
+
+struct rival {
+    struct command how;
+    const char *line;
+    uint32_t starts_at;
+};
+
+static void run_rival(void *context, uint32_t number)
+{
+    const struct rival *r = context;
+
+    if (number == r->starts_at) {
+        (void)command_run(&r->how, "%s", r->line);
+    }
+}
+
+/* At the command's request `r->starts_at`, it is killed or the rival runs. Returns false if it has fewer requests. */
+static bool disturb(const struct command_pair *p, struct rival *r, const char *line, bool kills)
+{
+    struct command how = p->how;
+
+    how.dies_at = kills ? r->starts_at : 0;
+    how.on_request = kills ? NULL : run_rival;
+    how.context = r;
+    return command_run(&how, "%s", line).requests >= r->starts_at;
+}
+
+static struct rival rival_of(struct scenario_run *run, const char *line)
+{
+    return (struct rival){
+        {.machine = sim_node_add(run->sim, "10.0.6.2"), .arena = run->arena}, line, 1};
+}
+
+static void write_letter(const struct command_pair *p, int offset, const char *value)
+{
+    pair_run(p, CLI_OK,
+             pair_format(p,
+                         "produce dlq.g %s -p 0 -H __dlq.errors.group=g -H __dlq.errors.topic=jobs "
+                         "-H __dlq.errors.partition=%d -H __dlq.errors.offset=%d" ON_TARGET,
+                         value, offset % 2, offset));
+}
+
+static void check_once(const struct command_pair *p, int count)
+{
+    const char *all = pair_run(p, CLI_OK, "consume jobs -e" ON_TARGET);
+
+    for (int i = 0; i < count; i++) {
+        const char *value = pair_format(p, "<%d>", i), *first = strstr(all, value);
+
+        SCENARIO_CHECK(first != NULL && strstr(first + 1, value) == NULL, "job %d is sent %s", i,
+                       first == NULL ? "never" : "twice");
+    }
+}
+
+SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+{
+    enum { KILLED, KILLED_WITH_ONLY, OVERTAKEN, CASES, LETTERS = 4 };
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 3, settings);
+    struct rival rival = rival_of(run, REDRIVE " -n 3");
+
+    pair_run(&p, CLI_OK, "share create g jobs -p 2 -r 3" ON_TARGET);
+    for (int kind = 0; kind < CASES; kind++) {
+        rival.starts_at = 1;
+        for (bool goes_on = true; goes_on; rival.starts_at++) {
+            for (int i = 0; i < LETTERS; i++, count++) {
+                write_letter(&p, count, pair_format(&p, "<%d>", count));
+            }
+            const char *only = pair_format(&p, REDRIVE " --only jobs:1:%d", count - 1);
+
+            goes_on =
+                disturb(&p, &rival, kind == KILLED_WITH_ONLY ? only : REDRIVE, kind != OVERTAKEN);
+            pair_sleep_ms(&p, 50);
+            pair_run(&p, CLI_OK, REDRIVE);
+        }
+        check_once(&p, count);
+    }
+    pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
+    pair_expect(&p, CLI_OK, REDRIVE, "\"redriven\":0");
+    pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
+    pair_expect(&p, CLI_OK, REDRIVE " --again -n 2", "\"redriven\":2");
+    pair_end(&p);
+}
+
+static void check_same(const struct command_pair *p)
+{
+    for (int i = 0; i < 2; i++) {
+        const char *line = pair_format(p, "consume orders -e -p %d -o jsonl", i);
+
+        SCENARIO_CHECK(strcmp(pair_run(p, CLI_OK, pair_format(p, "%s" ON_SOURCE, line)),
+                              pair_run(p, CLI_OK, pair_format(p, "%s" ON_TARGET, line))) == 0,
+                       "partition %d differs", i);
+    }
+}
+
+static void check_refusals(const struct command_pair *p)
+{
+    pair_run(p, CLI_OK, "produce orders forgotten -p 0" ON_SOURCE);
+    pair_run(p, CLI_OK, "produce orders last -p 0" ON_TARGET);
+    pair_expect(p, CLI_PARTLY, COPY_BACK, "match none here");
+    pair_expect(p, CLI_OK, COPY_BACK " --force --dry-run", "\"appended\":0,\"missing\":1");
+    pair_expect(p, CLI_OK, COPY_BACK " --force", "\"appended\":1,\"missing\":0");
+    pair_expect(p, CLI_OK, COPY_BACK " --force", "\"appended\":0,\"missing\":0");
+    pair_run(p, CLI_OK, "topic trim orders -p 1 --to 3 --yes" ON_SOURCE);
+    pair_expect(p, CLI_PARTLY, COPY_BACK, "no longer has the offset");
+    pair_run(p, CLI_OK, "topic alter orders -c cleanup.policy=compact" ON_SOURCE);
+    pair_expect(p, CLI_PARTLY, COPY_BACK " --force", "INVALID_RECORD");
+    pair_run(p, CLI_OK, "topic trim orders -p 0 --to 3 --yes" ON_TARGET);
+    pair_expect(p, CLI_PARTLY, COPY_BACK, "this cluster has deleted");
+    pair_run(p, CLI_OK, "topic add-partitions orders 3" ON_TARGET);
+    pair_await(p, COPY_BACK, "add the new ones");
+}
+
+SCENARIO(copy_back_appends_each_record_once, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+
+    pair_begin(&p, run, 3, settings);
+    struct rival rival = rival_of(run, COPY_BACK);
+
+    pair_run(&p, CLI_OK, "topic create orders -p 2" ON_SOURCE);
+    pair_run(&p, CLI_OK, "produce orders first -p 0" ON_SOURCE);
+    pair_link(&p);
+    pair_run(&p, CLI_OK, "link promote dr --quiet-time 100ms" ON_TARGET);
+    for (int kills = 0; kills < 2; kills++) {
+        rival.starts_at = 1;
+        for (bool goes_on = true; goes_on; rival.starts_at++) {
+            pair_run(&p, CLI_OK, "produce orders same same -p 0 -k key -H h=1" ON_TARGET);
+            pair_run(&p, CLI_OK, "produce orders packed -p 1 -z lz4" ON_TARGET);
+            goes_on = disturb(&p, &rival, COPY_BACK, kills == 1);
+            pair_run(&p, CLI_OK, COPY_BACK);
+        }
+        check_same(&p);
+    }
+    check_refusals(&p);
+    pair_end(&p);
+}

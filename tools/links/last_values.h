@@ -1,0 +1,26 @@
+/* tools/links/last_values.h: compares the last committed value of each key in a compacted partition of two clusters.
+ *
+ * It compares the offsets of those values. The caller checks that records at the same offset are equal.
+ */
+#pragma once
+
+#include "tools/links/partition_pair.h"
+
+enum { LAST_VALUES_KEYS_MAX = 2 << 20 }; /* they take 96 MiB */
+
+struct last_values {
+    const struct topic_side *source, *local;
+    int32_t partition;
+    int64_t from, to;      /* `to` is exclusive, and not after either side's last stable offset */
+    bool has_local_writes; /* after `to`; they may have deleted keys without a trace */
+    size_t
+        keys_max; /* in memory; rounded up to a power of two. With more keys, the partition is read several times */
+
+    /* Results. */
+    int64_t differing;    /* the number of keys */
+    int64_t first_offset; /* the lowest at which one side has the last record of such a key */
+    bool is_first_local;  /* that side is the local one */
+};
+
+/* Errors as partition_pair_walk(), and ERR_NOMEM. */
+enum err last_values_compare(struct last_values *v);
