@@ -41,7 +41,8 @@ struct history {
 
 struct links {
     enum ending ending;
-    bool is_active;                       /* the feature level allows links */
+    bool is_compacted; /* all keys differ, so it stores marks but must never stop */
+    bool is_active;    /* the feature level allows links */
     bool is_created, is_ending, is_ended; /* acknowledged; the ending was sent; acknowledged */
     struct cluster_stage source;
     struct script_client *writer;
@@ -55,6 +56,7 @@ static void draw(struct world *w, void *state)
 {
     ((struct links *)state)->ending =
         (enum ending)world_pick(w, "link_ending", KEEPS_COPYING, PROMOTES, FAILS_OVER);
+    ((struct links *)state)->is_compacted = world_option(w, "link_compacted", 50);
     world_pick_setting(w, "weir.link.sync.interval.ms", 500, 5000);
 }
 
@@ -103,7 +105,13 @@ static void set_up(struct world *w, void *state)
     start_source(w, l);
     l->writer = script_client_new(&l->source, "10.0.9.2", NULL);
     script_client_arena_set(l->writer, &w->scratch);
-    script_create(l->writer, &(struct script_topic){TOPIC, PARTITIONS - 1, {0}, 1, {NULL}});
+    script_create(l->writer,
+                  &(struct script_topic){TOPIC,
+                                         PARTITIONS - 1,
+                                         {0},
+                                         1,
+                                         {"cleanup.policy", l->is_compacted ? "compact" : "delete",
+                                          "delete.retention.ms", "5000", NULL}});
 }
 
 static void note(struct history *h, int64_t offset, int64_t value)
@@ -127,8 +135,13 @@ static void take(void *history, const struct script_record *r)
 static struct script_ack try_write(struct world *w, struct script_client *c, int32_t partition,
                                    int64_t value)
 {
+    const struct bytes id = value == LOCAL ? BYTES_NULL : link_schemas_key(w, c, TOPIC);
+    char *key = arena_alloc(&w->scratch, id.len + sizeof(uint64_t));
+    const uint64_t unique = sim_now(w->sim);
+
+    memcpy(id.len > 0 ? mempcpy(key, id.at, id.len) : key, &unique, sizeof(unique));
     const struct batch_builder_record record = {
-        .key = value == LOCAL ? BYTES_NULL : link_schemas_key(w, c, TOPIC),
+        .key = {(const uint8_t *)key, id.len + sizeof(unique)},
         .value = bytes_of(world_text(w, "%" PRId64, value))};
 
     return script_try_produce(c, TOPIC, partition, &record, 1);
