@@ -31,6 +31,7 @@ static void describe_partition(const struct surveyed_mirror *m, int32_t index,
         out->leader = m->partitions[index].leader;
         out->is_writable = status->is_writable;
         out->end_offset = status->end_offset;
+        out->source_start_offset = status->source_start_offset;
         out->contact_age_ms = status->contact_age_ms;
         out->message = status->message;
         out->copy_end_offset = stored.end_offset >= 0 ? stored.end_offset : status->copy_end_offset;

@@ -35,7 +35,7 @@ static void add_partition(struct status_collection *c, struct core *on, const st
     const struct mirror_record *record = image_mirror(on->image, *topic_id);
 
     if (c->in->omit_steady && record->state == MIRROR_COPYING && !record->accepts_loss &&
-        s.stop == MIRROR_STOP_NONE && !has_loss) {
+        s.stop == MIRROR_STOP_NONE && !has_loss && s.mark.wall_ms == 0) {
         return;
     }
     c->out->partitions.at[c->out->partitions.len++] = (struct link_status_response_partition){
@@ -54,6 +54,8 @@ static void add_partition(struct status_collection *c, struct core *on, const st
         .copy_end_offset = s.is_promoted ? s.ended_at : -1,
         .lost_from = has_loss ? s.lost_from : -1,
         .lost_to = has_loss ? s.lost_end : -1,
+        .mark_offset = s.mark.offset,
+        .mark_ms = s.mark.wall_ms,
         .stop_reason = (int8_t)s.stop,
         .message = s.error[0] == '\0' ? BYTES("") : arena_copy(c->rq->arena, bytes_of(s.error))};
 }

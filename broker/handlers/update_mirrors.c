@@ -148,6 +148,13 @@ static bool change_mirror(struct update *u, const struct update_mirrors_request_
                                              .lost_from = p->lost_from,
                                              .lost_to = p->lost_to};
     }
+    if (in->marks.len > 0 && image_allows(draft, FEATURE_LEVEL_5)) {
+        mirror.marks = mirror_record_marks_new(u->rq->arena, in->marks.len);
+        for (int32_t i = 0; i < mirror.marks.len; i++) {
+            mirror.marks.at[i].offset = in->marks.at[i].offset;
+            mirror.marks.at[i].time_ms = in->marks.at[i].time_ms;
+        }
+    }
     if (u->rq->arena->exhausted) {
         return false;
     }

@@ -6,6 +6,7 @@
 #include "broker/links/link_task_internal.h"
 
 #include "base/log.h"
+#include "broker/links/mirror_marks.h"
 
 enum { UPDATE_PARTITIONS_MAX = 5000 }; /* more wait for the next pass */
 
@@ -77,6 +78,11 @@ static bool is_past_loss(const struct link_pass *p, const struct surveyed_mirror
 {
     const struct link_status_response_partition *status = report_of(m, partition);
 
+    /* In a compacted topic, tombstones keep expiring until the mirror has caught up. */
+    if (status != NULL && (m->topic->settings.cleanup & CLEANUP_COMPACT) != 0 &&
+        (status->lag_ms < 0 || status->lag_ms > m->topic->settings.delete_retention_ms / 2)) {
+        return false;
+    }
     return status != NULL && status->contact_age_ms >= 0 &&
            status->contact_age_ms < p->task->core->wall_ms - m->record->state_ms &&
            status->source_start_offset >= 0 && status->end_offset >= status->source_start_offset;
@@ -101,6 +107,8 @@ static bool review_copying(struct link_pass *p, const struct surveyed_mirror *m)
     }
     if (has_loss || ends_loss) {
         change_with_offsets(p, m)->accepts_loss = m->record->accepts_loss && !ends_loss;
+    } else {
+        mirror_marks_store(p, m);
     }
     return m->record->accepts_loss;
 }

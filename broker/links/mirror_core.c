@@ -237,8 +237,10 @@ static void closed(struct partition_observer *o)
     partition_state_free(CONTAINER_OF(o, struct mirror_partition, observer));
 }
 
-static const struct partition_hooks hooks = {
-    .moved = moved, .role_changed = role_changed, .closed = closed};
+static const struct partition_hooks hooks = {.moved = moved,
+                                             .role_changed = role_changed,
+                                             .closed = closed,
+                                             .retention_bytes = mirror_retention_bytes};
 
 struct mirror_partition *mirror_partition_of(const struct partition *p)
 {

@@ -39,6 +39,8 @@ struct partition_hooks {
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
+    /* Returns the limit that applies in place of retention.bytes; -1: none. At most one observer has it. */
+    int64_t (*retention_bytes)(const struct partition_observer *o);
     /* An observer with OBSERVER_KNOWS_REMOTE_LOG has all of the next three; see remote_log.h. They must be cheap and change nothing.
      * remote_log() returns false while the list is unknown. The other two are called only after it has returned true. */
     bool (*remote_log)(const struct partition_observer *o, struct remote_log *out);

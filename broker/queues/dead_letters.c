@@ -268,6 +268,14 @@ static enum err compose(struct dead_letter_write *w, const struct share_span *sp
     TRY(add_header(w, letter, BYTES(HEADER_PREFIX "group"), share_partition_group(w->sp)));
     TRY(add_number(w, letter, BYTES(HEADER_PREFIX "delivery.count"), span->delivery_count));
     TRY(add_header(w, letter, BYTES(HEADER_PREFIX "message"), bytes_of(messages[span->cause])));
+    /* A redrive reads such a record by its offset, so it must know whether the topic is still the same. */
+    if (letter->key.at == NULL && letter->value.at == NULL &&
+        image_allows(p->core->image, FEATURE_LEVEL_5)) {
+        char id[UUID_TEXT_BYTES + 1];
+
+        uuid_text(p->key.topic_id, id);
+        TRY(add_header(w, letter, BYTES(HEADER_PREFIX "topic.id"), bytes_of(id)));
+    }
     if (span->history != NULL) {
         TRY(add_header(w, letter, BYTES(QUEUE_HEADER_HISTORY), bytes_of(span->history)));
     }

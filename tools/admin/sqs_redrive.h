@@ -7,7 +7,7 @@
 #pragma once
 
 #include "tools/admin/dead_letter_choice.h"
-#include "tools/admin/redrive_window.h"
+#include "tools/admin/redrive_sender.h"
 
 struct sqs_redrive {
     const struct dead_letters *letters; /* with sqs_queue set */

@@ -5,6 +5,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "base/env_linux.h"
+#include "tools/links/late_starts.h"
 #include "tools/links/link_wait.h"
 
 enum {
@@ -259,6 +260,9 @@ int command_link_promote(struct cli *c)
     }
     rq.quiet_ms = (int32_t)quiet_ms;
     int exit = link_connect(c);
+    if (exit == CLI_OK) {
+        link_warn_late_starts(c);
+    }
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit == CLI_OK ? try_promotion(c) : exit;
     }
