@@ -41,6 +41,7 @@ struct compaction {
     uint64_t took_us; /* duration of the last step */
     double io_bytes_per_second;
     bool running, hurries;
+    bool trims; /* a copy of cleaning.trims, because a helper owns `cleaning` while a step runs */
     size_t
         large_map_bytes; /* size of the larger map to request; 0: not needed, or already requested */
     bool *large_map_taken;
@@ -302,7 +303,7 @@ void store_compaction_limit(struct store *s, double io_bytes_per_second)
 {
     struct compaction *x = s->compaction;
 
-    if (x == NULL || x->cleaning.trims) {
+    if (x == NULL || x->trims) {
         return;
     }
     x->io_bytes_per_second = io_bytes_per_second;
@@ -354,7 +355,7 @@ static void step_done(struct store *s, struct store_job *j)
                  "log=%s-%" PRId32 " error=%s cause=\"%s\"", l->topic, l->key.partition,
                  err_name(e), j->why);
         finish(x);
-    } else if (x->next == CLEAN_DONE && x->cleaning.trims) {
+    } else if (x->next == CLEAN_DONE && x->trims) {
         l->trimmed.erased_to = x->cleaning.clean_to;
         log_info("erased the records below the log start offset",
                  "log=%s-%" PRId32 " offset=%" PRId64, l->topic, l->key.partition,
@@ -460,6 +461,7 @@ static enum err begin(struct plog *l, const struct plog_compaction *c, const str
         return e;
     }
     x->log = l;
+    x->trims = v->trims;
     l->users++;
     l->compacting = true;
     l->compact_end = v->end;
