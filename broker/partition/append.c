@@ -78,11 +78,19 @@ static void unlink_append(struct append *a)
     a->waits_in = NULL;
 }
 
+/* True if the batch may be acknowledged, given the acknowledged `end` for its acks. A batch of a transaction must also be durable,
+ * because the coordinator's commit can survive a power failure that the batch does not. */
+static bool is_safe(const struct append *a, int64_t end)
+{
+    return a->last_offset < end && (!batch_is_transactional(&a->header) ||
+                                    a->last_offset < replica_promised(&a->op.at->replica));
+}
+
 /* It is in the log: answer now, or when it is as safe as the producer wants it. */
 static void appended(struct append *a, struct partition *p)
 {
     a->log_start_offset = partition_log_start(p);
-    if (a->acks == 0 || a->last_offset < replica_acknowledged(&p->replica, a->acks)) {
+    if (a->acks == 0 || is_safe(a, replica_acknowledged(&p->replica, a->acks))) {
         append_finish(a, KAFKA_NONE);
     } else if (a->acks == -1) {
         a->appended_us = p->core->now_us;
@@ -420,7 +428,7 @@ static void advance(struct list *waiting, int64_t end, enum err e)
     list_for_each (waiting, link) {
         struct append *a = CONTAINER_OF(link, struct append, link);
 
-        if (e != OK && a->last_offset >= end) {
+        if (e != OK && !is_safe(a, end)) {
             unlink_append(a);
             wait_in(&lost, a);
         }
@@ -429,7 +437,7 @@ static void advance(struct list *waiting, int64_t end, enum err e)
     while (!list_empty(waiting)) {
         struct append *a = CONTAINER_OF(list_first(waiting), struct append, link);
 
-        if (a->last_offset >= end) {
+        if (!is_safe(a, end)) {
             break;
         }
         unlink_append(a);

@@ -118,3 +118,24 @@ SCENARIO(transactions_ahead_of_their_coordinator_survive_power_loss, SIM_FEW_SEE
     }
     check(&s, &l);
 }
+
+SCENARIO(transactions_with_relaxed_durability_survive_power_loss, SIM_FEW_SEEDS)
+{
+    struct node_stage s = {.sim = run->sim, .seed = run->seed, .writer_count = 1};
+    struct ledger_stage l;
+
+    set(run, &s, &l, true);
+    SCENARIO_CHECK(
+        config_set(s.config, BYTES("weir.durability"), BYTES("relaxed"), CONFIG_FROM_SET) == OK,
+        "setting");
+    node_stage_kill(&s);
+    for (int i = 0; i < AHEAD_COUNT; i++) {
+        sim_run_for(s.sim, sim_random_below(s.random, SLOW_US_MAX));
+        cut_power_in_slow_sync(&s);
+        ledger_stage_check_clients(&l);
+    }
+    ledger_stage_finish(&l);
+    ledger_stage_check(&l); /* the stage's own writer has no transactions, and may lose records */
+    ledger_stage_teardown(&l);
+    node_stage_teardown(&s);
+}
