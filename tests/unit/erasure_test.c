@@ -155,3 +155,26 @@ TEST(no_journal_file_is_removed_before_an_older_one)
     CHECK(!work_has_file(h, ".journal"));
     check_kept_after_power_loss(h, sim);
 }
+
+TEST(erasure_continues_after_a_journal_error)
+{
+    for (int in_sync = 0; in_sync < 2; in_sync++) {
+        struct sim *sim;
+        struct storage_host *h = started(&sim);
+
+        append(h, DELETED, 100);
+        append(h, KEPT, 100);
+        sim_disk_fault_add(sim_node_disk(h->node),
+                           &(struct sim_disk_fault){.op = in_sync ? SIM_DISK_SYNC : SIM_DISK_WRITE,
+                                                    .path_part = ".journal",
+                                                    .nth = 1,
+                                                    .err = ERR_IO});
+        append(h, DELETED, 100);
+        CHECK_EQ(h->stores[0]->journal_errors.count, 1);
+        CHECK(copies_of(h, DELETED) > 0);
+        delete_log(h, DELETED);
+        pass_seconds(h, 2 * DELAY_S);
+        CHECK_EQ(copies_of(h, DELETED), 0);
+        check_kept_after_power_loss(h, sim);
+    }
+}
