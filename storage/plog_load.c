@@ -154,6 +154,7 @@ static void report_damage(struct store *s, struct load *d, const char *why)
     s->stats.corrupt_ranges++;
     if (!d->segment->reported) {
         d->segment->reported = true;
+        corrupt_marks_changed(s);
         log_error("a read found corrupt data; it is not served", "offset=%" PRId64 " file=%s: %s",
                   d->target, d->path, why);
     }

@@ -6,12 +6,15 @@
  * MEMORY   Checksums are computed piece by piece, so neither a large batch nor a corrupt length needs more than PIECE_BYTES.
  * FOUND    After a corrupt batch the position of the next one is unknown, so the pass continues with the next segment. After a repair
  *          the segment is verified again (scrub_suspect), which finds further corruption in it.
+ * RESTART  The first pass begins at the saved position, or with a random log if there is none. That position may be inside a batch
+ *          by now, so an error after it is reported only if it is found again from the start of the segment.
  */
 #include "storage/scrub.h"
 
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/scrub_position.h"
 #include "storage/storage_internal.h"
 
 enum {
@@ -22,6 +25,7 @@ enum {
         64
         << 10, /* a step counts as at least this many bytes, because opening a small file costs about as much */
     FIRST_PASS_US = 60 * US_PER_S,
+    SAVE_US = 30 * US_PER_S, /* a crash loses this much of a pass */
 };
 
 struct scrub_job {
@@ -30,6 +34,7 @@ struct scrub_job {
     struct segment *segment;
     char path[ENV_PATH_BYTES];
     bool of_suspect;
+    bool saves;             /* it saves the position first */
     struct scrub_cursor at; /* in and out */
     uint64_t from,
         limit; /* file positions: where the step began, and where the flushed data ends */
@@ -108,6 +113,9 @@ static void scrub_work(struct store_job *j)
 {
     struct scrub_job *x = CONTAINER_OF(j, struct scrub_job, job);
 
+    if (x->saves) {
+        scrub_position_save(j->store, &x->at);
+    }
     j->err = env_open(j->env, x->path, ENV_OPEN_READ | ENV_OPEN_DIRECT, &x->file);
     if (j->err != OK) {
         return;
@@ -137,11 +145,6 @@ static bool can_verify(const struct plog *l)
     return !l->gone && l->failure == OK && l->damage == OK && !l->cut.pending;
 }
 
-static bool is_same_file(const struct segment_name *a, const struct segment_name *b)
-{
-    return a->base == b->base && a->end == b->end && a->generation == b->generation;
-}
-
 static void report(struct store *s, const struct scrub_job *x)
 {
     /* A failed read covers many batches, and a segment header is repaired in its own way. */
@@ -151,6 +154,7 @@ static void report(struct store *s, const struct scrub_job *x)
     s->stats.corrupt_ranges++;
     if (!x->segment->reported) {
         x->segment->reported = true;
+        corrupt_marks_changed(s);
         log_error("the scrubber found corrupt data; it is not served",
                   "offset=%" PRId64 " file=%s position=%" PRIu64 " cause=\"%s\"", place.offset,
                   x->path, place.position, x->job.why);
@@ -199,12 +203,18 @@ static void take_result(struct store *s, struct scrub_job *x)
     if (e == OK && x->at.position < x->limit) {
         return;
     }
+    if (x->at.is_resumed && (e != OK || x->segment->reported)) {
+        s->scrub.pass.position = 0;
+        return;
+    }
+    x->segment->unverified = x->segment->unverified && e != OK && !is_corrupt;
     finish_segment(s, x); /* also if the file could not be opened */
     if (is_corrupt) {
         report(s, x);
-    } else if (e == OK &&
-               !((met->known || met->busy) && is_same_file(&met->segment, &x->at.segment))) {
+    } else if (e == OK && x->segment->reported &&
+               !((met->known || met->busy) && segment_name_equal(&met->segment, &x->at.segment))) {
         x->segment->reported = false;
+        corrupt_marks_changed(s);
     }
 }
 
@@ -244,8 +254,8 @@ static struct segment *aim(const struct plog *l, struct scrub_cursor *at)
     if (g == NULL) {
         g = CONTAINER_OF(list_first(&l->segments), struct segment, link);
     }
-    if (at->position == 0 || !is_same_file(&g->name, &at->segment) ||
-        at->cut_count != l->cut_count) {
+    if (at->position == 0 || !segment_name_equal(&g->name, &at->segment) ||
+        at->cut_count != l->cut_count || (at->is_resumed && at->position >= g->summary.bytes)) {
         *at = (struct scrub_cursor){.key = l->key,
                                     .segment = g->name,
                                     .offset = g->summary.base_offset,
@@ -285,6 +295,10 @@ static bool start_step(struct segment *g, const struct scrub_cursor *at, bool of
     for (uint32_t i = 0; i < l->epoch_count; i++) {
         x->epochs[i] = l->epochs[i];
     }
+    if (!of_suspect && s->now_us >= s->scrub.save_us) {
+        x->saves = true;
+        s->scrub.save_us = s->now_us + SAVE_US;
+    }
     plog_dir(l, dir);
     segment_path(dir, &g->name, ".log", x->path);
     s->scrub.busy = true;
@@ -310,14 +324,38 @@ static void step_suspect(struct store *s)
     }
 }
 
+/* Returns the place in store.logs of the log with the saved position, or SIZE_MAX if there is none. */
+static size_t resumed_place(const struct store *s)
+{
+    size_t place = 0;
+
+    list_for_each (&s->logs, link) {
+        if (s->scrub.pass.is_resumed &&
+            plog_key_equal(&CONTAINER_OF(link, struct plog, link)->key, &s->scrub.pass.key)) {
+            return place;
+        }
+        place++;
+    }
+    return SIZE_MAX;
+}
+
 static void begin_pass(struct store *s)
 {
     struct scrub *c = &s->scrub;
 
     c->pass_began_us = s->now_us;
+    c->save_us = s->now_us + SAVE_US;
     c->logs_left = MAX(s->logs.len, (size_t)1);
-    /* A broker that restarts more often than a pass takes must not verify the same logs every time. */
-    for (uint64_t n = c->passes > 0 ? 0 : env_random(s->env) % c->logs_left; n > 0; n--) {
+    if (c->passes > 0) {
+        return;
+    }
+    size_t first = resumed_place(s);
+    if (first == SIZE_MAX) {
+        first = env_random(s->env) % c->logs_left;
+    } else {
+        c->logs_left++; /* the pass ends with the same log, to cover its beginning */
+    }
+    for (; first > 0; first--) {
         list_add_last(&s->logs, list_take(&s->logs));
     }
 }
@@ -352,6 +390,24 @@ void scrub_init(struct store *s)
     s->scrub = (struct scrub){
         .due_us = s->config.scrub_bytes_per_second == 0 ? UINT64_MAX : env_now_us(s->env) + wait_us,
         .suspect_due_us = UINT64_MAX};
+    if (s->config.scrub_bytes_per_second != 0) {
+        (void)scrub_position_load(s, &s->scrub.pass);
+    }
+}
+
+void scrub_close(struct store *s)
+{
+    struct scrub *c = &s->scrub;
+
+    corrupt_marks_close(s);
+    if (c->logs_left > 0 && !list_empty(&s->logs)) {
+        const struct plog *l = CONTAINER_OF(list_first(&s->logs), struct plog, link);
+
+        if (!plog_key_equal(&c->pass.key, &l->key)) { /* between two logs */
+            c->pass = (struct scrub_cursor){.key = l->key};
+        }
+        scrub_position_save(s, &c->pass);
+    }
 }
 
 /* Waits RETRY_US first, so that a sector that keeps losing writes is not repaired in a tight loop. */
@@ -363,8 +419,22 @@ void scrub_suspect(const struct segment *g)
     s->scrub.suspect_due_us = env_now_us(s->env) + RETRY_US;
 }
 
+bool scrub_verify_when_idle(const struct segment *g)
+{
+    struct scrub_cursor at = {.key = g->log->key, .segment = g->name};
+
+    if (aim(g->log, &at) != g) {
+        return false;
+    }
+    if (g->log->store->scrub.suspect_due_us == UINT64_MAX) {
+        scrub_suspect(g);
+    }
+    return true;
+}
+
 void scrub_run(struct store *s)
 {
+    corrupt_marks_run(s);
     if (s->scrub.busy) {
         return;
     }
@@ -377,7 +447,9 @@ void scrub_run(struct store *s)
 
 uint64_t scrub_deadline_us(const struct store *s)
 {
-    return s->scrub.busy ? UINT64_MAX : MIN(s->scrub.due_us, s->scrub.suspect_due_us);
+    uint64_t step_us = s->scrub.busy ? UINT64_MAX : MIN(s->scrub.due_us, s->scrub.suspect_due_us);
+
+    return MIN(step_us, corrupt_marks_deadline_us(s));
 }
 
 /* -- what was found -- */

@@ -2,12 +2,13 @@
  *
  * A pass checks every batch of every log of the store: checksum, offset and leader epoch. It reads past the page cache, at
  * config.scrub_bytes_per_second. What it finds is repaired like corruption that a read finds (storage/recovery/plog_repair.c).
- * The position is in memory only; after a restart the first pass begins with a random log.
+ * The position (scrub_position.h) and the corrupt segments (corrupt_marks.h) are remembered across restarts.
  *
  * All functions run on the store's core.
  */
 #pragma once
 
+#include "storage/corrupt_marks.h"
 #include "storage/segment.h"
 #include "storage/store.h"
 
@@ -39,6 +40,7 @@ struct scrub_cursor {
     int64_t offset;    /* expected base offset of the batch */
     uint32_t
         cut_count; /* the log's truncation count; after a truncation `position` may be inside a batch */
+    bool is_resumed; /* the start of the segment was verified before the last restart */
 };
 
 struct scrub {
@@ -49,11 +51,18 @@ struct scrub {
     /* When to verify the segment given to scrub_suspect(); UINT64_MAX if there is none. */
     uint64_t suspect_due_us;
 
+    uint64_t save_us; /* when the position is next saved */
+    struct corrupt_marks marks;
     bool busy;
     uint64_t bytes, passes;
 };
 
+/* Blocks. Reads the saved position. */
 void scrub_init(struct store *s);
+/* Blocks. Saves the position and the corrupt segments at shutdown, after all jobs have ended. */
+void scrub_close(struct store *s);
+/* Calls scrub_suspect() unless another request is pending. Returns false if the segment cannot be verified. */
+bool scrub_verify_when_idle(const struct segment *g);
 /* Verifies this segment soon and without throttling, also when scrubbing is off. Replaces an earlier request. */
 void scrub_suspect(const struct segment *g);
 /* Call once per turn of the event loop. */

@@ -35,12 +35,14 @@ struct segment {
     uint64_t at;        /* position of its first byte in the log */
     struct index index; /* of an active one always whole */
     bool index_loaded;
-    bool sealed;    /* nothing is appended any more */
-    bool created;   /* the file is there */
-    bool reported;  /* its damage was */
-    uint32_t users; /* jobs that work with it */
-    int file;       /* -1: closed */
-    bool opening;   /* a flush job opens it: the descriptor that writes is the one to keep */
+    bool sealed;     /* nothing is appended any more */
+    bool created;    /* the file is there */
+    bool reported;   /* its damage was */
+    bool marked;     /* it has a marker file (corrupt_marks.h) */
+    bool unverified; /* it had one at startup, and has not been verified since */
+    uint32_t users;  /* jobs that work with it */
+    int file;        /* -1: closed */
+    bool opening;    /* a flush job opens it: the descriptor that writes is the one to keep */
     struct list_link file_lru;      /* store.files while open and not in the next list */
     struct list_link unsynced_link; /* store.unsynced_segments: written since its last sync */
     uint64_t needed_from; /* while there: the oldest journal generation with entries it got since */
@@ -65,6 +67,11 @@ void segment_unuse(struct segment *g, struct store *s);
 static inline uint64_t segment_end(const struct segment *g)
 {
     return g->at + g->summary.bytes;
+}
+
+static inline bool segment_name_equal(const struct segment_name *a, const struct segment_name *b)
+{
+    return a->base == b->base && a->end == b->end && a->generation == b->generation;
 }
 
 /* The name of its file, or with ".idx" of its index. */

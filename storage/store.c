@@ -475,6 +475,7 @@ enum err store_close(struct store *s)
     lanes_free(s);
     drain(s);
     s->inline_jobs = true;
+    scrub_close(s);
     reserve_close(s);
     enum err e = close_cleanly(s);
     store_free(s);

@@ -270,6 +270,9 @@ static void move_log(struct plog *l, struct store *to)
         struct segment *g = CONTAINER_OF(link, struct segment, link);
 
         ASSERT(g->file < 0);
+        if (g->unverified) {
+            corrupt_marks_changed(to);
+        }
         if (list_linked(&g->index_lru)) {
             list_remove(&from->indexes, &g->index_lru);
             segment_index_loaded(g, to, NULL);

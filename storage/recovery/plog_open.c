@@ -609,6 +609,7 @@ static enum err open_twice(struct store *s, const struct plog_config *config, ch
     ASSERT(l->stable.at == l->end.at && l->flushed_at == l->end.at && l->start <= l->end.offset);
     recovery_opened(s->recovery, l);
     plog_count_state(l);
+    corrupt_marks_load(l);
     *out = l;
     return OK;
 }

@@ -240,6 +240,9 @@ static void repair_done(struct store *s, struct store_job *j)
             scrub_suspect(m->segment);
         }
     }
+    if (m->segment->reported != m->segment->marked) {
+        corrupt_marks_changed(s);
+    }
     if (!l->gone && l->on_damage != NULL) {
         l->on_damage(l->context, e);
     }

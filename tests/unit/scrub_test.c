@@ -101,3 +101,101 @@ TEST(a_corrupt_field_or_an_unreadable_sector_is_found_at_its_batch)
         work_end(h, sim);
     }
 }
+
+/* ---- restarts ---- */
+
+static void restart(struct storage_host *h, bool crashes)
+{
+    if (crashes) {
+        CHECK_OK(storage_crash_and_restart(h, 1, true));
+    } else {
+        CHECK_OK(storage_stop(h));
+        CHECK_OK(storage_start(h, 1));
+    }
+}
+
+/* A second call restores the segment. */
+static void flip_segment_of(struct storage_host *h, int batch)
+{
+    const struct plog *l = h->logs[LOG].log;
+    char dir[ENV_PATH_BYTES], path[ENV_PATH_BYTES];
+
+    plog_dir(l, dir);
+    segment_path(dir, &plog_segment_of(l, h->logs[LOG].model.batches[batch].base_offset)->name,
+                 ".log", path);
+    CHECK(sim_disk_flip(sim_node_disk(h->node), path, 10000, 4));
+}
+
+TEST(corruption_is_remembered_until_every_segment_is_restored)
+{
+    struct sim *sim;
+    struct storage_host *h = scrubbing(&sim, 6, 50000, 1 << 20);
+
+    flip_segment_of(h, 0);
+    flip_segment_of(h, 2);
+    run_for(h, SECOND_US);
+    for (int batch = 0; batch <= 2; batch += 2) {
+        restart(h, batch == 0); /* this also turns scrubbing off */
+        CHECK_EQ(stats_of(h).corrupt_logs, 1);
+        run_for(h, 6 * SECOND_US);
+        CHECK_EQ(plog_corrupt_offset(h->logs[LOG].log),
+                 h->logs[LOG].model.batches[batch].base_offset);
+        flip_segment_of(h, batch);
+    }
+    restart(h, false);
+    run_for(h, 6 * SECOND_US);
+    CHECK(stats_of(h).corrupt_logs == 0 && !work_has_file(h, ".corrupt"));
+    CHECK_EQ(store_deadline_us(h->stores[0]), UINT64_MAX);
+    work_end(h, sim);
+}
+
+TEST(a_failed_marker_is_written_later_and_does_not_outlive_its_segment)
+{
+    for (int stops = 0; stops < 2; stops++) {
+        struct sim *sim;
+        struct storage_host *h = scrubbing(&sim, 6, 50000, 1 << 20);
+
+        flip_segment_of(h, 0);
+        sim_disk_fault_add(sim_node_disk(h->node), &(struct sim_disk_fault){.op = SIM_DISK_OPEN,
+                                                                            .path_part = ".corrupt",
+                                                                            .nth = 1,
+                                                                            .err = ERR_IO});
+        run_for(h, SECOND_US);
+        CHECK(!work_has_file(h, ".corrupt"));
+        run_for(h, stops ? 0 : 61 * SECOND_US);
+        restart(h, !stops);
+        CHECK_EQ(stats_of(h).corrupt_logs, 1);
+        CHECK_OK(storage_start_set(h, LOG, plog_end(h->logs[LOG].log) - 1));
+        run_for(h, SECOND_US);
+        restart(h, false);
+        CHECK(stats_of(h).corrupt_logs == 0 && !work_has_file(h, ".corrupt"));
+        work_end(h, sim);
+    }
+}
+
+TEST(a_pass_continues_after_a_restart_and_distrusts_its_position)
+{
+    enum { STOPPED, CRASHED, INSIDE_A_BATCH, PAST_THE_END, FILE_CORRUPT, CASES, RATE = 64 << 10 };
+
+    for (int how = 0; how < CASES; how++) {
+        struct sim *sim;
+        struct storage_host *h = scrubbing(&sim, 300, 8 << 20, RATE); /* a step every 16 seconds */
+
+        run_for(h, 40 * SECOND_US);
+        restart(h, how == CRASHED);
+        struct store *s = h->stores[0];
+
+        CHECK(how != FILE_CORRUPT || sim_disk_flip(sim_node_disk(h->node), "/data/scrub-0", 47, 4));
+        s->config.scrub_bytes_per_second = RATE;
+        s->config.scrub_interval_us = (uint64_t)10 * INTERVAL_S * SECOND_US;
+        scrub_init(s);
+        s->scrub.due_us = 0;
+        s->scrub.pass.position += how == INSIDE_A_BATCH ? 1 : how == PAST_THE_END ? 8 << 20 : 0;
+        run_for(h, 5 * SECOND_US);
+        CHECK_EQ(s->scrub.pass.position > 3 << 20, how <= CRASHED);
+        run_for(h, 2 * INTERVAL_S * SECOND_US);
+        CHECK(stats_of(h).passes == 1 && stats_of(h).corrupt_logs == 0);
+        CHECK(stats_of(h).bytes >= (uint64_t)plog_bytes(h->logs[LOG].log));
+        work_end(h, sim);
+    }
+}
