@@ -4,7 +4,8 @@
  *          operator would send, which a controller of any version understands.
  * WHEN     Only after a broker has joined or come back, and until nothing is missing. An operator who shrinks these topics in order
  *          to remove a node is not overruled at once.
- * MIN ISR  A topic's own min.insync.replicas was limited to its replicas. It is raised after they have reached the factor.
+ * MIN ISR  A topic's own min.insync.replicas was limited to its replicas. It is raised just before the reassignment that reaches the
+ *          factor, so that no step is left for a restart to forget. Until a partition has grown, its old replica count caps the value.
  * FAILURE  What is missing is computed from the image again RETRY_US after each request, so the answers need no reading.
  */
 #include "broker/controller/internal_growth.h"
@@ -31,7 +32,7 @@ struct internal_growth {
     struct controller_call call;
     struct timer timer;
     bool due, calling;
-    bool raises_min_isr[INTERNAL_TOPIC_COUNT]; /* after this node has added replicas */
+    bool has_warned[INTERNAL_TOPIC_COUNT];
 };
 
 static bool takes_replicas(const struct image *image, const struct image_broker *b)
@@ -118,7 +119,66 @@ static void plan_topic(struct internal_growth *g, const struct image_topic *topi
     }
 }
 
-/* Builds the reassignment request for the topic. Returns null if no partition can grow now. */
+/* Returns the configured min.insync.replicas if the topic has a lower value, and otherwise 0. */
+static int32_t missing_min_isr(const struct core *c, const struct internal_topic *t,
+                               const struct image_topic *topic)
+{
+    int32_t wanted =
+        t->raises_min_isr ? MIN(factor_of(c, t->min_isr), factor_of(c, t->replicas)) : 0;
+
+    return topic->settings.min_insync_replicas < wanted ? wanted : 0;
+}
+
+/* True if a partition reaches the factor by one of the planned rows. */
+static bool reaches_factor(const struct alter_partition_reassignments_request_partitions *rows,
+                           int32_t factor)
+{
+    for (int32_t i = 0; i < rows->len; i++) {
+        if (rows->at[i].replicas.len >= factor) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Builds the request that sets min.insync.replicas. */
+static struct bytes min_isr_request(struct internal_growth *g, const struct image_topic *topic,
+                                    int32_t wanted)
+{
+    struct incremental_alter_configs_request in;
+
+    incremental_alter_configs_request_init(&in);
+    in.resources = incremental_alter_configs_request_resources_new(&g->arena, 1);
+    struct incremental_alter_configs_request_configs configs =
+        incremental_alter_configs_request_configs_new(&g->arena, 1);
+    if (g->arena.exhausted) {
+        return BYTES_NULL;
+    }
+    configs.at[0].name = bytes_of(topic_config_info(TOPIC_CONFIG_MIN_INSYNC_REPLICAS)->name);
+    configs.at[0].value = arena_format(&g->arena, "%d", wanted);
+    in.resources.at[0].resource_type = RESOURCE_TOPIC;
+    in.resources.at[0].resource_name = topic->name;
+    in.resources.at[0].configs = configs;
+    return controller_frame(&g->arena, API_INCREMENTAL_ALTER_CONFIGS, &in);
+}
+
+/* A low value on a topic that has all its replicas is only reported, because an operator may have chosen it. */
+static void warn_about_min_isr(struct internal_growth *g, const struct internal_topic *t,
+                               const struct image_topic *topic)
+{
+    int32_t wanted = missing_min_isr(g->core, t, topic);
+
+    if (wanted > 0 && !g->has_warned[t - internal_topics] &&
+        topic->partitions[0].replica_count >= factor_of(g->core, t->replicas)) {
+        g->has_warned[t - internal_topics] = true;
+        log_warn("an internal topic has a lower min.insync.replicas than the broker's setting",
+                 "setting=%s: unless that is intended, run: weir topic alter %.*s -c "
+                 "min.insync.replicas=%d",
+                 config_info(t->min_isr)->name, BYTES_ARG(t->name), wanted);
+    }
+}
+
+/* Builds the next request for the topic. Returns null if no partition can grow now. */
 static struct bytes growth_request(struct internal_growth *g, const struct internal_topic *t,
                                    bool *waits)
 {
@@ -133,45 +193,17 @@ static struct bytes growth_request(struct internal_growth *g, const struct inter
     in.topics.at[0].name = t->name;
     plan_topic(g, topic, factor_of(g->core, t->replicas), &in.topics.at[0].partitions, waits);
     if (in.topics.at[0].partitions.len == 0) {
+        warn_about_min_isr(g, t, topic);
         return BYTES_NULL;
+    }
+    int32_t min_isr = missing_min_isr(g->core, t, topic);
+    if (min_isr > 0 &&
+        reaches_factor(&in.topics.at[0].partitions, factor_of(g->core, t->replicas))) {
+        return min_isr_request(g, topic, min_isr);
     }
     log_info("adding replicas to an internal topic", "topic=%.*s partitions=%d factor=%d",
              BYTES_ARG(t->name), in.topics.at[0].partitions.len, factor_of(g->core, t->replicas));
-    g->raises_min_isr[t - internal_topics] = t->raises_min_isr;
     return controller_frame(&g->arena, API_ALTER_PARTITION_REASSIGNMENTS, &in);
-}
-
-/* Builds the request that raises min.insync.replicas. Returns null if it is already as configured, or replicas are missing. */
-static struct bytes min_isr_request(struct internal_growth *g, const struct internal_topic *t)
-{
-    const struct core *c = g->core;
-    const struct image_topic *topic = image_topic_by_name(c->image, t->name);
-    int32_t factor = factor_of(c, t->replicas);
-    int32_t wanted = MIN(factor_of(c, t->min_isr), factor);
-    struct incremental_alter_configs_request in;
-
-    if (topic == NULL || topic->settings.min_insync_replicas >= wanted) {
-        g->raises_min_isr[t - internal_topics] = false;
-        return BYTES_NULL;
-    }
-    for (int32_t i = 0; i < topic->partition_count; i++) {
-        if (topic->partitions[i].replica_count < factor) {
-            return BYTES_NULL;
-        }
-    }
-    incremental_alter_configs_request_init(&in);
-    in.resources = incremental_alter_configs_request_resources_new(&g->arena, 1);
-    struct incremental_alter_configs_request_configs configs =
-        incremental_alter_configs_request_configs_new(&g->arena, 1);
-    if (g->arena.exhausted) {
-        return BYTES_NULL;
-    }
-    configs.at[0].name = bytes_of(topic_config_info(TOPIC_CONFIG_MIN_INSYNC_REPLICAS)->name);
-    configs.at[0].value = arena_format(&g->arena, "%d", wanted);
-    in.resources.at[0].resource_type = RESOURCE_TOPIC;
-    in.resources.at[0].resource_name = topic->name;
-    in.resources.at[0].configs = configs;
-    return controller_frame(&g->arena, API_INCREMENTAL_ALTER_CONFIGS, &in);
 }
 
 static void answered(struct controller_call *call, struct bytes answer)
@@ -193,9 +225,6 @@ static void review(struct internal_growth *g)
     }
     for (int i = 0; i < INTERNAL_TOPIC_COUNT && frame.at == NULL; i++) {
         frame = growth_request(g, &internal_topics[i], &waits);
-    }
-    for (int i = 0; i < INTERNAL_TOPIC_COUNT && frame.at == NULL && !waits; i++) {
-        frame = g->raises_min_isr[i] ? min_isr_request(g, &internal_topics[i]) : BYTES_NULL;
     }
     if (frame.at == NULL) {
         g->due = waits || g->arena.exhausted;

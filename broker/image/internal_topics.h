@@ -27,7 +27,7 @@ struct internal_topic {
      * (broker/controller/internal_growth.h). CONFIG_KEY_COUNT means that there is no such setting. If `partitions` has that value, the
      * module that writes the topic also creates it. If `min_isr` has that value, the topic has the same default as other topics. */
     enum config_key partitions, replicas, segment_bytes, min_isr;
-    bool raises_min_isr; /* min.insync.replicas is raised to `min_isr` after replicas were added */
+    bool raises_min_isr; /* min.insync.replicas is raised to `min_isr` when replicas are added */
     enum internal_writers writers;
     bool
         allows_delete_records; /* the topic's state machine decides each request (broker/partition/machine.h) */

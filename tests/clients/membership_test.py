@@ -55,6 +55,8 @@ def internal_topics_grow_and_shrink_with_the_cluster(nodes):
         nodes.weir(1, "share", "create", "workers", "t", "--dlq", "none")
         for number in (2, 3):
             nodes.start(number, "--seed", nodes.at(1)).wait()
+        until(lambda: any(3 in replicas for replicas in nodes.replicas(1, "__transaction_state")), "the last growth does not start")
+        assert client.settings(TOPIC, "__transaction_state")["min.insync.replicas"][0] == "2", "a restart now would leave the minimum at 1"
         for topic in ("__consumer_offsets", "__transaction_state"):
             until(lambda topic=topic: nodes.replicas(1, topic) == [[1, 2, 3]] * 3, f"{topic} does not grow")
         for topic in ("__transaction_state", "__share_group_state"):
