@@ -13,6 +13,7 @@
  * LIMITS   Nobody campaigns for a term above RAFT_TERM_MAX.
  */
 #include "raft/raft_internal.h"
+#include "raft/tie_break.h"
 
 enum {
     LINE_PLACES = 5, /* within E */
@@ -125,6 +126,7 @@ void raft_become_follower(struct raft *r, uint32_t term, uint64_t leader)
     }
     r->role = RAFT_FOLLOWER;
     r->takeover = TAKEOVER_NONE;
+    r->breaks_tie = false;
     r->leader = leader;
 }
 
@@ -145,6 +147,7 @@ static void become_leader(struct raft *r)
         raft_takeover_append(r);
     }
     r->term_start = r->last.index;
+    raft_tie_break_elected(r);
     raft_pend(r, PENDING_ROLE);
 }
 
@@ -193,6 +196,7 @@ void raft_campaign(struct raft *r, bool transfer)
     ASSERT(r->role != RAFT_LEADER && raft_promotable(r));
     raft_election_reset(r);
     r->transfer_vote = transfer;
+    r->breaks_tie = false;
     if (transfer) {
         become_candidate(r);
         return;
@@ -224,7 +228,7 @@ void raft_votes_count(struct raft *r)
         } else {
             become_leader(r);
         }
-    } else if (raft_quorum(r, not_refused) == 0) {
+    } else if (raft_quorum(r, not_refused) == 0 && !raft_tie_break_may_win(r)) {
         raft_say(r, "not elected");
         raft_become_follower(r, r->term, 0);
     }

@@ -248,6 +248,7 @@ COLD static void next_stage(struct raft *r)
 
     raft_configuration_of(r, LATEST, &now);
     if (raft_joint(r)) {
+        r->breaks_tie = false;
         raft_configuration_leave(&now, r->leave_back, &next);
         propose(r, &next);
     } else if (r->give_up == RAFT_DONE) {

@@ -9,6 +9,7 @@
  * LIMITS   RAFT_MEMBER_MAX values, sorted by insertion.
  */
 #include "raft/raft_internal.h"
+#include "raft/tie_break.h"
 
 uint64_t raft_kth_largest(uint64_t *values, uint32_t count, uint32_t k)
 {
@@ -27,7 +28,7 @@ uint64_t raft_kth_largest(uint64_t *values, uint32_t count, uint32_t k)
 
 static uint64_t of_set(const struct raft *r, enum raft_member_role set,
                        uint64_t (*value)(const struct raft *r, const struct raft_peer *p),
-                       uint64_t when_empty)
+                       uint64_t when_empty, bool breaks_tie)
 {
     uint64_t values[RAFT_MEMBER_MAX];
     uint32_t count = 0;
@@ -37,14 +38,27 @@ static uint64_t of_set(const struct raft *r, enum raft_member_role set,
             values[count++] = value(r, &r->peers[i]);
         }
     }
+    if (breaks_tie && count == RAFT_PAIR) {
+        return MAX(values[0], values[1]);
+    }
     return count == 0 ? when_empty : raft_kth_largest(values, count, count / 2 + 1);
 }
 
 uint64_t raft_quorum(const struct raft *r,
                      uint64_t (*value)(const struct raft *r, const struct raft_peer *p))
 {
-    uint64_t incoming = of_set(r, RAFT_VOTER, value, 0);
-    uint64_t outgoing = of_set(r, RAFT_OUTGOING, value, UINT64_MAX);
+    uint64_t incoming = of_set(r, RAFT_VOTER, value, 0, r->breaks_tie);
+    uint64_t outgoing = of_set(r, RAFT_OUTGOING, value, UINT64_MAX, r->breaks_tie);
+
+    return MIN(incoming, outgoing);
+}
+
+uint64_t raft_quorum_with_tie_break(const struct raft *r,
+                                    uint64_t (*value)(const struct raft *r,
+                                                      const struct raft_peer *p))
+{
+    uint64_t incoming = of_set(r, RAFT_VOTER, value, 0, true);
+    uint64_t outgoing = of_set(r, RAFT_OUTGOING, value, UINT64_MAX, true);
 
     return MIN(incoming, outgoing);
 }

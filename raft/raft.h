@@ -313,8 +313,10 @@ enum raft_in_kind {
 /* An order from an authority outside the group. That authority must never let two replicas hold usable orders. */
 struct raft_takeover {
     uint32_t term; /* the order is ignored by a replica that has reached this term */
-    /* False: nothing is lost, and only an essential replica takes over. True: it leads with whatever it has. */
+    /* False: nothing is lost, and only an essential replica takes over; another one may hold a tie-break election
+     * (raft/tie_break.c). True: it leads with whatever it has. */
     bool forced;
+    bool is_foreign; /* the order names another replica, so this one only adopts the term */
 };
 
 /* A configuration among the entries of a message. */
@@ -515,6 +517,8 @@ struct raft_view {
     bool serving, fenced, transferring, changing;
     bool joint, configuration_committed;
     bool essential; /* it belongs to every majority, so it has every committed entry */
+    /* A membership change is blocked by one of two voters, and a takeover order would let this replica continue. */
+    bool wins_tie_break;
     uint64_t configuration_index;
     uint64_t round; /* the newest barrier round that this leader has begun */
 };

@@ -105,6 +105,7 @@ struct raft {
     bool changing : 1;      /* a RAFT_IN_CHANGE is under way */
     bool leave_back : 1;    /* out of the joint configuration, back to C_old */
     bool transfer_vote : 1; /* the campaign is by order of the leader */
+    bool breaks_tie : 1;    /* one of two voters counts as their majority (tie_break.c) */
     bool append_truncates : 1;
     bool barrier_ok : 1;
     bool reply_gated : 1; /* the reply speaks of the append of this step */

@@ -84,6 +84,7 @@ void raft_check_state(const struct raft *r)
     ASSERT(r->configuration_index[LATEST] <= r->last.index);
     ASSERT((r->role == RAFT_LEADER) == (r->leader == r->replica_id));
     ASSERT(r->takeover == TAKEOVER_NONE || r->role == RAFT_CANDIDATE);
+    ASSERT(!r->breaks_tie || r->role != RAFT_LEADER || raft_joint(r));
     if (r->role == RAFT_LEADER) {
         ASSERT(!r->fenced && r->last.term == r->term && r->term_start <= r->last.index);
         ASSERT(!r->serving || (r->commit >= r->term_start && r->applied >= r->term_start));

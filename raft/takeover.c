@@ -9,12 +9,12 @@
  * ONCE     An order expires when the replica's term reaches the order's. A crash between the vote and the entry consumes it.
  * SAFE     Without `forced` the replica must be essential: a member of every majority. It then has all committed entries,
  *          and no other replica can be elected or commit without it. The other members become learners.
+ *          During a membership change, a replica that is not essential may use the order for an election (tie_break.c).
  * FORCED   The replica may lack committed entries. The other members are removed, and the host must drop their messages.
  * OWNER    The replica.
  */
 #include "raft/raft_internal.h"
-
-enum { PAIR = 2 };
+#include "raft/tie_break.h"
 
 /* True if this replica is in every majority of the voter set. Also true for an empty set, which needs no majority. */
 static bool is_essential_in(const struct raft *r, enum raft_member_role set)
@@ -28,7 +28,7 @@ static bool is_essential_in(const struct raft *r, enum raft_member_role set)
             is_member = is_member || r->peers[i].replica_id == r->replica_id;
         }
     }
-    return count == 0 || (is_member && count <= PAIR);
+    return count == 0 || (is_member && count <= RAFT_PAIR);
 }
 
 bool raft_is_essential(const struct raft *r)
@@ -54,11 +54,15 @@ void raft_take_over(struct raft *r)
     ASSERT(order->term <= RAFT_TERM_MAX);
     if (r->term >= order->term) {
         raft_say(r, "takeover in term %u: expired", order->term);
+    } else if (order->is_foreign) {
+        raft_become_follower(r, order->term, 0);
     } else if (order->forced) {
         raft_unfence(r);
         begin(r, order->term, TAKEOVER_FORCED);
     } else if (raft_is_essential(r)) {
         begin(r, order->term, TAKEOVER_SAFE);
+    } else if (raft_tie_break_applies(r)) {
+        raft_tie_break_begin(r, order->term);
     } else {
         /* Adopt the order's term. That expires the order, and other replicas need an entry of that term to get their own order. */
         raft_become_follower(r, order->term, 0);

@@ -5,6 +5,7 @@
  * FAILURE  None.
  */
 #include "raft/raft_internal.h"
+#include "raft/tie_break.h"
 
 void raft_view(const struct raft *r, struct raft_view *out)
 {
@@ -26,6 +27,7 @@ void raft_view(const struct raft *r, struct raft_view *out)
         .changing = r->changing,
         .joint = raft_joint(r),
         .essential = raft_is_essential(r),
+        .wins_tie_break = raft_tie_break_wins(r),
         .configuration_committed = r->configuration_index[LATEST] <= r->commit,
         .configuration_index = r->configuration_index[LATEST],
         .round = r->round,

@@ -21,6 +21,8 @@
  *   So a grant expires by itself and never has to be revoked. Late requests, old images, restarts and controller failovers
  *   cannot produce two holders. No step depends on a clock. A replica that has lost part of its log is fenced and not essential.
  *   A replica that has lost its disk has another replica id.
+ *   During a change between two voters and more, no replica is essential. The holder then uses its grant for an election in which one
+ *   of the two is enough (raft/tie_break.c).
  *
  * FORCED RECOVERY   When a majority is lost, the controller picks the most complete replica that responds (survey.h), called the
  *   survivor. It does so on an operator's request, or because unclean.leader.election.enable is set. Entries that only the other

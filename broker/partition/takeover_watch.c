@@ -29,6 +29,8 @@ enum {
     FOLLOWER_US = 700 * 1000,    /* extra delay for the replica that was not the leader */
     /* Extra delay for a corrupt replica, so that an intact replica asks first. */
     CORRUPT_US = 1500 * 1000,
+    /* Extra delay for a removed replica. It exceeds the two above together, so that a voter always asks first. */
+    REMOVED_US = 3 * 1000 * 1000,
 
     UNCLEAN_US = 5 * 1000 * 1000, /* time without a leader before an unclean election */
     UNCLEAN_PAUSE_US = 1000 * 1000,
@@ -78,7 +80,8 @@ static enum need need_of(struct partition *p, struct takeover_request *request)
     if (s.may_take_over && takeover_is_allowed(now, request) &&
         !takeover_awaits_node(p->core->followed, now)) {
         uint64_t wait_us = (uint64_t)(s.voter_is_absent ? ABSENT_US : SILENT_US) +
-                           (s.led_last ? 0 : FOLLOWER_US) + (s.yields ? CORRUPT_US : 0);
+                           (s.led_last ? 0 : FOLLOWER_US) + (s.yields ? CORRUPT_US : 0) +
+                           (s.is_removed ? REMOVED_US : 0);
 
         return s.lasted_us >= wait_us ? NEED_TAKEOVER : NEED_TIME;
     }
@@ -243,11 +246,12 @@ static const struct replica_watcher watcher = {.stalled = stalled, .is_assigned 
 void takeover_watch_follow(struct partition *p, const struct image_partition *now)
 {
     const struct image_takeover *t = &now->takeover;
-    const struct replica_orders orders = {.watcher = &watcher,
-                                          .enabled = image_allows(p->core->image, FEATURE_LEVEL_1),
-                                          .term = t->replica_id == p->replica.id ? (uint32_t)t->term
-                                                                                 : 0,
-                                          .forced_term = (uint32_t)t->forced_term};
+    const struct replica_orders orders = {
+        .watcher = &watcher,
+        .enabled = image_allows(p->core->image, FEATURE_LEVEL_1),
+        .term = t->replica_id == p->replica.id ? (uint32_t)t->term : 0,
+        .forced_term = (uint32_t)t->forced_term,
+        .orphaned_term = takeover_is_assigned(now, t->replica_id) ? 0 : (uint32_t)t->term};
 
     if (replica_orders_follow(&p->replica, &orders) && t->term != t->forced_term) {
         log_warn("the other replica is unavailable; this one continues as the only in-sync replica",

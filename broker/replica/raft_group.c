@@ -411,7 +411,8 @@ void raft_group_step(struct raft_group *g, struct raft_in *in)
         (was_quiesced && may_quiesce_again(g, in) && raft_group_quiesce_again(g))) {
         return;
     }
-    if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER) {
+    if (in->kind == RAFT_IN_TIME || in->kind == RAFT_IN_PEER ||
+        (in->kind == RAFT_IN_RECV && in->recv.message->kind == RAFT_PRE_VOTE_REPLY)) {
         raft_group_stall_look(g);
     }
     if (was_quiesced && !is_about_appends(in)) {

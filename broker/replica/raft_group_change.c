@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/replica/replica_id.h"
+#include "raft/configuration.h"
 #include "storage/store.h"
 
 enum {
@@ -143,6 +144,35 @@ static bool target_lacks_majority(const struct raft_group *g)
     return 2 * absent >= voters;
 }
 
+static uint32_t count_voters(const struct raft_configuration *c)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < c->count; i++) {
+        count += c->members[i].roles == RAFT_VOTER;
+    }
+    return count;
+}
+
+/* If `target` replaces one pair of voters with another, keeps the working voters of the old pair for one more change. A direct change
+ * would stop if a voter failed, because two pairs have no tie-break (raft/tie_break.c). */
+static void keep_old_pair(const struct raft_group *g, const struct raft_configuration *now,
+                          struct raft_configuration *target)
+{
+    struct raft_peer_view p;
+
+    if (!g->orders.enabled || count_voters(now) != 2 || count_voters(target) != 2) {
+        return;
+    }
+    for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {
+        if (p.roles == RAFT_VOTER && raft_group_peer_keeps_up(g, &p) &&
+            raft_configuration_find(target, p.replica_id) < 0 && target->count < RAFT_MEMBER_MAX) {
+            target->members[target->count++] =
+                now->members[raft_configuration_find(now, p.replica_id)];
+        }
+    }
+}
+
 /* Starts the next membership change, once the previous one has ended. */
 static void change(struct raft_group *g)
 {
@@ -165,6 +195,7 @@ static void change(struct raft_group *g)
     }
     struct raft_configuration target =
         *g->target_members; /* a copy: the step may free the original */
+    keep_old_pair(g, &now, &target);
     raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CHANGE, .change.target = &target});
 }
 

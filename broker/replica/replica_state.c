@@ -32,7 +32,7 @@ static void add_voters(const struct raft *raft, struct replica_state *out)
     struct raft_view v;
 
     raft_view(raft, &v);
-    out->is_essential = v.essential;
+    out->is_essential = v.essential || v.wins_tie_break;
     raft_configuration_get(raft, &c);
     for (size_t set = 0; set < COUNT_OF(sets); set++) {
         for (uint32_t i = 0; i < c.count; i++) {

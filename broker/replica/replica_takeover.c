@@ -7,6 +7,8 @@
  *          what its own disk has (raft_group_config.persists_commit).
  * ORDERS   The group keeps the newest order and gives it to the Raft core again after each restart. The core ignores an order
  *          that it has carried out or that has expired (raft/takeover.c).
+ * ORPHANED No replica gets a grant until its log has reached the term of the last one. The group may be below that term, for
+ *          example because its only replica has lost its disk. If the holder is gone, the leader adopts the term and is elected again.
  * OWNER    The core of the replica.
  */
 #include "broker/replica/replica_takeover.h"
@@ -21,10 +23,24 @@ enum {
 
 /* ---- orders ---- */
 
+static void pass_orphaned_term(struct raft_group *g)
+{
+    const struct raft_takeover order = {.term = g->orders.orphaned_term, .is_foreign = true};
+
+    if (g->raft == NULL || !g->serving || g->term >= order.term) {
+        return;
+    }
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER, .takeover = order});
+    if (g->raft != NULL) {
+        raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN});
+    }
+}
+
 bool raft_group_orders_apply(struct raft_group *g)
 {
     const struct replica_orders *o = &g->orders;
     bool forced = o->term == o->forced_term;
+    struct raft_view v;
     uint64_t ticket;
 
     if (g->raft == NULL || g->term >= o->term) {
@@ -36,8 +52,17 @@ bool raft_group_orders_apply(struct raft_group *g)
                   "topic=%s partition=%d: %s", plog_topic(g->log), g->config.key.partition,
                   err_crumb());
     }
-    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER, .takeover = {o->term, forced}});
-    return g->term == o->term && g->vote == g->config.replica_id;
+    raft_group_change_forget(
+        g); /* a leader becomes a candidate without being a follower in between */
+    raft_view(g->raft, &v);
+    if (v.wins_tie_break && !forced) {
+        log_warn("a replica became unavailable during a reassignment; electing a leader without it",
+                 "topic=%s partition=%d epoch=%" PRIu32, plog_topic(g->log),
+                 g->config.key.partition, o->term);
+    }
+    raft_group_step(g, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER,
+                                         .takeover = {.term = o->term, .forced = forced}});
+    return (forced || v.essential) && g->term == o->term && g->vote == g->config.replica_id;
 }
 
 bool replica_orders_follow(struct replica *r, const struct replica_orders *orders)
@@ -47,6 +72,7 @@ bool replica_orders_follow(struct replica *r, const struct replica_orders *order
     }
     r->group->orders = *orders;
     r->group->watcher_context = r->context;
+    pass_orphaned_term(r->group);
     raft_group_stall_look(r->group);
     return raft_group_orders_apply(r->group);
 }
@@ -64,7 +90,7 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender)
 
 /* ---- stalls ---- */
 
-/* Fills in the fields of `out` that depend on the other voter. Call it only for a replica that is part of every majority. */
+/* Fills in the fields of `out` that depend on the other voters. Call it only for a replica that could use a grant. */
 static void look_at_voters(const struct raft_group *g, const struct raft_view *v,
                            struct replica_stall *out)
 {
@@ -80,6 +106,7 @@ static void look_at_voters(const struct raft_group *g, const struct raft_view *v
             out->disk_lags = out->disk_lags || (v->role == RAFT_LEADER && p.durable > v->durable);
         }
     }
+    out->is_removed = !v->essential && !v->joint;
     out->yields = raft_group_yields(g, false);
     out->may_take_over = has_other && !out->disk_lags && plog_state(g->log) == OK;
 }
@@ -94,7 +121,7 @@ static bool is_stalled(const struct raft_group *g, struct replica_stall *out)
     raft_view(g->raft, &v);
     *out = (struct replica_stall){
         .has_leader = v.leader != 0, .led_last = v.vote == v.replica_id, .term = v.term};
-    if (v.essential) {
+    if (v.essential || v.wins_tie_break) {
         look_at_voters(g, &v, out);
     }
     bool stalled = v.leader == 0 || out->disk_lags ||

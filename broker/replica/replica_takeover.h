@@ -26,6 +26,8 @@ struct replica_orders {
     /* The term of the last forced recovery, whichever replica it chose; 0: there was none. From then on messages from replicas that
      * are not assigned are dropped. */
     uint32_t forced_term;
+    /* The term of the last grant if its holder is no longer a replica of the partition; otherwise 0. */
+    uint32_t orphaned_term;
 };
 
 /* Carries out the controller's takeover order now, or as soon as the replica has started. The function is idempotent, so call it after
@@ -36,13 +38,14 @@ struct replica_stall {
     uint64_t lasted_us;
     bool has_leader; /* this replica leads, and cannot commit */
     bool led_last;   /* this replica is the leader, or was the last leader */
-    /* This replica has every committed entry, its disk works, and there is another voter. */
+    /* This replica is essential or would win a tie-break, its disk works, and there is another voter. */
     bool may_take_over;
 
     bool
         voter_is_absent; /* another voter's node is not alive, or that replica is no longer assigned */
-    bool yields;    /* this replica is corrupt, and the other voter is not known to be corrupt */
-    bool disk_lags; /* this replica leads, and the other voter has more entries on disk */
+    bool yields;     /* this replica is corrupt, and the other voter is not known to be corrupt */
+    bool is_removed; /* this replica is no voter, and can only pass its log on (raft/tie_break.c) */
+    bool disk_lags;  /* this replica leads, and the other voter has more entries on disk */
     uint32_t term;
     uint32_t log_term; /* term of its last durable entry */
 };
@@ -68,7 +71,7 @@ struct replica_state {
     uint32_t term;
     struct raft_bound last;
     int64_t end_offset;
-    bool is_essential; /* the replica is part of every majority (raft_view.essential) */
+    bool is_essential; /* a grant would let it lead (raft_view.essential or .wins_tie_break) */
     bool is_corrupt;   /* it has unreadable records, in a log that may be complete */
     /* The two voter sets of the replica's newest configuration. The second is the outgoing set during a joint configuration. */
     uint8_t voter_count[2];

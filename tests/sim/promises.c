@@ -108,6 +108,22 @@ static struct reign *reign_of(struct promises *p, const struct plog_key *key)
     return CONTAINER_OF(link, struct reign, link);
 }
 
+void promises_forget(struct promises *p, const struct plog_key *key)
+{
+    struct reign *r = reign_of(p, key);
+
+    agreement_deinit(&r->agreement);
+    *r = (struct reign){.link = r->link, .key = *key};
+    map_for_each(&p->speakers, link)
+    {
+        struct speaker *s = CONTAINER_OF(link, struct speaker, link);
+
+        if (key_equal(&s->key, key)) {
+            *s = (struct speaker){.link = s->link, .key = *key, .id = s->id};
+        }
+    }
+}
+
 static bool is_group(const struct map_link *link, const void *key)
 {
     return key_equal(&CONTAINER_OF(link, const struct raft_group, link)->config.key, key);

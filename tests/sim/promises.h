@@ -15,6 +15,7 @@
 
 #include "broker/core/node.h"
 
+struct plog_key;
 struct promises;
 
 struct promises *promises_new(void);
@@ -22,4 +23,6 @@ struct promises *promises_new(void);
 void promises_follow(struct promises *p, struct node *n);
 /* Call after the node's process has died. It is safe for a node that was never followed. */
 void promises_leave(struct promises *p, const struct node *n);
+/* Forgets the history of a partition whose only replica has lost its disk. */
+void promises_forget(struct promises *p, const struct plog_key *key);
 void promises_free(struct promises *p);

@@ -17,7 +17,8 @@ static struct single *started(struct arena *arena, const struct raft_configurati
 
 static void order(struct single *s, uint32_t term, bool forced)
 {
-    single_step(s, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER, .takeover = {term, forced}});
+    single_step(s, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER,
+                                     .takeover = {.term = term, .forced = forced}});
 }
 
 TEST(one_of_two_takes_over_once_its_vote_is_durable)
@@ -61,11 +62,11 @@ TEST(a_replica_that_is_not_essential_only_lets_the_order_expire)
         uint8_t roles[3]; /* this replica's role comes first */
         bool damaged, essential;
     } cases[] = {
-        {{V, V, L}, false, true},          {{V | O, O, V}, false, true},
-        {{V | O, V, L}, false, true},      {{V, V, V}, false, false},
-        {{L, V, L}, false, false},         {{V, V, L}, true, false},
-        {{V, V | O, L}, false, false},     {{O, V | O, V}, false, false},
-        {{V | O, V | O, V}, false, false}, {{V | O, V | O, O}, false, false},
+        {{V, V, L}, false, true},         {{V | O, O, V}, false, true},
+        {{V | O, V, L}, false, true},     {{V, V, V}, false, false},
+        {{L, V, L}, false, false},        {{V, V, L}, true, false},
+        {{V, V | O, L}, false, false},    {{O, V | O, V}, false, false},
+        {{V | O, V | O, V}, true, false}, {{V | O, V | O, O}, true, false},
     };
 
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
@@ -111,4 +112,93 @@ TEST(a_forced_takeover_drops_the_others_and_needs_no_configuration)
         single_durable(s, s->ticket);
         CHECK_EQ(s->view.commit, s->view.last.index);
     }
+}
+
+/* ---- tie-breaks ---- */
+
+static void vote(struct single *s, enum raft_message_kind kind, uint32_t term, uint64_t from,
+                 bool granted)
+{
+    single_receive(s, &(struct raft_message){
+                          .kind = kind, .term = term, .from = from, .vote_reply.granted = granted});
+}
+
+/* Replicas 1 and 2 are the pair. Replica 3 is being added or removed. */
+static struct single *started_in_change(struct arena *arena, bool grows)
+{
+    struct raft_configuration c = single_voters(3);
+
+    c.members[0].roles = c.members[1].roles = RAFT_VOTER | RAFT_OUTGOING;
+    c.members[2].roles = grows ? RAFT_VOTER : RAFT_OUTGOING;
+    return started(arena, &c, false);
+}
+
+TEST(a_tie_break_needs_a_majority_of_three_and_ends_with_three_voters)
+{
+    for (int grows = 0; grows < 2; grows++) {
+        struct single *s = started_in_change(arena, grows);
+        struct raft_configuration c;
+
+        single_do(s, RAFT_IN_CAMPAIGN);
+        vote(s, RAFT_PRE_VOTE_REPLY, TERM, 2, false);
+        CHECK(!s->view.essential && !s->view.wins_tie_break);
+        vote(s, RAFT_PRE_VOTE_REPLY, TERM + 1, 3, true);
+        CHECK(s->view.wins_tie_break && s->view.term == TERM);
+        order(s, ORDER, false);
+        single_durable(s, s->ticket);
+        CHECK(s->view.role == RAFT_CANDIDATE && s->view.term == ORDER);
+        vote(s, RAFT_VOTE_REPLY, ORDER, 3, true);
+        single_durable(s, s->ticket);
+        CHECK(s->view.role == RAFT_LEADER && s->view.joint && s->view.commit < s->view.last.index);
+        single_acked(s, 3);
+        raft_configuration_get(s->raft, &c);
+        CHECK(!s->view.joint && c.count == 3 && c.members[2].roles == RAFT_VOTER);
+    }
+}
+
+TEST(a_tie_break_is_valid_for_one_election_only)
+{
+    struct single *s = started_in_change(arena, true);
+
+    order(s, ORDER, false);
+    single_durable(s, s->ticket);
+    single_time(s, raft_deadline(s->raft));
+    vote(s, RAFT_PRE_VOTE_REPLY, ORDER + 1, 3, true);
+    CHECK(s->view.role == RAFT_PRE_CANDIDATE && s->view.term == ORDER);
+}
+
+TEST(a_removed_replica_wins_a_tie_break_but_commits_nothing)
+{
+    static const struct raft_bound run = {5, 2};
+    struct raft_configuration joint = single_voters(3), pair = single_voters(2);
+    struct single *s = ARENA_NEW(arena, struct single);
+
+    joint.members[0].roles = RAFT_OUTGOING;
+    joint.members[1].roles = joint.members[2].roles = RAFT_VOTER | RAFT_OUTGOING;
+    pair.members[0].replica_id = 3;
+    single_init(s,
+                &(struct raft_start){.configuration = &pair,
+                                     .configuration_index = 5,
+                                     .previous = &joint,
+                                     .previous_index = 4,
+                                     .commit = 4,
+                                     .term = TERM},
+                &run, 1);
+    order(s, ORDER, false);
+    single_durable(s, s->ticket);
+    vote(s, RAFT_VOTE_REPLY, ORDER, 2, true);
+    single_durable(s, s->ticket);
+    single_acked(s, 2);
+    CHECK(s->view.role == RAFT_LEADER && s->view.commit == 4 && !s->view.wins_tie_break);
+}
+
+TEST(a_foreign_order_only_raises_the_term)
+{
+    struct raft_configuration c = single_voters(2);
+    struct single *s = started(arena, &c, false);
+
+    single_step(s, &(struct raft_in){.kind = RAFT_IN_TAKE_OVER,
+                                     .takeover = {.term = ORDER, .is_foreign = true}});
+    single_durable(s, s->ticket);
+    CHECK(s->view.role == RAFT_FOLLOWER && s->view.term == ORDER && s->view.vote == 0);
 }
