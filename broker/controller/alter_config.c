@@ -299,6 +299,8 @@ static void write_puts(struct plan *p)
     }
     p->a->puts = puts;
     p->a->put_count = count;
+    p->a->before = p->own;
+    p->a->after = next;
 }
 
 /* ---- the things ---- */

@@ -34,6 +34,7 @@ struct config_alteration {
     /* What is to be written; a null value takes away. */
     const struct image_config *puts;
     int32_t put_count;
+    struct own_configs before, after; /* all its settings; valid as long as the image */
 };
 
 /* Fills error and message, or puts; in the arena. `image`: the draft. */

@@ -7,6 +7,7 @@
  */
 #include "broker/controller/alter_config.h"
 
+#include "broker/controller/dead_letter_topics.h"
 #include "broker/controller/loggers.h"
 #include "broker/controller/names.h"
 #include "broker/security/access.h"
@@ -21,6 +22,8 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
 {
     struct config_alterations *all = CONTAINER_OF(change, struct config_alterations, change);
     struct arena *arena = all->rq->arena;
+    struct dead_letter_check check = {
+        .image = metadata_draft(m), .config = metadata_core(m)->config, .arena = arena};
     int32_t subscriptions_added = 0;
 
     for (int32_t i = 0; i < all->count && !arena->exhausted; i++) {
@@ -29,6 +32,10 @@ static void decide_alterations(struct metadata *m, struct metadata_change *chang
             a->subscriptions_added = subscriptions_added;
             alter_config_plan(a, metadata_draft(m), metadata_core(m)->config, arena);
             subscriptions_added += a->adds_subscription && a->error == KAFKA_NONE;
+        }
+        if (is_for_metadata(a) && !arena->exhausted) {
+            a->message = dead_letter_check_alteration(&check, a);
+            a->error = a->message.at == NULL ? KAFKA_NONE : KAFKA_INVALID_CONFIG;
         }
     }
     for (int32_t i = 0; i < all->count && !all->validate_only && !arena->exhausted; i++) {

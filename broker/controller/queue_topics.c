@@ -21,6 +21,10 @@ struct bytes queue_topic_check_configs(const struct image *image, struct bytes t
             !image_allows(image, FEATURE_LEVEL_1)) {
             return BYTES("The weir.queue settings are not available yet: " FEATURE_LEVEL_ADVICE);
         }
+        if (topic_config_find(next.at[i].key) == TOPIC_CONFIG_WEIR_DEAD_LETTERS_PROTECT &&
+            !image_allows(image, FEATURE_LEVEL_5)) {
+            return BYTES("weir.dead.letters.protect is not available yet: " FEATURE_LEVEL_ADVICE);
+        }
     }
     return BYTES_NULL;
 }

@@ -7,6 +7,7 @@
  */
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/dead_letter_topics.h"
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/await_leaders.h"
@@ -73,6 +74,13 @@ static void create_one(struct metadata *m, struct creation *c, int32_t at)
     }
     topic_plan_make(&plan, metadata_draft(m), metadata_core(m)->config, in, c->rq->arena);
     topic_plan_check_memory(&plan, m, c->rq->arena);
+    if (plan.error == KAFKA_NONE && !c->rq->arena->exhausted) {
+        const struct dead_letter_check check = {
+            .image = metadata_draft(m), .config = metadata_core(m)->config, .arena = c->rq->arena};
+
+        plan.message = dead_letter_check_creation(&check, &plan.topic);
+        plan.error = plan.message.at == NULL ? KAFKA_NONE : KAFKA_INVALID_CONFIG;
+    }
     answer(out, plan.error, plan.message);
     if (plan.error != KAFKA_NONE) {
         return;

@@ -22,6 +22,9 @@ enum {
 };
 
 /* forwarding_record.kind. The numbers are stored. */
+/* The attribute of a subscription that holds the queue of its RedrivePolicy. */
+#define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue"
+
 enum forwarding_kind { FORWARDING_SUBSCRIPTION = 0, FORWARDING_MOVE_TASK = 1 };
 
 /* These return NULL if there is no such record. */

@@ -232,6 +232,7 @@ def the_largest_jobs_are_redriven_from_their_copies(at, _):
 def a_compacted_dead_letter_topic_is_reported(at, _):
     remedy = "weir topic alter dlq.lossy -c cleanup.policy=delete"
     create(at, "lossy")
+    weir(at, "topic", "alter", "dlq.lossy", "-c", "weir.dead.letters.protect=false")
     weir(at, "topic", "alter", "dlq.lossy", "-c", "cleanup.policy=compact,delete", "-c", "segment.ms=1", "-c", "min.cleanable.dirty.ratio=0")
     assert remedy in weir(at, "share", "create", "second", "second", "--dlq", "dlq.lossy", expect=REFUSED)[1]
     assert remedy in weir(at, "share", "status", "lossy")[1]
