@@ -25,6 +25,8 @@ enum { QUEUE_STOP_COUNT = QUEUE_STOP_FORWARDING + 1 };
 
 /* Sent with the names of the stops in DescribeLogDirs, for a queue that runs but loses dead letters. */
 #define QUEUE_WARNING_COMPACTED "dead_letters_compacted"
+/* Likewise, for a queue whose dead-letter topic has schema validation. */
+#define QUEUE_WARNING_VALIDATED "dead_letters_validated"
 
 struct queue_stop_info {
     const char *name;   /* "not_authorized" */

@@ -69,8 +69,9 @@ static struct string_array names_of_stops(struct arena *arena, uint32_t stops)
         int bit = __builtin_ctz(stops);
 
         names.at[i] =
-            bytes_of(bit == SHARE_COMPACTED_BIT ? QUEUE_WARNING_COMPACTED
-                                                : queue_stop_info((enum queue_stop)bit)->name);
+            bytes_of(bit == SHARE_COMPACTED_BIT   ? QUEUE_WARNING_COMPACTED
+                     : bit == SHARE_VALIDATED_BIT ? QUEUE_WARNING_VALIDATED
+                                                  : queue_stop_info((enum queue_stop)bit)->name);
     }
     return names;
 }

@@ -175,7 +175,7 @@ bool dead_letters_are_compacted(const struct share_partition *sp)
     return target != NULL && (target->settings.cleanup & CLEANUP_COMPACT) != 0;
 }
 
-static bool validates_schemas(const struct share_partition *sp)
+bool dead_letters_are_validated(const struct share_partition *sp)
 {
     const struct image_topic *target =
         image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
@@ -425,7 +425,7 @@ static void written(struct broker_produce *p, enum kafka_error error)
         sp->dead_letters.problem = NULL;
         dead_letters_close(sp);
         share_partition_plan_sweep(sp);
-    } else if (error == KAFKA_INVALID_RECORD && validates_schemas(sp)) {
+    } else if (error == KAFKA_INVALID_RECORD && dead_letters_are_validated(sp)) {
         retry_later(sp,
                     "the topic has schema validation, and refuses a dead letter; turn validation "
                     "off on it, because a job may have failed for not matching its schema");
@@ -448,9 +448,12 @@ static enum share_cause cause_to_check(const struct dead_letter_write *w)
 static enum err produce(struct dead_letter_write *w, bool creates)
 {
     static const struct image_config configs[] = {
-        {{(const uint8_t *)ENABLE_KEY, sizeof(ENABLE_KEY) - 1}, {(const uint8_t *)"true", 4}}};
-    static const struct broker_produce_topic new_topic = {
-        .partitions = -1, .replication_factor = -1, .configs = configs, .config_count = 1};
+        {{(const uint8_t *)ENABLE_KEY, sizeof(ENABLE_KEY) - 1}, {(const uint8_t *)"true", 4}},
+        {{(const uint8_t *)"cleanup.policy", 14}, {(const uint8_t *)"delete", 6}}};
+    static const struct broker_produce_topic new_topic = {.partitions = -1,
+                                                          .replication_factor = -1,
+                                                          .configs = configs,
+                                                          .config_count = COUNT_OF(configs)};
     const struct batch_builder_options options = batch_builder_options_default();
     struct bytes topic = w->sp->settings.dead_letter_topic;
 

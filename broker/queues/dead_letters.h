@@ -38,6 +38,8 @@ enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
 /* Is the group's dead-letter topic compacted? It then keeps only the last dead letter of each key. */
 bool dead_letters_are_compacted(const struct share_partition *sp);
+/* True if the dead-letter topic has schema validation, so that an invalid record would block all later dead letters. */
+bool dead_letters_are_validated(const struct share_partition *sp);
 
 /* Returns the violated invariant, or NULL. Call it between event loop iterations. */
 const char *dead_letters_check(const struct share_partition *sp);

@@ -109,6 +109,11 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
                  "the dead-letter topic is compacted, so it loses all but the last dead letter of "
                  "each key; run: weir topic alter %.*s -c cleanup.policy=delete",
                  BYTES_ARG(sp->settings.dead_letter_topic));
+    } else if (dead_letters_are_validated(sp)) {
+        snprintf(
+            out, size,
+            "an invalid job would block all later dead letters; turn schema validation off on %.*s",
+            BYTES_ARG(sp->settings.dead_letter_topic));
     } else if (sp->bands != NULL && share_decision_uses_keys(sp) != sp->settings.key_order) {
         snprintf(out, size, "--order %s",
                  sp->settings.key_order
@@ -151,6 +156,7 @@ uint32_t share_stops_of(const struct partition *p)
         {
             stops |= 1U << share_stop_of(sp);
             stops |= (uint32_t)dead_letters_are_compacted(sp) << SHARE_COMPACTED_BIT;
+            stops |= (uint32_t)dead_letters_are_validated(sp) << SHARE_VALIDATED_BIT;
         }
     }
     return stops & ~(1U << QUEUE_RUNNING);

@@ -20,5 +20,6 @@ void share_stop_set_forwarding(const struct partition *p, struct bytes group, bo
 /* Has this leader waited unusually long to load or to save the state of its groups? `p` may be NULL. */
 bool share_state_is_unavailable(const struct partition *p);
 enum { SHARE_COMPACTED_BIT = QUEUE_STOP_COUNT }; /* a group's dead-letter topic is compacted */
-/* The stop reasons of all groups of the partition, as a bit mask of 1 << reason and 1 << SHARE_COMPACTED_BIT. */
+enum { SHARE_VALIDATED_BIT = SHARE_COMPACTED_BIT + 1 }; /* or it has schema validation */
+/* The stop reasons of all groups of the partition, as a bit mask of 1 << reason and the two bits above. */
 uint32_t share_stops_of(const struct partition *p);

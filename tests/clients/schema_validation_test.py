@@ -107,7 +107,8 @@ def a_job_without_a_schema_is_kept_and_the_status_says_why():
         weir(at, "share", "create", "mailers", "mail")
         weir(at, "produce", "mail", "plain")
         for topic in "mail", "dlq.mailers":
-            weir(at, "topic", "alter", topic, "-c", "confluent.value.schema.validation=true")
+            weir(at, "topic", "alter", topic, "-c", "confluent.value.schema.validation=true", "-c", "weir.dead.letters.protect=false")
+        until(lambda: "dead_letters_validated" in attempt(at, "cluster", "health").stdout, "the health problem")
         refused = attempt(at, "produce", "mail", "another")
         assert refused.returncode != 0 and "The value has no schema id" in refused.stderr, refused
 

@@ -182,7 +182,9 @@ TEST(share_dead_letters_that_the_target_refuses_are_kept)
     struct trio t = {.count = 1, .arena = arena};
 
     stage_start(&t, NULL, PAIRS(WITH_TARGET));
-    stage_create(&t, LETTERS, PAIRS(ENABLE, "true", "cleanup.policy", "compact")); /* needs keys */
+    stage_create(&t, LETTERS,
+                 PAIRS(ENABLE, "true", "weir.dead.letters.protect", "false", "cleanup.policy",
+                       "compact")); /* needs keys */
     stage_produce(&t, (struct stage_batch){0});
     CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 5000), 0);
     CHECK(strstr(advice(&t), "dlq.jobs -c cleanup.policy=delete") != NULL);

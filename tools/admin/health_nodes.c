@@ -206,6 +206,13 @@ static void check_queues(struct findings *f, int32_t node,
                      ": queues on node %d lose dead letters in a compacted dead-letter topic",
                      node),
         "set cleanup.policy=delete on the dead-letter topic that 'weir share status' names");
+    report_queues(
+        f, dir, QUEUE_WARNING_VALIDATED,
+        arena_format(arena,
+                     QUEUE_WARNING_VALIDATED
+                     ": queues on node %d have a dead-letter topic with schema validation",
+                     node),
+        "turn validation off on the dead-letter topic that 'weir share status' names");
 }
 
 /* Also detects a node that has not joined its cluster: it responds to ApiVersions, but to no other request. */

@@ -7,6 +7,7 @@
  */
 #include "broker/sqs/catalog/queue_change.h"
 
+#include "broker/controller/dead_letter_topics.h"
 #include "broker/security/access.h"
 #include "broker/security/audit_change.h"
 #include "broker/security/owner.h"
@@ -152,6 +153,18 @@ static bool apply_tags(struct queue_change *c, bool removes)
     return true;
 }
 
+static bool check_dead_letter_topic(struct metadata *m, struct queue_draft *d)
+{
+    const struct dead_letter_check check = {
+        .image = metadata_draft(m), .config = metadata_core(m)->config, .arena = d->arena};
+    const struct sqs_queue_record *old = image_sqs_queue(check.image, d->record.name);
+    struct bytes why = dead_letter_check_target(&check, d->record.dead_letter_queue);
+
+    return why.at == NULL ||
+           (old != NULL && bytes_equal(old->dead_letter_queue, d->record.dead_letter_queue)) ||
+           queue_draft_refuse(d, KAFKA_INVALID_REQUEST, "%.*s", BYTES_ARG(why));
+}
+
 /* For a caller who is about to become the group's owner. */
 static bool check_redrive(struct metadata *m, struct queue_change *c)
 {
@@ -163,7 +176,8 @@ static bool check_redrive(struct metadata *m, struct queue_change *c)
     return need(c, ACL_READ, ACL_TOPIC, queue->name) &&
            need(c, ACL_WRITE, ACL_TOPIC, queue->dead_letter_queue) &&
            (!has_given(c, QUEUE_ATTRIBUTE_REDRIVE_POLICY) ||
-            queue_redrive_target_check(&c->draft, metadata_draft(m)));
+            queue_redrive_target_check(&c->draft, metadata_draft(m))) &&
+           check_dead_letter_topic(m, &c->draft);
 }
 
 static bool put_queue(struct metadata *m, struct queue_change *c)

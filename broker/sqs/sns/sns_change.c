@@ -5,6 +5,7 @@
  */
 #include "broker/sqs/sns/sns_change.h"
 
+#include "broker/controller/dead_letter_topics.h"
 #include "broker/security/owner.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/catalog/queue_storage.h"
@@ -202,6 +203,20 @@ static bool check_size(struct metadata *m, struct sns_change *c, const struct fo
                SNS_SMALL_SUBSCRIPTION_BYTES, SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX);
 }
 
+static bool check_dead_letter_topic(struct metadata *m, struct sns_change *c,
+                                    const struct forwarding_record *r, struct bytes queue)
+{
+    const struct dead_letter_check check = {
+        .image = metadata_draft(m), .config = metadata_core(m)->config, .arena = c->arena};
+    const struct forwarding_record *old = image_forwarding(check.image, r->source_topic_id, r->id);
+    struct bytes why = dead_letter_check_target(&check, queue);
+
+    return why.at == NULL ||
+           (old != NULL && bytes_equal(queue, name_values_get(NAME_VALUES(old->attributes),
+                                                              SUBSCRIPTION_DEAD_LETTER_QUEUE))) ||
+           REFUSE_INVALID(c, "RedrivePolicy: %.*s", BYTES_ARG(why));
+}
+
 /* Writes the subscription with these attributes, and with the caller as its owner. */
 static bool put_subscription(struct metadata *m, struct sns_change *c, struct forwarding_record r,
                              struct name_values attributes)
@@ -212,7 +227,8 @@ static bool put_subscription(struct metadata *m, struct sns_change *c, struct fo
     if (!accept_if_valid(c, sns_subscription_attributes_check(c->arena, attributes)) ||
         (dead_letter_queue.len > 0 &&
          !forwarding_authorize(&c->base, ACL_WRITE, ACL_TOPIC, dead_letter_queue)) ||
-        !check_size(m, c, &r) || !forwarding_owner(&c->base, &r.owner) ||
+        !check_dead_letter_topic(m, c, &r, dead_letter_queue) || !check_size(m, c, &r) ||
+        !forwarding_owner(&c->base, &r.owner) ||
         !forwarding_put(m, &c->base, &forwarding_record_message, &r)) {
         return false;
     }
