@@ -116,7 +116,7 @@ static struct sim_node *machine_of(const struct moving *m, int broker)
     return m->stage.brokers[broker].machine;
 }
 
-/* Starts a reassignment, and runs until shortly after one of its joint configurations. Returns false if it had none. */
+/* Starts a reassignment, and runs until the leader has one of its joint configurations. Returns false if it had none. */
 static bool move_until_joint(struct moving *m)
 {
     struct sim *sim = m->stage.run->sim;
@@ -131,7 +131,14 @@ static bool move_until_joint(struct moving *m)
         (below(m, 4) == 0 && !sim_run_until(sim, has_new_joint, m, CHANGE_US))) {
         return false;
     }
-    for (int i = 0; i < 2; i++) { /* a slow link makes the logs differ */
+    return true;
+}
+
+static void let_logs_differ(struct moving *m)
+{
+    struct sim *sim = m->stage.run->sim;
+
+    for (int i = 0; i < 2; i++) {
         int from = any_member(m), to = any_member(m);
 
         if (from != to) {
@@ -139,7 +146,6 @@ static bool move_until_joint(struct moving *m)
         }
         sim_run_for(sim, (uint64_t)below(m, 1 << below(m, DELAY_BITS_MAX)));
     }
-    return true;
 }
 
 static void heal(struct moving *m)
@@ -178,6 +184,7 @@ static void move_with_faults(struct scenario_run *run, int brokers, void (*fault
 
 static void fail_one(struct moving *m)
 {
+    let_logs_differ(m);
     m->victim = any_member(m);
     if (below(m, 3) == 0) {
         takeover_isolate(&m->stage, m->victim);
@@ -194,13 +201,30 @@ SCENARIO(a_reassignment_of_two_replicas_survives_one_failure, SIM_FEW_SEEDS)
     move_with_faults(run, run->seed % 3 == 0 ? 4 : 3, fail_one);
 }
 
+static bool victim_has_synced_joint(void *context)
+{
+    const struct moving *m = context;
+    struct raft_view v;
+
+    return view_of(m, m->victim, &v) && v.durable >= m->joint_index;
+}
+
 /* One replica loses the others but may still reach the controller, so both sides request a grant. */
 static void split_repeatedly(struct moving *m)
 {
-    for (int i = 0; i < FAULTS; i++) {
-        int alone = any_member(m);
+    int leader = takeover_leader(&m->stage, 0);
 
-        sim_net_heal_all(m->stage.run->sim);
+    /* The victim acknowledges the joint configuration, but does not receive the next one. */
+    m->victim = any_member(m);
+    if (m->victim == leader) {
+        let_logs_differ(m);
+    } else if (sim_run_until(m->stage.run->sim, victim_has_synced_joint, m, CHANGE_US)) {
+        sim_net_clog(machine_of(m, leader), machine_of(m, m->victim), FAULT_US_MAX);
+        sim_run_for(m->stage.run->sim, (uint64_t)below(m, CLOG_US_MAX));
+    }
+    for (int i = 0; i < FAULTS; i++) {
+        int alone = i == 0 ? m->victim : any_member(m);
+
         for (uint32_t k = 0; k < m->joint.count; k++) {
             int other = replica_node(m->joint.members[k].replica_id);
 
@@ -212,6 +236,7 @@ static void split_repeatedly(struct moving *m)
         if (below(m, 3) == 0) {
             cluster_stage_power_cut(&m->stage, any_member(m));
         }
+        sim_net_heal_all(m->stage.run->sim);
     }
 }
 

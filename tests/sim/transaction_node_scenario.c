@@ -119,7 +119,7 @@ SCENARIO(transactions_ahead_of_their_coordinator_survive_power_loss, SIM_FEW_SEE
     check(&s, &l);
 }
 
-SCENARIO(transactions_with_relaxed_durability_survive_power_loss, SIM_FEW_SEEDS)
+SCENARIO(transactions_with_relaxed_durability_survive_power_loss, 0)
 {
     struct node_stage s = {.sim = run->sim, .seed = run->seed, .writer_count = 1};
     struct ledger_stage l;
