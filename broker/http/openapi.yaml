@@ -1347,6 +1347,9 @@ components:
         old: {type: [integer, "null"]}
         new: {type: [integer, "null"]}
         delta: {type: [integer, "null"]}
+        again: {type: [integer, "null"], description: "Share groups only: finished jobs that will run again"}
+        skipped: {type: [integer, "null"], description: "Share groups only: unfinished jobs that will not run"}
+        exact: {type: boolean, description: "Share groups only: false if those two are upper bounds or unknown"}
     GroupResult:
       required: [group, result]
       properties:

@@ -266,6 +266,11 @@ def a_queue_is_created_and_gets_jobs(page, cluster):
 
     cluster.weir("produce", "resizers", "a", "b", "c")
     cluster.weir("share", "work", "resizers", "resizers", "-n", "3", "--", "false")
+    page.click("Reset offsets")
+    page.click("Preview")
+    page.sees("run 3 finished jobs again and skip 0", "forgets its delivery counts")
+    page.inspect("reset-queue")
+    page.click("Cancel")
     page.click("Dead letters")
     page.sees("3 pending")
     page.click("Select resizers:0:2")

@@ -3,7 +3,7 @@
  * WHY      The most dangerous thing that is done to a group, and often in a hurry: so the plan comes first, a question on
  *          a terminal, and a file that puts everything back.
  * FORMAT   DELTA is negative for records that will be read again, positive for those that will be skipped. A position
- *          outside of the log becomes its start or end.
+ *          outside of the log becomes its start or end. A share group has further columns (tools/admin/share_reset.h).
  * FAILURE  While members are active nothing is done: they would overwrite it, and the coordinator refuses it.
  */
 #include "tools/cli/cli_internal.h"
@@ -11,6 +11,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_plan.h"
 #include "tools/admin/group_text.h"
+#include "tools/admin/share_reset.h"
 #include "tools/admin/sqs_queue.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"
@@ -28,7 +29,8 @@ struct seek {
     struct group_view view;
     const struct group_view_group *found; /* NULL: there is no such group yet */
     struct group_plan plan;
-    int skipped; /* partitions of existing topics that cannot be reset now */
+    struct share_reset_effect *effects; /* one for each move; NULL unless it is a share group */
+    int skipped;                        /* partitions of existing topics that cannot be reset now */
 };
 
 /* ---- which partitions ---- */
@@ -274,6 +276,7 @@ static int plan_undo(struct seek *s)
     }
     for (int32_t i = 0; i < p->count; i++) {
         const struct group_offset *o = committed_at(s, p->moves[i].topic, p->moves[i].partition);
+        p->moves[i].leader = o == NULL ? CLIENT_ANY_BROKER : o->leader;
         p->moves[i].old = o == NULL ? -1 : o->committed;
         p->moves[i].old_metadata = o == NULL ? BYTES("") : o->metadata;
     }
@@ -284,12 +287,15 @@ static int plan_undo(struct seek *s)
 
 static int print_plan(struct seek *s)
 {
-    static const struct cli_column columns[] = {{"TOPIC", "topic", CLI_TEXT},
-                                                {"PARTITION", "partition", CLI_NUMBER},
-                                                {"OLD", "old", CLI_NUMBER},
-                                                {"NEW", "new", CLI_NUMBER},
-                                                {"DELTA", "delta", CLI_NUMBER}};
-    struct cli_table *t = cli_table_begin(s->cli, columns, COUNT_OF(columns));
+    enum { SHARE_COLUMNS = 3 };
+    static const struct cli_column columns[] = {
+        {"TOPIC", "topic", CLI_TEXT},       {"PARTITION", "partition", CLI_NUMBER},
+        {"OLD", "old", CLI_NUMBER},         {"NEW", "new", CLI_NUMBER},
+        {"DELTA", "delta", CLI_NUMBER},     {"AGAIN", "again", CLI_NUMBER},
+        {"SKIPPED", "skipped", CLI_NUMBER}, {"EXACT", "exact", CLI_BOOLEAN}};
+    struct cli_table *t =
+        cli_table_begin(s->cli, columns,
+                        s->effects != NULL ? COUNT_OF(columns) : COUNT_OF(columns) - SHARE_COLUMNS);
 
     for (int32_t i = 0; i < s->plan.count; i++) {
         const struct group_move *m = &s->plan.moves[i];
@@ -301,6 +307,11 @@ static int print_plan(struct seek *s)
             cli_cell_number(t, m->to - m->old);
         } else {
             cli_cell_none(t);
+        }
+        if (s->effects != NULL) {
+            group_cell(t, s->effects[i].again);
+            group_cell(t, s->effects[i].skipped);
+            cli_cell(t, s->effects[i].is_exact ? BYTES("true") : BYTES("false"));
         }
     }
     return cli_table_end(t);
@@ -370,7 +381,7 @@ static int warn_if_sqs(struct seek *s)
 
     if (exit == CLI_OK && queue.name.len > 0) {
         (void)fprintf(cli_err(s->cli),
-                      "the SQS queue %.*s will deliver every message from the offset NEW on, even "
+                      "the SQS queue %.*s will deliver every message from the new offset on, even "
                       "if it was deleted or is in flight, and drop the earlier ones; existing "
                       "receipt handles will have no effect\n",
                       BYTES_ARG(queue.name));
@@ -378,28 +389,32 @@ static int warn_if_sqs(struct seek *s)
     return exit;
 }
 
+static int warn_share(struct seek *s)
+{
+    (void)fputs(
+        "a share group also forgets its delivery counts, and which later records it has "
+        "finished; that cannot be undone\n",
+        cli_err(s->cli));
+    (void)fputs(s->plan.purges ? "scheduled jobs are dropped too\n"
+                               : "jobs that are not due yet stay scheduled, except with "
+                                 "order per key below feature level 2\n",
+                cli_err(s->cli));
+    return warn_if_sqs(s);
+}
+
 static int go(struct seek *s)
 {
     bool dry = cli_has(s->cli, CLI_OPT_DRY_RUN);
-    int exit = print_plan(s);
+    enum err e = s->plan.share ? share_reset_measure(s->cli, &s->plan, &s->effects) : OK;
+    int exit = e == OK ? print_plan(s) : cli_fail_err(s->cli, e, "seek");
 
     if (exit == CLI_OK && s->found != NULL && group_is_active(s->found)) {
         exit = tell_active(s);
         return dry ? CLI_OK : exit;
     }
-    exit = exit == CLI_OK && s->plan.share ? warn_if_sqs(s) : exit;
+    exit = exit == CLI_OK && s->plan.share ? warn_share(s) : exit;
     if (exit != CLI_OK || dry) {
         return exit;
-    }
-    if (s->plan.share) {
-        (void)fputs(
-            "a share group also forgets its delivery counts, and which later records it has "
-            "finished; --undo cannot restore those\n",
-            cli_err(s->cli));
-        (void)fputs(s->plan.purges ? "scheduled jobs are dropped too\n"
-                                   : "jobs that are not due yet stay scheduled, except with "
-                                     "--order key below feature level 2\n",
-                    cli_err(s->cli));
     }
     exit = cli_confirm(s->cli, "Reset the group's offsets");
     return exit == CLI_OK ? apply(s) : exit;

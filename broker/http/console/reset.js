@@ -18,6 +18,12 @@ const COLUMNS = [
   { title: "New", number: true, cell: (row) => plain(row.new) },
   { title: "Change", number: true, cell: (row) => `${row.delta > 0 ? "+" : ""}${count(row.delta)}` },
 ];
+const jobs = (row, name) => `${row.exact || !row[name] ? "" : "≤ "}${count(row[name])}`;
+const QUEUE_COLUMNS = [
+  ...COLUMNS.slice(0, -1),
+  { title: "Run again", number: true, cell: (row) => jobs(row, "again") },
+  { title: "Skipped", number: true, cell: (row) => jobs(row, "skipped") },
+];
 
 export function openReset(group) {
   const seek = (values, dry_run) => post(["groups", group, "seek"], { ...parametersOf(values), dry_run });
@@ -38,7 +44,7 @@ export function openReset(group) {
     ],
     needs: ({ topic }) => [["Read", "group", group], ["Read", "topic", topic || undefined]],
     preview: {
-      load: async (values) => ({ rows: (await seek(values, true)).items, members: (await getOne(["groups", group])).members }),
+      load: async (values) => ({ ...await seek(values, true), members: (await getOne(["groups", group])).members }),
       view: previewOf,
       blocks: ({ members }) => members.length > 0,
     },
@@ -53,17 +59,37 @@ function parametersOf({ target, moment, offset, shift, topic, partitions }) {
   return { ...position, topic: topic ? [topic] : undefined, partitions: partitions || undefined };
 }
 
-function previewOf({ rows, members }) {
+function consumerSummary(rows) {
   const again = Math.abs(sum(rows.filter((row) => row.delta < 0), "delta"));
   const skipped = sum(rows.filter((row) => row.delta > 0), "delta");
   const unknown = rows.filter((row) => row.delta === null).length;
+  return [
+    unknown < rows.length && notice(skipped > 0 ? "warn" : "info", `The group will read ${plural(again, "record")} again and skip ${count(skipped)}.`),
+    unknown > 0 && notice("warn", `The group has no offset in ${plural(unknown, "partition")}, so the change there is unknown.`),
+  ];
+}
+
+function queueSummary(rows) {
+  const known = rows.filter((row) => row.again !== null);
+  const [again, skipped] = [sum(known, "again"), sum(known, "skipped")];
+  const bound = known.every((row) => row.exact) ? "" : "up to ";
+  return [
+    known.length > 0 && notice(again > 0 || skipped > 0 ? "warn" : "info",
+      `The queue will run ${bound}${plural(again, "finished job")} again and skip ${bound}${plural(skipped, "unfinished job")}.`),
+    known.length < rows.length && notice("warn", `The effect on ${plural(rows.length - known.length, "partition")} is unknown.`),
+  ];
+}
+
+function previewOf({ items: rows, messages = [], members }) {
+  const isQueue = rows.some((row) => "again" in row);
   const clients = [...new Set(members.map(({ client, host }) => `${client} on ${host?.replace(/^\//, "")}`))];
   return [
     members.length > 0 && notice("bad", `The group has ${plural(members.length, "active member")}: ${clients.slice(0, CLIENTS_NAMED_MAX).join(", ")}`,
       clients.length > CLIENTS_NAMED_MAX && " and others", ". Offsets can be reset only when all have stopped."),
-    unknown < rows.length && notice(skipped > 0 ? "warn" : "info", `The group will read ${plural(again, "record")} again and skip ${count(skipped)}.`),
-    unknown > 0 && notice("warn", `The group has no offset in ${plural(unknown, "partition")}, so the change there is unknown.`),
-    table({ label: "New offsets", columns: COLUMNS, rows: rows.slice(0, PREVIEW_ROWS_MAX) }),
+    ...(isQueue ? queueSummary(rows) : consumerSummary(rows)),
+    // With active members, the messages only repeat the first notice.
+    members.length === 0 && messages.length > 0 && h("p", messages.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`).join(" ")),
+    table({ label: "New offsets", columns: isQueue ? QUEUE_COLUMNS : COLUMNS, rows: rows.slice(0, PREVIEW_ROWS_MAX) }),
     rows.length > PREVIEW_ROWS_MAX && h("p.muted", `And ${plural(rows.length - PREVIEW_ROWS_MAX, "more partition")}.`),
   ];
 }
