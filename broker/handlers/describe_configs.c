@@ -9,6 +9,7 @@
 #include "broker/controller/loggers.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/describe_config.h"
+#include "broker/image/queue_defaults.h"
 
 /* Does the request want this key? null and empty lists want all. */
 static bool wanted(const struct describe_configs_request_resource *in, struct bytes name)
@@ -58,6 +59,18 @@ static void refuse_describe_configs(const struct description *d, enum kafka_erro
     d->out->error_message = message;
 }
 
+static bool describe_setting(const struct description *d, const struct image_topic *topic,
+                             enum topic_config_key key, struct described_config *out)
+{
+    const struct image_config replaced = {bytes_of(topic_config_info(key)->name),
+                                          queue_defaults_text(&d->view, topic, key, d->rq->arena)};
+    const struct own_configs own = replaced.value.at != NULL
+                                       ? (struct own_configs){&replaced, 1}
+                                       : (struct own_configs){topic->configs, topic->config_count};
+
+    return describe_topic_config(&d->view, key, own, d->rq->arena, out);
+}
+
 static void describe_topic(const struct description *d)
 {
     struct bytes why = BYTES_NULL;
@@ -73,13 +86,12 @@ static void describe_topic(const struct description *d)
         return;
     }
     d->out->configs = describe_configs_response_configs_new(d->rq->arena, TOPIC_CONFIG_KEY_COUNT);
-    struct own_configs own = {topic->configs, topic->config_count};
     int32_t room = d->out->configs.len;
     d->out->configs.len = 0;
     for (int32_t i = 0; i < room; i++) {
         struct described_config c;
         if (wanted(d->resource, bytes_of(topic_config_info((enum topic_config_key)i)->name)) &&
-            describe_topic_config(&d->view, (enum topic_config_key)i, own, d->rq->arena, &c)) {
+            describe_setting(d, topic, (enum topic_config_key)i, &c)) {
             add(d, &c);
         }
     }

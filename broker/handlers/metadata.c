@@ -18,6 +18,7 @@
 #include "broker/core/node.h"
 #include "broker/image/await_leaders.h"
 #include "broker/image/cluster_view.h"
+#include "broker/image/sqs_catalog.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/quota.h"
 
@@ -100,7 +101,8 @@ static void fill_missing(struct request *rq, const struct metadata_request *in, 
         return;
     }
     out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    if (creates && !audit_topic_reserves(rq, name) && quota_admits_auto_creation(rq)) {
+    if (creates && !audit_topic_reserves(rq, name) && !image_queue_was_deleted(rq->image, name) &&
+        quota_admits_auto_creation(rq)) {
         topic_auto_create(rq->core, name);
     }
 }

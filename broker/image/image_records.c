@@ -127,6 +127,13 @@ static int sns_topic_compare(const struct image_block *b, const void *key)
     return bytes_compare(x->name, y->name);
 }
 
+static int deleted_queue_compare(const struct image_block *b, const void *key)
+{
+    const struct deleted_queue_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->topic, y->topic);
+}
+
 static int forwarding_compare(const struct image_block *b, const void *key)
 {
     const struct forwarding_record *x = record_of(b), *y = key;
@@ -152,6 +159,7 @@ static const struct {
     [RECORDS_SQS_QUEUE] = {&sqs_queue_record_message, {record_of, sqs_queue_compare}},
     [RECORDS_ACCESS_KEY] = {&access_key_record_message, {record_of, access_key_compare}},
     [RECORDS_SNS_TOPIC] = {&sns_topic_record_message, {record_of, sns_topic_compare}},
+    [RECORDS_DELETED_QUEUE] = {&deleted_queue_record_message, {record_of, deleted_queue_compare}},
     [RECORDS_FORWARDING] = {&forwarding_record_message, {record_of, forwarding_compare}},
 };
 

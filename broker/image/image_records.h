@@ -26,6 +26,7 @@ enum image_record_set {
     RECORDS_SQS_QUEUE,      /* struct sqs_queue_record, by name */
     RECORDS_ACCESS_KEY,     /* struct access_key_record, by key_id */
     RECORDS_SNS_TOPIC,      /* struct sns_topic_record, by name */
+    RECORDS_DELETED_QUEUE,  /* struct deleted_queue_record, by topic */
     RECORDS_FORWARDING,     /* struct forwarding_record, by source_topic_id, then id */
     RECORD_SET_COUNT,
 };

@@ -4,6 +4,8 @@
  */
 #include "broker/image/sqs_catalog.h"
 
+#include "protocol/sqs_record.h"
+
 static const void *find(const struct image *i, enum image_record_set set, const void *probe)
 {
     return i == NULL ? NULL : image_record_find(i, set, probe);
@@ -59,6 +61,48 @@ const struct forwarding_record *image_forwarding(const struct image *i, struct u
 const struct access_key_record *image_access_key(const struct image *i, struct bytes key_id)
 {
     return find(i, RECORDS_ACCESS_KEY, &(struct access_key_record){.key_id = key_id});
+}
+
+bool image_topic_has_messages(const struct image *i, const struct image_topic *topic)
+{
+    return topic->settings.queue.enabled &&
+           (image_sqs_queue(i, topic->name) != NULL || image_sns_topic_stored_in(i, topic) != NULL);
+}
+
+bool image_topic_is_adopted(const struct image *i, const struct image_topic *topic)
+{
+    const struct sqs_queue_record *queue = image_sqs_queue(i, topic->name);
+    const struct sns_topic_record *sns = image_sns_topic_stored_in(i, topic);
+
+    return (queue != NULL && queue->adopted) || (sns != NULL && sns->adopted);
+}
+
+bool image_queue_was_deleted(const struct image *i, struct bytes topic)
+{
+    return find(i, RECORDS_DELETED_QUEUE, &(struct deleted_queue_record){.topic = topic}) != NULL;
+}
+
+bool subscription_of_group(struct bytes group, struct uuid *id)
+{
+    const struct bytes prefix = BYTES(SUBSCRIPTION_GROUP_PREFIX);
+
+    return bytes_starts_with(group, prefix) &&
+           sqs_uuid_parse(bytes_slice(group, prefix.len, group.len), id);
+}
+
+const struct forwarding_record *image_subscription(const struct image *i, struct uuid id)
+{
+    const struct forwarding_record *oldest = NULL;
+
+    for (int32_t at = 0; i != NULL && at < image_record_count(i, RECORDS_SNS_TOPIC); at++) {
+        const struct sns_topic_record *topic = image_record_at(i, RECORDS_SNS_TOPIC, at);
+        const struct forwarding_record *r = image_forwarding(i, topic->topic_id, id);
+
+        if (r != NULL && (oldest == NULL || r->created_ms < oldest->created_ms)) {
+            oldest = r;
+        }
+    }
+    return oldest;
 }
 
 const struct forwarding_record *image_forwarding_at(const struct image *i,

@@ -11,8 +11,9 @@
 
 #include "broker/image/image_records.h"
 
-#define SQS_GROUP_PREFIX "sqs."
-#define SNS_TOPIC_PREFIX "sns." /* begins the name of every topic that stores an SNS topic */
+#define SQS_GROUP_PREFIX          "sqs."
+#define SUBSCRIPTION_GROUP_PREFIX "sns-subscription."
+#define SNS_TOPIC_PREFIX          "sns." /* begins the name of every topic that stores an SNS topic */
 
 enum {
     SQS_QUEUE_NAME_BYTES_MAX = 80,
@@ -26,6 +27,8 @@ enum {
 #define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue"
 
 enum forwarding_kind { FORWARDING_SUBSCRIPTION = 0, FORWARDING_MOVE_TASK = 1 };
+/* forwarding_record.state of a move task. The numbers are stored. */
+enum move_state { MOVE_RUNNING, MOVE_COMPLETED, MOVE_CANCELLED, MOVE_FAILED };
 
 /* These return NULL if there is no such record. */
 const struct sqs_queue_record *image_sqs_queue(const struct image *i, struct bytes name);
@@ -38,6 +41,18 @@ const struct access_key_record *image_access_key(const struct image *i, struct b
 /* The SNS topic whose messages this topic stores, or NULL. For a name that was shortened, it searches all SNS topics. */
 const struct sns_topic_record *image_sns_topic_stored_in(const struct image *i,
                                                          const struct image_topic *topic);
+
+/* Does the topic store a queue or an SNS topic? */
+bool image_topic_has_messages(const struct image *i, const struct image_topic *topic);
+/* Is the topic older than its queue or SNS topic? It may then have records whose `sqs-sender` was not checked. */
+bool image_topic_is_adopted(const struct image *i, const struct image_topic *topic);
+/* Was the last topic with this name deleted by DeleteQueue or DeleteTopic? */
+bool image_queue_was_deleted(const struct image *i, struct bytes topic);
+
+/* Reads a subscription's id from the name of its share group. Returns false for any other group. */
+bool subscription_of_group(struct bytes group, struct uuid *id);
+/* The subscription with this id, or NULL. It searches all SNS topics. Of several, it returns the oldest. */
+const struct forwarding_record *image_subscription(const struct image *i, struct uuid id);
 
 /* The forwardings of a topic in order of id: `at` counts from 0. Returns NULL after the last one. */
 const struct forwarding_record *image_forwarding_at(const struct image *i,

@@ -11,6 +11,7 @@
 #include "broker/image/config_view.h"
 #include "broker/image/features.h"
 #include "broker/image/internal_topics.h"
+#include "broker/image/queue_defaults.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/metadata/link_records.h"
 #include "broker/metadata/metadata_state.h"
@@ -84,6 +85,7 @@ static void resolve_topic(struct metadata_applier *a, struct image_topic *topic)
 
     topic_settings_resolve(&view, (struct own_configs){topic->configs, topic->config_count},
                            &topic->settings);
+    queue_defaults_apply(image_edit_image(a->edit), topic);
 }
 
 static void close_topic(struct metadata_applier *a)
@@ -537,16 +539,41 @@ static enum err apply_mirror(struct metadata_applier *a, const void *record)
 
 /* ---- the SQS API ---- */
 
+/* A topic's settings depend on its queue or SNS topic. `stored` may be NULL. */
+static void resolve_again(struct metadata_applier *a, const struct image_topic *stored)
+{
+    if (stored != NULL) {
+        struct image_topic topic = *stored;
+
+        resolve_topic(a, &topic);
+        image_edit_topic_put(a->edit, &topic);
+    }
+}
+
+static enum err apply_deleted_queue(struct metadata_applier *a, const void *record)
+{
+    deleted_queue_record_apply(a->edit, record);
+    return OK;
+}
+
 static enum err apply_sqs_queue(struct metadata_applier *a, const void *record)
 {
+    const struct sqs_queue_record *r = record;
+
     close_topic(a);
-    return sqs_queue_record_apply(a->edit, record);
+    TRY(sqs_queue_record_apply(a->edit, r));
+    resolve_again(a, image_topic_by_name(image_edit_image(a->edit), r->name));
+    return OK;
 }
 
 static enum err apply_sns_topic(struct metadata_applier *a, const void *record)
 {
+    const struct sns_topic_record *r = record;
+
     close_topic(a);
-    return sns_topic_record_apply(a->edit, record);
+    TRY(sns_topic_record_apply(a->edit, r));
+    resolve_again(a, image_edit_topic(a->edit, r->topic_id));
+    return OK;
 }
 
 static enum err apply_forwarding(struct metadata_applier *a, const void *record)
@@ -609,6 +636,7 @@ static const struct metadata_kind {
     {&sqs_queue_record_message, FEATURE_LEVEL_4, apply_sqs_queue, metadata_state_sqs},
     {&sns_topic_record_message, FEATURE_LEVEL_4, apply_sns_topic, NULL},
     {&forwarding_record_message, FEATURE_LEVEL_4, apply_forwarding, NULL},
+    {&deleted_queue_record_message, FEATURE_LEVEL_5, apply_deleted_queue, NULL},
     {&access_key_record_message, FEATURE_LEVEL_4, apply_access_key, NULL},
     {&producer_ids_record_message, FEATURE_LEVEL_0, apply_producer_ids,
      metadata_state_producer_ids},

@@ -130,6 +130,7 @@ void metadata_state_sqs(struct snapshot_output *out)
     add_set(out, RECORDS_SQS_QUEUE);
     add_set(out, RECORDS_SNS_TOPIC);
     add_set(out, RECORDS_FORWARDING);
+    add_set(out, RECORDS_DELETED_QUEUE);
     add_set(out, RECORDS_ACCESS_KEY);
 }
 

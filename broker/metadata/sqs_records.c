@@ -93,10 +93,21 @@ enum err forwarding_record_apply(struct image_edit *edit, const struct forwardin
     return OK;
 }
 
+void deleted_queue_record_apply(struct image_edit *edit, const struct deleted_queue_record *r)
+{
+    if (!r->removed) {
+        image_edit_record_put(edit, RECORDS_DELETED_QUEUE, r);
+    } else if (image_queue_was_deleted(image_edit_image(edit), r->topic)) {
+        image_edit_record_remove(edit, RECORDS_DELETED_QUEUE, r);
+    }
+}
+
 void sqs_topic_removal_apply(struct image_edit *edit, struct uuid topic_id)
 {
     const struct image_topic *topic = image_edit_topic(edit, topic_id);
 
+    deleted_queue_record_apply(
+        edit, &(struct deleted_queue_record){.topic = topic->name, .removed = true});
     remove_queue(edit, topic->name);
     remove_forwardings(edit, topic_id);
 

@@ -10,5 +10,6 @@
 enum err sqs_queue_record_apply(struct image_edit *edit, const struct sqs_queue_record *r);
 enum err sns_topic_record_apply(struct image_edit *edit, const struct sns_topic_record *r);
 enum err forwarding_record_apply(struct image_edit *edit, const struct forwarding_record *r);
+void deleted_queue_record_apply(struct image_edit *edit, const struct deleted_queue_record *r);
 /* Removes the records of a topic. Call it before the topic is removed from the edit. */
 void sqs_topic_removal_apply(struct image_edit *edit, struct uuid topic_id);

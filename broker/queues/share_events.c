@@ -10,6 +10,7 @@
 #include "broker/queues/share_leader.h"
 #include "broker/queues/share_removal.h"
 #include "broker/queues/share_start.h"
+#include "broker/queues/sqs_size_limit.h"
 
 #include <stdio.h>
 
@@ -161,6 +162,12 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     struct share_leader *l = leader_of_observer(o);
     int64_t limit = l->partition->settings.queue.depth_max;
 
+    if (l->partition->settings.queue.enabled && sqs_size_limit_is_reached(l)) {
+        *message =
+            "The unfinished messages of this queue or SNS topic have reached its retention.bytes. "
+            "Retry when it has caught up, or raise that setting.";
+        return KAFKA_NOT_ENOUGH_REPLICAS;
+    }
     if (limit <= 0 || l->phase != SHARE_LEADER_ACTIVE) {
         return KAFKA_NONE;
     }
@@ -182,8 +189,11 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
 
 static void start_may_move(struct partition_observer *o, bool is_after)
 {
-    const struct share_leader *l = leader_of_observer(o);
+    struct share_leader *l = leader_of_observer(o);
 
+    if (is_after) {
+        sqs_size_limit_retain(l);
+    }
     if (l->phase == SHARE_LEADER_ACTIVE) {
         share_for_each_group(l, sp)
         {

@@ -3,7 +3,7 @@
  * TIME     The topic has LogAppendTime, so that delays, retention and de-duplication use one clock, whichever node or Kafka producer
  *          wrote a record.
  * SIZE     Every queue's topic takes the largest message, because any queue can become a dead-letter queue. MaximumMessageSize is
- *          checked when a message is sent.
+ *          checked when a message is sent. broker/image/queue_defaults.h adds room for the notifications of SNS.
  */
 #include "broker/sqs/catalog/queue_storage.h"
 
@@ -11,18 +11,17 @@
 #include "broker/controller/sqs_settings.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/cordon.h"
+#include "broker/image/queue_defaults.h"
 #include "broker/security/audit_topic.h"
 #include "broker/security/owner.h"
 #include "broker/security/quota.h"
-#include "broker/sqs/sqs_message.h"
 
 #include <stdio.h>
 
 enum {
     MS_PER_S = 1000,
     DEFAULT_REPLICAS = 3,
-    /* Beside the largest message: its own headers, and those of a dead letter. */
-    TOPIC_MESSAGE_BYTES = SQS_MESSAGE_BYTES_MAX + SQS_RECORD_OVERHEAD_BYTES + (64 << 10),
+    DELETED_NAMES_MAX = 1000,
     DEDUPLICATION_IDS_MAX = 1000 * 1000,
     FIFO_ONLY_SETTINGS = 2,
     NUMBER_BYTES = 24,
@@ -69,7 +68,7 @@ bool queue_topic_create(struct metadata *m, struct request *rq, struct queue_dra
         {.name = BYTES("message.timestamp.type"), .value = BYTES("LogAppendTime")},
         {.name = BYTES("retention.ms"), .value = topic_retention_text(d)},
         {.name = BYTES("max.message.bytes"),
-         .value = arena_format(d->arena, "%d", TOPIC_MESSAGE_BYTES)},
+         .value = arena_format(d->arena, "%d", SQS_TOPIC_BATCH_BYTES)},
         {.name = BYTES("weir.queue.dedup.ms"),
          .value = arena_format(d->arena, "%d", SQS_DEDUPLICATION_MS)},
         {.name = BYTES("weir.queue.dedup.max"),
@@ -120,6 +119,28 @@ bool queue_topic_adopt(struct queue_draft *d, const struct image_topic *topic)
     return true;
 }
 
+/* A Kafka client that still runs would otherwise create a plain topic with this name, which a new queue could not use. */
+static void remember_name(struct metadata *m, struct bytes topic)
+{
+    const struct image *image = metadata_draft(m);
+    const int32_t count = image_record_count(image, RECORDS_DELETED_QUEUE);
+    const struct deleted_queue_record *oldest = NULL;
+
+    for (int32_t i = 0; count >= DELETED_NAMES_MAX && i < count; i++) {
+        const struct deleted_queue_record *r = image_record_at(image, RECORDS_DELETED_QUEUE, i);
+
+        oldest = oldest == NULL || r->deleted_ms < oldest->deleted_ms ? r : oldest;
+    }
+    if (oldest != NULL) {
+        metadata_put_record(
+            m, &deleted_queue_record_message,
+            &(struct deleted_queue_record){.topic = oldest->topic, .removed = true});
+    }
+    metadata_put_record(
+        m, &deleted_queue_record_message,
+        &(struct deleted_queue_record){.topic = topic, .deleted_ms = metadata_core(m)->wall_ms});
+}
+
 bool queue_topic_delete(struct metadata *m, struct request *rq, struct queue_draft *d)
 {
     const struct image_topic *topic = image_topic_by_id(metadata_draft(m), d->record.topic_id);
@@ -130,10 +151,18 @@ bool queue_topic_delete(struct metadata *m, struct request *rq, struct queue_dra
             d, KAFKA_TOPIC_DELETION_DISABLED,
             "Queues cannot be deleted, because delete.topic.enable is false.");
     }
+    const struct bytes name = arena_copy(d->arena, topic->name);
+
+    if (d->arena->exhausted) {
+        return queue_draft_refuse_memory(d);
+    }
     if (!charge_mutation(m, rq, d, topic->partition_count)) {
         return false;
     }
     metadata_remove_topic(m, topic->id);
+    if (image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
+        remember_name(m, name);
+    }
     return true;
 }
 

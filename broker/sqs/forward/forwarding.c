@@ -21,14 +21,6 @@ struct bytes subscription_group(struct uuid id, struct subscription_group *room)
     return bytes_of(room->text);
 }
 
-bool subscription_of_group(struct bytes group, struct uuid *id)
-{
-    const struct bytes prefix = BYTES(SUBSCRIPTION_GROUP_PREFIX);
-
-    return bytes_starts_with(group, prefix) &&
-           sqs_uuid_parse(bytes_slice(group, prefix.len, group.len), id);
-}
-
 enum err subscription_filter(struct arena *arena, struct name_values attributes,
                              const struct sns_filter **out)
 {
@@ -43,8 +35,7 @@ enum err subscription_filter(struct arena *arena, struct name_values attributes,
                                     is_of_body ? SNS_FILTER_BODY : SNS_FILTER_ATTRIBUTES, out);
 }
 
-/* Removes the number before the next blank, and returns it. Returns `otherwise` if there is none. */
-static int64_t take_number(struct bytes *text, int64_t otherwise)
+int64_t forwarding_take_number(struct bytes *text, int64_t otherwise)
 {
     ptrdiff_t blank = bytes_find(*text, ' ');
     struct bytes word = bytes_slice(*text, 0, blank < 0 ? text->len : (size_t)blank);
@@ -62,9 +53,9 @@ struct move_progress move_progress_of(const struct forwarding_record *task, int3
     (void)snprintf(name, sizeof(name), PROGRESS_NAME, partition);
     struct bytes text = name_values_get(NAME_VALUES(task->attributes), name);
 
-    progress.end_offset = take_number(&text, -1);
-    progress.moved = take_number(&text, 0);
-    progress.is_done = take_number(&text, 0) != 0;
+    progress.end_offset = forwarding_take_number(&text, -1);
+    progress.moved = forwarding_take_number(&text, 0);
+    progress.is_done = forwarding_take_number(&text, 0) != 0;
     return progress;
 }
 
@@ -81,7 +72,7 @@ int32_t move_rate_of(const struct forwarding_record *task)
 {
     struct bytes text = name_values_get(NAME_VALUES(task->attributes), MOVE_RATE);
 
-    return (int32_t)take_number(&text, 0);
+    return (int32_t)forwarding_take_number(&text, 0);
 }
 
 bool forwarding_is_allowed(const struct config *config, const struct image *image,
@@ -92,7 +83,7 @@ bool forwarding_is_allowed(const struct config *config, const struct image *imag
 
     ASSERT(source != NULL);
     owner_of(config, r->owner, &owner);
-    /* A subscription's group is private to it, so it needs no permission. */
+    /* A subscription's group needs no permission; broker/security/forwarding_groups.h keeps other users out. */
     const struct forwarding_denial needs[] = {
         {owner.principal, ACL_READ, ACL_TOPIC, source->name},
         {owner.principal, ACL_READ, ACL_GROUP,

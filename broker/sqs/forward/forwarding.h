@@ -1,7 +1,7 @@
 /* broker/sqs/forward/forwarding.h: what a forwarding_record means for an SNS subscription and for a message move task.
  *
  * SUBSCRIPTION  `total` is the topic's partition count at the time of Subscribe. The attributes are those of SNS, and the three
- *               SUBSCRIPTION_ attributes below, which clients cannot set.
+ *               SUBSCRIPTION_ attributes below, which clients cannot set. subscription_versions.h adds others.
  * MOVE TASK     `state` is an enum move_state. The attributes are the MOVE_ attributes below, and one for each partition's progress.
  *
  * Any thread; no state.
@@ -13,17 +13,15 @@
 #include "broker/sqs/forward/name_values.h"
 #include "broker/sqs/forward/sns_filter.h"
 
-#define SUBSCRIPTION_TOPIC_ARN    "weir.topic.arn"
-#define SUBSCRIPTION_BASE_URL     "weir.base.url"
-#define SUBSCRIPTION_GROUP_PREFIX "sns-subscription."
+#define SUBSCRIPTION_TOPIC_ARN         "weir.topic.arn"
+#define SUBSCRIPTION_BASE_URL          "weir.base.url"
+#define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue" /* from RedrivePolicy */
+#define SUBSCRIPTION_GROUP_PREFIX      "sns-subscription."
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"
 
 enum { FORWARD_REASON_BYTES = 512 };
-
-/* The numbers are stored. */
-enum move_state { MOVE_RUNNING, MOVE_COMPLETED, MOVE_CANCELLED, MOVE_FAILED };
 
 struct move_progress {
     int64_t end_offset; /* the partition's end when the task began there; -1: it has not begun */
@@ -37,12 +35,13 @@ struct subscription_group {
 
 /* Returns the name of a subscription's share group, which points into `room`. */
 struct bytes subscription_group(struct uuid id, struct subscription_group *room);
-/* The reverse. Returns false for any other group. */
-bool subscription_of_group(struct bytes group, struct uuid *id);
 
 /* Compiles the policy in a subscription's attributes as sns_filter_compile() does. Sets *out to NULL if there is none. */
 enum err subscription_filter(struct arena *arena, struct name_values attributes,
                              const struct sns_filter **out);
+
+/* Removes the number before the next blank from an attribute's text, and returns it. Returns `otherwise` if there is none. */
+int64_t forwarding_take_number(struct bytes *text, int64_t otherwise);
 
 struct move_progress move_progress_of(const struct forwarding_record *task, int32_t partition);
 /* Returns the task's attributes with this progress. */
