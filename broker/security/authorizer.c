@@ -5,6 +5,7 @@
 #include "broker/security/authorizer.h"
 
 #include "broker/security/acl_index.h"
+#include "broker/security/forwarding_groups.h"
 
 bool access_is_enabled(const struct config *config)
 {
@@ -41,8 +42,8 @@ void access_classify(const struct config *config, struct caller *caller)
     }
 }
 
-uint32_t caller_operations(const struct caller *caller, const struct image *image,
-                           enum acl_resource type, struct bytes name)
+uint32_t caller_acl_operations(const struct caller *caller, const struct image *image,
+                               enum acl_resource type, struct bytes name)
 {
     if (caller == NULL || caller->checks == CALLER_UNCHECKED) {
         return UINT32_MAX;
@@ -56,6 +57,14 @@ uint32_t caller_operations(const struct caller *caller, const struct image *imag
         return UINT32_MAX;
     }
     return decision.allowed & ~decision.denied;
+}
+
+uint32_t caller_operations(const struct caller *caller, const struct image *image,
+                           enum acl_resource type, struct bytes name)
+{
+    return type == ACL_GROUP && caller != NULL && caller->checks != CALLER_UNCHECKED
+               ? forwarding_group_operations(caller, image, name)
+               : caller_acl_operations(caller, image, type, name);
 }
 
 bool caller_allowed(const struct caller *caller, const struct image *image,
