@@ -28,6 +28,8 @@ struct batch_rules {
     bool compacted;                 /* cleanup.policy holds compact: records need keys */
     bool queue; /* weir.queue: protocol/queue_headers.h must accept the headers */
     int64_t queue_delay_max_ms;
+    /* With `queue`, the two values that the header sqs-sender may have; null: any. */
+    struct bytes sqs_user, sqs_account;
 };
 
 /* Kafka's defaults of all of them. */

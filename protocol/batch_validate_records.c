@@ -13,6 +13,7 @@
 #include "protocol/queue_headers.h"
 #include "protocol/record.h"
 #include "protocol/record_stream.h"
+#include "protocol/sqs_record.h"
 #include "protocol/varint.h"
 #include "protocol/wire.h"
 
@@ -49,6 +50,19 @@ static bool time_in_bounds(const struct batch_check *c, int64_t time)
            ahead <= c->in->rules->timestamp_after_max_ms;
 }
 
+static enum err check_sender(const struct batch_rules *rules, struct bytes headers)
+{
+    for (struct record_header h; rules->sqs_user.at != NULL && record_header_next(&headers, &h);) {
+        if (bytes_equal(h.key, BYTES(SQS_HEADER_SENDER)) &&
+            !bytes_equal(h.value, rules->sqs_user) && !bytes_equal(h.value, rules->sqs_account)) {
+            return fail(ERR_MALFORMED, "The header " SQS_HEADER_SENDER
+                                       " names another user. Leave it out, or produce as a user "
+                                       "with Alter on the cluster.");
+        }
+    }
+    return OK;
+}
+
 /* False: they are invalid, and the record is listed. */
 static bool check_queue_headers(struct batch_check *c, const struct record *record, int64_t time)
 {
@@ -56,6 +70,7 @@ static bool check_queue_headers(struct batch_check *c, const struct record *reco
     struct queue_headers h;
     enum err e = queue_headers_parse(record, in->rules->log_append_time ? in->now_ms : time, &h);
 
+    e = e == OK ? check_sender(in->rules, record->headers) : e;
     if (e == OK && h.due_ms - in->now_ms > in->rules->queue_delay_max_ms) {
         e = fail(ERR_MALFORMED,
                  "The header " QUEUE_HEADER_DUE " or " QUEUE_HEADER_DELAY

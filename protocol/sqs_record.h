@@ -6,8 +6,9 @@
 
 #include "base/uuid.h"
 
-#define SQS_HEADER_ID   "sqs-id"      /* MessageId, as from sqs_uuid_text() */
-#define SQS_HEADER_SENT "sqs-sent-ms" /* SentTimestamp, if it is not the record's timestamp */
+#define SQS_HEADER_ID     "sqs-id"      /* MessageId, as from sqs_uuid_text() */
+#define SQS_HEADER_SENDER "sqs-sender"  /* SenderId */
+#define SQS_HEADER_SENT   "sqs-sent-ms" /* SentTimestamp, if it is not the record's timestamp */
 
 enum { SQS_UUID_TEXT_BYTES = 36 };
 

@@ -29,6 +29,7 @@
 #include "broker/partition/produce_forward.h"
 #include "broker/registry/validation/batch_validation.h"
 #include "broker/security/audit_topic.h"
+#include "broker/sqs/sqs_sender.h"
 #include "protocol/batch_validate.h"
 
 enum {
@@ -205,8 +206,9 @@ static void dropped(struct request *rq)
 
 /* ---- one part ---- */
 
-static struct batch_rules rules_of(const struct topic_settings *s)
+static struct batch_rules rules_of(const struct produce_part *part)
 {
+    const struct topic_settings *s = &part->topic->settings;
     int32_t level = 0;
 
     switch (s->compression) {
@@ -233,8 +235,11 @@ static struct batch_rules rules_of(const struct topic_settings *s)
     rules.segment_bytes = s->segment_bytes;
     rules.record_body_bytes_max = s->max_decompressed_bytes;
     rules.compacted = (s->cleanup & CLEANUP_COMPACT) != 0;
-    rules.queue = s->queue.enabled;
-    rules.queue_delay_max_ms = s->queue.delay_max_ms;
+    if (s->queue.enabled) {
+        rules.queue = true;
+        rules.queue_delay_max_ms = s->queue.delay_max_ms;
+        sqs_sender_restrict(part->all->rq, part->topic, &rules);
+    }
     return rules;
 }
 
@@ -296,7 +301,7 @@ static void write_verdict(struct produce_part *part, const struct batch_verdict 
 static enum err judge(struct produce_part *part, struct batch_verdict *v)
 {
     struct request *rq = part->all->rq;
-    struct batch_rules rules = rules_of(&part->topic->settings);
+    struct batch_rules rules = rules_of(part);
 
     return batch_validate(&(struct batch_submission){.records = part->in->records,
                                                      .produce_version = rq->version,
@@ -362,7 +367,7 @@ static void validate_schemas(struct produce_part *part)
     v->partition = part->in->index;
     v->timeout_ms = part->all->in->timeout_ms;
     v->records = part->in->records;
-    v->rules = rules_of(&part->topic->settings);
+    v->rules = rules_of(part);
     v->done = validated;
     v->context = part;
     part->all->pending++;

@@ -10,6 +10,7 @@
 #include "broker/http/key_login.h"
 #include "broker/security/authorizer.h"
 #include "broker/sqs/sqs_operations.h"
+#include "broker/sqs/sqs_sender.h"
 
 #include <time.h>
 
@@ -131,11 +132,6 @@ static struct bytes base_url(struct http_request *rq)
                         is_ipv6 ? "]" : "", (unsigned)rq->local.port);
 }
 
-static struct bytes name_of(struct bytes principal)
-{
-    return bytes_slice(principal, (size_t)(bytes_find(principal, ':') + 1), principal.len);
-}
-
 static void forget_request(struct sqs_call *call)
 {
     http_request_forget_message(CONTAINER_OF(call, struct exchange, call)->rq);
@@ -169,7 +165,7 @@ static void start(struct http_call *http, const struct key_login *login)
     call->caller.principal = login->principal;
     access_classify(config, &call->caller);
     call->account = config_text(config, CONFIG_WEIR_SQS_ACCOUNT_ID);
-    call->sender = login->principal.at == NULL ? call->account : name_of(login->principal);
+    call->sender = login->principal.at == NULL ? call->account : sqs_sender_of(login->principal);
     call->region =
         login->region.at == NULL ? config_text(config, CONFIG_WEIR_SQS_REGION) : login->region;
     call->key_id = login->key_id;

@@ -230,7 +230,8 @@ static enum err copy_headers(struct dead_letter_write *w, struct record *letter,
     while (record_header_next(&rest, &h)) {
         if (!bytes_starts_with(h.key, BYTES(HEADER_PREFIX)) &&
             !bytes_equal(h.key, BYTES(QUEUE_HEADER_HISTORY)) &&
-            (!w->is_for_sqs || sqs_letter_keeps(&h))) {
+            (!w->is_for_sqs ||
+             sqs_letter_keeps(w->sp->partition->core->image, w->sp->partition->topic, &h))) {
             TRY(add_header(w, letter, h.key, h.value));
         }
     }

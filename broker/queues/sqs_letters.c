@@ -20,8 +20,14 @@ bool sqs_letters_apply(const struct image *image, struct bytes group, struct byt
            image_sqs_queue(image, target) != NULL;
 }
 
-bool sqs_letter_keeps(const struct record_header *header)
+bool sqs_letter_keeps(const struct image *image, struct bytes source,
+                      const struct record_header *header)
 {
+    if (bytes_equal(header->key, BYTES(SQS_HEADER_SENDER))) {
+        const struct sqs_queue_record *queue = image_sqs_queue(image, source);
+
+        return queue != NULL && !queue->adopted; /* otherwise it may not have been checked */
+    }
     return !bytes_starts_with(header->key, BYTES(QUEUE_HEADER_PREFIX));
 }
 

@@ -12,8 +12,9 @@
 /* Is the group that of an SQS queue, and the topic the queue that its RedrivePolicy names? */
 bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target);
 
-/* Returns whether the letter keeps this header of the original record. */
-bool sqs_letter_keeps(const struct record_header *header);
+/* Returns whether the letter keeps this header of a record of the queue `source`. */
+bool sqs_letter_keeps(const struct image *image, struct bytes source,
+                      const struct record_header *header);
 /* Appends the headers that the letter needs in addition, and adds their number to *count. `original` may be NULL. If the target
  * `deduplicates`, a letter that is written twice is delivered once. May return ERR_LIMIT or ERR_NOMEM. */
 enum err sqs_letter_identify(const struct record *original, const struct sqs_record_place *place,

@@ -23,7 +23,6 @@
 #include "protocol/batch_builder.h"
 
 #define SQS_HEADER_PREFIX           "sqs-"
-#define SQS_HEADER_SENDER           "sqs-sender"
 #define SQS_HEADER_TRACE            "sqs-trace"
 #define SQS_HEADER_DEDUPLICATION_ID "sqs-deduplication-id"
 #define SQS_ENCODING_ATTRIBUTE      "weir.encoding"

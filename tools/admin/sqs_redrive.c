@@ -14,6 +14,8 @@
 
 enum {
     RECEIVE_MESSAGES = 10,
+    /* Messages that were received often take turns with newer ones, so a few newer ones do not prove that the others are done. */
+    NEWER_MESSAGES_MAX = 2 * RECEIVE_MESSAGES,
     HIDE_MS = 5 * 60 * 1000,
     SETTLE_RECEIPTS_MAX = 1000,
     /* Below the producer's batch size, so that the copies of one flush are stored or refused together. */
@@ -37,7 +39,7 @@ struct mover {
 
     struct consumer_partition partition;
     int32_t state_epoch;
-    bool is_past_end;
+    int32_t newer_in_a_row; /* received messages that are past the end */
     int exit;
     struct buf kept; /* struct queue_settle_request_receipt */
     /* The messages whose copies the producer has not flushed. They all go to one partition. */
@@ -146,7 +148,8 @@ static enum err finish_moving(struct mover *m)
     return OK;
 }
 
-/* The copy is a new message for retention, and only the queue's own group gets it. */
+/* The copy is a new message for retention, and only the queue's own group gets it. The queue would refuse another user's name as
+ * its sender. */
 static enum err add_copy(struct mover *m, const struct consumed *record)
 {
     struct record_header *headers =
@@ -159,7 +162,8 @@ static enum err add_copy(struct mover *m, const struct consumed *record)
     }
     while (record_header_next(&rest, &headers[count])) {
         count += dead_letter_keeps_header(headers[count].key) &&
-                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT));
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT)) &&
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENDER));
     }
     headers[count++] =
         (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
@@ -190,7 +194,7 @@ static enum err take(void *context, const struct consumed *record, int16_t recei
     const size_t bytes = record->key.len + record->value.len + record->headers.len;
     struct dead_letter letter;
 
-    m->is_past_end = m->is_past_end || record->offset >= m->partition.to;
+    m->newer_in_a_row = record->offset >= m->partition.to ? m->newer_in_a_row + 1 : 0;
     if (m->exit != CLI_OK || record->offset >= m->partition.to || has_enough(m) ||
         !is_wanted(m, record, &letter)) {
         return keep(m, &receipt, 1);
@@ -248,8 +252,8 @@ static int move_partition(struct mover *m)
                                              .hide_ms = HIDE_MS,
                                              .attempt_id = BYTES("")};
 
-    m->is_past_end = m->partition.at >= m->partition.to;
-    while (m->exit == CLI_OK && !m->is_past_end && !has_enough(m) &&
+    m->newer_in_a_row = m->partition.at >= m->partition.to ? NEWER_MESSAGES_MAX : 0;
+    while (m->exit == CLI_OK && m->newer_in_a_row < NEWER_MESSAGES_MAX && !has_enough(m) &&
            !dead_letters_must_stop(m->cli)) {
         struct queue_receive_response rs = {0};
         struct client_call call = {.api = API_QUEUE_RECEIVE, .request = &rq, .response = &rs};

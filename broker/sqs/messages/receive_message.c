@@ -48,6 +48,7 @@ struct receive {
     struct queue_settle undo;
     struct uuid queue_id;
     bool is_fifo, has_parameters;
+    int64_t checked_from_ms; /* the sender of an older record was not checked */
 
     int64_t messages_max, visibility_seconds;
     uint64_t until_us;
@@ -132,6 +133,7 @@ static bool read_parameters(struct receive *r, const struct sqs_queue_record *qu
         return false;
     }
     r->attempt_id = queue->fifo ? arena_copy(a, attempt_id) : BYTES_NULL;
+    r->checked_from_ms = queue->adopted ? queue->created_ms : INT64_MIN;
     r->is_wait_refused = call->is_over_limit && wait_seconds > 0;
     r->until_us = call->core->now_us + (r->is_wait_refused ? 0 : (uint64_t)wait_seconds * US_PER_S);
     r->has_parameters = true;
@@ -207,7 +209,8 @@ static struct bytes system_value(const struct receive *r, const struct queue_mes
 
     switch (attribute) {
     case SENDER_ID:
-        return m->sender.len > 0 ? m->sender : call->account;
+        return m->sender.len > 0 && received->timestamp_ms >= r->checked_from_ms ? m->sender
+                                                                                 : call->account;
     case SENT_TIMESTAMP:
         return arena_format(call->arena, "%" PRId64, m->sent_ms);
     case RECEIVE_COUNT:

@@ -24,6 +24,7 @@ enum {
     /* Limits on the records that wait. One stalled queue leaves room for the others. */
     STREAM_BYTES_MAX = 64 << 20,
     CORE_BYTES_MAX = 2 * STREAM_BYTES_MAX,
+    GATHER_BYTES_MAX = 1 << 20, /* a receive reads the whole batch of its message */
     STREAMS_MAX = 65536,
     GATHER_US_MAX = US_PER_S, /* a batch has one deadline, so late sends go into the next one */
     PRODUCE_TIMEOUT_MS = 5000,
@@ -74,6 +75,7 @@ static struct bytes host_of(const struct caller *caller)
     return caller->checks == CALLER_UNCHECKED ? BYTES("") : bytes_of(caller->peer.host);
 }
 
+/* Background work has no listener, and may name other senders than a client may (broker/sqs/sqs_sender.c). */
 static bool is_stream(const struct map_link *link, const void *wanted)
 {
     const struct stream_key *a = &CONTAINER_OF(link, const struct send_stream, link)->key;
@@ -82,6 +84,7 @@ static bool is_stream(const struct map_link *link, const void *wanted)
     return uuid_equal(a->topic_id, b->topic_id) && a->partition == b->partition &&
            a->caller->is_node == b->caller->is_node && a->caller->checks == b->caller->checks &&
            bytes_equal(caller_principal(a->caller), caller_principal(b->caller)) &&
+           (a->caller->listener.len == 0) == (b->caller->listener.len == 0) &&
            bytes_equal(host_of(a->caller), host_of(b->caller));
 }
 
@@ -431,6 +434,7 @@ static enum kafka_error add_entry(struct send_stream *s, const struct image_topi
         return KAFKA_THROTTLING_QUOTA_EXCEEDED;
     }
     if (b != NULL && !b->is_closed && now_us - b->created_us < GATHER_US_MAX &&
+        b->records.records.len + entry->record.value.len <= GATHER_BYTES_MAX &&
         add_to(s, b, entry) == OK) {
         return KAFKA_NONE;
     }
