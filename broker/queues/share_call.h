@@ -109,6 +109,8 @@ struct share_call {
         bytes_min; /* until the wait is over, nothing is acquired unless the parts have this much together */
     /* If set, a partition without state for the group creates it with state epoch 0. Otherwise: UNKNOWN_TOPIC_OR_PARTITION. */
     bool may_create;
+    bool
+        retries_first; /* failing records take no turns (share_turns.h), so no record overtakes them */
     struct share_receive receive;
     struct fetch_claim claim; /* the caller may set since_us, and read it in done() */
     void (*done)(struct share_call *call);

@@ -162,6 +162,10 @@ SCENARIO(published_messages_reach_every_matching_queue, SIM_WITH_NET_ERRORS | SI
             limit_depth(admin, flows[i].queue);
         }
     }
+    if (run->seed % 2 == 0) {
+        limit_depth(admin,
+                    "brief"); /* so that its subscription is behind when its filter changes */
+    }
     for (size_t i = 0; i < STRIKES; i++) {
         strike(s, admin, &flows[i % COUNT_OF(flows)]);
     }

@@ -289,10 +289,26 @@ static void unsubscribe(struct client *c)
             unsubscribed);
 }
 
+static void filter_changed(struct client *c)
+{
+    c->next = unsubscribe;
+}
+
+/* The new filter matches nothing, but the message that was published before it is still owed. */
+static void change_filter(struct client *c)
+{
+    request(c, NULL,
+            arena_format(&c->all->arena,
+                         "Action=SetSubscriptionAttributes&SubscriptionArn=%s&"
+                         "AttributeName=FilterPolicy&AttributeValue={\"rest\":[2]}",
+                         c->text),
+            filter_changed);
+}
+
 static void published_while_subscribed(struct client *c)
 {
     sns_model_published(&c->all->model, c->number, true);
-    c->next = unsubscribe;
+    c->next = c->number % 2 == 0 ? change_filter : unsubscribe;
 }
 
 static void publish_while_subscribed(struct client *c)

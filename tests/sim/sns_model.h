@@ -3,7 +3,7 @@
  * PROMISE  A published message reaches every queue whose subscription matches it, and no other. If its Publish had no response, it
  *          reaches all of them or none. A subscription gets what is published after Subscribe has returned, and nothing that was
  *          acknowledged before Subscribe was sent. A completed move task has moved every message. A FIFO queue gets each message once,
- *          in the order of its group.
+ *          in the order of its group. A new filter does not apply to messages that were acknowledged before it was sent.
  */
 #pragma once
 

@@ -54,6 +54,12 @@ static inline void catalog_responded(struct sqs_call *call, enum sqs_error error
     c->response = arena_copy(call->arena, buf_view(&call->out));
 }
 
+/* The request stays in the test's arena. */
+static inline void catalog_keep_request(struct sqs_call *call)
+{
+    (void)call;
+}
+
 static inline struct catalog_call *catalog_start(struct catalog_client client, const char *action,
                                                  struct bytes body)
 {
@@ -72,6 +78,7 @@ static inline struct catalog_call *catalog_start(struct catalog_client client, c
     c->call.action = bytes_of(action);
     c->call.body = catalog_json(t->arena, body);
     c->call.respond = catalog_responded;
+    c->call.forget_request = catalog_keep_request;
     sqs_serve(&c->call);
     trio_leave(core);
     return c;

@@ -6,6 +6,8 @@
 
 #include "broker/security/owner.h"
 #include "broker/sqs/forward/forward_record.h"
+#include "broker/sqs/forward/forward_repeats.h"
+#include "broker/sqs/forward/subscription_versions.h"
 #include "broker/sqs/route/queue_ops.h"
 
 enum {
@@ -14,6 +16,9 @@ enum {
     UNPACKED_BYTES_MAX = 128 << 20,
     WRITE_BYTES_SOFT = 512 << 10, /* further records are released, and come with the next fetch */
     REFUSED_BYTES_MAX = 64 << 10,
+    /* Upper bounds on the lengths and deltas in a record, and in each of its headers. */
+    RECORD_FRAMING_BYTES = 24,
+    HEADER_FRAMING_BYTES = 6,
 };
 
 /* Where an acquired record's acknowledgement is. */
@@ -45,6 +50,8 @@ struct plan {
     bool is_image_current, is_full;
     struct arena arena, scratch;
     struct buf unpacked;
+    const struct image_topic *source;
+    struct subscription_version version; /* of the first record; a plan has only one */
     const struct sns_filter *filter;
     struct planned_record *records;
     int8_t *ack_types; /* of all acquired offsets, in order */
@@ -99,23 +106,66 @@ static enum err find_queue(const struct plan *p, struct bytes name,
     return *out == NULL && name.len > 0 && !p->is_image_current ? ERR_AGAIN : OK;
 }
 
-/* The first of the subscription's queue and its dead-letter queue that can take the message. Its size is as it was published, without
- * the notification around it. */
-static enum err choose_queue(const struct plan *p, int64_t offset, size_t bytes,
-                             const struct sqs_queue_record **out)
+/* Does a batch with only this record fit the settings of the queue's topic? */
+static bool fits_topic(const struct plan *p, const struct planned_record *r)
+{
+    const struct topic_settings *s = &image_topic_by_id(p->image, r->queue->topic_id)->settings;
+    size_t bytes =
+        BATCH_HEADER_BYTES + RECORD_FRAMING_BYTES + r->record.key.len + r->record.value.len;
+
+    for (int32_t i = 0; i < r->record.header_count; i++) {
+        bytes +=
+            HEADER_FRAMING_BYTES + r->record.headers[i].key.len + r->record.headers[i].value.len;
+    }
+    return (int64_t)bytes <= MIN((int64_t)s->max_message_bytes, s->segment_bytes);
+}
+
+/* Later records wait too, so that the order is kept. */
+static void wait_for_room(struct plan *p, struct bytes queue)
+{
+    p->is_full = true;
+    p->batch->error = KAFKA_MESSAGE_TOO_LARGE;
+    p->batch->problem =
+        arena_format(&p->batch->arena,
+                     "a message is too large for the topic %.*s; raise its max.message.bytes or "
+                     "segment.bytes, or give the subscription a RedrivePolicy",
+                     BYTES_ARG(queue));
+}
+
+/* Makes the record for the first of the subscription's queue and its dead-letter queue that can take the message. MaximumMessageSize
+ * applies to the message as it was published, and only decides between the two. Leaves out->queue NULL if there is no such queue. */
+static enum err choose_queue(struct plan *p, const struct forward_source *source,
+                             struct sqs_message *message, struct planned_record *out)
 {
     const struct bytes names[] = {
         p->forwarding->target,
         name_values_get(NAME_VALUES(p->forwarding->attributes), SUBSCRIPTION_DEAD_LETTER_QUEUE)};
-    int refusals = refusals_of(p->batch, offset);
+    const size_t bytes = sqs_message_bytes(message);
+    int refusals = refusals_of(p->batch, source->place.offset);
+    struct bytes too_small = BYTES_NULL;
 
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        TRY(find_queue(p, names[i], out));
-        if (*out != NULL && bytes <= (size_t)(*out)->max_message_bytes && refusals-- == 0) {
+    TRY(forward_wrap_message(&p->arena, source, message));
+    for (size_t i = 0; i < 2 * COUNT_OF(names); i++) {
+        const bool is_second_round = i >= COUNT_OF(names);
+
+        TRY(find_queue(p, names[i % COUNT_OF(names)], &out->queue));
+        if (out->queue == NULL ||
+            (bytes > (size_t)out->queue->max_message_bytes) != is_second_round) {
+            continue;
+        }
+        TRY(forward_message_record(&p->arena, source, message, out->queue, &out->record));
+        if (!fits_topic(p, out)) {
+            too_small = too_small.at == NULL ? out->queue->name : too_small;
+        } else if (refusals-- == 0) {
             return OK;
         }
     }
-    *out = NULL;
+    out->queue = NULL;
+    if (too_small.at != NULL) {
+        wait_for_room(p, too_small);
+    } else {
+        p->batch->dropped++;
+    }
     return OK;
 }
 
@@ -138,13 +188,7 @@ static enum err plan_message(struct plan *p, const struct forward_source *source
         p->filtered++;
         return OK;
     }
-    TRY(choose_queue(p, source->place.offset, sqs_message_bytes(&message), &out->queue));
-    if (out->queue == NULL) {
-        p->batch->dropped++;
-        return OK;
-    }
-    TRY(forward_wrap_message(&p->arena, source, &message));
-    return forward_message_record(&p->arena, source, &message, out->queue, &out->record);
+    return choose_queue(p, source, &message, out);
 }
 
 /* Anyone who can write to the dead-letter queue can forge a letter's origin. So a letter returns only to a queue whose redrive policy
@@ -152,12 +196,12 @@ static enum err plan_message(struct plan *p, const struct forward_source *source
 static enum err plan_letter(struct plan *p, const struct forward_source *source,
                             struct planned_record *out)
 {
-    const struct image_topic *topic = image_topic_by_id(p->image, source->place.topic_id);
     struct bytes target = p->forwarding->target;
     const struct sqs_queue_record *queue = NULL;
 
     TRY(find_queue(p, target.len > 0 ? target : forward_letter_origin(&source->record), &queue));
-    if (queue == NULL || (target.len == 0 && !bytes_equal(queue->dead_letter_queue, topic->name))) {
+    if (queue == NULL ||
+        (target.len == 0 && !bytes_equal(queue->dead_letter_queue, p->source->name))) {
         p->is_full = true;
         p->batch->failure = target.len > 0 ? BYTES("AWS.SimpleQueueService.NonExistentQueue")
                                            : BYTES("CouldNotDetermineMessageSource");
@@ -167,13 +211,33 @@ static enum err plan_letter(struct plan *p, const struct forward_source *source,
     return forward_letter_record(&p->arena, source, queue, &out->record);
 }
 
+/* Clears next->queue if that queue has the record already. A move task does not take its records in the order of their times. */
+static enum err skip_repeat(const struct plan *p, const struct forward_source *source,
+                            struct planned_record *next)
+{
+    const bool has_time = !p->batch->is_move && p->source->settings.log_append_time;
+    const int64_t since_ms =
+        MAX(p->forwarding->created_ms, has_time ? source->place.timestamp_ms : 0);
+    bool is_written = false;
+
+    if (next->queue != NULL && next->queue->fifo) {
+        TRY(forward_repeats_check(p->batch->repeats, next->queue->topic_id, source->place.offset,
+                                  since_ms, &is_written));
+    }
+    p->batch->written += is_written;
+    next->queue = is_written ? NULL : next->queue;
+    return OK;
+}
+
 static enum err plan_record(struct plan *p, const struct forward_source *source, int8_t *ack)
 {
     struct planned_record *next = &p->records[p->count];
 
     *next = (struct planned_record){.slot = {source->place.offset, ack}};
+    p->is_full = p->is_full || source->place.offset >= p->version.end;
     if (!p->is_full) {
         TRY(p->batch->is_move ? plan_letter(p, source, next) : plan_message(p, source, next));
+        TRY(skip_repeat(p, source, next));
     }
     *ack = (int8_t)(next->queue != NULL || p->is_full ? SHARE_ACK_RELEASE : SHARE_ACK_ACCEPT);
     if (next->queue != NULL) {
@@ -201,29 +265,13 @@ static int8_t *ack_of(const struct plan *p, int64_t offset)
     return NULL;
 }
 
-static enum err unpack(struct plan *p, const struct batch *batch, struct bytes *out)
-{
-    struct core *c = p->batch->core;
-
-    *out = batch_records(batch->bytes);
-    if (batch_codec(&batch->header) == CODEC_NONE) {
-        return OK;
-    }
-    if (c->compression == NULL) {
-        TRY(compression_new(&c->compression));
-    }
-    buf_reset(&p->unpacked);
-    TRY(compression_unpack(c->compression, (enum codec)batch_codec(&batch->header), *out,
-                           &p->unpacked));
-    *out = buf_view(&p->unpacked);
-    return OK;
-}
-
 static enum err plan_batch(struct plan *p, const struct batch *batch)
 {
     const struct batch_header *h = &batch->header;
     struct forward_source source = {
         .forwarding = p->forwarding,
+        .is_raw = name_values_is_true(p->version.attributes, "RawMessageDelivery"),
+        .has_checked_sender = !image_topic_is_adopted(p->image, p->source),
         .now_ms = p->batch->core->wall_ms,
         .place = {.topic_id = p->part->topic_id, .partition = p->part->partition}};
     struct record *r = &source.record;
@@ -231,7 +279,7 @@ static enum err plan_batch(struct plan *p, const struct batch *batch)
     struct bytes records;
     enum err e;
 
-    TRY(unpack(p, batch, &records));
+    TRY(forward_unpack(p->batch->core, batch, &p->unpacked, &records));
     record_reader_init(&reader, records, h->record_count);
     while ((e = record_next(&reader, r)) == OK) {
         int8_t *ack = ack_of(p, h->base_offset + r->offset_delta);
@@ -320,7 +368,10 @@ static enum err plan_all(struct plan *p)
 
     owner_of(b->core->config, arena_copy(&b->arena, p->forwarding->owner), &b->owner);
     TRY(plan_acks(p));
-    TRY(subscription_filter(&p->arena, NAME_VALUES(p->forwarding->attributes), &p->filter));
+    p->version = subscription_version_at(&p->arena, NAME_VALUES(p->forwarding->attributes),
+                                         p->part->partition, p->part->acquired[0].first_offset);
+    TRY(p->arena.exhausted ? no_memory()
+                           : subscription_filter(&p->arena, p->version.attributes, &p->filter));
     for (struct bytes rest = p->part->records; rest.len > 0;) {
         TRY(batch_next(&rest, &batch) == OK ? OK : fail(ERR_MALFORMED, "a batch is invalid"));
         TRY(batch_is_control(&batch.header) ? OK : plan_batch(p, &batch));
@@ -353,8 +404,8 @@ static void note_error(struct forward_write *w, const struct source_slot *slot,
                        enum kafka_error error)
 {
     struct forward_batch *b = w->batch;
-    bool is_refused = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE ||
-                      error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP;
+    bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
+    bool is_refused = error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP;
     const struct bytes offset = {(const uint8_t *)&slot->offset, sizeof(slot->offset)};
 
     if (is_refused && !b->is_move && buf_add(&b->refused, offset) == OK) {
@@ -370,7 +421,7 @@ static void note_error(struct forward_write *w, const struct source_slot *slot,
     }
     /* Each retry of a move would count as a receive of the message. */
     if (b->is_move && b->error == error &&
-        (is_refused || error == KAFKA_TOPIC_AUTHORIZATION_FAILED)) {
+        (is_refused || is_too_large || error == KAFKA_TOPIC_AUTHORIZATION_FAILED)) {
         b->failure = b->problem;
     }
 }
@@ -412,6 +463,7 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
                      .forwarding = forwarding,
                      .part = part,
                      .image = b->core->image,
+                     .source = image_topic_by_id(b->core->image, forwarding->source_topic_id),
                      .is_image_current = is_image_current};
 
     ASSERT(b->acks == NULL && part->acquired_count > 0);
@@ -437,10 +489,10 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
     return e;
 }
 
-void forward_batch_init(struct forward_batch *b, struct core *c,
+void forward_batch_init(struct forward_batch *b, struct forward_repeats *repeats,
                         void (*done)(struct forward_batch *b))
 {
-    *b = (struct forward_batch){.core = c, .done = done};
+    *b = (struct forward_batch){.core = repeats->core, .repeats = repeats, .done = done};
     arena_init(&b->arena, BATCH_ARENA_BYTES);
     buf_init(&b->refused, REFUSED_BYTES_MAX);
 }
@@ -451,7 +503,8 @@ void forward_batch_clear(struct forward_batch *b)
         queue_send_end(&CONTAINER_OF(list_take(&b->writes), struct forward_write, link)->send);
     }
     arena_deinit(&b->arena);
-    *b = (struct forward_batch){.core = b->core, .done = b->done, .refused = b->refused};
+    *b = (struct forward_batch){
+        .core = b->core, .repeats = b->repeats, .done = b->done, .refused = b->refused};
     arena_init(&b->arena, BATCH_ARENA_BYTES);
 }
 

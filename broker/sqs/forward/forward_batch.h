@@ -4,7 +4,7 @@
  *
  * A record is accepted once it is in its queue, was filtered out, or cannot be delivered. All others are released, and so are fetched
  * again. A subscription cannot deliver a message if the queue does not exist or refuses it. The message then goes to the subscription's
- * dead-letter queue, or is dropped. A move task drops nothing: it fails instead.
+ * dead-letter queue, or is dropped. One that is only too large is never dropped. A move task drops nothing: it fails instead.
  *
  * OWNER    The core of the source partition.
  */
@@ -15,10 +15,12 @@
 
 enum { FORWARD_RECORDS_MAX = 500 };
 
+struct forward_repeats;
 struct forward_write;
 
 struct forward_batch {
     struct core *core;
+    struct forward_repeats *repeats;
     void (*done)(struct forward_batch *b);
 
     /* The result, valid from done() until forward_batch_clear(). */
@@ -40,7 +42,7 @@ struct forward_batch {
     struct buf refused; /* int64_t: an offset for each time that a queue refused its record */
 };
 
-void forward_batch_init(struct forward_batch *b, struct core *c,
+void forward_batch_init(struct forward_batch *b, struct forward_repeats *repeats,
                         void (*done)(struct forward_batch *b));
 /* Cancels the writes that are in progress. */
 void forward_batch_deinit(struct forward_batch *b);
@@ -48,6 +50,7 @@ void forward_batch_clear(struct forward_batch *b);
 
 /* Starts the writes. `part` has at most FORWARD_RECORDS_MAX acquired records, and is not used afterwards. With OK, done() is called
  * once, possibly inside this function. After an error the batch is cleared, and nothing was written. Returns ERR_AGAIN if a queue is
- * missing and `is_image_current` is false. May return ERR_NOMEM, ERR_LIMIT or ERR_MALFORMED if the records cannot be read. */
+ * missing and `is_image_current` is false, or if `repeats` needs a search.
+ * May return ERR_NOMEM, ERR_LIMIT or ERR_MALFORMED if the records cannot be read. */
 enum err forward_batch_start(struct forward_batch *b, const struct forwarding_record *forwarding,
                              const struct share_part *part, bool is_image_current);

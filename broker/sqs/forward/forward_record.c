@@ -34,18 +34,26 @@ static struct bytes last_header(const struct record *r, struct bytes key)
     return value;
 }
 
+struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, int32_t partition)
+{
+    char id[UUID_TEXT_BYTES + 1];
+
+    uuid_text(forwarding_id, id);
+    return arena_format(arena, "%s.%" PRId32 ".", id, partition);
+}
+
 /* `headers` has room for QUEUE_HEADERS_MAX more. */
 static void add_queue_headers(struct arena *arena, const struct forward_source *source,
                               const struct sqs_queue_record *queue, struct record_header *headers,
                               int32_t *count)
 {
-    char id[UUID_TEXT_BYTES + 1];
-
     if (queue->fifo) {
-        uuid_text(source->forwarding->id, id);
+        const struct bytes prefix =
+            forward_id_prefix(arena, source->forwarding->id, source->place.partition);
+
         headers[(*count)++] = (struct record_header){
-            BYTES(QUEUE_HEADER_ID), arena_format(arena, "%s.%" PRId32 ".%" PRId64, id,
-                                                 source->place.partition, source->place.offset)};
+            BYTES(QUEUE_HEADER_ID),
+            arena_format(arena, "%.*s%" PRId64, BYTES_ARG(prefix), source->place.offset)};
     }
     if (queue->delay_seconds > 0) {
         headers[(*count)++] = (struct record_header){
@@ -56,16 +64,11 @@ static void add_queue_headers(struct arena *arena, const struct forward_source *
 
 /* ---- subscriptions ---- */
 
-static bool is_raw(const struct forward_source *source)
-{
-    return name_values_is_true(NAME_VALUES(source->forwarding->attributes), "RawMessageDelivery");
-}
-
 enum err forward_read_message(struct arena *arena, const struct forward_source *source,
                               struct sqs_message *out)
 {
     struct record record = source->record;
-    bool keeps_value = is_raw(source) || (record.value.at != NULL && text_is_utf8(record.value));
+    bool keeps_value = source->is_raw || (record.value.at != NULL && text_is_utf8(record.value));
 
     record.value = keeps_value ? BYTES("") : record.value;
     TRY(sqs_message_from_record(arena, &record, &source->place, out));
@@ -112,11 +115,11 @@ static enum err add_attributes(struct arena *arena, struct buf *out, const struc
     return m->attribute_count > 0 ? buf_add(out, BYTES("\n  }")) : OK;
 }
 
-/* Notifications are not signed. Parsers require the members, so they have values that no verifier accepts. */
+/* Notifications are not signed, so the signature is empty. Some parsers require all three members, and a URL in the last one. */
 static enum err add_signature(struct arena *arena, struct buf *out, struct bytes base_url)
 {
     TRY(add_member(out, "SignatureVersion", BYTES("1")));
-    TRY(add_member(out, "Signature", base64_encode(arena, BYTES("unsigned"))));
+    TRY(add_member(out, "Signature", BYTES("")));
     return add_member(out, "SigningCertURL",
                       arena_format(arena, "%.*s/unsigned.pem", BYTES_ARG(base_url)));
 }
@@ -153,7 +156,7 @@ enum err forward_wrap_message(struct arena *arena, const struct forward_source *
 {
     struct buf text;
 
-    if (is_raw(source)) {
+    if (source->is_raw) {
         return OK;
     }
     buf_init(&text, NOTIFICATION_BYTES_MAX);
@@ -172,6 +175,7 @@ enum err forward_message_record(struct arena *arena, const struct forward_source
 {
     struct sqs_message m = *message;
 
+    m.sender = source->has_checked_sender ? m.sender : BYTES_NULL;
     m.sent_ms = source->now_ms;
     m.deduplication_id = queue->fifo ? m.deduplication_id : BYTES_NULL;
     TRY(sqs_message_to_record(arena, &m, source->now_ms, out));
@@ -219,7 +223,8 @@ enum err forward_letter_record(struct arena *arena, const struct forward_source 
                                          .headers = headers};
     if (headers != NULL) {
         for (struct record_header h; record_header_next(&rest, &h);) {
-            if (is_kept(h.key)) {
+            if (is_kept(h.key) &&
+                (source->has_checked_sender || !bytes_equal(h.key, BYTES(SQS_HEADER_SENDER)))) {
                 headers[out->header_count++] = h;
             }
         }

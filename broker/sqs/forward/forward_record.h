@@ -12,9 +12,14 @@
 struct forward_source {
     const struct forwarding_record *forwarding;
     struct record record;
+    bool is_raw; /* the subscription had RawMessageDelivery when the record was published */
+    bool has_checked_sender; /* see image_topic_is_adopted() */
     struct sqs_record_place place;
     int64_t now_ms; /* the timestamp of the new record */
 };
+
+/* What the `weir-id` of each record from this source partition begins with in a FIFO queue. The source offset follows. */
+struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, int32_t partition);
 
 /* Reads a published message. Unlike sqs_message_from_record(), it leaves a body unencoded wherever the subscription can carry it. */
 enum err forward_read_message(struct arena *arena, const struct forward_source *source,

@@ -66,6 +66,11 @@ static void batch_done(struct forward_batch *batch)
     resume(CONTAINER_OF(batch, struct forwarder, batch));
 }
 
+static void search_done(struct forward_repeats *repeats)
+{
+    resume(CONTAINER_OF(repeats, struct forwarder, repeats));
+}
+
 static void report_done(struct move_report *report)
 {
     resume(CONTAINER_OF(report, struct forwarder, move));
@@ -149,6 +154,7 @@ static void written(struct forwarder *f)
         note_moved(f, active_record(f));
     }
     if (b->error != KAFKA_NONE) {
+        forward_repeats_invalidate(&f->repeats);
         forwarder_back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
     } else {
         forwarder_succeeded(f);
@@ -177,6 +183,16 @@ static void caught_up_for_write(struct forwarder *f)
     }
 }
 
+static void searched(struct forwarder *f)
+{
+    if (f->repeats.error == KAFKA_NONE) {
+        forward_claim_start(&f->claim);
+    } else {
+        forwarder_back_off(f, BYTES("its FIFO queue cannot be read to rule out a repeat"), false);
+        give_back(f);
+    }
+}
+
 static void start_writes(struct forward_claim *claim)
 {
     struct forwarder *f = CONTAINER_OF(claim, struct forwarder, claim);
@@ -199,6 +215,9 @@ static void start_writes(struct forward_claim *claim)
     if (e == OK) {
         forward_claim_hold(claim, f->batch.bytes, f->failures > 0);
         share_call_end(&f->call);
+    } else if (f->repeats.needs_search) {
+        f->next = searched;
+        forward_repeats_search(&f->repeats);
     } else if (e == ERR_AGAIN) {
         catch_up(f, caught_up_for_write);
     } else {
@@ -225,6 +244,7 @@ static void fetched(struct forwarder *f)
     if (error != KAFKA_NONE) {
         /* The member may hold locks that it does not know of. They must not be overtaken. */
         f->needs_release = true;
+        forward_repeats_invalidate(&f->repeats);
         forwarder_group_failed(f, error);
     } else if (part->acquire && f->kind == FORWARDING_MOVE_TASK) {
         f->found_nothing = true;
@@ -260,6 +280,7 @@ static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_u
                                   .record_limit = true,
                                   .wait_us = wait_us,
                                   .may_create = true,
+                                  .retries_first = true,
                                   .done = call_done};
     f->needs_release = false;
     f->is_calling = true;
@@ -296,6 +317,7 @@ static void started(struct forwarder *f)
         forwarder_group_failed(f, f->admin.error);
     } else if (r != NULL && p != NULL) {
         f->is_started = true;
+        f->losses.group_start = f->admin.summary.start_offset;
         if (f->kind == FORWARDING_MOVE_TASK) {
             f->move.progress = move_progress_of(r, f->partition);
         }
@@ -414,6 +436,7 @@ static void decide(struct forwarder *f)
     bool has_locks = f->batch.ack_count > 0 || (f->needs_release && f->failures == 0);
 
     forwarder_count_losses(f, 0);
+    forwarder_note_backlog(f, p);
     if (p == NULL) {
         end(f);
     } else if (has_locks && (!may_go_on || f->kind == FORWARDING_MOVE_TASK)) {
@@ -454,7 +477,10 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     f->needs_release = true; /* an earlier forwarder of the group may have left locks */
     f->call.core = pool->core;
     buf_init(&f->owner_text, OWNER_BYTES_MAX);
-    forward_batch_init(&f->batch, pool->core, batch_done);
+    f->repeats = (struct forward_repeats){
+        .core = pool->core, .forwarding_id = f->id, .partition = partition, .done = search_done};
+    forward_repeats_init(&f->repeats);
+    forward_batch_init(&f->batch, &f->repeats, batch_done);
     f->next = decide;
     resume(f);
     return f;
@@ -469,6 +495,7 @@ void forwarder_poll(struct forwarder *f)
 
 void forwarder_wake(struct forwarder *f)
 {
+    forwarder_note_backlog(f, forwarder_partition(f));
     forwarder_poll(f);
     if (timer_pending(&f->timer) && (f->failures > 0 || active_record(f) == NULL)) {
         timer_wheel_cancel(&f->pool->core->timers, &f->timer);
@@ -484,6 +511,7 @@ void forwarder_release(struct forwarder *f)
     registry_sync_cancel(&f->sync);
     share_call_end(&f->call);
     forward_batch_deinit(&f->batch);
+    forward_repeats_deinit(&f->repeats);
     move_report_deinit(&f->move);
     buf_deinit(&f->owner_text);
 }

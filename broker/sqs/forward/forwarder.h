@@ -15,6 +15,7 @@
 #include "broker/registry/registry_sync.h"
 #include "broker/sqs/forward/forward_batch.h"
 #include "broker/sqs/forward/forward_budget.h"
+#include "broker/sqs/forward/forward_repeats.h"
 #include "broker/sqs/forward/move_report.h"
 
 struct forwarder;
@@ -35,6 +36,9 @@ struct forward_losses {
     /* At the last look: the log's start, when the group's state was loaded, and its count of removed records. */
     int64_t log_start;
     uint64_t loaded_us, removed;
+    int64_t group_start; /* a lower bound on the group's start offset */
+    bool is_removed;     /* the subscription has left the image */
+    int64_t removed_end; /* the end of the log at that time */
 };
 
 struct forwarder {
@@ -72,6 +76,7 @@ struct forwarder {
     struct registry_sync sync;
     enum err sync_result;
     struct forward_batch batch;
+    struct forward_repeats repeats;
     struct move_report move;
     enum {
         MOVE_GOES_ON,

@@ -118,7 +118,7 @@ static uint64_t newly_expired(struct forwarder *f)
     struct share_leader *l = share_leader_active(p);
     struct forward_losses *losses = &f->losses;
 
-    if (l == NULL || partition_log_start(p) == losses->log_start) {
+    if (l == NULL || (f->is_started && partition_log_start(p) == losses->log_start)) {
         return 0;
     }
     struct share_partition *sp = share_leader_find(l, bytes_of(f->group));
@@ -128,8 +128,11 @@ static uint64_t newly_expired(struct forwarder *f)
     }
     const uint64_t now = sp->state.outcomes[SHARE_REMOVED];
     const uint64_t before = losses->loaded_us == l->loaded_us ? MIN(losses->removed, now) : 0;
+    struct share_summary summary;
 
+    share_partition_describe(sp, &summary);
     share_partition_changed(sp);
+    losses->group_start = MAX(losses->group_start, summary.start_offset);
     losses->log_start = partition_log_start(p);
     losses->loaded_us = l->loaded_us;
     losses->removed = now;
@@ -169,8 +172,39 @@ void forwarder_count_losses(struct forwarder *f, int32_t dropped)
     }
 }
 
+void forwarder_note_backlog(struct forwarder *f, const struct partition *p)
+{
+    struct forward_losses *losses = &f->losses;
+
+    if (p == NULL || f->kind != FORWARDING_SUBSCRIPTION) {
+        return;
+    }
+    if (!losses->is_removed) {
+        losses->removed_end = partition_high_watermark(p);
+    }
+    losses->is_removed = image_forwarding(p->core->image, f->topic_id, f->id) == NULL;
+}
+
+/* If leadership moves before the group's state is deleted, the next leader counts instead. */
+static void count_discarded(struct forwarder *f)
+{
+    struct core *c = f->pool->core;
+    const struct forward_losses *losses = &f->losses;
+    const int64_t start = MAX(losses->group_start, losses->log_start);
+    const int64_t count = losses->removed_end - MAX(start, f->finished_end);
+
+    if (losses->is_removed && count > 0 &&
+        (f->is_state_deleted || image_topic_by_id(c->image, f->topic_id) == NULL)) {
+        c->stats.sqs_forward_dropped += (uint64_t)count;
+        log_warn("an SNS subscription was removed before it had forwarded all messages",
+                 "group=%s partition=%d from_offset=%" PRId64 " discarded=%" PRId64, f->group,
+                 f->partition, losses->removed_end - count, count);
+    }
+}
+
 void forwarder_status_end(struct forwarder *f)
 {
     set_paused(f, BYTES_NULL);
     log_losses(f);
+    count_discarded(f);
 }

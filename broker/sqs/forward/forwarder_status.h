@@ -1,4 +1,4 @@
-/* broker/sqs/forward/forwarder_status.h: pauses a forwarder after failures, and reports that and what it loses. For forwarder.c only. */
+/* broker/sqs/forward/forwarder_status.h: pauses a forwarder after failures, and reports that and what it loses. For this folder only. */
 #pragma once
 
 #include "broker/sqs/forward/forwarder.h"
@@ -19,5 +19,8 @@ bool forwarder_authorize(struct forwarder *f, const struct forwarding_record *r)
 /* Counts the messages that a subscription has just dropped, and those that retention has deleted before it forwarded them. They are
  * logged at most once a minute. */
 void forwarder_count_losses(struct forwarder *f, int32_t dropped);
-/* Ends a pause, and logs the losses that are not logged yet. */
+/* Notes what the removal of a subscription discards. Call it as soon as the image may have lost the subscription, and before the partition
+ * closes. `p` is NULL unless this node leads it. */
+void forwarder_note_backlog(struct forwarder *f, const struct partition *p);
+/* Ends a pause, and logs the losses that are not logged yet, including those of a removal. */
 void forwarder_status_end(struct forwarder *f);

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
-#include "broker/sqs/forward/forwarder.h"
+#include "broker/sqs/forward/forwarder_status.h"
 
 enum { NO_MEMORY_RETRY_US = US_PER_S, LOAD_POLL_US = US_PER_S };
 
@@ -302,6 +302,10 @@ static void closed(struct partition_observer *o)
 {
     struct host *h = CONTAINER_OF(o, struct host, observer);
 
+    map_for_each(&h->forwarders, link)
+    {
+        forwarder_note_backlog(forwarder_at(link), host_leads(h) ? h->partition : NULL);
+    }
     h->partition = NULL;
     wake_all(h);
 }

@@ -16,7 +16,6 @@
 #define SUBSCRIPTION_TOPIC_ARN         "weir.topic.arn"
 #define SUBSCRIPTION_BASE_URL          "weir.base.url"
 #define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue" /* from RedrivePolicy */
-#define SUBSCRIPTION_GROUP_PREFIX      "sns-subscription."
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"

@@ -181,7 +181,7 @@ static void attempt(struct routed_call *call)
 {
     struct sqs_router *r = call->router;
     const struct image *image = r->core->image;
-    const struct image_topic *topic = call->api == API_PRODUCE
+    const struct image_topic *topic = call->api == API_PRODUCE || call->is_for_any_topic
                                           ? image_topic_by_id(image, call->topic_id)
                                           : route_queue_topic(image, call->topic_id);
     int32_t leader = leader_of(topic, call->partition).broker;

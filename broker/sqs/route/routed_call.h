@@ -24,8 +24,9 @@ struct routed_call {
     int16_t api;
     void *out;
     struct arena *arena;
-    uint64_t until_us; /* no attempt begins after this time */
-    bool tries_once;   /* may also be set later, to stop the retries */
+    uint64_t until_us;     /* no attempt begins after this time */
+    bool is_for_any_topic; /* the topic need not be a queue, as with Produce */
+    bool tries_once;       /* may also be set later, to stop the retries */
     /* Returns the error in `out`. Retriable errors are retried, except THROTTLING_QUOTA_EXCEEDED. */
     enum kafka_error (*error_of)(const struct routed_call *call);
     /* Called once, never inside routed_call_start(). It may free or restart the call. `out` is valid if there is no error.

@@ -6,18 +6,17 @@
 #include "broker/sqs/sns/sns_change.h"
 
 #include "broker/controller/dead_letter_topics.h"
+#include "broker/image/queue_defaults.h"
 #include "broker/security/owner.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/catalog/queue_storage.h"
 #include "broker/sqs/forward/forwarding_change.h"
+#include "broker/sqs/forward/subscription_versions.h"
 #include "broker/sqs/sns/sns_attributes.h"
 #include "broker/sqs/sns/sns_names.h"
 
 #define REFUSE_INVALID(c, ...) \
     forwarding_refuse(&(c)->base, KAFKA_INVALID_REQUEST, "Invalid parameter: " __VA_ARGS__)
-
-/* For so long a paused subscription loses nothing. An operator can change retention.ms. */
-enum { RETENTION_SECONDS = 4 * 24 * 60 * 60 };
 
 struct sns_change {
     struct forwarding_change base;
@@ -28,6 +27,7 @@ struct sns_change {
     struct bytes kafka_topic;
     struct name_values changes;           /* the request's attributes */
     const struct sns_topic_record *topic; /* from the draft; may be NULL */
+    bool is_adopted;
 };
 
 struct operation {
@@ -66,7 +66,8 @@ static bool changes_nothing(struct name_values list, struct name_values changes)
 static bool put_topic(struct metadata *m, struct sns_change *c, struct uuid topic_id,
                       struct name_values attributes, struct name_values tags)
 {
-    struct sns_topic_record record = {.name = c->in->name, .topic_id = topic_id};
+    struct sns_topic_record record = {
+        .name = c->in->name, .topic_id = topic_id, .adopted = c->is_adopted};
 
     NAME_VALUES_STORE(record.attributes, attributes);
     NAME_VALUES_STORE(record.tags, tags);
@@ -100,7 +101,7 @@ static bool create_topic(struct metadata *m, struct sns_change *c)
     struct queue_draft d = {.arena = c->arena,
                             .record = {.name = c->kafka_topic,
                                        .fifo = sqs_name_is_fifo(c->in->name),
-                                       .retention_seconds = RETENTION_SECONDS}};
+                                       .retention_seconds = SNS_RETENTION_SECONDS}};
 
     if (c->topic != NULL) {
         return confirm_topic(c);
@@ -117,6 +118,7 @@ static bool create_topic(struct metadata *m, struct sns_change *c)
                          : !queue_topic_adopt(&d, existing)) {
         return refuse_as_draft(c, &d);
     }
+    c->is_adopted = existing != NULL && image_allows(metadata_draft(m), FEATURE_LEVEL_5);
     return put_topic(m, c, d.record.topic_id, attributes, NAME_VALUES(c->in->tags));
 }
 
@@ -307,6 +309,10 @@ static bool subscribe(struct metadata *m, struct sns_change *c)
             return confirm_subscription(m, c, other);
         }
     }
+    /* Any Kafka client can send this request, and the id names the subscription's group. */
+    if (image_subscription(image, c->in->subscription_id) != NULL) {
+        return REFUSE_INVALID(c, "another subscription has this id");
+    }
     if (count >= SNS_TOPIC_SUBSCRIPTIONS_MAX ||
         image_record_count(image, RECORDS_FORWARDING) >= SNS_SUBSCRIPTIONS_MAX) {
         return forwarding_refuse(
@@ -326,6 +332,20 @@ static const struct forwarding_record *find_subscription(struct metadata *m,
                : image_forwarding(metadata_draft(m), c->topic->topic_id, c->in->subscription_id);
 }
 
+static bool keep_version(struct metadata *m, struct sns_change *c, struct name_values *attributes)
+{
+    const struct subscription_backlog backlog = {
+        c->in->backlog_starts.at, c->in->backlog_ends.at,
+        MIN(c->in->backlog_starts.len, c->in->backlog_ends.len)};
+
+    return backlog.count <= 0 || !image_allows(metadata_draft(m), FEATURE_LEVEL_5) ||
+           changes_nothing(*attributes, c->changes) ||
+           subscription_versions_keep(c->arena, attributes, backlog) ||
+           REFUSE_INVALID(c,
+                          "the subscription still has messages for too many earlier filters. Try "
+                          "again when it has caught up, or unsubscribe to discard them.");
+}
+
 static bool set_subscription_attributes(struct metadata *m, struct sns_change *c)
 {
     const struct forwarding_record *r = find_subscription(m, c);
@@ -333,9 +353,11 @@ static bool set_subscription_attributes(struct metadata *m, struct sns_change *c
     if (r == NULL) {
         return forwarding_refuse(&c->base, KAFKA_RESOURCE_NOT_FOUND, SNS_MISSING_SUBSCRIPTION);
     }
+    struct name_values attributes = NAME_VALUES(r->attributes);
+
     return forwarding_authorize(&c->base, ACL_WRITE, ACL_TOPIC, r->target) &&
-           put_subscription(m, c, *r,
-                            name_values_merge(c->arena, NAME_VALUES(r->attributes), c->changes));
+           keep_version(m, c, &attributes) &&
+           put_subscription(m, c, *r, name_values_merge(c->arena, attributes, c->changes));
 }
 
 static bool unsubscribe(struct metadata *m, struct sns_change *c)
@@ -379,6 +401,7 @@ static bool decide(struct metadata *m, struct forwarding_change *base)
     struct sns_change *c = CONTAINER_OF(base, struct sns_change, base);
 
     c->topic = image_sns_topic(metadata_draft(m), c->in->name);
+    c->is_adopted = c->topic != NULL && c->topic->adopted;
     if (c->topic == NULL && c->operation->if_missing != NULL) {
         return forwarding_refuse(base, KAFKA_RESOURCE_NOT_FOUND, "%s", c->operation->if_missing);
     }

@@ -6,6 +6,7 @@
 
 #include "broker/security/authorizer.h"
 #include "broker/sqs/sns/sns_attributes.h"
+#include "broker/sqs/sns/sns_backlog.h"
 #include "broker/sqs/sns/sns_change.h"
 #include "broker/sqs/sns/sns_names.h"
 #include "schema/apis.h"
@@ -18,6 +19,7 @@ static void cancel(struct sqs_call *call)
 
     forwarding_call_cancel(&r->steps);
     queue_send_end(&r->send);
+    sns_backlog_cancel(r->backlog);
 }
 
 struct sns_request *sns_request_new(struct sqs_call *call)

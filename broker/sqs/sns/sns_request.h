@@ -25,6 +25,7 @@ struct sns_request {
     struct alter_sns_response changed;
     struct queue_send send;
     struct sns_publication *publication; /* sns_publish.c */
+    struct sns_backlog *backlog;         /* sns_backlog.c */
 
     /* Private to sns_request.c. */
     sns_step *then;

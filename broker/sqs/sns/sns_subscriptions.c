@@ -5,7 +5,9 @@
  */
 #include "broker/sqs/sns/sns_operations.h"
 
+#include "broker/sqs/forward/subscription_versions.h"
 #include "broker/sqs/sns/sns_attributes.h"
+#include "broker/sqs/sns/sns_backlog.h"
 #include "broker/sqs/sns/sns_names.h"
 #include "broker/sqs/sns/sns_request.h"
 
@@ -115,10 +117,35 @@ void sns_unsubscribe(struct sns_request *r)
     }
 }
 
+static void send_attribute(struct sns_request *r)
+{
+    sns_send_change(r, SNS_INVALID_PARAMETER, changed);
+}
+
+static void measure_backlog(struct sns_request *r)
+{
+    const struct forwarding_record *s = subscription_of(r);
+    const struct alter_sns_request_attribute *a = r->change.attributes.at;
+
+    if (s == NULL) {
+        sns_fail_missing(r);
+    } else if (r->steps.is_current && !image_allows(r->call->core->image, FEATURE_LEVEL_5) &&
+               bytes_equal(name_values_find(NAME_VALUES(s->attributes), a->name), a->text)) {
+        send_attribute(r); /* it changes nothing, so it need not wait */
+    } else {
+        sns_backlog_measure(r, s, send_attribute);
+    }
+}
+
 void sns_set_subscription_attributes(struct sns_request *r)
 {
-    if (sns_read_subscription_arn(r) && sns_read_attribute(r)) {
-        sns_send_change(r, SNS_INVALID_PARAMETER, changed);
+    if (!sns_read_subscription_arn(r) || !sns_read_attribute(r)) {
+        return;
+    }
+    if (!subscription_is_versioned(r->change.attributes.at[0].name)) {
+        send_attribute(r);
+    } else if (sns_authorize(r, ACL_READ)) {
+        sns_find_topic(r, measure_backlog);
     }
 }
 

@@ -1,0 +1,50 @@
+/* broker/sqs/forward/forward_repeats.h: finds the records that a forwarder has already written to a FIFO queue.
+ *
+ * After a failover or a failed request, a forwarder gets records again that its queue may have. The queue drops such a repeat only within
+ * five minutes. So before the forwarder writes an older record, it reads the queue's log from the earliest time at which it could have
+ * written that record, and collects its own `weir-id` values. Nothing is stored, and a forwarder that keeps up reads nothing.
+ *
+ * OWNER    The core of the source partition.
+ */
+#pragma once
+
+#include "broker/sqs/route/offset_lookup.h"
+#include "protocol/batch_builder.h"
+#include "schema/fetch.h"
+
+struct forward_repeats {
+    struct core *core;
+    struct uuid forwarding_id;
+    int32_t partition; /* of the source */
+    void (*done)(struct forward_repeats *r);
+
+    bool needs_search;      /* forward_repeats_check() has returned ERR_AGAIN */
+    enum kafka_error error; /* of the last search */
+
+    /* Private to forward_repeats.c. */
+    struct buf queues; /* struct searched_queue */
+    size_t wanted;     /* the queue to search, as an index */
+    int64_t since_ms, end;
+    struct arena arena;
+    struct routed_call call;
+    struct list_offsets_response listed;
+    struct fetch_response fetched;
+};
+
+/* The caller has zeroed the struct, and set the fields up to `done`. */
+void forward_repeats_init(struct forward_repeats *r);
+/* Cancels a search. */
+void forward_repeats_deinit(struct forward_repeats *r);
+
+/* Call after a write or an acknowledgement has failed: the queues may now have further records that will be fetched again. */
+void forward_repeats_invalidate(struct forward_repeats *r);
+/* Sets *is_written if the queue with this topic id has the source's record at `offset`. Neither that record nor a later one was forwarded
+ * before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM or ERR_LIMIT. */
+enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t offset,
+                               int64_t since_ms, bool *is_written);
+/* Calls done() once, possibly inside this function. A search that fails keeps its progress. */
+void forward_repeats_search(struct forward_repeats *r);
+
+/* The uncompressed records of a batch, which may point into `room`. Fails as compression_unpack() does. */
+enum err forward_unpack(struct core *c, const struct batch *batch, struct buf *room,
+                        struct bytes *out);
