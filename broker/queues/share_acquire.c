@@ -29,7 +29,7 @@ struct walk {
     struct share_hiding hiding; /* used instead of `holder` if stores_locks is set */
     bool stores_locks;
     int64_t now_ms; /* wall clock */
-    bool needs_decisions, is_strict, is_over;
+    bool needs_decisions, takes_turns, is_strict, is_over;
     enum err rebuilt;                  /* the result of share_schedule_rebuild() */
     int64_t room;                      /* records that may still be acquired */
     struct share_read_failure failure; /* the first failed read */
@@ -42,7 +42,7 @@ struct walk {
     int64_t offset, end; /* the source's remaining offsets */
 
     /* The reply so far. */
-    int64_t last_offset;
+    int64_t last_offset, failing_count;
     int priority;
     int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
     struct share_span
@@ -123,6 +123,10 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
         share_spans_extend(w->state, w->fresh, last);
         add_to_reply(w, range, w->fresh);
         return;
+    }
+    if (w->span != NULL && span_is_failing(w->span)) {
+        w->failing_count += last - range.first + 1;
+        w->sp->turns.next_offset = last + 1;
     }
     struct share_span *span = take_span(w, last, key_hash);
 
@@ -355,7 +359,8 @@ static void take(struct walk *w, int64_t count)
  * (bands.h), the bands yield such records in any offset order. */
 static bool collect_due(struct walk *w, const struct share_span *next)
 {
-    int64_t available = w->state->records[SHARE_RECORD_AVAILABLE];
+    int64_t available =
+        w->state->records[SHARE_RECORD_AVAILABLE] - (w->takes_turns ? w->state->failing : 0);
     bool is_higher = next == NULL || w->run.priority > next->priority;
     int64_t count = MIN(w->run.count, is_higher ? w->room : w->room - available);
 
@@ -369,10 +374,22 @@ static bool collect_due(struct walk *w, const struct share_span *next)
     return true;
 }
 
+/* Returns the failing span that goes before the next other record, or NULL. `priority` is that record's, or -1 if there is none. */
+static struct share_span *failing_in_turn(const struct walk *w, int priority)
+{
+    if (!w->takes_turns || (priority >= 0 && w->sp->turns.owed > 0)) {
+        return NULL;
+    }
+    struct share_span *span = share_turns_failing(&w->sp->turns, w->state, MAX(priority, 0));
+
+    return span != NULL && span_first(span) > w->last_offset ? span : NULL;
+}
+
 /* Chooses the next source and consumes one batch of it. Returns ERR_NOT_FOUND if nothing more can be added to the response. */
 static enum err step(struct walk *w)
 {
-    struct share_span *span = share_spans_next(w->state, SHARE_RECORD_AVAILABLE);
+    struct share_span *span =
+        w->takes_turns ? share_turns_healthy(w->state) : share_turns_oldest(w->state);
     enum err e = share_peek(w->sp, &w->run, &w->is_released);
     bool is_unordered = e == OK && w->run.became_due && !w->run.ascends;
 
@@ -380,7 +397,13 @@ static enum err step(struct walk *w)
         return OK;
     }
     bool is_new = e == OK && (span == NULL || w->run.priority > span->priority);
+    int span_priority = span == NULL ? -1 : span->priority;
+    struct share_span *failing = failing_in_turn(w, is_new ? w->run.priority : span_priority);
 
+    if (failing != NULL) {
+        span = failing;
+        is_new = false;
+    }
     if (!is_new && span == NULL) {
         return e;
     }
@@ -470,6 +493,13 @@ static void plan_receive(struct walk *w, const struct share_receive *receive)
     }
 }
 
+/* A group that uses none of Weir's queue features keeps Kafka's order. Kafka's small delivery limit bounds the delay there. */
+static bool takes_turns(const struct share_partition *sp, const struct share_call *call)
+{
+    return !call->retries_first && (sp->settings.has_own_attempts || sp->settings.backoff_ms > 0 ||
+                                    share_decision_is_needed(sp));
+}
+
 void share_acquire(struct share_partition *sp, struct share_part *part)
 {
     const struct share_call *call = part->call;
@@ -487,6 +517,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
                    .wall_ms = c->wall_ms},
         .stores_locks = sp->settings.stores_locks,
         .needs_decisions = share_decision_is_needed(sp),
+        .takes_turns = takes_turns(sp, call),
         .is_strict = call->record_limit || share_decision_uses_keys(sp),
         .room = MIN(part->records_max, share_free_locks(sp))};
 
@@ -510,6 +541,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     }
     part->record_count = sp->state.failed ? 0 : part->record_count;
     if (part->record_count > 0) {
+        share_turns_count(&sp->turns, w.failing_count, part->record_count - w.failing_count);
         traffic_fetched(sp->partition, part->record_bytes.len, part->record_count);
         return;
     }

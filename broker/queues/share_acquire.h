@@ -1,7 +1,9 @@
 /* broker/queues/share_acquire.h: chooses and locks the records of one fetch on one partition. Runs on the partition's core.
  *
- * The highest priority comes first. Within a priority, retries come first, then delayed records that became due, then new records. A
- * response is in offset order and has records of only one priority. Call share_partition_refresh() before these functions, and
+ * The highest priority comes first. Within a priority, retries come first, then delayed records that became due, then new records.
+ * Records that keep failing take turns with these (share_turns.h).
+ *
+ * A response is in offset order and has records of only one priority. Call share_partition_refresh() before these functions, and
  * share_partition_changed() after them.
  */
 #pragma once

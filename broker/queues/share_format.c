@@ -312,9 +312,8 @@ static struct share_span *load_span(struct share_spans *s, struct input *in, int
     span->cause = (uint8_t)v.cause;
     span->first_received_ms = v.first_received_ms;
     span->received_ms = v.received_ms;
-    if (v.state != SHARE_RECORD_AVAILABLE) {
-        share_spans_move(s, span, (enum share_record_state)v.state, v.until_ms);
-    }
+    share_spans_move(s, span, (enum share_record_state)v.state,
+                     v.state == SHARE_RECORD_AVAILABLE ? -span->priority : v.until_ms);
     if (v.holder_kind != HOLDER_NONE) {
         (void)share_holder_take(
             s, span, (struct share_holder_name){v.holder, v.holder_kind == HOLDER_ATTEMPT},

@@ -9,7 +9,7 @@ enum { BATCHES_MAX = 256 }; /* batches examined; the size of later ones is extra
 /* The offset of the next record to deliver; -1 if that would need a search. */
 static int64_t next_offset(struct share_partition *sp)
 {
-    const struct share_span *span = share_spans_next(&sp->state, SHARE_RECORD_AVAILABLE);
+    const struct share_span *span = share_turns_oldest(&sp->state);
     struct bands_run run;
 
     if (bands_peek(sp->bands, share_partition_end(sp), &run) == OK) {

@@ -14,6 +14,7 @@
 #include "broker/queues/share_reader.h"
 #include "broker/queues/share_removal.h"
 #include "broker/queues/share_rights.h"
+#include "broker/queues/share_turns.h"
 #include "protocol/record_filter.h"
 
 struct share_leader;
@@ -45,6 +46,7 @@ struct share_partition {
     struct buf filter_text;
 
     struct share_spans state;
+    struct share_turns turns;
     struct bands_reader *bands;  /* NULL until the start offset is chosen */
     int64_t start_generation;    /* nothing is delivered before this save is committed */
     struct share_search *search; /* a pending lookup of the start offset; share_start.c */

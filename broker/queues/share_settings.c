@@ -4,6 +4,7 @@
  */
 #include "broker/queues/share_settings.h"
 
+#include "broker/image/sqs_catalog.h"
 #include "broker/security/owner.h"
 
 static void resolve_reset(struct bytes policy, struct share_settings *out)
@@ -66,5 +67,7 @@ void share_settings_resolve(const struct config *config, const struct image *ima
     out->delivery_limit = attempts_max > 0 ? (int32_t)attempts_max : out->delivery_limit;
     out->delivery_limit = bytes_equal(attempts, BYTES("once")) ? 1 : out->delivery_limit;
     out->is_unlimited = bytes_equal(attempts, BYTES("unlimited"));
+    out->has_own_attempts = out->is_unlimited || attempts_max > 0;
+    out->is_subscription = subscription_of_group(group, &(struct uuid){0});
     resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);
 }

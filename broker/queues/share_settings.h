@@ -11,6 +11,8 @@ struct share_settings {
     int32_t
         delivery_limit; /* 1 with weir.share.attempts=once, weir.share.attempts.max, or else share.delivery.count.limit */
     bool is_unlimited;      /* weir.share.attempts=unlimited: retry beyond delivery_limit */
+    bool has_own_attempts;  /* is_unlimited, or weir.share.attempts.max is set */
+    bool is_subscription;   /* the group is that of an SNS subscription */
     int32_t locks_max;      /* share.partition.max.record.locks */
     bool may_renew;         /* share.renew.acknowledge.enable */
     bool read_committed;    /* share.isolation.level */

@@ -46,6 +46,7 @@ static void *allocate(struct share_spans *s, size_t bytes)
 static void count(struct share_spans *s, const struct share_span *span, int64_t records)
 {
     s->records[span->state] += records;
+    s->failing += span_is_failing(span) ? records : 0;
     if (span->state == SHARE_RECORD_WAITING && span->delivery_count == 0) {
         s->delayed += records;
     }
@@ -53,6 +54,11 @@ static void count(struct share_spans *s, const struct share_span *span, int64_t 
 
 static void enter_state(struct share_spans *s, struct share_span *span)
 {
+    /* An exhausted span needs no worker, so its dead letter does not wait for a turn. During a load, the limit is not known yet. */
+    if (span->state == SHARE_RECORD_AVAILABLE && span->delivery_count >= SHARE_FAILING_ATTEMPTS &&
+        (s->settings->delivery_limit == 0 || !span_is_exhausted(s, span))) {
+        span->by_state.major = SHARE_FAILING_ORDER - span->priority;
+    }
     span->by_state.minor = span_first(span);
     ordered_add(&s->by_state[span->state], &span->by_state);
     count(s, span, span_size(span));
@@ -353,8 +359,9 @@ static void retry(struct share_spans *s, struct share_span *span, enum failure w
         /* The clock is rounded down, so one more millisecond keeps the retry from being early. */
         share_spans_change(s, span, SHARE_RECORD_WAITING,
                            wall_ms + backoff_ms(s, span->delivery_count) + 1);
-    } else if (is_at_limit && span_has_member(span)) {
-        /* Retries go first, so without a pause a record that always fails would stop all others. A receipt has its own time. */
+    } else if (is_at_limit && span_has_member(span) && !s->settings->is_subscription) {
+        /* Without a pause, a record that always fails would keep its worker and this core busy. A receipt has its own time. So has a
+         * subscription, whose later records would overtake this one during the pause. */
         share_spans_change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
     } else {
         share_spans_change(s, span, SHARE_RECORD_AVAILABLE, -span->priority);

@@ -25,6 +25,7 @@
 #include "base/list.h"
 #include "broker/queues/offset_set.h"
 #include "broker/queues/share_settings.h"
+#include "protocol/queue_headers.h"
 #include "schema/errors.h"
 
 /* The values are those of the Kafka protocol. */
@@ -75,6 +76,11 @@ enum share_outcome {
 enum { SHARE_OUTCOME_COUNT = SHARE_DISCARDED + 1 };
 
 enum { SHARE_HISTORY_BYTES_MAX = 2048, SHARE_CLIENT_ID_BYTES_MAX = 48 };
+
+enum {
+    SHARE_FAILING_ATTEMPTS = 3,                   /* see share_turns.h */
+    SHARE_FAILING_ORDER = QUEUE_PRIORITY_MAX + 1, /* added to the sort key of a failing span */
+};
 
 /* The current time on both clocks. All locks expire by the monotonic clock, and waits by the wall clock. */
 struct share_time {
@@ -132,6 +138,7 @@ struct share_spans {
     struct ordered_set spans, by_state[SHARE_RECORD_STATE_COUNT];
     int64_t records[SHARE_RECORD_STATE_COUNT];
     int64_t delayed; /* waiting records that were never delivered */
+    int64_t failing; /* records for which span_is_failing() is true */
     struct map members;
     struct share_keys keys;
     struct offset_set postponed;
@@ -169,6 +176,12 @@ static inline bool span_is_held(const struct share_span *span)
     return span->state == SHARE_RECORD_LOCKED || span->state == SHARE_RECORD_HIDDEN;
 }
 
+/* Is the span available, and has it failed so often that it takes turns with the other records? */
+static inline bool span_is_failing(const struct share_span *span)
+{
+    return span->state == SHARE_RECORD_AVAILABLE && span->by_state.major > 0;
+}
+
 /* Has an available span used all its attempts in receives? It must then be given up instead of being delivered. */
 static inline bool span_is_exhausted(const struct share_spans *s, const struct share_span *span)
 {
@@ -191,7 +204,8 @@ void share_spans_deinit(struct share_spans *s);
 
 /* The first span that ends at or after `offset`. */
 struct share_span *share_spans_from(const struct share_spans *s, int64_t offset);
-/* The first span in this state: the next to be delivered, to time out, to become available, or to get a dead letter. */
+/* The first span in this state: the next to time out, to become available, or to get a dead letter. share_turns.h chooses among the
+ * available ones. */
 struct share_span *share_spans_next(const struct share_spans *s, enum share_record_state state);
 /* Returns the span that follows `span` in the order of share_spans_next(). */
 struct share_span *share_spans_after(const struct share_spans *s, const struct share_span *span);

@@ -312,7 +312,9 @@ static void work(struct client *c)
 {
     int choice = c->all->is_finishing || reads_dead_letters(c) ? PERCENT : draw(c, PERCENT);
 
-    if (choice < 10) {
+    if (sqs_model_fails(model_of(c), c->held[0].number)) {
+        change_first(c, 0);
+    } else if (choice < 10) {
         drop_first(c);
     } else if (choice < 25) {
         change_first(c, draw(c, 2) * draw(c, 6));

@@ -39,6 +39,11 @@ static bool is_hidden(const struct sqs_model_receipt *r, uint64_t at_us)
     return at_us + CLOCK_SLACK_US < r->hidden_until_us;
 }
 
+static bool is_failing(const struct sqs_model *m, int number)
+{
+    return !m->is_fifo && m->receives_max == 0 && number < SQS_MODEL_FAILING;
+}
+
 static struct sqs_model_receipt *add_receipt(struct sqs_model *m, int number,
                                              struct sqs_model_receipt receipt)
 {
@@ -53,6 +58,9 @@ static struct sqs_model_receipt *add_receipt(struct sqs_model *m, int number,
                     ? !is_hidden(other, receipt.received_us)
                     : !is_hidden(&receipt, other->received_us),
                 m, number, "was received while it was hidden");
+    }
+    if (message->receipt_count == SQS_MODEL_RECEIPTS_MAX && is_failing(m, number)) {
+        return &m->unchecked;
     }
     REQUIRE(message->receipt_count < SQS_MODEL_RECEIPTS_MAX, m, number, "is received too often");
     message->receipts[message->receipt_count] = receipt;
@@ -161,6 +169,18 @@ void sqs_model_dead(struct sqs_model *m, const struct sqs_delivery *d)
     check_id(m, d->number, d->id);
     REQUIRE(!m->messages[d->number].must_not_die, m, d->number, "died after it was deleted");
     m->messages[d->number].is_dead = true;
+}
+
+bool sqs_model_fails(const struct sqs_model *m, int number)
+{
+    for (int i = SQS_MODEL_FAILING; is_failing(m, number) && i < SQS_MODEL_MESSAGES; i++) {
+        const struct sqs_model_message *other = &m->messages[i];
+
+        if (!other->is_sent || (other->is_acknowledged && other->deleted_us == 0)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int sqs_model_unfinished(const struct sqs_model *m)

@@ -9,6 +9,8 @@
  *             allows.
  *           - FIFO: a message is received only after all earlier ones of its group have ended or are in the same response, and not
  *             while another receive holds a message of the group. A send that is repeated adds no message.
+ *           - Progress: messages that keep failing do not stop the others. Some fail until all others are finished, so a queue that
+ *             prefers them never drains.
  */
 #pragma once
 
@@ -18,6 +20,7 @@ enum {
     SQS_MODEL_GROUPS = 2,
     SQS_MODEL_MESSAGES = 30 * SQS_MODEL_GROUPS, /* message n is in the group n % SQS_MODEL_GROUPS */
     SQS_MODEL_RECEIPTS_MAX = 64,                /* of one message */
+    SQS_MODEL_FAILING = 20,                     /* more than all consumers can hold */
     SQS_MODEL_ID_BYTES = 36,
 };
 
@@ -46,6 +49,8 @@ struct sqs_model {
     bool is_fifo;
     int32_t receives_max; /* of the redrive policy; 0: there is none */
     struct sqs_model_message messages[SQS_MODEL_MESSAGES];
+    struct sqs_model_receipt
+        unchecked; /* stands for the receipts for which a message has no room */
 };
 
 /* One message of a response. */
@@ -72,5 +77,7 @@ void sqs_model_refused(const struct sqs_model *m, int number, const struct sqs_m
 /* The message was received from the dead-letter queue. */
 void sqs_model_dead(struct sqs_model *m, const struct sqs_delivery *d);
 
+/* Must the consumer of this message release it? */
+bool sqs_model_fails(const struct sqs_model *m, int number);
 /* Returns a message that must still be deleted or reach the dead-letter queue, or -1. */
 int sqs_model_unfinished(const struct sqs_model *m);

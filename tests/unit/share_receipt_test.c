@@ -147,10 +147,11 @@ TEST(share_receives_end_in_a_dead_letter_at_the_limit_but_not_at_expiry)
     start(&t, PAIRS(WITH_LETTERS, "weir.share.attempts.max", "40", "weir.share.expired", "drop",
                     "weir.share.ttl.ms", "60000"));
     stage_create(&t, LETTERS, PAIRS("errors.deadletterqueue.group.enable", "true"));
-    stage_produce(&t, (struct stage_batch){.count = 3});
+    stage_produce(&t, (struct stage_batch){0});
     for (int count = 1; count <= 40; count++) {
         CHECK_RECEIVED(receive(&t, 1, 0), 0);
     }
+    stage_produce(&t, (struct stage_batch){.count = 2});
     CHECK_RECEIVED(receive(&t, 1, 70000), 1);
     stage_run_ms(&t, 75000);
     CHECK_EQ(stage_describe(&t).lag, 0);

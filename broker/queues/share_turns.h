@@ -1,0 +1,32 @@
+/* broker/queues/share_turns.h: shares a group's workers between its failing records and all others. No I/O and no clock.
+ *
+ * The first retries of a record go before new records. After SHARE_FAILING_ATTEMPTS the record is failing (span_is_failing()):
+ *
+ * - After a response with n failing records, n others go first, whatever their priority.
+ * - Failing records come round in offset order, so none waits for more than one attempt of each other one.
+ * - A failing record still waits for the other records of a higher priority.
+ *
+ * Nothing is stored. A new leader begins its round at the lowest offset.
+ */
+#pragma once
+
+#include "broker/queues/share_spans.h"
+
+/* Initially zero. */
+struct share_turns {
+    int64_t next_offset; /* where the round of the failing records continues */
+    int64_t owed;        /* other records that go before the next failing one */
+};
+
+/* These return an available span, or NULL. */
+
+/* The lowest offset of the highest priority, whether it is failing or not. */
+struct share_span *share_turns_oldest(const struct share_spans *s);
+/* The same among the spans that are not failing. */
+struct share_span *share_turns_healthy(const struct share_spans *s);
+/* The next failing span of the round that has at least this priority. */
+struct share_span *share_turns_failing(const struct share_turns *t, const struct share_spans *s,
+                                       int priority_min);
+
+/* Counts the records of a response. */
+void share_turns_count(struct share_turns *t, int64_t failing, int64_t others);

@@ -1,0 +1,133 @@
+/* tests/unit/sns_outage_test.c: a FIFO queue gets a forwarded message once, also after an outage longer than its de-duplication window. */
+#include "tests/unit/sns_stage.h"
+
+#define FIFO "'FifoQueue':'true','ContentBasedDeduplication':'true'"
+
+enum { OUTAGE_MS = 15 * 60 * 1000 };
+
+static bool has_forwarded(void *trio)
+{
+    return STAT(trio, sqs_forwarded) > 0;
+}
+
+/* Cuts the power when the queue has a message whose acknowledgement cannot be durable yet. */
+static void crash_after_write(struct trio *t)
+{
+    CHECK(sim_run_until(t->sim, has_forwarded, t, TRIO_PATIENCE_US));
+    for (int i = 0; i < t->count; i++) {
+        trio_down(t, i);
+    }
+    stage_run_ms(t, OUTAGE_MS);
+    for (int i = 0; i < t->count; i++) {
+        trio_up(t, i);
+    }
+    stage_run_ms(t, 15000);
+}
+
+/* Makes the queue refuse writes, so that the test decides when the forwarder's first one happens. */
+static void fill(struct catalog_client a)
+{
+    SQS_WORKS(a, "SendMessage", "{'QueueUrl':'q.fifo','MessageGroupId':'g','MessageBody':'0'}", "");
+    stage_configure(a.trio, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "1"));
+}
+
+static void check_delivered_once(struct catalog_client a)
+{
+    stage_run_ms(a.trio, 5000);
+    stage_configure(a.trio, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
+    CHECK(!has_forwarded(a.trio));
+    crash_after_write(a.trio);
+    SQS_WORKS(a, "GetQueueAttributes", "{'QueueUrl':'q.fifo','AttributeNames':['All']}",
+              "'ApproximateNumberOfMessages':'4'");
+}
+
+TEST(a_subscription_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
+{
+    for (int count = 1; count <= 3; count += 2) {
+        struct trio t = {.seed = 1,
+                         .count = count,
+                         .arena = arena,
+                         .settings = PAIRS("compression.type", count == 1 ? "zstd" : "producer")};
+        const struct catalog_client a = {&t, 0, NULL};
+
+        trio_start(&t);
+        SNS_WORKS(a, "",
+                  "CreateTopic&Name=news.fifo" ATTRIBUTE(1, "FifoTopic", "true")
+                      ATTRIBUTE(2, "ContentBasedDeduplication", "true"));
+        queue_create(a, "q.fifo", FIFO);
+        (void)sns_subscribe_queue(a, "q.fifo", NEWS ".fifo" RAW);
+        fill(a);
+        for (int i = 1; i <= 3; i++) {
+            SNS_WORKS(a, "", "Publish&Message=%d&MessageGroupId=g" NEWS ".fifo", i);
+        }
+        check_delivered_once(a);
+        trio_free(&t);
+    }
+}
+
+TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
+{
+    struct trio t = {.seed = 2, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    queue_create(a, "dead.fifo", FIFO);
+    queue_create(a, "q.fifo",
+                 FIFO ",'RedrivePolicy':'{`maxReceiveCount`:1,`deadLetterTargetArn`:`" QUEUE_ARN
+                      "dead.fifo`}'");
+    fill(a);
+    for (int i = 1; i <= 3; i++) {
+        (void)catalog_expect(
+            a, "SendMessage",
+            arena_format(arena, "{'QueueUrl':'dead.fifo','MessageGroupId':'g','MessageBody':'%d'}",
+                         i),
+            SQS_OK, "");
+    }
+    SQS_WORKS(a, "StartMessageMoveTask",
+              "{'SourceArn':'" QUEUE_ARN "dead.fifo','DestinationArn':'" QUEUE_ARN "q.fifo'}", "");
+    check_delivered_once(a);
+    trio_free(&t);
+}
+
+TEST(a_subscription_waits_until_it_can_search_its_fifo_queue)
+{
+    struct trio t = {.seed = 3,
+                     .count = 3,
+                     .arena = arena,
+                     .settings = PAIRS("default.replication.factor", "1")};
+    struct catalog_client a = {&t, 0, NULL};
+    int source = -1, queue = -1;
+
+    trio_start(&t);
+    queue_create(a, "q.fifo", FIFO);
+    for (int i = 0; source == queue; i++) {
+        CHECK(i < 20);
+        SNS_WORKS(a, "", "DeleteTopic" NEWS ".fifo");
+        SNS_WORKS(a, "", "CreateTopic&Name=other%d", i);
+        SNS_WORKS(a, "", "CreateTopic&Name=news.fifo" ATTRIBUTE(1, "FifoTopic", "true"));
+        stage_run_ms(&t, 500);
+        source = leader_of(stage_topic(&t, BYTES("sns.news.fifo")), 0).broker;
+        queue = leader_of(stage_topic(&t, BYTES("q.fifo")), 0).broker;
+    }
+    const char *arn = sns_subscribe_queue(a, "q.fifo", NEWS ".fifo" RAW);
+
+    /* The search needs several fetches. */
+    for (int i = 0; i < 3; i++) {
+        SNS_WORKS(a, "",
+                  "Publish&Message=%0200000d&MessageGroupId=g&MessageDeduplicationId=%d" NEWS
+                  ".fifo",
+                  0, i);
+    }
+    a.node = source;
+    trio_down(&t, queue);
+    stage_run_ms(&t, 5000);
+    SNS_WORKS(a, "", "Publish&Message=m&MessageGroupId=g&MessageDeduplicationId=m" NEWS ".fifo");
+    SNS_WORKS(a, "", "Publish&Message=n&MessageGroupId=g&MessageDeduplicationId=n" NEWS ".fifo");
+    stage_run_ms(&t, 150000);
+    SNS_WORKS(a, "cannot be read", "GetSubscriptionAttributes&SubscriptionArn=%s", arn);
+    trio_up(&t, queue);
+    stage_run_ms(&t, 15000);
+    CHECK_EQ(STAT(&t, sqs_forwarded), 5);
+    CHECK(text_has(queue_log(&t, "q.fifo"), "0 m n"));
+    trio_free(&t);
+}
