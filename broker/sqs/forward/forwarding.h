@@ -13,9 +13,8 @@
 #include "broker/sqs/forward/name_values.h"
 #include "broker/sqs/forward/sns_filter.h"
 
-#define SUBSCRIPTION_TOPIC_ARN         "weir.topic.arn"
-#define SUBSCRIPTION_BASE_URL          "weir.base.url"
-#define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue" /* from RedrivePolicy */
+#define SUBSCRIPTION_TOPIC_ARN "weir.topic.arn"
+#define SUBSCRIPTION_BASE_URL  "weir.base.url"
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"
