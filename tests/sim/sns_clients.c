@@ -36,6 +36,7 @@ enum {
     BATCH_MAX = 10,
     PUBLISH_BATCH_MAX = 4,
     LAST_MESSAGES = 100, /* numbers that are kept for sns_clients_finish() */
+    BRIEF_MESSAGES_MAX = 6,
     MOVES = 2,
     TEXT_BYTES = 2048,
     ARENA_BYTES = 4 << 20,
@@ -78,6 +79,7 @@ struct sns_clients {
     struct client clients[CLIENTS];
     bool is_sending_letters, is_set_up, is_finishing, is_stopping;
     bool may_have_late_letters; /* a send was repeated, so its first attempt may still arrive */
+    int brief_messages_left; /* until the subscriber changes its filter; its queue has no consumer meanwhile */
     char pending[TEXT_BYTES];
 };
 
@@ -195,6 +197,10 @@ static void receive(struct client *c)
                         : arena_format(&c->all->arena, "\"Entries\":[%s]", c->text);
     bool deletes = c->text[0] != 0;
 
+    if (c->role == SNS_MODEL_BRIEF && c->all->brief_messages_left > 0) {
+        c->wake_us = now_us(c) + RETRY_US;
+        return;
+    }
     c->text[0] = 0;
     request(c, deletes ? "DeleteMessageBatch" : "ReceiveMessage",
             arena_format(&c->all->arena, "{\"QueueUrl\":\"%s\",%.*s}", queue_names[c->role],
@@ -269,7 +275,7 @@ static void publish_in_order(struct client *c)
     request(c, NULL, form, published_in_order);
 }
 
-/* ---- the subscriber: subscribes, publishes at once, and unsubscribes when its message has arrived ---- */
+/* ---- the subscriber: subscribes, publishes at once, changes its filter, and unsubscribes when its messages have arrived ---- */
 
 static void subscribe(struct client *c);
 
@@ -308,7 +314,7 @@ static void change_filter(struct client *c)
 static void published_while_subscribed(struct client *c)
 {
     sns_model_published(&c->all->model, c->number, true);
-    c->next = c->number % 2 == 0 ? change_filter : unsubscribe;
+    c->next = --c->all->brief_messages_left == 0 ? change_filter : c->next;
 }
 
 static void publish_while_subscribed(struct client *c)
@@ -328,6 +334,7 @@ static void subscribed(struct client *c)
     struct bytes rest = bytes_slice(body, (size_t)(arn - body.at), body.len);
 
     keep_text(c, bytes_slice(rest, 0, (size_t)bytes_find(rest, '<')));
+    c->all->brief_messages_left = 1 + draw(c, BRIEF_MESSAGES_MAX);
     c->next = publish_while_subscribed;
 }
 
