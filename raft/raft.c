@@ -169,6 +169,16 @@ static void halt(struct raft *r)
     r->pending = 1u << PENDING_ROLE;
 }
 
+static void campaign_above(struct raft *r, uint32_t term)
+{
+    if (term > r->term) {
+        raft_become_follower(r, term, 0);
+        raft_election_reset(r);
+    } else if (r->role != RAFT_LEADER && raft_promotable(r)) {
+        raft_campaign(r, false);
+    }
+}
+
 static void event(struct raft *r, const struct raft_in *in)
 {
     switch (in->kind) {
@@ -209,9 +219,7 @@ static void event(struct raft *r, const struct raft_in *in)
         raft_barrier(r);
         break;
     case RAFT_IN_CAMPAIGN:
-        if (r->role != RAFT_LEADER && raft_promotable(r)) {
-            raft_campaign(r, false);
-        }
+        campaign_above(r, in->campaign.term);
         break;
     case RAFT_IN_PEER:
         peer_heard(r, in->peer.replica_id, in->peer.alive);

@@ -372,6 +372,10 @@ struct raft_in {
             uint32_t within_ms; /* or it stays here; 0: an election time-out */
         } transfer;
         struct {
+            uint32_t
+                term; /* if higher, it is adopted, and the election timeout starts again; usually 0 */
+        } campaign;
+        struct {
             uint64_t ticket; /* of the asker, from 1, growing: an answer holds for all up to it */
         } barrier;
         struct {

@@ -7,6 +7,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/topic_plan.h"
+#include "broker/image/remote_folders.h"
 #include "broker/image/restored_topics.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_encode.h"
@@ -69,7 +70,11 @@ static void put_topic(struct metadata *m, const struct apply_restore_request *in
                                                        .generation = restored->generation,
                                                        .topic_name = topic->name,
                                                        .folder_id = in->folder_id,
-                                                       .owner_id = in->owner_id});
+                                                       .owner_id = in->owner_id,
+                                                       .access = in->is_read_only
+                                                                     ? REMOTE_FOLDER_READ_ONLY
+                                                                     : REMOTE_FOLDER_OWNED,
+                                                       .history = in->history});
     metadata_put_record(m, &restored_topic_record_message, restored);
     metadata_put_producer_id_floor(m, in->next_producer_id);
     metadata_skip_schema_ids(m);
@@ -141,11 +146,18 @@ static void decide(struct metadata *m, struct metadata_change *change)
 {
     struct application *a = CONTAINER_OF(change, struct application, change);
 
-    if (!image_allows(metadata_draft(m), FEATURE_LEVEL_3)) {
+    if (!image_allows(metadata_draft(m), a->in->is_read_only || a->in->completed_kinds != 0
+                                             ? FEATURE_LEVEL_5
+                                             : FEATURE_LEVEL_3)) {
         refuse(a, KAFKA_UNSUPPORTED_VERSION,
                BYTES("Nothing can be restored yet: " FEATURE_LEVEL_ADVICE "."));
     } else if (a->in->topic_name.len > 0) {
         decide_topic(m, a);
+    } else if (a->in->completed_kinds != 0) {
+        metadata_put_record(m, &restored_snapshot_record_message,
+                            &(struct restored_snapshot_record){.source = a->in->source,
+                                                               .written_ms = a->in->snapshot_ms,
+                                                               .kinds = a->in->completed_kinds});
     } else {
         decide_records(m, a);
     }

@@ -33,6 +33,9 @@ static struct bytes state_of(const struct partition *p, const struct tiering_sta
     if (!s->is_loaded) {
         return BYTES("loading");
     }
+    if (s->is_read_only) {
+        return BYTES("read-only");
+    }
     return p->settings.remote.is_paused ? BYTES("paused") : BYTES("active");
 }
 

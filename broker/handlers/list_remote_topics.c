@@ -68,7 +68,6 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
     const struct folder_reader *r = &l->reader;
     struct bucket_task *t = &l->reader.clusters.task;
     const struct remote_folder_record *own = own_folder(l);
-    char own_text[REMOTE_OWNER_BYTES + 1];
     const struct restored_topic_record *restored =
         image_restored_topic(l->rq->image, r->folder.topic_id);
     struct folder_user user = other_clusters_user(
@@ -81,8 +80,11 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
         .partition_count = r->has_manifest ? r->manifest.partition_count : -1,
         .updated_ms = r->has_manifest ? r->manifest.revision : -1};
 
-    if (own != NULL && r->owner.at != NULL &&
-        !bytes_equal(r->owner, remote_owner_text(own->owner_id, own_text))) {
+    if (own != NULL && !remote_folder_is_owned(l->rq->image, own)) {
+        out.state = BYTES("read-only");
+        out.cluster = restored != NULL ? restored->source : out.cluster;
+    } else if (own != NULL && r->owner.at != NULL &&
+               !cluster_is_owner(l->rq->image, own->owner_id, r->owner)) {
         out.state = BYTES("taken");
     } else if (own != NULL) {
         out.state = restored != NULL ? BYTES("restored") : BYTES("local");
@@ -98,10 +100,13 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
 }
 
 static void manifest_read(struct bucket_task *t);
+static void read_next(struct listing *l);
 
 static void owner_read(struct bucket_task *t)
 {
-    if (t->err == OK) {
+    if (t->err == OK && bytes_equal(folder_reader_of(t)->owner, REMOTE_OWNER_NOBODY)) {
+        read_next(listing_of(t));
+    } else if (t->err == OK) {
         folder_reader_read(folder_reader_of(t), 0, false, manifest_read);
     } else {
         respond(t);
@@ -168,6 +173,7 @@ static void clusters_read(struct bucket_task *t)
         l->out->clusters.at[i] = (struct list_remote_topics_response_cluster){
             .name = all->at[i].name,
             .heartbeat_ms = all->at[i].has_heartbeat ? all->at[i].heartbeat.written_ms : -1,
+            .watch_ms = other_cluster_watch_ms(&all->at[i]),
             .alive_ms = other_cluster_alive_ms(&all->at[i], t->core->wall_ms)};
     }
     l->out->topics.at = list_remote_topics_response_topics_new(&t->arena, PAGE_TOPICS).at;

@@ -24,8 +24,10 @@ struct snapshot_restore {
     struct restore_remote_snapshot_response *out;
     uint32_t entry_at; /* counts down */
     bool is_second_read;
-    struct bytes rest;    /* the records that are still to be sent */
-    struct arena scratch; /* for one record, or one call */
+    bool is_recorded;
+    int32_t earlier_kinds; /* bits of the kinds that an earlier restore has completed */
+    struct bytes rest;     /* the records that are still to be sent */
+    struct arena scratch;  /* for one record, or one call */
     struct apply_restore_response applied;
 };
 
@@ -58,6 +60,42 @@ static bool is_skipped(const struct snapshot_restore *s, const struct backup_rec
     return r->kind == BACKUP_ACLS && s->in->skips_acls;
 }
 
+/* What is missing of these kinds was deleted on purpose. A newer snapshot may add schemas and settings, but no rights. */
+static int32_t earlier_kinds(const struct snapshot_restore *s)
+{
+    const struct restored_snapshot_record *r =
+        image_record_find(s->rq->image, RECORDS_RESTORED_FROM,
+                          &(struct restored_snapshot_record){.source = s->in->cluster});
+
+    return r == NULL                             ? 0
+           : r->written_ms == s->out->written_ms ? r->kinds
+                                                 : r->kinds & 1 << BACKUP_ACLS;
+}
+
+static bool is_left_out(const struct snapshot_restore *s, int kind)
+{
+    return !s->in->repeats && (s->earlier_kinds & 1 << kind) != 0;
+}
+
+/* Fills the last request, which records the kinds that are complete. Returns false if none is needed. */
+static bool describe_completion(struct snapshot_restore *s, struct apply_restore_request *in)
+{
+    if (s->is_recorded || s->in->validate_only || !image_allows(s->rq->image, FEATURE_LEVEL_5)) {
+        return false;
+    }
+    s->is_recorded = true;
+    in->source = s->in->cluster;
+    in->snapshot_ms = s->out->written_ms;
+    in->completed_kinds = s->earlier_kinds;
+    for (int kind = 0; kind < s->out->kinds.len; kind++) {
+        if (s->out->kinds.at[kind].refusal.at == NULL &&
+            !(kind == BACKUP_ACLS && s->in->skips_acls)) {
+            in->completed_kinds |= 1 << kind;
+        }
+    }
+    return in->completed_kinds != s->earlier_kinds;
+}
+
 /* Sends a run of records, and skips the kinds that were refused. */
 static void send_chunk(struct bucket_task *t)
 {
@@ -79,14 +117,15 @@ static void send_chunk(struct bucket_task *t)
             respond(t);
             return;
         }
-        if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r)) {
+        if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r) &&
+            !is_left_out(s, r.kind)) {
             in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
                                         in.records.len + r.encoded.len};
         } else if (in.records.len > 0) {
             break;
         }
     }
-    if (in.records.len == 0) {
+    if (in.records.len == 0 && !describe_completion(s, &in)) {
         respond(t);
     } else {
         bucket_task_call(
@@ -209,6 +248,16 @@ static enum err read_metadata(struct snapshot_restore *s)
     }
     if (s->out->kinds.at[BACKUP_ACLS].added > 0) {
         TRY(check_acls(s, backup.records));
+    }
+    s->earlier_kinds = earlier_kinds(s);
+    for (int i = 0; i < BACKUP_KIND_COUNT; i++) {
+        struct restore_remote_snapshot_response_kind *kind = &s->out->kinds.at[i];
+
+        if (is_left_out(s, i)) {
+            kind->left_out = kind->added;
+            kind->added = 0;
+            kind->refusal = BYTES_NULL;
+        }
     }
     s->rest = s->in->validate_only ? BYTES("") : backup.records;
     return OK;

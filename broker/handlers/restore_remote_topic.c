@@ -20,6 +20,7 @@ struct restore {
     struct restore_remote_topic_response *out;
     struct topic_draft draft;
     int32_t partition;
+    bool has_history; /* the one that the request names */
     struct remote_key key;
     char owner[REMOTE_OWNER_BYTES + 1];
     struct apply_restore_response applied;
@@ -88,7 +89,11 @@ static void validated(struct bucket_task *t)
         created(t);
         return;
     }
-    r->draft.request.owner_id = cluster_owner_id(r->rq->image);
+    if (r->in->is_read_only) {
+        apply(t, false, created);
+        return;
+    }
+    r->draft.request.owner_id = cluster_owner_id(r->rq->image, &t->arena);
     remote_owner_key(&r->reader.folder, &r->key);
     bucket_task_put(t, remote_key_view(&r->key),
                     remote_owner_text(r->draft.request.owner_id, r->owner), owner_written);
@@ -113,6 +118,17 @@ static bool do_without_manifest(struct restore *r)
     return true;
 }
 
+/* Clocks are compared only for a client that has not watched the heartbeat. */
+static bool may_be_running(const struct restore *r, const struct other_cluster *cluster)
+{
+    if (r->in->ignores_heartbeat || r->in->is_read_only || cluster == NULL) {
+        return false;
+    }
+    return r->in->stopped_heartbeat_ms != 0
+               ? cluster->heartbeat.written_ms != r->in->stopped_heartbeat_ms
+               : other_cluster_alive_ms(cluster, r->rq->core->wall_ms) > 0;
+}
+
 static void folder_read(struct bucket_task *t)
 {
     struct restore *r = restore_of(t);
@@ -123,15 +139,23 @@ static void folder_read(struct bucket_task *t)
     if (has_failed(t, OK)) {
         return;
     }
-    if (user.has_deleted || folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
+    if (r->in->history != 0 && !r->has_history) {
+        respond(r, KAFKA_INVALID_REQUEST,
+                BYTES("No partition of the topic has this history. Copy its id from 'weir cluster "
+                      "health'."));
+        return;
+    }
+    if (user.has_deleted || bytes_equal(r->reader.owner, REMOTE_OWNER_NOBODY) ||
+        folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
         respond(r, KAFKA_POLICY_VIOLATION,
                 BYTES("The topic was deleted, or its tiering was disabled."));
         return;
     }
-    if (!r->in->ignores_heartbeat && other_cluster_alive_ms(user.cluster, t->core->wall_ms) > 0) {
+    if (may_be_running(r, user.cluster)) {
         respond(r, KAFKA_POLICY_VIOLATION,
                 arena_format(&t->arena,
-                             "The cluster %.*s is running and uses this topic. Stop it first.",
+                             "The cluster %.*s is running and uses this topic. Stop it first, or "
+                             "use --read-only.",
                              BYTES_ARG(user.cluster->name)));
         return;
     }
@@ -150,6 +174,8 @@ static void folder_read(struct bucket_task *t)
     d->request.topic_id = r->reader.folder.topic_id;
     d->request.folder_id = r->reader.folder.folder_id;
     d->request.records = BYTES("");
+    d->request.is_read_only = r->in->is_read_only;
+    d->request.history = r->in->history;
     r->out->notes = d->notes;
     apply(t, true, validated);
 }
@@ -161,6 +187,8 @@ static void partition_read(struct bucket_task *t)
     if (has_failed(t, t->err != OK ? OK : topic_draft_add(&r->draft, &r->reader, r->partition))) {
         return;
     }
+    r->has_history |=
+        r->reader.has_manifest && r->reader.manifest.range.history == r->reader.history;
     if (request_abandoned(r->rq)) {
         bucket_task_respond(t);
     } else if (++r->partition < r->draft.partitions.len) {
@@ -229,6 +257,7 @@ void handle_restore_remote_topic(struct request *rq, const struct restore_remote
     r->in = in;
     r->out = out;
     folder_reader_serve(&r->reader, rq);
+    r->reader.history = (uint32_t)in->history;
     r->draft.arena = &r->reader.clusters.task.arena;
     if (!folder_reader_select(&r->reader, in->folder)) {
         respond(r, KAFKA_INVALID_REQUEST, BYTES("This is not the name of a topic's folder."));
@@ -241,10 +270,26 @@ void handle_restore_remote_topic(struct request *rq, const struct restore_remote
     if (!image_allows(rq->image, FEATURE_LEVEL_3)) {
         respond(r, KAFKA_UNSUPPORTED_VERSION,
                 BYTES("Topics cannot be restored yet: " FEATURE_LEVEL_ADVICE "."));
+    } else if (in->is_read_only && !image_allows(rq->image, FEATURE_LEVEL_5)) {
+        respond(r, KAFKA_UNSUPPORTED_VERSION,
+                BYTES("Topics cannot be restored read-only yet: " FEATURE_LEVEL_ADVICE "."));
+    } else if (in->history != 0 && !in->is_read_only) {
+        respond(r, KAFKA_INVALID_REQUEST, BYTES("Another history can only be restored read-only."));
+    } else if (own != NULL && !in->is_read_only && !remote_folder_is_owned(rq->image, own)) {
+        respond(r, KAFKA_TOPIC_ALREADY_EXISTS,
+                BYTES("This cluster has the topic already, but only reads its objects. Delete it "
+                      "here and restore it again, or keep it with 'weir remote reclaim'."));
+    } else if (own != NULL && in->is_read_only &&
+               (remote_folder_is_owned(rq->image, own) || own->history != in->history)) {
+        respond(r, KAFKA_TOPIC_ALREADY_EXISTS,
+                BYTES("This cluster has the topic already, as its owner or with another history. "
+                      "Use another cluster."));
     } else if (record != NULL && own != NULL && own->folder_id == r->reader.folder.folder_id) {
         describe_restored(r, record);
     } else if (access_checked_topic_id(rq->image, r->reader.folder.topic_id) != NULL) {
-        respond(r, KAFKA_TOPIC_ALREADY_EXISTS, BYTES("This cluster has the topic already."));
+        respond(r, KAFKA_TOPIC_ALREADY_EXISTS,
+                BYTES("This cluster has the topic already. If another cluster has taken its "
+                      "objects, run 'weir remote reclaim'."));
     } else {
         other_clusters_read(&r->reader.clusters, clusters_read);
     }

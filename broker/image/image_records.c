@@ -77,6 +77,13 @@ static int restored_topic_compare(const struct image_block *b, const void *key)
     return uuid_compare(x->topic_id, y->topic_id);
 }
 
+static int restored_from_compare(const struct image_block *b, const void *key)
+{
+    const struct restored_snapshot_record *x = record_of(b), *y = key;
+
+    return bytes_compare(x->source, y->source);
+}
+
 static int remote_folder_compare(const struct image_block *b, const void *key)
 {
     const struct remote_folder_record *x = record_of(b), *y = key;
@@ -153,6 +160,8 @@ static const struct {
     [RECORDS_REMOTE_FOLDER] = {&remote_folder_record_message, {record_of, remote_folder_compare}},
     [RECORDS_RESTORED_TOPIC] = {&restored_topic_record_message,
                                 {record_of, restored_topic_compare}},
+    [RECORDS_RESTORED_FROM] = {&restored_snapshot_record_message,
+                               {record_of, restored_from_compare}},
     [RECORDS_AUDIT] = {&audit_record_message, {record_of, audit_compare}},
     [RECORDS_LINK] = {&link_record_message, {record_of, link_compare}},
     [RECORDS_MIRROR] = {&mirror_record_message, {record_of, mirror_compare}},

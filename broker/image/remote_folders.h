@@ -26,3 +26,29 @@ static inline const struct remote_folder_record *remote_folder_of(const struct i
 
     return r == NULL || r->deleted ? NULL : r;
 }
+
+enum remote_folder_access {
+    REMOTE_FOLDER_OWNED,     /* unless its owner file names another cluster */
+    REMOTE_FOLDER_READ_ONLY, /* after a read-only restore or a fork */
+    REMOTE_FOLDER_OF_COPY,   /* read-only too: another running cluster had this one's identity */
+};
+
+/* False if this cluster must neither write nor delete in the folder. */
+static inline bool remote_folder_is_owned(const struct image *image,
+                                          const struct remote_folder_record *folder)
+{
+    (void)image;
+    return folder->access == REMOTE_FOLDER_OWNED;
+}
+
+/* Of all folders, also the deleted ones, except those that are REMOTE_FOLDER_READ_ONLY. */
+struct remote_folders_summary {
+    int32_t owned_count;
+    int32_t reclaim_term; /* the highest */
+    int64_t store_id;     /* 0: no store is confirmed */
+    bool lacks_store_id;  /* some owned folder does */
+    bool is_copy;         /* none is owned, and some are REMOTE_FOLDER_OF_COPY */
+};
+
+/* Takes time in proportion to the number of folders. */
+struct remote_folders_summary remote_folders_summarize(const struct image *image);

@@ -480,6 +480,12 @@ static enum err apply_restored_topic(struct metadata_applier *a, const void *rec
     return OK;
 }
 
+static enum err apply_restored_snapshot(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_RESTORED_FROM, record);
+    return OK;
+}
+
 static enum err apply_remote_folder_removal(struct metadata_applier *a, const void *record)
 {
     const struct remove_remote_folder_record *r = record;
@@ -623,6 +629,7 @@ static const struct metadata_kind {
      metadata_state_remote_folders},
     {&remove_remote_folder_record_message, FEATURE_LEVEL_3, apply_remote_folder_removal, NULL},
     {&restored_topic_record_message, FEATURE_LEVEL_3, apply_restored_topic, NULL},
+    {&restored_snapshot_record_message, FEATURE_LEVEL_5, apply_restored_snapshot, NULL},
     {&audit_record_message, FEATURE_LEVEL_2, apply_audit, metadata_state_audit},
     {&remove_audit_record_message, FEATURE_LEVEL_2, apply_audit_removal, NULL},
     {&schema_record_message, FEATURE_LEVEL_2, apply_schema, metadata_state_schemas},

@@ -112,6 +112,7 @@ void metadata_state_remote_folders(struct snapshot_output *out)
 {
     add_set(out, RECORDS_REMOTE_FOLDER);
     add_set(out, RECORDS_RESTORED_TOPIC);
+    add_set(out, RECORDS_RESTORED_FROM);
 }
 
 void metadata_state_audit(struct snapshot_output *out)

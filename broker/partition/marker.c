@@ -91,7 +91,7 @@ static void at_owner(struct partition_op *op, struct partition *p)
     struct marker *m = CONTAINER_OF(op, struct marker, op);
 
     if (p != NULL && p->replica.role.serving && mirror_access(p) != MIRROR_WRITABLE) {
-        finish(m, answer_of_mirror(p, m));
+        finish(m, p->holds_writes ? KAFKA_NOT_LEADER_OR_FOLLOWER : answer_of_mirror(p, m));
         return;
     }
     enum kafka_error error = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : refusal(p, m);

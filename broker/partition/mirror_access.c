@@ -39,7 +39,7 @@ enum mirror_access mirror_access(const struct partition *p)
     const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
     const struct mirror_entry log = plog_mirror(p->log, NULL);
 
-    if (restored_start_due(p) != 0) {
+    if (p->holds_writes || restored_start_due(p) != 0) {
         return MIRROR_WRITABLE_SOON;
     }
     if (log.mode == MIRROR_LOG_NEVER && record == NULL) {

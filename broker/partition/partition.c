@@ -32,6 +32,7 @@
 #include "broker/partition/traffic.h"
 #include "broker/partition/trim.h"
 #include "broker/replica/replica_id.h"
+#include "broker/replica/replica_takeover.h"
 #include "raft/raft.h"
 
 enum { RETRY_US = 1000 * 1000, RECORD_BYTES_MAX = 1 << 20 };
@@ -364,6 +365,27 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
     return OK;
 }
 
+static void set_own_epoch(struct partition *p, const struct image_topic *topic, int32_t epoch)
+{
+    p->replica.role.epoch = epoch;
+    tell_leader(p, topic);
+    tell_of_one(p);
+    fetches_wake(p);
+    observers_role_changed(p);
+}
+
+void partition_raise_epoch(struct partition *p, int32_t epoch)
+{
+    const struct image_topic *topic = image_topic_by_id(p->core->image, p->key.topic_id);
+
+    ASSERT(epoch > p->replica.role.epoch);
+    if (replica_is_replicated(&p->replica)) {
+        replica_raise_term(&p->replica, (uint32_t)epoch);
+    } else if (topic != NULL) {
+        set_own_epoch(p, topic, epoch);
+    }
+}
+
 static void change(struct partition *p, const struct image_topic *topic)
 {
     int32_t epoch = epoch_of(p->core, topic, p->key.partition);
@@ -376,11 +398,7 @@ static void change(struct partition *p, const struct image_topic *topic)
     throttle_follow(p, topic);
     reassignment_apply_follow(p, &topic->partitions[p->key.partition]);
     if (!replica_is_replicated(&p->replica) && p->replica.role.epoch < epoch) {
-        p->replica.role.epoch = epoch;
-        tell_leader(p, topic);
-        tell_of_one(p);
-        fetches_wake(p);
-        observers_role_changed(p);
+        set_own_epoch(p, topic, epoch);
     }
     tell_configured(p);
     observers_settings_changed(p);

@@ -53,11 +53,12 @@ struct partition {
     struct list write_waiting; /* struct append: the same for what this node has written */
     struct list
         room_waiting; /* struct append: not in the log yet, for lack of memory or of a leader; in order */
-    struct list fetch_waiting;    /* struct fetch_part */
-    struct list trims_waiting;    /* struct trim */
-    struct list markers_waiting;  /* struct marker */
-    struct list remote_waits;     /* struct remote_wait: for the remote log to become known */
-    int64_t known_log_start;      /* broker/partition/remote_log.h: when it was last known */
+    struct list fetch_waiting;   /* struct fetch_part */
+    struct list trims_waiting;   /* struct trim */
+    struct list markers_waiting; /* struct marker */
+    struct list remote_waits;    /* struct remote_wait: for the remote log to become known */
+    int64_t known_log_start;     /* broker/partition/remote_log.h: when it was last known */
+    bool holds_writes; /* the object store may have later offsets: broker/tiering/write_gate.c */
     int64_t shown_high_watermark; /* the highest that a fetch has seen */
     struct list_link retention_link, producers_link, compaction_link,
         in_sync_link; /* broker/partition/maintenance.h */
@@ -134,6 +135,9 @@ bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *foun
 
 /* `bytes` were appended. */
 void partition_appended(struct partition *p, size_t bytes);
+/* On the leader: makes all later records have at least this leader epoch, which is above the current one. The role changes, perhaps
+ * inside the call, and a replicated partition holds an election. */
+void partition_raise_epoch(struct partition *p, int32_t epoch);
 /* Keeps the partition in memory until partition_leave(), which may free it. */
 void partition_enter(struct partition *p);
 void partition_leave(struct partition *p);

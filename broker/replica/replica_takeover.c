@@ -192,3 +192,8 @@ bool raft_group_disk_hangs(struct raft_group *g)
              "topic=%s partition=%d", plog_topic(g->log), g->config.key.partition);
     return true;
 }
+
+void replica_raise_term(struct replica *r, uint32_t term)
+{
+    raft_group_step(r->group, &(struct raft_in){.kind = RAFT_IN_CAMPAIGN, .campaign.term = term});
+}

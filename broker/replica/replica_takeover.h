@@ -86,3 +86,6 @@ enum { REPLICA_STATE_BYTES_MAX = 37 + 2 * PARTITION_REPLICA_COUNT_MAX * sizeof(u
 size_t replica_state_write(const struct replica_state *s, uint8_t out[REPLICA_STATE_BYTES_MAX]);
 /* Decodes a state that another node has sent. On ERR_MALFORMED, *out describes an unreachable replica. */
 enum err replica_state_read(struct bytes in, struct replica_state *out);
+
+/* Makes a replica of a replicated log adopt this term, unless it has reached it, and campaign. */
+void replica_raise_term(struct replica *r, uint32_t term);

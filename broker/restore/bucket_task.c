@@ -249,3 +249,16 @@ void bucket_task_call(struct bucket_task *t, int32_t node, struct broker_call ca
         broker_call_start(t->core, node, &t->call);
     }
 }
+
+static void woken(struct timer *timer)
+{
+    finish(CONTAINER_OF(timer, struct bucket_task, timer), OK, "");
+}
+
+void bucket_task_sleep(struct bucket_task *t, uint64_t us, bucket_step *then)
+{
+    if (may_start(t, then)) {
+        t->timer.fire = woken;
+        core_timer(t->core, &t->timer, us);
+    }
+}

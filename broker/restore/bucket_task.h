@@ -62,6 +62,7 @@ void bucket_task_list(struct bucket_task *t, struct bytes folder, bucket_step *t
 /* The same from the key `after` on, without keeping the entries. */
 void bucket_task_scan(struct bucket_task *t, struct bytes folder, struct bytes after,
                       bucket_visit *visit, bucket_step *then);
+void bucket_task_sleep(struct bucket_task *t, uint64_t us, bucket_step *then);
 /* Uses the api, in and out of `call`, and its arena if it has one. */
 void bucket_task_call(struct bucket_task *t, int32_t node, struct broker_call call,
                       bucket_step *then);

@@ -1,6 +1,6 @@
 /* broker/restore/cluster_backup.c: two independent cycles, so that a slow snapshot never delays a heartbeat.
  *
- *     heartbeat    put
+ *     heartbeat    on every node: read it and check the claim (store_claim.h); on the writer: put
  *     snapshot     for each series: encode, and if the content has changed, put, list, and delete the older generations
  *
  * When the last tiered topic is gone, the snapshot cycle empties the cluster's folder. No step needs fencing: a deposed writer can only
@@ -10,15 +10,19 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
 #include "broker/image/image_records.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
+#include "broker/image/remote_folders.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/restore/backup_records.h"
 #include "broker/restore/cluster_files.h"
+#include "broker/restore/folder_release.h"
 #include "broker/restore/offsets_collector.h"
+#include "broker/restore/store_claim.h"
 
 #include <stdio.h>
 
@@ -28,6 +32,8 @@ enum {
     METADATA_MS = 5000,
     METADATA_BYTES_PER_MS = 1000, /* a large registry is encoded and written less often */
     WRITER_CHECK_MS = 2000,
+    EAGER_US =
+        10 * 1000 * 1000, /* for so long a node without access reads the heartbeat more often */
     RETRY_MS = 5000
 };
 
@@ -41,7 +47,9 @@ struct cycle {
 struct cluster_backup {
     struct core *core;
     struct cycle heartbeat, snapshot;
-    struct bucket_task heartbeat_task;
+    struct store_claim claim;     /* its task serves the heartbeat cycle */
+    uint64_t read_us, written_us; /* of the heartbeat; 0: that is due */
+    struct folder_release release;
     struct offsets_collector collector; /* its task serves the whole snapshot cycle */
 
     const struct image *image; /* of the running snapshot */
@@ -56,7 +64,7 @@ struct cluster_backup {
 
 static bool has_folders(const struct image *image)
 {
-    return image_record_count(image, RECORDS_REMOTE_FOLDER) > 0;
+    return remote_folders_summarize(image).owned_count > 0;
 }
 
 static bool is_writer(const struct core *c)
@@ -81,9 +89,8 @@ static void schedule(struct cluster_backup *b, struct cycle *cycle, int64_t ms)
 }
 
 static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket_task *t,
-                    enum config_key interval)
+                    int64_t ms)
 {
-    int64_t ms = config_i64(b->core->config, interval);
     bool has_failed = t->err != OK;
 
     if (has_failed && cycle->failure[0] == '\0') {
@@ -93,7 +100,8 @@ static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket
     (void)snprintf(cycle->failure, sizeof(cycle->failure), "%s", has_failed ? t->why : "");
     bucket_task_clear(t);
     cycle->is_running = false;
-    if (has_failed || !is_writer(b->core)) { /* a change of leader does not change the image */
+    if (has_failed || !is_writer(b->core) ||
+        store_access(b->core) != STORE_GRANTED) { /* a change of leader does not change the image */
         ms = MIN(ms, has_failed ? RETRY_MS : WRITER_CHECK_MS);
     }
     if (has_failed || cycle->is_outdated || has_folders(b->core->image)) {
@@ -104,23 +112,49 @@ static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket
 
 /* ---- the heartbeat ---- */
 
-static void heartbeat_written(struct bucket_task *t)
+static int64_t until_due_ms(const struct cluster_backup *b, uint64_t last_us)
 {
-    struct cluster_backup *b = t->core->cluster_backup;
+    int64_t ms = config_i64(b->core->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
 
-    end_run(b, &b->heartbeat, t, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
+    return last_us == 0 ? 0 : MAX(ms - (int64_t)((b->core->now_us - last_us) / US_PER_MS), 0);
 }
 
-static void write_heartbeat(struct timer *timer)
+static void end_heartbeat(struct bucket_task *t)
 {
-    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
-    struct bucket_task *t = &b->heartbeat_task;
-    struct core *c = b->core;
+    struct cluster_backup *b = t->core->cluster_backup;
+    int64_t ms = until_due_ms(b, b->core->now_us), due_ms = until_due_ms(b, b->written_us);
+
+    if (t->err != OK) {
+        b->read_us = b->written_us = 0;
+    }
+    if (store_access(b->core) != STORE_GRANTED &&
+        (b->claim.waiting_us == 0 || b->core->now_us - b->claim.waiting_us < EAGER_US)) {
+        ms = MIN(ms, SOON_MS);
+    }
+    end_run(b, &b->heartbeat, t, MIN(due_ms > 0 ? MIN(ms, due_ms) : ms, WRITER_CHECK_MS));
+}
+
+/* Access is granted only when the heartbeat has been read back. */
+static void heartbeat_written(struct bucket_task *t)
+{
+    if (t->err == OK && store_access(t->core) != STORE_GRANTED &&
+        !registration_is_awaited(t->core)) {
+        store_claim_check(&t->core->cluster_backup->claim, true, end_heartbeat);
+    } else {
+        end_heartbeat(t);
+    }
+}
+
+static void write_heartbeat(struct bucket_task *t)
+{
+    struct core *c = t->core;
+    struct cluster_backup *b = c->cluster_backup;
     struct config_view view = config_view_of(c->config, c->image);
     struct topic_settings defaults;
 
-    if (!is_writer(c) || !has_folders(c->image)) {
-        heartbeat_written(t);
+    if (!b->claim.may_write || !b->claim.is_writer || !has_folders(c->image) ||
+        (b->claim.is_current && until_due_ms(b, b->written_us) > 0)) {
+        end_heartbeat(t);
         return;
     }
     topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &defaults);
@@ -131,20 +165,53 @@ static void write_heartbeat(struct timer *timer)
         .next_producer_id = metadata_producer_id_end(c->metadata),
         .retention_ms = defaults.retention_ms,
         .retention_bytes = defaults.retention_bytes,
-        .folders = cluster_heartbeat_folders_new(
-            &t->arena, image_record_count(c->image, RECORDS_REMOTE_FOLDER))};
+        .folders = cluster_heartbeat_folders_new(&t->arena,
+                                                 remote_folders_summarize(c->image).owned_count)};
 
-    for (int32_t i = 0; i < h.folders.len; i++) {
+    for (int32_t i = 0, count = 0; count < h.folders.len; i++) {
         const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
 
-        h.folders.at[i] = (struct cluster_heartbeat_folder){
-            .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
+        if (remote_folder_is_owned(c->image, r)) {
+            h.folders.at[count++] = (struct cluster_heartbeat_folder){
+                .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
+        }
     }
-    b->heartbeat.is_running = true;
+    store_claim_sign(&b->claim, &h);
+    b->written_us = c->now_us;
     b->is_folder_empty = false;
     bucket_task_put(t, cluster_heartbeat_key(&t->arena, cluster_own_name(c->image, &t->arena)),
                     cluster_file_write(&t->arena, &cluster_heartbeat_message, &h),
                     heartbeat_written);
+}
+
+static void check_heartbeat(struct timer *timer)
+{
+    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
+    struct core *c = b->core;
+    bool is_granted = store_access(c) == STORE_GRANTED;
+
+    if (is_granted) {
+        folder_release_poll(&b->release);
+    }
+    if (!has_folders(c->image) || registration_is_awaited(c) ||
+        (is_granted && until_due_ms(b, is_writer(c) ? b->written_us : b->read_us) > 0)) {
+        end_heartbeat(&b->claim.task);
+        return;
+    }
+    b->heartbeat.is_running = true;
+    b->read_us = c->now_us;
+    store_claim_check(&b->claim, is_writer(c), write_heartbeat);
+}
+
+static bool has_other_processes(const struct image *old, const struct image *now)
+{
+    bool differs = image_broker_count(old) != image_broker_count(now);
+
+    for (int32_t i = 0; !differs && i < image_broker_count(now); i++) {
+        differs =
+            !uuid_equal(image_broker_at(old, i)->incarnation, image_broker_at(now, i)->incarnation);
+    }
+    return differs;
 }
 
 /* ---- snapshots ---- */
@@ -169,7 +236,8 @@ static void end_snapshot(struct bucket_task *t)
     if (t->err != OK) {
         b->is_metadata_current = b->is_folder_empty = false;
     }
-    end_run(b, &b->snapshot, t, CONFIG_WEIR_REMOTE_SNAPSHOT_INTERVAL_MS);
+    end_run(b, &b->snapshot, t,
+            config_i64(b->core->config, CONFIG_WEIR_REMOTE_SNAPSHOT_INTERVAL_MS));
     hurry_if_changed(b);
 }
 
@@ -282,13 +350,15 @@ static void take_snapshot(struct timer *timer)
     struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, snapshot.timer);
     struct bucket_task *t = &b->collector.task;
     struct core *c = b->core;
+    bool may_write = is_writer(c) && store_access(c) == STORE_GRANTED &&
+                     !remote_folders_summarize(c->image).is_copy;
 
-    if (!is_writer(c) ||
+    if (!may_write ||
         !has_folders(c->image)) { /* the next writer, or the deletion below, outdates them */
         memset(b->written_hashes, 0, sizeof(b->written_hashes));
         b->is_metadata_current = false;
     }
-    if (!is_writer(c) || (!has_folders(c->image) && b->is_folder_empty)) {
+    if (!may_write || (!has_folders(c->image) && b->is_folder_empty)) {
         end_snapshot(t);
         return;
     }
@@ -313,8 +383,11 @@ const char *cluster_backup_failure(const struct core *c)
 {
     const struct cluster_backup *b = c->cluster_backup;
 
-    if (b == NULL || (b->heartbeat.failure[0] == '\0' && b->snapshot.failure[0] == '\0')) {
+    if (b == NULL) {
         return NULL;
+    }
+    if (b->heartbeat.failure[0] == '\0' && b->snapshot.failure[0] == '\0') {
+        return has_folders(c->image) ? store_access_failure(store_access(c)) : NULL;
     }
     return b->heartbeat.failure[0] != '\0' ? b->heartbeat.failure : b->snapshot.failure;
 }
@@ -333,8 +406,11 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
 
     b->is_metadata_current =
         b->is_metadata_current && old != NULL && !backup_records_differ(old, c->image);
-    if (has_other_folders) {
+    if (has_other_folders || has_other_processes(old, c->image)) {
+        b->read_us = b->written_us = 0;
         schedule(b, &b->heartbeat, SOON_MS);
+    }
+    if (has_other_folders) {
         schedule(b, &b->snapshot, SOON_MS);
     }
     hurry_if_changed(b);
@@ -352,9 +428,10 @@ enum err cluster_backup_open(struct core *c)
         return fail(ERR_NOMEM, "out of memory for the cluster's backup");
     }
     b->core = c;
-    b->heartbeat.timer.fire = write_heartbeat;
+    b->heartbeat.timer.fire = check_heartbeat;
     b->snapshot.timer.fire = take_snapshot;
-    bucket_task_init(&b->heartbeat_task, c);
+    bucket_task_init(&b->claim.task, c);
+    bucket_task_init(&b->release.clusters.task, c);
     bucket_task_init(&b->collector.task, c);
     c->cluster_backup = b;
     cluster_backup_image_changed(c, NULL);
@@ -368,7 +445,8 @@ void cluster_backup_release(struct core *c)
     if (b != NULL) {
         timer_wheel_cancel(&c->timers, &b->heartbeat.timer);
         timer_wheel_cancel(&c->timers, &b->snapshot.timer);
-        bucket_task_clear(&b->heartbeat_task);
+        bucket_task_clear(&b->claim.task);
+        folder_release_deinit(&b->release);
         offsets_collector_deinit(&b->collector);
         if (b->image != NULL) {
             image_unref(b->image);

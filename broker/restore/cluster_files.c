@@ -11,8 +11,11 @@ enum { MAGIC = 0x57434c55, HEADER_BYTES = 8, CRC_BYTES = 4, TIME_DIGITS = 20 };
 
 static const char *const prefixes[BACKUP_SERIES_COUNT] = {"/metadata-", "/offsets-"};
 
-int64_t cluster_owner_id(const struct image *image)
+int64_t cluster_owner_id(const struct image *image, struct arena *arena)
 {
+    if (image_allows(image, FEATURE_LEVEL_5)) {
+        return cluster_name_id(cluster_own_name(image, arena));
+    }
     const struct uuid id = image_topic_by_name(image, REMOTE_STATE_TOPIC)->id;
 
     return (int64_t)(wire_load_u64(id.at) ^ wire_load_u64(id.at + sizeof(uint64_t)));

@@ -15,11 +15,11 @@
 
 enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_SERIES_COUNT };
 
-/* The id with which this cluster takes over folders. It never changes, so a late write of an owner file is harmless.
- * __remote_log_state must exist. */
-int64_t cluster_owner_id(const struct image *image);
+/* The id with which this cluster takes over folders. It is derived from the cluster, so a late write of an owner file is harmless.
+ * __remote_log_state must exist. Check the arena. */
+int64_t cluster_owner_id(const struct image *image, struct arena *arena);
 
-/* The same id, from a cluster's name. Returns false if Weir does not write such names. */
+/* The id below feature level 5, from a cluster's name. Returns false if Weir does not write such names. */
 bool cluster_owner_id_of(struct bytes name, int64_t *out);
 
 struct bytes cluster_folder(struct arena *arena, struct bytes name);

@@ -124,7 +124,10 @@ static void visit(struct bucket_task *t, const struct object_entry *entry)
         remote_name_parse(bytes_slice(entry->key, r->key.len, entry->key.len));
 
     if (name.kind == REMOTE_NAME_MANIFEST) {
-        r->newest = name.manifest;
+        if (r->history == 0 || r->newest.history != r->history ||
+            name.manifest.history == r->history) {
+            r->newest = name.manifest;
+        }
     } else if (name.kind == REMOTE_NAME_ENTRY &&
                entry->bytes == remote_object_bytes(&name.entry.summary) &&
                buf_add(&r->entries,
@@ -148,7 +151,7 @@ static void listed(struct bucket_task *t)
 static void list(struct folder_reader *r)
 {
     buf_reset(&r->entries);
-    r->newest.revision = 0;
+    r->newest = (struct remote_manifest_name){0};
     remote_partition_folder(&r->folder, r->partition, &r->key);
     r->after = r->key;
     remote_key_add_offset(&r->after, INT64_MAX);

@@ -10,6 +10,8 @@ struct folder_reader {
 
     struct bytes owner; /* the content of the owner file, or null */
 
+    uint32_t history; /* if not 0, a manifest of this history is preferred to newer ones */
+
     /* The results for one partition, valid until the next read. */
     bool has_manifest;
     struct remote_manifest manifest;

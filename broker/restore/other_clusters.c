@@ -7,7 +7,7 @@
 #include "broker/tiering/remote_layout.h"
 
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
-enum { ALIVE_HALF_INTERVALS = 5 };
+enum { ALIVE_HALF_INTERVALS = 5, POLLS = 10 };
 
 static struct other_clusters *clusters_of(struct bucket_task *t)
 {
@@ -26,7 +26,7 @@ static void read_next(struct other_clusters *o)
         struct bytes name =
             bytes_slice(key, CLUSTERS_FOLDER.len, key.len - CLUSTERS_FOLDER.len - 1);
 
-        if (key.at[key.len - 1] == '/' && !bytes_equal(name, own)) {
+        if (key.at[key.len - 1] == '/' && (o->includes_own || !bytes_equal(name, own))) {
             o->at[o->count].name = name;
             bucket_task_get(t, cluster_heartbeat_key(&t->arena, name), heartbeat_read);
             return;
@@ -67,6 +67,8 @@ static void listed(struct bucket_task *t)
 void other_clusters_read(struct other_clusters *o, bucket_step *then)
 {
     o->then = then;
+    o->count = 0;
+    o->entry_at = 0;
     if (object_store_exists(o->task.core->node)) {
         bucket_task_list(&o->task, CLUSTERS_FOLDER, listed);
     } else {
@@ -83,8 +85,67 @@ int64_t other_cluster_alive_ms(const struct other_cluster *cluster, int64_t now_
     }
     int64_t age_ms = now_ms - MAX(MIN(cluster->heartbeat.written_ms, now_ms), 0);
 
-    return MAX((int64_t)cluster->heartbeat.interval_ms * ALIVE_HALF_INTERVALS / 2 - age_ms, 0);
+    return MAX(other_cluster_watch_ms(cluster) - age_ms, 0);
 }
+
+int64_t other_cluster_watch_ms(const struct other_cluster *cluster)
+{
+    return cluster->has_heartbeat
+               ? (int64_t)MAX(cluster->heartbeat.interval_ms, 0) * ALIVE_HALF_INTERVALS / 2
+               : 0;
+}
+
+/* ---- watching ---- */
+
+static void watch_next(struct bucket_task *t);
+
+static void watched_read(struct bucket_task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+    struct other_cluster *c = &o->at[o->entry_at];
+    uint64_t watch_us = (uint64_t)other_cluster_watch_ms(c) * US_PER_MS;
+    struct cluster_heartbeat now;
+
+    if (t->err != OK && t->err != ERR_NOT_FOUND) {
+        o->then(t);
+        return;
+    }
+    c->is_running =
+        t->err == OK &&
+        cluster_file_read(t->content, &t->arena, &cluster_heartbeat_message, &now) == OK &&
+        now.written_ms != c->heartbeat.written_ms;
+    t->err = OK;
+    if (c->is_running || t->core->now_us - o->watched_us >= watch_us) {
+        o->entry_at++;
+        watch_next(t);
+    } else {
+        bucket_task_sleep(t, watch_us / POLLS, watch_next);
+    }
+}
+
+static void watch_next(struct bucket_task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+
+    for (; o->entry_at < (uint32_t)o->count; o->entry_at++) {
+        if (o->at[o->entry_at].is_watched) {
+            bucket_task_get(t, cluster_heartbeat_key(&t->arena, o->at[o->entry_at].name),
+                            watched_read);
+            return;
+        }
+    }
+    o->then(t);
+}
+
+void other_clusters_watch(struct other_clusters *o, bucket_step *then)
+{
+    o->then = then;
+    o->entry_at = 0;
+    o->watched_us = o->task.core->now_us;
+    watch_next(&o->task);
+}
+
+/* ---- folders ---- */
 
 static const struct cluster_heartbeat_folder *find_folder(const struct cluster_heartbeat *h,
                                                           const struct remote_folder_record *folder)
@@ -109,12 +170,22 @@ static const struct cluster_heartbeat_folder *find_folder(const struct cluster_h
     return NULL;
 }
 
+bool other_cluster_uses(const struct other_cluster *cluster,
+                        const struct remote_folder_record *folder)
+{
+    const struct cluster_heartbeat_folder *f =
+        cluster->has_heartbeat ? find_folder(&cluster->heartbeat, folder) : NULL;
+
+    return f != NULL && !f->deleted;
+}
+
 static bool is_owner(const struct other_cluster *c, struct bytes owner)
 {
     char text[REMOTE_OWNER_BYTES + 1];
     int64_t id;
 
-    return cluster_owner_id_of(c->name, &id) && bytes_equal(remote_owner_text(id, text), owner);
+    return bytes_equal(remote_owner_text(cluster_name_id(c->name), text), owner) ||
+           (cluster_owner_id_of(c->name, &id) && bytes_equal(remote_owner_text(id, text), owner));
 }
 
 /* A former owner's heartbeat still names the folder, and marks it as deleted when it deletes its own topic. That mark does not count. */

@@ -1,47 +1,245 @@
-/* broker/tiering/remote_import.c: reads a partition's list of objects from the bucket, when its map may have lost it.
+/* broker/tiering/remote_import.c: reads a partition's list of objects from the bucket, when its map or its log may have less.
  *
  * That takes one listing of the folder, and the newest manifest. A partition that is tiered for the first time cannot be told from
  * one whose map is lost, so it also gets here if it has deleted records before. It finds an empty folder. A restored
  * partition must find its objects.
+ *
+ * SAME HISTORY   The bucket's list replaces the map's. A shorter log continues at the end of the objects.
+ * TWO HISTORIES  The log has used offsets for other records. It keeps them under a new history, which leaves the other one's objects
+ *                and manifest alone, and the partition reports that until an operator accepts it.
  */
-#include "broker/tiering/tiered_log.h"
+#include "broker/tiering/remote_import.h"
 
+#include "base/log.h"
 #include "base/mem.h"
+#include "broker/config/config_value.h"
+#include "broker/image/config_view.h"
 #include "broker/image/restored_topics.h"
 #include "broker/tiering/remote_rebuild.h"
 
-enum { FOUND_BYTES_MAX = 1 << 30, ARENA_BYTES = 64 << 10 };
+enum { FOUND_BYTES_MAX = 1 << 30, OPEN_BYTES_MAX = 1 << 20, ARENA_BYTES = 64 << 10 };
 
-struct import {
-    struct remote_job job;
-    struct buf found; /* struct remote_entry */
-    struct remote_manifest_name newest;
-    uint8_t *manifest;
-};
-
-static void adopt(struct import *im, const struct remote_range *range)
+static struct remote_entry *found_of(const struct remote_import *im, size_t *count)
 {
-    struct remote_job *j = &im->job;
-    struct remote_list list = {0};
-    enum err e = remote_rebuild((struct remote_entry *)(void *)im->found.at,
-                                im->found.len / sizeof(struct remote_entry), range, &list);
-    struct remote_state state = {
-        .range = *range, .sequence = list.count, .revision = im->newest.revision, .sweep_from = 0};
+    *count = im->found.len / sizeof(struct remote_entry);
+    return (struct remote_entry *)(void *)im->found.at;
+}
 
-    if (im->newest.revision != 0) {
-        state.published =
-            (struct remote_published){.name = im->newest, .start = range->start, .end = range->end};
+/* Ends the job if it fails. */
+static bool rebuild(struct remote_import *im)
+{
+    size_t count;
+    struct remote_entry *found = found_of(im, &count);
+
+    remote_list_deinit(&im->list);
+    if (remote_rebuild(found, count, &im->state.range, &im->list) != OK) {
+        remote_job_fail(&im->scan.job, "out of memory");
+        return false;
     }
-    if (e == OK) {
-        tiered_session_adopt(j->owner, &state, &list);
+    return true;
+}
+
+/* ---- the outcome ---- */
+
+static void adopt(struct remote_import *im, int64_t valid_end, bool resumes)
+{
+    struct remote_job *j = &im->scan.job;
+    struct remote_range *range = &im->state.range;
+    size_t count;
+    const struct remote_entry *found = found_of(im, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        if (found[i].history == range->history && found[i].end > range->end) {
+            valid_end = MIN(valid_end, range->end); /* its offsets will get other records */
+        }
     }
-    remote_list_deinit(&list);
-    remote_job_fail(j, e == OK ? NULL : "out of memory");
+    range->closed_end = image_allows(j->image, FEATURE_LEVEL_5) ? range->closed_end : 0;
+    tiered_session_adopt(j->owner, &im->state, &im->list, valid_end, resumes);
+    remote_job_succeed(j);
+}
+
+static void resume(struct remote_job *j)
+{
+    adopt((struct remote_import *)j, INT64_MAX, true);
+}
+
+static void note_other_history(const struct partition *p, struct remote_state *other)
+{
+    log_error("the store has uploaded records that the log lacks; both histories are kept",
+              "topic=%.*s partition=%d history=%08x end=%" PRId64, BYTES_ARG(p->topic),
+              p->key.partition, other->range.history, other->range.end);
+    other->warnings.other_history = other->range.history;
+    other->warnings.other_end = other->range.end;
+}
+
+/* Local records are uploaded again unless the map's objects are certain to have them. */
+static void keep_own(struct remote_import *im)
+{
+    const struct tiered_log *t = im->scan.job.owner;
+    const struct tiered_session *s = t->session;
+    const struct remote_state other = im->state;
+    struct remote_range *range = &im->state.range;
+    int64_t local_start = plog_start(t->partition->log);
+
+    if (!s->has_state || s->next.range.end < local_start) {
+        adopt(im, local_start, false);
+        return;
+    }
+    im->state = s->next;
+    im->state.revision = other.revision;
+    im->state.warnings = other.warnings;
+    range->start = MAX(range->start, MIN(other.range.start, local_start));
+    if (rebuild(im)) {
+        bool is_intact = s->valid_end >= range->end && remote_list_missing(&im->list, range) == 0;
+
+        adopt(im, is_intact ? range->end : local_start, false);
+    }
+}
+
+static void matched(struct remote_job *j)
+{
+    struct remote_import *im = (struct remote_import *)j;
+    const struct tiered_log *t = j->owner;
+    const struct plog *log = t->partition->log;
+    int64_t end = im->state.range.end;
+    bool may_resume = tiered_log_may_resume(t);
+
+    if (im->match == LOG_DIFFERS ||
+        (im->common_end < end && (!may_resume || plog_end(log) != im->common_end))) {
+        note_other_history(t->partition, &im->state);
+        keep_own(im);
+    } else if (end < t->session->next.range.end) {
+        keep_own(im);
+    } else if (may_resume &&
+               (plog_end(log) < end || (plog_end(log) == end &&
+                                        (plog_start(log) == end || im->match == LOG_WAS_FILLED)))) {
+        cut_transactions_find(im, resume);
+    } else {
+        adopt(im, INT64_MAX, im->match == LOG_WAS_FILLED);
+    }
+}
+
+/* ---- what the bucket has ---- */
+
+/* Adds the objects that were uploaded after the last manifest. They hold only committed records. `found` is still in offset order. */
+static void extend(struct remote_import *im)
+{
+    struct remote_range *range = &im->state.range;
+    size_t count;
+    const struct remote_entry *found = found_of(im, &count);
+    int64_t base = range->end;
+    uint32_t previous_id = range->last_id;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct remote_entry *e = &found[i];
+        bool follows = e->summary.base_offset == range->end && e->previous_id == range->last_id;
+        bool is_longer = e->summary.base_offset == base && e->previous_id == previous_id;
+
+        if (e->history == range->history && (follows || is_longer)) {
+            base = e->summary.base_offset;
+            previous_id = e->previous_id;
+            range->end = e->end;
+            range->last_id = e->id;
+        }
+    }
+}
+
+/* The owner of a folder that this cluster only reads may have uploaded more since the restore. */
+static void cut_at(struct remote_import *im, int64_t end)
+{
+    struct remote_state *s = &im->state;
+
+    remote_list_truncate(&im->list, end <= s->range.start ? 0 : end);
+    s->range.start = s->published.start = MIN(s->range.start, end);
+    s->range.end = s->published.end = end;
+    s->range.closed_end = 0;
+    s->range.last_id = im->list.count == 0 ? 0 : im->list.at[im->list.count - 1].id;
+    s->revision = 0; /* so that a reclaim imports the rest */
+}
+
+/* `range` is that of the newest manifest, or NULL if the map is at least as new. */
+static void compare(struct remote_import *im, const struct remote_range *range)
+{
+    struct remote_job *j = &im->scan.job;
+    struct tiered_log *t = j->owner;
+    const struct partition *p = t->partition;
+    const struct remote_state *own = &t->session->next;
+    struct remote_state *s = &im->state;
+    int64_t restored_end = image_restored_end(j->image, p->key.topic_id, p->key.partition);
+    bool is_just_restored = !t->session->has_state &&
+                            image_restored_topic(j->image, p->key.topic_id) != NULL &&
+                            plog_start(p->log) == restored_end;
+
+    if (range != NULL) {
+        s->range = *range;
+        s->revision = im->newest.revision;
+        s->published = im->newest.revision == 0 ? (struct remote_published){0}
+                                                : (struct remote_published){.name = im->newest,
+                                                                            .start = range->start,
+                                                                            .end = range->end};
+        s->cleaned_start = 0;
+        s->sweep_from =
+            MIN(t->session->has_state ? own->sweep_from : REMOTE_NO_SWEEP, REMOTE_SWEEP_MANIFESTS);
+        if (s->warnings.old_topic_crc != t->topic_crc) {
+            s->range.start = MAX(range->start, MIN(own->range.start, range->end));
+        }
+    }
+    if (tiered_log_is_owned(t) && !(is_just_restored && s->range.end == restored_end)) {
+        extend(im);
+    }
+    if (!rebuild(im)) {
+        return;
+    }
+    if (!tiered_log_is_owned(t) && is_just_restored && s->range.end > restored_end) {
+        cut_at(im, restored_end);
+    }
+    if (plog_end(p->log) <= s->range.end) {
+        tiered_gate_set(t, GATE_BEHIND);
+    }
+    log_match_start(im, matched);
+}
+
+static bool keeps_more(const struct remote_manifest *m, struct bytes name, int64_t by_default,
+                       int64_t own)
+{
+    struct bytes text = own_config((struct own_configs){m->configs, m->config_count}, name);
+    int64_t limit = by_default;
+
+    return own >= 0 && (text.at == NULL || config_number(CONFIG_LONG, text, &limit)) &&
+           (limit < 0 || limit > own);
+}
+
+/* The topic's settings have gone back in time together with its state. */
+static void check_settings(struct remote_import *im, const struct remote_manifest *m)
+{
+    const struct remote_job *j = &im->scan.job;
+    const struct tiered_log *t = j->owner;
+    const struct image_topic *topic = image_topic_by_id(j->image, m->topic_id);
+    struct config_view view = config_view_of(j->core->config, j->image);
+    struct topic_settings defaults;
+
+    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &defaults);
+    if (t->session->has_state && (m->partition_count > topic->partition_count ||
+                                  keeps_more(m, BYTES("retention.ms"), defaults.retention_ms,
+                                             topic->settings.retention_ms) ||
+                                  keeps_more(m, BYTES("retention.bytes"), defaults.retention_bytes,
+                                             topic->settings.retention_bytes))) {
+        struct own_configs configs = {m->configs, m->config_count};
+        struct bytes ms = own_config(configs, BYTES("retention.ms")),
+                     size = own_config(configs, BYTES("retention.bytes"));
+
+        log_warn("the store has newer settings for the topic; retention is paused",
+                 "topic=%.*s partitions=%d retention.ms=%.*s retention.bytes=%.*s",
+                 BYTES_ARG(topic->name), m->partition_count,
+                 BYTES_ARG(ms.at == NULL ? BYTES("default") : ms),
+                 BYTES_ARG(size.at == NULL ? BYTES("default") : size));
+        im->state.warnings.old_topic_crc = t->topic_crc;
+    }
 }
 
 static void manifest_read(struct remote_job *j)
 {
-    struct import *im = (struct import *)j;
+    struct remote_import *im = (struct remote_import *)j;
     const struct partition *p = ((struct tiered_log *)j->owner)->partition;
     struct remote_manifest m;
     struct arena arena;
@@ -54,21 +252,22 @@ static void manifest_read(struct remote_job *j)
     enum err e =
         remote_manifest_parse((struct bytes){im->manifest, j->request.get.got}, &arena, &m);
 
-    arena_deinit(&arena);
     if (e == OK && uuid_equal(m.topic_id, p->key.topic_id) && m.partition == p->key.partition &&
         m.revision == im->newest.revision) {
-        adopt(im, &m.range);
+        check_settings(im, &m);
+        compare(im, &m.range);
     } else if (e == OK || e == ERR_CORRUPT) {
         remote_job_fail(j,
                         "the newest manifest is corrupt; if this lasts, delete it from the store");
     } else {
         remote_job_fail(j, err_cause(e));
     }
+    arena_deinit(&arena);
 }
 
-static void read_manifest(struct import *im)
+static void read_manifest(struct remote_import *im)
 {
-    struct remote_job *j = &im->job;
+    struct remote_job *j = &im->scan.job;
 
     im->manifest = mem_alloc(REMOTE_MANIFEST_BYTES_MAX);
     if (im->manifest == NULL) {
@@ -81,57 +280,94 @@ static void read_manifest(struct import *im)
     remote_job_submit(j, manifest_read);
 }
 
+/* The store may be the wrong one, so the map's list stays. */
+static void found_nothing(struct remote_job *j)
+{
+    struct tiered_log *t = j->owner;
+    struct tiered_session *s = t->session;
+    const struct partition *p = t->partition;
+    bool is_short = s->valid_end < s->next.range.end;
+    bool resumes = is_short && plog_end(p->log) <= s->next.range.end && tiered_log_is_blank(t);
+
+    if (!s->has_state && image_restored_end(j->image, p->key.topic_id, p->key.partition) > 0) {
+        remote_job_fail(j, TIERED_WRONG_STORE);
+        return;
+    }
+    if (is_short && !resumes) {
+        note_other_history(p, &s->next);
+    }
+    tiered_session_adopt(t, NULL, NULL, resumes ? s->next.range.end : s->valid_end, resumes);
+    remote_job_succeed(j);
+}
+
+static void all_listed(struct remote_import *im)
+{
+    const struct tiered_session *s = ((struct tiered_log *)im->scan.job.owner)->session;
+    size_t count;
+    const struct remote_entry *found = found_of(im, &count);
+
+    im->state = s->next;
+    im->newest = im->chosen.revision != 0 ? im->chosen : im->newest;
+    if (im->newest.revision > s->next.revision) {
+        read_manifest(im);
+    } else if (count == 0 && im->newest.revision == 0) {
+        found_nothing(&im->scan.job);
+    } else if (s->has_state) {
+        compare(im, NULL);
+    } else {
+        struct remote_range range = remote_rebuild_guess(found, count);
+
+        compare(im, &range);
+    }
+}
+
 static void listed(struct remote_job *j)
 {
-    struct import *im = (struct import *)j;
-    const struct object_list *page = &j->request.list;
-    const struct partition *p = ((struct tiered_log *)j->owner)->partition;
+    struct remote_import *im = (struct remote_import *)j;
     enum err e = OK;
 
-    for (uint32_t i = 0; e == OK && i < page->entry_count; i++) {
-        struct bytes key = page->entries[i].key;
-        struct remote_name name =
-            remote_name_parse(bytes_slice(key, j->key.len, key.len - j->key.len));
+    for (uint32_t i = 0; e == OK && i < j->request.list.entry_count; i++) {
+        struct remote_name name = remote_job_listed(j, i);
 
         if (name.kind == REMOTE_NAME_ENTRY) {
             e = buf_add(&im->found,
                         (struct bytes){(const uint8_t *)&name.entry, sizeof(name.entry)});
         } else if (name.kind == REMOTE_NAME_MANIFEST) {
             im->newest = name.manifest;
+            if (j->folder->history != 0 && name.manifest.history == (uint32_t)j->folder->history) {
+                im->chosen = name.manifest;
+            }
         }
     }
     if (e != OK) {
         remote_job_fail(j, "out of memory");
     } else if (j->after.len > 0) {
         remote_job_list(j, 0, listed);
-    } else if (im->newest.revision != 0) {
-        read_manifest(im);
-    } else if (im->found.len > 0) {
-        struct remote_range range =
-            remote_rebuild_guess((struct remote_entry *)(void *)im->found.at,
-                                 im->found.len / sizeof(struct remote_entry));
-
-        adopt(im, &range);
-    } else if (image_restored_end(j->image, p->key.topic_id, p->key.partition) > 0) {
-        remote_job_fail(j, TIERED_WRONG_STORE);
     } else {
-        tiered_session_adopt(j->owner, NULL, NULL);
-        remote_job_succeed(j);
+        all_listed(im);
     }
 }
 
 static void start(struct remote_job *j)
 {
-    buf_init(&((struct import *)j)->found, FOUND_BYTES_MAX);
+    struct remote_import *im = (struct remote_import *)j;
+
+    buf_init(&im->found, FOUND_BYTES_MAX);
+    buf_init(&im->open, OPEN_BYTES_MAX);
     j->key = ((struct tiered_log *)j->owner)->session->folder;
     remote_job_list(j, 0, listed);
 }
 
 static void deinit(struct remote_job *j)
 {
-    buf_deinit(&((struct import *)j)->found);
-    mem_free(((struct import *)j)->manifest);
+    struct remote_import *im = (struct remote_import *)j;
+
+    remote_scan_deinit(&im->scan);
+    remote_list_deinit(&im->list);
+    buf_deinit(&im->found);
+    buf_deinit(&im->open);
+    mem_free(im->manifest);
 }
 
-const struct remote_job_kind remote_import_job = {"list the object store", sizeof(struct import),
-                                                  start, NULL, deinit};
+const struct remote_job_kind remote_import_job = {
+    "list the object store", sizeof(struct remote_import), start, log_match_release, deinit};

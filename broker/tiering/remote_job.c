@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/config/config.h"
-#include "broker/image/image.h"
+#include "broker/image/remote_folders.h"
 #include "broker/tiering/cluster_name.h"
 #include "broker/tiering/tiering_core.h"
 
@@ -103,6 +103,9 @@ static void request_done(struct core *c, struct object_request *r)
 
     j->is_submitted = false;
     count(&c->stats, r);
+    if (r->err == OK || r->err == ERR_NOT_FOUND) {
+        c->tiering->is_store_silent = false;
+    }
     if (j->owner == NULL) {
         job_free(j);
         return;
@@ -126,6 +129,14 @@ static void request_done(struct core *c, struct object_request *r)
 
 void remote_job_submit(struct remote_job *j, remote_step *next)
 {
+    if (j->request.verb == OBJECT_PUT || j->request.verb == OBJECT_DELETE) {
+        ASSERT(remote_folder_is_owned(j->image, j->folder) && !j->is_foreign);
+        if (store_access(j->core) != STORE_GRANTED) {
+            remote_job_fail(j,
+                            "the cluster's heartbeat was lost or replaced, and is being checked");
+            return;
+        }
+    }
     j->next = next;
     j->is_submitted = true;
     j->request.key = remote_key_view(&j->key);
@@ -154,6 +165,13 @@ void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next
     remote_job_submit(j, next);
 }
 
+struct remote_name remote_job_listed(const struct remote_job *j, uint32_t i)
+{
+    struct bytes key = j->request.list.entries[i].key;
+
+    return remote_name_parse(bytes_slice(key, j->key.len, key.len));
+}
+
 /* ---- the owner file ---- */
 
 /* The file has no checksum, and a damaged response must not take the folder from this cluster. So a foreign text counts only if it comes
@@ -161,10 +179,8 @@ void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next
 static void owner_read(struct remote_job *j)
 {
     enum { MATCHES_MIN = 4, READS_MAX = 10 };
-    char room[REMOTE_OWNER_BYTES + 1];
     struct bytes text = {j->owner_text, j->request.err == OK ? j->request.get.got : 0};
-    bool differs =
-        j->request.err == OK && !bytes_equal(text, remote_owner_text(j->folder->owner_id, room));
+    bool differs = j->request.err == OK && !cluster_is_owner(j->image, j->folder->owner_id, text);
     uint64_t hash = bytes_hash(text, 0);
 
     j->owner_matches = hash == j->owner_hash ? j->owner_matches + 1 : 1;
@@ -178,6 +194,7 @@ static void owner_read(struct remote_job *j)
         return;
     }
     j->is_foreign = differs;
+    j->has_owner_file = j->request.err == OK;
     if (j->is_foreign && j->needs_ownership) {
         remote_job_fail(j, REMOTE_FOLDER_TAKEN);
     } else {
@@ -208,21 +225,12 @@ void remote_job_check_owner(struct remote_job *j, remote_step *next)
 
 /* ---- the heartbeat ---- */
 
-static void heartbeat_read(struct remote_job *j)
-{
-    if (j->request.err == OK) {
-        j->core->tiering->has_seen_heartbeat = true;
-    }
-    j->after_heartbeat(j);
-}
-
 void remote_job_find_heartbeat(struct remote_job *j, remote_step *next)
 {
     enum { ARENA_BYTES = 16 << 10 };
     struct arena arena;
 
-    if (j->core->tiering->has_seen_heartbeat ||
-        config_i64(j->core->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS) == 0) {
+    if (!store_has_heartbeats(j->core)) {
         j->request.err = OK;
         next(j);
         return;
@@ -240,10 +248,9 @@ void remote_job_find_heartbeat(struct remote_job *j, remote_step *next)
         remote_job_fail(j, "out of memory, or __remote_log_state is not known yet");
         return;
     }
-    j->after_heartbeat = next;
     j->request =
         (struct object_request){.verb = OBJECT_GET, .get = {.len = 1, .to = j->owner_text}};
-    remote_job_submit(j, heartbeat_read);
+    remote_job_submit(j, next);
 }
 
 /* ---- deleting ---- */

@@ -8,14 +8,11 @@
 
 #include "broker/core/core.h"
 #include "broker/tiering/remote_layout.h"
+#include "broker/tiering/store_access.h"
 
 #define REMOTE_FOLDER_TAKEN                                                                        \
-    "another cluster has restored this topic and owns its objects now; copy the records that are " \
-    "not uploaded, and delete the topic here"
-
-#define REMOTE_NO_HEARTBEAT                                                                       \
-    "it does not have this cluster's heartbeat; weir.remote.url must name the same store on all " \
-    "brokers"
+    "another cluster has restored this topic and owns its objects now; stop that cluster and run " \
+    "'weir remote reclaim', or delete the topic here"
 
 struct remote_job;
 
@@ -41,13 +38,13 @@ struct remote_job {
     struct remote_key key, after;
     struct object_request request;
     remote_step *next;
-    bool is_foreign; /* the result of remote_job_read_owner() */
+    bool has_owner_file, is_foreign; /* the results of remote_job_read_owner() */
 
     /* Private. */
     struct list_link link;
     struct timer timer;
     bool is_submitted, needs_ownership;
-    remote_step *after_owner, *after_heartbeat;
+    remote_step *after_owner;
     uint8_t owner_text[REMOTE_OWNER_BYTES + 1];
     uint64_t owner_hash; /* of the last foreign text */
     int owner_reads, owner_matches;
@@ -68,13 +65,15 @@ void remote_job_sleep(struct remote_job *j, uint64_t us, remote_step *next);
 /* Lists the folder j->key from j->after on. `next` gets the entries in j->request.list, and j->after is where the next page begins, or
  * empty after the last one. */
 void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next);
+/* Parses entry `i` of the page that a listing of a partition's folder has returned. */
+struct remote_name remote_job_listed(const struct remote_job *j, uint32_t i);
 /* Sets j->is_foreign. Overwrites j->key. */
 void remote_job_read_owner(struct remote_job *j, remote_step *next);
 /* The same, but the job fails if the folder belongs to another cluster. */
 void remote_job_check_owner(struct remote_job *j, remote_step *next);
 
 /* Looks for the cluster's heartbeat, which shows that this is the right store. Calls `next` with j->request.err OK or ERR_NOT_FOUND; at
- * once if this core has seen it before, or if heartbeats are off. Overwrites j->key. */
+ * once if heartbeats are off. Overwrites j->key. */
 void remote_job_find_heartbeat(struct remote_job *j, remote_step *next);
 
 /* Keys to delete, copied from a page of a listing. A zeroed struct is empty. */

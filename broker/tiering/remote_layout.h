@@ -72,6 +72,9 @@ struct remote_name remote_name_parse(struct bytes name);
 
 enum { REMOTE_OWNER_BYTES = 17 };
 
+/* The owner file of a restored topic that was deleted. It stays, so that a former owner does not use the folder again. */
+#define REMOTE_OWNER_NOBODY BYTES("0000000000000000\n")
+
 /* The owner file holds remote_folder_record.owner_id. A folder without the file belongs to the cluster that created it. */
 void remote_owner_key(const struct remote_folder_record *r, struct remote_key *out);
 struct bytes remote_owner_text(int64_t owner_id, char room[REMOTE_OWNER_BYTES + 1]);

@@ -10,7 +10,14 @@
 
 #include <stdlib.h>
 
-enum { STATE_VERSION = 1, SEQUENCE_BYTES = 8, SPARE_PART = 8, SPARE_MIN = 4, UNUSED_PART = 4 };
+enum {
+    STATE_VERSION = 1,
+    EXTENDED_VERSION = 2,
+    SEQUENCE_BYTES = 8,
+    SPARE_PART = 8,
+    SPARE_MIN = 4,
+    UNUSED_PART = 4
+};
 
 void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYTES])
 {
@@ -31,11 +38,29 @@ void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYT
     ASSERT(w.at == w.end);
 }
 
+void remote_state_put_extended(const struct remote_state *s,
+                               uint8_t out[REMOTE_STATE_EXTENDED_BYTES])
+{
+    struct wire_writer w = {out + REMOTE_STATE_BYTES, out + REMOTE_STATE_EXTENDED_BYTES};
+
+    remote_state_put(s, out);
+    wire_store_u32(out, EXTENDED_VERSION);
+    wire_put_u64(&w, (uint64_t)s->range.closed_end);
+    wire_put_i32(&w, s->reclaim_term);
+    wire_put_i32(&w, s->accepted_term);
+    wire_put_u64(&w, (uint64_t)s->warnings.other_end);
+    wire_put_u32(&w, s->warnings.other_history);
+    wire_put_u32(&w, s->warnings.old_topic_crc);
+    ASSERT(w.at == w.end);
+}
+
 enum err remote_state_read(struct bytes value, struct remote_state *out)
 {
     struct wire_reader r = wire_reader_of(value);
+    uint32_t version = wire_u32(&r);
 
-    if (wire_u32(&r) > STATE_VERSION) {
+    *out = (struct remote_state){0};
+    if (version > EXTENDED_VERSION) {
         return fail(ERR_UNSUPPORTED, "the list of objects was written by a newer version of Weir");
     }
     bool is_valid = remote_range_read(&r, &out->range);
@@ -50,6 +75,16 @@ enum err remote_state_read(struct bytes value, struct remote_state *out)
     out->cleaned_start = wire_i64(&r);
     out->sweep_from = wire_i64(&r);
     out->is_taken = wire_u32(&r) != 0;
+    if (version == EXTENDED_VERSION) {
+        out->range.closed_end = wire_i64(&r);
+        out->reclaim_term = wire_i32(&r);
+        out->accepted_term = wire_i32(&r);
+        out->warnings.other_end = wire_i64(&r);
+        out->warnings.other_history = wire_u32(&r);
+        out->warnings.old_topic_crc = wire_u32(&r);
+        is_valid =
+            is_valid && out->range.closed_end >= 0 && out->range.closed_end <= out->range.end;
+    }
     if (!is_valid || r.err != OK || out->sequence > INT64_MAX || out->revision > INT64_MAX / 2 ||
         out->sweep_from < 0 || out->published.start > out->range.start ||
         out->published.end > out->range.end) {

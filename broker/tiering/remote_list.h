@@ -12,6 +12,7 @@ enum {
     REMOTE_PAGE_ENTRIES = 16,
     REMOTE_PAGE_BYTES_MAX = 8 + REMOTE_PAGE_ENTRIES * REMOTE_ENTRY_BYTES,
     REMOTE_STATE_BYTES = 64 + REMOTE_RANGE_BYTES + 8,
+    REMOTE_STATE_EXTENDED_BYTES = REMOTE_STATE_BYTES + 32,
     REMOTE_STATE_KEY = 0,
 };
 
@@ -31,11 +32,22 @@ struct remote_state {
     int64_t cleaned_start; /* the objects that end at or before it have been deleted */
     int64_t
         sweep_from; /* unreferenced objects that begin at or after it, and old manifests, may exist */
-    bool
-        is_taken; /* by another cluster; final, because that cluster deletes the owner file with the topic */
+    bool is_taken; /* by another cluster, until the folder is reclaimed */
+
+    /* The rest, and range.closed_end, are stored only from feature level 5 on. */
+    int32_t reclaim_term, accepted_term; /* of the folder record, as far as they were applied */
+    struct remote_warnings {
+        int64_t
+            other_end; /* another history has other records at some offsets before it; 0: none */
+        uint32_t other_history;
+        uint32_t old_topic_crc; /* a newer manifest kept more than these settings do; 0: none */
+    } warnings;
 };
 
 void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYTES]);
+/* The format of feature level 5. */
+void remote_state_put_extended(const struct remote_state *s,
+                               uint8_t out[REMOTE_STATE_EXTENDED_BYTES]);
 /* ERR_CORRUPT, or ERR_UNSUPPORTED for a newer format. */
 enum err remote_state_read(struct bytes value, struct remote_state *out);
 

@@ -2,6 +2,8 @@
  *
  *     "WMAN", version u32, topic id, partition i32, revision i64, struct remote_range, folder id i32, partition count i32,
  *     replica count i32, cluster id, topic name, a key and a value for each setting, CRC-32C of all that u32
+ *
+ * Version 2 has closed_end i64 after the replica count. It is written only if that is known.
  */
 #include "broker/tiering/remote_manifest.h"
 
@@ -11,6 +13,7 @@
 enum {
     MAGIC = 0x574d414e,
     VERSION = 1,
+    CLOSED_END_VERSION = 2,
     HEAD_BYTES = 48 + REMOTE_RANGE_BYTES,
     CRC_BYTES = 4,
     CONFIGS_MAX = 256,
@@ -34,6 +37,7 @@ bool remote_range_read(struct wire_reader *r, struct remote_range *out)
     out->producer_id_max = wire_i64(r);
     out->last_id = wire_u32(r);
     out->history = wire_u32(r);
+    out->closed_end = 0;
     return r->err == OK && out->start >= 0 && out->start <= out->end;
 }
 
@@ -72,12 +76,12 @@ static enum err add_string(struct buf *out, struct bytes text)
 
 enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
 {
-    uint8_t head[HEAD_BYTES];
+    uint8_t head[HEAD_BYTES + sizeof(int64_t)];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
     size_t from = out->len;
 
     wire_put_u32(&w, MAGIC);
-    wire_put_u32(&w, VERSION);
+    wire_put_u32(&w, m->range.closed_end == 0 ? VERSION : CLOSED_END_VERSION);
     wire_put_uuid(&w, m->topic_id);
     wire_put_i32(&w, m->partition);
     wire_put_u64(&w, (uint64_t)m->revision);
@@ -85,7 +89,10 @@ enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
     wire_put_i32(&w, m->folder_id);
     wire_put_i32(&w, m->partition_count);
     wire_put_i32(&w, m->replica_count);
-    TRY(buf_add(out, (struct bytes){head, sizeof(head)}));
+    if (m->range.closed_end != 0) {
+        wire_put_u64(&w, (uint64_t)m->range.closed_end);
+    }
+    TRY(buf_add(out, (struct bytes){head, (size_t)(w.at - head)}));
     TRY(add_string(out, m->cluster_id));
     TRY(add_string(out, m->topic_name));
     for (int32_t i = 0; i < m->config_count; i++) {
@@ -112,7 +119,9 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
     struct wire_reader r = wire_reader_of(bytes_slice(in, 0, in.len - CRC_BYTES));
 
     (void)wire_u32(&r);
-    if (wire_u32(&r) != VERSION) {
+    uint32_t version = wire_u32(&r);
+
+    if (version != VERSION && version != CLOSED_END_VERSION) {
         return fail(ERR_UNSUPPORTED, "the manifest was written by a newer version of Weir");
     }
     struct image_config *configs = ARENA_ARRAY(arena, struct image_config, CONFIGS_MAX);
@@ -128,6 +137,10 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
     out->folder_id = wire_i32(&r);
     out->partition_count = wire_i32(&r);
     out->replica_count = wire_i32(&r);
+    if (version == CLOSED_END_VERSION) {
+        out->range.closed_end = wire_i64(&r);
+        is_valid = is_valid && out->range.closed_end > 0 && out->range.closed_end <= out->range.end;
+    }
     out->cluster_id = read_string(&r);
     out->topic_name = read_string(&r);
     for (; r.err == OK && wire_left(&r) > 0 && out->config_count < CONFIGS_MAX;

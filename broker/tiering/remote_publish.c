@@ -1,10 +1,9 @@
 /* broker/tiering/remote_publish.c: writes a partition's manifest when its range or its topic has changed, and deletes the previous one.
  *
- * Each attempt first commits a new revision, and describes that committed state. So a higher revision never describes an older state,
+ * Each manifest first commits a new revision, and describes that committed state. So a higher revision never describes an older state,
  * and a deposed leader's manifest cannot hide its successor's. Revisions follow the wall clock, so they rise even if the map is lost.
  *
- * A manifest allows local deletion. If another cluster has restored the topic and deleted it, the owner file is gone, and that cluster may
- * still be emptying the folder. So the folder must also have the previous manifest, or, if only that was lost, something else as old.
+ * A manifest allows local deletion, so the owner file and the folder are checked first. A retry with the same content keeps its revision.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -15,7 +14,6 @@ struct publication {
     struct buf manifest;
     struct bytes content;
     struct remote_published published;
-    uint8_t byte;
 };
 
 uint64_t remote_publish_due_us(const struct tiered_log *t)
@@ -94,6 +92,7 @@ static void write_manifest(struct remote_job *j)
                                                s->range.start,
                                                s->range.end,
                                                remote_manifest_topic_crc(topic)};
+    t->session->attempted = pub->published;
     pub->content = buf_view(&pub->manifest);
     j->key = t->session->folder;
     remote_key_add_manifest(&j->key, pub->published.name);
@@ -101,67 +100,36 @@ static void write_manifest(struct remote_job *j)
     remote_job_submit(j, written);
 }
 
+static bool is_retry(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    const struct remote_published *last = &s->attempted;
+
+    return s->sent_mark == 0 && last->name.revision > s->next.published.name.revision &&
+           last->start == s->next.range.start && last->end == s->next.range.end &&
+           last->topic_crc == t->topic_crc;
+}
+
 static void intend(struct remote_job *j)
 {
     struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
 
     s->is_owner_checked = true;
-    s->next.revision = MAX(s->next.revision + 1, j->core->wall_ms);
+    if (!is_retry(j->owner)) {
+        s->next.revision = MAX(s->next.revision + 1, j->core->wall_ms);
+    }
     tiered_job_intend(j, REMOTE_SWEEP_MANIFESTS, write_manifest);
 }
 
-static void listed(struct remote_job *j)
+static void compare(struct remote_job *j)
 {
-    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
-
-    for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
-        struct bytes key = j->request.list.entries[i].key;
-        struct remote_name name =
-            remote_name_parse(bytes_slice(key, s->folder.len, key.len - s->folder.len));
-
-        if (name.kind == REMOTE_NAME_MANIFEST ||
-            (name.kind == REMOTE_NAME_ENTRY &&
-             name.entry.summary.base_offset < s->next.published.end)) {
-            intend(j);
-            return;
-        }
-    }
-    if (j->after.len > 0) {
-        remote_job_list(j, 0, listed);
-    } else {
-        remote_job_fail(j, TIERED_WRONG_STORE);
-    }
-}
-
-static void previous_read(struct remote_job *j)
-{
-    if (j->request.err == OK) {
-        intend(j);
-    } else {
-        j->key = ((struct tiered_log *)j->owner)->session->folder;
-        remote_job_list(j, 0, listed);
-    }
-}
-
-static void read_previous(struct remote_job *j)
-{
-    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
-
-    if (s->next.published.name.revision == 0) {
-        intend(j);
-        return;
-    }
-    j->key = s->folder;
-    remote_key_add_manifest(&j->key, s->next.published.name);
-    j->request = (struct object_request){.verb = OBJECT_GET,
-                                         .get = {.len = 1, .to = &((struct publication *)j)->byte}};
-    remote_job_submit(j, previous_read);
+    tiered_job_compare(j, intend);
 }
 
 static void start(struct remote_job *j)
 {
     buf_init(&((struct publication *)j)->manifest, REMOTE_MANIFEST_BYTES_MAX);
-    remote_job_check_owner(j, read_previous);
+    remote_job_check_owner(j, compare);
 }
 
 static void deinit(struct remote_job *j)

@@ -5,6 +5,7 @@
  * AGAIN  Leaders may still be uploading when the deletion is committed, so the folder is emptied as after any incident.
  * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder has the record removed only if its
  *        store has the cluster's heartbeat. It may have written that itself, so it also waits until the other brokers have had their turn.
+ * OTHERS A folder that this cluster only reads is forgotten at once. An owner file is not deleted, but finally names nobody.
  */
 #include "broker/tiering/remote_purge.h"
 
@@ -12,8 +13,8 @@
 #include "base/mem.h"
 #include "broker/calls/broker_call.h"
 #include "broker/core/node.h"
-#include "broker/image/image_records.h"
 #include "broker/image/internal_topics.h"
+#include "broker/image/remote_folders.h"
 #include "broker/tiering/remote_job.h"
 #include "broker/tiering/tiering.h"
 #include "broker/tiering/tiering_core.h"
@@ -22,7 +23,7 @@
 
 #include <stdio.h>
 
-enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ARENA_BYTES = 16 << 10 };
+enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ARENA_BYTES = 16 << 10, ACCESS_US = 500 * 1000 };
 
 struct folder {
     struct list_link link; /* in the order of the records */
@@ -31,6 +32,7 @@ struct folder {
     uint64_t seen_us, due_us;
     uint32_t failures;
     bool has_had_keys;
+    bool is_awaiting, is_allowed; /* tiering_purge_awaits() */
 };
 
 struct remote_purge {
@@ -46,6 +48,7 @@ struct remote_purge {
 struct emptying {
     struct remote_job job;
     struct remote_keys keys;
+    struct bytes content;
     struct broker_call call;
     struct arena arena;
     struct remove_remote_folder_response response;
@@ -102,6 +105,13 @@ static void emptied(struct remote_job *j)
 
     if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
         remote_job_succeed(j);
+    } else if (j->has_owner_file && !j->is_foreign) {
+        struct emptying *em = (struct emptying *)j;
+
+        em->content = REMOTE_OWNER_NOBODY;
+        remote_owner_key(j->folder, &j->key);
+        j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&em->content, 1}};
+        remote_job_submit(j, remove_record);
     } else if (purge->current->has_had_keys ||
                image_topic_by_name(j->core->image, REMOTE_STATE_TOPIC) == NULL) {
         remove_record(j); /* without that topic, nothing was uploaded */
@@ -124,21 +134,38 @@ static void list_more(struct remote_job *j)
 
 static void delete_page(struct remote_job *j)
 {
+    const struct remote_keys *keys = &((struct emptying *)j)->keys;
+    struct folder *f = ((struct remote_purge *)j->owner)->current;
+
+    ASSERT(j->folder->deleted);
     if (j->is_foreign) {
         emptied(j);
+    } else if (j->has_owner_file && !f->is_allowed && store_has_heartbeats(j->core)) {
+        f->is_awaiting = true;
+        remote_job_succeed(j);
+    } else if (keys->count > 0) {
+        remote_job_delete(j, keys, list_more);
     } else {
-        remote_job_delete(j, &((struct emptying *)j)->keys, list_more);
+        list_more(j);
     }
+}
+
+static bool is_not_owner_file(struct remote_job *j, struct bytes key)
+{
+    struct remote_key owner;
+
+    remote_owner_key(j->folder, &owner);
+    return !bytes_equal(key, remote_key_view(&owner));
 }
 
 static void listed(struct remote_job *j)
 {
     struct emptying *em = (struct emptying *)j;
-    enum err e = remote_keys_select(&em->keys, j, NULL);
+    enum err e = remote_keys_select(&em->keys, j, is_not_owner_file);
 
     if (e != OK) {
         remote_job_fail(j, err_cause(e));
-    } else if (em->keys.count > 0) {
+    } else if (j->request.list.entry_count > 0) {
         ((struct remote_purge *)j->owner)->current->has_had_keys = true;
         remote_job_read_owner(j, delete_page);
     } else {
@@ -148,9 +175,17 @@ static void listed(struct remote_job *j)
 
 static void start(struct remote_job *j)
 {
+    const char *refusal = store_access_failure(store_access(j->core));
+
     arena_init(&((struct emptying *)j)->arena, ARENA_BYTES);
-    remote_topic_folder(j->folder, &j->key);
-    remote_job_list(j, 0, listed);
+    if (!remote_folder_is_owned(j->image, j->folder)) {
+        remove_record(j);
+    } else if (refusal != NULL) {
+        remote_job_fail(j, refusal);
+    } else {
+        remote_topic_folder(j->folder, &j->key);
+        remote_job_list(j, 0, listed);
+    }
 }
 
 static void abandon(struct remote_job *j)
@@ -236,6 +271,11 @@ static void step(struct timer *timer)
                           &(struct remote_folder_record){.topic_id = first->topic_id,
                                                          .generation = first->generation});
 
+    if (record != NULL && remote_folder_is_owned(c->image, record) &&
+        store_access(c) == STORE_CHECKING &&
+        image_topic_by_name(c->image, REMOTE_STATE_TOPIC) != NULL) {
+        due_us = MAX(due_us, c->now_us + ACCESS_US);
+    }
     purge->job = due_us > c->now_us || record == NULL || !record->deleted
                      ? NULL
                      : remote_job_new(c, &emptying_job, record);
@@ -327,6 +367,37 @@ enum err remote_purge_follow(struct core *c)
     }
     wake(purge, 0);
     return merge(purge);
+}
+
+static struct folder *find_awaiting(const struct core *c, const struct remote_folder_record *r)
+{
+    if (r->deleted && c->tiering->purge != NULL) {
+        list_for_each (&c->tiering->purge->folders, link) {
+            struct folder *f = CONTAINER_OF(link, struct folder, link);
+
+            if (f->is_awaiting && compare(f, r) == 0) {
+                return f;
+            }
+        }
+    }
+    return NULL;
+}
+
+bool tiering_purge_awaits(const struct core *c, const struct remote_folder_record *folder)
+{
+    return find_awaiting(c, folder) != NULL;
+}
+
+void tiering_purge_allow(struct core *c, const struct remote_folder_record *folder)
+{
+    struct folder *f = find_awaiting(c, folder);
+
+    if (f != NULL) {
+        f->is_awaiting = false;
+        f->is_allowed = true;
+        f->due_us = 0;
+        wake(c->tiering->purge, 0);
+    }
 }
 
 const char *tiering_purge_failure(const struct core *c)

@@ -17,7 +17,9 @@ static void move_start(struct tiered_log *t, int64_t offset)
 {
     struct remote_range *range = &t->session->next.range;
 
+    ASSERT(t->session->phase == TIERED_LOADED && range->start <= range->end);
     if (offset > range->start) {
+        ASSERT(offset <= MAX(plog_end(t->partition->log), range->end));
         range->start = offset;
         range->end = MAX(range->end, offset);
         tiered_log_save(t);
@@ -121,12 +123,21 @@ static int64_t retained_start(const struct tiered_log *t, const struct plog_rete
     return local > plog_start(p->log) ? MAX(start, local) : start;
 }
 
+/* Old state may have a shorter retention than the topic had later. */
+static bool may_expire(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+
+    return s->next.warnings.old_topic_crc != t->topic_crc && !s->must_close &&
+           (!t->may_be_old || t->troubles[WORK_LOAD].failures > 0);
+}
+
 int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
                           const struct plog_retention *local)
 {
     const struct partition *p = t->partition;
     struct tiered_session *s = t->session;
-    int64_t start = retained_start(t, total);
+    int64_t start = may_expire(t) ? retained_start(t, total) : 0;
 
     if (start > s->next.range.start) {
         log_info("old records deleted",
@@ -140,6 +151,10 @@ int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *tot
     s->expired_end = plog_retained_from(p->log, local, partition_high_watermark(p));
     if (s->expired_end > s->next.range.end) {
         tiered_log_wake(t, 0);
+    }
+    ASSERT(s->state.published.end <= s->state.range.end && s->state.range.end <= s->next.range.end);
+    if (s->next.is_taken || s->is_folder_lost || !tiered_log_is_owned(t)) {
+        return 0; /* the objects are no substitute for the local records */
     }
     return s->state.published.end;
 }
@@ -167,6 +182,7 @@ void tiered_log_follow_start(struct tiered_log *t)
     int64_t start = MIN(t->session->state.range.start, partition_high_watermark(p));
     uint64_t mark;
 
+    ASSERT(t->session->state.range.start <= t->session->next.range.start);
     if (t->session->next.range.start == t->session->state.range.start) {
         timer_wheel_cancel(&p->core->timers, &t->trim_timer);
     }

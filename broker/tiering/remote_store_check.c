@@ -1,68 +1,130 @@
-/* broker/tiering/remote_store_check.c: before a leader's first request, checks that it has the right store.
+/* broker/tiering/remote_store_check.c: compares a partition's state with its folder, before a leader's first change and before each
+ * manifest and deletion.
  *
- * A mistyped weir.remote.url or a directory that is not mounted looks like an empty store. Records that were moved there would become
- * unreadable when the mistake is corrected.
- *
- * OLD PARTITION  Its folder must have a key. Any key is enough, so that one lost object does not stop uploads.
- * NEW PARTITION  The store must have the cluster's heartbeat, which one broker writes for all. Each core checks that once.
+ * NEWER  A revision is committed before its manifest is written. So a higher one shows that the state is old, or that a copy has written.
+ *        The first comparison of a session also looks for objects that came after the last manifest.
+ * LOST   A mistyped weir.remote.url or a directory that is not mounted looks like an empty store. Records that were moved there would
+ *        become unreadable when the mistake is corrected. So the folder must have a manifest, or an object that was published. If it has
+ *        neither, the partition starts over once no record depends on the folder.
  */
 #include "broker/tiering/tiered_log.h"
 
-enum { POLL_US = 250 * 1000, POLLS_MAX = 40 };
+#include <stdio.h>
 
-struct check {
-    struct remote_job job;
-    int polls; /* the first heartbeat comes a moment after the first tiered topic */
-};
-
-static void pass(struct remote_job *j)
+static void reload(struct remote_job *j, enum tiered_reload why)
 {
-    ((struct tiered_log *)j->owner)->session->is_store_checked = true;
+    struct tiered_log *t = j->owner;
+
+    t->reload = why;
+    t->session->must_close = true;
     remote_job_succeed(j);
 }
 
-static void listed(struct remote_job *j)
+static void import(struct remote_job *j)
 {
-    if (j->request.list.entry_count > 0) {
-        pass(j);
-    } else if (j->after.len > 0) {
-        remote_job_list(j, 1, listed);
-    } else {
-        remote_job_fail(j, TIERED_WRONG_STORE);
-    }
+    reload(j, RELOAD_IMPORT);
 }
 
-static void read_heartbeat(struct remote_job *j);
-
+/* In a store that was never confirmed, the records that are also on disk must be given up too, because the store may be the wrong one. */
 static void heartbeat_read(struct remote_job *j)
 {
     const struct tiered_log *t = j->owner;
+    const struct remote_state *s = &t->session->state;
+    bool is_confirmed = store_has_heartbeats(j->core) && j->folder->store_id != 0;
+    int64_t lost_end = MAX(plog_start(t->partition->log), is_confirmed ? 0 : s->published.end);
+    char text[TIERING_FAILURE_BYTES];
 
-    if (j->request.err == OK) {
-        pass(j);
-    } else if (t->troubles[WORK_LOAD].failures == 0 && ++((struct check *)j)->polls < POLLS_MAX) {
-        remote_job_sleep(j, POLL_US, read_heartbeat);
+    if (j->request.err != OK || store_access(j->core) != STORE_GRANTED) {
+        remote_job_fail(j, TIERED_WRONG_STORE);
+    } else if (s->range.start >= lost_end && s->range.start == plog_start(t->partition->log)) {
+        reload(j, RELOAD_AFRESH);
     } else {
-        remote_job_fail(j, REMOTE_NO_HEARTBEAT);
+        (void)snprintf(text, sizeof(text),
+                       TIERED_WRONG_STORE
+                       ", or give them up by trimming partition %d to offset %" PRId64,
+                       t->partition->key.partition, lost_end);
+        remote_job_fail(j, text);
     }
 }
 
-static void read_heartbeat(struct remote_job *j)
+static void folder_lost(struct remote_job *j)
 {
     remote_job_find_heartbeat(j, heartbeat_read);
 }
 
-static void start(struct remote_job *j)
+/* An earlier leader's unfinished upload has an intention, and its records are in the log. */
+static bool is_unexplained(const struct tiered_log *t, const struct remote_entry *e)
 {
-    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+    const struct remote_state *s = &t->session->next;
 
-    if (s->next.published.name.revision != 0 || s->list.count > 0) {
-        j->key = s->folder;
-        remote_job_list(j, 1, listed);
+    return !t->session->is_store_checked && e->history == s->range.history &&
+           e->end > s->range.end &&
+           (e->summary.base_offset < s->sweep_from || e->end > plog_end(t->partition->log) ||
+            t->gate == GATE_BLIND);
+}
+
+static void listed(struct remote_job *j)
+{
+    const struct tiered_log *t = j->owner;
+    struct tiered_session *s = t->session;
+
+    for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
+        struct remote_name name = remote_job_listed(j, i);
+
+        if (name.kind == REMOTE_NAME_MANIFEST) {
+            s->comparison.has_own = true;
+            s->comparison.has_newer |= name.manifest.revision > s->next.revision;
+        } else if (name.kind == REMOTE_NAME_ENTRY) {
+            s->comparison.has_own |= s->next.published.name.revision == 0 ||
+                                     name.entry.summary.base_offset < s->next.published.end;
+            s->comparison.has_newer |= is_unexplained(t, &name.entry);
+        }
+    }
+    if (s->comparison.has_newer) {
+        remote_job_check_owner(j, import);
+    } else if (j->after.len > 0 && !(s->comparison.is_whole && s->comparison.has_own)) {
+        remote_job_list(j, 0, listed);
+    } else if (s->comparison.has_own) {
+        s->is_folder_lost = false;
+        s->comparison.next(j);
+    } else if (!s->comparison.is_whole) {
+        s->comparison.is_whole = true;
+        remote_job_list(j, 0, listed);
     } else {
-        read_heartbeat(j);
+        s->is_folder_lost = true;
+        s->is_store_checked = false;
+        remote_job_check_owner(j, folder_lost);
     }
 }
 
-const struct remote_job_kind remote_store_check_job = {"use the object store", sizeof(struct check),
-                                                       start, NULL, NULL};
+void tiered_job_compare(struct remote_job *j, remote_step *next)
+{
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    s->comparison.next = next;
+    s->comparison.has_own = s->next.published.name.revision == 0 && s->list.count == 0;
+    s->comparison.has_newer = s->comparison.is_whole = false;
+    j->key = j->after = s->folder;
+    remote_key_add_offset(&j->after, s->is_store_checked ? INT64_MAX : s->next.range.end);
+    remote_job_list(j, 0, listed);
+}
+
+static void pass(struct remote_job *j)
+{
+    struct tiered_log *t = j->owner;
+
+    t->session->is_store_checked = true;
+    if (!t->session->must_close) {
+        t->may_be_old = false;
+        tiered_gate_set(t, GATE_OPEN);
+    }
+    remote_job_succeed(j);
+}
+
+static void start(struct remote_job *j)
+{
+    tiered_job_compare(j, pass);
+}
+
+const struct remote_job_kind remote_store_check_job = {
+    "use the object store", sizeof(struct remote_job), start, NULL, NULL};

@@ -1,5 +1,7 @@
-/* broker/tiering/remote_sweep.c: deletes the objects of a partition that nothing refers to.
+/* broker/tiering/remote_sweep.c: deletes a partition's expired objects, and what its failed writes have left.
  *
+ * REASON   An object goes only if the published log start has passed it, or if a committed intention covers it and its records are
+ *          elsewhere. That the list lacks it is never enough, because the list may be old.
  * LISTING  Expired objects are found by listing too, so whatever a crash has left goes with them at the latest.
  * FENCE    Each page is listed, then a write to the map is committed, and only then is the page deleted. The commit proves that no
  *          later leader existed when the page was listed, so none of its objects can be in it. Earlier leaders can commit nothing
@@ -12,6 +14,7 @@ enum { FIRST_PAGE_ENTRIES = 100 }; /* retention usually deletes only a few */
 struct sweep {
     struct remote_job job;
     struct remote_keys keys;
+    struct remote_key after; /* where the next page begins */
     bool
         is_of_incident; /* it goes from sweep_from to the end; otherwise from the beginning to `start` */
     int64_t start;
@@ -47,6 +50,14 @@ static bool is_garbage_entry(const struct tiered_log *t, const struct remote_ent
     }
     if (e->end <= s->state.range.start || e->history != s->state.range.history) {
         return false; /* the manifest still has it, or it may be the only copy of records that the log has lost */
+    }
+    size_t i = remote_list_find(&s->list, e->summary.base_offset);
+    bool is_trimmed = e->summary.base_offset < s->state.published.start && i < s->list.count &&
+                      s->list.at[i].id == e->id;
+
+    if ((!is_trimmed && e->summary.base_offset < s->state.sweep_from) ||
+        e->end > plog_end(t->partition->log)) {
+        return false;
     }
     /* Its records must be elsewhere. */
     return e->summary.base_offset >= local_start ||
@@ -97,6 +108,7 @@ static void list_more(struct remote_job *j)
 {
     struct sweep *w = (struct sweep *)j;
 
+    j->after = w->after;
     if (w->is_done || j->after.len == 0) {
         finish(w);
     } else {
@@ -107,12 +119,42 @@ static void list_more(struct remote_job *j)
 
 static void delete_page(struct remote_job *j)
 {
-    remote_job_delete(j, &((struct sweep *)j)->keys, list_more);
+    const struct remote_keys *keys = &((struct sweep *)j)->keys;
+    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+
+    ASSERT(s->is_store_checked && !s->next.is_taken);
+    ASSERT(s->state.published.start <= s->state.range.start);
+    for (uint32_t i = 0; i < keys->count; i++) {
+        struct remote_name name =
+            remote_name_parse(bytes_slice(keys->at[i], s->folder.len, keys->at[i].len));
+
+        ASSERT(name.kind != REMOTE_NAME_UNKNOWN);
+        ASSERT(name.kind != REMOTE_NAME_ENTRY || !remote_list_has(&s->list, &name.entry));
+        ASSERT(name.kind != REMOTE_NAME_MANIFEST ||
+               name.manifest.revision < s->state.published.name.revision);
+    }
+    remote_job_delete(j, keys, list_more);
+}
+
+static void compare(struct remote_job *j)
+{
+    tiered_job_compare(j, delete_page);
+}
+
+static uint64_t hash_of(const struct remote_keys *keys)
+{
+    uint64_t hash = 0;
+
+    for (uint32_t i = 0; i < keys->count; i++) {
+        hash = bytes_hash(keys->at[i], hash);
+    }
+    return hash;
 }
 
 static void fenced(struct remote_job *j)
 {
-    remote_job_check_owner(j, delete_page);
+    ((struct tiered_log *)j->owner)->session->fenced_hash = hash_of(&((struct sweep *)j)->keys);
+    remote_job_check_owner(j, compare);
 }
 
 static void listed(struct remote_job *j)
@@ -120,8 +162,12 @@ static void listed(struct remote_job *j)
     struct sweep *w = (struct sweep *)j;
     enum err e = remote_keys_select(&w->keys, j, is_garbage);
 
+    w->after = j->after;
     if (e != OK) {
         remote_job_fail(j, err_cause(e));
+    } else if (w->keys.count > 0 &&
+               hash_of(&w->keys) == ((struct tiered_log *)j->owner)->session->fenced_hash) {
+        fenced(j); /* a retry */
     } else if (w->keys.count > 0) {
         tiered_job_commit(j, fenced);
     } else {

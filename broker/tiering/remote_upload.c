@@ -91,6 +91,32 @@ uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes)
 
 /* ---- the job ---- */
 
+static bool has_transactions(const struct remote_writer *w)
+{
+    struct bytes rest = {w->bytes.at, w->summary.data_bytes};
+    struct batch b;
+
+    while (batch_next(&rest, &b) == OK) {
+        if (batch_is_transactional(&b.header)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* It limits what a restore must download to find the transactions that the last object cuts. */
+static void move_closed_end(struct tiered_session *s, const struct remote_writer *w)
+{
+    struct remote_range *range = &s->next.range;
+
+    if (range->closed_end == w->summary.base_offset && !has_transactions(w)) {
+        range->closed_end = range->end;
+    } else if (range->end >= s->closing.end) {
+        range->closed_end = MAX(range->closed_end, s->closing.stable);
+    }
+    ASSERT(range->closed_end <= range->end);
+}
+
 static void uploaded(struct remote_job *j)
 {
     struct remote_put *put = (struct remote_put *)j;
@@ -110,6 +136,9 @@ static void uploaded(struct remote_job *j)
         s->next.sequence++;
         range->end = put->entry.end;
         range->last_id = put->entry.id;
+        if (image_allows(j->image, FEATURE_LEVEL_5)) {
+            move_closed_end(s, &put->writer);
+        }
         range->producer_id_max = MAX(range->producer_id_max, put->writer.producer_id_max);
         s->unpublished_ms = s->unpublished_ms == 0 ? s->waiting_ms : s->unpublished_ms;
     }
@@ -212,6 +241,10 @@ static void start(struct remote_job *j)
     enum err e = remote_put_init((struct remote_put *)j, s->next.range.end,
                                  tiering_object_bytes(j->core), j->reserved_bytes);
 
+    if (s->closing.end <= s->next.range.end) {
+        s->closing.stable = partition_last_stable(t->partition);
+        s->closing.end = partition_high_watermark(t->partition);
+    }
     if (s->mark.offset <= s->next.range.end) {
         s->mark.offset = stable_end(t->partition);
         s->mark.ms = j->core->wall_ms;

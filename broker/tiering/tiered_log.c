@@ -56,12 +56,26 @@ const struct remote_folder_record *tiered_log_folder(const struct tiered_log *t)
     return folder != NULL && folder->generation == t->generation ? folder : NULL;
 }
 
+bool tiered_log_is_owned(const struct tiered_log *t)
+{
+    const struct remote_folder_record *folder = tiered_log_folder(t);
+
+    return folder != NULL && remote_folder_is_owned(t->partition->core->image, folder);
+}
+
 /* ---- failures ---- */
 
 static void trouble_clear(struct tiered_trouble *trouble)
 {
     mem_free(trouble->why);
     *trouble = (struct tiered_trouble){0};
+}
+
+static void clear_troubles(struct tiered_log *t)
+{
+    for (int work = 0; work < WORK_COUNT; work++) {
+        trouble_clear(&t->troubles[work]);
+    }
 }
 
 void tiered_log_note(struct tiered_log *t, enum tiered_work work, const char *what,
@@ -120,6 +134,10 @@ static struct choice choose(struct tiered_log *t)
         consider(t, &best, (struct choice){.kind = &remote_import_job, .work = WORK_LOAD});
         return best;
     }
+    if (!tiered_log_is_owned(t)) {
+        clear_troubles(t);
+        return best;
+    }
     upload.wait_us = remote_upload_due_us(t, &upload.bytes);
     rewrite.wait_us = remote_rewrite_due_us(t, &rewrite.bytes);
     consider(t, &best,
@@ -131,7 +149,7 @@ static struct choice choose(struct tiered_log *t)
                  .kind = &remote_sweep_job, .work = WORK_SWEEP, .wait_us = remote_sweep_due_us(t)});
     consider(t, &best, rewrite);
     consider(t, &best, upload);
-    if (best.wanted != 0 && !t->session->is_store_checked) {
+    if ((best.wanted != 0 || t->may_be_old) && !t->session->is_store_checked) {
         best = (struct choice){.wait_us = TIERED_NEVER};
         consider(t, &best, (struct choice){.kind = &remote_store_check_job, .work = WORK_LOAD});
     }
@@ -151,14 +169,24 @@ static void job_ended(struct remote_job *j, const char *failure)
     if (s->job_has_written) {
         tiered_log_incident(t);
     }
-    if (j->is_foreign) {
+    if (j->is_foreign && !s->must_close) {
         s->next.is_taken = true;
         tiered_log_save(t);
+        t->may_be_old = false;
+        tiered_gate_set(t, GATE_OPEN);
+    }
+    if (failure != NULL && t->gate == GATE_PROBING && j->kind == &remote_probe_job) {
+        tiered_gate_set(t, GATE_BLIND);
     }
     s->job = NULL;
     s->job_has_written = false;
     tiered_log_note(t, s->work, j->kind->what, failure);
     tiered_log_wake(t, 0);
+}
+
+static bool changes_store(const struct choice *job)
+{
+    return job->work != WORK_LOAD;
 }
 
 static void start(struct tiered_log *t, const struct choice *job,
@@ -167,7 +195,12 @@ static void start(struct tiered_log *t, const struct choice *job,
     struct core *c = t->partition->core;
     const char *refusal = object_store_exists(c->node) ? NULL : no_store;
 
-    refusal = t->session->next.is_taken ? REMOTE_FOLDER_TAKEN : refusal;
+    if (refusal == NULL && changes_store(job)) {
+        refusal = store_access_failure(store_access(c));
+    }
+    if (t->session->next.is_taken && (changes_store(job) || job->kind == &remote_store_check_job)) {
+        refusal = REMOTE_FOLDER_TAKEN;
+    }
     struct remote_job *j = refusal == NULL ? remote_job_new(c, job->kind, folder) : NULL;
 
     if (j == NULL) {
@@ -187,10 +220,12 @@ static void start(struct tiered_log *t, const struct choice *job,
 static void start_next(struct tiered_log *t)
 {
     const struct remote_folder_record *folder = tiered_log_folder(t);
+    const struct core *c = t->partition->core;
     struct choice job = choose(t);
 
     /* The topic may have been deleted while this node was down, and its folder emptied. */
-    if (job.kind != NULL && (folder == NULL || registration_is_awaited(t->partition->core))) {
+    if (job.kind != NULL && (folder == NULL || registration_is_awaited(c) ||
+                             (changes_store(&job) && store_access(c) == STORE_CHECKING))) {
         job = (struct choice){.wait_us = REGISTRATION_US};
     }
     if (job.kind == NULL) {
@@ -210,9 +245,8 @@ static void log_free(struct tiered_log *t)
     timer_wheel_cancel(&c->timers, &t->timer);
     timer_wheel_cancel(&c->timers, &t->trim_timer);
     list_remove(&c->tiering->logs, &t->link);
-    for (int work = 0; work < WORK_COUNT; work++) {
-        trouble_clear(&t->troubles[work]);
-    }
+    clear_troubles(t);
+    t->partition->holds_writes = false;
     mem_free(t);
 }
 
@@ -233,7 +267,8 @@ static void step(struct timer *timer)
     struct partition *p = t->partition;
     struct tiered_session *s = t->session;
 
-    if (s != NULL && s->phase == TIERED_LOADED && plog_start(p->log) > s->next.range.end) {
+    if (s != NULL &&
+        (s->must_close || (s->phase == TIERED_LOADED && plog_start(p->log) > s->next.range.end))) {
         tiered_session_close(t); /* the next session looks for the missing records */
         partition_remote_changed(p);
         s = NULL;
@@ -247,8 +282,14 @@ static void step(struct timer *timer)
 
         if (wait_us == 0) {
             tiered_session_open(t);
+            tiered_log_wake(t, 0);
         } else {
             tiered_log_wake(t, wait_us);
+        }
+    } else if (s != NULL && t->gate == GATE_PROBING) {
+        if (tiered_gate_needs_probe(t) && tiered_log_folder(t) != NULL) {
+            start(t, &(struct choice){.kind = &remote_probe_job, .work = WORK_LOAD},
+                  tiered_log_folder(t));
         }
     } else if (s != NULL && s->phase == TIERED_RESUMING) {
         tiered_session_resume(t);
@@ -282,10 +323,10 @@ static void role_changed(struct partition_observer *o)
     }
     if (!role->serving) {
         timer_wheel_cancel(&t->partition->core->timers, &t->trim_timer);
-        for (int work = 0; work < WORK_COUNT; work++) {
-            trouble_clear(&t->troubles[work]);
-        }
+        clear_troubles(t);
+        t->reload = RELOAD_NONE;
     }
+    tiered_gate_role_changed(t);
     tiered_log_wake(t, 0);
 }
 
@@ -307,7 +348,7 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     bool is_loading = phase == TIERED_LOADING ||
                       (phase == TIERED_IMPORTING && t->troubles[WORK_LOAD].failures == 0);
 
-    if (phase == TIERED_RESUMING || (is_loading && tiered_log_may_be_lost(t))) {
+    if (is_loading && tiered_log_may_be_lost(t)) {
         *message = "The partition is empty, and its list of objects is still loading.";
         return KAFKA_LEADER_NOT_AVAILABLE;
     }
@@ -389,6 +430,9 @@ static void change_folder(struct tiered_log *t, int64_t generation)
         tiered_session_close(t);
     }
     t->generation = generation;
+    t->reload = RELOAD_NONE;
+    t->warnings = (struct remote_warnings){0};
+    tiered_gate_set(t, GATE_OPEN);
     observers_start_may_move(p, true);
     partition_remote_changed(p);
     trims_advance(p, OK);
@@ -399,6 +443,7 @@ enum err tiered_log_configure(struct partition *p, const struct remote_folder_re
     struct partition_observer *o = partition_observer(p, &hooks);
     struct tiered_log *t = o == NULL ? NULL : log_of(o);
     int64_t generation = folder == NULL ? 0 : folder->generation;
+    bool is_first = t == NULL || t->generation != generation;
 
     if (t == NULL && folder == NULL) {
         return OK;
@@ -418,6 +463,7 @@ enum err tiered_log_configure(struct partition *p, const struct remote_folder_re
         change_folder(t, generation);
     }
     if (folder != NULL) {
+        tiered_gate_configure(t, folder, is_first);
         t->topic_crc =
             remote_manifest_topic_crc(image_topic_by_id(p->core->image, p->key.topic_id));
     }
@@ -448,6 +494,38 @@ static void describe_trouble(const struct tiered_log *t, struct tiering_status *
             out->failing_ms = (int64_t)((now_us - trouble->since_us) / US_PER_MS);
         }
     }
+}
+
+/* What lasts until an operator acts. */
+static const char *warning_of(const struct tiered_log *t)
+{
+    const struct remote_folder_record *folder = tiered_log_folder(t);
+    struct tiered_session *s = t->session;
+
+    if (folder != NULL && folder->access == REMOTE_FOLDER_OF_COPY) {
+        return REMOTE_IS_COPY;
+    }
+    if (s->state.is_taken && tiered_log_is_owned(t)) {
+        return REMOTE_FOLDER_TAKEN;
+    }
+    if (s->state.warnings.other_end > s->state.range.start) {
+        s->warning = s->warning == NULL ? mem_alloc(TIERING_FAILURE_BYTES) : s->warning;
+        if (s->warning == NULL) {
+            return "the partition has two histories";
+        }
+        (void)snprintf(
+            s->warning, TIERING_FAILURE_BYTES,
+            "the partition has two histories, because some offsets below %" PRId64
+            " were used twice; read the other records in a spare cluster with 'weir remote restore "
+            "--read-only --history %08x', then run 'weir remote reclaim --accept-loss' here",
+            s->state.warnings.other_end, s->state.warnings.other_history);
+        return s->warning;
+    }
+    return s->state.warnings.old_topic_crc != t->topic_crc
+               ? NULL
+               : "retention is paused, because the store had a longer retention or more partitions "
+                 "for the topic; apply the values in the broker's log with 'weir topic alter', or "
+                 "run 'weir remote reclaim --accept-loss'";
 }
 
 static void describe_reads(const struct tiered_log *t, struct tiering_status *out)
@@ -481,6 +559,8 @@ bool tiering_status(const struct partition *p, struct tiering_status *out)
         int64_t since_ms = s->unpublished_ms != 0 ? s->unpublished_ms : s->waiting_ms;
 
         out->is_loaded = true;
+        out->is_read_only = !tiered_log_is_owned(t);
+        out->failure = out->failure == NULL ? warning_of(t) : out->failure;
         out->start = s->state.range.start;
         out->end = MAX(s->state.published.end, out->start);
         out->bytes = (int64_t)s->list.data_bytes;

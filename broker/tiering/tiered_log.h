@@ -13,16 +13,14 @@
 #include "broker/tiering/tiering.h"
 #include "broker/tiering/tiering_core.h"
 
-#define TIERED_NEVER UINT64_MAX
-#define TIERED_WRONG_STORE                                                                \
-    "it has none of this partition's objects; check weir.remote.url, or give them up by " \
-    "disabling tiering for the topic"
+#define TIERED_NEVER       UINT64_MAX
+#define TIERED_WRONG_STORE "it has none of this partition's objects; check weir.remote.url"
 
 enum tiered_phase {
     TIERED_LOADING,   /* the map */
-    TIERED_IMPORTING, /* the map may know less than the bucket */
-    TIERED_RESUMING, /* the local log has no records, and is being moved to the end of the objects */
-    TIERED_STORING,  /* the first state of this session is not committed yet */
+    TIERED_IMPORTING, /* the map or the log may have less than the bucket */
+    TIERED_RESUMING,  /* the local log is being moved to the end of the objects */
+    TIERED_STORING,   /* the first state of this session is not committed yet */
     TIERED_LOADED,
     TIERED_DROPPING, /* tiering was disabled, and the map is being emptied */
 };
@@ -34,6 +32,21 @@ struct tiered_trouble {
     uint32_t failures; /* in a row */
     uint64_t since_us, retry_us;
     char *why; /* NULL if there was no memory */
+};
+
+/* Whether the leader may give out offsets; see write_gate.c. */
+enum tiered_gate {
+    GATE_PROBING, /* not yet: the log may be older than the bucket */
+    GATE_BEHIND,  /* no: the bucket has later offsets */
+    GATE_BLIND,   /* yes, because the store did not respond */
+    GATE_OPEN,
+};
+
+/* Why a session is closed and loaded again. */
+enum tiered_reload {
+    RELOAD_NONE,
+    RELOAD_IMPORT, /* the bucket has something that the map does not know */
+    RELOAD_AFRESH, /* the bucket has lost the folder, and the local log has all records */
 };
 
 struct tiered_session {
@@ -51,20 +64,36 @@ struct tiered_session {
     /* While loading. */
     struct remote_pages pages;
     bool has_state, is_corrupt;
+    bool is_replaced;       /* by an import, so the map must be emptied first */
     int64_t old_generation; /* whose entries are still in the map, or 0 */
     int64_t valid_end;
     uint64_t unstored_page; /* the next page of an imported list to store, or 0 */
 
+    struct buf markers;  /* batches that end the transactions which are open at next.range.end */
+    uint64_t start_mark; /* of replica_start_set() while resuming; 0: none */
+    bool must_close;
+
     struct remote_job *job;
     enum tiered_work work;
+    struct {
+        remote_step *next;
+        bool has_own, has_newer, is_whole;
+    } comparison;    /* of tiered_job_compare() */
     int job_commits; /* the job continues after so many more commits of the state */
-    bool job_has_written, is_owner_checked, is_store_checked;
+    bool job_has_written, is_owner_checked, is_store_checked, is_folder_lost;
+    struct remote_published attempted; /* the last manifest that this session has tried to write */
+    uint64_t fenced_hash;              /* of the last keys that were listed before a commit */
+    struct {
+        int64_t stable,
+            end; /* the transactions that began before `stable` have ended before `end` */
+    } closing;
     int64_t upload_end;  /* of the upload that is due */
     int64_t expired_end; /* local retention would delete the records before it, so they are due */
     uint64_t published_us, start_moved_us;
     uint64_t incident_us, sweep_due_us; /* 0: none */
     bool has_shortened;                 /* some entry may end before its object */
     struct remote_read_failure read_failure;
+    char *warning; /* room for tiering_status.failure; NULL until needed */
 
     /* Wall-clock times since which the records from next.range.end, and from state.published.end, have waited. 0: there are none. */
     int64_t waiting_ms, unpublished_ms;
@@ -80,6 +109,14 @@ struct tiered_log {
     struct list_link link, waiting_link; /* in struct tiering */
     int64_t generation;                  /* of its folder; 0 after tiering was disabled */
     uint32_t topic_crc;
+    int32_t reclaim_term, forced_term; /* the last ones seen, of the folder and of the partition */
+    enum tiered_gate gate;
+    enum tiered_reload reload;
+    bool may_be_old;    /* since startup or a forced recovery, and no leader has compared it yet */
+    uint64_t probed_us; /* when the running probe began */
+    uint64_t followed_us; /* since when another replica has led; 0: none has */
+    struct remote_warnings
+        warnings; /* of the last session, for feature levels that cannot store them */
     struct timer timer, trim_timer;
     uint64_t wake_us; /* when `timer` fires */
     struct tiered_trouble troubles[WORK_COUNT];
@@ -98,6 +135,26 @@ void tiered_log_note(struct tiered_log *t, enum tiered_work work, const char *wh
 /* NULL if the core's image has another folder, or none. */
 const struct remote_folder_record *tiered_log_folder(const struct tiered_log *t);
 
+/* May this cluster change the folder, according to its metadata? */
+bool tiered_log_is_owned(const struct tiered_log *t);
+
+/* ---- write_gate.c ---- */
+
+/* Call when the log gets a folder, and whenever its topic or folder may have changed. */
+void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_record *folder,
+                           bool is_first);
+void tiered_gate_role_changed(struct tiered_log *t);
+/* Also call it with t->gate after the session's phase has changed. */
+void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate);
+/* For GATE_PROBING, with a session. Returns true if remote_probe_job must start now. Otherwise the log is woken again. */
+bool tiered_gate_needs_probe(struct tiered_log *t);
+
+/* ---- remote_store_check.c ---- */
+
+/* Runs `next` if the folder has what this partition has published, and nothing newer. Otherwise it ends the job. Overwrites j->key and
+ * j->after. */
+void tiered_job_compare(struct remote_job *j, remote_step *next);
+
 /* ---- tiered_state.c: the session and its map ---- */
 
 void tiered_session_open(struct tiered_log *t);
@@ -105,11 +162,16 @@ void tiered_session_open(struct tiered_log *t);
 void tiered_session_close(struct tiered_log *t);
 /* Empties the map of a loaded session, and then closes the session. */
 void tiered_session_drop(struct tiered_log *t);
-/* Ends the import. If the bucket has more than the map, takes over the list, which becomes empty. `found` may be NULL. */
+/* Ends the import, and takes over the list, which becomes empty. If `found` is NULL, the map's state stays. If `valid_end` is not
+ * INT64_MAX, a new history begins there. With `resumes`, the log first moves to the end of the objects. */
 void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,
-                          struct remote_list *list);
+                          struct remote_list *list, int64_t valid_end, bool resumes);
+/* Reconciles the state with the log, and commits it. */
+void tiered_session_reconcile(struct tiered_log *t);
+/* False for a mirror, whose offsets are those of its source. */
+bool tiered_log_may_resume(const struct tiered_log *t);
 
-/* Continues TIERED_RESUMING. */
+/* Continues TIERED_RESUMING. It may close the session. In tiered_resume.c. */
 void tiered_session_resume(struct tiered_log *t);
 /* True if the local log starts at 0, or where it was restored, and has no records. It may have the empty batches of an interrupted TIERED_RESUMING. */
 bool tiered_log_is_blank(const struct tiered_log *t);
@@ -121,7 +183,7 @@ void tiered_log_save(struct tiered_log *t);
 void tiered_log_save_entry(struct tiered_log *t, size_t i);
 /* Saves `next`, and runs the step when it is committed. That also proves that no other leader had opened the map before this call. */
 void tiered_job_commit(struct remote_job *j, remote_step *next);
-/* The same before a write to the store: it records that objects from `offset` on may be left behind. */
+/* The same before a write to the store: it records that objects from `offset` on may be left behind. A retry commits nothing. */
 void tiered_job_intend(struct remote_job *j, int64_t offset, remote_step *next);
 /* Withdraws that record after the last write has succeeded, commits, and ends the job. */
 void tiered_job_finish(struct remote_job *j);
@@ -142,7 +204,7 @@ void tiered_log_follow_start(struct tiered_log *t);
 /* ---- the jobs, each in its file. The functions return how long until the job is due, or TIERED_NEVER. ---- */
 
 extern const struct remote_job_kind remote_import_job, remote_upload_job, remote_publish_job,
-    remote_sweep_job, remote_rewrite_job, remote_store_check_job;
+    remote_sweep_job, remote_rewrite_job, remote_store_check_job, remote_probe_job;
 
 /* *bytes is the memory that the job needs. */
 uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes);

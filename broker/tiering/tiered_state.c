@@ -4,15 +4,15 @@
  *            image lags.
  * LOST MAP   The local start never passes the manifest's end, except with the log start. So if the map ends before the local start, the
  *            map has lost changes, and the list is imported from the bucket. So it is if both the map and the log may be lost.
- * LOST LOG   If the log has lost committed records, their offsets will be reused. The list is truncated and a new history begins. The
- *            sweep leaves other histories alone, since they may be the only copy. A log that has lost all its records
- *            continues at the end of the objects instead.
+ * LOST LOG   If the log lacks records that the map has, the import compares it with the objects. It then continues at their end, or
+ *            the list is truncated and a new history begins. The sweep leaves other histories alone, since they may be the only copy.
  */
 #include "broker/tiering/tiered_log.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_links.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/restored_topics.h"
 #include "broker/maps/durable_map.h"
@@ -22,7 +22,7 @@
 enum {
     GROUP_BYTES = 8,
     PAGES_BYTES_MAX = 1 << 30,
-    RESUME_US = 1000 * 1000,
+    MARKERS_BYTES_MAX = 4 << 20,
     BLANK_BYTES_MAX = 64 << 10
 };
 
@@ -67,13 +67,20 @@ static void drop(struct tiered_session *s, int64_t generation)
 void tiered_log_save(struct tiered_log *t)
 {
     struct tiered_session *s = t->session;
-    uint8_t value[REMOTE_STATE_BYTES];
+    uint8_t value[REMOTE_STATE_EXTENDED_BYTES];
+    bool is_extended = image_allows(t->partition->core->image, FEATURE_LEVEL_5);
 
     s->is_dirty = s->sent_mark != 0;
     if (!s->is_dirty) {
         s->sent = s->next;
-        remote_state_put(&s->sent, value);
-        put(t, REMOTE_STATE_KEY, (struct bytes){value, sizeof(value)});
+        t->warnings = is_extended ? (struct remote_warnings){0} : s->next.warnings;
+        if (is_extended) {
+            remote_state_put_extended(&s->sent, value);
+        } else {
+            remote_state_put(&s->sent, value);
+        }
+        put(t, REMOTE_STATE_KEY,
+            (struct bytes){value, is_extended ? sizeof(value) : REMOTE_STATE_BYTES});
         s->sent_mark = durable_map_mark(s->map);
         s->map_wait_us = t->partition->core->now_us;
     }
@@ -93,13 +100,28 @@ void tiered_job_commit(struct remote_job *j, remote_step *next)
     t->session->job_commits = t->session->is_dirty ? 2 : 1;
 }
 
+static bool is_committed(const struct tiered_session *s)
+{
+    uint8_t state[REMOTE_STATE_EXTENDED_BYTES], next[REMOTE_STATE_EXTENDED_BYTES];
+
+    remote_state_put_extended(&s->state, state);
+    remote_state_put_extended(&s->next, next);
+    return s->sent_mark == 0 && durable_map_is_committed(s->map, durable_map_mark(s->map)) &&
+           memcmp(state, next, sizeof(state)) == 0;
+}
+
 void tiered_job_intend(struct remote_job *j, int64_t offset, remote_step *next)
 {
-    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+    struct tiered_log *t = j->owner;
+    struct tiered_session *s = t->session;
 
     s->next.sweep_from = MIN(s->next.sweep_from, offset);
     s->job_has_written = true;
-    tiered_job_commit(j, next);
+    if (t->troubles[s->work].failures > 0 && is_committed(s)) {
+        next(j);
+    } else {
+        tiered_job_commit(j, next);
+    }
 }
 
 void tiered_job_finish(struct remote_job *j)
@@ -110,7 +132,11 @@ void tiered_job_finish(struct remote_job *j)
     if (s->sweep_due_us == 0) {
         s->next.sweep_from = REMOTE_NO_SWEEP;
     }
-    tiered_job_commit(j, remote_job_succeed);
+    if (is_committed(s)) {
+        remote_job_succeed(j);
+    } else {
+        tiered_job_commit(j, remote_job_succeed);
+    }
 }
 
 void tiered_log_incident(struct tiered_log *t)
@@ -240,7 +266,7 @@ static void begin_history(struct tiered_log *t, int64_t end)
         return;
     }
     log_warn(
-        "the log has lost records that were uploaded; their objects stay in the store, but are no "
+        "the log does not match its uploaded records; their objects stay in the store, but are no "
         "longer read",
         "topic=%.*s partition=%d from=%" PRId64 " to=%" PRId64, BYTES_ARG(p->topic),
         p->key.partition, end, n->range.end);
@@ -248,6 +274,7 @@ static void begin_history(struct tiered_log *t, int64_t end)
     n->sequence = s->list.first_sequence + s->list.count;
     n->range.start = MIN(n->range.start, end);
     n->range.end = end;
+    n->range.closed_end = 0;
     n->range.enabled_end = MIN(n->range.enabled_end, end);
     n->range.last_id = s->list.count == 0 ? 0 : s->list.at[s->list.count - 1].id;
     n->published.start = MIN(n->published.start, n->range.start);
@@ -281,21 +308,49 @@ static void skip_missing(struct tiered_log *t)
     range->end = start;
 }
 
-/* Reconciles the state with the log, and commits it. */
-static void reconcile(struct tiered_log *t)
+/* Applies what the operator has decided with `weir remote reclaim`. */
+static void follow_reclaim(struct tiered_log *t)
+{
+    const struct remote_folder_record *folder = tiered_log_folder(t);
+    struct remote_state *n = &t->session->next;
+
+    if (folder != NULL && folder->reclaim_term > n->reclaim_term) {
+        n->reclaim_term = folder->reclaim_term;
+        n->is_taken = false;
+    }
+    if (folder != NULL && folder->accepted_term > n->accepted_term) {
+        n->accepted_term = folder->accepted_term;
+        n->warnings = (struct remote_warnings){0};
+    }
+}
+
+void tiered_session_reconcile(struct tiered_log *t)
 {
     struct partition *p = t->partition;
     struct tiered_session *s = t->session;
 
+    if (!s->has_state || s->is_replaced) {
+        drop(s, t->generation);
+    } else if (s->pages.key_min != 0) {
+        remove_pages(t, s->pages.key_min,
+                     MIN(remote_page_key(s->list.first_sequence), s->pages.key_max + 1));
+        remove_pages(t, MAX(remote_page_key(s->next.sequence) + 1, s->pages.key_min),
+                     s->pages.key_max + 1);
+    }
+    if (s->old_generation != 0) {
+        drop(s, s->old_generation);
+    }
     if (!s->has_state) {
         int64_t start = plog_start(p->log);
 
-        drop(s, t->generation);
         s->next = (struct remote_state){.range = {.start = start,
                                                   .end = start,
                                                   .enabled_end = partition_high_watermark(p),
                                                   .producer_id_max = BATCH_NO_PRODUCER_ID,
                                                   .history = new_history(t)},
+                                        .revision = s->next.revision,
+                                        .reclaim_term = s->next.reclaim_term,
+                                        .accepted_term = s->next.accepted_term,
                                         .cleaned_start = start,
                                         .sweep_from = REMOTE_NO_SWEEP};
     }
@@ -315,6 +370,9 @@ static void reconcile(struct tiered_log *t)
     }
     s->has_shortened = true;
     s->phase = TIERED_STORING;
+    t->reload = RELOAD_NONE;
+    t->may_be_old = t->may_be_old && !s->next.is_taken;
+    tiered_gate_set(t, t->may_be_old ? t->gate : GATE_OPEN);
     store(t);
 }
 
@@ -338,46 +396,26 @@ bool tiered_log_may_be_lost(const struct tiered_log *t)
            self->epoch >= t->generation && tiered_log_is_blank(t);
 }
 
-void tiered_session_resume(struct tiered_log *t)
+/* A mirror that has lost its disk has not begun to copy yet. */
+bool tiered_log_may_resume(const struct tiered_log *t)
 {
-    struct partition *p = t->partition;
-    struct tiered_session *s = t->session;
-    enum err e = partition_start_at(p, s->next.range.end);
+    const struct partition *p = t->partition;
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+    enum mirror_mode mode = plog_mirror(p->log, NULL).mode;
 
-    if (e == OK) {
-        log_warn("the local log was empty, and continues after the uploaded records",
-                 "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
-                 s->next.range.end);
-        s->valid_end = s->next.range.end;
+    if (record != NULL && !mirror_is_writable(record)) {
+        return mode == MIRROR_LOG_NEVER && tiered_log_is_blank(t);
     }
-    if (e == OK || e == ERR_USAGE) {
-        reconcile(t);
-    } else {
-        tiered_log_wake(t, RESUME_US);
-    }
-}
-
-static void finish_loading(struct tiered_log *t)
-{
-    struct tiered_session *s = t->session;
-    int64_t end = s->has_state ? s->next.range.end : 0;
-
-    if (end > plog_start(t->partition->log) && plog_end(t->partition->log) <= end &&
-        tiered_log_is_blank(t)) {
-        s->phase = TIERED_RESUMING;
-        tiered_log_wake(t, 0);
-    } else {
-        reconcile(t);
-    }
+    return mode != MIRROR_LOG_COPYING && mode != MIRROR_LOG_ENDING;
 }
 
 void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found,
-                          struct remote_list *list)
+                          struct remote_list *list, int64_t valid_end, bool resumes)
 {
     const struct partition *p = t->partition;
     struct tiered_session *s = t->session;
 
-    if (found != NULL && (!s->has_state || found->range.end > s->next.range.end)) {
+    if (found != NULL) {
         log_warn("the list of objects was rebuilt from the store",
                  "topic=%.*s partition=%d objects=%zu end=%" PRId64, BYTES_ARG(p->topic),
                  p->key.partition, list->count, found->range.end);
@@ -385,12 +423,19 @@ void tiered_session_adopt(struct tiered_log *t, const struct remote_state *found
         s->list = *list;
         *list = (struct remote_list){0};
         s->next = *found;
-        s->has_state = true;
-        s->valid_end = INT64_MAX; /* it belonged to the lost state */
-        s->unstored_page = s->list.count == 0 ? 0 : remote_page_key(0);
-        drop(s, t->generation);
+        s->next.sequence = s->list.first_sequence + s->list.count;
+        s->has_state = s->is_replaced = true;
+        s->unstored_page = s->list.count == 0 ? 0 : remote_page_key(s->list.first_sequence);
     }
-    finish_loading(t);
+    s->valid_end = valid_end;
+    t->may_be_old = s->must_close;
+    if (resumes) {
+        s->phase = TIERED_RESUMING;
+        tiered_gate_set(t, GATE_BEHIND);
+        tiered_log_wake(t, 0);
+    } else {
+        tiered_session_reconcile(t);
+    }
 }
 
 static enum err entry(void *context, struct bytes group, uint64_t key, struct bytes value)
@@ -432,6 +477,25 @@ static void lost(void *context)
     partition_remote_changed(t->partition);
 }
 
+static bool needs_import(struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    const struct plog *log = t->partition->log;
+
+    if (s->has_state && s->valid_end < s->next.range.end && tiered_log_may_resume(t) &&
+        !s->next.is_taken) {
+        if (plog_end(log) <= s->next.range.end) {
+            tiered_gate_set(t, GATE_BEHIND);
+        }
+        return true;
+    }
+    if (t->reload != RELOAD_NONE) {
+        return t->reload == RELOAD_IMPORT;
+    }
+    return s->next.range.end < plog_start(log) || (!s->has_state && tiered_log_may_be_lost(t));
+}
+
+/* It changes nothing in the map, because the first change makes the next load forget `valid_end`. */
 static void loaded(void *context, int64_t valid_end)
 {
     struct tiered_log *t = context;
@@ -444,26 +508,23 @@ static void loaded(void *context, int64_t valid_end)
         lost(t);
         return;
     }
-    if (e != OK || s->is_corrupt) {
+    if (e != OK || s->is_corrupt || t->reload == RELOAD_AFRESH) {
         s->has_state = false;
+        s->next =
+            (struct remote_state){.revision = t->reload == RELOAD_AFRESH ? s->next.revision : 0};
         remote_list_deinit(&s->list);
-    } else if (s->has_state && s->pages.key_min != 0) {
-        remove_pages(t, s->pages.key_min,
-                     MIN(remote_page_key(s->list.first_sequence), s->pages.key_max + 1));
-        remove_pages(t, MAX(remote_page_key(s->next.sequence) + 1, s->pages.key_min),
-                     s->pages.key_max + 1);
     }
-    if (s->old_generation != 0) {
-        drop(s, s->old_generation);
+    if (t->warnings.other_end != 0 || t->warnings.old_topic_crc != 0) {
+        s->next.warnings = t->warnings;
     }
-    s->valid_end = valid_end;
+    follow_reclaim(t);
+    s->valid_end = MIN(valid_end, diverges_at(t));
     s->map_wait_us = 0;
-    if ((s->has_state ? s->next.range.end : 0) < plog_start(t->partition->log) ||
-        (!s->has_state && tiered_log_may_be_lost(t))) {
+    if (needs_import(t)) {
         s->phase = TIERED_IMPORTING;
         tiered_log_wake(t, 0);
     } else {
-        finish_loading(t);
+        tiered_session_reconcile(t);
     }
 }
 
@@ -491,6 +552,7 @@ void tiered_session_open(struct tiered_log *t)
     s->map_wait_us = p->core->now_us;
     remote_partition_folder(folder, p->key.partition, &s->folder);
     buf_init(&s->pages.bytes, PAGES_BYTES_MAX);
+    buf_init(&s->markers, MARKERS_BYTES_MAX);
     t->session = s;
 }
 
@@ -514,6 +576,8 @@ void tiered_session_close(struct tiered_log *t)
         abandon_job(t);
         durable_map_close(s->map);
         remote_list_deinit(&s->list);
+        buf_deinit(&s->markers);
+        mem_free(s->warning);
         buf_deinit(&s->pages.bytes);
         mem_free(s);
         t->session = NULL;

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
@@ -185,6 +186,16 @@ uint64_t tiering_next_sweep_us(const struct core *c, uint64_t incident_us, uint6
     return swept_us < second_us ? second_us : final_us;
 }
 
+int64_t tiering_startup_version(const struct core *c)
+{
+    if (!c->node->options.clustered) {
+        return c->tiering->opened_version;
+    }
+    return c->peers != NULL && registration_is_known(c)
+               ? image_broker_find(c->image, c->node->broker_id)->epoch
+               : INT64_MAX;
+}
+
 bool tiering_is_busy(const struct core *c)
 {
     list_for_each (&c->tiering->logs, link) {
@@ -226,6 +237,7 @@ enum err tiering_open(struct core *c)
         return fail(ERR_NOMEM, "out of memory for tiered storage");
     }
     c->tiering->core = c;
+    c->tiering->opened_version = c->image == NULL ? INT64_MAX : image_version(c->image);
     c->tiering->retry.fire = retry;
     c->tiering->spare_timer.fire = free_spares;
     return c->index == 0 && c->image != NULL ? remote_purge_follow(c) : OK;

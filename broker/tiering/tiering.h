@@ -3,6 +3,8 @@
 
 #include "broker/partition/partition.h"
 
+struct remote_folder_record;
+
 enum { TIERING_FAILURE_BYTES = 400 };
 
 /* A tiered partition, as its leader sees it. */
@@ -13,6 +15,7 @@ struct tiering_status {
     int64_t failing_ms;
     const char *read_failure; /* the same for consumers' reads */
     int64_t read_failing_ms;
+    bool is_read_only; /* this cluster neither uploads nor deletes */
     int64_t start;
     int64_t end; /* the bucket and its manifest have everything before it */
     int64_t bytes, objects;
@@ -28,6 +31,12 @@ bool tiering_status(const struct partition *p, struct tiering_status *out);
 int64_t tiering_next_deletion_ms(const struct partition *p, bool *by_size);
 /* Why this node's last attempt to empty the folder of a deleted topic failed, or NULL. On core 0. */
 const char *tiering_purge_failure(const struct core *c);
+/* On core 0. A deleted folder with an owner file may still have another user, so it is emptied only after broker/restore/ has checked
+ * that. The first function says whether a folder waits for that check, and the second ends the wait. */
+bool tiering_purge_awaits(const struct core *c, const struct remote_folder_record *folder);
+void tiering_purge_allow(struct core *c, const struct remote_folder_record *folder);
+/* The version of the metadata with which this process began: all later changes were made while it ran. INT64_MAX until it has registered. */
+int64_t tiering_startup_version(const struct core *c);
 /* Is an upload or deletion running, or a sweep planned? For tests, on any core. */
 bool tiering_is_busy(const struct core *c);
 

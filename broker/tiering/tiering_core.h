@@ -9,15 +9,17 @@ enum { TIERING_SPARES_MAX = 4 };
 
 struct tiering {
     struct core *core;
-    struct list logs;    /* struct tiered_log */
-    struct list waiting; /* those that wait for their turn to start a job */
-    struct list jobs;    /* struct remote_job */
+    struct list logs;       /* struct tiered_log */
+    struct list waiting;    /* those that wait for their turn to start a job */
+    struct list jobs;       /* struct remote_job */
+    int64_t opened_version; /* of the image; INT64_MAX if there was none */
     size_t reserved_bytes;
     struct buf spares[TIERING_SPARES_MAX]; /* buffers of full objects, for the next ones */
     int spare_count;
-    struct timer spare_timer;   /* frees them */
-    bool has_seen_heartbeat;    /* remote_job_find_heartbeat() */
-    struct timer retry;         /* after there was no memory for a tiered_log */
+    struct timer spare_timer; /* frees them */
+    int probe_count;          /* running jobs of write_gate.c */
+    bool is_store_silent; /* one of them got no response in time, and no job has got one since */
+    struct timer retry;   /* after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
 };
 

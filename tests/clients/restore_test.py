@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 
@@ -21,6 +22,7 @@ BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", re.MULTILINE
 FAST = ("log.retention.check.interval.ms=100", "weir.remote.snapshot.interval.ms=100", "weir.remote.heartbeat.interval.ms=200",
         "weir.remote.state.topic.num.partitions=1", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=1")
 SECURED = ("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+SLOW_HEARTBEAT = "weir.remote.heartbeat.interval.ms=1000"
 SUPER_USER = "super.users=User:ANONYMOUS"
 TIERED = ("-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0", "-c", "local.retention.ms=1")
 SCHEMA = '{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}'
@@ -109,6 +111,9 @@ def a_lost_cluster_comes_back_whole():
                 client.commit("billing", "orders", {0: 6})
                 assert set(results(rows(new.at, "remote", "restore", "--all")).values()) == {"unchanged"}
                 assert client.committed("billing") == {("orders", 0): (6, "")}
+            weir(new.at, "acl", "remove", "User:alice", "--operation", "read", "--topic", "secret", "--yes")
+            assert "1 acls of the snapshot are left out" in weir(new.at, "remote", "restore", "--all")[1] and not rows(new.at, "acl", "list")
+            assert results(rows(new.at, "remote", "restore", "--all", "--again"))["metadata", "acls"] == "restored"
             new.kill9()
             new.start()
             assert consume(new.at, "orders", "--isolation", "read_committed") == ["a", "b", "c", "d"]
@@ -133,6 +138,103 @@ def a_running_cluster_keeps_its_topics_unless_forced():
         weir(old.at, "topic", "delete", "orders", "--yes")
         until(lambda: is_healthy(old.at))
         assert consume(new.at, "orders") == ["a", "new"]
+
+
+def topic_keys(store):
+    return {path for path in store.glob("topics/**/*") if path.suffix == ".data" or path.name == "owner"}
+
+
+def a_drill_takes_nothing_from_a_running_cluster():
+    with directory() as (store, settings), Node(*settings, SLOW_HEARTBEAT) as live, Node(*settings, "weir.remote.request.timeout.ms=200") as spare:
+        weir(live.at, "topic", "create", "orders", *TIERED)
+        archive(live.at, "orders", "a")
+        await_snapshots(store)
+        before = topic_keys(store)
+        weir(spare.at, "remote", "restore", "--all", "--read-only")
+        weir(spare.at, "produce", "orders", "drill")
+        assert consume(spare.at, "orders") == ["a", "drill"] and states(spare.at)["orders"][0] == "read-only"
+        assert "only reads" in weir(spare.at, "remote", "restore", "orders", "--force", expect=REFUSED)[1]
+        assert "is running" in weir(spare.at, "remote", "reclaim", "orders", expect=REFUSED)[1]
+        weir(spare.at, "topic", "delete", "orders", "--yes")
+        until(lambda: states(spare.at)["orders"][0] == "in-use")
+        assert topic_keys(store) == before and len(list(store.glob("clusters/*"))) == 1
+
+        weir(spare.at, "remote", "restore", "orders", "--force")
+        archive(spare.at, "orders", "b")
+        weir(spare.at, "topic", "delete", "orders", "--yes")
+        until(lambda: states(live.at)["orders"][0] == "local", "the folder to come back")
+        weir(live.at, "remote", "reclaim", "orders")
+        archive(live.at, "orders", "c")
+        assert consume(live.at, "orders") == ["a", "b", "c"]
+
+
+def a_folder_is_taken_back_and_both_histories_can_be_read():
+    with directory() as (store, settings), Node(*settings, "weir.remote.request.timeout.ms=200") as live:
+        weir(live.at, "topic", "create", "orders", *TIERED)
+        archive(live.at, "orders", "a")
+        with Node(*settings) as spare:
+            weir(spare.at, "remote", "restore", "orders", "--force")
+            archive(spare.at, "orders", "spare")
+        weir(live.at, "produce", "orders", "live")
+        finding(live.at, "remote", "another cluster")
+        weir(live.at, "remote", "reclaim", expect=USAGE)
+        weir(live.at, "remote", "reclaim", "unknown", expect=NOT_FOUND)
+        for options, result in (("--dry-run",), "planned"), ((), "reclaimed"):
+            assert [(row["was"], row["result"]) for row in rows(live.at, "remote", "reclaim", "--all", *options)] == [("taken", result)]
+        await_upload(live.at, "orders")
+        history = until(lambda: re.search(r"--history (\w+)", partitions(live.at, "orders")[0]["remote"]["failure"] or ""))[1]
+        with Node(*settings) as reader:
+            weir(reader.at, "remote", "restore", "orders", "--history", history, expect=USAGE)
+            assert "No partition" in attempt(reader.at, "remote", "restore", "orders", "--read-only", "--history", "00000001").stderr
+            weir(reader.at, "remote", "restore", "orders", "--read-only", "--history", history)
+            assert (consume(reader.at, "orders"), consume(live.at, "orders")) == (["a", "spare"], ["a", "live"])
+        weir(live.at, "topic", "delete", "orders", "--yes")
+        until(lambda: not states(live.at))
+        assert [path.name for path in topic_keys(store)] == ["owner"]
+
+
+def a_topic_deleted_on_a_copy_keeps_its_objects():
+    with directory() as (store, settings), Node(*settings, SLOW_HEARTBEAT) as live:
+        for topic in "orders", "other":
+            weir(live.at, "topic", "create", topic, *TIERED)
+        archive(live.at, "orders", "a")
+        live.stop()
+        copy = Node(*settings)
+        shutil.copytree(f"{live.data}/data", f"{copy.data}/data")
+        live.start()
+        archive(live.at, "other", "b")
+        before = topic_keys(store)
+        with copy:
+            weir(copy.at, "topic", "delete", "orders", "--yes")
+            until(lambda: states(copy.at)["other"][0] == "read-only")
+            finding(copy.at, "remote", "is a copy")
+            assert "is running" in weir(copy.at, "remote", "reclaim", "--all", expect=REFUSED)[1]
+            assert topic_keys(store) == before and consume(live.at, "orders") == ["a"]
+            weir(copy.at, "remote", "reclaim", "--all", "--force")
+            archive(copy.at, "other", "c")
+            assert consume(copy.at, "other") == ["b", "c"]
+            finding(live.at, "remote", "is a copy")
+
+
+def cut_transactions_get_their_markers():
+    with directory() as (_, settings):
+        with Node(*settings, "weir.remote.object.bytes=1024") as old, Client(old.at) as client:
+            weir(old.at, "topic", "create", "orders", *TIERED)
+            archive(old.at, "orders", "a")
+            committed, aborted, unfinished = (patiently(Producer, client, name) for name in "cau")
+            for producer, value in (committed, b"c"), (aborted, b"x" * 2000), (unfinished, b"u"):
+                producer.send("orders", 0, value)
+            repeat(committed.end, True)
+            repeat(aborted.end, False)
+            until(lambda: partitions(old.at, "orders")[0]["remote"]["remote_end"] == 3)
+            old.kill9()
+        with Node(*settings) as new, Node() as standby:
+            weir(new.at, "remote", "restore", "orders", "--force")
+            archive(new.at, "orders", "d")
+            assert partitions(new.at, "orders")[0]["end"] == 6
+            weir(standby.at, "link", "create", "dr", "--source", new.at)
+            for at in new.at, standby.at:
+                until(lambda at=at: attempt(at, "consume", "orders", "-e", "--isolation", "read_committed").stdout.split() == ["a", "c", "d"])
 
 
 def what_cannot_be_restored_is_reported():
@@ -315,6 +417,10 @@ def the_manuals_examples_work():
 tests = Tests()
 tests.test(a_lost_cluster_comes_back_whole)
 tests.test(a_running_cluster_keeps_its_topics_unless_forced)
+tests.test(a_drill_takes_nothing_from_a_running_cluster)
+tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
+tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
+tests.test(cut_transactions_get_their_markers)
 tests.test(what_cannot_be_restored_is_reported)
 tests.test(the_owner_file_decides_after_a_second_loss)
 tests.test(a_topic_without_a_manifest_loses_only_its_settings)

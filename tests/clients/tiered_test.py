@@ -12,7 +12,8 @@ from node import Node, Tests, until
 HOUR_MS = 3600 * 1000
 FAST = ("log.retention.check.interval.ms=100", "weir.remote.state.topic.num.partitions=1")
 TIERED = ("-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0", "-c", "local.retention.ms=1")
-NEEDS = {"check_object_store": "Alter", "list_remote_topics": "Describe", "restore_remote_snapshot": "Alter", "restore_remote_topic": "Alter"}
+NEEDS = {"check_object_store": "Alter", "list_remote_topics": "Describe", "restore_remote_snapshot": "Alter", "restore_remote_topic": "Alter",
+         "reclaim_remote_topics": "Alter"}
 
 
 def config_check_knows_the_store(folder):
@@ -78,7 +79,7 @@ def requests_need_their_acls(folder):
         for topic in call("owner", "describe_remote_logs", topics=["hidden", "absent"])["topics"]:
             assert topic["error_code"] == "TOPIC_AUTHORIZATION_FAILED" and not topic["partitions"]
 
-        for name in "remove_remote_folder", "apply_restore":
+        for name in "remove_remote_folder", "apply_restore", "alter_remote_folders":
             for address in at, cluster.controller_at:
                 with login(address, "Alter") as client:
                     response = client.ask(api(name), 0, {})

@@ -319,7 +319,10 @@ static enum fault draw_fault(struct bucket *b, enum object_verb verb)
 {
     const struct bucket_faults *f = &b->faults;
 
-    return f->is_denied                                                          ? DENIED
+    bool is_denied =
+        f->is_denied || (f->is_read_only && (verb == OBJECT_PUT || verb == OBJECT_DELETE));
+
+    return is_denied                                                             ? DENIED
            : f->is_down || sim_random_chance(&b->random, f->busy_ppm)            ? BUSY
            : sim_random_chance(&b->random, f->lost_response_ppm)                 ? LOST_RESPONSE
            : sim_random_chance(&b->random, f->stall_ppm)                         ? STALL

@@ -27,8 +27,9 @@ struct bucket_faults {
     uint32_t corrupt_ppm; /* a get succeeds with one wrong bit; the stored object is intact */
     uint32_t short_page_ppm; /* a listing has fewer entries than requested */
     uint32_t late_us_max;
-    bool is_down;   /* every attempt fails with ERR_AGAIN */
-    bool is_denied; /* every attempt fails with ERR_USAGE */
+    bool is_down;      /* every attempt fails with ERR_AGAIN */
+    bool is_denied;    /* every attempt fails with ERR_USAGE */
+    bool is_read_only; /* the same for puts and deletes */
 };
 
 #define BUCKET_CALM ((struct bucket_faults){.latency_us_min = 2000, .latency_us_max = 30000})

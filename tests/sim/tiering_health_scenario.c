@@ -284,3 +284,34 @@ SCENARIO(tiering_frees_disks_that_an_outage_has_filled, SIM_FEW_SEEDS)
     write_batches(s, 1);
     end(s);
 }
+
+static int64_t state_records(const struct stage *s)
+{
+    return plog_end(script_replica(s->model.client, 0, "__remote_log_state", 0)->log) +
+           plog_end(script_replica(s->model.client, 0, "__remote_log_state", 1)->log);
+}
+
+/* First an upload fails, and then a manifest. */
+SCENARIO(tiering_retries_write_nothing_to_the_state_topic, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+    struct bucket_faults faults = BUCKET_CALM;
+
+    archive(s, 2);
+    faults.is_read_only = true;
+    bucket_faults_set(s->model.bucket, faults);
+    write_batches(s, 1);
+    for (int round = 0; round < 2; round++) {
+        run_for(s, 10 * SECOND_US);
+        int64_t before = state_records(s);
+
+        run_for(s, 30 * SECOND_US);
+        SCENARIO_CHECK(state_records(s) == before, "the retries wrote %" PRId64 " records",
+                       state_records(s) - before);
+        WAIT(s, tiered_trim(&s->model, 0, BATCH_RECORDS) == KAFKA_NONE);
+    }
+    set_down(s, false);
+    converge(s);
+    end(s);
+}

@@ -227,7 +227,7 @@ SCENARIO(tiering_rebuilds_a_lost_list_from_the_bucket, SIM_FEW_SEEDS)
     end(s);
 }
 
-SCENARIO(tiering_forced_recovery_does_not_mix_histories, SIM_FEW_SEEDS)
+SCENARIO(tiering_forced_recovery_continues_after_the_objects, SIM_FEW_SEEDS)
 {
     struct stage *s =
         begin(run, 5,
@@ -243,21 +243,17 @@ SCENARIO(tiering_forced_recovery_does_not_mix_histories, SIM_FEW_SEEDS)
     write_batches(s, 1);
     run_for(s, STEP_US);
     power_off(s, 2);
-    int64_t kept = p->acked_end;
-
     write_batches(s, 1);
     set_down(s, false);
     archive(s, 6);
-    int64_t last_lost = p->acked_end - 1;
-    int32_t lost_serial = p->serials[last_lost];
+    int64_t uploaded = p->acked_end;
 
     power_off(s, 0);
     power_off(s, 1);
     power_on(s, 2);
-    memset(&p->serials[kept], 0, (size_t)(p->acked_end - kept) * sizeof(p->serials[0]));
     archive(s, 12);
-    SCENARIO_CHECK(p->acked_end == kept + 12 * BATCH_RECORDS,
-                   "the survivor had %" PRId64 " records", p->acked_end - 12 * BATCH_RECORDS);
+    SCENARIO_CHECK(p->acked_end == uploaded + 12 * BATCH_RECORDS,
+                   "the survivor continued at %" PRId64, p->acked_end - 12 * BATCH_RECORDS);
     power_on(s, 0);
     power_on(s, 1);
     run_for(s, 30 * SECOND_US);
@@ -268,11 +264,7 @@ SCENARIO(tiering_forced_recovery_does_not_mix_histories, SIM_FEW_SEEDS)
     run_for(s, 5 * SECOND_US);
     tiered_check_records(&s->model, 0);
 
-    p->serials[last_lost] = lost_serial;
-    SCENARIO_CHECK(tiered_bucket_has(&s->model, 0, last_lost),
-                   "the only copy of the lost records was deleted");
-    WAIT(s, tiered_trim(&s->model, 0, p->acked_end) == KAFKA_NONE);
-    WAIT(s, !tiered_bucket_has(&s->model, 0, last_lost));
+    converge(s);
     end(s);
 }
 

@@ -20,6 +20,7 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
     const char *what = reads_offsets ? "group offsets" : "ACLs, quotas, group settings and schemas";
     struct restore_remote_snapshot_request request = {.cluster = cluster,
                                                       .reads_offsets = reads_offsets,
+                                                      .repeats = cli_has(c, CLI_OPT_AGAIN),
                                                       .skips_acls = cli_has(c, CLI_OPT_SKIP),
                                                       .validate_only =
                                                           reads_offsets || r->is_dry_run};
@@ -107,12 +108,18 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster,
         struct restore_row row = RESTORE_ROW("metadata", kind->name);
 
         row.is_refused = kind->refusal.at != NULL;
-        if (row.is_refused && bytes_equal(kind->name, BYTES("acls"))) {
+        if (kind->left_out > 0) {
+            (void)cli_fail(r->cli, CLI_OK,
+                           "%d %.*s of the snapshot are left out, because they may have been "
+                           "deleted since an earlier restore; --again adds them",
+                           kind->left_out, BYTES_ARG(kind->name));
+        }
+        if ((row.is_refused || kind->left_out > 0) && bytes_equal(kind->name, BYTES("acls"))) {
             *missing = response.protections;
         }
         row.existed = kind->added == 0;
         row.count = row.is_refused ? 0 : kind->added;
-        if (row.is_refused || kind->added + kind->present > 0) {
+        if (row.is_refused || kind->added + kind->present + kind->left_out > 0) {
             restore_report_add(r, &row);
             restore_report_count(
                 r, row.is_refused ? cli_fail(r->cli, CLI_REFUSED, "%.*s are not restored: %.*s",

@@ -2,7 +2,7 @@
  *
  * ORDER  ACLs come before the topics that they protect, and offsets after the topics that they point into. Each step only adds what is
  *        missing, so the command can be interrupted and run again.
- * ALIVE  A cluster that was just lost has a recent heartbeat, like one that runs. So the command waits until it either changes or expires.
+ * ALIVE  The clocks of two clusters may differ, so a heartbeat's age proves nothing. The command watches whether it changes.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -12,7 +12,9 @@
 #include "tools/admin/remote_topics.h"
 #include "tools/admin/restore_snapshot.h"
 
-enum { HEARTBEAT_POLL_MS = 500, MS_PER_SECOND = 1000 };
+#include <ctype.h>
+
+enum { HEARTBEAT_POLL_MS = 500, MS_PER_SECOND = 1000, READ_ONLY_VERSION = 1 };
 
 struct restore {
     struct cli *cli;
@@ -20,6 +22,7 @@ struct restore {
     struct list_remote_topics_response_topic *chosen;
     int32_t count;
     int64_t replicas;
+    uint32_t history;
     struct restore_report report;
     /* The topics that need ACLs which this cluster lacks. Without --all, they are those of `checked_cluster`. */
     struct restore_remote_snapshot_response_protections protections;
@@ -37,6 +40,11 @@ static bool is_from(const struct restore *r, const struct list_remote_topics_res
 {
     return !cli_has(r->cli, CLI_OPT_FROM) ||
            bytes_starts_with(t->cluster, cli_value(r->cli, CLI_OPT_FROM));
+}
+
+static bool is_restored(const struct list_remote_topics_response_topic *t)
+{
+    return is(t, "restored") || is(t, "read-only");
 }
 
 static bool is_unusable(const struct list_remote_topics_response_topic *t)
@@ -83,7 +91,7 @@ static void mention_left_out(struct restore *r, const struct list_remote_topics_
     if (is(t, "deleted") && is_from(r, t)) {
         (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because it was deleted",
                        BYTES_ARG(t->name));
-    } else if (!is_unusable(t) && !is(t, "restored")) {
+    } else if (!is_unusable(t) && !is_restored(t)) {
         (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because its cluster is %.*s",
                        BYTES_ARG(t->name),
                        BYTES_ARG(t->cluster.len > 0 ? t->cluster : BYTES("unknown")));
@@ -119,35 +127,38 @@ static int choose_all(struct restore *r, struct bytes *cluster)
 
 /* ---- is the other cluster gone? ---- */
 
+/* An older broker reports only alive_ms. */
 static int await_expiry(struct cli *c, const struct list_remote_topics_response_cluster *first)
 {
-    uint64_t until_us =
-        env_now_us(c->env) + (uint64_t)(first->alive_ms + MS_PER_SECOND) * US_PER_MS;
+    int64_t wait_ms = MAX(first->watch_ms, first->alive_ms);
+    uint64_t until_us = env_now_us(c->env) + (uint64_t)wait_ms * US_PER_MS;
     struct list_remote_topics_response list;
 
     (void)fprintf(cli_err(c),
-                  "cluster %.*s ran a moment ago; waiting up to %" PRId64
+                  "watching the heartbeat of cluster %.*s for %" PRId64
                   " s to be sure that it has stopped (--force skips this)\n",
-                  BYTES_ARG(first->name), first->alive_ms / MS_PER_SECOND + 1);
-    while (env_now_us(c->env) < until_us) {
+                  BYTES_ARG(first->name), (wait_ms + MS_PER_SECOND - 1) / MS_PER_SECOND);
+    for (bool is_last = false; !is_last;) {
+        if (!client_wait(c->client, HEARTBEAT_POLL_MS)) {
+            return CLI_INTERRUPTED;
+        }
+        is_last = env_now_us(c->env) >= until_us;
         int exit = remote_topics_load(c, (struct string_array){NULL, 0}, &list);
         const struct list_remote_topics_response_cluster *now =
             exit == CLI_OK ? remote_cluster_find(&list, first->name) : NULL;
 
-        if (now == NULL || now->alive_ms == 0) {
+        if (now == NULL) {
             return exit;
         }
         if (now->heartbeat_ms != first->heartbeat_ms) {
-            break;
-        }
-        if (!client_wait(c->client, HEARTBEAT_POLL_MS)) {
-            return CLI_INTERRUPTED;
+            return cli_fail(
+                c, CLI_REFUSED,
+                "cluster %.*s is running, so nothing was restored\n  for a drill, use --read-only; "
+                "otherwise stop it first, or take its topics' objects away from it with --force",
+                BYTES_ARG(first->name));
         }
     }
-    return cli_fail(c, CLI_REFUSED,
-                    "cluster %.*s is running, so nothing was restored\n  stop it first; --force "
-                    "takes its topics' objects away from it, and ends its uploads",
-                    BYTES_ARG(first->name));
+    return CLI_OK;
 }
 
 static int check_clusters(struct restore *r)
@@ -160,15 +171,15 @@ static int check_clusters(struct restore *r)
         bool is_used = false;
 
         for (int32_t i = 0; i < r->count; i++) {
-            is_used = is_used || (is(&r->chosen[i], "in-use") &&
+            is_used = is_used || (!is_unusable(&r->chosen[i]) && !is_restored(&r->chosen[i]) &&
                                   bytes_equal(r->chosen[i].cluster, cluster->name));
         }
-        if (is_used && cli_has(r->cli, CLI_OPT_DRY_RUN)) {
+        if (is_used && cli_has(r->cli, CLI_OPT_DRY_RUN) && cluster->alive_ms > 0) {
             (void)cli_fail(
                 r->cli, CLI_OK,
                 "warning: cluster %.*s ran a moment ago; a restore is refused while it runs",
                 BYTES_ARG(cluster->name));
-        } else if (is_used) {
+        } else if (is_used && !cli_has(r->cli, CLI_OPT_DRY_RUN)) {
             exit = await_expiry(r->cli, cluster);
         }
     }
@@ -236,7 +247,7 @@ static int check_protection(struct restore *r, const struct list_remote_topics_r
 {
     struct cli *c = r->cli;
 
-    if (cli_has(c, CLI_OPT_SKIP) || t->cluster.len == 0 || is(t, "restored") || is_unusable(t)) {
+    if (cli_has(c, CLI_OPT_SKIP) || t->cluster.len == 0 || is_restored(t) || is_unusable(t)) {
         return CLI_OK;
     }
     if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
@@ -268,12 +279,17 @@ static int check_protection(struct restore *r, const struct list_remote_topics_r
 static int restore_topic(struct restore *r, const struct list_remote_topics_response_topic *t)
 {
     struct cli *c = r->cli;
-    struct restore_remote_topic_request request = {.folder = t->folder,
-                                                   .replication_factor = (int16_t)r->replicas,
-                                                   .ignores_heartbeat = cli_has(c, CLI_OPT_FORCE) ||
-                                                                        r->report.is_dry_run,
-                                                   .accepts_loss = cli_has(c, CLI_OPT_ACCEPT_LOSS),
-                                                   .validate_only = r->report.is_dry_run};
+    const struct list_remote_topics_response_cluster *source =
+        remote_cluster_find(&r->list, t->cluster);
+    struct restore_remote_topic_request request = {
+        .folder = t->folder,
+        .is_read_only = cli_has(c, CLI_OPT_READ_ONLY),
+        .history = (int32_t)r->history,
+        .stopped_heartbeat_ms = source == NULL ? 0 : source->heartbeat_ms,
+        .replication_factor = (int16_t)r->replicas,
+        .ignores_heartbeat = cli_has(c, CLI_OPT_FORCE) || r->report.is_dry_run,
+        .accepts_loss = cli_has(c, CLI_OPT_ACCEPT_LOSS),
+        .validate_only = r->report.is_dry_run};
     struct restore_remote_topic_response response;
     struct client_retry retry = {0};
     int exit = check_protection(r, t);
@@ -376,6 +392,18 @@ static int choose(struct restore *r, struct bytes *cluster)
     return c->argument_count == 0 ? choose_all(r, cluster) : exit;
 }
 
+static bool parse_history(struct bytes text, uint32_t *out)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (!isxdigit(text.at[i])) {
+            return false;
+        }
+        *out = *out << 4 |
+               (uint32_t)(isdigit(text.at[i]) ? text.at[i] - '0' : tolower(text.at[i]) - 'a' + 10);
+    }
+    return text.len == 2 * sizeof(*out) && *out != 0;
+}
+
 int command_remote_restore(struct cli *c)
 {
     struct restore r = {.cli = c};
@@ -393,10 +421,21 @@ int command_remote_restore(struct cli *c)
     if (cli_has(c, CLI_OPT_SKIP) && !bytes_equal(cli_value(c, CLI_OPT_SKIP), BYTES("acls"))) {
         return cli_fail(c, CLI_USAGE, "--skip accepts only acls");
     }
+    if (cli_has(c, CLI_OPT_HISTORY) &&
+        (!cli_has(c, CLI_OPT_READ_ONLY) || c->argument_count != 1 ||
+         !parse_history(cli_value(c, CLI_OPT_HISTORY), &r.history))) {
+        return cli_fail(c, CLI_USAGE,
+                        "--history needs 8 hexadecimal digits, one topic and --read-only");
+    }
     int exit = cli_connect(c);
 
     exit = exit == CLI_OK ? choose(&r, &cluster) : exit;
-    exit = exit == CLI_OK ? check_clusters(&r) : exit;
+    if (exit == CLI_OK && cli_has(c, CLI_OPT_READ_ONLY) &&
+        client_version(c->client, CLIENT_ANY_BROKER, API_RESTORE_REMOTE_TOPIC) <
+            READ_ONLY_VERSION) {
+        return cli_fail(c, CLI_REFUSED, "this broker does not support --read-only; upgrade it");
+    }
+    exit = exit == CLI_OK && !cli_has(c, CLI_OPT_READ_ONLY) ? check_clusters(&r) : exit;
     if (exit != CLI_OK) {
         return exit;
     }

@@ -1,0 +1,94 @@
+/* broker/handlers/alter_remote_folders.c: AlterRemoteFolders, one of Weir's own requests: the controller records the confirmed store,
+ * that the cluster is a copy, or that an operator has reclaimed folders.
+ *
+ * All folders change in one metadata change. See broker/restore/store_claim.h.
+ */
+#include "schema/alter_remote_folders.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/image/remote_folders.h"
+#include "broker/metadata/id_skip.h"
+
+struct alteration {
+    struct metadata_change change;
+    struct request *rq;
+    const struct alter_remote_folders_request *in;
+    struct alter_remote_folders_response *out;
+};
+
+static void reclaim(struct metadata *m, const struct alter_remote_folders_request *in, int32_t term)
+{
+    for (int32_t i = 0; i < in->reclaimed_topics.len; i++) {
+        const struct remote_folder_record *old =
+            remote_folder_of(metadata_draft(m), in->reclaimed_topics.at[i]);
+
+        if (old != NULL) {
+            struct remote_folder_record folder = *old;
+
+            folder.store_id = old->access == REMOTE_FOLDER_READ_ONLY ? 0 : old->store_id;
+            folder.access = REMOTE_FOLDER_OWNED;
+            folder.owner_id = in->owner_id;
+            folder.history = 0;
+            folder.reclaim_term = MAX(term, MIN(old->reclaim_term, INT32_MAX - 1) + 1);
+            folder.accepted_term = in->accepts_loss ? folder.reclaim_term : old->accepted_term;
+            metadata_put_record(m, &remote_folder_record_message, &folder);
+        }
+    }
+}
+
+static void decide(struct metadata *m, struct metadata_change *change)
+{
+    const struct alteration *a = CONTAINER_OF(change, struct alteration, change);
+    const struct alter_remote_folders_request *in = a->in;
+    struct remote_folders_summary all = remote_folders_summarize(metadata_draft(m));
+    int64_t store_id = in->forgets_store ? 0 : all.store_id != 0 ? all.store_id : in->store_id;
+    bool is_copy = in->is_copy && all.reclaim_term <= in->reclaim_term;
+
+    if (!image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
+        a->out->error_code = KAFKA_UNSUPPORTED_VERSION;
+        return;
+    }
+    for (int32_t i = 0; i < image_record_count(metadata_draft(m), RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *old =
+            image_record_at(metadata_draft(m), RECORDS_REMOTE_FOLDER, i);
+        struct remote_folder_record folder = *old;
+
+        folder.store_id = store_id;
+        folder.access = is_copy ? REMOTE_FOLDER_OF_COPY : old->access;
+        if (old->access != REMOTE_FOLDER_READ_ONLY &&
+            (folder.store_id != old->store_id || folder.access != old->access)) {
+            metadata_put_record(m, &remote_folder_record_message, &folder);
+        }
+    }
+    if (in->is_old) {
+        metadata_skip_ids(m);
+    }
+    if (in->reclaimed_topics.len > 0) {
+        int32_t term = MAX(all.reclaim_term, in->reclaim_term);
+
+        reclaim(m, in, MIN(term, INT32_MAX - 1) + 1);
+    }
+}
+
+static void done(struct metadata_change *change)
+{
+    struct alteration *a = CONTAINER_OF(change, struct alteration, change);
+
+    if (change->err != OK) {
+        a->out->error_code = metadata_error_of(change->err);
+    }
+    request_release(a->rq);
+}
+
+void handle_alter_remote_folders(struct request *rq, const struct alter_remote_folders_request *in,
+                                 struct alter_remote_folders_response *out)
+{
+    struct alteration *a = ARENA_NEW(rq->arena, struct alteration);
+
+    if (a != NULL) {
+        *a = (struct alteration){
+            .change = {.decide = decide, .done = done}, .rq = rq, .in = in, .out = out};
+        request_hold(rq);
+        metadata_submit(rq->core, &a->change);
+    }
+}

@@ -1,0 +1,226 @@
+/* broker/handlers/reclaim_remote_topics.c: ReclaimRemoteTopics, one of Weir's own requests.
+ *
+ * FLOW  Read the heartbeats and the owner files, watch the heartbeats of the clusters that would lose a folder, write the owner files,
+ *       and let the controller record a new term. Each leader then compares its partition with the bucket. Every step can be repeated.
+ */
+#include "schema/reclaim_remote_topics.h"
+#include "broker/handlers/handler.h"
+
+#include "broker/image/remote_folders.h"
+#include "broker/restore/folder_reader.h"
+#include "broker/tiering/store_access.h"
+#include "schema/alter_remote_folders.h"
+
+struct reclaim {
+    struct folder_reader reader;
+    struct request *rq;
+    const struct reclaim_remote_topics_request *in;
+    struct reclaim_remote_topics_response *out;
+    struct alter_remote_folders_request change; /* its topics are in the order of the response */
+    struct alter_remote_folders_response changed;
+    struct bytes own_name;
+    int32_t at;
+    struct remote_key key;
+    char owner[REMOTE_OWNER_BYTES + 1];
+};
+
+static struct reclaim *reclaim_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(folder_reader_of(t), struct reclaim, reader);
+}
+
+static void respond(struct reclaim *r, enum kafka_error error, struct bytes message)
+{
+    r->out->error_code = error;
+    r->out->error_message = message;
+    bucket_task_respond(&r->reader.clusters.task);
+}
+
+/* Responds if the last step has failed, or the client has left. */
+static bool has_ended(struct bucket_task *t)
+{
+    struct bytes message = BYTES_NULL;
+    enum kafka_error error = request_abandoned(reclaim_of(t)->rq) ? KAFKA_REQUEST_TIMED_OUT
+                                                                  : bucket_task_error(t, &message);
+
+    if (error != KAFKA_NONE) {
+        respond(reclaim_of(t), error, message);
+    }
+    return error != KAFKA_NONE;
+}
+
+static const struct remote_folder_record *current_folder(const struct reclaim *r)
+{
+    return remote_folder_of(r->rq->image, r->change.reclaimed_topics.at[r->at]);
+}
+
+static void recorded(struct bucket_task *t)
+{
+    if (!has_ended(t)) {
+        respond(reclaim_of(t), reclaim_of(t)->changed.error_code, BYTES_NULL);
+    }
+}
+
+static void write_owners(struct bucket_task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    if (r->at-- > 0) {
+        remote_owner_key(current_folder(r), &r->key);
+        bucket_task_put(t, remote_key_view(&r->key),
+                        remote_owner_text(r->change.owner_id, r->owner), write_owners);
+    } else {
+        bucket_task_call(t, BROKER_CALL_ANY,
+                         (struct broker_call){
+                             .api = API_ALTER_REMOTE_FOLDERS, .in = &r->change, .out = &r->changed},
+                         recorded);
+    }
+}
+
+static void watched(struct bucket_task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+    const struct other_clusters *all = &r->reader.clusters;
+
+    if (has_ended(t)) {
+        return;
+    }
+    for (int32_t i = 0; i < all->count; i++) {
+        bool is_self =
+            bytes_equal(all->at[i].name, r->own_name) && store_access(t->core) == STORE_GRANTED;
+
+        if (all->at[i].is_running && !is_self) {
+            respond(r, KAFKA_POLICY_VIOLATION,
+                    arena_format(&t->arena,
+                                 "Another cluster, %.*s, is running and uses these objects. Stop "
+                                 "it first; --force ends its uploads.",
+                                 BYTES_ARG(all->at[i].name)));
+            return;
+        }
+    }
+    write_owners(t);
+}
+
+static void owner_read(struct bucket_task *t);
+
+static void read_owners(struct reclaim *r)
+{
+    if (r->at < r->out->topics.len) {
+        r->reader.folder = *current_folder(r);
+        folder_reader_read_owner(&r->reader, owner_read);
+    } else if (r->in->validate_only) {
+        respond(r, KAFKA_NONE, BYTES_NULL);
+    } else if (r->in->ignores_heartbeat) {
+        write_owners(&r->reader.clusters.task);
+    } else {
+        other_clusters_watch(&r->reader.clusters, watched);
+    }
+}
+
+static void owner_read(struct bucket_task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+    const struct remote_folder_record *folder = &r->reader.folder;
+    struct reclaim_remote_topics_response_topic *out = &r->out->topics.at[r->at++];
+    bool is_owned = remote_folder_is_owned(r->rq->image, folder);
+    bool is_taken = r->reader.owner.at != NULL &&
+                    !cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
+
+    if (has_ended(t)) {
+        return;
+    }
+    out->state = !is_owned ? BYTES("read-only") : is_taken ? BYTES("taken") : BYTES("local");
+    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
+        struct other_cluster *c = &r->reader.clusters.at[i];
+
+        if (bytes_equal(c->name, r->own_name)
+                ? store_access(t->core) != STORE_GRANTED
+                : (!is_owned || is_taken) && other_cluster_uses(c, folder)) {
+            c->is_watched = true;
+            out->cluster = c->name;
+        }
+    }
+    read_owners(r);
+}
+
+static void clusters_read(struct bucket_task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
+        const struct other_cluster *c = &r->reader.clusters.at[i];
+
+        if (c->has_heartbeat && bytes_equal(c->name, r->own_name)) {
+            r->change.reclaim_term = c->heartbeat.reclaim_term;
+        }
+    }
+    r->change.owner_id = cluster_name_id(r->own_name);
+    r->change.accepts_loss = r->in->accepts_loss;
+    r->change.forgets_store = store_access(t->core) == STORE_WRONG;
+    if (r->change.forgets_store && (!r->in->accepts_loss || r->in->names.len >= 0)) {
+        respond(r, KAFKA_POLICY_VIOLATION, bytes_of(store_access_failure(STORE_WRONG)));
+    } else {
+        read_owners(r);
+    }
+}
+
+/* Returns false after it has set an error. */
+static bool choose_topics(struct reclaim *r)
+{
+    struct request *rq = r->rq;
+    bool wants_all = r->in->names.len < 0;
+    int32_t count = wants_all ? image_topic_count(rq->image) : r->in->names.len;
+
+    r->out->topics.at = reclaim_remote_topics_response_topics_new(rq->arena, count).at;
+    r->change.reclaimed_topics.at = uuid_array_new(rq->arena, count).at;
+    for (int32_t i = 0; !rq->arena->exhausted && i < count; i++) {
+        const struct image_topic *topic = wants_all ? image_topic_at(rq->image, i) : NULL;
+        enum kafka_error error =
+            wants_all ? KAFKA_NONE : access_topic(rq, r->in->names.at[i], ACL_DESCRIBE, &topic);
+
+        if (error == KAFKA_NONE && remote_folder_of(rq->image, topic->id) != NULL &&
+            access_visible(rq, ACL_DESCRIBE, ACL_TOPIC, topic->name)) {
+            r->out->topics.at[r->out->topics.len++].name = topic->name;
+            r->change.reclaimed_topics.at[r->change.reclaimed_topics.len++] = topic->id;
+        } else if (!wants_all) {
+            r->out->error_code = error == KAFKA_NONE ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : error;
+            r->out->error_message = arena_format(
+                rq->arena, "This cluster has no tiered topic %.*s that you may describe.",
+                BYTES_ARG(r->in->names.at[i]));
+            return false;
+        }
+    }
+    return !rq->arena->exhausted;
+}
+
+void handle_reclaim_remote_topics(struct request *rq,
+                                  const struct reclaim_remote_topics_request *in,
+                                  struct reclaim_remote_topics_response *out)
+{
+    struct reclaim *r = ARENA_NEW(rq->arena, struct reclaim);
+
+    if (r == NULL) {
+        return;
+    }
+    r->rq = rq;
+    r->in = in;
+    r->out = out;
+    r->own_name = cluster_own_name(rq->image, rq->arena);
+    if (!image_allows(rq->image, FEATURE_LEVEL_5)) {
+        out->error_code = KAFKA_UNSUPPORTED_VERSION;
+        out->error_message = BYTES("Topics cannot be reclaimed yet: " FEATURE_LEVEL_ADVICE ".");
+    } else if (r->own_name.at == NULL) {
+        out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        out->error_message = BYTES("This cluster has no tiered topics. See 'weir remote restore'.");
+    } else if (choose_topics(r)) {
+        folder_reader_serve(&r->reader, rq);
+        r->reader.clusters.includes_own = true;
+        other_clusters_read(&r->reader.clusters, clusters_read);
+    }
+}

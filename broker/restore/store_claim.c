@@ -1,0 +1,353 @@
+/* broker/restore/store_claim.c: one check of the heartbeat.
+ *
+ * A write of a process that has died may arrive late. So one change only prolongs the watch, and it takes several to prove a copy.
+ */
+#include "broker/restore/store_claim.h"
+
+#include "base/log.h"
+#include "broker/controller/registration.h"
+#include "broker/image/remote_folders.h"
+#include "broker/tiering/remote_layout.h"
+#include "broker/tiering/tiering.h"
+#include "schema/apis.h"
+
+enum {
+    /* A cluster with old metadata waits longer, so that an original that restarts meanwhile comes first. */
+    WATCH_HALF_INTERVALS = 3,
+    OLD_WATCH_HALF_INTERVALS = 8,
+    WATCH_SLACK_US = 1000 * 1000,
+    COPY_CHANGES = 3,
+    REPORT_US = 10 * 1000 * 1000,
+};
+
+static struct store_claim *claim_of(struct bucket_task *t)
+{
+    return CONTAINER_OF(t, struct store_claim, task);
+}
+
+static int64_t process_of(const struct core *c, const struct image_broker *b)
+{
+    uint64_t id = 0;
+
+    for (size_t i = 0; i < sizeof(id); i++) {
+        id |= (uint64_t)b->incarnation.at[i] << (8 * i);
+    }
+    return (int64_t)(b->id == c->node->broker_id ? c->node->incarnation : id);
+}
+
+static bool lists(const struct cluster_heartbeat *h, int64_t process)
+{
+    for (int32_t i = 0; i < h->processes.len; i++) {
+        if (h->processes.at[i] == process) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_other_broker(const struct core *c)
+{
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+
+        if (b->id != c->node->broker_id && image_broker_is_live(b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void set_access(struct store_claim *claim, enum store_access access)
+{
+    struct core *c = claim->task.core;
+
+    if (access == STORE_GRANTED) {
+        claim->waiting_us = 0;
+    } else if (claim->waiting_us == 0) {
+        claim->waiting_us = MAX(c->now_us, 1u);
+    }
+    atomic_store(&c->node->store_access, access);
+}
+
+/* Access that was granted stays. A wait that takes too long is reported. */
+static void keep_waiting(struct store_claim *claim, uint64_t patience_us)
+{
+    const struct core *c = claim->task.core;
+
+    if (store_access(c) != STORE_GRANTED) {
+        set_access(claim, claim->waiting_us != 0 && c->now_us - claim->waiting_us > patience_us
+                              ? STORE_UNCONFIRMED
+                              : STORE_CHECKING);
+    }
+}
+
+static void finish(struct store_claim *claim)
+{
+    claim->then(&claim->task);
+}
+
+/* The next check repeats a request that has failed. */
+static void recorded(struct bucket_task *t)
+{
+    struct store_claim *claim = claim_of(t);
+
+    claim->has_reported_old |=
+        claim->watch.is_old && t->err == OK && claim->response.error_code == KAFKA_NONE;
+    t->err = OK;
+    finish(claim);
+}
+
+static void record(struct store_claim *claim, struct alter_remote_folders_request request)
+{
+    if (image_allows(claim->task.core->image, FEATURE_LEVEL_5)) {
+        bucket_task_call(&claim->task, BROKER_CALL_ANY,
+                         (struct broker_call){.api = API_ALTER_REMOTE_FOLDERS,
+                                              .in = &request,
+                                              .out = &claim->response},
+                         recorded);
+    } else {
+        finish(claim);
+    }
+}
+
+/* ---- this cluster's heartbeat ---- */
+
+static bool is_own(const struct store_claim *claim)
+{
+    const struct core *c = claim->task.core;
+
+    if (claim->read.processes.len > 0) {
+        return lists(&claim->read, (int64_t)c->node->incarnation);
+    }
+    return claim->is_readable && (claim->holds || (!image_allows(c->image, FEATURE_LEVEL_5) &&
+                                                   image_broker_count(c->image) > 1));
+}
+
+static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
+{
+    const struct core *c = claim->task.core;
+    const struct cluster_heartbeat *h = &claim->read;
+    bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
+    bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
+
+    claim->holds = claim->may_write = claim->is_current = true;
+    claim->reclaim_term = h->reclaim_term;
+    claim->takeovers = h->takeovers;
+    claim->watch = (struct claim_watch){0};
+    for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
+        claim->is_current &= lists(h, process_of(c, image_broker_at(c->image, i)));
+    }
+    if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
+        set_access(claim, STORE_GRANTED);
+    } else {
+        keep_waiting(claim, REPORT_US);
+    }
+    if (h->store_id != 0 && folders->lacks_store_id &&
+        (folders->store_id == 0 ? is_witness : claim->is_writer)) {
+        record(claim, (struct alter_remote_folders_request){.store_id = h->store_id});
+    } else {
+        finish(claim);
+    }
+}
+
+/* ---- the heartbeat of other processes ---- */
+
+static bool outranks(const struct store_claim *claim, const struct remote_folders_summary *folders)
+{
+    const struct cluster_heartbeat *h = &claim->read;
+
+    if (!claim->is_readable) {
+        return claim->holds;
+    }
+    return folders->reclaim_term > h->reclaim_term ||
+           (claim->holds &&
+            (claim->reclaim_term != h->reclaim_term ? claim->reclaim_term > h->reclaim_term
+                                                    : claim->takeovers < h->takeovers));
+}
+
+static uint64_t watch_us(const struct store_claim *claim, int half_intervals)
+{
+    int64_t ms = claim->is_readable ? MAX(claim->read.interval_ms, 0)
+                                    : config_i64(claim->task.core->config,
+                                                 CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
+
+    return (uint64_t)(ms * half_intervals / 2) * US_PER_MS + WATCH_SLACK_US;
+}
+
+static void observe(struct store_claim *claim)
+{
+    const struct core *c = claim->task.core;
+    struct claim_watch *w = &claim->watch;
+    uint64_t hash = bytes_hash(claim->task.content, 0);
+
+    if (claim->is_readable ? claim->read.written_ms != w->written_ms || w->since_us == 0
+                           : w->written_ms == 0 && hash != w->hash) {
+        w->changes += claim->is_writer && w->written_ms != 0 && w->changes < COPY_CHANGES;
+        w->written_ms = claim->read.written_ms;
+        w->hash = hash;
+        w->since_us = c->now_us;
+    }
+    /* This cluster's own metadata has listed this process ever since its registration. */
+    w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
+}
+
+static void watch_other(struct store_claim *claim)
+{
+    const struct core *c = claim->task.core;
+    const struct claim_watch *w = &claim->watch;
+
+    observe(claim);
+    claim->holds = false;
+    if (w->changes == COPY_CHANGES) {
+        if (store_access(c) != STORE_USED_BY_OTHER) {
+            log_error(
+                "another running cluster has this one's identity; the object store is only read",
+                "cluster=%.*s", BYTES_ARG(image_cluster_id(c->image)));
+        }
+        set_access(claim, STORE_USED_BY_OTHER);
+        record(claim, (struct alter_remote_folders_request){
+                          .is_copy = true, .reclaim_term = claim->read.reclaim_term});
+        return;
+    }
+    set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
+    keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
+    if ((claim->is_readable || w->written_ms == 0) &&
+        c->now_us - w->since_us >= watch_us(claim, w->is_old || w->changes > 0
+                                                       ? OLD_WATCH_HALF_INTERVALS
+                                                       : WATCH_HALF_INTERVALS)) {
+        claim->may_write = true;
+        claim->reclaim_term = claim->read.reclaim_term;
+        claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
+    }
+    if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
+        record(claim, (struct alter_remote_folders_request){.is_old = true});
+    } else {
+        finish(claim);
+    }
+}
+
+static void decide(struct store_claim *claim)
+{
+    struct remote_folders_summary folders = remote_folders_summarize(claim->task.core->image);
+
+    claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
+    if (is_own(claim)) {
+        accept_own(claim, &folders);
+    } else if (!claim->exists || outranks(claim, &folders)) {
+        claim->may_write = true;
+        keep_waiting(claim, REPORT_US);
+        finish(claim);
+    } else {
+        watch_other(claim);
+    }
+}
+
+/* ---- is it the right store? ---- */
+
+static void visit_folder(struct bucket_task *t, const struct object_entry *entry)
+{
+    struct store_claim *claim = claim_of(t);
+    const struct image *image = t->core->image;
+
+    for (int32_t i = 0;
+         !claim->has_found_folder && i < image_record_count(image, RECORDS_REMOTE_FOLDER); i++) {
+        const struct remote_folder_record *r = image_record_at(image, RECORDS_REMOTE_FOLDER, i);
+        struct remote_key key;
+
+        remote_topic_folder(r, &key);
+        claim->has_found_folder = bytes_equal(entry->key, remote_key_view(&key));
+    }
+}
+
+static void fail_to_read(struct store_claim *claim)
+{
+    if (store_access(claim->task.core) == STORE_CHECKING) {
+        set_access(claim, STORE_UNREACHABLE);
+    }
+    finish(claim);
+}
+
+static void folders_listed(struct bucket_task *t)
+{
+    struct store_claim *claim = claim_of(t);
+
+    if (t->err != OK) {
+        fail_to_read(claim);
+    } else if (claim->has_found_folder) {
+        decide(claim);
+    } else {
+        set_access(claim, STORE_WRONG);
+        finish(claim);
+    }
+}
+
+static void heartbeat_read(struct bucket_task *t)
+{
+    struct store_claim *claim = claim_of(t);
+    int64_t store_id = remote_folders_summarize(t->core->image).store_id;
+
+    if (t->err != OK && t->err != ERR_NOT_FOUND) {
+        fail_to_read(claim);
+        return;
+    }
+    if (store_access(t->core) == STORE_UNREACHABLE) {
+        claim->waiting_us = t->core->now_us;
+        claim->watch.since_us = 0; /* the outage may have stopped the other writer too */
+        claim->watch.written_ms = 0;
+        claim->watch.hash = 0;
+    }
+    claim->exists = t->err == OK;
+    claim->is_readable =
+        claim->exists &&
+        cluster_file_read(t->content, &t->arena, &cluster_heartbeat_message, &claim->read) == OK;
+    t->err = OK;
+    if (!claim->is_readable) {
+        claim->read = (struct cluster_heartbeat){0};
+    }
+    if (store_id != 0 &&
+        (!claim->exists || (claim->read.store_id != 0 && claim->read.store_id != store_id))) {
+        claim->has_found_folder = false;
+        bucket_task_scan(t, BYTES(REMOTE_TOPICS_FOLDER), BYTES(""), visit_folder, folders_listed);
+    } else {
+        decide(claim);
+    }
+}
+
+void store_claim_check(struct store_claim *claim, bool is_writer, bucket_step *then)
+{
+    struct bucket_task *t = &claim->task;
+
+    ASSERT(!registration_is_awaited(t->core));
+    claim->then = then;
+    claim->is_writer = is_writer;
+    claim->may_write = claim->is_current = false;
+    bucket_task_get(t,
+                    cluster_heartbeat_key(&t->arena, cluster_own_name(t->core->image, &t->arena)),
+                    heartbeat_read);
+}
+
+void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
+{
+    const struct core *c = claim->task.core;
+    struct remote_folders_summary folders = remote_folders_summarize(c->image);
+
+    ASSERT(claim->may_write && claim->is_writer);
+    claim->holds = true;
+    if (!image_allows(c->image, FEATURE_LEVEL_5)) {
+        return;
+    }
+    if (folders.reclaim_term > claim->reclaim_term) {
+        claim->reclaim_term = folders.reclaim_term;
+        claim->takeovers = 0;
+    }
+    claim->store_id = claim->store_id != 0 ? claim->store_id : (int64_t)(env_random(c->env) | 1);
+    h->store_id = folders.store_id != 0 ? folders.store_id : claim->store_id;
+    h->reclaim_term = claim->reclaim_term;
+    h->takeovers = claim->takeovers;
+    h->writer_id = c->node->broker_id;
+    h->metadata_offset = image_version(c->image);
+    h->processes = int64_array_new(&claim->task.arena, image_broker_count(c->image));
+    for (int32_t i = 0; i < h->processes.len; i++) {
+        h->processes.at[i] = process_of(c, image_broker_at(c->image, i));
+    }
+}

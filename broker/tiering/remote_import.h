@@ -1,0 +1,40 @@
+/* broker/tiering/remote_import.h: the import job, and its two steps that download records. Only their files include it. */
+#pragma once
+
+#include "broker/tiering/remote_scan.h"
+
+enum log_match {
+    LOG_MATCHES,    /* the objects have the log's records, as far as both reach */
+    LOG_WAS_FILLED, /* an interrupted TIERED_RESUMING has found that before */
+    LOG_DIFFERS,    /* or it is unknown */
+};
+
+struct remote_import {
+    struct remote_scan scan;
+    struct buf found; /* struct remote_entry */
+    struct remote_manifest_name newest,
+        chosen; /* chosen: the newest of the history that the folder record names */
+    uint8_t *manifest;
+    struct remote_state state;
+    struct remote_list list; /* of `state` */
+    remote_step *after_step;
+
+    /* log_match.c */
+    enum log_match match;
+    int64_t common_end;
+    struct plog_read read;
+    bool has_read;
+    struct batch_header local;
+
+    /* cut_transactions.c */
+    struct buf open; /* struct batch_end_transaction */
+    size_t entry;
+    enum err err;
+};
+
+/* Compares the local log with im->list, and sets im->match. */
+void log_match_start(struct remote_import *im, remote_step *done);
+/* Releases its read of the log, if there is one. */
+void log_match_release(struct remote_job *j);
+/* Fills the session's `markers` for the transactions that have records in im->list, but no marker. */
+void cut_transactions_find(struct remote_import *im, remote_step *done);

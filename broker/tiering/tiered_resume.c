@@ -1,0 +1,108 @@
+/* broker/tiering/tiered_resume.c: moves a log that lacks uploaded records to the end of its objects.
+ *
+ * ORDER  The leader epoch rises above that of the objects, because clients distrust a leader with a lower one. Empty batches then fill
+ *        the gap, markers end the open transactions, and the local start moves past the gap. The map changes only when all that is
+ *        committed, so the next leader repeats an interrupted attempt.
+ */
+#include "broker/tiering/tiered_log.h"
+
+#include "base/log.h"
+#include "broker/partition/mirror_log.h"
+#include "protocol/batch_builder.h"
+#include "storage/plog_raft.h"
+
+enum { RETRY_US = 200 * 1000, EPOCH_MAX = INT32_MAX / 2 };
+
+static int32_t uploaded_epoch(const struct remote_list *l)
+{
+    int32_t epoch = -1;
+
+    for (size_t i = l->count; i > 0 && epoch < 0; i--) {
+        epoch = l->at[i - 1].summary.leader_epoch;
+    }
+    return MIN(epoch, EPOCH_MAX);
+}
+
+static enum err append_markers(struct partition *p, struct buf *markers)
+{
+    struct plog_appended at;
+
+    if (markers->len > 0) {
+        TRY(replica_append(&p->replica, buf_view(markers), &at));
+        partition_appended(p, markers->len);
+        buf_reset(markers);
+    }
+    return OK;
+}
+
+/* A transaction that is still open here has its real marker in the objects, where readers find it. The second one has no records to
+ * abort, and only releases the last stable offset. */
+static enum err end_transactions(struct partition *p, struct buf *markers, int64_t end)
+{
+    const struct producers *producers = plog_producers(p->log);
+    int64_t id;
+
+    TRY(append_markers(p, markers));
+    while ((id = transactions_oldest(partition_transactions(p))) >= 0 &&
+           transactions_begun_at(partition_transactions(p), id) < end) {
+        const struct batch_end_transaction marker = {
+            .producer_id = id,
+            .producer_epoch = (int16_t)MAX(producers_epoch(producers, id), 0),
+            .coordinator_epoch = MAX(producers_coordinator_epoch(producers, id), 0),
+            .timestamp_ms = p->core->wall_ms};
+
+        TRY(batch_end_transaction_build(markers, &marker));
+        TRY(append_markers(p, markers));
+    }
+    return OK;
+}
+
+static enum err move_log(struct tiered_log *t, int64_t end)
+{
+    struct partition *p = t->partition;
+    uint64_t mark;
+
+    if (plog_end(p->log) < end) {
+        enum err e = partition_start_at(p, end);
+
+        if (plog_end(p->log) < end) {
+            return e;
+        }
+    }
+    TRY(end_transactions(p, &t->session->markers, end));
+    if (replica_promised(&p->replica) < plog_end(p->log)) {
+        return ERR_AGAIN;
+    }
+    if (plog_start(p->log) < end && plog_start_said(p->log) < end) {
+        TRY(replica_start_set(&p->replica, end, &mark));
+        t->session->start_mark = mark;
+    }
+    return plog_start(p->log) >= end &&
+                   (t->session->start_mark == 0 ||
+                    replica_start_holds(&p->replica, end, t->session->start_mark))
+               ? OK
+               : ERR_AGAIN;
+}
+
+void tiered_session_resume(struct tiered_log *t)
+{
+    struct partition *p = t->partition;
+    int64_t end = t->session->next.range.end;
+    int32_t epoch = uploaded_epoch(&t->session->list);
+
+    tiered_log_wake(t, RETRY_US);
+    if (plog_end(p->log) < end && p->replica.role.epoch <= epoch) {
+        partition_raise_epoch(p, epoch + 1);
+        return;
+    }
+    enum err e = move_log(t, end);
+
+    if (e == OK) {
+        log_warn("the local log continues after the uploaded records",
+                 "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
+                 end);
+        tiered_session_reconcile(t);
+    } else if (e != ERR_AGAIN && e != ERR_LIMIT) {
+        tiered_log_note(t, WORK_LOAD, "continue after the uploaded records", err_text(e));
+    }
+}

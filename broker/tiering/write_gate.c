@@ -1,0 +1,189 @@
+/* broker/tiering/write_gate.c: keeps a leader whose log may be old from giving out offsets that the bucket already has.
+ *
+ * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
+ *        reclaimed. A replica that has followed another leader for a while relies on that leader's check.
+ * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state.
+ * BLIND  If the store does not respond, writes go ahead, and remote_import.c later keeps both histories. A core waits for that only once.
+ *        The first leader after a forced recovery waits for the request's whole timeout.
+ */
+#include "broker/tiering/tiered_log.h"
+
+#include "base/mem.h"
+#include "broker/image/restored_topics.h"
+
+enum {
+    PATIENCE_US = 3 * 1000 * 1000,
+    FOLLOWED_US = 30 * 1000 * 1000,
+    TURN_US = 20 * 1000,
+    PROBES_MAX = 16,
+    ARENA_BYTES = 64 << 10,
+};
+
+struct probe {
+    struct remote_job job;
+    struct remote_manifest_name newest;
+    uint8_t *manifest;
+};
+
+/* ---- the gate ---- */
+
+/* The first offsets of a restored log are for the markers of the transactions that were cut. */
+static bool awaits_markers(const struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    int64_t end = image_restored_end(p->core->image, p->key.topic_id, p->key.partition);
+
+    return end > 0 && plog_end(p->log) <= end &&
+           (t->session == NULL || t->session->phase < TIERED_STORING);
+}
+
+void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
+{
+    t->gate = gate;
+    t->partition->holds_writes =
+        t->generation != 0 && (gate == GATE_PROBING || gate == GATE_BEHIND || awaits_markers(t));
+}
+
+void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_record *folder,
+                           bool is_first)
+{
+    const struct partition *p = t->partition;
+    const struct image_topic *topic = image_topic_by_id(p->core->image, p->key.topic_id);
+    int32_t forced_term = topic->partitions[p->key.partition].takeover.forced_term;
+
+    if (!tiered_log_is_owned(t) || !object_store_exists(p->core->node) ||
+        (is_first && forced_term == 0 && t->generation > tiering_startup_version(p->core))) {
+        t->may_be_old = false;
+        tiered_gate_set(t, GATE_OPEN);
+    } else if (is_first || forced_term != t->forced_term ||
+               folder->reclaim_term != t->reclaim_term) {
+        t->may_be_old = true;
+        t->followed_us = 0;
+        tiered_gate_set(t, GATE_PROBING);
+        if (t->session != NULL) {
+            t->session->must_close = true;
+        }
+    }
+    t->forced_term = forced_term;
+    t->reclaim_term = folder->reclaim_term;
+}
+
+void tiered_gate_role_changed(struct tiered_log *t)
+{
+    const struct core *c = t->partition->core;
+    const struct replica_role *role = &t->partition->replica.role;
+    bool follows = role->leader >= 0 && role->leader != c->node->broker_id;
+
+    if (t->followed_us != 0 && c->now_us - t->followed_us >= FOLLOWED_US) {
+        t->may_be_old = false;
+        t->gate = GATE_OPEN;
+    } else if (follows && t->gate == GATE_BEHIND) {
+        t->may_be_old = true;
+        t->gate = GATE_PROBING;
+    }
+    t->followed_us = !follows ? 0 : t->followed_us != 0 ? t->followed_us : c->now_us;
+    tiered_gate_set(t, t->gate);
+}
+
+bool tiered_gate_needs_probe(struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    struct tiering *all = p->core->tiering;
+    const struct remote_job *job = t->session->job;
+    bool is_forced = t->forced_term != 0 && t->forced_term == p->replica.role.epoch;
+
+    if (job != NULL && tiered_until_us(t, t->probed_us + PATIENCE_US) == 0) {
+        all->is_store_silent = true;
+    }
+    if (all->is_store_silent && !is_forced) {
+        tiered_gate_set(t, GATE_BLIND);
+    }
+    tiered_log_wake(t, TURN_US);
+    return t->gate == GATE_PROBING && job == NULL && all->probe_count < PROBES_MAX;
+}
+
+/* ---- the probe ---- */
+
+static void conclude(struct remote_job *j, bool is_behind)
+{
+    struct tiered_log *t = j->owner;
+
+    if (t->gate == GATE_PROBING) {
+        tiered_gate_set(t, is_behind ? GATE_BEHIND : GATE_OPEN);
+    }
+    remote_job_succeed(j);
+}
+
+/* If the manifest cannot be used, the comparison with the map decides. */
+static void manifest_read(struct remote_job *j)
+{
+    const struct tiered_log *t = j->owner;
+    struct bytes content = {((struct probe *)j)->manifest, j->request.get.got};
+    struct remote_manifest m;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_BYTES);
+    bool is_behind = j->request.err != OK || remote_manifest_parse(content, &arena, &m) != OK ||
+                     m.range.end > plog_end(t->partition->log);
+
+    arena_deinit(&arena);
+    conclude(j, is_behind);
+}
+
+static void read_manifest(struct probe *probe)
+{
+    struct remote_job *j = &probe->job;
+
+    probe->manifest = mem_alloc(REMOTE_MANIFEST_BYTES_MAX);
+    if (probe->manifest == NULL) {
+        conclude(j, true);
+        return;
+    }
+    remote_key_add_manifest(&j->key, probe->newest);
+    j->request = (struct object_request){
+        .verb = OBJECT_GET, .get = {.len = REMOTE_MANIFEST_BYTES_MAX, .to = probe->manifest}};
+    remote_job_submit(j, manifest_read);
+}
+
+static void listed(struct remote_job *j)
+{
+    struct probe *probe = (struct probe *)j;
+
+    ((struct tiered_log *)j->owner)->probed_us = j->core->now_us;
+    for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
+        struct remote_name name = remote_job_listed(j, i);
+
+        if (name.kind == REMOTE_NAME_ENTRY) {
+            conclude(j, true);
+            return;
+        }
+        probe->newest = name.kind == REMOTE_NAME_MANIFEST ? name.manifest : probe->newest;
+    }
+    if (j->after.len > 0) {
+        remote_job_list(j, 0, listed);
+    } else if (probe->newest.revision != 0) {
+        read_manifest(probe);
+    } else {
+        conclude(j, false);
+    }
+}
+
+static void start(struct remote_job *j)
+{
+    struct tiered_log *t = j->owner;
+
+    j->core->tiering->probe_count++;
+    t->probed_us = j->core->now_us;
+    j->key = j->after = t->session->folder;
+    remote_key_add_offset(&j->after, plog_end(t->partition->log));
+    remote_job_list(j, 0, listed);
+}
+
+static void deinit(struct remote_job *j)
+{
+    j->core->tiering->probe_count--;
+    mem_free(((struct probe *)j)->manifest);
+}
+
+const struct remote_job_kind remote_probe_job = {"use the object store", sizeof(struct probe),
+                                                 start, NULL, deinit};

@@ -1,0 +1,353 @@
+/* tests/sim/tiering_backup_scenario.c: the disks of a cluster with a tiered topic are copied, and the copy is put back or started too.
+ *
+ * PROMISES  A backup and the bucket give the whole log. Offsets are reused only while the store is down, and both histories then stay.
+ *           A copy beside its original changes nothing in the bucket.
+ */
+#include "tests/sim/tiering_stage.h"
+
+#include "broker/tiering/store_access.h"
+#include "tests/sim/command.h"
+#include "tests/sim/sim_disk_copy.h"
+
+#include <stdio.h>
+
+#define ORIGINAL  " -b 10.0.0.1"
+#define COPY_HOST "10.0.7.1"
+
+static struct stage *begin_with_heartbeats(struct scenario_run *run, int count)
+{
+    struct stage *s = begin(
+        run, count, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, count, {TIERED_FOR_EVER}});
+
+    for (int i = 0; i < count; i++) {
+        power_off(s, i);
+        cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", "4000");
+        power_on(s, i);
+    }
+    archive(s, 3);
+    return s;
+}
+
+static struct sim_disk *disk_of(const struct stage *s, int broker)
+{
+    return sim_node_disk(s->cluster.brokers[broker].machine);
+}
+
+/* The last batch is only on the disks, and its object will also have later records. */
+static void back_up(struct stage *s)
+{
+    set_down(s, true);
+    write_batches(s, 1);
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
+    }
+    write_batches(s, 1);
+    set_down(s, false);
+}
+
+static void put_back(struct stage *s)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_off(s, i);
+    }
+    promises_free(s->cluster.promises);
+    s->cluster.promises = promises_new();
+    for (int i = 0; i < s->cluster.count; i++) {
+        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
+        power_on(s, i);
+    }
+}
+
+static struct command terminal(const struct stage *s)
+{
+    return (struct command){.machine = sim_node_add(s->sim, "10.0.6.1"),
+                            .arena = s->cluster.run->arena};
+}
+
+static bool has_moved(void *stage)
+{
+    const struct stage *s = stage;
+    const struct partition *p = tiered_leader(&s->model, 0);
+
+    return p != NULL && plog_end(p->log) >= acked_end(s);
+}
+
+SCENARIO(tiering_backup_and_bucket_give_the_whole_log, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
+
+    back_up(s);
+    for (int round = 0; round < 3; round++) {
+        cluster_stage_blackout(&s->cluster);
+        archive(s, 3);
+        if (round == 1) { /* beyond the backup's end */
+            WAIT(s, tiered_trim(&s->model, 0, acked_end(s) - BATCH_RECORDS) == KAFKA_NONE);
+            archive(s, 1);
+        }
+        int64_t uploaded = acked_end(s);
+        int32_t epoch = tiered_leader(&s->model, 0)->replica.role.epoch;
+
+        put_back(s);
+        if (run->seed % 3 != 0) {
+            SCENARIO_CHECK(sim_run_until(s->sim, has_moved, s, PATIENCE_STEPS * STEP_US),
+                           "the log does not continue");
+            sim_run_for(s->sim, sim_random_range(s->cluster.random, 0, 10 * MS_US));
+            cluster_stage_blackout(&s->cluster);
+        }
+        write_batches(s, 1);
+        SCENARIO_CHECK(acked_end(s) >= uploaded + BATCH_RECORDS, "offset %" PRId64 " is used again",
+                       acked_end(s) - BATCH_RECORDS);
+        converge(s);
+        SCENARIO_CHECK(tiered_leader(&s->model, 0)->replica.role.epoch >= epoch,
+                       "the leader epoch went back");
+    }
+    end(s);
+}
+
+SCENARIO(tiering_reused_offsets_keep_both_histories, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
+    struct tiered_partition *p = &s->model.partitions[0];
+    struct command how = terminal(s);
+
+    back_up(s);
+    int64_t kept = p->acked_end - BATCH_RECORDS;
+
+    archive(s, 4);
+    int64_t last = p->acked_end - 1;
+    int32_t serial = p->serials[last];
+
+    set_down(s, true);
+    put_back(s);
+    memset(&p->serials[kept], 0, (size_t)(p->acked_end - kept) * sizeof(p->serials[0]));
+    write_batches(s, run->seed % 4 < 2 ? 2 : 8);
+    set_down(s, false);
+    WAIT(s, is_failing_with(s, "two histories"));
+    archive(s, 8);
+    cluster_stage_blackout(&s->cluster);
+    run_for(s, 40 * SECOND_US);
+    WAIT(s, is_failing_with(s, "two histories"));
+    tiered_check_bucket(&s->model);
+    tiered_check_records(&s->model, 0);
+    WAIT(s, command_run(&how, "remote reclaim --all --accept-loss" ORIGINAL).status == 0);
+    WAIT(s, status(s).is_loaded && status(s).failure == NULL);
+
+    p->serials[last] = serial;
+    SCENARIO_CHECK(tiered_bucket_has(&s->model, 0, last), "the other history was deleted");
+    WAIT(s, tiered_trim(&s->model, 0, p->acked_end) == KAFKA_NONE);
+    WAIT(s, !tiered_bucket_has(&s->model, 0, last));
+    end(s);
+}
+
+SCENARIO(tiering_backup_does_not_apply_its_shorter_retention, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    alter(s, SETTINGS("retention.ms", "60000"));
+    back_up(s);
+    alter(s, SETTINGS("retention.ms", "-1"));
+    archive(s, 3);
+    run_for(s, 70 * SECOND_US);
+    set_down(s, run->seed % 2 == 0);
+    put_back(s);
+    run_for(s, 10 * SECOND_US);
+    set_down(s, false);
+    WAIT(s, is_failing_with(s, "retention is paused"));
+    run_for(s, 30 * SECOND_US);
+    alter(s, SETTINGS("retention.ms", "-1"));
+    converge(s);
+    end(s);
+}
+
+SCENARIO(tiering_silent_store_delays_producers_only_briefly, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    power_off(s, 0);
+    cluster_stage_configure(&s->cluster, 0, "weir.remote.request.timeout.ms", "60000");
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, true);
+    power_on(s, 0);
+    uint64_t started_us = sim_now(s->sim);
+
+    write_batches(s, 1);
+    SCENARIO_CHECK(sim_now(s->sim) - started_us < 20 * SECOND_US,
+                   "the producer waited for the store");
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, false);
+    archive(s, 1);
+    WAIT(s, status(s).failure == NULL);
+    end(s);
+}
+
+struct copy {
+    struct sim_node *machine;
+    struct config *config;
+    struct node *node;
+    struct node_voter voter;
+};
+
+static void copy_start(struct stage *s, struct copy *c)
+{
+    struct node_options options = {.env = sim_node_env(c->machine),
+                                   .config = c->config,
+                                   .data_dir = BYTES("/data0"),
+                                   .core_count = 1,
+                                   .memory_bytes = 64 << 20,
+                                   .voters = &c->voter,
+                                   .voter_count = 1,
+                                   .clustered = true,
+                                   .object_backend = bucket_backend(s->model.bucket)};
+
+    SCENARIO_CHECK(node_new(&options, &c->node) == OK && node_start(c->node) == OK,
+                   "the copy does not start: %s", err_crumb());
+}
+
+static void copy_stop(struct copy *c)
+{
+    sim_node_power_off(c->machine);
+    node_free(c->node);
+    (void)sim_node_restart(c->machine);
+}
+
+static struct copy copy_of(struct stage *s)
+{
+    static const char *const settings[] = {TIERED_SETTINGS,
+                                           "weir.remote.heartbeat.interval.ms",
+                                           "4000",
+                                           "log.retention.check.interval.ms",
+                                           "300",
+                                           "node.id",
+                                           "0",
+                                           "listeners",
+                                           "PLAINTEXT://10.0.7.1:9092"};
+    struct copy c = {.machine = sim_node_add(s->sim, COPY_HOST), .voter = s->cluster.voters[0]};
+
+    (void)snprintf(c.voter.at.host, sizeof(c.voter.at.host), COPY_HOST);
+    ASSERT(config_new(&c.config) == OK);
+    for (size_t i = 0; i < COUNT_OF(settings); i += 2) {
+        ASSERT(config_set(c.config, bytes_of(settings[i]), bytes_of(settings[i + 1]),
+                          CONFIG_FROM_SET) == OK);
+    }
+    sim_disk_copy(disk_of(s, 0), "/data0", sim_node_disk(c.machine), "/data0");
+    return c;
+}
+
+static bool is_known_as(const struct copy *c, enum store_access access)
+{
+    return store_access(node_core(c->node, 0)) == access;
+}
+
+static uint64_t change_count(const struct stage *s)
+{
+    struct bucket_counts counts = bucket_counts(s->model.bucket);
+
+    return counts.requests[OBJECT_PUT] + counts.requests[OBJECT_DELETE];
+}
+
+/* The copy's retention would delete everything. */
+SCENARIO(tiering_copy_beside_its_original_changes_nothing, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    alter(s, SETTINGS("retention.ms", "60000"));
+    struct copy c = copy_of(s);
+
+    alter(s, SETTINGS("retention.ms", "-1"));
+    if (run->seed % 2 == 0) {
+        archive(s, 3);
+    }
+    copy_start(s, &c);
+    for (int step = 0; !is_known_as(&c, STORE_USED_BY_OTHER); step++) {
+        SCENARIO_CHECK(step < PATIENCE_STEPS && !is_known_as(&c, STORE_GRANTED),
+                       "the copy is not recognized");
+        run_for(s, STEP_US);
+    }
+    archive(s, 2);
+    run_for(s, 5 * SECOND_US);
+    power_off(s, 0);
+    copy_stop(&c);
+    uint64_t changes = change_count(s);
+
+    copy_start(s, &c);
+    run_for(s, 70 * SECOND_US);
+    SCENARIO_CHECK(change_count(s) == changes, "the copy has changed the bucket");
+    power_on(s, 0);
+    archive(s, 2);
+    converge(s);
+    copy_stop(&c);
+    config_free(c.config);
+    end(s);
+}
+
+SCENARIO(tiering_copy_gives_way_when_its_original_reaches_the_store_again, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, true);
+    write_batches(s, 2);
+    struct copy c = copy_of(s);
+
+    write_batches(s, 2);
+    copy_start(s, &c);
+    WAIT(s, is_known_as(&c, STORE_GRANTED));
+    run_for(s, 5 * SECOND_US);
+    bucket_cut_off(s->model.bucket, s->cluster.brokers[0].machine, false);
+    WAIT(s, is_known_as(&c, STORE_USED_BY_OTHER));
+    archive(s, 2);
+    WAIT(s, status(s).failure == NULL);
+    tiered_check_bucket(&s->model);
+    tiered_check_records(&s->model, 0);
+    copy_stop(&c);
+    config_free(c.config);
+    end(s);
+}
+
+SCENARIO(tiering_heartbeat_writer_detects_its_own_wrong_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
+    struct bucket *wrong = bucket_new(run->sim);
+    struct command how = terminal(s);
+
+    WAIT(s, tiered_folder(&s->model)->store_id != 0);
+    s->cluster.bucket = wrong;
+    cluster_stage_blackout(&s->cluster);
+    s->cluster.bucket = s->model.bucket;
+    delete_topic(s);
+    script_create(s->model.client, &(struct script_topic){"later", 1, {0}, 1, {TIERED_FOR_EVER}});
+    run_for(s, 80 * SECOND_US);
+    SCENARIO_CHECK(command_run(&how, "remote reclaim --all" ORIGINAL).status != 0 &&
+                       bucket_object_count(wrong) == 0 && folder_count(s) == 2,
+                   "the wrong store was used");
+    if (run->seed % 4 < 2) {
+        cluster_stage_blackout(&s->cluster);
+        WAIT(s, !tiered_bucket_has(&s->model, 0, 0));
+    } else {
+        WAIT(s, command_run(&how, "remote reclaim --all --accept-loss" ORIGINAL).status == 0);
+    }
+    WAIT(s, folder_count(s) == 1);
+    cluster_stage_blackout(&s->cluster);
+    bucket_free(wrong);
+    end(s);
+}
+
+SCENARIO(tiering_trim_gives_up_the_lost_objects_of_a_partition, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    struct bucket *b = s->model.bucket;
+    int64_t lost_end = acked_end(s);
+
+    alter(s, SETTINGS("local.retention.ms", "-1", "weir.remote.lag.max.ms", "0"));
+    run_for(s, 5 * SECOND_US);
+    write_batches(s, 2); /* these stay on the disks, and are uploaded again */
+    converge(s);
+    while (bytes_starts_with(bucket_key_at(b, bucket_object_count(b) - 1), BYTES("topics/"))) {
+        bucket_lose(b, bucket_key_at(b, bucket_object_count(b) - 1));
+    }
+    write_batches(s, 1);
+    WAIT(s, is_failing_with(s, "trimming partition 0"));
+    WAIT(s, tiered_trim(&s->model, 0, lost_end) == KAFKA_NONE);
+    alter(s, SETTINGS(TIERED_FOR_EVER));
+    archive(s, 1);
+    tiered_check_bucket(&s->model);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
