@@ -18,7 +18,10 @@
 #include "broker/clients/listener.h"
 #include "broker/cluster/first_peer.h"
 #include "broker/cluster/formation.h"
+#include "broker/cluster/history_keeper.h"
 #include "broker/cluster/identity.h"
+#include "broker/cluster/identity_record.h"
+#include "broker/cluster/metadata_watch.h"
 #include "broker/cluster/rejoin.h"
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
@@ -219,6 +222,16 @@ static const struct core_module parts[] = {
     {.free = fetch_sessions_free},
     {.free = metadata_close},
     {.free = registry_free}, /* the metadata may still hold its change */
+    {.open = identity_record_open,
+     .image_changed = identity_record_image_changed,
+     .free = identity_record_free},
+    {.open = metadata_watch_open,
+     .image_changed = metadata_watch_image_changed,
+     .free = metadata_watch_free},
+    {.open = history_keeper_open,
+     .image_changed = history_keeper_image_changed,
+     .handover_done = history_keeper_handover_done,
+     .free = history_keeper_free},
     {.free = listeners_free},
     {.free = http_listeners_free},
     {.free = sqs_router_free}, /* after everything that starts operations on queues */
@@ -237,6 +250,8 @@ static const struct core_module repairing_parts[] = {
     {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},
     {.free = metadata_close},
     {.turn_end = replicas_turn_end, .free = replicas_free},
+    {.open = rejoin_open, .free = rejoin_free},
+    {.free = history_keeper_free},
 };
 
 static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,
@@ -247,6 +262,7 @@ static const struct peer_handler takers[] = {
      .asked = forward_serve_controller,
      .changed = broker_watch_peer_changed},
     {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
+    {.kind = PEER_HISTORY, .take = history_keeper_take, .changed = history_keeper_peer_changed},
     {.kind = PEER_PRODUCE, .asked = forward_serve_produce},
     {.kind = PEER_CALL, .asked = broker_call_serve_peer},
     {.kind = PEER_STATS, .asked = broker_call_serve_old_stats},
@@ -463,6 +479,7 @@ static enum err logs_open(struct node *n)
     memcpy(n->cluster_id, id.cluster_id, sizeof(n->cluster_id));
     n->options.clustered = n->options.clustered || id.starts > 0;
     (void)core_act_as(zero);
+    TRY(history_keeper_load(n, (uint32_t)id.starts));
     TRY(clock_file_open(zero));
     for (int i = 0; i < n->core_count; i++) {
         TRY(store_start(n, n->cores[i]));
@@ -689,7 +706,7 @@ enum err node_stop(struct node *n)
         }
     }
     (void)core_act_as(NULL);
-    return result == OK ? OK : fail(result, "%s", why);
+    return result == OK ? rejoin_outcome(n) : fail(result, "%s", why);
 }
 
 void node_free(struct node *n)

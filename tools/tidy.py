@@ -33,7 +33,7 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "sqs": "coordinators",
              "metrics": "links sqs telemetry", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "telemetry links restore sqs"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
-               "tools": r"broker/(broker_main|http/api_exchange|cluster/quorum_rebuild|outbound/outbound_settings|"
+               "tools": r"broker/(broker_main|http/api_exchange|cluster/(quorum_rebuild|copied_directory)|outbound/outbound_settings|"
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.

@@ -11,6 +11,8 @@
  *          request may have come from a second process with the same id.
  * ANNOUNCE A node that was down may know only old addresses of all others, its seeds included. So a node also sends its address to
  *          each node that it reaches, in the same request.
+ * ALL MOVED If all nodes have new addresses, the voters may know only their seed, which need not be a voter. So while there is no
+ *          controller, a response names one of the nodes that have moved in its place.
  * OWNER    Core 0.
  */
 #include "broker/cluster/formation.h"
@@ -27,6 +29,7 @@
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/metadata_members.h"
+#include "broker/peers/peer_identity.h"
 
 enum {
     ANNOUNCEMENTS_MAX = NODE_COUNT_MAX,
@@ -129,6 +132,29 @@ static void name_controller(const struct core *c, struct formation_message *m)
     }
 }
 
+static void name_moved_node(const struct core *c, struct formation_message *m)
+{
+    uint64_t count = 0;
+
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        struct env_endpoint old;
+
+        if (b->id == c->node->broker_id || !peers_is_alive(c, b->id)) {
+            continue;
+        }
+        const struct env_endpoint *at = peers_address(c, b->id);
+        bool has_moved = !neighbour_address(c, b, &old) || old.port != at->port ||
+                         strcmp(old.host, at->host) != 0;
+
+        if (has_moved && env_random(c->env) % ++count == 0) {
+            m->node = b->id;
+            m->addresses[0] = (struct image_endpoint){.host = bytes_of(at->host), .port = at->port};
+            m->address_count = 1;
+        }
+    }
+}
+
 static void answer(struct core *c, struct peer_request *q, enum formation_kind kind)
 {
     struct formation_message m = {.kind = kind, .node = -1, .replica = metadata_replica_id(c)};
@@ -137,6 +163,10 @@ static void answer(struct core *c, struct peer_request *q, enum formation_kind k
     if (m.member_count > 0) {
         m.kind = kind == FORMATION_FULL ? FORMATION_FULL : FORMATION_IN_CLUSTER;
         name_controller(c, &m);
+    }
+    if (kind == FORMATION_IN_CLUSTER && c->node->options.voter_count == 0 &&
+        (m.node < 0 || !peers_is_alive(c, m.node))) {
+        name_moved_node(c, &m);
     }
     send(c, q, &m);
 }
@@ -326,10 +356,15 @@ static void admit_node(struct core *c, int32_t node, const struct formation_mess
     for (int i = 0; d != NULL && i < GRANTS_MAX; i++) {
         d->grants[i].has_arrived = d->grants[i].has_arrived || d->grants[i].node == node;
     }
-    if ((metadata_decides(c) || peers_knows(c, node)) && formation_address(c, m, &at)) {
+    bool is_expected = peers_knows(c, node) || image_broker_find(c->image, node) != NULL;
+
+    if ((metadata_decides(c) || is_expected) && formation_address(c, m, &at)) {
         formation_try_address(c, node, &at);
     }
-    members_request_join(c, replica_id_make(node, metadata_nonce(m->directory)));
+    if (!peers_has_other_identity(c,
+                                  node)) { /* a cluster that is forming has none to compare yet */
+        members_request_join(c, replica_id_make(node, metadata_nonce(m->directory)));
+    }
 }
 
 void formation_serve(struct core *on, const struct peer_message *from, struct peer_request *q)

@@ -17,12 +17,15 @@
 #include "base/crc32c.h"
 #include "base/durable_file.h"
 #include "base/log.h"
+#include "broker/image/cluster_identity.h"
 
 #include <stdio.h>
 
 enum {
     FILE_BYTES_MAX = 4096,
     VERSION = 1,
+    FORK_VERSION =
+        2, /* keeps out the builds that would take the original's objects for their own */
     CRC_DIGITS = 8,
     UNCLEAN_ENDS_MAX = 1 << 30, /* leaves room for the epochs of the metadata */
     STARTS_MAX =
@@ -69,7 +72,8 @@ static bool crc_right(struct bytes text)
 static bool is_kafkas(struct bytes text)
 {
     return value_of(text, crc_key).at == NULL && value_of(text, "cluster.id=").at != NULL &&
-           !bytes_starts_with(text, BYTES("version=1\nnode.id="));
+           !bytes_starts_with(text, BYTES("version=1\nnode.id=")) &&
+           !bytes_starts_with(text, BYTES("version=2\nnode.id="));
 }
 
 static bool parse_count(struct bytes text, const char *key, int32_t most, int32_t *out)
@@ -106,8 +110,9 @@ static enum err parse(const char *path, struct bytes text, struct identity *out)
                     path, BYTES_ARG(bytes_trim(cluster_id)));
     }
     if (!crc_right(text) || bytes_to_i64(value_of(text, "version="), &version) != OK ||
-        version != VERSION || bytes_to_i64(value_of(text, "node.id="), &node_id) != OK ||
-        node_id < 0 || node_id > INT32_MAX || cluster_id.len == 0 ||
+        (version != VERSION && version != FORK_VERSION) ||
+        bytes_to_i64(value_of(text, "node.id="), &node_id) != OK || node_id < 0 ||
+        node_id > INT32_MAX || cluster_id.len == 0 ||
         bytes_to_cstr(cluster_id, out->cluster_id, sizeof(out->cluster_id)) != OK ||
         uuid_parse(value_of(text, "directory.id="), &out->directory_id) != OK ||
         !parse_count(text, ends_key, UNCLEAN_ENDS_MAX, &out->unclean_ends) ||
@@ -144,7 +149,8 @@ static int print(const struct identity *id, char text[FILE_BYTES_MAX])
 
     uuid_text(id->directory_id, directory);
     int len = snprintf(text, FILE_BYTES_MAX,
-                       "version=%d\nnode.id=%" PRId32 "\ncluster.id=%s\ndirectory.id=%s\n", VERSION,
+                       "version=%d\nnode.id=%" PRId32 "\ncluster.id=%s\ndirectory.id=%s\n",
+                       cluster_id_is_fork(bytes_of(id->cluster_id)) ? FORK_VERSION : VERSION,
                        id->node_id, id->cluster_id, directory);
     if (id->unclean_ends > 0) {
         len += snprintf(text + len, (size_t)(FILE_BYTES_MAX - len), "%s%" PRId32 "\n", ends_key,

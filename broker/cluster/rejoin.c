@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/cluster/formation_wire.h"
+#include "broker/cluster/history_keeper.h"
 #include "broker/cluster/identity.h"
 #include "broker/config/config.h"
 #include "broker/metadata/metadata_members.h"
@@ -22,6 +23,7 @@ enum { PROBE_US = 5 * 1000 * 1000, FOLDER_BYTES = 32 };
 
 struct rejoin {
     struct core *core;
+    const char *gave_up;  /* the reason, or NULL */
     uint32_t quorum_term; /* the term to adopt; 0: adopt the cluster id instead */
     /* The node that is probed, and its cluster. */
     int32_t node;
@@ -47,6 +49,23 @@ static void restart(struct core *c)
     if (c->node->options.owner != NULL) {
         env_wake(c->env, c->node->options.owner);
     }
+}
+
+void rejoin_give_up(struct core *zero, const char *why)
+{
+    if (!zero->node->rejoins && rejoin_of(zero) != NULL) {
+        log_error("this node cannot take part in its cluster, and stops", "reason=\"%s\"", why);
+        zero->rejoin->gave_up = why;
+        zero->node->is_cut_off = true;
+        restart(zero);
+    }
+}
+
+enum err rejoin_outcome(const struct node *n)
+{
+    const struct rejoin *r = n->cores[0]->rejoin;
+
+    return r == NULL || r->gave_up == NULL ? OK : fail(ERR_USAGE, "%s", r->gave_up);
 }
 
 /* ---- another cluster id ---- */
@@ -126,6 +145,10 @@ void rejoin_refused(struct core *c, const struct peer_refusal *refusal)
 {
     const struct node *n = c->node;
 
+    if (refusal->knows_later_state) {
+        history_keeper_contradicted(c, refusal->node);
+        return;
+    }
     if (n->rejoins || refusal->cluster_id.len == 0) {
         return;
     }
@@ -140,12 +163,20 @@ void rejoin_refused(struct core *c, const struct peer_refusal *refusal)
     }
 }
 
+enum err rejoin_open(struct core *c)
+{
+    if (c->index == 0 && c->peers != NULL) {
+        peers_on_refusal(c, rejoin_refused);
+    }
+    return OK;
+}
+
 enum err rejoin_save(const struct node *n)
 {
     const struct rejoin *r = n->cores[0]->rejoin;
     struct identity id;
 
-    if (!n->rejoins) {
+    if (!n->rejoins || r->gave_up != NULL) {
         return OK;
     }
     TRY(identity_read(n->env, n->data_dir, &id));

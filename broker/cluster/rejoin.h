@@ -21,6 +21,12 @@ struct peer_refusal;
 
 /* The callback for peers_on_refusal(). */
 void rejoin_refused(struct core *c, const struct peer_refusal *refusal);
+/* Stops the node because its data does not fit the cluster's. `why` must be a string constant. */
+void rejoin_give_up(struct core *zero, const char *why);
+/* Returns ERR_USAGE with the reason if the node has given up. node_stop() passes that on, and the owner starts no new node. */
+enum err rejoin_outcome(const struct node *n);
+/* For a node that only repairs its metadata: the quorum that it waits for may be replaced meanwhile. */
+enum err rejoin_open(struct core *c);
 void rejoin_image_changed(struct core *c, const struct image *old);
 /* Blocks. Saves the adopted id or term, if the node stopped in order to rejoin. Call it after the cores have stopped, while the
  * directory is still locked. */

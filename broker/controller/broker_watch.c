@@ -13,7 +13,9 @@
 #include "broker/config/config.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/metadata/metadata_internal.h"
+#include "broker/peers/peer_identity.h"
 
 enum { RETRY_US = 1000 * 1000 };
 
@@ -79,7 +81,15 @@ static bool has_left(const struct broker_watch *w, const struct image_broker *b)
 {
     int at = farewell_of(w, b->id);
 
-    return at < w->farewell_count && uuid_equal(w->farewells[at].incarnation, b->incarnation);
+    if (at == w->farewell_count || uuid_is_zero(w->farewells[at].incarnation)) {
+        return false;
+    }
+    /* A process whose metadata has stopped may not have registered. */
+    const struct uuid connected = cluster_incarnation_id(bytes_of(w->core->node->cluster_id),
+                                                         peers_incarnation(w->core, b->id));
+
+    return uuid_equal(w->farewells[at].incarnation, b->incarnation) ||
+           (peers_is_alive(w->core, b->id) && uuid_equal(w->farewells[at].incarnation, connected));
 }
 
 /* Returns true if the broker must be fenced or unfenced now. If the change is due later, lowers *wait_us to the remaining time. */
@@ -223,14 +233,9 @@ bool broker_watch_drain_done(struct core *c)
     return !w->is_leaving || !w->deciding;
 }
 
-void broker_watch_say_farewell(struct core *c)
+static void send_farewell(struct core *c, const struct uuid *own)
 {
     int32_t nodes[PEER_NODE_COUNT_MAX];
-
-    if (c->index != 0 || c->peers == NULL || c->image == NULL || !registration_is_known(c)) {
-        return;
-    }
-    const struct uuid *own = &image_broker_find(c->image, c->node->broker_id)->incarnation;
     uint32_t count = peers_known(c, nodes);
 
     for (uint32_t i = 0; i < count; i++) {
@@ -241,6 +246,22 @@ void broker_watch_say_farewell(struct core *c)
                                                     .head = {own->at, sizeof(own->at)}});
         }
     }
+}
+
+void broker_watch_say_farewell(struct core *c)
+{
+    if (c->index == 0 && c->peers != NULL && c->image != NULL && registration_is_known(c)) {
+        send_farewell(c, &image_broker_find(c->image, c->node->broker_id)->incarnation);
+    }
+}
+
+void broker_watch_request_fence(struct core *zero, bool fenced)
+{
+    const struct uuid none = {{0}};
+    const struct uuid own =
+        cluster_incarnation_id(bytes_of(zero->node->cluster_id), zero->node->incarnation);
+
+    send_farewell(zero, fenced ? &own : &none);
 }
 
 void broker_watch_take_farewell(struct core *on, const struct peer_message *m)

@@ -15,6 +15,9 @@
 #include "broker/core/core.h"
 #include "broker/peers/peers.h"
 
+/* Asks the controller to fence this running node, or withdraws that. The message can be lost, so repeat the call. */
+void broker_watch_request_fence(struct core *zero, bool fenced);
+
 /* ---- hooks for broker/node_life.c ---- */
 
 void broker_watch_peer_changed(struct core *on, int32_t node, bool alive);

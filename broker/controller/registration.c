@@ -17,6 +17,7 @@
 #include "broker/config/config.h"
 #include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/broker_record.h"
 #include "broker/replica/replica_id.h"
@@ -139,12 +140,7 @@ struct registering {
 
 static struct uuid incarnation_of(const struct peer_cluster *cluster)
 {
-    struct uuid out = {{0}};
-
-    for (int i = 0; i < 8; i++) {
-        out.at[i] = (uint8_t)(cluster->incarnation >> (8 * i));
-    }
-    return out;
+    return cluster_incarnation_id(cluster->cluster_id, cluster->incarnation);
 }
 
 static void describe_self(struct registering *r, const struct peer_cluster *cluster)

@@ -184,6 +184,8 @@ struct core {
     struct audit *audit;         /* security/audit.c; NULL: there is no audit trail */
     struct rejoin *rejoin;       /* core 0 only: rejoin.c; NULL until needed */
     struct internal_growth *internal_growth; /* core 0 only: internal_growth.c */
+    struct identity_record *identity_record; /* core 0 only: identity_record.c */
+    struct metadata_watch *metadata_watch;   /* core 0 only: metadata_watch.c */
     struct registering *registering;         /* core 0 only: metadata/registration.c */
     struct broker_watch *broker_watch;       /* core 0 only: metadata/broker_watch.c */
     struct list auto_creations;              /* metadata/auto_create.c, with the next two */

@@ -74,6 +74,11 @@ struct node {
     bool is_quorum_source;    /* likewise */
     uint64_t incarnation;     /* of this process */
     struct endpoints endpoints;
+    struct peer_history *history; /* broker/peers/peer_history.h; NULL without a data directory */
+    /* Core 0 sets these three (broker/cluster/history_keeper.h). */
+    _Atomic uint32_t history_step; /* the last saved step of this run */
+    _Atomic bool is_cut_off;       /* it is giving up, and talks to no other node */
+    _Atomic bool is_restoring;     /* restored or forked, and has not fully rejoined */
     struct descriptors descriptors;
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];

@@ -4,6 +4,7 @@
  */
 #include "schema/describe_log_dirs.h"
 #include "broker/handlers/handler.h"
+#include "broker/replica/raft_group_restore.h"
 
 #include "base/mem.h"
 #include "base/version.h"
@@ -35,10 +36,14 @@ struct room {
     struct describe_log_dirs_response_result *out;
 };
 
-static struct bytes fault_of(const struct plog *log)
+static struct bytes fault_of(const struct partition *p)
 {
+    const struct plog *log = p->log;
     enum err state = plog_state(log);
 
+    if (replica_is_inconsistent(&p->replica)) {
+        return BYTES("inconsistent");
+    }
     if (state == ERR_CORRUPT || plog_has_corruption(log)) {
         return BYTES("corrupt");
     }
@@ -56,7 +61,7 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
     s->next_deletion_ms = p != NULL && s->wants_next_deletion
                               ? tiering_next_deletion_ms(p, &s->next_by_size)
                               : INT64_MAX;
-    s->fault = p != NULL && s->wants_fault ? fault_of(p->log) : BYTES_NULL;
+    s->fault = p != NULL && s->wants_fault ? fault_of(p) : BYTES_NULL;
     s->queue_stops = s->wants_fault ? share_stops_of(p) : 0;
     partition_op_finish(op);
 }

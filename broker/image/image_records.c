@@ -27,6 +27,13 @@ static const void *record_of(const struct image_block *b)
 
 /* ---- sort orders ---- */
 
+static int single_compare(const struct image_block *b, const void *key)
+{
+    (void)b;
+    (void)key;
+    return 0;
+}
+
 static int acl_compare(const struct image_block *b, const void *key)
 {
     const struct access_control_entry_record *x = record_of(b), *y = key;
@@ -153,6 +160,7 @@ static const struct {
     const struct message_info *type;
     struct image_order order;
 } sets[RECORD_SET_COUNT] = {
+    [RECORDS_CLUSTER_IDENTITY] = {&cluster_identity_record_message, {record_of, single_compare}},
     [RECORDS_ACL] = {&access_control_entry_record_message, {record_of, acl_compare}},
     [RECORDS_SCRAM] = {&user_scram_credential_record_message, {record_of, scram_compare}},
     [RECORDS_TOKEN] = {&delegation_token_record_message, {record_of, token_compare}},

@@ -20,6 +20,8 @@ enum image_record_set {
     RECORDS_AUDIT,  /* struct audit_record, by sequence */
     RECORDS_LINK,   /* struct link_record, by name */
     RECORDS_MIRROR, /* struct mirror_record, by topic_id */
+    /* struct cluster_identity_record; at most one */
+    RECORDS_CLUSTER_IDENTITY,
     /* struct remote_folder_record, by topic_id, then generation */
     RECORDS_REMOTE_FOLDER,
     RECORDS_RESTORED_TOPIC, /* struct restored_topic_record, by topic_id */

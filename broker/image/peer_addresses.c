@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "broker/config/listener_protocol.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/image/features.h"
 #include "broker/image/image.h"
 #include "broker/image/own_endpoints.h"
@@ -35,6 +36,23 @@ bool neighbour_address(const struct core *c, const struct image_broker *b, struc
     return true;
 }
 
+static struct peer_origin origin_of(const struct core *c, int32_t node)
+{
+    const struct cluster_identity_record *r = image_cluster_identity(c->image);
+    const struct image_broker *b = image_broker_find(c->image, node);
+    struct peer_origin out = {0};
+
+    /* A node that fetches the metadata of a rebuilt quorum was checked when it adopted that quorum. */
+    if (r != NULL && !(c->node->repairs && c->node->quorum_term > 0)) {
+        out.identity = r->identity;
+        out.is_after_rebuild = r->is_after_rebuild;
+    }
+    if (b != NULL && !(c->node->repairs && node == c->node->broker_id)) {
+        out.directory = b->directory;
+    }
+    return out;
+}
+
 enum err peer_addresses_join(struct core *c)
 {
     const struct node *n = c->node;
@@ -44,7 +62,8 @@ enum err peer_addresses_join(struct core *c)
                                          .feature_level =
                                              (uint32_t)feature_level_supported(c->config),
                                          .features_in_use = (uint32_t)image_feature_level(c->image),
-                                         .quorum_term = n->quorum_term};
+                                         .quorum_term = n->quorum_term,
+                                         .origin = origin_of};
 
     return peers_join(c, &cluster);
 }

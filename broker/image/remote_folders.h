@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "broker/image/cluster_identity.h"
 #include "broker/image/image_records.h"
 
 /* The topic's newest record, deleted or not, or NULL. It lives as long as the image. */
@@ -37,8 +38,7 @@ enum remote_folder_access {
 static inline bool remote_folder_is_owned(const struct image *image,
                                           const struct remote_folder_record *folder)
 {
-    (void)image;
-    return folder->access == REMOTE_FOLDER_OWNED;
+    return folder->access == REMOTE_FOLDER_OWNED && !image_is_inherited(image);
 }
 
 /* Of all folders, also the deleted ones, except those that are REMOTE_FOLDER_READ_ONLY. */

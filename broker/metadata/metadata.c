@@ -18,6 +18,7 @@
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "broker/core/request.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/image/features.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/members_follow.h"
@@ -389,6 +390,7 @@ void metadata_put_own(const struct metadata *m, struct image_edit *edit, struct 
 
     image_edit_cluster(edit, cluster_id,
                        replica_is_replicated(&m->replica) ? NO_CONTROLLER : n->broker_id);
+    image_edit_forget_inherited(edit, bytes_of(n->cluster_id));
     if (image_broker_find(image_edit_image(edit), n->broker_id) != NULL) {
         return;
     }

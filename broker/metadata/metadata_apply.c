@@ -474,6 +474,12 @@ static enum err apply_remote_folder(struct metadata_applier *a, const void *reco
     return OK;
 }
 
+static enum err apply_cluster_identity(struct metadata_applier *a, const void *record)
+{
+    image_edit_record_put(a->edit, RECORDS_CLUSTER_IDENTITY, record);
+    return OK;
+}
+
 static enum err apply_restored_topic(struct metadata_applier *a, const void *record)
 {
     image_edit_record_put(a->edit, RECORDS_RESTORED_TOPIC, record);
@@ -609,6 +615,8 @@ static const struct metadata_kind {
         struct snapshot_output *out); /* NULL if another row's function writes this state */
 } kinds[] = {
     {&feature_level_record_message, FEATURE_LEVEL_0, apply_feature, metadata_state_features},
+    {&cluster_identity_record_message, FEATURE_LEVEL_5, apply_cluster_identity,
+     metadata_state_identity},
     {&register_broker_record_message, FEATURE_LEVEL_0, apply_broker, metadata_state_brokers},
     {&broker_registration_change_record_message, FEATURE_LEVEL_0, apply_broker_change, NULL},
     {&unregister_broker_record_message, FEATURE_LEVEL_0, apply_broker_removal, NULL},

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/metadata/metadata_fetch.h"
 
 enum { READ_BYTES = 1 << 20, RETRY_US = 1000 * 1000 };
@@ -20,6 +21,7 @@ enum { READ_BYTES = 1 << 20, RETRY_US = 1000 * 1000 };
 /* Also makes `image` the draft on which the next change is decided, unless uncommitted changes are pending. */
 void metadata_take_image(struct metadata *m, const struct image *image)
 {
+    m->cannot_apply = m->cannot_apply && image_version(image) == image_version(m->durable);
     image_unref(m->durable);
     m->durable = image;
     if (list_empty(&m->pending)) {
@@ -83,6 +85,7 @@ static enum err replay(struct metadata *m, const struct plog_read *r)
             TRY(metadata_writer_replay(&m->writer, b.bytes));
         }
     }
+    image_edit_forget_inherited(metadata_writer_edit(&m->writer), image_cluster_id(m->durable));
     return OK;
 }
 
@@ -105,6 +108,7 @@ static void read_ended(struct metadata *m)
         metadata_deliver(m);
     }
     metadata_writer_drop(&m->writer);
+    m->cannot_apply = e != OK;
     if (e != OK) {
         failed(m, e);
     } else {

@@ -54,6 +54,7 @@ struct metadata {
     bool deciding;
     struct plog_read read; /* reads records written by other controllers */
     bool reading;
+    bool cannot_apply; /* the last attempt to apply committed records failed */
     struct timer retry;
     struct metadata_fetch *fetch; /* NULL until needed */
     struct list chunks_served;    /* metadata_fetch.c: snapshot chunks being read for other nodes */

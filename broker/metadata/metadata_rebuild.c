@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "broker/core/node.h"
+#include "broker/image/cluster_identity.h"
 #include "broker/image/image_edit.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_internal.h"
@@ -37,6 +38,8 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
                  "the metadata in this directory is damaged: rebuild from another node");
     }
     if (e == OK) {
+        image_edit_forget_inherited(metadata_writer_edit(&m->writer),
+                                    bytes_of(m->core->node->cluster_id));
         forget_incarnations(metadata_writer_edit(&m->writer));
         schema_ids_leave_range_in(metadata_writer_edit(&m->writer));
         out->next_producer_id = metadata_writer_next_producer_id(&m->writer);

@@ -88,6 +88,11 @@ static void add_set(struct snapshot_output *out, enum image_record_set set)
     }
 }
 
+void metadata_state_identity(struct snapshot_output *out)
+{
+    add_set(out, RECORDS_CLUSTER_IDENTITY);
+}
+
 void metadata_state_acls(struct snapshot_output *out)
 {
     add_set(out, RECORDS_ACL);

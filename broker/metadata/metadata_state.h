@@ -23,6 +23,7 @@ void metadata_state_brokers(struct snapshot_output *out);
 void metadata_state_configs(struct snapshot_output *out);
 /* Each topic is followed by its partitions and its settings. */
 void metadata_state_topics(struct snapshot_output *out);
+void metadata_state_identity(struct snapshot_output *out);
 void metadata_state_acls(struct snapshot_output *out);
 void metadata_state_credentials(struct snapshot_output *out);
 void metadata_state_tokens(struct snapshot_output *out);

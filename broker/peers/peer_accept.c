@@ -239,6 +239,8 @@ void peer_inbound_tick(struct peer_inbound *g)
 
     if (silent >= most) {
         peer_link_end(&g->link, "timed out");
+    } else if (peer_identity_objection(&g->link) != NULL) {
+        peer_link_end(&g->link, peer_identity_objection(&g->link));
     } else if (!is_still_admitted(g)) {
         peer_link_end(&g->link, "its principal has lost ClusterAction");
     } else if (g->catches_up && g->link.state == PEER_LINK_OPEN &&
@@ -333,11 +335,16 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         return;
     }
     g->metadata_version = theirs->metadata_version;
-    if (check_greeting(p, g, &h, theirs) != OK) {
+    peer_identity_describe(p, &h, theirs);
+    bool is_genuine = peer_identity_check(p, &h, theirs, false) == OK;
+    if (!is_genuine || check_greeting(p, g, &h, theirs) != OK) {
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        peers_report_refusal(p, theirs, NULL);
+        /* A quorum that was rebuilt from a copy must not fence the original. */
+        if (is_genuine && peer_identity_is_proven(&h, theirs)) {
+            peers_report_refusal(p, theirs, NULL);
+        }
         if (peer_link_send_hello(l, &h) == OK) {
             peer_link_end(l, why);
         }
@@ -364,6 +371,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->channel = l->channel = (enum peer_channel)theirs->channel;
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
+    l->identity = theirs->lineage.identity;
     peer_link_leave(l);
     list_remove(&p->inbound, &g->here_link);
     if (!is_offer) {

@@ -26,12 +26,13 @@ static struct peer_line *line_of(struct peer_link *l)
 
 /* ---- link callbacks ---- */
 
-static struct peer_hello hello_for(const struct peer_node *n)
+static struct peer_hello hello_for(const struct peer_node *n, const struct peer_hello *theirs)
 {
     struct peer_hello h = peers_hello(n->peers);
 
     h.wanted = n->id < 0 ? PEER_ANY_NODE : n->id;
     h.cluster_id.len = n->id == PEER_WITHOUT_CLUSTER ? 0 : h.cluster_id.len;
+    peer_identity_describe(n->peers, &h, theirs);
     return h;
 }
 
@@ -44,7 +45,7 @@ static void connected(struct peer_link *l)
 
 static void secured(struct peer_link *l)
 {
-    struct peer_hello h = hello_for(line_of(l)->node);
+    struct peer_hello h = hello_for(line_of(l)->node, NULL);
 
     h.channel = (uint8_t)l->channel;
     if (peer_link_send_hello(l, &h) == OK) {
@@ -55,8 +56,12 @@ static void secured(struct peer_link *l)
 static void greeted(struct peer_link *l, const struct peer_hello *theirs)
 {
     struct peer_node *n = line_of(l)->node;
-    struct peer_hello h = hello_for(n);
+    struct peer_hello h = hello_for(n, theirs);
 
+    if (peer_identity_check(n->peers, &h, theirs, true) != OK) {
+        peer_link_end(l, err_reason());
+        return;
+    }
     if (peer_hello_check(&h, theirs, true) != OK) {
         bool is_expected = n->id == theirs->node || (n->id < 0 && n->id != PEER_WITHOUT_CLUSTER);
 
@@ -76,6 +81,8 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
     n->core_count = theirs->core_count;
+    l->identity = theirs->lineage.identity;
+    peer_identity_reached(n, theirs);
     peer_link_open(l->core, l);
     peer_link_heartbeat(l, PEER_FRAME_BEAT);
     bool makes_offers =
@@ -108,6 +115,7 @@ static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
         return;
     }
     line->failures = 0;
+    n->rival.echoes += l->channel == PEER_CONTROL;
     if (l->channel == PEER_CONTROL && !n->alive) {
         n->alive = true;
         line->log_limit = (struct peer_log_limit){0};
@@ -323,6 +331,8 @@ static void line_tick(struct peer_line *line)
     if (silent >= (l->state == PEER_LINK_OPEN ? most : most_opening)) {
         peer_link_end(l, l->state == PEER_LINK_OPEN ? "it does not answer"
                                                     : "connection or handshake timed out");
+    } else if (peer_identity_objection(l) != NULL) {
+        peer_link_end(l, peer_identity_objection(l));
     } else if (bulk && !line->is_offered && ++line->idle >= PEER_BULK_IDLE_BEATS) {
         line->wanted = false;
         peer_link_end(l, "idle");

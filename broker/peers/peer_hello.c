@@ -38,6 +38,34 @@ static struct bytes read_text(struct wire_reader *r, size_t max)
     return text;
 }
 
+static void put_lineage(struct wire_writer *w, const struct peer_lineage *l)
+{
+    wire_put_uuid(w, l->identity);
+    wire_put_u32(w, l->start);
+    wire_put_u32(w, l->step);
+    history_mark_write(w, l->previous);
+    wire_put_uuid(w, l->registered_directory);
+    wire_put_uuid(w, l->seen_directory);
+    history_mark_write(w, l->seen);
+    wire_put_u8(w, l->is_after_rebuild);
+    wire_put_u8(w, l->is_restoring);
+    wire_put_u8(w, l->is_older);
+}
+
+static void read_lineage(struct wire_reader *r, struct peer_lineage *out)
+{
+    out->identity = wire_uuid(r);
+    out->start = wire_u32(r);
+    out->step = wire_u32(r);
+    out->previous = history_mark_read(r);
+    out->registered_directory = wire_uuid(r);
+    out->seen_directory = wire_uuid(r);
+    out->seen = history_mark_read(r);
+    out->is_after_rebuild = wire_u8(r) != 0;
+    out->is_restoring = wire_u8(r) != 0;
+    out->is_older = wire_u8(r) != 0;
+}
+
 size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hello *h)
 {
     struct wire_writer w = wire_writer_of(at, PEER_HELLO_BYTES_MAX);
@@ -65,6 +93,9 @@ size_t peer_hello_write(uint8_t at[PEER_HELLO_BYTES_MAX], const struct peer_hell
     if ((h->flags & PEER_HAS_VERSION) != 0) {
         wire_put_u64(&w, (uint64_t)h->metadata_version);
     }
+    if ((h->flags & PEER_HAS_LINEAGE) != 0) {
+        put_lineage(&w, &h->lineage);
+    }
     size_t len = (size_t)(w.at - at);
     wire_store_u16(length, (uint16_t)(len - FIXED_BYTES + CRC_BYTES));
     wire_put_u32(&w, crc32c(0, (struct bytes){at, len}));
@@ -88,6 +119,9 @@ static enum err read_fields(struct wire_reader *r, struct peer_hello *out)
     out->quorum_term = r->end - r->at >= (ptrdiff_t)sizeof(uint32_t) ? wire_u32(r) : 0;
     out->flags = r->at < r->end ? wire_u8(r) : 0;
     out->metadata_version = (out->flags & PEER_HAS_VERSION) != 0 ? wire_i64(r) : 0;
+    if ((out->flags & PEER_HAS_LINEAGE) != 0) {
+        read_lineage(r, &out->lineage);
+    }
     if (r->err != OK || out->node < 0 || out->quorum_term > INT32_MAX ||
         out->core >= out->core_count || out->core_count > CORES_MAX) {
         return ERR_MALFORMED;

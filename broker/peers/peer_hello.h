@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/uuid.h"
+#include "broker/peers/peer_history.h"
 
 /* 0xff, "WPN": weir, peers, nodes. */
 #define PEER_MAGIC UINT32_C(0xff57504e)
@@ -23,15 +24,29 @@ enum {
     PEER_ANY_NODE = -1,
 };
 
-/* Flags for connection offers; see peer_offer.c. */
+/* Most flags are for connection offers; see peer_offer.c. */
 enum peer_hello_flag {
     PEER_WANTS_OFFERS = 1, /* the sender is a dedicated controller */
     PEER_MAKES_OFFERS =
         2, /* the sender is a dedicated broker with a secured inter-broker listener */
     PEER_IS_OFFER =
         4, /* this connection is an offer, for the given channel and core of the receiver */
-    PEER_HAS_VERSION = 8, /* the sender includes metadata_version, and accepts catch-up offers */
-    PEER_CATCHES_UP = 16, /* this is a catch-up offer (peer_catch_up.h) */
+    PEER_HAS_VERSION = 8,  /* the sender includes metadata_version, and accepts catch-up offers */
+    PEER_CATCHES_UP = 16,  /* this is a catch-up offer (peer_catch_up.h) */
+    PEER_HAS_LINEAGE = 32, /* the sender includes `lineage` */
+};
+
+/* Where the sender's data comes from, and what it knows about the receiver's; see peer_identity.h. Zero means unknown. */
+struct peer_lineage {
+    struct uuid identity;             /* of the sender's cluster */
+    uint32_t start, step;             /* the sender's mark */
+    struct history_mark previous;     /* the end of its previous run */
+    struct uuid registered_directory; /* the receiver's, according to the sender's metadata */
+    struct uuid seen_directory;       /* the sender's sighting of the receiver */
+    struct history_mark seen;
+    bool is_after_rebuild; /* a rebuilt quorum chose the identity */
+    bool is_restoring;
+    bool is_older; /* in a reply: the sender lacks what the receiver has seen */
 };
 
 struct peer_hello {
@@ -50,6 +65,7 @@ struct peer_hello {
     uint8_t flags;            /* enum peer_hello_flag */
     int64_t metadata_version; /* the sender's metadata offset; 0 without PEER_HAS_VERSION */
     struct bytes refusal;     /* why the sender refuses the connection; empty if it accepts */
+    struct peer_lineage lineage;
 };
 
 /* Encodes the hello and returns its size. Strings that are too long are truncated. */

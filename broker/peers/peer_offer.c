@@ -62,6 +62,7 @@ static void secured(struct peer_link *l)
     h.channel = (uint8_t)l->channel;
     h.core = o->core;
     h.core_count = o->core_count;
+    peer_identity_describe(o->peers, &h, NULL);
     if (peer_link_send_hello(l, &h) != OK) {
         return;
     }

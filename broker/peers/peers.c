@@ -97,6 +97,9 @@ static struct peers *peers_new(struct core *c)
     if (p != NULL) {
         p->core = c;
         p->tick.fire = tick;
+        if (c->node->history != NULL) {
+            p->sightings = c->node->history->at_startup;
+        }
         bounds_set(p);
         p->self = (struct peer_output){.channel = PEER_BULK,
                                        .bytes_max = p->bulk_bytes_max,
@@ -153,6 +156,7 @@ enum err peers_join(struct core *c, const struct peer_cluster *cluster)
     if (id.len > 0) {
         memcpy(p->cluster_id, id.at, id.len);
     }
+    p->origin = cluster->origin;
     p->hello = (struct peer_hello){.version = PEER_VERSION,
                                    .version_least = PEER_VERSION,
                                    .node = c->node->broker_id,
@@ -229,7 +233,8 @@ bool peers_cluster(const struct core *c, struct peer_cluster *out)
                                  .incarnation = h->incarnation,
                                  .feature_level = h->feature_level,
                                  .features_in_use = h->features_in_use,
-                                 .quorum_term = h->quorum_term};
+                                 .quorum_term = h->quorum_term,
+                                 .origin = c->peers->origin};
     return true;
 }
 
@@ -334,6 +339,14 @@ uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX])
 bool peers_knows(const struct core *c, int32_t node)
 {
     return c->peers != NULL && peers_find(c->peers, node) != NULL;
+}
+
+const struct env_endpoint *peers_address(const struct core *c, int32_t node)
+{
+    const struct peer_node *n = peers_find(c->peers, node);
+
+    ASSERT(n != NULL);
+    return &n->at;
 }
 
 bool peers_is_alive(const struct core *c, int32_t node)

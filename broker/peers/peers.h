@@ -53,6 +53,7 @@ enum peer_kind {
     PEER_DURABLE_MAP = 30,
     PEER_CALL = 25,
     PEER_STATS = 26,
+    PEER_HISTORY = 32,
     PEER_KIND_MAX = 63
 };
 
@@ -91,6 +92,13 @@ struct peer_message {
 
 /* ---- cluster membership ---- */
 
+/* What this node's metadata says about its cluster (broker/image/cluster_identity.h) and about one node. Zero means unknown. */
+struct peer_origin {
+    struct uuid identity;
+    bool is_after_rebuild;
+    struct uuid directory; /* that the node has registered */
+};
+
 /* This node's identity, which it sends in every hello. */
 struct peer_cluster {
     struct bytes
@@ -100,11 +108,13 @@ struct peer_cluster {
     uint32_t feature_level;   /* the highest feature level that this node supports */
     uint32_t features_in_use; /* the feature level that other nodes must support to connect */
     uint32_t quorum_term;     /* nodes with different values refuse each other; see quorum_term.h */
+    struct peer_origin (*origin)(const struct core *c, int32_t node); /* may be NULL */
 };
 
 /* The identity that an incompatible node sent in its hello. Valid only during the callback. */
 struct peer_refusal {
     int32_t node;
+    bool knows_later_state; /* of this node's directory; the following fields are then not set */
     struct bytes cluster_id;
     uint32_t quorum_term;
     const struct env_endpoint *
@@ -137,6 +147,8 @@ enum err peers_know_data(struct core *c, int32_t node, const struct env_endpoint
 void peers_forget(struct core *c, int32_t node);
 /* True if the node's address was set with peers_know(). */
 bool peers_knows(const struct core *c, int32_t node);
+/* The address that was set for a known node. Valid until the next call of peers_know() or peers_forget(). */
+const struct env_endpoint *peers_address(const struct core *c, int32_t node);
 /* Fills `out` with all ids that were passed to peers_know(), and returns their number. */
 uint32_t peers_known(const struct core *c, int32_t out[PEER_NODE_COUNT_MAX]);
 /* True if the node is alive. Another node counts as alive from its first heartbeat echo on. This node itself is always alive. */

@@ -5,6 +5,7 @@
  *     peer_name.c    host name lookups
  *     peer_accept.c  inbound connections, from the listener to their core
  *     peer_offer.c   connections that this node opens on behalf of another; peer_catch_up.c: to get missing metadata
+ *     peer_identity.c  refusal of copies and of other installations
  *     peer_arrive.c  delivery of received messages to their cores
  *     peer_call.c    requests and responses
  *     peer_link.c    one connection; peer_output.c, peer_frame.c, peer_hello.c: its output queue and wire format
@@ -13,6 +14,7 @@
 
 #include "broker/core/caller.h"
 #include "broker/core/node.h"
+#include "broker/peers/peer_identity.h"
 #include "broker/peers/peer_link.h"
 #include "broker/peers/peers.h"
 
@@ -62,6 +64,13 @@ struct peer_naming {
     char why[PEER_REASON_BYTES];
 };
 
+/* A second process that was refused for a node; see peer_identity.c. */
+struct peer_rival {
+    uint64_t incarnation;
+    uint64_t echoes; /* of the first process since then */
+    bool is_new;
+};
+
 struct peer_node {
     struct list_link link; /* in peers->nodes or peers->gone */
     struct peers *peers;
@@ -70,6 +79,9 @@ struct peer_node {
     struct peer_line lines[PEER_CHANNELS];
     struct peer_node *data; /* the same node at its address from peers_know_data(), or NULL */
     bool is_data;
+    uint64_t incarnation; /* of the process that was last reached */
+    struct uuid directory_id;
+    struct peer_rival rival;
     uint16_t core_count;  /* from its last hello */
     uint16_t offer_cores; /* the node's core count if this node makes offers to it, otherwise 0 */
     bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
@@ -117,6 +129,9 @@ struct peers {
     struct peer_hello hello; /* template for this node's hello; wanted, channel and core vary */
     char cluster_id[PEER_CLUSTER_ID_BYTES_MAX];
     void (*refused)(struct core *c, const struct peer_refusal *r);
+    struct peer_origin (*origin)(const struct core *c, int32_t node);
+    struct history_sightings sightings;
+    bool has_news; /* in `sightings` */
     struct list nodes, gone;
     struct list offers;
     struct timer tick;

@@ -5,6 +5,7 @@
 #include "broker/replica/raft_group_corruption.h"
 #include "broker/replica/raft_group_full_disk.h"
 #include "broker/replica/raft_group_rebuild.h"
+#include "broker/replica/raft_group_restore.h"
 #include "broker/replica/raft_wire.h"
 #include "broker/replica/replica.h"
 #include "broker/replica/replica_id.h"
@@ -124,6 +125,7 @@ struct raft_group {
         bool is_on;
         uint64_t since_us, commit;
     } stall;
+    struct raft_group_restore restore;
 
     /* `stepping` is set during a Raft step. `broken` is set if one of the step's actions failed, and Raft then stops after the step. */
     bool stepping, broken;

@@ -176,8 +176,10 @@ static void append(struct raft_group *g, const struct raft_out *out)
     }
     if (e != OK) {
         broken(g, "append", e);
-    } else {
-        ASSERT(plog_bound_last(g->log).index == out->append.last.index);
+    } else if (plog_bound_last(g->log).index != out->append.last.index) {
+        ASSERT(out->append.source == RAFT_ENTRY_MESSAGE);
+        g->fatal = g->restore.is_inconsistent = true;
+        broken(g, "append", fail(ERR_CORRUPT, "the replicas are inconsistent"));
     }
     give_ticket(g, out->append.last.index, written);
 }
@@ -489,10 +491,10 @@ void raft_group_execute(struct raft_group *g, const struct raft_out *out)
                   replica_node(out->suspect.replica_id));
         break;
     case RAFT_OUT_FATAL:
-        log_error("the replicas are inconsistent; this one is offline until the broker restarts",
+        log_error("the replicas are inconsistent; this one is offline: see 'weir cluster health'",
                   "topic=%s partition=%d reason=\"%s\"", plog_topic(g->log),
                   g->config.key.partition, out->fatal.why);
-        g->fatal = true;
+        g->fatal = g->restore.is_inconsistent = true;
         break;
     case RAFT_OUT_CONFIGURATION:
         raft_group_notify_moved(g, OK);

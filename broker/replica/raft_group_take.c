@@ -115,7 +115,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
     if (message.to != g->config.replica_id || replica_node(message.from) != m->node) {
         return OK; /* addressed to an earlier replica on this node, or the sender does not match */
     }
-    if (raft_group_is_fenced_off(g, message.from)) {
+    if (raft_group_is_fenced_off(g, message.from) || raft_group_restore_drops(g, &message)) {
         return OK;
     }
     if (g->forgot) {

@@ -43,7 +43,7 @@ bool raft_group_orders_apply(struct raft_group *g)
     struct raft_view v;
     uint64_t ticket;
 
-    if (g->raft == NULL || g->term >= o->term) {
+    if (g->raft == NULL || g->term >= o->term || (!forced && raft_group_restore_waits(g))) {
         return false;
     }
     if (forced && plog_end_is_hidden(g->log) &&

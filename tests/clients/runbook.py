@@ -12,7 +12,8 @@ import tempfile
 from node import WAIT_S, WEIR, free_port
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "runbooks.md"
-NODES = ("node1", "node2", "node3", "node4")
+NODES = ("node1", "node2", "node3", "node4", "drill1", "drill2", "drill3")
+MACHINE = r"(?:node|drill)\d"
 RECORDS = [f"record-{i}" for i in range(6)]
 PRELUDE = """
 weir() { "$WEIR" "$@"; }
@@ -44,7 +45,7 @@ def steps(title: str, page: pathlib.Path = PAGE) -> list[tuple[list[str], str]]:
     section = page.read_text(encoding="utf-8").split(f"\n## {title}\n")[1].split("\n## ")[0]
     blocks = re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     assert blocks and all(block.startswith("# On ") for block in blocks), f"{title}: each block must say where it runs"
-    return [(re.findall(r"node\d", block.partition("\n")[0]), block) for block in blocks]
+    return [(re.findall(MACHINE, block.partition("\n")[0]), block) for block in blocks]
 
 
 class Machines:
@@ -75,9 +76,9 @@ class Machines:
 
     def on(self, node, script):
         home = self.folder / node
-        [bootstrap] = re.findall(r"export WEIR_BOOTSTRAP=.*", PAGE.read_text(encoding="utf-8"))
-        script = re.sub(r"(node\d):9092", lambda found: f"127.0.0.1:{self.ports[found[1]]}", f"{bootstrap}\n{script}")
-        script = script.replace("/var/lib/weir", f"{home}/data").replace("/etc/weir", str(home))
+        [bootstrap] = re.findall(r"export WEIR_BOOTSTRAP=node.*", PAGE.read_text(encoding="utf-8"))
+        script = re.sub(f"({MACHINE}):9092", lambda found: f"127.0.0.1:{self.ports[found[1]]}", f"{bootstrap}\n{script}")
+        script = script.replace("/var/lib/weir", f"{home}/data").replace("/etc/weir", str(home)).replace("/backup/", f"{self.folder}/")
         done = subprocess.run(["timeout", "--foreground", str(WAIT_S), "bash", "-ec", PRELUDE + script], cwd=home, text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, check=False, env=self.environment)
         assert done.returncode == 0, f"{node}: status {done.returncode} of\n{script}\n{done.stdout[-1500:]}{done.stderr[-1500:]}"
@@ -89,11 +90,16 @@ class Machines:
             for node in nodes:
                 self.on(node, script)
 
-    def start_cluster(self, more=""):
+    def configure(self, nodes, more=""):
         [settings] = re.findall(r"```properties\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
+        for node in nodes:
+            own = settings.replace("node.id=1", f"node.id={node[-1]}").replace("://node1", f"://{node}").replace("@node", f"@{node[:-1]}")
+            self.on(node, f"cat >/etc/weir/weir.properties <<END\n{own}{more}END")
+
+    def start_cluster(self, more=""):
+        self.configure(NODES[:3], more)
         for node in NODES[:3]:
-            own = settings.replace("node.id=1", f"node.id={node[-1]}").replace("://node1", f"://{node}") + more
-            self.on(node, f"cat >/etc/weir/weir.properties <<END\n{own}END\nsystemctl start weir")
+            self.on(node, "systemctl start weir")
         self.on("node1", "for at in ${WEIR_BOOTSTRAP//,/ }; do until weir health --ready -b $at; do sleep 1; done; done")
         self.on("node1", f"weir topic create orders -p {len(RECORDS)}")
         self.on("node1", "\n".join(f"weir produce orders {record} -p {i}" for i, record in enumerate(RECORDS)))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Follows docs/runbooks.md on real nodes, with the page's own commands and settings. tests/suites/container runs those for Compose.
 
-Each "machine" is a folder and a port on 127.0.0.1. Only the addresses and the two paths of the page are replaced. Shell functions
+Each "machine" is a folder and a port on 127.0.0.1. Only the addresses and the paths of the page are replaced. Shell functions
 stand in for systemctl, runuser and chown.
 
     runbooks_test.py [part of a test's name]
@@ -57,13 +57,35 @@ def recover_from_a_lost_majority(machines):
     machines.on("node1", "weir produce orders again")
 
 
-def change_the_nodes_password():
+def secure(machines):
+    """Logs the commands in, and returns the nodes' settings."""
     from_page = re.findall(r"^    ((?:sasl.jaas.config|super.users)=.*\n)", runbook.PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    client = machines.folder / "admin.properties"
+    client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={SHA_512}\nsasl.username=admin\nsasl.password=secret\n")
+    machines.environment["WEIR_COMMAND_CONFIG"] = str(client)
+    return "".join(from_page) + SECURED
+
+
+def back_up_test_and_restore():
     with Machines() as machines:
-        client = machines.folder / "admin.properties"
-        client.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={SHA_512}\nsasl.username=admin\nsasl.password=secret\n")
-        machines.environment["WEIR_COMMAND_CONFIG"] = str(client)
-        machines.start_cluster("".join(from_page) + SECURED)
+        machines.start_cluster(secure(machines))
+        machines.configure(NODES[4:], secure(machines))
+        cluster = machines.on("node1", "weir cluster id")
+        machines.follow("Back up a cluster")
+        machines.follow("Test a backup")
+        assert machines.on("drill1", "weir cluster id -b drill1:9092").startswith("fork-")
+        assert sorted(machines.on("drill1", "weir consume orders -e -b drill1:9092").split()) == RECORDS
+        machines.on("drill1", "weir topic delete orders --yes -b drill1:9092")
+        machines.check([1, 2, 3], [1, 2, 3])
+        machines.on("node1", "weir produce orders after-the-backup")
+        machines.follow("Restore a cluster")
+        machines.check([1, 2, 3], [1, 2, 3])
+        assert machines.on("node1", "weir cluster id") == cluster
+
+
+def change_the_nodes_password():
+    with Machines() as machines:
+        machines.start_cluster(secure(machines))
         machines.follow("Change the nodes' password")
         machines.on("node2", "systemctl restart weir; until weir cluster health; do sleep 1; done")
         machines.check([1, 2, 3], [1, 2, 3])
@@ -93,8 +115,9 @@ def main():
     for procedure in (replace_a_disk, add_and_remove_a_broker, replace_a_voter, replace_a_dead_voter, recover_from_a_lost_majority):
         if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
             tests.test(on_a_new_cluster(procedure))
-    if len(sys.argv) < 2 or sys.argv[1] in change_the_nodes_password.__name__:
-        tests.test(change_the_nodes_password)
+    for procedure in (back_up_test_and_restore, change_the_nodes_password):
+        if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
+            tests.test(procedure)
     tests.end()
 
 

@@ -3,10 +3,10 @@
  * Programs rely on the names of the checks:
  *
  *     controller  the metadata quorum has no leader
- *     node        a node is away, unreachable from here, or has not joined yet
+ *     node        a node is away, unreachable from here, has not joined yet, or does not follow the metadata
  *     disk        a disk is almost full
  *     voter       a voter of the metadata quorum does not replicate
- *     storage     replicas on a node are corrupt, or cannot be written
+ *     storage     replicas on a node are corrupt, inconsistent, or cannot be written
  *     queue       share groups are stopped or lose dead letters; the finding begins with the reason (protocol/queue_stop.h)
  *     tls         a node has rejected new TLS files, or has an expired revocation list (tls_health.h)
  *     link        a cluster link cannot copy, or a mirror topic has stopped (tools/links/link_health.h)
@@ -26,6 +26,8 @@
 
 /* Runs the checks controller, node, disk, storage, queue and voter. */
 void health_check_nodes(struct findings *f, const struct cluster_nodes *n);
+/* True if health_check_nodes() has reported an inconsistent replica of this partition. */
+bool health_is_inconsistent(const struct cluster_nodes *n, struct bytes topic, int32_t partition);
 /* Runs the checks leader, min_isr and replica. */
 void health_check_partitions(struct findings *f, const struct cluster_nodes *n);
 /* Runs the checks factor and rack. */

@@ -39,8 +39,8 @@ static void check_reachable(struct findings *f, const struct cluster_node *n, bo
             n->replicas > 0 || !has_controller
                 ? BYTES(
                       "start it; the end of its log says why it stopped. If it is running, check "
-                      "its "
-                      "network link to the controller")
+                      "its network link to the controller, and whether its log says that its "
+                      "metadata has stopped")
                 : arena_format(arena, "start it, or unregister it: 'weir cluster remove %d'",
                                n->id);
         finding_add(f, &one);
@@ -71,6 +71,8 @@ static void check_disk(struct findings *f, const struct cluster_node *n)
 /* The kind of partition, which determines the advice for corruption. */
 enum kind { ANY_KIND, REPLICATED, ONLY_QUEUE_STATE, ONLY_INTERNAL, ONLY_COPY };
 
+#define INCONSISTENT "inconsistent"
+
 /* The finding for each value of weir_fault in a DescribeLogDirs response. */
 static const struct fault {
     const char *name;
@@ -88,6 +90,11 @@ static const struct fault {
     {"corrupt", ONLY_COPY, "has corrupt data and no other replica",
      "restore the files that the node's log names, or delete all records of the partition with "
      "'weir topic trim TOPIC -p PARTITION --to end' (not if the topic is only compacted)"},
+    {INCONSISTENT, ANY_KIND,
+     "has stopped replicas that are inconsistent with their leaders, and will not catch up",
+     "a copied data directory was started. Save this node's directory, which may have records that "
+     "the leaders lack. Then move "
+     "these replicas away with 'weir partition move', or start the node with an empty directory"},
     {"failed", ANY_KIND, "cannot write after a disk error",
      "check the disk and the node's log, then restart the node"},
     {"offline", ANY_KIND,
@@ -149,11 +156,33 @@ static void report_fault(struct findings *f, const struct cluster_nodes *n, int3
             }
         }
     }
+    if (found.count > 0 && strcmp(fault->name, INCONSISTENT) == 0) {
+        cluster_node_find(n, node)->with_inconsistent = dir;
+    }
     health_problem_report(
         f, &found,
         (struct finding){.check = "storage",
                          .what = arena_format(arena, "node %d %s", node, fault->what),
                          .advice = bytes_of(fault->advice)});
+}
+
+bool health_is_inconsistent(const struct cluster_nodes *n, struct bytes topic, int32_t partition)
+{
+    for (int32_t node = 0; node < n->count; node++) {
+        const struct describe_log_dirs_response_result *dir = n->at[node].with_inconsistent;
+
+        for (int32_t i = 0; dir != NULL && i < dir->topics.len; i++) {
+            const struct describe_log_dirs_response_topic *t = &dir->topics.at[i];
+
+            for (int32_t k = 0; k < t->partitions.len && bytes_equal(t->name, topic); k++) {
+                if (t->partitions.at[k].partition_index == partition &&
+                    bytes_equal(t->partitions.at[k].weir_fault, BYTES(INCONSISTENT))) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
 }
 
 static bool has_name(struct string_array names, const char *name)
@@ -279,6 +308,24 @@ static void check_voter(struct findings *f, const struct cluster_node *node,
     }
 }
 
+static void check_observer(struct findings *f, const struct cluster_node *node,
+                           const struct describe_quorum_response_replica_state *o, int64_t now_ms)
+{
+    if (node != NULL && node->state == NODE_UP &&
+        (o->log_end_offset < 0 || o->last_fetch_timestamp < now_ms - SILENT_MS)) {
+        finding_add(
+            f,
+            &(struct finding){
+                .check = "node",
+                .wrong = true,
+                .since_ms = o->last_fetch_timestamp,
+                .what = arena_format(f->cli->arena,
+                                     "node %d is up, but does not follow the metadata", node->id),
+                .advice = BYTES(
+                    "after a restart this takes a few seconds. If it lasts, see the node's log")});
+    }
+}
+
 static void check_voters(struct findings *f, const struct cluster_nodes *n)
 {
     const struct describe_quorum_response_replica_states *voters = &n->quorum.current_voters;
@@ -290,6 +337,11 @@ static void check_voters(struct findings *f, const struct cluster_nodes *n)
     }
     for (int32_t i = 0; i < count; i++) {
         check_voter(f, cluster_node_find(n, voters->at[i].replica_id), &voters->at[i], now_ms);
+    }
+    for (int32_t i = 0; n->has_quorum && i < n->quorum.observers.len; i++) {
+        const struct describe_quorum_response_replica_state *o = &n->quorum.observers.at[i];
+
+        check_observer(f, cluster_node_find(n, o->replica_id), o, now_ms);
     }
 }
 

@@ -138,7 +138,9 @@ void health_check_partitions(struct findings *f, const struct cluster_nodes *n)
         for (int32_t k = 0; k < t->partitions.len; k++) {
             enum condition is = condition_of(n, &t->partitions.at[k], minimum);
 
-            if (is != WELL) {
+            if (is != WELL &&
+                !(is == CATCHING_UP &&
+                  health_is_inconsistent(n, t->name, t->partitions.at[k].partition_index))) {
                 health_problem_add(f->cli->arena, &found[is], t->name,
                                    t->partitions.at[k].partition_index);
             }

@@ -30,6 +30,8 @@ struct cluster_node {
     int64_t bytes;           /* total size of its replicas; -1: unknown */
     int64_t disk, disk_free; /* bytes; -1: unknown */
     int64_t last_fetch_ms;   /* time of its last fetch of the metadata log; -1: unknown */
+    /* Its replicas, if health_check_nodes() has found an inconsistent one among them; else NULL. */
+    const struct describe_log_dirs_response_result *with_inconsistent;
 };
 
 struct cluster_nodes {

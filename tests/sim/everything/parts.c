@@ -9,7 +9,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
-    new_disks_part, replicas_part, health_part;
+    new_disks_part, histories_part, replicas_part, health_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -73,6 +73,7 @@ const struct part_row part_rows[] = {
     {.name = "blackout",       .percent = 20}, /* after the first convergence */
 
     /* Checks of the whole cluster */
+    {.name = "histories",      .percent = 100, .part = &histories_part},
     {.name = "replicas",       .percent = 100, .part = &replicas_part},
     {.name = "health",         .percent = 100, .part = &health_part},
     {.name = NULL},

@@ -1,0 +1,29 @@
+/* broker/cluster/copied_directory.h: prepares a copy of a data directory for its first startup.
+ *
+ * Offline, for `weir cluster restore` and `weir cluster fork`. Both mark the directory as restored (broker/cluster/history_file.h). A
+ * fork also changes the cluster id (broker/image/cluster_identity.h). No log is read or changed.
+ *
+ * BLOCKS   Every function.
+ */
+#pragma once
+
+#include "broker/cluster/identity.h"
+
+struct copied_directory {
+    struct identity found, planned;
+    /* Private. */
+    struct env *env;
+    const char *path;
+    int lock;
+};
+
+/* Locks the directory and fills `out`. `fork_name` is empty for a restore. `path` must outlive `out`. Returns ERR_EXISTS if a broker is
+ * using the directory, ERR_NOT_FOUND if it is not a data directory, or an error of identity_read(). */
+enum err copied_directory_open(struct env *env, const char *path, struct bytes fork_name,
+                               struct copied_directory *out);
+/* True if the commit changes the cluster id. */
+bool copied_directory_gets_new_id(const struct copied_directory *d);
+/* Makes the change durable. After an error or a crash, repeat it. Returns disk errors and ERR_NOMEM. */
+enum err copied_directory_commit(const struct copied_directory *d);
+/* Unlocks the directory. Call it after each successful copied_directory_open(). */
+void copied_directory_close(const struct copied_directory *d);

@@ -1,0 +1,62 @@
+/* broker/peers/peer_history.h: the evidence that tells a data directory from an older copy of it. No I/O.
+ *
+ * A run is the time from one startup of a node to its end. A node counts steps within each run. It saves each step before it tells the
+ * other nodes, and they save the last one that they were told (broker/cluster/history_keeper.h). So a directory that lacks a step which
+ * another node has seen is a copy from before that step, however often the copy was started since.
+ */
+#pragma once
+
+#include "base/uuid.h"
+
+struct wire_reader;
+struct wire_writer;
+
+enum { HISTORY_MARK_BYTES = 16, HISTORY_RUNS_MAX = 128, HISTORY_SIGHTINGS_MAX = 128 };
+
+/* A point in the history of a directory. */
+struct history_mark {
+    uint64_t incarnation; /* of the run */
+    uint32_t start;       /* number of the run: node.starts */
+    uint32_t step;        /* from 1; 0 if nothing of the run is saved */
+};
+
+/* The last mark at which another node's directory was seen. */
+struct history_sighting {
+    int32_t node;
+    uint32_t quorum_term; /* at that time */
+    struct uuid directory;
+    struct history_mark mark;
+};
+
+struct history_sightings {
+    int count;
+    struct history_sighting at[HISTORY_SIGHTINGS_MAX]; /* the most recently changed comes last */
+};
+
+struct history_runs {
+    uint32_t known_from; /* runs with a lower number are forgotten */
+    int count;
+    struct history_mark at[HISTORY_RUNS_MAX]; /* the last mark of each, oldest first */
+};
+
+/* This node's history (node.history). It is constant while the cores run. */
+struct peer_history {
+    struct history_runs earlier;
+    struct history_sightings at_startup;
+    /* While node.is_restoring is set: the nodes' copies may be from different moments (broker/replica/raft_group_restore.h). */
+    bool has_mixed_copies;
+};
+
+void history_mark_write(struct wire_writer *w, struct history_mark mark);
+struct history_mark history_mark_read(struct wire_reader *r);
+
+/* Appends a run. If the list is full, forgets the oldest. */
+void history_runs_add(struct history_runs *runs, struct history_mark last);
+/* True if the runs prove that the directory never reached `mark`. */
+bool history_runs_lack(const struct history_runs *runs, struct history_mark mark);
+
+/* Returns the sighting of this directory, or the node's newest one if `directory` is NULL. NULL if there is none. */
+const struct history_sighting *history_sighting_find(const struct history_sightings *all,
+                                                     int32_t node, const struct uuid *directory);
+/* Stores the sighting if its mark is saved and later than the known one, and then returns true. A full table drops its oldest entry. */
+bool history_sightings_note(struct history_sightings *all, const struct history_sighting *s);

@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""`weir cluster fork` and `weir cluster restore` on a single node. runbooks_test.py runs them on a cluster."""
+import pathlib
+import shutil
+import tempfile
+
+from ask import Client
+from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
+from node import Node, Tests, until
+
+FAST = ("log.retention.check.interval.ms=100", "weir.remote.state.topic.num.partitions=1", "weir.remote.heartbeat.interval.ms=200")
+TIERED = ("-p", "1", "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0", "-c", "local.retention.ms=1")
+SKIPPED_IDS = 1 << 40
+
+
+def upload(node, topic, record, end):
+    weir(node.at, "produce", topic, record)
+    until(lambda: rows(node.at, "topic", "describe", topic)[0]["partitions"][0]["remote"]["local_start"] == end)
+
+
+def producer_id(node):
+    with Client(node.at) as client:
+        return client.call("init_producer_id", 0, transactional_id=None, transaction_timeout_ms=1000)["producer_id"]
+
+
+def a_fork_only_reads_the_originals_objects(store):
+    def objects():
+        return {file: file.read_bytes() for file in store.rglob("*") if "orders" in str(file) and file.is_file()}
+
+    settings = (f"weir.remote.url=file://{store}", *FAST)
+    with Node(*settings) as original, Node(*settings) as copy:
+        weir(original.at, "topic", "create", "orders", *TIERED)
+        upload(original, "orders", "old", 1)
+        original.stop()  # it stays down, so only the fork keeps the copy from writing
+        copy.stop()
+        data, before = f"{copy.data}/data", objects()
+        shutil.rmtree(data)
+        shutil.copytree(f"{original.data}/data", data)
+        [plan] = rows(None, "cluster", "fork", "drill", "-d", data, "--dry-run")
+        assert rows(None, "cluster", "fork", "drill", "-d", data, "--yes") == [plan]
+        assert "already" in weir(None, "cluster", "fork", "drill", "-d", data, "--yes")[1]
+        copy.start()
+        assert weir(copy.at, "cluster", "id")[0].strip() == plan["new_cluster_id"] != plan["cluster_id"]
+        weir(copy.at, "produce", "orders", "drill")
+        weir(copy.at, "topic", "create", "own", *TIERED)
+        upload(copy, "own", "first", 1)
+        assert weir(copy.at, "consume", "orders", "-e")[0].split() == ["old", "drill"]
+        weir(copy.at, "cluster", "health")
+        weir(copy.at, "topic", "delete", "orders", "--yes")
+        upload(copy, "own", "second", 2)
+        assert producer_id(copy) >= SKIPPED_IDS
+        assert before and objects() == before
+        original.start()
+        upload(original, "orders", "new", 2)
+        assert weir(original.at, "consume", "orders", "-e")[0].split() == ["old", "new"]
+
+
+def mistakes_are_refused(node):
+    for command in ("fork", "drill"), ("restore",):
+        assert "stop it first" in weir(None, "cluster", *command, "-d", f"{node.data}/data", "--yes", expect=REFUSED)[1]
+        weir(None, "cluster", *command, "-d", node.data, "--yes", expect=NOT_FOUND)
+        weir(None, "cluster", *command, "--yes", expect=USAGE)
+    weir(None, "cluster", "fork", "", "-d", f"{node.data}/data", "--yes", expect=USAGE)
+    assert not pathlib.Path(node.data, "lock").exists()
+
+
+def a_restore_skips_ids_once(node):
+    node.stop()
+    weir(None, "cluster", "restore", "-d", f"{node.data}/data", "--yes")
+    first = producer_id(node.start())
+    node.stop()
+    assert SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
+
+
+tests = Tests()
+with tempfile.TemporaryDirectory(prefix="weir-test-") as scratch:
+    tests.test(a_fork_only_reads_the_originals_objects, pathlib.Path(scratch))
+with Node() as single:
+    tests.test(mistakes_are_refused, single)
+    tests.test(a_restore_skips_ids_once, single)
+tests.end()
