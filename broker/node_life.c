@@ -209,7 +209,9 @@ static const struct core_module parts[] = {
     {.release = remote_searches_release, .free = remote_searches_free},
     {.free = remote_cache_free},
     {.free = auto_creations_free},
-    {.image_changed = registration_image_changed, .free = registration_free},
+    {.open = registration_open,
+     .image_changed = registration_image_changed,
+     .free = registration_free},
     {.open = readiness_open, .image_changed = readiness_image_changed},
     {.image_changed = internal_growth_image_changed, .free = internal_growth_free},
     {.image_changed = admission_image_changed}, /* once the rest of the core follows it */

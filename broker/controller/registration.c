@@ -310,21 +310,36 @@ static void look(struct registering *r)
     }
 }
 
+/* NULL if this core does not register, or if there is no memory, which the next image retries. */
+static struct registering *registering_of(struct core *c)
+{
+    if (c->index == 0 && c->peers != NULL && c->registering == NULL) {
+        c->registering = mem_zalloc(1, sizeof(*c->registering));
+        if (c->registering != NULL) {
+            c->registering->core = c;
+            arena_init(&c->registering->arena, ARENA_BYTES);
+        }
+    }
+    return c->peers == NULL ? NULL : c->registering;
+}
+
 void registration_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
-    if (c->index != 0 || c->peers == NULL) {
-        return;
+    if (registering_of(c) != NULL) {
+        look(c->registering);
     }
-    if (c->registering == NULL) {
-        c->registering = mem_zalloc(1, sizeof(*c->registering));
-        if (c->registering == NULL) {
-            return; /* out of memory: retried with the next image */
-        }
-        c->registering->core = c;
-        arena_init(&c->registering->arena, ARENA_BYTES);
+}
+
+/* A cluster of one node has no election, so its image does not change after a restart. */
+enum err registration_open(struct core *c)
+{
+    if (c->image != NULL && image_broker_count(c->image) == 1 && registering_of(c) != NULL &&
+        !timer_pending(&c->registering->retry)) {
+        c->registering->retry.fire = retry_fired;
+        core_timer(c, &c->registering->retry, 0);
     }
-    look(c->registering);
+    return OK;
 }
 
 void registration_free(struct core *c)

@@ -33,5 +33,6 @@ bool registration_is_active(const struct core *c);
 /* Returns true while a cluster node has not yet applied the metadata up to its own registration. Until then, the image may lack
  * changes that were made while the node was down. Always false on a single node. May be called on any core. */
 bool registration_is_awaited(const struct core *c);
+enum err registration_open(struct core *c);
 void registration_image_changed(struct core *c, const struct image *old);
 void registration_free(struct core *c);

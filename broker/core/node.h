@@ -106,7 +106,6 @@ struct node {
     bool large_map_taken; /* the slow lane's: struct plog_compaction */
     struct idle_disk idle_disks[CORE_COUNT_MAX];
     struct object_store *object_stores[CORE_COUNT_MAX]; /* broker/objects/object_store.h */
-    _Atomic int store_access;                           /* broker/tiering/store_access.h */
     struct store_recovery *recovery;                    /* while it starts */
     uint16_t port;                                      /* of the first listener */
     _Atomic(struct quota_buckets *)

@@ -240,6 +240,9 @@ static enum kafka_error look(struct fetch_part *part, struct partition *p)
     if (error != KAFKA_NONE) {
         return error;
     }
+    if (p->holds_writes) {
+        return KAFKA_OFFSET_NOT_AVAILABLE;
+    }
     if (part->offset < MAX(part->log_start, 0) || part->offset > plog_end(p->log)) {
         /* A diverging client is told where the logs part rather than that it is past the end. */
         error = KAFKA_OFFSET_OUT_OF_RANGE;

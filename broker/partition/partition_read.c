@@ -228,6 +228,10 @@ static bool attempt(struct partition_read *r)
     read->err = OK;
     read->next_offset = r->offset;
     buf_reset(&r->aborted);
+    if (r->partition->holds_writes && r->partition->replica.role.serving) {
+        read->err = ERR_LIMIT; /* a gap in the log may stand for uploaded records */
+        return true;
+    }
     if (!is_remote_offset(r->partition, r->offset)) {
         return start_local(r);
     }

@@ -17,6 +17,7 @@
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
 #include "broker/image/remote_folders.h"
+#include "broker/image/schema_store.h"
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/restore/backup_records.h"
 #include "broker/restore/cluster_files.h"
@@ -406,9 +407,10 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
 
     b->is_metadata_current =
         b->is_metadata_current && old != NULL && !backup_records_differ(old, c->image);
-    if (has_other_folders || has_other_processes(old, c->image)) {
+    if (has_other_folders || has_other_processes(old, c->image) ||
+        (is_writer(c) && image_schemas(old) != image_schemas(c->image))) {
         b->read_us = b->written_us = 0;
-        schedule(b, &b->heartbeat, SOON_MS);
+        schedule(b, &b->heartbeat, old == NULL ? 0 : SOON_MS);
     }
     if (has_other_folders) {
         schedule(b, &b->snapshot, SOON_MS);

@@ -66,7 +66,7 @@ static void set_access(struct store_claim *claim, enum store_access access)
     } else if (claim->waiting_us == 0) {
         claim->waiting_us = MAX(c->now_us, 1u);
     }
-    atomic_store(&c->node->store_access, access);
+    store_access_set(c, access);
 }
 
 /* Access that was granted stays. A wait that takes too long is reported. */
@@ -84,6 +84,29 @@ static void keep_waiting(struct store_claim *claim, uint64_t patience_us)
 static void finish(struct store_claim *claim)
 {
     claim->then(&claim->task);
+}
+
+static void schemas_added(struct bucket_task *t)
+{
+    struct store_claim *claim = claim_of(t);
+
+    claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
+    t->err = OK;
+    finish(claim);
+}
+
+/* The uploaded records may need schemas that only the newer snapshots have, and this cluster's snapshots will replace those. */
+static void add_newer_schemas(struct store_claim *claim)
+{
+    struct bucket_task *t = &claim->task;
+    struct restore_remote_snapshot_request request = {
+        .cluster = cluster_own_name(t->core->image, &t->arena), .skips_acls = true};
+
+    bucket_task_call(t, t->core->node->broker_id,
+                     (struct broker_call){.api = API_RESTORE_REMOTE_SNAPSHOT,
+                                          .in = &request,
+                                          .out = &claim->restored},
+                     schemas_added);
 }
 
 /* The next check repeats a request that has failed. */
@@ -221,6 +244,8 @@ static void watch_other(struct store_claim *claim)
     }
     if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
         record(claim, (struct alter_remote_folders_request){.is_old = true});
+    } else if (claim->has_reported_old && !claim->has_newer_schemas && !claim->may_write) {
+        add_newer_schemas(claim);
     } else {
         finish(claim);
     }

@@ -8,6 +8,7 @@
  * RANK      If two clusters both write, as after an outage of one, the later reclaim wins, and then the one with fewer takeovers.
  * STORE     The first heartbeat has a random store id. A second broker that reads it has it recorded in the metadata. From then on a
  *           store with neither that id nor one of the cluster's folders is the wrong one, also for the writer.
+ * OLD       If the heartbeat knows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
  * LEVEL     Below feature level 5 a heartbeat has no ids, so only a cluster with one broker can tell that another one writes it.
  *
  * It runs on core 0, and publishes the result in broker/tiering/store_access.h.
@@ -18,6 +19,7 @@
 #include "broker/restore/cluster_files.h"
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
+#include "schema/restore_remote_snapshot.h"
 
 /* Initially zero, apart from the task. */
 struct store_claim {
@@ -41,8 +43,9 @@ struct store_claim {
         int changes;
         bool is_old;
     } watch;
-    bool has_reported_old, has_found_folder;
+    bool has_reported_old, has_newer_schemas, has_found_folder;
     struct alter_remote_folders_response response;
+    struct restore_remote_snapshot_response restored;
 };
 
 /* Reads the heartbeat, and updates the node's access. `then` finds a failure in the task. The image must have __remote_log_state. */

@@ -60,7 +60,15 @@ static void adopt(struct remote_import *im, int64_t valid_end, bool resumes)
 
 static void resume(struct remote_job *j)
 {
-    adopt((struct remote_import *)j, INT64_MAX, true);
+    struct remote_import *im = (struct remote_import *)j;
+    struct tiered_log *t = j->owner;
+
+    if (plog_end(t->partition->log) == im->common_end) {
+        adopt(im, INT64_MAX, true);
+    } else {
+        buf_reset(&t->session->markers);
+        remote_job_fail(j, "the log has grown while it was compared");
+    }
 }
 
 static void note_other_history(const struct partition *p, struct remote_state *other)

@@ -22,6 +22,9 @@ static void reload(struct remote_job *j, enum tiered_reload why)
 
 static void import(struct remote_job *j)
 {
+    struct tiered_log *t = j->owner;
+
+    tiered_gate_set(t, t->gate == GATE_COMPARING ? GATE_BEHIND : t->gate);
     reload(j, RELOAD_IMPORT);
 }
 

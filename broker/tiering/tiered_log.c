@@ -267,6 +267,7 @@ static void step(struct timer *timer)
     struct partition *p = t->partition;
     struct tiered_session *s = t->session;
 
+    tiered_gate_check_time(t);
     if (s != NULL &&
         (s->must_close || (s->phase == TIERED_LOADED && plog_start(p->log) > s->next.range.end))) {
         tiered_session_close(t); /* the next session looks for the missing records */

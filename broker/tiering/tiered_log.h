@@ -36,9 +36,10 @@ struct tiered_trouble {
 
 /* Whether the leader may give out offsets; see write_gate.c. */
 enum tiered_gate {
-    GATE_PROBING, /* not yet: the log may be older than the bucket */
-    GATE_BEHIND,  /* no: the bucket has later offsets */
-    GATE_BLIND,   /* yes, because the store did not respond */
+    GATE_PROBING,   /* not yet: the log may be older than the bucket */
+    GATE_COMPARING, /* in a moment: the ends fit, and the comparison with the map is awaited */
+    GATE_BEHIND,    /* no: the bucket has later offsets */
+    GATE_BLIND,     /* yes, because the store did not respond */
     GATE_OPEN,
 };
 
@@ -112,9 +113,9 @@ struct tiered_log {
     int32_t reclaim_term, forced_term; /* the last ones seen, of the folder and of the partition */
     enum tiered_gate gate;
     enum tiered_reload reload;
-    bool may_be_old;    /* since startup or a forced recovery, and no leader has compared it yet */
-    uint64_t probed_us; /* when the running probe began */
-    uint64_t followed_us; /* since when another replica has led; 0: none has */
+    bool may_be_old;     /* since startup or a forced recovery, and no leader has compared it yet */
+    uint64_t probed_us;  /* when the probe last made progress */
+    int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */
     struct remote_warnings
         warnings; /* of the last session, for feature levels that cannot store them */
     struct timer timer, trim_timer;
@@ -146,6 +147,8 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
 void tiered_gate_role_changed(struct tiered_log *t);
 /* Also call it with t->gate after the session's phase has changed. */
 void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate);
+/* Ends GATE_COMPARING when its time is over. */
+void tiered_gate_check_time(struct tiered_log *t);
 /* For GATE_PROBING, with a session. Returns true if remote_probe_job must start now. Otherwise the log is woken again. */
 bool tiered_gate_needs_probe(struct tiered_log *t);
 

@@ -101,6 +101,7 @@ void tiered_session_resume(struct tiered_log *t)
         log_warn("the local log continues after the uploaded records",
                  "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
                  end);
+        t->may_be_old = false;
         tiered_session_reconcile(t);
     } else if (e != ERR_AGAIN && e != ERR_LIMIT) {
         tiered_log_note(t, WORK_LOAD, "continue after the uploaded records", err_text(e));

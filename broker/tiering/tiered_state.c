@@ -371,7 +371,7 @@ void tiered_session_reconcile(struct tiered_log *t)
     s->has_shortened = true;
     s->phase = TIERED_STORING;
     t->reload = RELOAD_NONE;
-    t->may_be_old = t->may_be_old && !s->next.is_taken;
+    t->may_be_old = t->may_be_old && !s->next.is_taken && tiered_log_is_owned(t);
     tiered_gate_set(t, t->may_be_old ? t->gate : GATE_OPEN);
     store(t);
 }
@@ -396,7 +396,7 @@ bool tiered_log_may_be_lost(const struct tiered_log *t)
            self->epoch >= t->generation && tiered_log_is_blank(t);
 }
 
-/* A mirror that has lost its disk has not begun to copy yet. */
+/* A mirror that has lost its disk has not begun to copy yet. One that is being reversed was truncated on purpose. */
 bool tiered_log_may_resume(const struct tiered_log *t)
 {
     const struct partition *p = t->partition;
@@ -404,7 +404,8 @@ bool tiered_log_may_resume(const struct tiered_log *t)
     enum mirror_mode mode = plog_mirror(p->log, NULL).mode;
 
     if (record != NULL && !mirror_is_writable(record)) {
-        return mode == MIRROR_LOG_NEVER && tiered_log_is_blank(t);
+        return mode == MIRROR_LOG_NEVER && record->state != MIRROR_REVERSING &&
+               tiered_log_is_blank(t);
     }
     return mode != MIRROR_LOG_COPYING && mode != MIRROR_LOG_ENDING;
 }

@@ -1,7 +1,8 @@
 /* broker/tiering/tiering_core.h: what the tiered partitions of a core share: turns at the store, memory, and the upload quota. */
 #pragma once
 
-#include "broker/core/core.h"
+#include "broker/core/collect.h"
+#include "broker/tiering/store_access.h"
 
 struct tiered_log;
 
@@ -21,6 +22,11 @@ struct tiering {
     bool is_store_silent; /* one of them got no response in time, and no job has got one since */
     struct timer retry;   /* after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
+
+    /* store_access.c; all but the first only on core 0. */
+    enum store_access access, sent_access;
+    struct core_collect access_round;
+    bool is_sending_access;
 };
 
 /* The most record bytes that an object may have now. */

@@ -1,8 +1,10 @@
 /* broker/tiering/write_gate.c: keeps a leader whose log may be old from giving out offsets that the bucket already has.
  *
  * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
- *        reclaimed. A replica that has followed another leader for a while relies on that leader's check.
- * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state.
+ *        reclaimed. A replica that has received new records from another leader relies on that leader's check.
+ * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state. They wait for the
+ *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
+ * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.
  * BLIND  If the store does not respond, writes go ahead, and remote_import.c later keeps both histories. A core waits for that only once.
  *        The first leader after a forced recovery waits for the request's whole timeout.
  */
@@ -13,7 +15,7 @@
 
 enum {
     PATIENCE_US = 3 * 1000 * 1000,
-    FOLLOWED_US = 30 * 1000 * 1000,
+    FOLLOWED_MS = 10 * 1000, /* allows for a difference between the clocks */
     TURN_US = 20 * 1000,
     PROBES_MAX = 16,
     ARENA_BYTES = 64 << 10,
@@ -39,9 +41,13 @@ static bool awaits_markers(const struct tiered_log *t)
 
 void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
 {
+    struct partition *p = t->partition;
+    bool is_resuming = t->session != NULL && t->session->phase == TIERED_RESUMING;
+
     t->gate = gate;
-    t->partition->holds_writes =
-        t->generation != 0 && (gate == GATE_PROBING || gate == GATE_BEHIND || awaits_markers(t));
+    t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
+    p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_BLIND) ||
+                                             is_resuming || awaits_markers(t));
 }
 
 void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_record *folder,
@@ -58,7 +64,7 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
     } else if (is_first || forced_term != t->forced_term ||
                folder->reclaim_term != t->reclaim_term) {
         t->may_be_old = true;
-        t->followed_us = 0;
+        t->followed_ms = 0;
         tiered_gate_set(t, GATE_PROBING);
         if (t->session != NULL) {
             t->session->must_close = true;
@@ -72,17 +78,29 @@ void tiered_gate_role_changed(struct tiered_log *t)
 {
     const struct core *c = t->partition->core;
     const struct replica_role *role = &t->partition->replica.role;
+    const struct plog *log = t->partition->log;
     bool follows = role->leader >= 0 && role->leader != c->node->broker_id;
 
-    if (t->followed_us != 0 && c->now_us - t->followed_us >= FOLLOWED_US) {
+    if (t->may_be_old && t->followed_ms != 0 && plog_end(log) > plog_start(log) &&
+        plog_stamp_at(log, plog_end(log) - 1).append_ms > t->followed_ms + FOLLOWED_MS) {
         t->may_be_old = false;
         t->gate = GATE_OPEN;
-    } else if (follows && t->gate == GATE_BEHIND) {
-        t->may_be_old = true;
+    } else if (follows && t->may_be_old) {
         t->gate = GATE_PROBING;
     }
-    t->followed_us = !follows ? 0 : t->followed_us != 0 ? t->followed_us : c->now_us;
+    t->followed_ms = !follows ? 0 : t->followed_ms != 0 ? t->followed_ms : c->wall_ms;
     tiered_gate_set(t, t->gate);
+}
+
+void tiered_gate_check_time(struct tiered_log *t)
+{
+    uint64_t left_us = tiered_until_us(t, t->probed_us + PATIENCE_US);
+
+    if (t->gate == GATE_COMPARING && left_us > 0) {
+        tiered_log_wake(t, left_us);
+    } else if (t->gate == GATE_COMPARING) {
+        tiered_gate_set(t, GATE_OPEN);
+    }
 }
 
 bool tiered_gate_needs_probe(struct tiered_log *t)
@@ -109,7 +127,7 @@ static void conclude(struct remote_job *j, bool is_behind)
     struct tiered_log *t = j->owner;
 
     if (t->gate == GATE_PROBING) {
-        tiered_gate_set(t, is_behind ? GATE_BEHIND : GATE_OPEN);
+        tiered_gate_set(t, is_behind ? GATE_BEHIND : GATE_COMPARING);
     }
     remote_job_succeed(j);
 }

@@ -111,7 +111,7 @@ def a_lost_cluster_comes_back_whole():
                 client.commit("billing", "orders", {0: 6})
                 assert set(results(rows(new.at, "remote", "restore", "--all")).values()) == {"unchanged"}
                 assert client.committed("billing") == {("orders", 0): (6, "")}
-            weir(new.at, "acl", "remove", "User:alice", "--operation", "read", "--topic", "secret", "--yes")
+            weir(new.at, "acl", "delete", "User:alice", "--operation", "read", "--topic", "secret", "--yes")
             assert "1 acls of the snapshot are left out" in weir(new.at, "remote", "restore", "--all")[1] and not rows(new.at, "acl", "list")
             assert results(rows(new.at, "remote", "restore", "--all", "--again"))["metadata", "acls"] == "restored"
             new.kill9()
@@ -214,6 +214,31 @@ def a_topic_deleted_on_a_copy_keeps_its_objects():
             archive(copy.at, "other", "c")
             assert consume(copy.at, "other") == ["b", "c"]
             finding(live.at, "remote", "is a copy")
+
+
+def a_backup_gets_the_later_records_and_their_schemas():
+    with directory() as (store, settings), Node(*settings) as node:
+        weir(node.at, "topic", "create", "orders", *TIERED)
+        archive(node.at, "orders", "a")
+        with Client(node.at) as client:
+            producer = patiently(Producer, client, "writer")
+            producer.send("orders", 0, b"b")
+        node.stop()
+        shutil.copytree(f"{node.data}/data", f"{node.data}/backup")
+        node.start()
+        with Client(node.at) as producer.client:
+            patiently(repeat, producer.end, True)
+        weir(node.at, "schema", "add", "orders-value", "-", stdin=SCHEMA)
+        archive(node.at, "orders", "c")
+        await_snapshots(store, b"Order")
+        schemas = rows(node.at, "schema", "list")
+        node.kill9()
+        shutil.rmtree(f"{node.data}/data")
+        os.rename(f"{node.data}/backup", f"{node.data}/data")
+        node.start()
+        archive(node.at, "orders", "d")
+        assert consume(node.at, "orders", "--isolation", "read_committed") == ["a", "b", "c", "d"]
+        assert rows(node.at, "schema", "list") == schemas
 
 
 def cut_transactions_get_their_markers():
@@ -420,6 +445,7 @@ tests.test(a_running_cluster_keeps_its_topics_unless_forced)
 tests.test(a_drill_takes_nothing_from_a_running_cluster)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
+tests.test(a_backup_gets_the_later_records_and_their_schemas)
 tests.test(cut_transactions_get_their_markers)
 tests.test(what_cannot_be_restored_is_reported)
 tests.test(the_owner_file_decides_after_a_second_loss)

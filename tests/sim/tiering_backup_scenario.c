@@ -154,7 +154,7 @@ SCENARIO(tiering_backup_does_not_apply_its_shorter_retention, SIM_FEW_SEEDS)
     set_down(s, false);
     WAIT(s, is_failing_with(s, "retention is paused"));
     run_for(s, 30 * SECOND_US);
-    alter(s, SETTINGS("retention.ms", "-1"));
+    WAIT(s, tiered_alter(&s->model, TIERED_TOPIC, SETTINGS("retention.ms", "-1")) == KAFKA_NONE);
     converge(s);
     end(s);
 }

@@ -1,7 +1,7 @@
 /* tests/sim/everything/tiering.c: a tiered topic with a short local retention, and a store that may be faulty or down.
  *
  * CHECKED  The promises of tests/sim/tiered_model.h. The topics of transactions and links may become tiered too, and their own models
- *          must not notice.
+ *          must not notice. No restart or election is taken for a copy, or for a second history.
  */
 #include "tests/sim/everything/replicas.h"
 #include "tests/sim/ledger.h"
@@ -37,6 +37,7 @@ static void draw(struct world *w, void *state)
     t->spreads = world_option(w, "others_tiered", 60);
     t->has_faults = world_option(w, "faulty_store", 60);
     t->has_outages = world_option(w, "store_outages", 40);
+    world_pick_setting(w, "weir.remote.heartbeat.interval.ms", 0, 3000);
     t->model = (struct tiered_model){
         .stage = &w->cluster, .bucket = bucket_new(w->sim), .partition_count = 1};
     w->cluster.bucket = t->model.bucket;
