@@ -84,6 +84,9 @@ void raft_election_succeed(struct raft *r, uint64_t gone)
 
 bool raft_promotable(const struct raft *r)
 {
+    if (r->last.term < r->first_term) {
+        return false;
+    }
     if (r->takeover != TAKEOVER_NONE) {
         return false; /* it waits for its disk, however long that takes */
     }

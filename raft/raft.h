@@ -261,6 +261,9 @@ struct raft_start {
      * RAFT_OUT_UNFENCED. The others have to elect a leader without it. A damaged hard state is no such thing: that replica
      * is gone. */
     bool damaged;
+    /* The host has truncated committed entries on all replicas, and the group continues with a configuration entry of this term.
+     * Until its log has that entry, the replica votes but does not campaign or take over. 0: there was no truncation. */
+    uint32_t first_term;
 };
 
 struct raft;

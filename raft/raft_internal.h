@@ -89,7 +89,7 @@ struct raft {
     const char *why;          /* of FATAL */
 
     uint64_t replica_id, leader, vote, random;
-    uint32_t term, boot;
+    uint32_t term, boot, first_term;
     uint8_t role; /* enum raft_role */
     uint8_t member_max, peer_count;
     uint8_t cursor; /* next peer that raft_next() looks at */

@@ -51,6 +51,7 @@ struct raft *raft_init(void *memory, const struct raft_start *s)
     r->trace = s->trace;
     r->replica_id = s->replica_id;
     r->boot = s->boot;
+    r->first_term = s->first_term;
     r->term = MAX(s->term, s->last.term);
     r->vote = s->last.term > s->term ? 0 : s->vote;
     r->random = s->seed;

@@ -33,6 +33,7 @@
 #include "broker/partition/trim.h"
 #include "broker/replica/replica_id.h"
 #include "broker/replica/replica_takeover.h"
+#include "broker/replica/replica_truncation.h"
 #include "raft/raft.h"
 
 enum { RETRY_US = 1000 * 1000, RECORD_BYTES_MAX = 1 << 20 };
@@ -247,6 +248,30 @@ static void role_changed(void *context)
     partition_leave(p);
 }
 
+static bool prepare_truncation(void *context)
+{
+    const struct partition *p = context;
+
+    return !p->deleted && observers_prepare_truncation(context);
+}
+
+static void truncated(void *context)
+{
+    struct partition *p = context;
+
+    p->mark_count = 0;
+    p->appended_bytes = p->visible_bytes;
+    p->followed_end = p->shown_high_watermark = p->known_log_start = 0;
+    p->disks = (struct partition_disks){0};
+    observers_truncated(p);
+    if (!replica_is_replicated(&p->replica)) {
+        partition_raise_epoch(p, p->replica.role.epoch + 1);
+    }
+    fetches_wake(p);
+}
+
+static const struct replica_truncation_hooks truncation_hooks = {prepare_truncation, truncated};
+
 static bool throttle(void *context, struct replica_throttle *r)
 {
     return throttle_submit(context, r);
@@ -335,6 +360,7 @@ static enum err add(struct core *c, const struct image_topic *topic, int32_t par
         .moved = log_moved,
         .role_changed = role_changed,
         .throttle = throttle,
+        .truncation_hooks = &truncation_hooks,
         .context = p};
 
     name_replicas(c, &topic->partitions[partition], &config, members);

@@ -98,6 +98,25 @@ void observers_closed(struct partition *p)
     }
 }
 
+bool observers_prepare_truncation(struct partition *p)
+{
+    bool is_ready = true;
+
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        is_ready &= o->hooks->prepare_truncation == NULL || o->hooks->prepare_truncation(o);
+    }
+    return is_ready;
+}
+
+void observers_truncated(struct partition *p)
+{
+    for (struct partition_observer *o = p->observers; o != NULL; o = o->next) {
+        if (o->hooks->truncated != NULL) {
+            o->hooks->truncated(o);
+        }
+    }
+}
+
 enum kafka_error observers_admit(struct partition *p, const char **message)
 {
     enum kafka_error error = KAFKA_NONE;

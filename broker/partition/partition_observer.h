@@ -41,6 +41,10 @@ struct partition_hooks {
     int64_t (*retained_from)(struct partition_observer *o);
     /* Returns the limit that applies in place of retention.bytes; -1: none. At most one observer has it. */
     int64_t (*retention_bytes)(const struct partition_observer *o);
+    /* Called repeatedly before committed records are truncated, until it returns true: the observer's files about them are durably
+     * gone, and it writes none until truncated(). Neither may change the observers. A change of the role is reported too. */
+    bool (*prepare_truncation)(struct partition_observer *o);
+    void (*truncated)(struct partition_observer *o);
     /* An observer with OBSERVER_KNOWS_REMOTE_LOG has all of the next three; see remote_log.h. They must be cheap and change nothing.
      * remote_log() returns false while the list is unknown. The other two are called only after it has returned true. */
     bool (*remote_log)(const struct partition_observer *o, struct remote_log *out);
@@ -78,6 +82,8 @@ void observers_moved(struct partition *p, enum err e);
 void observers_role_changed(struct partition *p);
 void observers_settings_changed(struct partition *p);
 void observers_closed(struct partition *p);
+bool observers_prepare_truncation(struct partition *p);
+void observers_truncated(struct partition *p);
 enum kafka_error observers_admit(struct partition *p, const char **message);
 bool observers_hold_transfer(struct partition *p, uint64_t to);
 /* Returns the observer with OBSERVER_KNOWS_REMOTE_LOG, or NULL. */

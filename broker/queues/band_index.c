@@ -27,7 +27,7 @@ enum {
     WARN_US = 60 * 1000 * 1000,
 };
 
-enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_READ };
+enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ };
 
 struct task {
     struct plog_task task;
@@ -49,7 +49,8 @@ struct band_index {
     struct list listeners;
     bool needs_wake; /* the listeners are to be woken */
     bool is_loaded, has_load_failed, is_stuck, is_used;
-    enum err scan_err; /* the result of the last read of the log */
+    bool is_truncating, is_cleared; /* the log is about to be truncated; the files are gone */
+    enum err scan_err;              /* the result of the last read of the log */
     uint64_t generation, warned_us;
     struct band_table table;
     int64_t promised; /* band_index_promised() */
@@ -214,6 +215,9 @@ static enum err task_work(struct plog_task *pt, struct env *env, const char *dir
         return band_files_write(env, dir, t->place, buf_view(&t->bytes));
     case TASK_REMOVE:
         return band_files_remove(env, dir, t->offset);
+    case TASK_CLEAR:
+        TRY(band_files_remove(env, dir, INT64_MAX));
+        return env_sync_dir(env, dir);
     case TASK_READ:
         break;
     }
@@ -285,6 +289,10 @@ static void block_read(struct band_index *x, struct task *t, enum err e)
 
 static void file_task_done(struct band_index *x, struct task *t, enum err e)
 {
+    if (x->is_truncating) {
+        x->is_cleared = t->kind == TASK_CLEAR && (e == OK || e == ERR_NOT_FOUND);
+        return;
+    }
     if (t->kind == TASK_LOAD) {
         x->has_load_failed = e != OK && e != ERR_NOT_FOUND;
     }
@@ -526,7 +534,7 @@ static uint64_t work(struct core *c, struct core_chore *chore)
     struct band_index *x = CONTAINER_OF(chore, struct band_index, chore);
     bool more = false;
 
-    if (c->stopping || !plog_is_known(x->partition->log)) {
+    if (c->stopping || x->is_truncating || !plog_is_known(x->partition->log)) {
         return UINT64_MAX;
     }
     if (x->is_loaded) {
@@ -568,6 +576,27 @@ static void log_moved(struct partition_observer *o, enum err e)
 {
     (void)e;
     core_chore_wake(&CONTAINER_OF(o, struct band_index, observer)->chore);
+}
+
+static bool prepare_truncation(struct partition_observer *o)
+{
+    struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
+
+    x->is_truncating = true;
+    unload(x);
+    if (!x->is_cleared && x->file_task == NULL && !x->partition->core->stopping) {
+        x->file_task = task_start(x, (struct task){.kind = TASK_CLEAR});
+    }
+    return x->is_cleared;
+}
+
+static void truncated(struct partition_observer *o)
+{
+    struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
+
+    x->is_truncating = x->is_cleared = false;
+    x->promised = 0;
+    core_chore_wake(&x->chore);
 }
 
 static void closed(struct partition_observer *o)
@@ -627,6 +656,8 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
 static const struct partition_hooks hooks = {.moved = log_moved,
                                              .admit = admit,
                                              .closed = closed,
+                                             .prepare_truncation = prepare_truncation,
+                                             .truncated = truncated,
                                              .retained_from = retained_from,
                                              .knows = OBSERVER_KNOWS_DUE_TIMES};
 

@@ -132,6 +132,7 @@ static void start_raft(struct raft_group *g)
                              .log = &raft_group_log_functions,
                              .context = g,
                              .replica_id = g->config.replica_id,
+                             .first_term = g->truncation.term,
                              .seed = env_random(g->core->env),
                              .now_ms = raft_group_now_ms(g),
                              .boot = (uint32_t)g->core->node->starts << LIVES_BITS | g->lives,
@@ -351,7 +352,9 @@ void raft_group_begin(struct raft_group *g)
         g->note_due = e != OK;
     } else if (is_settled(g)) {
         e = raft_group_load_hard_state(g);
-        if (e == OK && g->cut_at != 0) {
+        if (e == OK && g->truncation_duty != TRUNCATION_DONE) {
+            e = raft_group_truncation_continue(g);
+        } else if (e == OK && g->cut_at != 0) {
             read_for_cut(g);
         } else if (e == OK && ends_in_unknown_term(g)) {
             e = give_up_unknown_term(g);

@@ -74,6 +74,14 @@ struct raft_group_clock {
     bool runs;
 };
 
+/* What a replica must still do for a truncation before Raft starts. The numbers are stored. */
+enum truncation_duty {
+    TRUNCATION_DONE = 0,
+    TRUNCATION_FOLLOW = 1, /* truncate its log */
+    TRUNCATION_EMPTY = 2,  /* discard its log, because it has missed an earlier truncation too */
+    TRUNCATION_LEAD = 3,   /* truncate its log, and append the first entries */
+};
+
 struct raft_group {
     struct raft_group_config config;
     struct core *core;
@@ -117,6 +125,10 @@ struct raft_group {
     bool transfer_to_any;
     uint64_t transfer_until_ms;
     bool changing;
+
+    /* broker/replica/replica_truncation.c; both are saved with the term and vote */
+    struct raft_truncation truncation;
+    uint8_t truncation_duty; /* enum truncation_duty */
 
     /* broker/replica/replica_takeover.c */
     struct replica_orders orders;
@@ -241,6 +253,13 @@ bool raft_group_is_fenced_off(const struct raft_group *g, uint64_t sender);
 bool raft_group_disk_hangs(struct raft_group *g);
 /* Calls the watcher's stalled() if the group is stalled. */
 void raft_group_stall_look(struct raft_group *g);
+
+/* replica_truncation.c */
+/* Returns true if the sender's last truncation is this replica's. If it is newer, stops Raft in order to truncate the log. */
+bool raft_group_truncation_matches(struct raft_group *g, uint64_t sender,
+                                   const struct raft_truncation *theirs);
+/* Does the next step of g->truncation_duty. Raft must be stopped, and all writes durable. */
+enum err raft_group_truncation_continue(struct raft_group *g);
 
 /* raft_group_confirm.c */
 void raft_group_confirmed(struct raft_group *g, uint64_t ticket, bool leads);

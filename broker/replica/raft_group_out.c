@@ -20,7 +20,9 @@ enum {
     NOTE_VERSION_DAMAGED = 2,
 
     NOTE_BYTES = 29,
-    NOTE_BYTES_MAX = 37, /* with the offset of a corrupt segment, which older versions ignore */
+    NOTE_CORRUPT_BYTES = 37, /* with the offset of a corrupt segment, which older versions ignore */
+    NOTE_BYTES_MAX =
+        54, /* with that offset or -1, the last truncation, and what is left to do for it */
     CHOKES = 32,
 };
 
@@ -72,6 +74,14 @@ enum err raft_group_save_hard_state(struct raft_group *g, uint64_t *ticket)
     wire_put_u64(&w, MAX(g->noted_commit, g->noting_commit));
     if (raft_group_is_corrupt(g, g->config.replica_id)) {
         wire_put_u64(&w, (uint64_t)plog_corrupt_offset(g->log));
+    } else if (g->truncation.term != 0) {
+        wire_put_u64(&w, UINT64_MAX);
+    }
+    if (g->truncation.term != 0) {
+        wire_put_u32(&w, g->truncation.term);
+        wire_put_u32(&w, g->truncation.previous_term);
+        wire_put_u64(&w, (uint64_t)g->truncation.offset);
+        wire_put_u8(&w, g->truncation_duty);
     }
     return plog_note_set(g->log, (struct bytes){memory, (size_t)(w.at - memory)}, ticket);
 }
@@ -80,7 +90,7 @@ int64_t raft_group_saved_corrupt_offset(const struct raft_group *g)
 {
     struct bytes note = plog_note(g->log);
 
-    return note.len < NOTE_BYTES_MAX ? -1 : (int64_t)wire_load_u64(note.at + NOTE_BYTES);
+    return note.len < NOTE_CORRUPT_BYTES ? -1 : (int64_t)wire_load_u64(note.at + NOTE_BYTES);
 }
 
 enum err raft_group_load_hard_state(struct raft_group *g)
@@ -93,6 +103,13 @@ enum err raft_group_load_hard_state(struct raft_group *g)
     g->vote = wire_u64(&r);
     g->noted_commit = wire_u64(&r);
     g->damaged = version == NOTE_VERSION_DAMAGED;
+    if (plog_note(g->log).len >= NOTE_BYTES_MAX) {
+        (void)wire_u64(&r);
+        g->truncation.term = wire_u32(&r);
+        g->truncation.previous_term = wire_u32(&r);
+        g->truncation.offset = wire_i64(&r);
+        g->truncation_duty = wire_u8(&r);
+    }
     if (r.err != OK || (version != NOTE_VERSION && !g->damaged) || id != g->config.replica_id) {
         return fail(ERR_CORRUPT, "the log of partition %d belongs to another replica",
                     g->config.key.partition);
@@ -296,7 +313,8 @@ static void send_control_copy(struct raft_group *g, const struct raft_message *h
     uint8_t head[RAFT_WIRE_BYTES_MAX];
     struct raft_message copy = *heartbeat;
     uint32_t term = (uint32_t)plog_term_at(g->log, p->match);
-    const struct raft_wire_note note = {.slowdown = raft_group_clock_announce(g)};
+    const struct raft_wire_note note = {.truncation = g->truncation,
+                                        .slowdown = raft_group_clock_announce(g)};
 
     copy.append.prev = term == 0 || p->match == 0 ? (struct raft_bound){0, 0}
                                                   : (struct raft_bound){p->match, term};
@@ -364,7 +382,7 @@ static void deliver(struct raft_group *g, const struct raft_out *out)
     const struct raft_message *message = &out->send.message;
     uint8_t head[RAFT_WIRE_BYTES_MAX];
     struct bytes body[PLOG_READ_RANGES];
-    struct raft_wire_note note = {0};
+    struct raft_wire_note note = {.truncation = g->truncation};
     struct peer_message m = addressed(g, replica_node(message->to), BYTES_NULL);
     size_t bytes = 0;
 

@@ -85,7 +85,7 @@ static bool next_peer(struct raft_group *g, int32_t *node)
 
 static void request_from_next(struct raft_group *g)
 {
-    uint8_t head[sizeof(uint64_t)];
+    uint8_t head[sizeof(uint64_t) + sizeof(uint32_t)];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
     uint64_t index;
     int32_t node;
@@ -104,6 +104,10 @@ static void request_from_next(struct raft_group *g)
         return;
     }
     wire_put_u64(&w, index);
+    if (g->truncation.term !=
+        0) { /* a replica that has missed it has other entries at this index */
+        wire_put_u32(&w, g->truncation.term);
+    }
     g->repairing = true;
     g->repair_call = (struct peer_call){.done = on_response};
     peers_call(g->core, &g->repair_call,
@@ -111,7 +115,7 @@ static void request_from_next(struct raft_group *g)
                                       .kind = PEER_REPAIR,
                                       .group = g->config.key.topic_id,
                                       .partition = g->config.key.partition,
-                                      .head = {head, sizeof(head)}},
+                                      .head = {head, (size_t)(w.at - head)}},
                RESPONSE_TIMEOUT_US);
 }
 
@@ -214,9 +218,13 @@ void raft_groups_repair_requested(struct core *on, const struct peer_message *m,
 {
     struct wire_reader r = wire_reader_of(m->head);
     uint64_t after = wire_u64(&r);
+    uint32_t truncation_term = wire_left(&r) > 0 ? wire_u32(&r) : 0;
     struct raft_group *g = raft_group_of_key(on, &(struct plog_key){m->group, m->partition});
-    struct repair_read *v =
-        g == NULL || r.err != OK || after >= g->commit ? NULL : mem_zalloc(1, sizeof(*v));
+    struct repair_read *v = g == NULL || r.err != OK || after >= g->commit ||
+                                    truncation_term != g->truncation.term ||
+                                    g->truncation_duty != TRUNCATION_DONE
+                                ? NULL
+                                : mem_zalloc(1, sizeof(*v));
 
     if (g != NULL && r.err == OK) {
         raft_group_corruption_infer(g, m->node);

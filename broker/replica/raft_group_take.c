@@ -123,6 +123,9 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
         raft_group_notify_role(g);
         return OK;
     }
+    if (!raft_group_truncation_matches(g, message.from, &note.truncation)) {
+        return OK;
+    }
     if (message.kind == RAFT_TIMEOUT_NOW && raft_group_declines_leadership(g, m->node)) {
         return OK;
     }

@@ -2,13 +2,14 @@
  *
  * FORMAT   Numbers are big-endian. Version, kind, term, from, to; then the fields of that kind in the order of raft/raft.h. An
  *          unknown version or kind is ERR_MALFORMED: nodes agree on a feature level before they send anything new.
+ *          Version 2 has a struct raft_truncation after `to`.
  * FAILURE  Decoding stops at the first invalid byte. The Raft core validates that indexes and terms are consistent.
  */
 #include "broker/replica/raft_wire.h"
 
 #include "protocol/wire.h"
 
-enum { VERSION = 1, CONFIGURATION_VERSION = 1 };
+enum { VERSION = 1, VERSION_TRUNCATED = 2, CONFIGURATION_VERSION = 1 };
 
 /* ---- writing ---- */
 
@@ -76,11 +77,16 @@ size_t raft_wire_write(const struct raft_message *m, const struct raft_wire_note
 {
     struct wire_writer w = wire_writer_of(at, RAFT_WIRE_BYTES_MAX);
 
-    wire_put_u8(&w, VERSION);
+    wire_put_u8(&w, note->truncation.term == 0 ? VERSION : VERSION_TRUNCATED);
     wire_put_u8(&w, (uint8_t)m->kind);
     wire_put_u32(&w, m->term);
     wire_put_u64(&w, m->from);
     wire_put_u64(&w, m->to);
+    if (note->truncation.term != 0) {
+        wire_put_u32(&w, note->truncation.term);
+        wire_put_u32(&w, note->truncation.previous_term);
+        wire_put_u64(&w, (uint64_t)note->truncation.offset);
+    }
     switch (m->kind) {
     case RAFT_PRE_VOTE:
     case RAFT_VOTE:
@@ -236,6 +242,16 @@ static void take_snapshot(struct wire_reader *r, struct raft_message *out,
     take_configuration(r, &snapshot->configuration);
 }
 
+static void take_truncation(struct wire_reader *r, struct raft_truncation *t)
+{
+    t->term = wire_u32(r);
+    t->previous_term = wire_u32(r);
+    t->offset = wire_i64(r);
+    if (t->term <= t->previous_term || t->term > RAFT_TERM_MAX || t->offset < 0) {
+        wire_fail(r, ERR_MALFORMED);
+    }
+}
+
 enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft_wire_note *note,
                         struct raft_snapshot *snapshot)
 {
@@ -247,6 +263,9 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
     out->term = wire_u32(&r);
     out->from = wire_u64(&r);
     out->to = wire_u64(&r);
+    if (version == VERSION_TRUNCATED) {
+        take_truncation(&r, &note->truncation);
+    }
     switch ((int)kind) {
     case RAFT_PRE_VOTE:
     case RAFT_VOTE:
@@ -272,7 +291,7 @@ enum err raft_wire_read(struct bytes from, struct raft_message *out, struct raft
     default:
         wire_fail(&r, ERR_MALFORMED);
     }
-    if (r.err != OK || version != VERSION || wire_left(&r) != 0) {
+    if (r.err != OK || (version != VERSION && version != VERSION_TRUNCATED) || wire_left(&r) != 0) {
         return fail(ERR_MALFORMED, "a replication message is malformed");
     }
     return OK;

@@ -10,8 +10,16 @@
 
 enum { RAFT_WIRE_BYTES_MAX = 1024, RAFT_WIRE_SLOWDOWN_MAX = 10 };
 
-/* Fields that the broker adds to an append message. The Raft core does not see them. */
+/* The last truncation of a group's committed entries (replica_truncation.h). Zeroes: there was none. Needs feature level 5. */
+struct raft_truncation {
+    uint32_t term;          /* of the configuration entry with which the group continued */
+    uint32_t previous_term; /* of the truncation before it */
+    int64_t offset;         /* the records before it were kept */
+};
+
+/* Fields that the broker adds to a message. The Raft core does not see them. All but the first are only for appends. */
 struct raft_wire_note {
+    struct raft_truncation truncation;
     int64_t delta; /* number of internal entries in the log before the first entry of the append */
     int64_t append_ms; /* plog_stamp_at() of the entries; 0: not sent (needs feature level 1) */
     /* The leader's clock slowdown (raft_group_clock.c). 0 and 1 are not sent; higher values need feature level 1. */

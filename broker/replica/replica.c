@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/replica/replica_internal.h"
+#include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
 
 static void group_moved(void *context, enum err e)
@@ -142,6 +143,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
                           .role_changed = config->role_changed,
                           .may_begin = config->may_begin,
                           .throttle = config->throttle,
+                          .truncation_hooks = config->truncation_hooks,
                           .context = config->context};
     TRY((config->is_new ? plog_new : plog_open)(c->store, &log, &r->log));
     r->role.epoch = MAX(r->role.epoch, plog_epoch(r->log));
@@ -166,6 +168,7 @@ enum err replica_open(struct replica *r, struct core *c, const struct replica_co
 
 static void leave(struct replica *r)
 {
+    replica_truncation_free(r);
     mem_free(r->awaited);
     r->awaited = NULL;
     raft_group_free(r->group);

@@ -19,6 +19,7 @@
 
 struct raft_group; /* broker/replica/raft_group.h */
 struct raft_configuration;
+struct replica_truncation_hooks; /* broker/replica/replica_truncation.h */
 
 struct replica_member {
     uint64_t id;      /* broker/replica/replica_id.h */
@@ -110,6 +111,7 @@ struct replica_config {
     /* Called before old records are read for a new replica, or before any records after replica_throttle_set(). Returns true if the
      * read must wait for p->go(), and false if it may start at once. If the callback is NULL, nothing is throttled. */
     bool (*throttle)(void *context, struct replica_throttle *p);
+    const struct replica_truncation_hooks *truncation_hooks; /* NULL: the log is never truncated */
     void *context;
 };
 
@@ -134,6 +136,8 @@ struct replica {
     void (*role_changed)(void *context);
     bool (*may_begin)(void *context, int64_t log_start, int32_t node);
     bool (*throttle)(void *context, struct replica_throttle *p);
+    const struct replica_truncation_hooks *truncation_hooks;
+    struct replica_truncation *truncation; /* NULL unless one is in progress */
     bool throttled;
     /* The replica lost its term and vote, and the others have a leader; reported through role_changed(). */
     bool wants_new_id;

@@ -249,6 +249,33 @@ static void reopen(struct transactions *t, struct transaction *one)
     list_insert_before_(&t->open, before, &one->link);
 }
 
+enum err transactions_recall_aborted(struct transactions *t, int64_t end)
+{
+    const size_t first = aborted_find(&t->aborted, end);
+
+    for (size_t i = aborted_count(&t->aborted); i > first; i--) {
+        const struct aborted_transaction a = aborted_at(&t->aborted, i - 1);
+        const struct transaction *oldest = first_of(&t->ended);
+
+        if (a.first_offset >= end || (oldest != NULL && oldest->last_offset <= a.last_offset)) {
+            continue;
+        }
+        struct transaction *one = mem_alloc(sizeof(*one));
+
+        if (one == NULL) {
+            return fail(ERR_NOMEM, "out of memory for a transaction");
+        }
+        *one = (struct transaction){.producer_id = a.producer_id,
+                                    .first_offset = a.first_offset,
+                                    .last_offset = a.last_offset,
+                                    .open_after = t->open_after,
+                                    .aborted = true};
+        list_add_first(&t->ended, &one->link);
+        t->open_after = MIN(t->open_after, a.first_offset);
+    }
+    return OK;
+}
+
 void transactions_truncate(struct transactions *t, int64_t end)
 {
     struct transaction *one;

@@ -40,6 +40,9 @@ enum err transactions_end(struct transactions *t, const struct batch_header *mar
 /* Undoes everything from offset `end` on, which is a batch boundary. The result is exact if transactions_forget_ended() never got
  * a higher offset. Cannot fail. */
 void transactions_truncate(struct transactions *t, int64_t end);
+/* Call before a truncation to `end` that goes below transactions_forget_ended(), so that it reopens the aborted transactions that span
+ * `end`. Changes nothing that readers see. Can fail with ERR_NOMEM, and may be repeated. */
+enum err transactions_recall_aborted(struct transactions *t, int64_t end);
 /* Forgets aborted transactions whose markers are below the log start offset. */
 void transactions_start_moved(struct transactions *t, int64_t start);
 

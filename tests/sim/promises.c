@@ -45,7 +45,8 @@ struct reign {
         uint32_t term;
         uint64_t leader;
     } terms[TERMS_KEPT];
-    uint32_t forced_term; /* the term of the newest forced recovery that any replica knows */
+    uint32_t forced_term;     /* the term of the newest forced recovery that any replica knows */
+    uint32_t truncation_term; /* likewise of the newest truncation */
     struct agreement agreement;
     struct shown shown;
     struct ballot ballots[NODES_MAX];
@@ -281,7 +282,7 @@ static const struct raft_group *group_of(const struct plog_key *key, int32_t nod
     return NULL;
 }
 
-/* A forced recovery discards committed entries. Returns false for a replica that has not learned of the recovery yet. */
+/* A forced recovery or a truncation discards committed entries. Returns false for a replica that has not followed it yet. */
 static bool is_current(struct reign *r, const struct raft_group *g)
 {
     if (g->orders.forced_term > r->forced_term) {
@@ -289,7 +290,13 @@ static bool is_current(struct reign *r, const struct raft_group *g)
         r->shown = (struct shown){0};
         agreement_deinit(&r->agreement);
     }
-    return g->orders.forced_term == r->forced_term;
+    if (g->orders.forced_term == r->forced_term && g->truncation.term > r->truncation_term) {
+        r->truncation_term = g->truncation.term;
+        r->shown = (struct shown){0};
+        agreement_deinit(&r->agreement);
+    }
+    return g->orders.forced_term == r->forced_term && g->truncation.term == r->truncation_term &&
+           g->truncation_duty == TRUNCATION_DONE;
 }
 
 static void look_at(struct reign *r, const struct raft_group *g)

@@ -105,6 +105,23 @@ TEST(an_append_carries_a_slowdown_with_or_without_a_time)
     }
 }
 
+TEST(a_message_names_the_last_truncation)
+{
+    struct raft_message m = message_of(RAFT_VOTE), back;
+    struct raft_wire_note note = {.truncation = {2004, 1002, 77}}, read;
+    struct raft_snapshot install;
+    uint8_t at[RAFT_WIRE_BYTES_MAX];
+
+    CHECK_OK(
+        raft_wire_read((struct bytes){at, raft_wire_write(&m, &note, at)}, &back, &read, &install));
+    CHECK(read.truncation.term == 2004 && read.truncation.previous_term == 1002 &&
+          read.truncation.offset == 77);
+    note.truncation.offset = -1;
+    CHECK_ERR(
+        raft_wire_read((struct bytes){at, raft_wire_write(&m, &note, at)}, &back, &read, &install),
+        ERR_MALFORMED);
+}
+
 TEST(fields_of_an_append_keep_their_places)
 {
     struct raft_message m = message_of(RAFT_APPEND), back;

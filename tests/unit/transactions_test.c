@@ -394,3 +394,22 @@ TEST(transactions_survive_every_failed_allocation)
         CHECK(nth < 100);
     }
 }
+
+TEST(a_truncation_of_committed_markers_reopens_aborted_transactions)
+{
+    static const struct entry log[] = {{RECORDS, 1}, {RECORDS, 2}, {RECORDS, 3},
+                                       {ABORT, 2},   {ABORT, 3},   {ABORT, 1}};
+    struct transactions *t = transactions_or_die();
+
+    for (int i = 0; i < (int)COUNT_OF(log); i++) {
+        take(t, &log[i], i);
+    }
+    transactions_forget_ended(t, 6);
+    CHECK_OK(transactions_recall_aborted(t, 2));
+    CHECK_OK(transactions_recall_aborted(t, 2));
+    CHECK_EQ(transactions_stable_end(t, 6), 6);
+    transactions_truncate(t, 2);
+    CHECK(transactions_begun_at(t, 1) == 0 && transactions_begun_at(t, 2) == 1);
+    CHECK(transactions_begun_at(t, 3) == -1 && transactions_stable_end(t, 2) == 0);
+    transactions_free(t);
+}

@@ -1,0 +1,94 @@
+/* storage/plog_discard.c: a truncation or a reset, plus the state that otherwise never goes back.
+ *
+ * Raft truncates only the last entries, which are in memory. This end may be old, so its place in the file is read first.
+ */
+#include "storage/plog_discard.h"
+
+#include "storage/storage_internal.h"
+
+int64_t plog_rewritten_end(const struct plog *l)
+{
+    int64_t end = l->compact_end;
+
+    list_for_each (&l->segments, link) {
+        end = MAX(end, CONTAINER_OF(link, const struct segment, link)->name.end);
+    }
+    return end > l->start ? end : 0;
+}
+
+bool plog_discard_keeps_records(const struct plog *l, int64_t offset)
+{
+    return MAX(l->start, l->start_said) < offset;
+}
+
+void plog_discard_release(struct plog_discard *d)
+{
+    if (d->is_open) {
+        plog_read_release(&d->read);
+    }
+    d->is_open = d->is_reading = false;
+}
+
+static void read_done(struct plog_read *r)
+{
+    CONTAINER_OF(r, struct plog_discard, read)->is_reading = false;
+}
+
+static enum err read_boundary(struct plog *l, uint64_t index, struct plog_discard *d)
+{
+    const bool is_unreadable = d->is_open && d->read.err == ERR_CORRUPT;
+
+    plog_discard_release(d);
+    if (is_unreadable) {
+        return fail(ERR_USAGE, "the log is corrupt at that offset");
+    }
+    d->read = (struct plog_read){.log = l,
+                                 .entries = true,
+                                 .after = index,
+                                 .bytes_max = 1,
+                                 .first_whole = true,
+                                 .done = read_done};
+    d->is_open = true;
+    d->is_reading = !plog_read_start(&d->read);
+    return ERR_AGAIN;
+}
+
+enum err plog_discard_from(struct plog *l, int64_t offset, struct plog_discard *d)
+{
+    uint64_t ticket;
+
+    ASSERT(plog_discard_keeps_records(l, offset));
+    if (offset > l->end.offset) {
+        return OK;
+    }
+    if (offset <= plog_rewritten_end(l)) {
+        return fail(ERR_USAGE, "the log was rewritten up to offset %" PRId64,
+                    plog_rewritten_end(l));
+    }
+    if (d->is_reading) {
+        return ERR_AGAIN;
+    }
+    const uint64_t index = plog_index_of(l, offset);
+
+    TRY(transactions_recall_aborted(producers_transactions(l->producers), offset));
+    enum err e = plog_truncate_index(l, index, &ticket);
+
+    TRY(e == ERR_AGAIN ? read_boundary(l, index, d) : e);
+    ASSERT(l->end.offset == offset);
+    l->checkpoint_end = 0;
+    return OK;
+}
+
+enum err plog_discard_all(struct plog *l, int64_t offset, int32_t term)
+{
+    const struct plog_origin origin = {.offset = offset,
+                                       .index =
+                                           offset == 0 ? 0 : (uint64_t)(offset + l->end.delta + 1),
+                                       .term = offset == 0 ? 0 : term,
+                                       .log_start = offset};
+    uint64_t ticket;
+
+    TRY(plog_reset(l, &origin, &ticket));
+    l->trimmed.erased_to = 0;
+    return OK;
+}
