@@ -173,7 +173,7 @@ static void check_entries(struct alteration *a, struct name_at *names)
 
 /* Writes records only for the quotas that differ from the draft image. */
 static void alter_entity(struct metadata *m, struct entity *entity,
-                         struct alter_client_quotas_request_ops ops)
+                         struct alter_client_quotas_request_ops ops, struct uuid origin)
 {
     for (int32_t i = 0; i < ops.len; i++) {
         struct client_quota_record r = record_of(entity, ops.at[i].key);
@@ -182,7 +182,11 @@ static void alter_entity(struct metadata *m, struct entity *entity,
 
         r.remove = ops.at[i].remove;
         r.value = r.remove ? 0 : ops.at[i].value;
-        if (old == NULL ? !r.remove : islessgreater(old->value, r.value)) {
+        r.weir_origin =
+            image_allows(metadata_draft(m), FEATURE_LEVEL_5) ? origin : (struct uuid){0};
+        if (old == NULL ? !r.remove
+                        : islessgreater(old->value, r.value) ||
+                              !uuid_equal(old->weir_origin, r.weir_origin)) {
             metadata_put_record(m, &client_quota_record_message, &r);
         }
     }
@@ -194,7 +198,7 @@ static void decide_alter_quotas(struct metadata *m, struct metadata_change *chan
 
     for (int32_t i = 0; i < a->out->entries.len && !a->in->validate_only; i++) {
         if (a->out->entries.at[i].error_code == KAFKA_NONE) {
-            alter_entity(m, &a->entities[i], a->in->entries.at[i].ops);
+            alter_entity(m, &a->entities[i], a->in->entries.at[i].ops, a->in->weir_origin);
         }
     }
 }

@@ -1,4 +1,4 @@
-/* broker/handlers/alter_mirrors.c: AlterMirrors, one of Weir's own requests: pause, resume, promote, failover and reverse.
+/* broker/handlers/alter_mirrors.c: AlterMirrors, one of Weir's own requests: pause, resume, promote, failover, reverse and truncate.
  *
  * The controller only records the new states, all in one change. The leaders and the link's task do the rest. An action on a mirror
  * that is already in the wanted state succeeds, so a request may be repeated.
@@ -8,8 +8,9 @@
 
 #include "broker/controller/names.h"
 #include "broker/links/link_change.h"
+#include "broker/links/link_truncation.h"
 
-enum action { PAUSE, RESUME, PROMOTE, FAIL_OVER, REVERSE, ACTION_COUNT };
+enum action { PAUSE, RESUME, PROMOTE, FAIL_OVER, REVERSE, TRUNCATE, ACTION_COUNT };
 
 enum { QUIET_MS_MAX = 60 * 60 * 1000 };
 
@@ -25,8 +26,8 @@ struct alteration {
 
 static enum action action_named(struct bytes name)
 {
-    static const char *const names[ACTION_COUNT] = {"pause", "resume", "promote", "failover",
-                                                    "reverse"};
+    static const char *const names[ACTION_COUNT] = {"pause",    "resume",  "promote",
+                                                    "failover", "reverse", "truncate"};
     int action = 0;
 
     while (action < ACTION_COUNT && !bytes_equal(name, bytes_of(names[action]))) {
@@ -37,8 +38,11 @@ static enum action action_named(struct bytes name)
 
 static const char *why_not_resumed(const struct alteration *a, const struct mirror_record *mirror)
 {
-    if (mirror->stop_reason == MIRROR_STOP_DIVERGED ||
-        mirror->stop_reason == MIRROR_STOP_EXTRA_RECORDS) {
+    if (mirror->stop_reason == MIRROR_STOP_EXTRA_RECORDS) {
+        return "The mirror has records that its source lacks. Run `weir link reverse` to save and "
+               "remove them, or fail it over.";
+    }
+    if (mirror->stop_reason == MIRROR_STOP_DIVERGED) {
         return "The mirror has records that its source lacks. Save them and delete the topic, so "
                "that it is copied again, or fail it over.";
     }
@@ -57,7 +61,7 @@ static const char *refusal_of(const struct alteration *a, const struct mirror_re
                    : "The topic is writable, so it is no longer copied.";
     }
     if (a->action == FAIL_OVER) {
-        return NULL;
+        return mirror_is_truncating(mirror) ? LINK_TRUNCATING_MESSAGE : NULL;
     }
     if (mirror->state == MIRROR_REVERSING) {
         return "The topic is still being reversed. Try again when it is copying.";
@@ -137,6 +141,18 @@ static const char *why_not_reversed(const struct image_topic *topic,
                       "ended are needed.";
 }
 
+/* An older client does not say which records only this cluster has, so all are kept. */
+static struct int64_array kept_ends_of(const struct alteration *a, const struct image_topic *topic,
+                                       const struct alter_mirrors_request_topic *in)
+{
+    struct int64_array ends = in->kept_ends.len > 0 ? in->kept_ends : in->end_offsets;
+
+    ends.len = image_allows(metadata_draft(a->metadata), FEATURE_LEVEL_5)
+                   ? MIN(ends.len, topic->partition_count)
+                   : 0;
+    return ends;
+}
+
 static void reverse_topic(struct alteration *a, const struct image_topic *topic,
                           const struct alter_mirrors_request_topic *in,
                           struct alter_mirrors_response_topic *out)
@@ -161,15 +177,66 @@ static void reverse_topic(struct alteration *a, const struct image_topic *topic,
     struct mirror_record mirror =
         link_new_mirror(a->metadata, a->link, topic->id, in->source_topic_id);
     mirror.state = MIRROR_REVERSING;
+    mirror.kept_ends = kept_ends_of(a, topic, in);
     mirror.partitions = mirror_record_partitions_new(
         a->rq->arena, MIN(in->end_offsets.len, topic->partition_count));
     for (int32_t i = 0; i < mirror.partitions.len; i++) {
         mirror.partitions.at[i].end_offset = in->end_offsets.at[i];
     }
+    if (in->ended_ms > 0 && image_allows(metadata_draft(a->metadata), FEATURE_LEVEL_5)) {
+        mirror.marks = mirror_record_marks_new(a->rq->arena, mirror.partitions.len);
+    }
+    for (int32_t i = 0; i < mirror.marks.len; i++) {
+        mirror.marks.at[i].offset = in->end_offsets.at[i];
+        mirror.marks.at[i].time_ms = in->ended_ms;
+    }
     if (!a->rq->arena->exhausted) {
         link_put_mirror(a->metadata, mirror);
     }
     out->state = bytes_of(mirror_state_name(MIRROR_REVERSING));
+}
+
+static const char *why_not_truncated(const struct alteration *a, const struct image_topic *topic,
+                                     const struct mirror_record *mirror,
+                                     const struct alter_mirrors_request_topic *in)
+{
+    if (!image_allows(metadata_draft(a->metadata), FEATURE_LEVEL_5)) {
+        return "A truncation needs feature level 5. Upgrade all nodes, and unset "
+               "weir.feature.level.max.";
+    }
+    if (in->end_offsets.len != topic->partition_count) {
+        return "A truncation needs an offset for each partition.";
+    }
+    bool is_repeated = mirror_is_truncating(mirror);
+
+    for (int32_t i = 0; i < in->end_offsets.len; i++) {
+        is_repeated &= in->end_offsets.at[i] == mirror_partition_offsets(mirror, i).end_offset;
+    }
+    if (!is_repeated && (mirror->state != MIRROR_STOPPED || mirror->state_ms != in->stopped_ms)) {
+        return "The mirror has changed since its records were saved. Run `weir link reverse` "
+               "again.";
+    }
+    return why_not_reversed(topic, in);
+}
+
+static void truncate_topic(struct alteration *a, const struct image_topic *topic,
+                           const struct alter_mirrors_request_topic *in,
+                           struct alter_mirrors_response_topic *out)
+{
+    struct mirror_record mirror = *image_mirror(metadata_draft(a->metadata), topic->id);
+    const char *refusal = why_not_truncated(a, topic, &mirror, in);
+
+    if (refusal != NULL) {
+        refuse_topic(out, KAFKA_INVALID_REQUEST, refusal);
+    } else if (!mirror_is_truncating(&mirror)) {
+        link_truncation_begin(a->metadata, &mirror, in->end_offsets.at, a->rq->arena);
+        mirror.kept_ends = kept_ends_of(a, topic, in);
+        mirror.accepts_loss = a->in->accept_loss;
+        if (!a->rq->arena->exhausted) {
+            link_put_mirror(a->metadata, mirror);
+        }
+    }
+    out->state = bytes_of(mirror_state_name((enum mirror_state)mirror.state));
 }
 
 static void alter_named(struct alteration *a, struct alter_mirrors_response *out)
@@ -190,6 +257,8 @@ static void alter_named(struct alteration *a, struct alter_mirrors_response *out
             refuse_topic(result, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                          a->action == REVERSE ? "The topic does not exist."
                                               : "The link has no mirror of this name.");
+        } else if (a->action == TRUNCATE) {
+            truncate_topic(a, topic, &a->in->topics.at[i], result);
         } else {
             alter_mirror(a, mirror, result);
         }
@@ -316,8 +385,10 @@ static void check_topics(struct request *rq, const struct alter_mirrors_request 
         if (names[i].twice) {
             refuse_topic(result, KAFKA_INVALID_REQUEST,
                          "The topic appears more than once in the request.");
-        } else if (action_named(in->action) == REVERSE &&
-                   !access_allowed(rq, ACL_ALTER, ACL_TOPIC, result->name)) {
+        } else if ((action_named(in->action) == REVERSE &&
+                    !access_allowed(rq, ACL_ALTER, ACL_TOPIC, result->name)) ||
+                   (action_named(in->action) == TRUNCATE &&
+                    !access_allowed(rq, ACL_DELETE, ACL_TOPIC, result->name))) {
             refuse_topic(result, KAFKA_TOPIC_AUTHORIZATION_FAILED, "Authorization failed.");
         }
     }
@@ -330,9 +401,9 @@ void handle_alter_mirrors(struct request *rq, const struct alter_mirrors_request
 
     if (action == ACTION_COUNT) {
         out->error_message =
-            BYTES("The action must be pause, resume, promote, failover or reverse.");
-    } else if (action == REVERSE && in->topics.len < 0) {
-        out->error_message = BYTES("A reversal must name its topics.");
+            BYTES("The action must be pause, resume, promote, failover, reverse or truncate.");
+    } else if ((action == REVERSE || action == TRUNCATE) && in->topics.len < 0) {
+        out->error_message = BYTES("A reversal or a truncation must name its topics.");
     } else if (in->quiet_ms < 0 || in->quiet_ms > QUIET_MS_MAX) {
         out->error_message = BYTES("The quiet time must be between 0 and one hour.");
     } else if (in->topics.len > 0) {

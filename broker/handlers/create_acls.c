@@ -18,6 +18,7 @@ struct acl_creation {
     struct access_control_entry_record *acls; /* the valid ACLs, sorted */
     int32_t count;
     struct uuid origin; /* zero unless a cluster link copies them */
+    bool adopts;
 };
 
 /* Sets the error on every ACL that has no error of its own. */
@@ -106,6 +107,26 @@ static void keep_new(struct acl_creation *c, const struct acl_index *index)
     c->count = kept;
 }
 
+/* The origin is part of the id, so each ACL is replaced. The copy comes first, so that the ACL never lapses. */
+static void adopt(struct metadata *m, const struct acl_creation *c, const struct acl_index *index)
+{
+    struct env *env = metadata_core(m)->env;
+
+    for (int32_t i = 0; i < acl_index_count(index); i++) {
+        struct access_control_entry_record acl = *acl_index_at(index, i);
+        const struct remove_access_control_entry_record removal = {.id = acl.id};
+
+        if (!acl_id_has_origin(acl.id, c->origin) &&
+            bsearch(&acl, c->acls, (size_t)c->count, sizeof(acl), in_order) != NULL) {
+            const uint64_t high = env_random(env);
+
+            acl.id = acl_id_with_origin(uuid_random(high, env_random(env)), c->origin);
+            metadata_put_record(m, &access_control_entry_record_message, &acl);
+            metadata_put_record(m, &remove_access_control_entry_record_message, &removal);
+        }
+    }
+}
+
 static void decide_create_acls(struct metadata *m, struct metadata_change *change)
 {
     struct acl_creation *c = CONTAINER_OF(change, struct acl_creation, change);
@@ -114,6 +135,10 @@ static void decide_create_acls(struct metadata *m, struct metadata_change *chang
 
     if (index == NULL) {
         refuse_creations(c->out, acl_change_failure(ERR_NOMEM));
+        return;
+    }
+    if (c->adopts) {
+        adopt(m, c, index);
         return;
     }
     keep_new(c, index);
@@ -170,6 +195,7 @@ void handle_create_acls(struct request *rq, const struct create_acls_request *in
         .rq = rq,
         .out = out,
         .acls = acls,
+        .adopts = in->weir_adopts,
         .origin = in->weir_origin};
     take_valid(c, in);
     request_hold(rq);

@@ -6,6 +6,7 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/links/link_change.h"
+#include "broker/links/link_truncation.h"
 #include "broker/metadata/id_skip.h"
 
 static void decide_delete_link(struct metadata *m, struct link_change *c)
@@ -22,6 +23,10 @@ static void decide_delete_link(struct metadata *m, struct link_change *c)
 
     if (!bytes_equal(link->name, in->name)) {
         link_change_refuse(c, KAFKA_INVALID_REQUEST, BYTES("The id belongs to another link."));
+    } else if (link_is_truncating(metadata_draft(m), link)) {
+        link_change_refuse(c, KAFKA_POLICY_VIOLATION,
+                           BYTES("A topic of the link is being truncated. Try again when it is no "
+                                 "longer reversing, or delete it."));
     } else if (mirrors > 0 && !in->fail_over) {
         link_change_refuse(c, KAFKA_POLICY_VIOLATION,
                            arena_format(c->rq->arena,

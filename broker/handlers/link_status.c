@@ -9,6 +9,8 @@
 #include "broker/core/node.h"
 #include "broker/links/link_task.h"
 #include "broker/links/mirror_status.h"
+#include "broker/partition/remote_log.h"
+#include "storage/plog_discard.h"
 
 enum { VISITS_PER_TURN = 1024 };
 
@@ -21,6 +23,16 @@ struct status_collection {
     int32_t topic_count;
     int32_t topic, partition; /* the next one to visit on the current core */
 };
+
+/* A truncation is finished only when the list of objects has followed it. */
+static bool has_truncated_objects(const struct partition *p, const struct mirror_record *record)
+{
+    struct remote_log remote;
+
+    return !mirror_is_truncating(record) ||
+           (partition_remote_log(p, &remote) &&
+            (remote.object_count == 0 || remote.end <= plog_end(p->log)));
+}
 
 static void add_partition(struct status_collection *c, struct core *on, const struct uuid *topic_id,
                           int32_t index)
@@ -35,7 +47,7 @@ static void add_partition(struct status_collection *c, struct core *on, const st
     const struct mirror_record *record = image_mirror(on->image, *topic_id);
 
     if (c->in->omit_steady && record->state == MIRROR_COPYING && !record->accepts_loss &&
-        s.stop == MIRROR_STOP_NONE && !has_loss && s.mark.wall_ms == 0) {
+        s.stop == MIRROR_STOP_NONE && !has_loss && s.mark.wall_ms == 0 && !s.is_promoted) {
         return;
     }
     c->out->partitions.at[c->out->partitions.len++] = (struct link_status_response_partition){
@@ -43,7 +55,11 @@ static void add_partition(struct status_collection *c, struct core *on, const st
         .partition_index = index,
         .leader_epoch = p->replica.role.epoch,
         .revision = record->revision,
-        .is_read_only = s.is_copying && s.end == plog_end(p->log),
+        .is_read_only =
+            s.is_copying && s.end == plog_end(p->log) && has_truncated_objects(p, record),
+        .rewritten_end = record->state == MIRROR_STOPPED && image_allows(on->image, FEATURE_LEVEL_5)
+                             ? plog_rewritten_end(p->log)
+                             : 0,
         .is_writable = s.is_promoted,
         .end_offset = s.end,
         .source_start_offset = s.source_start,

@@ -8,6 +8,7 @@
 
 #include "broker/controller/topic_plan.h"
 #include "broker/links/link_change.h"
+#include "broker/links/link_truncation.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/security/audit_topic.h"
 
@@ -155,6 +156,7 @@ static bool change_mirror(struct update *u, const struct update_mirrors_request_
             mirror.marks.at[i].time_ms = in->marks.at[i].time_ms;
         }
     }
+    link_truncation_update(u->metadata, &mirror, u->rq->arena);
     if (u->rq->arena->exhausted) {
         return false;
     }

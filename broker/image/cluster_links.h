@@ -64,3 +64,15 @@ static inline bool mirror_is_copying(const struct link_record *link, const struc
 /* The stored offsets of a partition, which are all -1 if the record has none. */
 struct mirror_record_partition mirror_partition_offsets(const struct mirror_record *m,
                                                         int32_t partition);
+
+/* Are its partitions being truncated to their stored end offsets (broker/links/link_truncation.h)? False for NULL. */
+static inline bool mirror_is_truncating(const struct mirror_record *m)
+{
+    return m != NULL && m->truncating_replicas.len > 0;
+}
+
+/* The offset before which a reversed topic keeps its records, whatever its source deletes. 0 for NULL and for other mirrors. */
+static inline int64_t mirror_kept_end(const struct mirror_record *m, int32_t partition)
+{
+    return m != NULL && partition < m->kept_ends.len ? m->kept_ends.at[partition] : 0;
+}

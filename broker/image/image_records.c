@@ -301,8 +301,10 @@ static void copy_value(struct copier *c, const struct field_info *f, void *value
 
 static void copy_array(struct copier *c, const struct field_info *f, struct message_array *array)
 {
-    ASSERT(f->kind == FIELD_STRUCT || is_text(f));
-    size_t each = f->kind == FIELD_STRUCT ? f->of->bytes : sizeof(struct bytes);
+    ASSERT(f->kind == FIELD_STRUCT || f->kind == FIELD_INT64 || is_text(f));
+    size_t each = f->kind == FIELD_STRUCT ? f->of->bytes
+                  : is_text(f)            ? sizeof(struct bytes)
+                                          : sizeof(int64_t);
     uint8_t *copy = copy_memory(c, array->at, each * (size_t)MAX(array->len, 0));
 
     for (int32_t i = 0; i < array->len; i++) {

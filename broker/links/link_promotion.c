@@ -246,8 +246,12 @@ static void ends_confirmed(struct source_query *q)
             link_round_end(t, LINK_PROGRESS_US);
             return;
         }
+        ASSERT(m->record->state == MIRROR_PROMOTING && !mirror_is_truncating(m->record));
+        ASSERT(wait_of(t, m)->message[0] == '\0' && wait_of(t, m)->ends_hash != 0);
+        ASSERT(source->partition_count == m->topic->partition_count);
         link_pass_change(p, m->record)->state = MIRROR_PROMOTED;
     }
+    ASSERT(!t->ends_link || (t->unmirrored == 0 && p->update.changes.len >= t->wait_count));
     p->update.ended_promotion_ms = t->ends_link ? p->link->promotion_ms : 0;
     log_info("promoting mirror topics", "link=%.*s topics=%d", BYTES_ARG(p->link->name),
              p->update.changes.len);

@@ -6,6 +6,7 @@
 #include "broker/links/link_task_internal.h"
 
 #include "base/log.h"
+#include "broker/links/link_truncation.h"
 #include "broker/links/mirror_marks.h"
 
 enum { UPDATE_PARTITIONS_MAX = 5000 }; /* more wait for the next pass */
@@ -117,6 +118,10 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
 {
     int32_t differing = -1;
 
+    if (link_truncation_lacks_replica(m->topic, m->record)) {
+        (void)link_pass_change(p, m->record); /* the controller names another */
+        return true;
+    }
     for (int32_t i = m->topic->partition_count - 1; i >= 0; i--) {
         const struct link_status_response_partition *status = report_of(m, i);
 
@@ -131,6 +136,7 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
         struct update_mirrors_request_change *change = link_pass_change(p, m->record);
 
         change->state = MIRROR_COPYING;
+        change->message = BYTES("");
         change->partitions.len = 0;
         return false;
     }
@@ -141,12 +147,29 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
         }
     }
     stop(p, m, reason,
-         arena_format(&p->arena,
-                      "Partition %d ends at offset %" PRId64 ", but the other cluster copied it up "
-                      "to offset %" PRId64 ". Save the records that only this cluster has. Then "
-                      "delete the topic here, and the link copies it again.",
-                      differing, known_report(m, differing)->end_offset,
-                      MAX(mirror_partition_offsets(m->record, differing).end_offset, (int64_t)0)));
+         arena_format(
+             &p->arena,
+             "Partition %d ends at offset %" PRId64 ", but the other cluster copied it up "
+             "to offset %" PRId64
+             ". Run `weir link reverse` to save and remove the records that only this cluster has.",
+             differing, known_report(m, differing)->end_offset,
+             MAX(mirror_partition_offsets(m->record, differing).end_offset, (int64_t)0)));
+    return false;
+}
+
+/* A log is promoted only on the controller's order. If the record says otherwise, either it is outdated, and the controller ignores
+ * this change, or a rebuild of the metadata quorum has lost that order. Producers may have written since, so the order is restored. */
+static bool restores_failover(struct link_pass *p, const struct surveyed_mirror *m)
+{
+    for (int32_t i = 0; !mirror_is_writable(m->record) && i < m->topic->partition_count; i++) {
+        if (report_of(m, i) != NULL && report_of(m, i)->is_writable) {
+            struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+
+            change->state = MIRROR_FAILED_OVER;
+            change->partitions.len = m->record->state == MIRROR_REVERSING ? 0 : -1;
+            return true;
+        }
+    }
     return false;
 }
 
@@ -199,7 +222,7 @@ static void surveyed(struct link_survey *s)
         const struct surveyed_mirror *m = &s->mirrors[i];
         const int32_t changes = p->update.changes.len;
 
-        if (!is_watched(p->link, m->record)) {
+        if (!is_watched(p->link, m->record) || restores_failover(p, m)) {
             continue;
         }
         is_urgent |= mirror_is_writable(m->record)          ? review_writable(p, m)

@@ -11,6 +11,7 @@
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
+#include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
 
 enum {
@@ -61,9 +62,11 @@ static void partition_state_free(struct mirror_partition *m)
 static bool may_move_start(const struct mirror_partition *m)
 {
     const struct partition *p = m->partition;
+    const int64_t start = partition_log_start_min(p);
 
-    return m->source_start > partition_log_start_min(p) &&
-           m->source_start <= replica_promised(&p->replica);
+    return m->source_start > start && m->source_start <= replica_promised(&p->replica) &&
+           start >=
+               mirror_kept_end(image_mirror(p->core->image, p->key.topic_id), p->key.partition);
 }
 
 /* As for DeleteRecords, the local start of a tiered partition moves only after the start of its objects. */
@@ -99,6 +102,9 @@ static enum err begin(struct mirror_partition *m, const struct mirror_record *re
     struct partition *p = m->partition;
     int64_t expected = MAX(mirror_partition_offsets(record, p->key.partition).end_offset, 0);
 
+    if (mirror_is_truncating(record) && plog_end(p->log) > expected) {
+        return OK; /* the replica that truncates appends the entry */
+    }
     if (plog_mirror(p->log, NULL).generation < record->epoch && record->state != MIRROR_REVERSING &&
         plog_end(p->log) > expected) {
         mirror_stop(m, MIRROR_STOP_EXTRA_RECORDS,
@@ -115,7 +121,7 @@ static bool may_fetch(struct mirror_partition *m, const struct link_record *link
     const struct mirror_entry log = plog_mirror(p->log, NULL);
 
     if (link == NULL || !mirror_is_copying(link, record) || m->stop != MIRROR_STOP_NONE ||
-        log.mode != MIRROR_LOG_COPYING || log.generation != record->epoch) {
+        log.mode != MIRROR_LOG_COPYING || log.generation != mirror_generation(p)) {
         return false;
     }
     const char *missing = link_missing_right(p->core->config, p->core->image, link, p->topic);
@@ -165,11 +171,42 @@ static enum err copy(struct mirror_partition *m, const struct mirror_record *rec
     return mirror_client_join(m, link);
 }
 
+static const struct image_partition *image_of(const struct partition *p)
+{
+    return &image_topic_by_id(p->core->followed, p->key.topic_id)->partitions[p->key.partition];
+}
+
+/* Returns OK unless this replica is the one that must truncate the partition, and has not finished. */
+static enum err truncate_if_named(struct partition *p)
+{
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+    const int32_t index = p->key.partition;
+
+    if (record == NULL || index >= record->truncating_replicas.len ||
+        (uint64_t)record->truncating_replicas.at[index] != p->replica.id ||
+        !plog_is_known(p->log)) {
+        return OK;
+    }
+    struct truncation_order order = {
+        .offset = mirror_partition_offsets(record, index).end_offset,
+        .generation = record->epoch,
+        .member_count = MIN(image_of(p)->replica_count, PARTITION_REPLICA_COUNT_MAX)};
+
+    for (int i = 0; i < order.member_count; i++) {
+        order.members[i] = image_replica_id(image_of(p), i);
+    }
+    return replica_truncate(&p->replica, &order);
+}
+
 static enum err lead(struct mirror_partition *m, const struct mirror_record *record)
 {
     struct partition *p = m->partition;
     int64_t generation = mirror_promotion_due(p);
 
+    if (replica_may_have_missed_truncation(&p->replica, image_of(p)->takeover.term)) {
+        mirror_client_leave(m);
+        return ERR_AGAIN;
+    }
     if (generation == 0 && !mirror_is_writable(record)) {
         return copy(m, record);
     }
@@ -198,14 +235,17 @@ static void follow(struct mirror_partition *m)
     if (!needs_state(p)) {
         partition_unobserve(p, &m->observer);
         partition_state_free(m);
-    } else if (!p->replica.role.serving || !plog_is_known(p->log)) {
+        return;
+    }
+    enum err e = truncate_if_named(p);
+
+    if (e != OK || !p->replica.role.serving || !plog_is_known(p->log)) {
         mirror_client_leave(m);
     } else {
-        enum err e = lead(m, image_mirror(p->core->image, p->key.topic_id));
-
-        if (e != OK) {
-            retry_later(m, e);
-        }
+        e = lead(m, image_mirror(p->core->image, p->key.topic_id));
+    }
+    if (e != OK) {
+        retry_later(m, e);
     }
 }
 

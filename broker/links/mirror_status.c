@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/links/mirror_internal.h"
+#include "broker/partition/mirror_access.h"
 #include "storage/plog_mirror.h"
 
 #include <stdarg.h>
@@ -109,7 +110,7 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         return false;
     }
     const struct mirror_entry log = plog_mirror(p->log, &index);
-    const bool is_current = log.generation == record->epoch,
+    const bool is_current = log.generation == mirror_generation(p),
                is_committed = replica_has_committed(&p->replica, index);
     /* Entries with a source epoch follow the one that began the mirror, but perhaps before that is committed. */
     const bool has_begun = is_committed || log.source_epoch >= 0 || m->is_answered;
@@ -129,12 +130,10 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
         .stop =
             m->revision == record->revision ? m->stop : MIRROR_STOP_NONE, /* it may be resumed */
         .error = m->error == NULL ? "" : m->error};
-    if (log.generation > record->epoch &&
+    if (log.generation > mirror_generation(p) &&
         (log.mode != MIRROR_LOG_PROMOTED || !mirror_is_writable(record))) {
         out->error =
-            "The log is newer than the metadata, as after 'weir raft recover', so the link "
-            "cannot copy or promote it. If this lasts, save the records that the source "
-            "lacks, and delete the topic. An active link then copies it again.";
+            "The log is newer than the metadata. It continues when the metadata has caught up.";
     }
     out->ended_at = out->is_promoted ? log.offset : -1;
     if (is_recent(m)) {

@@ -8,11 +8,11 @@
  */
 #include "broker/links/link_sync.h"
 
-#include "base/crc32c.h"
 #include "broker/links/sync_call.h"
 #include "broker/security/acl_change.h"
 #include "broker/security/acl_lockout.h"
 #include "broker/security/authorizer.h"
+#include "protocol/acl_origin.h"
 #include "schema/apis.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
@@ -186,19 +186,9 @@ static void check_lockout(struct acl_sync *s)
 
 /* ---- the source ---- */
 
-/* Stored ids have it, so it must never change. */
-static struct uuid origin_of(struct bytes cluster_id)
-{
-    struct uuid origin = {0};
-
-    wire_store_u32(origin.at, crc32c(0, cluster_id));
-    wire_store_u32(origin.at + sizeof(uint32_t), crc32c(1, cluster_id));
-    return origin;
-}
-
 static void copy(struct acl_sync *s)
 {
-    s->origin = origin_of(outbound_cluster_id(s->call.run->source));
+    s->origin = acl_origin_of(outbound_cluster_id(s->call.run->source));
     check_lockout(s);
     s->only_revokes = s->call.failure[0] != 0;
     if (s->call.run->is_dry_run) {

@@ -1,13 +1,14 @@
 /* broker/links/sync_quotas.c: copies the source's client quotas.
  *
- * A quota is removed here if the previous run saw it on the source, and it still has that value here. That memory is lost when the task
- * moves to another broker; the quota then stays. This cluster's own quotas are never removed.
+ * A copied quota is marked with its source cluster, and is removed when the source no longer has it. This cluster's own quotas are never
+ * removed. Below feature level 5 there is no mark, so the step remembers what its previous run saw, until the task moves.
  */
 #include "broker/links/link_sync.h"
 
 #include "base/mem.h"
 #include "broker/links/sync_call.h"
 #include "broker/security/quota_rules.h"
+#include "protocol/acl_origin.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/apis.h"
 #include "schema/describe_client_quotas.h"
@@ -91,6 +92,63 @@ static bool is_same(double a, double b)
     return !(a < b) && !(a > b);
 }
 
+static bool lacks_mark(const struct link_run *run, const struct client_quota_record *local)
+{
+    return image_allows(run->core->image, FEATURE_LEVEL_5) && uuid_is_zero(local->weir_origin);
+}
+
+/* Returns an empty list with room for `count` entities, or NULL if out of memory. */
+static struct quota_list *new_list(const struct sync_call *call, int32_t count)
+{
+    struct quota_list *list = mem_zalloc(1, sizeof(*list));
+
+    if (list != NULL) {
+        arena_init(&list->arena, call->arena.bytes_max);
+        list->at = ARENA_ARRAY(&list->arena, struct quotas, count);
+    }
+    if (list != NULL && list->at == NULL) {
+        free_list(list);
+        return NULL;
+    }
+    return list;
+}
+
+/* Replaces the list of the previous run with the quotas that have the source's mark. Returns false if out of memory. */
+static bool recall_copies(struct sync_call *call)
+{
+    const struct image *image = call->run->core->image;
+    const struct uuid origin = acl_origin_of(outbound_cluster_id(call->run->source));
+    struct quota_list *list = new_list(call, image_record_count(image, RECORDS_QUOTA));
+
+    for (int32_t i = 0; list != NULL && i < image_record_count(image, RECORDS_QUOTA); i++) {
+        const struct client_quota_record *r = image_record_at(image, RECORDS_QUOTA, i);
+        const enum quota_kind kind = quota_kind_find(r->key);
+        struct quotas q = {.part_count = r->entity.len};
+
+        if (!uuid_equal(r->weir_origin, origin) || kind == QUOTA_KIND_COUNT ||
+            q.part_count > PARTS_MAX) {
+            continue;
+        }
+        for (int32_t k = 0; k < q.part_count; k++) {
+            q.parts[k].entity_type = arena_copy(&list->arena, r->entity.at[k].entity_type);
+            q.parts[k].entity_name = arena_copy(&list->arena, r->entity.at[k].entity_name);
+        }
+        /* The image has the quotas of an entity next to each other. */
+        if (list->len == 0 || by_entity(&list->at[list->len - 1], &q) != 0) {
+            list->at[list->len++] = q;
+        }
+        list->at[list->len - 1].values[kind] = r->value;
+    }
+    if (list == NULL || list->arena.exhausted) {
+        free_list(list);
+        return false;
+    }
+    qsort(list->at, (size_t)list->len, sizeof(*list->at), by_entity);
+    free_list(call->run->kept);
+    call->run->kept = list;
+    return true;
+}
+
 /* Fills `out` with what must change. One of `before` and `now` may be NULL. */
 static void plan_entity(struct sync_call *call, struct quotas *before, struct quotas *now,
                         struct alter_client_quotas_request_entry *out)
@@ -107,7 +165,7 @@ static void plan_entity(struct sync_call *call, struct quotas *before, struct qu
         double wanted = now == NULL ? 0 : now->values[kind];
 
         if (wanted > 0
-                ? local == NULL || !is_same(local->value, wanted)
+                ? local == NULL || !is_same(local->value, wanted) || lacks_mark(call->run, local)
                 : local != NULL && before != NULL && is_same(local->value, before->values[kind])) {
             ops[count++] = (struct alter_client_quotas_request_op){
                 .key = probe.key, .value = wanted, .remove = wanted <= 0};
@@ -155,6 +213,7 @@ static void alter_next(struct sync_call *call)
 
     arena_reset(&call->arena);
     alter_client_quotas_request_init(&in);
+    in.weir_origin = acl_origin_of(outbound_cluster_id(call->run->source));
     in.entries = alter_client_quotas_request_entries_new(&call->arena, ENTITIES_PER_REQUEST);
     int32_t room = in.entries.len;
     for (in.entries.len = 0; in.entries.len < room;) {
@@ -224,16 +283,14 @@ static bool take_entries(struct quota_sync *s)
 {
     int32_t count = MAX(s->described.entries.len, 0);
 
-    s->now = count > ENTITIES_MAX ? NULL : mem_zalloc(1, sizeof(*s->now));
+    s->now = count > ENTITIES_MAX ? NULL : new_list(&s->call, count);
     if (s->now == NULL) {
         return false;
     }
-    arena_init(&s->now->arena, s->call.arena.bytes_max);
-    s->now->at = ARENA_ARRAY(&s->now->arena, struct quotas, count);
-    for (int32_t i = 0; s->now->at != NULL && i < count; i++) {
+    for (int32_t i = 0; i < count; i++) {
         take_entry(s, &s->described.entries.at[i]);
     }
-    if (s->now->at == NULL || s->now->arena.exhausted) {
+    if (s->now->arena.exhausted) {
         return false;
     }
     qsort(s->now->at, (size_t)s->now->len, sizeof(*s->now->at), by_entity);
@@ -247,7 +304,9 @@ static void described(struct sync_call *call)
     if (s->described.error_code != KAFKA_NONE) {
         sync_report(call, s->described.error_code, BYTES_NULL,
                     "Cannot read the source's quotas, which needs DescribeConfigs on its cluster");
-    } else if (!take_entries(s)) {
+    } else if (!take_entries(s) ||
+               (!call->run->is_dry_run && image_allows(call->run->core->image, FEATURE_LEVEL_5) &&
+                !recall_copies(call))) {
         sync_fail(call, "The source has more quotas than this broker can compare.");
     } else if (!call->run->is_dry_run) {
         alter_next(call);

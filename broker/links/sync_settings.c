@@ -8,6 +8,7 @@
 
 #include "broker/image/config_view.h"
 #include "broker/links/sync_call.h"
+#include "protocol/retention_settings.h"
 #include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/incremental_alter_configs.h"
@@ -27,21 +28,6 @@ struct settings_sync {
     struct bytes noted[NOTED_NAMES_MAX]; /* each setting is noted for one topic only */
     int noted_count;
 };
-
-static bool is_local(struct bytes name)
-{
-    static const char *const prefixes[] = {"follower.replication.", "leader.replication.",
-                                           "min.insync.replicas",   "unclean.leader.",
-                                           "local.retention.",      "remote.",
-                                           "weir.remote.",          "weir.durability"};
-
-    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
-        if (bytes_starts_with(name, bytes_of(prefixes[i]))) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static bool follows_source_default(enum topic_config_key key)
 {
@@ -87,7 +73,7 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
 
     if (key == TOPIC_CONFIG_KEY_COUNT) {
         why = BYTES("Weir has no such setting.");
-    } else if (is_local(from->name)) {
+    } else if (setting_is_local(from->name)) {
         why = BYTES("each cluster has its own value.");
         is_override &= s->call.run->is_dry_run;
     } else if (!is_override &&
@@ -110,6 +96,35 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
     return false;
 }
 
+/* True if the source's value could delete records that only this reversed topic has. `own` is its override, or null. */
+static bool endangers_kept(struct settings_sync *s, const struct link_topic *topic,
+                           const struct describe_configs_response_config *from, struct bytes own)
+{
+    const struct core *c = s->call.run->core;
+    const struct config_view view = config_view_of(c->config, c->image);
+    const struct mirror_record *mirror =
+        topic->local == NULL ? NULL : image_mirror(c->image, topic->local->id);
+    enum config_level level;
+
+    if (mirror == NULL || mirror->kept_ends.len <= 0) {
+        return false;
+    }
+    if (own.at == NULL) {
+        own = topic_config_default(&view, topic_config_find(from->name), &s->call.arena, &level);
+    }
+    const bool deletes_more = setting_deletes_more(from->name, own, from->value);
+
+    for (int32_t i = 0; deletes_more && i < mirror->kept_ends.len; i++) {
+        if (mirror_kept_end(mirror, i) > 0) {
+            note_once(s, topic, from->name,
+                      BYTES("it could delete records that only this cluster has. Set it here if "
+                            "they may go."));
+            return true;
+        }
+    }
+    return false;
+}
+
 static void plan_topic(struct settings_sync *s, const struct link_topic *topic,
                        const struct describe_configs_response_result *from,
                        struct incremental_alter_configs_request_resource *out)
@@ -127,7 +142,8 @@ static void plan_topic(struct settings_sync *s, const struct link_topic *topic,
     for (int32_t i = 0; i < room; i++) {
         struct bytes name = from->configs.at[i].name, wanted;
 
-        if (decide(s, topic, &from->configs.at[i], &wanted)) {
+        if (decide(s, topic, &from->configs.at[i], &wanted) &&
+            !endangers_kept(s, topic, &from->configs.at[i], own_config(own, name))) {
             sync_plan_setting(&out->configs, name, own_config(own, name), wanted);
         }
     }

@@ -17,6 +17,12 @@ enum err mirror_record_apply(struct image_edit *edit, const struct mirror_record
         return fail(ERR_CORRUPT, "metadata: a mirror has the unknown state %d or stop reason %d",
                     r->state, r->stop_reason);
     }
+    for (int32_t i = 0; i < r->truncating_replicas.len; i++) {
+        if (r->state != MIRROR_REVERSING || mirror_partition_offsets(r, i).end_offset < 0 ||
+            r->partitions.len > image_edit_topic(edit, r->topic_id)->partition_count) {
+            return fail(ERR_CORRUPT, "metadata: a mirror has an invalid truncation");
+        }
+    }
     image_edit_record_put(edit, RECORDS_MIRROR, r);
     return OK;
 }

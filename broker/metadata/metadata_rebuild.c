@@ -2,6 +2,7 @@
  *
  * TAIL     The source keeps records that it does not know to be committed: the lost voters may have acknowledged them.
  * IDS      The old quorum may have allocated producer ids and schema ids that the source never received. The new one skips ahead.
+ * OFFSETS  Logs store metadata offsets as the generations of mirrors. The new log skips OFFSET_GAP, so that it is past all lost ones.
  * NODES    It may also have granted takeovers. So every node is marked as not registered since the rebuild (takeover_awaits_node()).
  */
 #include "broker/metadata/metadata_rebuild.h"
@@ -15,6 +16,8 @@
 #include "broker/peers/quorum_term.h"
 #include "broker/replica/replica_restart.h"
 #include "storage/plog_raft.h"
+
+#define OFFSET_GAP (INT64_C(1) << 32)
 
 static void forget_incarnations(struct image_edit *edit)
 {
@@ -79,7 +82,7 @@ static enum err write_first_snapshot(struct metadata *m)
 
     TRY(metadata_survey(m, &all));
     const struct metadata_snapshot snapshot = {
-        .id = {image_version(all.image), (int32_t)n->quorum_term},
+        .id = {image_version(all.image) + OFFSET_GAP, (int32_t)n->quorum_term},
         .image = all.image,
         .broker_id = n->broker_id,
         .next_producer_id = producer_id_after_skip(n->env, all.next_producer_id),

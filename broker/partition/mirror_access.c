@@ -8,6 +8,14 @@
 #include "broker/image/restored_topics.h"
 #include "storage/plog_mirror.h"
 
+int64_t mirror_generation(const struct partition *p)
+{
+    const int64_t epoch = image_mirror(p->core->image, p->key.topic_id)->epoch;
+    const int64_t generation = plog_mirror(p->log, NULL).generation;
+
+    return image_version(p->core->image) > generation ? MAX(generation, epoch) : epoch;
+}
+
 int64_t mirror_promotion_due(const struct partition *p)
 {
     const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
@@ -21,10 +29,11 @@ int64_t mirror_promotion_due(const struct partition *p)
                    ? log.generation
                    : 0;
     }
-    bool is_behind = log.generation < record->epoch ||
-                     (log.generation == record->epoch && log.mode == MIRROR_LOG_COPYING);
+    const int64_t generation = mirror_generation(p);
+    bool is_behind = log.generation < generation ||
+                     (log.generation == generation && log.mode == MIRROR_LOG_COPYING);
 
-    return mirror_is_writable(record) && is_behind ? record->epoch : 0;
+    return mirror_is_writable(record) && is_behind ? generation : 0;
 }
 
 int64_t restored_start_due(const struct partition *p)

@@ -18,6 +18,9 @@ enum mirror_access {
 
 /* On the partition's core. */
 enum mirror_access mirror_access(const struct partition *p);
+/* The generation that the log of a topic with a mirror record must have. That is the record's epoch, unless a rebuild of the metadata
+ * quorum has lost a later one that the log has. */
+int64_t mirror_generation(const struct partition *p);
 /* Returns the generation with which the leader must call mirror_log_end() now, or 0. */
 int64_t mirror_promotion_due(const struct partition *p);
 /* For a partition that was just restored from the object store, returns the offset with which the leader must call

@@ -227,6 +227,7 @@ enum err mirror_log_skip(struct partition *p, int64_t offset)
     if (m.source_epoch != MIRROR_EPOCH_UNKNOWN || m.previous_epoch != MIRROR_EPOCH_UNKNOWN) {
         TRY(note_copying(p, m.generation, MIRROR_EPOCH_UNKNOWN, MIRROR_EPOCH_UNKNOWN));
     }
+    ASSERT(is_copying(p) && plog_mirror_source_epoch(p->log) == MIRROR_EPOCH_UNKNOWN);
     TRY(abort_open(p, offset));
     return fill_to(p, offset);
 }
@@ -246,6 +247,7 @@ enum err mirror_log_end(struct partition *p, int64_t generation)
         m.source_epoch = m.previous_epoch =
             m.mode == MIRROR_LOG_COPYING ? plog_mirror_source_epoch(p->log) : MIRROR_EPOCH_UNKNOWN;
     }
+    ASSERT(generation > 0 && generation >= m.generation);
     m.generation = generation;
     if (m.mode == MIRROR_LOG_COPYING) {
         m.mode = MIRROR_LOG_ENDING;
@@ -253,6 +255,7 @@ enum err mirror_log_end(struct partition *p, int64_t generation)
     }
     if (m.mode == MIRROR_LOG_ENDING) {
         TRY(abort_open(p, INT64_MAX));
+        ASSERT(transactions_oldest(partition_transactions(p)) < 0);
     }
     m.mode = MIRROR_LOG_PROMOTED;
     return replica_append_mirror(&p->replica, &m);
@@ -274,6 +277,7 @@ enum err partition_start_at(struct partition *p, int64_t offset)
     enum err e = fill_to(p, offset);
 
     if (e == OK && replica_promised(&p->replica) >= offset && plog_start_said(p->log) < offset) {
+        ASSERT(plog_end(p->log) == offset);
         e = replica_start_set(&p->replica, offset, &mark);
     }
     if (e == OK && plog_start(p->log) >= offset) {

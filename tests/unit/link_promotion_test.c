@@ -343,8 +343,9 @@ TEST(link_promotion_of_all_leaves_no_stopped_topic_behind)
     link_stage_free(&s);
 }
 
-/* Leaves the log as if the metadata had lost the change that made the topic a mirror again. */
-static void begin_later_generation(struct trio *t)
+/* Leaves the log as if the metadata had lost the change that began or ended this generation. */
+static void change_log(struct trio *t, enum err (*change)(struct partition *, int64_t),
+                       int64_t generation)
 {
     const struct uuid id = stage_topic(t, JOBS)->id;
 
@@ -353,7 +354,7 @@ static void begin_later_generation(struct trio *t)
         struct partition *p = partition_find(c, &id, 0);
 
         if (p != NULL) {
-            CHECK_OK(mirror_log_begin(p, 1000000));
+            CHECK_OK(change(p, generation));
         }
         trio_leave(c);
     }
@@ -369,7 +370,7 @@ TEST(link_status_names_a_log_that_is_newer_than_the_metadata)
     struct trio *t = &s.target;
 
     start_copied(&s, arena, 1);
-    begin_later_generation(t);
+    change_log(t, mirror_log_begin, 1000000);
     write_records(&s.source, 5);
     AWAIT(t, text_has(partition_0(t).message, "newer than the metadata"));
     CHECK_EQ(link_act(t, "promote", "jobs"), KAFKA_NONE);
@@ -380,7 +381,27 @@ TEST(link_status_names_a_log_that_is_newer_than_the_metadata)
 
     CHECK_EQ(link_act(t, "failover", "jobs"), KAFKA_NONE);
     AWAIT(t, partition_0(t).is_writable);
-    begin_later_generation(t);
+    change_log(t, mirror_log_begin, 1000000);
     AWAIT(t, text_has(partition_0(t).message, "newer than the metadata"));
+    link_stage_free(&s);
+}
+
+/* A rebuild of the metadata quorum leaves the metadata's offset above all generations. */
+TEST(link_continues_after_the_metadata_has_lost_a_change)
+{
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    start_copied(&s, arena, 1);
+    const int64_t generation = image_version(trio_image(t, 0));
+
+    stage_create(t, BYTES("later"), NULL);
+    change_log(t, mirror_log_begin, generation);
+    write_records(&s.source, 5);
+    AWAIT(t, mirror_end(t, "jobs") == 15);
+    change_log(t, mirror_log_end, generation);
+    AWAIT(t, mirror_is(t, "jobs", "failed-over") && partition_0(t).copy_end_offset == 15);
+    change_log(t, mirror_log_begin, generation + 1);
+    CHECK_EQ(try_write(t), KAFKA_NONE);
     link_stage_free(&s);
 }

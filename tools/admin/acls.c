@@ -83,7 +83,7 @@ static int flatten(struct cli *c, const struct describe_acls_response *rs, struc
     return CLI_OK;
 }
 
-int acls_load(struct cli *c, struct acl_entries *out)
+int acls_load_if_enabled(struct cli *c, struct acl_entries *out)
 {
     const struct describe_acls_request rq = {.resource_type_filter = ACL_RESOURCE_ANY,
                                              .pattern_type_filter = ACL_PATTERN_ANY,
@@ -101,9 +101,27 @@ int acls_load(struct cli *c, struct acl_entries *out)
     if (e != OK) {
         return cli_fail_err(c, e, "list ACLs");
     }
+    if (rs.error_code == KAFKA_SECURITY_DISABLED) {
+        *out = (struct acl_entries){0};
+        return CLI_OK;
+    }
     return rs.error_code == KAFKA_NONE
                ? flatten(c, &rs, out)
                : refused(c, BYTES("list ACLs"), rs.error_code, rs.error_message);
+}
+
+int acls_load(struct cli *c, struct acl_entries *out)
+{
+    const int exit = acls_load_if_enabled(c, out);
+
+    return exit == CLI_OK && out->at == NULL
+               ? refused(c, BYTES("list ACLs"), KAFKA_SECURITY_DISABLED, BYTES_NULL)
+               : exit;
+}
+
+bool acls_contain(const struct acl_entries *sorted, const struct acl_entry *acl)
+{
+    return bsearch(acl, sorted->at, (size_t)sorted->len, sizeof(*acl), in_order) != NULL;
 }
 
 /* ---- changes ---- */
@@ -114,12 +132,16 @@ struct outcome {
 };
 
 /* Sends one request, and fills in an outcome per ACL. */
-typedef enum err acl_sender(struct cli *c, struct acl_entries acls, struct outcome *outcomes);
+typedef enum err acl_sender(struct cli *c, struct acl_entries acls, struct uuid origin,
+                            struct outcome *outcomes);
 
-static enum err send_creations(struct cli *c, struct acl_entries acls, struct outcome *outcomes)
+static enum err send_creations(struct cli *c, struct acl_entries acls, struct uuid origin,
+                               struct outcome *outcomes)
 {
     struct create_acls_request rq = {.creations =
-                                         create_acls_request_creations_new(c->arena, acls.len)};
+                                         create_acls_request_creations_new(c->arena, acls.len),
+                                     .weir_origin = origin,
+                                     .weir_adopts = !uuid_is_zero(origin)};
     struct create_acls_response rs;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_CREATE_ACLS, .request = &rq, .response = &rs};
@@ -147,7 +169,8 @@ static enum err send_creations(struct cli *c, struct acl_entries acls, struct ou
     return OK;
 }
 
-static enum err send_deletions(struct cli *c, struct acl_entries acls, struct outcome *outcomes)
+static enum err send_deletions(struct cli *c, struct acl_entries acls, struct uuid origin,
+                               struct outcome *outcomes)
 {
     struct delete_acls_request rq = {.filters =
                                          delete_acls_request_filters_new(c->arena, acls.len)};
@@ -155,6 +178,7 @@ static enum err send_deletions(struct cli *c, struct acl_entries acls, struct ou
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_DELETE_ACLS, .request = &rq, .response = &rs};
 
+    (void)origin;
     for (int32_t i = 0; i < rq.filters.len; i++) {
         const struct acl_entry *acl = &acls.at[i];
 
@@ -182,7 +206,8 @@ static enum err send_deletions(struct cli *c, struct acl_entries acls, struct ou
     return OK;
 }
 
-static int change(struct cli *c, struct acl_entries *acls, acl_sender *sender, const char *doing)
+static int change(struct cli *c, struct acl_entries *acls, acl_sender *sender, struct uuid origin,
+                  const char *doing)
 {
     struct outcome *outcomes = ARENA_ARRAY(c->arena, struct outcome, acls->len);
     enum err e = outcomes == NULL ? ERR_NOMEM : OK;
@@ -193,7 +218,7 @@ static int change(struct cli *c, struct acl_entries *acls, acl_sender *sender, c
         struct acl_entries some = {acls->at + sent,
                                    MIN(acls->len - sent, (int32_t)ACLS_PER_REQUEST)};
 
-        e = sender(c, some, outcomes + sent);
+        e = sender(c, some, origin, outcomes + sent);
         sent += e == OK ? some.len : 0;
     }
     int exit = e == OK ? CLI_OK : cli_fail_err(c, e, doing);
@@ -212,12 +237,17 @@ static int change(struct cli *c, struct acl_entries *acls, acl_sender *sender, c
 
 int acls_create(struct cli *c, struct acl_entries *acls)
 {
-    return change(c, acls, send_creations, "add ACLs");
+    return change(c, acls, send_creations, (struct uuid){0}, "add ACLs");
+}
+
+int acls_adopt(struct cli *c, struct acl_entries *acls, struct uuid origin)
+{
+    return change(c, acls, send_creations, origin, "make ACLs follow the source");
 }
 
 int acls_delete(struct cli *c, struct acl_entries *acls)
 {
-    return change(c, acls, send_deletions, "delete ACLs");
+    return change(c, acls, send_deletions, (struct uuid){0}, "delete ACLs");
 }
 
 /* ---- what an ACL applies to ---- */

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/uuid.h"
 #include "protocol/acl.h"
 #include "tools/cli/cli.h"
 
@@ -19,11 +20,16 @@ struct acl_entries {
 
 /* Connects, and reads all ACLs in the order of acls_sort(). */
 int acls_load(struct cli *c, struct acl_entries *out);
+/* The same, but a cluster without an authorizer is no error: out->at is then NULL. */
+int acls_load_if_enabled(struct cli *c, struct acl_entries *out);
+bool acls_contain(const struct acl_entries *sorted, const struct acl_entry *acl);
 /* Sorts by principal, resource, host, permission and operation, and removes duplicates. */
 void acls_sort(struct acl_entries *acls);
-/* These two functions remove the ACLs that failed from `acls`. They return CLI_OK if none failed. */
+/* These functions remove the ACLs that failed from `acls`. They return CLI_OK if none failed. */
 int acls_create(struct cli *c, struct acl_entries *acls);
 int acls_delete(struct cli *c, struct acl_entries *acls);
+/* Marks existing ACLs as copies from another cluster (protocol/acl_origin.h). An older broker leaves them as they are. */
+int acls_adopt(struct cli *c, struct acl_entries *acls, struct uuid origin);
 
 /* Whether the ACL applies to every resource that matches the type, name and pattern of `resource`. */
 bool acl_covers_resource(const struct acl_entry *acl, const struct acl_entry *resource);

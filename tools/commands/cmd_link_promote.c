@@ -13,6 +13,8 @@ enum {
     QUIET_MS_MAX = 60 * 60 * 1000,
     STALE_MS = 5000, /* how long a broker may still report the state from before the request */
     FAILOVER_WAIT_MS = 30000,
+    CONTACT_WAIT_MS = 6000, /* a link notices only in its next round that its source is back */
+    CONTACT_POLL_MS = 250,
 };
 
 struct cutover {
@@ -245,6 +247,35 @@ static int request_and_wait(struct cli *c, const struct alter_mirrors_request *r
     return printed != CLI_OK ? printed : waited != CLI_OK ? waited : requested;
 }
 
+/* A promotion without a source would complete whenever the source returns, and leave both clusters writable. */
+static int check_source(struct cli *c)
+{
+    struct describe_links_response_link link;
+
+    for (int64_t left_ms = c->embedding == NULL ? CONTACT_WAIT_MS : 0;;
+         left_ms -= CONTACT_POLL_MS) {
+        const int exit = link_describe(c, c->arena, c->arguments[0], &link);
+
+        if (exit != CLI_OK || !(bytes_equal(link.state, BYTES("unreachable")) ||
+                                (left_ms > 0 && bytes_equal(link.state, BYTES("unknown"))))) {
+            return exit;
+        }
+        if (left_ms <= 0 || !client_wait(c->client, CONTACT_POLL_MS)) {
+            break;
+        }
+    }
+    const struct bytes earlier = link_promotion_note(c->arena, &link);
+
+    if (earlier.at != NULL) {
+        (void)cli_fail(c, CLI_OK, "warning: %.*s", BYTES_ARG(earlier));
+    }
+    return cli_fail(c, CLI_REFUSED,
+                    "a promotion needs the source, which is unreachable: %.*s\n  if it is lost, "
+                    "fail over with 'weir link failover %.*s'%s",
+                    BYTES_ARG(cli_plain(c->arena, link.message)), BYTES_ARG(link.name),
+                    c->embedding == NULL ? "; to promote whenever it returns, add --force" : "");
+}
+
 int command_link_promote(struct cli *c)
 {
     struct alter_mirrors_request rq = link_mirrors_request(c, "promote");
@@ -265,6 +296,9 @@ int command_link_promote(struct cli *c)
     }
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit == CLI_OK ? try_promotion(c) : exit;
+    }
+    if (!cli_has(c, CLI_OPT_FORCE) && (exit = check_source(c)) != CLI_OK) {
+        return exit;
     }
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());

@@ -2,24 +2,30 @@
  *
  * It runs against the old cluster, as `create` runs against the cluster that receives the copy.
  *
- * FLOW     plan -> confirm -> create the link, paused -> make the topics read-only -> save the extra records of those that stopped ->
- *          resume the link -> delete those topics, which the link then copies again
- * FAILURE  It keeps no state: every run plans from what both clusters report. A topic is deleted only while it is read-only, by its
- *          id, and after its file is durable.
+ * FLOW     plan -> confirm -> update ACLs and quotas -> create the link, paused -> make the topics read-only -> for each that stopped:
+ *          save its extra records, move its groups back, truncate it -> resume the link
+ * LEVEL 4  Such a cluster can neither truncate nor keep older records. The topic is deleted instead, and the link copies it again.
+ * FAILURE  It keeps no state: every run plans from what both clusters report. Records are removed only while their topic is read-only,
+ *          by its id, and after their file is durable.
  */
 #include "tools/cli/cli_internal.h"
 
 #include "schema/delete_topics.h"
+#include "tools/admin/sqs_queue.h"
 #include "tools/links/extra_records.h"
 #include "tools/links/link_options.h"
 #include "tools/links/link_wait.h"
+#include "tools/links/reversal_groups.h"
+#include "tools/links/reversal_rights.h"
 #include "tools/links/stray_topics.h"
+
+#define SNS_TOPIC_PREFIX BYTES("sns.")
 
 enum { TOPIC_BYTES_MAX = 256 << 20, WAIT_MS = 60000 };
 
 enum action {
     CONTINUE,   /* the old topic ends where the copying did */
-    COPY_AGAIN, /* it has more, so it is saved and deleted */
+    COPY_AGAIN, /* it has other records, which are saved and removed */
     COPY,       /* the old cluster no longer has it */
     DONE,       /* it is a mirror of the new topic already */
     CONFLICT,   /* the old cluster has another topic of this name */
@@ -30,6 +36,10 @@ struct reversed_topic {
     const struct describe_links_response_mirror *mirror; /* on the new cluster */
     enum action action;
     bool is_longer; /* a partition ends after the copy did */
+    struct int64_array kept_ends;
+    int64_t kept_offsets;
+    int64_t stopped_ms;     /* of the state in which it was saved */
+    struct bytes also_lost; /* besides the saved records; may be empty */
     int64_t extra[EXTRA_KINDS];
     struct bytes files[EXTRA_KINDS];
 };
@@ -43,6 +53,9 @@ struct reversal {
     struct describe_links_response_link reverse; /* on the old one; its name is null at first */
     struct reversed_topic *topics;               /* parallel to forward.mirrors */
     struct stray_topics strays;
+    struct reversal_rights rights;
+    bool can_truncate, has_groups;
+    struct group_view old_groups, new_groups;
     struct arena scratch; /* for one topic */
 };
 
@@ -86,7 +99,7 @@ static int check_forward(struct reversal *r)
 static int find_reverse(struct reversal *r)
 {
     struct describe_links_response rs;
-    enum err e = link_query(r->old, r->old->arena, r->forward.name, false, &rs);
+    enum err e = link_query(r->old, r->old->arena, r->forward.name, true, &rs);
 
     if (e != OK) {
         return cli_fail_err(r->old, e, "cannot describe the link");
@@ -137,6 +150,9 @@ static int load_links(struct reversal *r)
         return cli_fail(r->old, exit,
                         "--source must name the cluster that took over, and -b the old cluster");
     }
+    if (link_can_truncate(r->old, &r->can_truncate) != OK) {
+        return cli_fail(r->old, CLI_NO_SERVER, "cannot read the feature level: %s", err_reason());
+    }
     exit = link_cluster_id(r->new, &r->new_id);
     exit = exit == CLI_OK ? check_forward(r) : exit;
     return exit == CLI_OK ? find_reverse(r) : exit;
@@ -144,15 +160,92 @@ static int load_links(struct reversal *r)
 
 /* ---- the plan ---- */
 
-static enum err load_topic(struct reversal *r, const struct reversed_topic *t,
-                           struct extra_records *x)
+static bool has_stopped_for_records(const struct describe_links_response_mirror *m)
 {
+    return m != NULL && link_mirror_is(m, "stopped") &&
+           (bytes_equal(m->stop_reason, BYTES("extra-records")) ||
+            bytes_equal(m->stop_reason, BYTES("diverged")));
+}
+
+/* ERR_NOT_FOUND: the old cluster lacks the topic. */
+static enum err load_topic(struct reversal *r, const struct reversed_topic *t,
+                           struct reversal_plan *x)
+{
+    const struct describe_links_response_mirror *own =
+        link_find_mirror(&r->reverse, t->mirror->name);
+
     arena_reset(&r->scratch);
-    x->mirror = t->mirror;
+    *x = (struct reversal_plan){.mirror = t->mirror,
+                                .stopped = has_stopped_for_records(own) ? own : NULL,
+                                .can_truncate = r->can_truncate};
     if (topic_side_load(r->new, &r->scratch, t->mirror->name, &x->new) != OK) {
         return ERR_CLOSED;
     }
     return topic_side_load(r->old, &r->scratch, t->mirror->name, &x->old);
+}
+
+static enum err compare_topic(struct reversal *r, struct reversed_topic *t, struct reversal_plan *x)
+{
+    TRY(reversal_plan_make(x, &r->scratch));
+    t->kept_offsets = x->kept_offsets;
+    t->kept_ends =
+        int64_array_new(r->old->arena, r->can_truncate ? x->old.topic.partitions.len : 0);
+    for (int32_t i = 0; i < t->kept_ends.len; i++) {
+        t->kept_ends.at[i] = x->partitions[i].kept_end;
+    }
+    return OK;
+}
+
+static int load_groups(struct reversal *r)
+{
+    int exit = r->has_groups ? CLI_OK : reversal_groups_load(r->old, &r->old_groups);
+
+    if (exit == CLI_OK && !r->has_groups && !r->can_truncate) {
+        exit = reversal_groups_load(r->new, &r->new_groups);
+    }
+    r->has_groups = exit == CLI_OK;
+    return exit;
+}
+
+/* Sets t->also_lost for a cluster that cannot truncate. */
+static enum err find_losses(struct reversal *r, struct reversed_topic *t,
+                            const struct reversal_plan *x)
+{
+    struct arena *arena = r->old->arena;
+    const struct metadata_response_topic *old = &x->old.topic, *new = &x->new.topic;
+    struct bytes list =
+        x->shorter_setting.at == NULL
+            ? BYTES("")
+            : arena_format(arena, ", records that the new cluster's %.*s does not keep",
+                           BYTES_ARG(x->shorter_setting));
+    struct describe_sqs_queue_response queue;
+
+    if (t->action == COPY_AGAIN) {
+        if (load_groups(r) != CLI_OK ||
+            sqs_queue_of_group(
+                r->old, arena_format(arena, SQS_QUEUE_GROUP_PREFIX "%.*s", BYTES_ARG(old->name)),
+                &queue) != CLI_OK) {
+            return fail(ERR_CLOSED, "it is unknown what a deletion of the topic would remove");
+        }
+        const struct bytes groups = reversal_groups_only_old(x, &r->old_groups, &r->new_groups);
+        const int32_t chosen = r->options.link.replication_factor > 0
+                                   ? r->options.link.replication_factor
+                                   : r->reverse.replication_factor;
+        const bool loses_replicas =
+            old->partitions.len > 0 && new->partitions.len > 0 &&
+            old->partitions.at[0].replica_nodes.len >
+                (chosen > 0 ? chosen : new->partitions.at[0].replica_nodes.len);
+
+        list = arena_format(
+            arena, "%.*s%.*s%.*s%s%s%s%s", BYTES_ARG(list), BYTES_ARG(x->local_settings),
+            BYTES_ARG(groups), loses_replicas ? ", some of its replicas" : "",
+            old->partitions.len > new->partitions.len ? ", some of its partitions" : "",
+            queue.name.len > 0 ? ", its SQS queue" : "",
+            bytes_starts_with(old->name, SNS_TOPIC_PREFIX) ? ", its SNS topic and subscriptions"
+                                                           : "");
+    }
+    t->also_lost = bytes_slice(list, strlen(", "), SIZE_MAX);
+    return arena->exhausted ? fail(ERR_NOMEM, "out of memory") : OK;
 }
 
 static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
@@ -161,8 +254,10 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
         link_find_mirror(&r->reverse, t->mirror->name);
     const bool is_pair = own != NULL && uuid_equal(own->source_topic_id, t->mirror->topic_id);
     const bool is_original = own == NULL || uuid_equal(own->topic_id, t->mirror->source_topic_id);
-    struct extra_records x;
-    bool can_continue;
+    /* A mirror that is being truncated has a message. */
+    const bool is_unchecked =
+        own != NULL && link_mirror_is(own, "reversing") && own->message.len == 0;
+    struct reversal_plan x;
 
     if (is_pair && link_mirror_has_ended(own) &&
         (!is_original || own->state_ms > t->mirror->state_ms)) {
@@ -170,7 +265,7 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
         return fail(ERR_USAGE, "this cluster took over last, so swap -b and --source");
     }
     if (is_pair && !link_mirror_has_ended(own) &&
-        (!is_original || !(link_mirror_is(own, "stopped") || link_mirror_is(own, "reversing")))) {
+        (!is_original || !(has_stopped_for_records(own) || is_unchecked))) {
         t->action = DONE;
         return OK;
     }
@@ -181,14 +276,20 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
         return OK;
     }
     TRY(e);
-    TRY(extra_records_can_continue(&x, &can_continue));
+    TRY(compare_topic(r, t, &x));
     for (int32_t i = 0; i < MIN(x.old.topic.partitions.len, t->mirror->partitions.len); i++) {
         t->is_longer |=
             x.old.ends[i].offset > MAX(t->mirror->partitions.at[i].copy_end_offset, (int64_t)0);
     }
-    t->action =
-        can_continue && !(is_pair && link_mirror_is(own, "stopped")) ? CONTINUE : COPY_AGAIN;
-    return t->action == CONTINUE ? OK : extra_records_count(&x, t->extra);
+    t->action = x.can_continue ? CONTINUE : COPY_AGAIN;
+    if (x.has_gap) {
+        (void)cli_fail(r->old, CLI_OK,
+                       "warning: %.*s will have a gap, because the new cluster has deleted some of "
+                       "its own records",
+                       BYTES_ARG(t->mirror->name));
+    }
+    TRY(r->can_truncate ? OK : find_losses(r, t, &x));
+    return extra_records_count(&x, t->extra);
 }
 
 static int plan(struct reversal *r)
@@ -211,16 +312,19 @@ static int plan(struct reversal *r)
                             BYTES_ARG(t->mirror->name), err_reason());
         }
     }
-    return CLI_OK;
+    /* Once the link copies in the new direction, what only this cluster has is its own. */
+    return r->reverse.name.at == NULL || r->reverse.ended
+               ? reversal_rights_plan(r->old, r->new, &r->forward, &r->options.link, &r->rights)
+               : CLI_OK;
 }
 
 static int64_t extra_total(const struct reversed_topic *t)
 {
-    return t->extra[EXTRA_COMMITTED] + t->extra[EXTRA_UNFINISHED];
+    return t->extra[EXTRA_COMMITTED] + t->extra[EXTRA_UNFINISHED] + t->extra[EXTRA_OLDER];
 }
 
 /* Returns false for a conflict. */
-static bool add_row(struct cli *c, struct cli_table *table, struct bytes name,
+static bool add_row(const struct reversal *r, struct cli_table *table, struct bytes name,
                     const struct reversed_topic *t)
 {
     static const char *const actions[] = {"continue", "copy-again", "copy",
@@ -232,8 +336,15 @@ static bool add_row(struct cli *c, struct cli_table *table, struct bytes name,
     link_cell_number(table, is_counted ? t->extra[EXTRA_COMMITTED] : -1);
     link_cell_number(table, is_counted ? t->extra[EXTRA_UNFINISHED] : -1);
     link_cell_text(table, t->files[EXTRA_COMMITTED]);
+    link_cell_number(table, is_counted ? t->extra[EXTRA_OLDER] : -1);
+    link_cell_number(table,
+                     t->action == CONTINUE || t->action == COPY_AGAIN ? t->kept_offsets : -1);
+    link_cell_text(table, t->action != COPY_AGAIN ? BYTES("")
+                          : r->can_truncate       ? BYTES("truncate")
+                                                  : BYTES("delete"));
+    link_cell_text(table, t->also_lost);
     if (t->action == CONFLICT) {
-        (void)cli_fail(c, CLI_OK,
+        (void)cli_fail(r->old, CLI_OK,
                        "%.*s is not the topic that was copied, so it is left as it is\n  save "
                        "and delete it, and the link copies the other cluster's topic",
                        BYTES_ARG(name));
@@ -247,18 +358,22 @@ static int print_topics(const struct reversal *r)
                                                 {"ACTION", "action", CLI_TEXT},
                                                 {"EXTRA-RECORDS", "extra_records", CLI_NUMBER},
                                                 {"UNFINISHED", "unfinished", CLI_NUMBER},
-                                                {"FILE", "file", CLI_TEXT}};
+                                                {"FILE", "file", CLI_TEXT},
+                                                {"OLDER", "older_records", CLI_NUMBER},
+                                                {"KEPT", "kept_offsets", CLI_NUMBER},
+                                                {"METHOD", "method", CLI_TEXT},
+                                                {"ALSO-LOST", "also_lost", CLI_TEXT}};
     struct cli_table *table = cli_table_begin(r->old, columns, COUNT_OF(columns));
     bool is_complete = true;
 
     for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
-        is_complete &= add_row(r->old, table, r->topics[i].mirror->name, &r->topics[i]);
+        is_complete &= add_row(r, table, r->topics[i].mirror->name, &r->topics[i]);
     }
     for (int32_t i = 0; i < r->strays.len; i++) {
         const struct stray_topic *stray = &r->strays.at[i];
 
         is_complete &=
-            add_row(r->old, table, stray->name,
+            add_row(r, table, stray->name,
                     &(struct reversed_topic){.action = stray->is_on_both ? CONFLICT : ONLY_HERE});
     }
     const int printed = cli_table_end(table);
@@ -270,25 +385,39 @@ static int confirm(const struct reversal *r)
     struct cli *c = r->old;
     int32_t deleted = 0;
     int64_t extra = 0;
+    bool loses_more = false;
 
     for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
         const struct reversed_topic *t = &r->topics[i];
 
         deleted += t->action == COPY_AGAIN;
         extra += extra_total(t);
-        if (t->action == COPY_AGAIN) {
+        loses_more |= t->also_lost.len > 0;
+        if (t->also_lost.len > 0) {
+            (void)cli_fail(c, CLI_OK, "%.*s loses %.*s", BYTES_ARG(t->mirror->name),
+                           BYTES_ARG(t->also_lost));
+        }
+        if (t->action == COPY_AGAIN || extra_total(t) > 0) {
             (void)cli_fail(c, CLI_OK, "%.*s: %" PRId64 " record%s only on %.*s",
                            BYTES_ARG(t->mirror->name), extra_total(t),
                            extra_total(t) == 1 ? " is" : "s are", BYTES_ARG(cli_bootstrap(c)));
         }
+    }
+    if (loses_more && !cli_has(c, CLI_OPT_FORCE)) {
+        return cli_fail(
+            c, CLI_REFUSED,
+            "nothing was changed, because this cluster is below feature level 5 and would lose "
+            "more than can be saved\n  upgrade it first, or accept the loss with --force");
     }
     if (extra > 0 && cli_value(c, CLI_OPT_SAVE_TO).len == 0) {
         return cli_fail(c, CLI_USAGE,
                         "name a directory for these records with --save-to DIRECTORY");
     }
     struct bytes more =
-        deleted == 0 ? BYTES("")
-                     : arena_format(c->arena, ", and delete and copy again %d of them", deleted);
+        deleted == 0
+            ? BYTES("")
+            : arena_format(c->arena, ", and %s %d of them",
+                           r->can_truncate ? "truncate" : "delete and copy again", deleted);
     return cli_confirm(
         c, cli_cstr(c->arena, arena_format(c->arena, "Make the topics on %.*s read-only%.*s",
                                            BYTES_ARG(cli_bootstrap(c)), BYTES_ARG(more))));
@@ -304,8 +433,9 @@ static int put_link(struct reversal *r)
     link->paused = 1;
     if (r->forward.registry_url.len > 0 && link->registry_url.len == 0 &&
         r->reverse.registry_url.len == 0) {
-        (void)cli_fail(r->old, CLI_OK,
-                       "warning: schemas are copied only with --source-registry URL");
+        (void)cli_fail(
+            r->old, CLI_OK,
+            "warning: schemas that no record uses are copied only with --source-registry URL");
     }
     return r->reverse.name.at != NULL ? link_alter(r->old, link)
                                       : link_options_create(r->old, &r->options, r->new_id);
@@ -330,6 +460,8 @@ static int make_read_only(struct reversal *r)
             .name = m->name,
             .topic_id = m->source_topic_id,
             .source_topic_id = m->topic_id,
+            .kept_ends = r->topics[i].kept_ends,
+            .ended_ms = m->state_ms,
             .end_offsets = int64_array_new(arena, m->partitions.len)};
         /* The broker compares only offsets. Zeros make it stop a topic whose records differ at equal offsets. */
         for (int32_t k = 0; k < topic->end_offsets.len; k++) {
@@ -359,7 +491,7 @@ static struct bytes pending_read_only(struct link_wait *w, struct arena *arena,
     return BYTES_NULL;
 }
 
-/* ---- saving and deleting ---- */
+/* ---- saving and removing ---- */
 
 /* A producer may have written to a topic since the plan was made. */
 static int check_plan(struct reversal *r)
@@ -379,25 +511,67 @@ static int check_plan(struct reversal *r)
     return CLI_OK;
 }
 
-static enum err save_topic(struct reversal *r, struct reversed_topic *t)
+static enum err save_topic(struct reversal *r, struct reversed_topic *t, struct reversal_plan *x)
 {
     const struct bytes directory = cli_value(r->old, CLI_OPT_SAVE_TO);
-    struct extra_records x;
 
-    TRY(load_topic(r, t, &x));
-    if (directory.len > 0) {
-        return extra_records_save(&x, directory, t->extra, t->files);
+    TRY(load_topic(r, t, x));
+    if (t->action == COPY_AGAIN ? x->stopped == NULL
+                                : !uuid_equal(x->old.topic.topic_id, t->mirror->source_topic_id)) {
+        return fail(ERR_USAGE, "the topic has changed");
     }
-    TRY(extra_records_count(&x, t->extra));
+    TRY(compare_topic(r, t, x));
+    if (t->action == CONTINUE && !x->can_continue) {
+        return fail(ERR_USAGE, "the topic has got more records");
+    }
+    if (directory.len > 0) {
+        return extra_records_save(x, directory, t->extra, t->files);
+    }
+    TRY(extra_records_count(x, t->extra));
     return extra_total(t) == 0 ? OK : fail(ERR_USAGE, "--save-to is missing");
 }
 
-static int save_topics(struct reversal *r)
+static int truncate_topic(struct reversal *r, struct reversed_topic *t,
+                          const struct reversal_plan *x)
 {
-    for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
-        struct reversed_topic *t = &r->topics[i];
+    struct alter_mirrors_request rq = link_mirrors_request(r->old, "truncate");
+    struct alter_mirrors_request_topic topic = {
+        .name = t->mirror->name,
+        .topic_id = t->mirror->source_topic_id,
+        .source_topic_id = t->mirror->topic_id,
+        .end_offsets = int64_array_new(r->old->arena, x->old.topic.partitions.len),
+        .kept_ends = t->kept_ends,
+        .stopped_ms = x->stopped->state_ms};
+    struct alter_mirrors_response_topics accepted;
+    int exit = load_groups(r);
 
-        if (t->action == COPY_AGAIN && save_topic(r, t) != OK) {
+    for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
+        ASSERT(t->extra[kind] == 0 || t->files[kind].len > 0);
+    }
+    for (int32_t i = 0; i < topic.end_offsets.len; i++) {
+        topic.end_offsets.at[i] = x->partitions[i].new_end;
+    }
+    t->stopped_ms = topic.stopped_ms;
+    rq.topics = (struct alter_mirrors_request_topics){&topic, 1};
+    rq.accept_loss = x->has_gap;
+    exit = exit == CLI_OK ? reversal_groups_rewind(x, &r->old_groups) : exit;
+    return exit == CLI_OK ? link_alter_mirrors(r->old, &rq, &accepted) : exit;
+}
+
+/* Saves the topics with this action, and truncates those that need it. A later run skips a topic that continues, so its older records
+ * are saved before it becomes a mirror. */
+static int save_topics(struct reversal *r, enum action action)
+{
+    int exit = CLI_OK;
+
+    for (int32_t i = 0; exit == CLI_OK && i < r->forward.mirrors.len; i++) {
+        struct reversed_topic *t = &r->topics[i];
+        struct reversal_plan x;
+
+        if (t->action != action || (action == CONTINUE && extra_total(t) == 0)) {
+            continue;
+        }
+        if (save_topic(r, t, &x) != OK) {
             return cli_fail(r->old, CLI_PARTLY, "cannot save the records of %.*s: %s",
                             BYTES_ARG(t->mirror->name), err_reason());
         }
@@ -406,8 +580,9 @@ static int save_topics(struct reversal *r)
                 (void)cli_fail(r->old, CLI_OK, "saved %.*s", BYTES_ARG(t->files[kind]));
             }
         }
+        exit = action == COPY_AGAIN && r->can_truncate ? truncate_topic(r, t, &x) : CLI_OK;
     }
-    return CLI_OK;
+    return exit;
 }
 
 static int delete_topics(const struct reversal *r)
@@ -456,13 +631,34 @@ static struct bytes pending_mirrors(struct link_wait *w, struct arena *arena,
         const struct reversed_topic *t = &r->topics[i];
         const struct describe_links_response_mirror *m = link_find_mirror(link, t->mirror->name);
 
-        if ((t->action == COPY || t->action == COPY_AGAIN) &&
+        if (m != NULL && r->can_truncate &&
+            (link_mirror_is(m, "reversing") ||
+             (t->action == COPY_AGAIN && m->state_ms <= t->stopped_ms &&
+              !link_mirror_is(m, "copying")))) {
+            return arena_format(arena, "%.*s is not truncated yet", BYTES_ARG(t->mirror->name));
+        }
+        if ((t->action == COPY || (t->action == COPY_AGAIN && !r->can_truncate)) &&
             (m == NULL || uuid_equal(m->topic_id, t->mirror->source_topic_id))) {
             return arena_format(arena, "the link has not created %.*s yet. %.*s",
                                 BYTES_ARG(t->mirror->name), BYTES_ARG(link->message));
         }
     }
     return BYTES_NULL;
+}
+
+static int check_truncated(const struct reversal *r)
+{
+    for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
+        const struct describe_links_response_mirror *m =
+            link_find_mirror(&r->reverse, r->topics[i].mirror->name);
+
+        if (has_stopped_for_records(m) &&
+            uuid_equal(m->topic_id, r->topics[i].mirror->source_topic_id)) {
+            return cli_fail(r->old, CLI_PARTLY, "%.*s has stopped. %.*s", BYTES_ARG(m->name),
+                            BYTES_ARG(m->message));
+        }
+    }
+    return CLI_OK;
 }
 
 /* The link is resumed before the deletion, so that it takes the names before a client can create the topics again. */
@@ -477,11 +673,12 @@ static int execute(struct reversal *r)
     r->wait = (struct link_wait){.pending = pending_read_only, .limit_ms = WAIT_MS};
     exit = exit == CLI_OK ? link_wait(r->old, &r->wait, &r->reverse) : exit;
     exit = exit == CLI_OK ? check_plan(r) : exit;
-    exit = exit == CLI_OK ? save_topics(r) : exit;
+    exit = exit == CLI_OK ? save_topics(r, COPY_AGAIN) : exit;
     exit = exit == CLI_OK ? link_alter(r->old, &resume) : exit;
-    exit = exit == CLI_OK ? delete_topics(r) : exit;
+    exit = exit == CLI_OK && !r->can_truncate ? delete_topics(r) : exit;
     r->wait.pending = pending_mirrors;
     exit = exit == CLI_OK ? link_wait(r->old, &r->wait, &r->reverse) : exit;
+    exit = exit == CLI_OK ? check_truncated(r) : exit;
     return exit == CLI_OK
                ? print_topics(r)
                : cli_fail(r->old, CLI_PARTLY,
@@ -503,6 +700,8 @@ static int reverse(struct reversal *r)
         return cli_fail(r->old, print_topics(r), "dry run: nothing was changed");
     }
     exit = exit == CLI_OK ? confirm(r) : exit;
+    exit = exit == CLI_OK ? save_topics(r, CONTINUE) : exit;
+    exit = exit == CLI_OK ? reversal_rights_apply(r->old, r->new_id, &r->rights) : exit;
     exit = exit == CLI_OK ? put_link(r) : exit;
     return exit == CLI_OK ? execute(r) : exit;
 }

@@ -11,9 +11,11 @@
 
 /* ---- list ---- */
 
-static void add_link_row(struct cli_table *t, const struct describe_links_response_link *link)
+static void add_link_row(struct cli *c, struct cli_table *t,
+                         const struct describe_links_response_link *link)
 {
     const struct link_lag lag = link_total_lag(link);
+    const struct bytes promotion = link_promotion_note(c->arena, link);
     int32_t stopped = 0, writable = 0;
 
     for (int32_t i = 0; i < link->mirrors.len; i++) {
@@ -28,7 +30,10 @@ static void add_link_row(struct cli_table *t, const struct describe_links_respon
     cli_cell_number(t, writable);
     link_cell_number(t, lag.records);
     link_cell_number(t, lag.ms);
-    link_cell_text(t, link->message);
+    link_cell_text(t, promotion.at == NULL
+                          ? link->message
+                          : bytes_trim(arena_format(c->arena, "%.*s %.*s", BYTES_ARG(promotion),
+                                                    BYTES_ARG(link->message))));
 }
 
 int command_link_list(struct cli *c)
@@ -54,7 +59,7 @@ int command_link_list(struct cli *c)
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.links.len; i++) {
-        add_link_row(t, &rs.links.at[i]);
+        add_link_row(c, t, &rs.links.at[i]);
     }
     return cli_table_end(t);
 }

@@ -1,19 +1,17 @@
-/* tools/links/extra_records.c: compares the end of each partition on both clusters, and writes the difference to a file.
+/* tools/links/extra_records.c: compares the offsets that a reversal removes on both clusters, and writes the difference to files.
  *
- * Usually the logs are equal up to the offset at which copying ended. If the last copied record differs, or the mirror had stopped
- * before, nothing is assumed, and the whole partition is compared.
+ * Each file takes one more pass over the records, so memory does not grow with their number.
  */
 #include "tools/links/extra_records.h"
 
 #include "base/durable_file.h"
 #include "protocol/record_batch.h"
-#include "schema/fetch.h"
 #include "tools/cli/data_folder.h"
 #include "tools/records/record_json.h"
 
 #include <stdlib.h>
 
-enum { SCRATCH_BYTES_MAX = 1 << 30, FETCH_VERSION_WITH_NAMES = 12 };
+enum { SCRATCH_BYTES_MAX = 1 << 30 };
 
 /* The key of a transaction marker is a version and a type, each of 16 bits. */
 #define ABORT_KEY  BYTES("\0\0\0\0")
@@ -25,7 +23,7 @@ struct marker {
 };
 
 struct search {
-    const struct extra_records *x;
+    const struct reversal_plan *x;
     struct arena scratch;
     int64_t stable;     /* the last stable offset of the old cluster's current partition */
     struct buf markers; /* those after it, by producer and offset */
@@ -36,91 +34,6 @@ struct search {
     uint64_t position;
     enum err write_error;
 };
-
-/* ---- where the logs part ---- */
-
-static int64_t copy_end(const struct extra_records *x, int32_t partition)
-{
-    const struct describe_links_response_partitions *copied = &x->mirror->partitions;
-
-    return partition < copied->len && partition < x->new.topic.partitions.len
-               ? MAX(copied->at[partition].copy_end_offset, (int64_t)0)
-               : 0;
-}
-
-static enum err note_difference(void *differs, const struct consumed *old,
-                                const struct consumed *new)
-{
-    *(bool *)differs |= old != NULL && new != NULL &&records_difference(old, new) != NULL;
-    return OK;
-}
-
-static enum err has_diverged(const struct extra_records *x, int32_t partition, bool *out)
-{
-    const int64_t end = copy_end(x, partition);
-
-    *out = bytes_equal(x->mirror->stop_reason, BYTES("diverged")) ||
-           bytes_equal(x->mirror->stop_reason, BYTES("extra-records")) ||
-           x->old.ends[partition].offset < end;
-    if (*out || end <= x->old.starts[partition].offset || end <= x->new.starts[partition].offset) {
-        return OK;
-    }
-    return partition_pair_walk(
-        partition, (struct partition_cursor){.side = &x->old, .from = end - 1, .to = end},
-        (struct partition_cursor){.side = &x->new, .from = end - 1, .to = end}, note_difference,
-        out);
-}
-
-enum err extra_records_can_continue(const struct extra_records *x, bool *out)
-{
-    *out = x->old.topic.partitions.len <= x->new.topic.partitions.len;
-    for (int32_t i = 0; *out && i < x->old.topic.partitions.len; i++) {
-        bool differs = x->old.ends[i].offset != copy_end(x, i);
-
-        TRY(differs ? OK : has_diverged(x, i, &differs));
-        *out = !differs;
-    }
-    return OK;
-}
-
-/* Lowers *from to the first offset of the transactions that the failover aborted. Their markers follow the copied records, so a
- * read_committed fetch at that offset lists them. */
-static enum err include_aborted(struct search *s, int32_t partition, int64_t *from)
-{
-    const struct topic_side *new = &s->x->new;
-    struct fetch_request rq;
-    struct fetch_response rs;
-    struct client_call call = {.broker = new->ends[partition].leader,
-                               .api = API_FETCH,
-                               .version_max = FETCH_VERSION_WITH_NAMES,
-                               .request = &rq,
-                               .response = &rs};
-
-    arena_reset(&s->scratch);
-    fetch_request_init(&rq);
-    rq.isolation_level = CLUSTER_READ_COMMITTED;
-    rq.topics = fetch_request_topics_new(&s->scratch, 1);
-    struct fetch_request_partitions partitions = fetch_request_partitions_new(&s->scratch, 1);
-    if (s->scratch.exhausted) {
-        return fail(ERR_NOMEM, "out of memory");
-    }
-    partitions.at[0].partition = partition;
-    partitions.at[0].fetch_offset = *from;
-    partitions.at[0].partition_max_bytes = 1 << 20;
-    rq.topics.at[0].topic = new->topic.name;
-    rq.topics.at[0].partitions = partitions;
-    TRY(client_do(new->cli->client, &call, &s->scratch));
-    if (rs.responses.len != 1 || rs.responses.at[0].partitions.len != 1 ||
-        rs.responses.at[0].partitions.at[0].error_code != KAFKA_NONE) {
-        return fail(ERR_CLOSED, "%.*s refused a fetch of partition %d",
-                    BYTES_ARG(cli_bootstrap(new->cli)), partition);
-    }
-    const struct fetch_response_partition *fetched = &rs.responses.at[0].partitions.at[0];
-    for (int32_t i = 0; i < fetched->aborted_transactions.len; i++) {
-        *from = MIN(*from, fetched->aborted_transactions.at[i].first_offset);
-    }
-    return OK;
-}
 
 static enum err stable_offset(struct search *s, const struct topic_side *side, int32_t partition,
                               int64_t *out)
@@ -198,10 +111,12 @@ static enum err take_record(void *context, const struct consumed *old, const str
 {
     struct search *s = context;
 
-    if (old == NULL || (new != NULL &&records_difference(old, new) == NULL)) {
+    if (old == NULL || reversal_was_copied(&s->x->partitions[old->partition], old) ||
+        (new != NULL &&records_difference(old, new) == NULL)) {
         return OK;
     }
-    enum extra_kind kind = EXTRA_COMMITTED;
+    enum extra_kind kind =
+        old->offset < s->x->partitions[old->partition].older_end ? EXTRA_OLDER : EXTRA_COMMITTED;
 
     if (old->offset >= s->stable && (old->batch->attributes & BATCH_TRANSACTIONAL) != 0) {
         const struct marker *marker = marker_of(s, old);
@@ -209,7 +124,7 @@ static enum err take_record(void *context, const struct consumed *old, const str
         if (marker != NULL && !marker->commits) {
             return OK;
         }
-        kind = marker == NULL ? EXTRA_UNFINISHED : EXTRA_COMMITTED;
+        kind = marker == NULL ? EXTRA_UNFINISHED : kind;
     }
     s->counts[kind]++;
     if (s->to == NULL || kind != s->written) {
@@ -230,44 +145,53 @@ static enum err take_record(void *context, const struct consumed *old, const str
     return s->write_error;
 }
 
-/* Takes the old cluster's records in the range, except those that the new cluster has copied and shows. */
+/* Takes the old cluster's records in the range, except those that the new cluster shows too. */
 static enum err search_range(struct search *s, int32_t partition, struct partition_cursor old)
 {
     struct partition_cursor new = {.side = &s->x->new, .reading = READ_COMMITTED};
 
-    if (old.from < copy_end(s->x, partition)) {
+    if (old.from < old.to && partition < new.side->topic.partitions.len) {
         TRY(stable_offset(s, new.side, partition, &new.to));
         new.from = MAX(old.from, new.side->starts[partition].offset);
-        new.to = MIN(new.to, MIN(old.to, copy_end(s->x, partition)));
+        new.to = MIN(new.to, old.to);
     }
     return partition_pair_walk(partition, old, new, take_record, s);
 }
 
-static enum err search_partition(struct search *s, int32_t partition)
+static enum err search_offsets(struct search *s, int32_t partition, int64_t from, int64_t to)
 {
-    const struct extra_records *x = s->x;
-    int64_t from = copy_end(x, partition);
-    bool is_diverged;
+    const struct topic_side *old = &s->x->old;
 
-    TRY(has_diverged(x, partition, &is_diverged));
-    if (is_diverged || (from > 0 && from < x->new.starts[partition].offset)) {
-        from = 0;
-    } else if (from > 0 && from < x->new.ends[partition].offset) {
-        TRY(include_aborted(s, partition, &from));
+    if (from >= to) {
+        return OK;
     }
-    from = MAX(from, x->old.starts[partition].offset);
-    TRY(stable_offset(s, &x->old, partition, &s->stable));
+    TRY(stable_offset(s, old, partition, &s->stable));
 
     const struct partition_cursor stable = {
-        .side = &x->old, .from = from, .to = s->stable, .reading = READ_COMMITTED};
-    const struct partition_cursor rest = {.side = &x->old,
-                                          .from = MAX(from, s->stable),
-                                          .to = x->old.ends[partition].offset,
-                                          .reading = READ_RECORDS};
+        .side = old, .from = from, .to = MIN(to, s->stable), .reading = READ_COMMITTED};
+    struct partition_cursor rest = {.side = old,
+                                    .from = MAX(from, s->stable),
+                                    .to = old->ends[partition].offset,
+                                    .reading = READ_RECORDS};
 
     TRY(search_range(s, partition, stable));
     TRY(read_markers(s, partition, rest));
+    rest.to = to;
     return search_range(s, partition, rest);
+}
+
+static enum err search_partition(struct search *s, int32_t partition)
+{
+    const struct partition_reversal *p = &s->x->partitions[partition];
+    const int64_t end = s->x->old.ends[partition].offset;
+
+    if (s->to == NULL || s->written != EXTRA_COMMITTED) {
+        TRY(search_offsets(s, partition, p->removed_from, MIN(p->older_end, end)));
+    }
+    return p->new_end == end
+               ? OK
+               : search_offsets(s, partition,
+                                MAX(MAX(p->removed_from, p->older_end), p->differs_from), end);
 }
 
 static enum err search_topic(struct search *s)
@@ -284,7 +208,7 @@ static enum err search_topic(struct search *s)
     return e;
 }
 
-enum err extra_records_count(const struct extra_records *x, int64_t counts[EXTRA_KINDS])
+enum err extra_records_count(const struct reversal_plan *x, int64_t counts[EXTRA_KINDS])
 {
     struct search s = {.x = x};
 
@@ -336,28 +260,34 @@ static enum err create_durable_folder(struct cli *c, struct bytes folder)
                         cli_cstr(c->arena, arena_format(c->arena, "%.*s/..", BYTES_ARG(folder))));
 }
 
-/* The name identifies the content: the topic's id, and the sum of its end offsets. */
-static struct bytes file_name(const struct topic_side *old, struct bytes folder,
+/* The name identifies the content: the topic's id, the time of the failover, and a sum of the offsets that bound the records. */
+static struct bytes file_name(const struct reversal_plan *x, struct bytes folder,
                               enum extra_kind kind)
 {
+    static const char *const suffixes[EXTRA_KINDS] = {"jsonl", "unfinished", "older"};
     char id[UUID_TEXT_BYTES + 1];
-    uint64_t ends = 0;
+    uint64_t sum = 0;
 
-    uuid_text(old->topic.topic_id, id);
-    for (int32_t i = 0; i < old->topic.partitions.len; i++) {
-        ends += (uint64_t)old->ends[i].offset;
+    uuid_text(x->old.topic.topic_id, id);
+    for (int32_t i = 0; i < x->old.topic.partitions.len; i++) {
+        const struct partition_reversal *p = &x->partitions[i];
+
+        sum += (uint64_t)x->old.ends[i].offset;
+        sum += kind == EXTRA_OLDER && p->removed_from < p->older_end
+                   ? (uint64_t)p->older_end + (p->new_end == 0)
+                   : 0;
     }
-    return arena_format(old->cli->arena, "%.*s/%s-%" PRIu64 ".%s", BYTES_ARG(folder), id, ends,
-                        kind == EXTRA_COMMITTED ? "jsonl" : "unfinished");
+    return arena_format(x->old.cli->arena, "%.*s/%s-%" PRId64 "-%" PRIu64 ".%s", BYTES_ARG(folder),
+                        id, x->mirror->state_ms, sum, suffixes[kind]);
 }
 
-static enum err save_file(const struct extra_records *x, struct bytes directory,
+static enum err save_file(const struct reversal_plan *x, struct bytes directory,
                           enum extra_kind kind, struct bytes *path)
 {
     struct cli *c = x->old.cli;
     const struct bytes folder =
         arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(x->old.topic.name));
-    const struct bytes name = file_name(&x->old, folder, kind);
+    const struct bytes name = file_name(x, folder, kind);
     const char *final = cli_cstr(c->arena, name), *parent = cli_cstr(c->arena, folder);
     const char *temporary = cli_cstr(c->arena, arena_format(c->arena, "%s.tmp", final));
     struct search s = {.x = x, .written = kind};
@@ -375,7 +305,7 @@ static enum err save_file(const struct extra_records *x, struct bytes directory,
     return OK;
 }
 
-enum err extra_records_save(const struct extra_records *x, struct bytes directory,
+enum err extra_records_save(const struct reversal_plan *x, struct bytes directory,
                             int64_t counts[EXTRA_KINDS], struct bytes paths[EXTRA_KINDS])
 {
     TRY(extra_records_count(x, counts));

@@ -46,7 +46,9 @@ static void check_mirrors(struct findings *f, const struct describe_links_respon
         const bool is_stopped = link_mirror_is(m, "stopped");
         const struct bytes message = link_mirror_message(arena, m);
 
-        if ((is_stopped || (is_active && link_mirror_is(m, "copying") && message.len > 0)) &&
+        if ((is_stopped ||
+             (is_active && (link_mirror_is(m, "copying") || link_mirror_is(m, "reversing")) &&
+              message.len > 0)) &&
             ++count <= STOPPED_SHOWN_MAX) {
             add_problem(f, link,
                         arena_format(arena, "topic %.*s %s. %.*s", BYTES_ARG(m->name),
@@ -84,6 +86,11 @@ static void check_link(struct findings *f, const struct describe_links_response_
                                      BYTES_ARG(step->failure)),
                         step->succeeded_ms);
         }
+    }
+    const struct bytes promotion = link_promotion_note(arena, link);
+
+    if (promotion.at != NULL) {
+        add_problem(f, link, promotion, 0);
     }
     check_mirrors(f, link, is_active);
 }

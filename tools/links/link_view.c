@@ -10,12 +10,12 @@
 
 /* As ApiVersions reports them. */
 #define LEVEL_FEATURE BYTES("weir.feature.level")
-enum { LEVEL_WITH_LINKS = 3 };
+enum { LEVEL_WITH_LINKS = 3, LEVEL_WITH_TRUNCATION = 5 };
 
 /* ---- requests ---- */
 
 /* *may_follow: the node has not joined its cluster yet, or the cluster may be about to raise its level. */
-static enum err query_level(struct cli *c, bool *is_supported, bool *may_follow)
+static enum err query_level(struct cli *c, int level, bool *is_supported, bool *may_follow)
 {
     struct api_versions_request rq;
     struct api_versions_response rs;
@@ -34,11 +34,11 @@ static enum err query_level(struct cli *c, bool *is_supported, bool *may_follow)
     *may_follow = rs.supported_features.len <= 0;
     for (int32_t i = 0; i < rs.supported_features.len; i++) {
         *may_follow |= bytes_equal(rs.supported_features.at[i].name, LEVEL_FEATURE) &&
-                       rs.supported_features.at[i].max_version >= LEVEL_WITH_LINKS;
+                       rs.supported_features.at[i].max_version >= level;
     }
     for (int32_t i = 0; i < rs.finalized_features.len; i++) {
         *is_supported |= bytes_equal(rs.finalized_features.at[i].name, LEVEL_FEATURE) &&
-                         rs.finalized_features.at[i].max_version_level >= LEVEL_WITH_LINKS;
+                         rs.finalized_features.at[i].max_version_level >= level;
     }
     return OK;
 }
@@ -47,7 +47,14 @@ enum err link_is_supported(struct cli *c, bool *out)
 {
     bool may_follow;
 
-    return query_level(c, out, &may_follow);
+    return query_level(c, LEVEL_WITH_LINKS, out, &may_follow);
+}
+
+enum err link_can_truncate(struct cli *c, bool *out)
+{
+    bool may_follow;
+
+    return query_level(c, LEVEL_WITH_TRUNCATION, out, &may_follow);
 }
 
 int link_connect(struct cli *c)
@@ -61,7 +68,7 @@ int link_connect(struct cli *c)
         return exit;
     }
     do {
-        e = query_level(c, &is_supported, &may_follow);
+        e = query_level(c, LEVEL_WITH_LINKS, &is_supported, &may_follow);
     } while ((e == ERR_CLOSED || (e == OK && !is_supported && may_follow)) &&
              client_retry(c->client, &retry));
     if (e == OK && !is_supported && may_follow) {
@@ -345,4 +352,21 @@ void link_cell_number(struct cli_table *t, int64_t number)
 void link_cell_text(struct cli_table *t, struct bytes text)
 {
     cli_cell(t, text.len == 0 ? BYTES_NULL : text);
+}
+
+struct bytes link_promotion_note(struct arena *arena,
+                                 const struct describe_links_response_link *link)
+{
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < link->mirrors.len; i++) {
+        count += link_mirror_is(&link->mirrors.at[i], "promoting");
+    }
+    return count == 0
+               ? BYTES_NULL
+               : arena_format(
+                     arena,
+                     "A promotion is waiting: %d topic%s writable when the source is reachable, "
+                     "quiet and copied. To cancel it, run 'weir link resume %.*s'.",
+                     count, count == 1 ? " becomes" : "s become", BYTES_ARG(link->name));
 }

@@ -11,6 +11,8 @@
 
 /* Does the connected cluster have the feature level for links? Kafka and older versions of Weir would close the connection. */
 enum err link_is_supported(struct cli *c, bool *out);
+/* Does it have the level for truncating a mirror? */
+enum err link_can_truncate(struct cli *c, bool *out);
 /* Connects, and fails unless the cluster supports links. It waits for a cluster that has just started. */
 int link_connect(struct cli *c);
 
@@ -57,6 +59,10 @@ struct link_lag link_total_lag(const struct describe_links_response_link *link);
 /* The mirror's message, or else that of the first partition that has one. May be empty. */
 struct bytes link_mirror_message(struct arena *arena,
                                  const struct describe_links_response_mirror *m);
+
+/* Says that topics are being promoted, and how to cancel that. Null if none is. */
+struct bytes link_promotion_note(struct arena *arena,
+                                 const struct describe_links_response_link *link);
 
 /* Table cells that are empty for a negative number or an empty text. */
 void link_cell_number(struct cli_table *t, int64_t number);

@@ -17,6 +17,7 @@ const TONES = { active: "good", copying: "good", promoting: "info", reversing: "
 
 const stateBadge = (state) => badge(TONES[state] ?? "quiet", sentence(state.replace("-", " ")));
 const isWritable = (topic) => topic.state === "promoted" || topic.state === "failed-over";
+const isPromoting = (status) => status.state === "promoting" || status.topics.some((topic) => topic.state === "promoting");
 const LAG_COLUMNS = [
   { title: "Lag", sort: "lag", number: true, cell: (row) => count(row.lag) },
   { title: "Lag time", sort: "lag_ms", number: true, minor: true, cell: (row) => duration(row.lag_ms) },
@@ -29,6 +30,7 @@ export function linksScreen() {
     { title: "State", sort: "state", cell: (row) => [stateBadge(row.state), row.stopped > 0 && [" ", badge("bad", `${count(row.stopped)} stopped`)]] },
     { title: "Topics", sort: "topics", number: true, minor: true, cell: (row) => count(row.topics) },
     ...LAG_COLUMNS,
+    { title: "Message", class: "wrap", minor: true, cell: (row) => row.message && withCommands(row.message) },
   ];
   return {
     title: "Links",
@@ -91,7 +93,8 @@ function openChange(name, verb, text, done) {
 }
 
 function linkActions(name, status) {
-  const isHalted = status.state === "paused" || status.state === "promoting" || status.topics.some((topic) => ["paused", "stopped"].includes(topic.state));
+  const isHalted = status.state === "paused" || isPromoting(status) || status.topics.some((topic) => ["paused", "stopped"].includes(topic.state));
+  const isUnreachable = status.state === "unreachable";
   const fail = () => confirmByName({ kind: "link", name, verb: "Fail over", done: "Failed over", submit: () => post(["links", name, "failover"]),
     consequence: "All topics become writable at once. Records that are not copied yet stay missing, and open transactions are aborted." });
   const erase = () => confirmByName({ kind: "link", name, submit: () => remove(["links", name]).then(() => navigate(["links"])),
@@ -102,8 +105,8 @@ function linkActions(name, status) {
     status.state !== "ended" && [
       isHalted && change("resume", "Paused topics are copied again, and a promotion is cancelled.", "Resumed.", { symbol: "play" }),
       status.state !== "paused" && change("pause", "Nothing is copied until you resume. The topics stay read-only.", "Paused.", { symbol: "pause" }),
-      action("Fail over", CHANGE, fail),
-      change("promote", "Stop the source's producers and consumers first. When the source is quiet and copied, all topics become writable.",
+      action("Fail over", CHANGE, fail, isUnreachable ? { class: "primary" } : {}),
+      !isUnreachable && change("promote", "Stop the source's producers and consumers first. When the source is quiet and copied, all topics become writable.",
         "The promotion has started.", { class: "primary" })],
   ];
 }
@@ -136,6 +139,7 @@ function topicsView(name, status) {
   ];
   return [
     status.message && notice(TONES[status.state] ?? "info", withCommands(status.message)),
+    isPromoting(status) && notice("warn", "A promotion is waiting. The topics become writable when the source is quiet and copied. Resume cancels it."),
     h("section.card", figures({ State: stateBadge(status.state), Lag: count(status.lag), "Lag time": duration(status.lag_ms),
       Throttle: status.throttle === null ? "None" : byteRate(status.throttle) })),
     listing({ label: "Topics", columns, key: (row) => row.topic, ...pageOf(status.topics, (row) => row.topic),

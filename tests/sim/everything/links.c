@@ -1,6 +1,7 @@
 /* tests/sim/everything/links.c: the cluster mirrors a topic of a second cluster, which has one broker and loses power now and then.
  *
- * The link is created during the faults. Depending on the seed it keeps copying, is promoted, or fails over.
+ * The link is created during the faults. Depending on the seed it keeps copying, is promoted, or fails over. Or it goes
+ * back: the topic fails over and takes local writes, and is then truncated and copied on.
  *
  * CHECKED  Every record that is ever read from the mirror is the source's record at that offset, and there are no gaps. Nothing is
  *          written to it before it was told to become writable. Without a failover it gets every acknowledged record.
@@ -31,7 +32,7 @@ enum {
     LOCAL = -1, /* the value of a record that was written to the mirror */
 };
 
-enum ending { KEEPS_COPYING, PROMOTES, FAILS_OVER };
+enum ending { KEEPS_COPYING, PROMOTES, FAILS_OVER, GOES_BACK };
 
 /* The values in one partition, by offset. 0: none is known. */
 struct history {
@@ -50,12 +51,15 @@ struct links {
     int64_t committed; /* the group's last acknowledged offset in partition 0; 0: none */
     struct history acked[PARTITIONS], mirrored[PARTITIONS];
     int64_t next[PARTITIONS]; /* of the mirror's reader */
+    bool has_copy_ends;
+    int64_t first_epoch;
+    int64_t copy_ends[PARTITIONS]; /* of the first failover, for GOES_BACK */
 };
 
 static void draw(struct world *w, void *state)
 {
     ((struct links *)state)->ending =
-        (enum ending)world_pick(w, "link_ending", KEEPS_COPYING, PROMOTES, FAILS_OVER);
+        (enum ending)world_pick(w, "link_ending", KEEPS_COPYING, PROMOTES, FAILS_OVER, GOES_BACK);
     ((struct links *)state)->is_compacted = world_option(w, "link_compacted", 50);
     world_pick_setting(w, "weir.link.sync.interval.ms", 500, 5000);
 }
@@ -94,6 +98,9 @@ static void set_up(struct world *w, void *state)
     }
     if (!l->is_active) {
         return;
+    }
+    if (l->ending == GOES_BACK && !image_allows(replicas_image(w), FEATURE_LEVEL_5)) {
+        l->ending = FAILS_OVER;
     }
     l->source = (struct cluster_stage){
         .run = w->run, .count = 1, .voters[0].at = {.host = SOURCE_HOST, .port = PORT}};
@@ -163,11 +170,59 @@ static void try_create(struct world *w, struct links *l)
     }
 }
 
+static const char *next_step_back(struct links *l, const struct mirror_record *mirror)
+{
+    if (!mirror_is_writable(mirror)) {
+        return !l->has_copy_ends ? "failover" : mirror->state == MIRROR_STOPPED ? "truncate" : NULL;
+    }
+    if (!l->has_copy_ends && mirror_partition_offsets(mirror, 0).end_offset >= 0) {
+        l->has_copy_ends = true;
+        l->first_epoch = mirror->epoch;
+        for (int32_t i = 0; i < PARTITIONS; i++) {
+            l->copy_ends[i] = MAX(mirror_partition_offsets(mirror, i).end_offset, 0);
+        }
+    }
+    return l->has_copy_ends ? "reverse" : NULL;
+}
+
+/* Each step follows from the metadata, because an earlier request may take effect late. */
+static void try_going_back(struct world *w, struct links *l)
+{
+    const struct image *image = replicas_image(w);
+    const struct image_topic *topic =
+        image == NULL ? NULL : image_topic_by_name(image, BYTES(TOPIC));
+    const struct mirror_record *mirror = topic == NULL ? NULL : image_mirror(image, topic->id);
+    const char *action = mirror == NULL ? NULL : next_step_back(l, mirror);
+    struct alter_mirrors_response out;
+
+    l->is_ended = mirror != NULL && l->has_copy_ends && mirror->epoch > l->first_epoch &&
+                  mirror->state == MIRROR_COPYING;
+    if (action == NULL) {
+        return;
+    }
+    struct alter_mirrors_request_topic named = {
+        .name = BYTES(TOPIC),
+        .topic_id = topic->id,
+        .source_topic_id = mirror->source_topic_id,
+        .end_offsets = {l->copy_ends, topic->partition_count},
+        .stopped_ms = mirror->state_ms};
+    const struct alter_mirrors_request in = {
+        .name = LINK, .action = bytes_of(action), .topics = {&named, 1}};
+
+    l->is_ending = true;
+    (void)try_write(w, w->admin, 0, LOCAL);
+    (void)script_try(w->admin, world_any_broker(w), API_ALTER_MIRRORS, &in, &out);
+}
+
 static void try_end(struct world *w, struct links *l)
 {
     struct alter_mirrors_request in;
     struct alter_mirrors_response out;
 
+    if (l->ending == GOES_BACK) {
+        try_going_back(w, l);
+        return;
+    }
     alter_mirrors_request_init(&in);
     in.name = LINK;
     in.action = l->ending == PROMOTES ? BYTES("promote") : BYTES("failover");
@@ -237,6 +292,10 @@ static void use_mirror(struct world *w, struct links *l)
                                    .context = &l->mirrored[partition],
                                    .next = l->next[partition]};
 
+    if (l->ending == GOES_BACK && l->is_ending) { /* verify() checks that these writes are gone */
+        (void)try_write(w, w->admin, partition, LOCAL);
+        return;
+    }
     (void)script_try_fetch(w->admin, script_serving(w->admin, TOPIC, partition), &reader);
     l->next[partition] = reader.next;
     if (world_chance(w, 30)) {
@@ -266,7 +325,8 @@ static void act(struct world *w, void *state)
     }
     if (!l->is_created) {
         try_create(w, l);
-    } else if (l->ending != KEEPS_COPYING && !l->is_ended && (l->is_ending || world_chance(w, 4))) {
+    } else if (l->ending != KEEPS_COPYING && !l->is_ended &&
+               (l->is_ending || world_chance(w, l->ending == GOES_BACK ? 20 : 4))) {
         try_end(w, l);
     }
     use_mirror(w, l);
@@ -279,6 +339,7 @@ static void quiet(struct world *w, void *state)
     if (l->is_active && l->source.brokers[0].node == NULL) {
         start_source(w, l);
     }
+    l->is_ended = l->is_ended && l->ending != GOES_BACK;
     for (int i = 0;
          l->is_active && (!l->is_created || (l->ending != KEEPS_COPYING && !l->is_ended)); i++) {
         SCENARIO_CHECK(i < REQUEST_TRIES, "without faults, the link cannot be changed");
@@ -296,11 +357,12 @@ static const char *pending(struct world *w, void *state)
     const struct links *l = state;
     const struct image *image = replicas_image(w);
     const struct link_record *link = image_link_by_name(image, LINK);
+    const bool ends = l->ending == PROMOTES || l->ending == FAILS_OVER;
 
     if (!l->is_active) {
         return NULL;
     }
-    if (link == NULL || link->ended != (l->ending != KEEPS_COPYING)) {
+    if (link == NULL || link->ended != ends) {
         return "the link is missing, or has not ended";
     }
     const struct image_topic *topic = image_topic_by_name(image, BYTES(TOPIC));
@@ -309,7 +371,7 @@ static const char *pending(struct world *w, void *state)
     if (mirror == NULL) {
         return l->ending == FAILS_OVER && topic == NULL ? NULL : "there is no mirror";
     }
-    if (l->ending != KEEPS_COPYING) {
+    if (ends) {
         return mirror_is_writable(mirror) && mirror_partition_offsets(mirror, 0).end_offset >= 0
                    ? NULL
                    : "the offsets at which copying ended are not stored";

@@ -1,0 +1,360 @@
+/* tests/sim/reversal_scenario.c: the primary fails over to a standby and goes back, twice, with the real commands.
+ *
+ * The seed chooses the replicas, the kind of topic, and the trouble during each reversal: interrupted commands and all faults of the
+ * nemesis, the loss of the leader's disk, or a broker that misses one or both truncations.
+ *
+ * CHECKED  The topic keeps its id. Every replica ends up with the common records, also those that the standby has trimmed, and then the
+ *          standby's. The other records are in a file. No group is beyond the end of the common copy.
+ */
+#include "base/log.h"
+#include "broker/core/node.h"
+#include "broker/image/cluster_links.h"
+#include "tests/sim/command.h"
+#include "tests/sim/nemesis.h"
+#include "tests/sim/scenario_core.h"
+#include "tests/sim/script_records.h"
+#include "tests/sim/tiered_model.h"
+
+#define TOPIC     "orders"
+#define WEST_HOST "10.0.9.1"
+#define EAST      " -b 10.0.0.1,10.0.0.2,10.0.0.3"
+#define WEST      " -b " WEST_HOST
+#define REVERSE   "link reverse dr --source " WEST_HOST " --save-to /saved --yes" EAST
+
+enum {
+    BROKERS = 3,
+    ROUNDS = 2,
+    OFFSETS_MAX = 256,
+    KEYS = 5,
+    TRIES = 100,
+    SECOND_US = 1000 * 1000,
+    FILES_BYTES_MAX = 1 << 20
+};
+enum kind { PLAIN, TRIMMED, COMPACTED, TIERED, QUEUE, KINDS };
+
+struct reversal_world {
+    struct cluster_stage east, west;
+    struct script_client *on_east, *on_west;
+    struct command how;
+    enum kind kind;
+    int32_t replicas;
+    int absent; /* a broker that is down, or -1 */
+    int first;  /* the leader before the truncation */
+    bool is_disturbed, needs_recovery;
+    int64_t serial, end;
+    int64_t values[OFFSETS_MAX]; /* what each offset must have in the end */
+    int64_t read[OFFSETS_MAX];
+};
+
+static uint64_t draw(const struct reversal_world *w, uint64_t low, uint64_t high)
+{
+    return sim_random_range(w->east.random, low, high);
+}
+
+static const char *must(struct reversal_world *w, const char *line)
+{
+    for (int i = 0;; i++) {
+        const struct command_result r = command_run(&w->how, "%s", line);
+
+        if (r.status == 0) {
+            return r.out;
+        }
+        SCENARIO_CHECK(i < 3, "%s: status %d\n%s%s", line, r.status, r.out, r.err);
+        script_sleep(w->on_east, 2 * (uint64_t)SECOND_US);
+    }
+}
+
+static const char *with_number(const struct reversal_world *w, const char *text, int64_t number)
+{
+    return (const char *)arena_format(w->how.arena, "%s %" PRId64 "%c", text, number, 0).at;
+}
+
+/* A write without a response may have happened, so it is repeated with the same value. */
+static void write_some(struct reversal_world *w, struct script_client *c)
+{
+    for (uint64_t left = draw(w, 1, 12); left > 0; left--) {
+        const int64_t value = ++w->serial;
+        const struct batch_builder_record record = {
+            .key = arena_format(w->how.arena, "%" PRId64, value % KEYS),
+            .value = arena_format(w->how.arena, "%" PRId64, value)};
+        struct script_ack ack = {.error = KAFKA_NETWORK_EXCEPTION};
+
+        for (int i = 0; ack.error != KAFKA_NONE; i++) {
+            SCENARIO_CHECK(i < TRIES, "cannot write: error %d", ack.error);
+            ack = script_try_produce(c, TOPIC, 0, &record, 1);
+            script_sleep(c, draw(w, 0, SECOND_US / 2));
+        }
+        SCENARIO_CHECK(ack.offset >= w->end && ack.offset < OFFSETS_MAX, "offset %" PRId64,
+                       ack.offset);
+        while (w->end <= ack.offset) {
+            w->values[w->end++] = value;
+        }
+    }
+}
+
+static void start_west(struct reversal_world *w, struct scenario_run *run)
+{
+    struct cluster_broker *b = &w->west.brokers[0];
+
+    w->west = (struct cluster_stage){
+        .run = run, .count = 1, .voters[0].at = {.host = WEST_HOST, .port = 9092}};
+    b->machine = sim_node_add(run->sim, WEST_HOST);
+    SCENARIO_CHECK(config_new(&b->config) == OK, "%s", err_crumb());
+    cluster_stage_configure(&w->west, 0, "listeners", "PLAINTEXT://" WEST_HOST ":9092");
+    cluster_stage_configure(&w->west, 0, "node.id", "0");
+    cluster_stage_configure(&w->west, 0, "weir.link.sync.interval.ms", "500");
+    const struct node_options options = {.env = sim_node_env(b->machine),
+                                         .config = b->config,
+                                         .data_dir = BYTES("/data"),
+                                         .core_count = 1,
+                                         .memory_bytes = 64 << 20};
+
+    SCENARIO_CHECK(node_new(&options, &b->node) == OK && node_start(b->node) == OK, "%s",
+                   err_crumb());
+    w->on_west = script_client_new(&w->west, "10.0.9.2", NULL);
+}
+
+static void begin(struct reversal_world *w, struct scenario_run *run)
+{
+    static const char *const settings[] = {TIERED_SETTINGS,
+                                           "log.retention.check.interval.ms",
+                                           "500",
+                                           "log.cleaner.backoff.ms",
+                                           "200",
+                                           "weir.link.sync.interval.ms",
+                                           "500",
+                                           "offsets.topic.num.partitions",
+                                           "1",
+                                           NULL};
+    static const char *const of_kind[KINDS][4] = {
+        [COMPACTED] = {"cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01"},
+        [TIERED] = {"remote.storage.enable", "true", "local.retention.ms", "1000"},
+        [QUEUE] = {"weir.queue", "true"}};
+    const char *const *more = of_kind[w->kind];
+
+    w->east = (struct cluster_stage){
+        .run = run, .count = BROKERS, .settings = settings, .bucket = bucket_new(run->sim)};
+    w->on_east = script_client_begin(&w->east);
+    cluster_stage_check(&w->east);
+    w->how = (struct command){.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
+    start_west(w, run);
+    script_create(w->on_east, &(struct script_topic){TOPIC,
+                                                     1,
+                                                     {0, 1, 2},
+                                                     w->replicas,
+                                                     {"segment.ms", "1000", "retention.ms", "-1",
+                                                      "min.insync.replicas", "1", more[0], more[1],
+                                                      more[2], more[3], NULL}});
+    (void)must(w,
+               "link create dr --topics " TOPIC " --groups none --source 10.0.0.1,10.0.0.2" WEST);
+}
+
+static void check_saved(struct reversal_world *w, int64_t first, int64_t last)
+{
+    const struct sim_disk *disk = sim_node_disk(w->how.machine);
+    struct buf names, text;
+
+    buf_init(&names, FILES_BYTES_MAX);
+    buf_init(&text, FILES_BYTES_MAX);
+    SCENARIO_CHECK(sim_disk_files(disk, &names) == OK, "%s", err_crumb());
+    for (int64_t value = w->kind == COMPACTED ? MAX(first, last - KEYS + 1) : first; value <= last;
+         value++) {
+        const struct bytes wanted = arena_format(w->how.arena, "\"value\":\"%" PRId64 "\"", value);
+        int count = 0;
+
+        for (size_t at = 0; at < names.len; at += strlen((const char *)names.at + at) + 1) {
+            const char *name = (const char *)names.at + at;
+
+            buf_reset(&text);
+            count += strstr(name, ".tmp") == NULL && sim_disk_peek(disk, name, &text) == OK &&
+                     text.len > 0 && memmem(text.at, text.len, wanted.at, wanted.len) != NULL;
+        }
+        SCENARIO_CHECK(count == 1, "record %" PRId64 " is in %d files", value, count);
+    }
+    buf_deinit(&names);
+    buf_deinit(&text);
+}
+
+static void bring_back(struct reversal_world *w)
+{
+    if (w->absent >= 0) {
+        (void)sim_node_restart(w->east.brokers[w->absent].machine);
+        (void)cluster_stage_up(&w->east, w->absent);
+        w->absent = -1;
+    }
+}
+
+static bool is_truncating(void *world)
+{
+    const struct reversal_world *w = world;
+
+    for (int i = 0; i < BROKERS; i++) {
+        const struct partition *p = script_replica(w->on_east, i, TOPIC, 0);
+
+        if (p != NULL && mirror_is_truncating(image_mirror(p->core->image, p->key.topic_id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* If the others have truncated and lack the new configuration, they need a forced recovery, which loses nothing. */
+static void lose_first_replica(struct reversal_world *w)
+{
+    script_sleep(w->on_east, draw(w, 0, SECOND_US / 2));
+    cluster_stage_empty(&w->east, w->first);
+    script_sleep(w->on_east, 20 * (uint64_t)SECOND_US);
+    w->needs_recovery = script_serving(w->on_east, TOPIC, 0) < 0;
+}
+
+/* Dense faults would keep the command from getting this far, so they begin with the truncation. */
+static void disturb(void *world, uint32_t request)
+{
+    struct reversal_world *w = world;
+
+    (void)request;
+    if (w->is_disturbed || !is_truncating(w)) {
+        return;
+    }
+    w->is_disturbed = true;
+    if (w->replicas == BROKERS && draw(w, 0, 3) == 0) {
+        lose_first_replica(w);
+        return;
+    }
+    struct nemesis *nemesis = cluster_stage_nemesis(&w->east, draw(w, SECOND_US / 20, SECOND_US),
+                                                    2 * (uint64_t)SECOND_US);
+
+    script_sleep(w->on_east, draw(w, 1, 6) * SECOND_US);
+    nemesis_calm(nemesis);
+    nemesis_free(nemesis);
+}
+
+static void reverse_with_trouble(struct reversal_world *w)
+{
+    struct command how = w->how;
+
+    if (w->absent < 0 && w->replicas > 1 && draw(w, 0, 2) == 0) {
+        w->absent = (int)draw(w, 0, (uint64_t)w->replicas - 1);
+        sim_node_power_off(w->east.brokers[w->absent].machine);
+        cluster_stage_down(&w->east, w->absent);
+        script_sleep(w->on_east, 15 * (uint64_t)SECOND_US);
+    }
+    w->is_disturbed = w->absent >= 0;
+    w->first = script_leader(w->on_east, TOPIC, 0);
+    w->needs_recovery = false;
+    how.on_request = disturb;
+    how.context = w;
+    how.dies_at = (uint32_t)draw(w, 20, 90);
+    (void)command_run(&how, REVERSE);
+    how.dies_at = 0;
+    (void)command_run(&how, REVERSE);
+    if (w->needs_recovery) {
+        (void)must(w, "partition recover " TOPIC " --yes" EAST);
+    }
+    (void)must(w, REVERSE);
+    if (draw(w, 0, 1) == 0) {
+        bring_back(w);
+    }
+}
+
+static void fail_over_and_go_back(struct reversal_world *w)
+{
+    write_some(w, w->on_east);
+    (void)must(w, "link status dr " TOPIC " --wait 1m" WEST);
+    (void)must(w, "link promote dr --quiet-time 100ms --wait 1m" WEST);
+    const int64_t common_end = w->end, first_extra = w->serial + 1;
+
+    if (w->kind == TRIMMED) {
+        (void)must(w, with_number(w, "topic trim " TOPIC WEST " --yes --to", common_end - 1));
+    }
+    write_some(w, w->on_east);
+    (void)must(w, with_number(w, "group seek billing --topic " TOPIC EAST " --yes --to", w->end));
+    const int64_t last_extra = w->serial;
+
+    w->end = common_end;
+    write_some(w, w->on_west);
+    reverse_with_trouble(w);
+    check_saved(w, first_extra, last_extra);
+    (void)must(w, "link promote dr --quiet-time 100ms --wait 2m" EAST);
+    const char *lag = must(w, "group lag billing -o jsonl" EAST);
+
+    SCENARIO_CHECK(command_number(command_row(lag, "topic", TOPIC), "committed") == common_end,
+                   "the group is not at offset %" PRId64 ": %s", common_end, lag);
+    (void)must(w, "link reverse dr --source 10.0.0.1,10.0.0.2 --yes" WEST);
+}
+
+static void take(void *world, const struct script_record *r)
+{
+    struct reversal_world *w = world;
+
+    SCENARIO_CHECK(r->offset < w->end && bytes_to_i64(r->value, &w->read[r->offset]) == OK,
+                   "offset %" PRId64 " was never written", r->offset);
+}
+
+static void check_records(struct reversal_world *w)
+{
+    bool is_replaced[KEYS] = {0};
+
+    memset(w->read, 0, sizeof(w->read));
+    script_read_all(w->on_east,
+                    &(struct script_reader){.topic = TOPIC, .take = take, .context = w});
+    for (int64_t offset = w->end - 1; offset >= 0; offset--) {
+        const int64_t value = w->values[offset];
+
+        SCENARIO_CHECK(
+            w->read[offset] == value || (w->read[offset] == 0 && is_replaced[value % KEYS]),
+            "offset %" PRId64 " has %" PRId64 ", not %" PRId64, offset, w->read[offset], value);
+        is_replaced[value % KEYS] = w->kind == COMPACTED;
+    }
+}
+
+static void check_replica(struct reversal_world *w, int broker)
+{
+    for (int i = 0, leader; (leader = script_leader(w->on_east, TOPIC, 0)) != broker; i++) {
+        struct partition *p =
+            (struct partition *)(uintptr_t)script_replica(w->on_east, leader, TOPIC, 0);
+        const struct partition *to = script_replica(w->on_east, broker, TOPIC, 0);
+
+        SCENARIO_CHECK(i < TRIES && to != NULL, "broker %d cannot lead", broker);
+        scenario_core_enter(p->core);
+        replica_transfer_leadership(&p->replica, to->replica.id);
+        scenario_core_leave(p->core);
+        script_sleep(w->on_east, SECOND_US);
+    }
+    check_records(w);
+}
+
+SCENARIO(reversal_truncates_every_replica_and_keeps_the_rest, 0)
+{
+    const enum log_level level = log_level();
+    struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
+
+    log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    w->kind = (enum kind)(run->seed % KINDS);
+    w->replicas = 1 + (int32_t)(run->seed % BROKERS);
+    w->absent = -1;
+    begin(w, run);
+    const struct uuid id = script_topic_id(w->on_east, TOPIC);
+
+    for (int i = 0; i < ROUNDS; i++) {
+        fail_over_and_go_back(w);
+        check_records(w);
+    }
+    bring_back(w);
+    write_some(w, w->on_east);
+    cluster_stage_blackout(&w->east);
+    for (int i = 0; i < w->replicas; i++) {
+        check_replica(w, i);
+    }
+    SCENARIO_CHECK(uuid_equal(script_topic_id(w->on_east, TOPIC), id), "the topic was replaced");
+    const char *health = command_run(&w->how, "cluster health" EAST).out;
+
+    SCENARIO_CHECK(strstr(health, "histories") == NULL, "the truncation looks like a loss: %s",
+                   health);
+    script_client_free(w->on_west);
+    sim_node_power_off(w->west.brokers[0].machine);
+    node_free(w->west.brokers[0].node);
+    config_free(w->west.brokers[0].config);
+    script_client_end(w->on_east);
+    log_level_set(level);
+}

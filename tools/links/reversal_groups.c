@@ -1,0 +1,125 @@
+/* tools/links/reversal_groups.c: commits new offsets before a truncation.
+ *
+ * An offset between the new end and the common end is committed again as it is, which drops its outdated leader epoch.
+ */
+#include "tools/links/reversal_groups.h"
+
+#include "tools/admin/group_plan.h"
+
+enum { MEMBERS_WAIT_MS = 60000, RETRY_MS = 1000 };
+
+int reversal_groups_load(struct cli *c, struct group_view *out)
+{
+    const int argument_count = c->argument_count;
+
+    c->argument_count = 0; /* the link's name would select a group */
+    int exit = group_view_load(c, GROUP_VIEW_OFFSETS, out);
+
+    c->argument_count = argument_count;
+    if (exit == CLI_OK) {
+        (void)group_view_tell(c, out, &exit);
+    }
+    return exit;
+}
+
+static enum err plan_group(const struct reversal_plan *x, const struct group_view_group *g,
+                           struct group_plan *plan)
+{
+    *plan = (struct group_plan){.group = g->name, .coordinator = g->coordinator};
+    for (int32_t i = 0; g->type != GROUP_SHARE && i < g->offset_count; i++) {
+        const struct group_offset *o = &g->offsets[i];
+
+        if (!bytes_equal(o->topic, x->old.topic.name) || o->partition < 0 ||
+            o->partition >= x->old.topic.partitions.len) {
+            continue;
+        }
+        if (o->commit_error != KAFKA_NONE) {
+            return client_refused(x->old.cli->client, "cannot read an offset", o->commit_error,
+                                  BYTES_NULL);
+        }
+        const struct partition_reversal *p = &x->partitions[o->partition];
+        const struct group_move move = {.topic = o->topic,
+                                        .partition = o->partition,
+                                        .old = o->committed,
+                                        .to = MIN(o->committed, p->common_end),
+                                        .to_metadata =
+                                            o->committed > p->common_end ? BYTES("") : o->metadata};
+
+        TRY(o->committed > p->new_end ? group_plan_add(x->old.cli->arena, plan, &move) : OK);
+    }
+    return OK;
+}
+
+static int rewind_group(const struct reversal_plan *x, const struct group_view_group *g)
+{
+    struct cli *c = x->old.cli;
+
+    for (int64_t waited_ms = 0; waited_ms < MEMBERS_WAIT_MS; waited_ms += RETRY_MS) {
+        enum kafka_error error = KAFKA_NONE;
+        struct group_plan plan;
+
+        if (plan_group(x, g, &plan) != OK || (plan.count > 0 && group_plan_apply(c, &plan) != OK)) {
+            return cli_fail(c, CLI_REFUSED, "cannot move group %.*s back: %s", BYTES_ARG(g->name),
+                            err_reason());
+        }
+        for (int32_t i = 0; error == KAFKA_NONE && i < plan.count; i++) {
+            error = plan.moves[i].error;
+        }
+        if (error != KAFKA_UNKNOWN_MEMBER_ID && error != KAFKA_REBALANCE_IN_PROGRESS &&
+            error != KAFKA_STALE_MEMBER_EPOCH) {
+            return error == KAFKA_NONE ? CLI_OK : cli_fail_kafka(c, g->name, error, BYTES_NULL);
+        }
+        if (waited_ms == 0) {
+            (void)cli_fail(c, CLI_OK, "waiting for the members of group %.*s to leave",
+                           BYTES_ARG(g->name));
+        }
+        if (!client_wait(c->client, RETRY_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    }
+    return cli_fail(c, CLI_REFUSED,
+                    "group %.*s has read records of %.*s that are to be removed, and still has "
+                    "members on this cluster; stop them",
+                    BYTES_ARG(g->name), BYTES_ARG(x->old.topic.name));
+}
+
+int reversal_groups_rewind(const struct reversal_plan *x, const struct group_view *groups)
+{
+    int exit = CLI_OK;
+
+    for (int32_t i = 0; exit == CLI_OK && i < groups->count; i++) {
+        exit = rewind_group(x, &groups->groups[i]);
+    }
+    return exit;
+}
+
+static bool reads_topic(const struct group_view_group *g, struct bytes topic)
+{
+    for (int32_t i = 0; i < g->offset_count; i++) {
+        if (g->offsets[i].committed >= 0 && bytes_equal(g->offsets[i].topic, topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct bytes reversal_groups_only_old(const struct reversal_plan *x, const struct group_view *old,
+                                      const struct group_view *new)
+{
+    struct bytes names = BYTES("");
+
+    for (int32_t i = 0; i < old->count; i++) {
+        const struct group_view_group *g = &old->groups[i];
+        bool is_lost = reads_topic(g, x->old.topic.name);
+
+        for (int32_t k = 0; is_lost && k < new->count; k++) {
+            is_lost = !bytes_equal(new->groups[k].name, g->name) ||
+                      !reads_topic(&new->groups[k], x->old.topic.name);
+        }
+        if (is_lost) {
+            names = arena_format(x->old.cli->arena, "%.*s, the offsets of group %.*s",
+                                 BYTES_ARG(names), BYTES_ARG(g->name));
+        }
+    }
+    return names;
+}

@@ -1,0 +1,45 @@
+/* tools/links/reversal_plan.h: decides how much of a topic the old cluster keeps when a link is reversed. */
+#pragma once
+
+#include "schema/describe_links.h"
+#include "tools/links/partition_pair.h"
+
+struct open_transaction {
+    int64_t producer_id, first_offset;
+};
+
+/* Offsets in a partition of the old cluster. */
+struct partition_reversal {
+    int64_t older_end;    /* before it, the new cluster may have deleted or skipped records */
+    int64_t differs_from; /* from it on, a consumer may see other records on the new cluster */
+    int64_t common_end;   /* a group that has read further must go back to it */
+    int64_t new_end;      /* the log's end after the reversal; 0: it is emptied */
+    int64_t removed_from; /* the first offset that the reversal may remove */
+    int64_t kept_end;     /* for AlterMirrors */
+    struct open_transaction *open; /* at common_end; NULL: not known */
+    size_t open_count;
+};
+
+struct reversal_plan {
+    /* Set by the caller. */
+    struct topic_side old, new;
+    const struct describe_links_response_mirror *mirror; /* as the new cluster describes it */
+    const struct describe_links_response_mirror
+        *stopped; /* the old cluster's, if it has stopped; else NULL */
+    bool
+        can_truncate; /* the old cluster has feature level 5; otherwise a topic that differs is deleted */
+
+    bool is_compacted; /* on the old cluster */
+    bool can_continue; /* nothing is truncated or deleted */
+    bool has_gap;      /* the new cluster has deleted records that follow a truncated partition */
+    int64_t kept_offsets;         /* before older_end, that stay on the old cluster */
+    struct bytes shorter_setting; /* with which the new cluster keeps fewer records; may be null */
+    struct bytes
+        local_settings; /* the old topic's overrides that no link copies, each after ", " */
+    struct partition_reversal *partitions;
+};
+
+/* Fills in the results, which live in `arena`. */
+enum err reversal_plan_make(struct reversal_plan *x, struct arena *arena);
+/* True if the new cluster certainly got this record of the old one, with the same outcome. Compaction may have replaced it since. */
+bool reversal_was_copied(const struct partition_reversal *p, const struct consumed *record);

@@ -1,0 +1,229 @@
+/* tools/links/reversal_rights.c: compares the ACLs and quotas of two clusters.
+ *
+ * What only the old cluster has counts as removed, unless the ended link shows that it did not copy everything. A grant of ClusterAction
+ * always stays, because the old cluster's nodes may depend on it.
+ */
+#include "tools/links/reversal_rights.h"
+
+#include "protocol/acl_origin.h"
+#include "schema/describe_client_quotas.h"
+
+static bool skips(struct string_array steps, const char *name)
+{
+    for (int32_t i = 0; i < steps.len; i++) {
+        if (bytes_equal(steps.at[i], bytes_of(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A step that has succeeded once may have failed since, when its source was lost. */
+static bool was_incomplete(const struct describe_links_response_link *forward, const char *name)
+{
+    const struct describe_links_response_step *step = link_find_step(forward, name);
+
+    return step != NULL &&
+           (step->notes.len > 0 || (step->failure.len > 0 && step->succeeded_ms < 0));
+}
+
+static void print_outcome(struct cli *c, struct bytes what, bool is_removed)
+{
+    (void)cli_fail(c, CLI_OK, "%s%.*s is not on the new cluster, %s",
+                   is_removed ? "" : "warning: ", BYTES_ARG(cli_plain(c->arena, what)),
+                   is_removed ? "so it is removed here"
+                              : "but stays here; delete it if it was removed on purpose");
+}
+
+/* ---- ACLs ---- */
+
+static bool may_serve_nodes(const struct acl_entry *acl)
+{
+    return acl->type == ACL_CLUSTER && acl->permission == ACL_ALLOW &&
+           (acl->operation == ACL_CLUSTER_ACTION || acl->operation == ACL_ALL);
+}
+
+static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reversal_rights *out)
+{
+    struct acl_entries own = {0}, other = {0};
+    int exit = acls_load_if_enabled(old, &own);
+
+    exit = exit == CLI_OK && own.len > 0 ? acls_load_if_enabled(new, &other) : exit;
+    if (exit != CLI_OK || other.at == NULL) {
+        return exit;
+    }
+    out->shared.at = ARENA_ARRAY(old->arena, struct acl_entry, own.len);
+    out->revoked.at = ARENA_ARRAY(old->arena, struct acl_entry, own.len);
+    for (int32_t i = 0; i < own.len && !old->arena->exhausted; i++) {
+        const struct acl_entry *acl = &own.at[i];
+        const bool is_shared = acls_contain(&other, acl);
+        const bool follows = !may_serve_nodes(acl) && (is_shared || removes);
+        struct acl_entries *list = is_shared ? &out->shared : &out->revoked;
+
+        if (follows) {
+            list->at[list->len++] = *acl;
+        }
+        if (!is_shared) {
+            print_outcome(
+                old,
+                arena_format(old->arena, "the ACL '%s %s on %s %s %.*s for %.*s from %.*s'",
+                             acl_permission_name(acl->permission),
+                             acl_operation_name(acl->operation), acl_pattern_name(acl->pattern),
+                             acl_resource_name(acl->type), BYTES_ARG(acl->name),
+                             BYTES_ARG(acl->principal), BYTES_ARG(acl->host)),
+                follows);
+        }
+    }
+    return CLI_OK;
+}
+
+/* ---- quotas ---- */
+
+static int load_quotas(struct cli *c, struct describe_client_quotas_response *out)
+{
+    const struct describe_client_quotas_request rq = {0};
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_DESCRIBE_CLIENT_QUOTAS,
+                               .request = &rq,
+                               .response = out};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK) {
+        return cli_fail_err(c, e, "list quotas");
+    }
+    return out->error_code == KAFKA_NONE
+               ? CLI_OK
+               : cli_fail_kafka(c, BYTES("list quotas"), out->error_code, out->error_message);
+}
+
+/* Both clusters are Weir, so the parts of an entity have the same order. */
+static bool has_quota(const struct describe_client_quotas_response *all,
+                      const struct describe_client_quotas_response_entry *of, struct bytes key)
+{
+    for (int32_t i = 0; i < all->entries.len; i++) {
+        const struct describe_client_quotas_response_entry *entry = &all->entries.at[i];
+        bool is_same = entry->entity.len == of->entity.len;
+
+        for (int32_t k = 0; is_same && k < of->entity.len; k++) {
+            const struct describe_client_quotas_response_entity *a = &entry->entity.at[k],
+                                                                *b = &of->entity.at[k];
+
+            is_same = bytes_equal(a->entity_name, b->entity_name) &&
+                      (a->entity_name.at == NULL) == (b->entity_name.at == NULL) &&
+                      bytes_equal(a->entity_type, b->entity_type);
+        }
+        for (int32_t k = 0; is_same && k < entry->values.len; k++) {
+            if (bytes_equal(entry->values.at[k].key, key)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static struct alter_client_quotas_request_entry
+plan_entity(struct cli *c, const struct describe_client_quotas_response_entry *own,
+            const struct describe_client_quotas_response *other, bool removes)
+{
+    struct alter_client_quotas_request_entry out = {
+        .entity = alter_client_quotas_request_entities_new(c->arena, own->entity.len),
+        .ops = alter_client_quotas_request_ops_new(c->arena, own->values.len)};
+    struct bytes owner = BYTES("");
+
+    for (int32_t i = 0; i < out.entity.len; i++) {
+        const struct bytes name = own->entity.at[i].entity_name;
+
+        out.entity.at[i].entity_type = own->entity.at[i].entity_type;
+        out.entity.at[i].entity_name = name;
+        owner = arena_format(c->arena, "%.*s %.*s %.*s", BYTES_ARG(owner),
+                             BYTES_ARG(out.entity.at[i].entity_type),
+                             BYTES_ARG(name.at == NULL ? BYTES("(default)") : name));
+    }
+    out.ops.len = 0;
+    for (int32_t i = 0; i < own->values.len && !c->arena->exhausted; i++) {
+        const struct bytes key = own->values.at[i].key;
+        const bool is_shared = has_quota(other, own, key);
+
+        if (is_shared || removes) {
+            out.ops.at[out.ops.len++] = (struct alter_client_quotas_request_op){
+                .key = key, .value = own->values.at[i].value, .remove = !is_shared};
+        }
+        if (!is_shared) {
+            print_outcome(c,
+                          arena_format(c->arena, "the quota %.*s=%.15g of%.*s", BYTES_ARG(key),
+                                       own->values.at[i].value, BYTES_ARG(owner)),
+                          removes);
+        }
+    }
+    return out;
+}
+
+static int plan_quotas(struct cli *old, struct cli *new, bool removes,
+                       struct alter_client_quotas_request_entries *out)
+{
+    struct describe_client_quotas_response own = {0}, other = {0};
+    int exit = load_quotas(old, &own);
+
+    exit = exit == CLI_OK && own.entries.len > 0 ? load_quotas(new, &other) : exit;
+    if (exit != CLI_OK || own.entries.len <= 0) {
+        return exit;
+    }
+    *out = alter_client_quotas_request_entries_new(old->arena, own.entries.len);
+    out->len = 0;
+    for (int32_t i = 0; i < own.entries.len && !old->arena->exhausted; i++) {
+        out->at[out->len] = plan_entity(old, &own.entries.at[i], &other, removes);
+        out->len += out->at[out->len].ops.len > 0;
+    }
+    return CLI_OK;
+}
+
+static int alter_quotas(struct cli *c, struct alter_client_quotas_request_entries entries,
+                        struct uuid origin)
+{
+    const struct alter_client_quotas_request rq = {.entries = entries, .weir_origin = origin};
+    struct alter_client_quotas_response rs;
+    struct client_call call = {.broker = CLIENT_ANY_BROKER,
+                               .api = API_ALTER_CLIENT_QUOTAS,
+                               .request = &rq,
+                               .response = &rs};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    for (int32_t i = 0; e == OK && i < rs.entries.len; i++) {
+        if (rs.entries.at[i].error_code != KAFKA_NONE) {
+            return cli_fail_kafka(c, BYTES("update quotas"), rs.entries.at[i].error_code,
+                                  rs.entries.at[i].error_message);
+        }
+    }
+    return e == OK ? CLI_OK : cli_fail_err(c, e, "update quotas");
+}
+
+int reversal_rights_plan(struct cli *old, struct cli *new,
+                         const struct describe_links_response_link *forward,
+                         const struct alter_link_request *reverse, struct reversal_rights *out)
+{
+    int exit = CLI_OK;
+
+    if (!skips(forward->skipped_steps, "acls") && !skips(reverse->skipped_steps, "acls")) {
+        exit = plan_acls(old, new, !was_incomplete(forward, "acls"), out);
+    }
+    if (exit == CLI_OK && !skips(forward->skipped_steps, "quotas") &&
+        !skips(reverse->skipped_steps, "quotas")) {
+        exit = plan_quotas(old, new, !was_incomplete(forward, "quotas"), &out->quotas);
+    }
+    if (exit != CLI_OK) {
+        return cli_fail(old, exit,
+                        "cannot compare the ACLs and quotas of both clusters; to do without, use "
+                        "--skip acls or --skip quotas");
+    }
+    return old->arena->exhausted ? cli_fail(old, CLI_REFUSED, "out of memory") : CLI_OK;
+}
+
+int reversal_rights_apply(struct cli *old, struct bytes new_cluster_id,
+                          struct reversal_rights *rights)
+{
+    const struct uuid origin = acl_origin_of(new_cluster_id);
+    int exit = rights->quotas.len > 0 ? alter_quotas(old, rights->quotas, origin) : CLI_OK;
+
+    exit = exit == CLI_OK ? acls_adopt(old, &rights->shared, origin) : exit;
+    return exit == CLI_OK ? acls_delete(old, &rights->revoked) : exit;
+}

@@ -1,0 +1,25 @@
+/* tools/links/reversal_rights.h: makes the old cluster's ACLs and quotas follow the cluster that took over.
+ *
+ * A link removes only what it has copied. So without this, an ACL or a quota that was removed on the new cluster would stay on the old
+ * one, and the next reversal would copy it back. The functions print their errors and return an exit code.
+ */
+#pragma once
+
+#include "schema/alter_client_quotas.h"
+#include "tools/admin/acls.h"
+#include "tools/links/link_view.h"
+
+/* Lives in the command's arena. Zeroed, it changes nothing. */
+struct reversal_rights {
+    struct acl_entries shared, revoked;
+    struct alter_client_quotas_request_entries
+        quotas; /* marks the shared ones, and removes the others */
+};
+
+/* Compares the clusters, and prints what will be removed. `forward` is the link that has ended, and `reverse` the new link's options. */
+int reversal_rights_plan(struct cli *old, struct cli *new,
+                         const struct describe_links_response_link *forward,
+                         const struct alter_link_request *reverse, struct reversal_rights *out);
+/* May be repeated. */
+int reversal_rights_apply(struct cli *old, struct bytes new_cluster_id,
+                          struct reversal_rights *rights);
