@@ -51,7 +51,11 @@ bool raft_group_restore_drops(struct raft_group *g, const struct raft_message *m
 {
     struct raft_peer_view p;
 
-    if (m->kind != RAFT_PRE_VOTE_REPLY || !m->vote_reply.granted || !applies(g)) {
+    if (!applies(g)) {
+        return false;
+    }
+    if (m->kind != RAFT_PRE_VOTE_REPLY || !m->vote_reply.granted) {
+        g->restore.is_over = g->leader != 0 || (m->kind == RAFT_APPEND && m->term >= g->term);
         return false;
     }
     for (uint32_t i = 0; raft_peer_get(g->raft, i, &p); i++) {

@@ -3,7 +3,9 @@
  * PROMISE  The original never connects to a copy. A restore has every record that any copy of its partition had committed.
  */
 #include "broker/cluster/history_keeper.h"
+#include "broker/cluster/metadata_watch.h"
 #include "broker/image/cluster_identity.h"
+#include "broker/metadata/metadata_internal.h"
 #include "broker/metadata/metadata_members.h"
 #include "tests/sim/copies_stage.h"
 
@@ -199,6 +201,48 @@ SCENARIO(copies_taken_in_turn_restore_their_newest_records, SIM_FEW_SEEDS)
     finish(&s.home, s.backed_up);
 }
 
+SCENARIO(copies_survive_a_failure_right_after_their_restore, SIM_FEW_SEEDS)
+{
+    struct copies_stage s = {.run = run};
+
+    copies_begin(&s);
+    copies_write(&s);
+    back_up_together(&s, true);
+    put_all_back(&s.home, "cluster restore");
+    copies_stop_writers(&s);
+    start_from(&s.home, 0);
+    (void)site_await_health(&s.home, NULL);
+    site_crash(&s.home, 1 + (int)copies_below(&s, LAST));
+    copies_run(&s, SETTLE_US);
+    copies_check_records(&s.home, s.backed_up);
+    copies_end(&s);
+}
+
+SCENARIO(copies_restore_without_one_of_them, SIM_FEW_SEEDS)
+{
+    struct copies_stage s = {.run = run, .replicas = 2 + (int)(run->seed % 2)};
+    int64_t before[NODE_TOPIC_PARTITIONS];
+
+    copies_begin(&s);
+    copies_write(&s);
+    for (int i = 0; i < NODE_TOPIC_PARTITIONS; i++) {
+        before[i] = node_writer_acked(s.writers[i]);
+    }
+    copies_run(&s, SECOND_US);
+    const int newest = back_up_in_turn(&s);
+
+    copies_stop_writers(&s);
+    put_all_back(&s.home, "cluster restore");
+    site_wipe(&s.home, (newest + 1 + (int)copies_below(&s, LAST)) % SITE_NODES);
+    start_from(&s.home, newest);
+    if (s.replicas == 2) { /* the missing replica may have been the only voter */
+        copies_run(&s, 2 * (uint64_t)SETTLE_US);
+        (void)command_run(&(struct command){.machine = s.shell, .arena = run->arena},
+                          "partition recover --yes -b 10.0.0.1");
+    }
+    finish(&s.home, before);
+}
+
 static void check_addresses(void *context)
 {
     const struct site *fork = context;
@@ -329,8 +373,16 @@ SCENARIO(copies_that_stop_a_replica_are_named_by_health, SIM_FEW_SEEDS)
         site_await_health(&s.home, "node 3 has stopped replicas that are inconsistent");
 
     SCENARIO_CHECK(strstr(said, "catching up") == NULL, "health says: %s", said);
-    site_wipe(&s.home, LAST);
-    site_start(&s.home, LAST);
+    if (run->seed % 2 == 0) {
+        site_wipe(&s.home, LAST);
+        site_start(&s.home, LAST);
+    } else {
+        struct command_result r =
+            command_run(&(struct command){.machine = s.shell, .arena = run->arena},
+                        "partition move " NODE_TOPIC " --onto 0,1,2 -b 10.0.0.1");
+
+        SCENARIO_CHECK(r.status == 0, "the advice fails: %s", r.err);
+    }
     finish(&s.home, s.backed_up);
 }
 
@@ -370,4 +422,29 @@ SCENARIO(a_node_whose_metadata_has_stopped_is_fenced, SIM_FEW_SEEDS)
     site_crash(&s.home, LAST);
     site_start(&s.home, LAST);
     finish(&s.home, NULL);
+}
+
+static bool fails_to_apply_until_fenced(void *context)
+{
+    const struct site *t = context;
+
+    node_core(t->at[LAST].node, 0)->metadata->cannot_apply = true;
+    return image_broker_find(node_core(t->at[0].node, 0)->image, LAST)->fenced;
+}
+
+SCENARIO(a_node_whose_metadata_works_again_is_unfenced, SIM_FEW_SEEDS)
+{
+    struct copies_stage s = {.run = run};
+
+    copies_begin(&s);
+    SCENARIO_CHECK(sim_run_until(run->sim, fails_to_apply_until_fenced, &s.home,
+                                 2 * (uint64_t)METADATA_STALL_US),
+                   "the node is not fenced");
+    node_core(s.home.at[LAST].node, 0)->metadata->cannot_apply = false;
+    (void)site_await_health(&s.home, NULL);
+    site_wipe(&s.home, LAST);
+    site_start(&s.home, LAST);
+    (void)site_await_health(&s.home, "node 3 is up, but does not follow the metadata");
+    (void)site_await_health(&s.home, NULL);
+    copies_end(&s);
 }

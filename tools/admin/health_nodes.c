@@ -94,7 +94,8 @@ static const struct fault {
      "has stopped replicas that are inconsistent with their leaders, and will not catch up",
      "a copied data directory was started. Save this node's directory, which may have records that "
      "the leaders lack. Then move "
-     "these replicas away with 'weir partition move', or start the node with an empty directory"},
+     "these replicas away with 'weir partition move TOPIC --onto NODES', or start the node with an "
+     "empty directory"},
     {"failed", ANY_KIND, "cannot write after a disk error",
      "check the disk and the node's log, then restart the node"},
     {"offline", ANY_KIND,
