@@ -13,6 +13,8 @@
  * REMOVED  A replica that the change removes may be the only running one that has the final configuration, and then votes for no
  *          other. It can be elected by one of the pair. It commits nothing, but sends its log, so that this voter can take over.
  * WHO      An order excludes all other replicas, so only a replica that would win may ask for one. Its pre-vote shows that.
+ * VERSIONS No feature level is needed. The voters and the controller follow their usual rules and see only the usual messages and
+ *          entries. A holder without this code lets its order expire.
  * OWNER    The replica.
  */
 #include "raft/tie_break.h"

@@ -51,7 +51,7 @@ void host_message_free(struct host_store *s, struct host_message *m);
 
 struct host;
 
-/* The world listens; check.h names most of them. All are set. */
+/* The world listens; check.h names most of them. All but `out` and `leaves` may be NULL. */
 struct host_hooks {
     /* State machine: check_state_apply(). */
     void (*apply)(struct check_state *state, const struct check_entry *entry);

@@ -135,7 +135,9 @@ static void boot(struct host *h, const struct raft_start *start)
     h->term = start->term;
     h->leader = 0;
     h->serving = false;
-    h->options.hooks->started(h->options.context, h, start);
+    if (h->options.hooks->started != NULL) {
+        h->options.hooks->started(h->options.context, h, start);
+    }
 }
 
 void host_start(struct host *h, uint64_t now_ms)
@@ -197,7 +199,9 @@ static void down(struct host *h, bool lossy)
     h->end = HOST_DOWN;
     h->role = RAFT_FOLLOWER;
     h->serving = false;
-    h->options.hooks->stopped(h->options.context, h, lossy);
+    if (h->options.hooks->stopped != NULL) {
+        h->options.hooks->stopped(h->options.context, h, lossy);
+    }
 }
 
 void host_stop(struct host *h)
@@ -229,7 +233,9 @@ void host_damage(struct host *h, uint64_t from)
     host_log_cut(&d->log, from);
     d->commit = MIN(d->commit, from);
     d->damaged = true;
-    h->options.hooks->stopped(h->options.context, h, true);
+    if (h->options.hooks->stopped != NULL) {
+        h->options.hooks->stopped(h->options.context, h, true);
+    }
 }
 
 /* Moves the replica when the step needs room for more members. */
@@ -271,10 +277,14 @@ void host_step(struct host *h, struct raft_in *in)
     if (room > raft_member_max(h->raft) && room <= RAFT_MEMBER_MAX) {
         move(h, room);
     }
-    h->options.hooks->before(h->options.context, h, in);
+    if (h->options.hooks->before != NULL) {
+        h->options.hooks->before(h->options.context, h, in);
+    }
     raft_step(h->raft, in);
     execute_all(h);
-    h->options.hooks->after(h->options.context, h);
+    if (h->options.hooks->after != NULL) {
+        h->options.hooks->after(h->options.context, h);
+    }
 }
 
 void host_fail_disk(struct host *h, uint64_t now_ms)
@@ -363,7 +373,9 @@ void host_synced(struct host *h, uint64_t mark, uint64_t now_ms)
     }
     ticket += h->tickets == HOST_TICKET_GAPS ? HOST_TICKET_GAP : 0;
     h->durable = ticket;
-    h->options.hooks->durable(h->options.context, h, ticket);
+    if (h->options.hooks->durable != NULL) {
+        h->options.hooks->durable(h->options.context, h, ticket);
+    }
     host_outbox_open(h);
     in.durable.ticket = ticket;
     host_step(h, &in);
@@ -377,7 +389,9 @@ void host_relaxed(struct host *h, uint64_t now_ms)
         return;
     }
     h->relaxed_due = false;
-    h->options.hooks->durable(h->options.context, h, h->durable);
+    if (h->options.hooks->durable != NULL) {
+        h->options.hooks->durable(h->options.context, h, h->durable);
+    }
     in.durable.ticket = h->durable;
     host_step(h, &in);
 }
@@ -397,9 +411,13 @@ void host_apply(struct host *h, uint64_t index, uint64_t now_ms)
         if (e->bound.index > end) {
             break;
         }
-        h->options.hooks->apply(&h->state, &entry);
+        if (h->options.hooks->apply != NULL) {
+            h->options.hooks->apply(&h->state, &entry);
+        }
         h->applied = e->bound.index;
-        h->options.hooks->applied(h->options.context, h, e);
+        if (h->options.hooks->applied != NULL) {
+            h->options.hooks->applied(h->options.context, h, e);
+        }
     }
     if (!h->serving) {
         in.applied.index = h->applied;
