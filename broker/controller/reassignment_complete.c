@@ -20,6 +20,10 @@ static void take(struct metadata *m, const struct reassignment_complete *r,
         return;
     }
     row->newest_epoch = topic->partitions[row->partition].epoch;
+    if (row->takeover.replica_id == TAKEOVER_UNKNOWN) {
+        takeover_confirm(m, topic, row->partition, row->takeover.term);
+        return;
+    }
     if (row->takeover.replica_id != 0) {
         if (image_allows(metadata_draft(m), FEATURE_LEVEL_1) &&
             !takeover_awaits_node(metadata_draft(m), &topic->partitions[row->partition])) {

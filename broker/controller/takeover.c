@@ -24,7 +24,7 @@ bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id)
 
 bool takeover_is_allowed(const struct image_partition *p, const struct takeover_request *r)
 {
-    return takeover_is_assigned(p, r->replica_id) &&
+    return takeover_is_assigned(p, r->replica_id) && p->takeover.replica_id != TAKEOVER_UNKNOWN &&
            (p->takeover.replica_id == r->replica_id || r->log_term >= p->takeover.term);
 }
 
@@ -41,6 +41,18 @@ void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t
     now.takeover.replica_id = r->replica_id;
     now.takeover.term = newest + 1;
     metadata_put_partition_change(m, topic, partition, &now);
+}
+
+void takeover_confirm(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                      int32_t term)
+{
+    struct image_partition now = topic->partitions[partition];
+
+    if (now.takeover.replica_id == TAKEOVER_UNKNOWN && term > 0) {
+        now.takeover.replica_id = 0;
+        now.takeover.term = MAX(now.takeover.term, term);
+        metadata_put_partition_change(m, topic, partition, &now);
+    }
 }
 
 bool takeover_awaits_node(const struct image *image, const struct image_partition *p)

@@ -24,6 +24,10 @@
  *   During a change between two voters and more, no replica is essential. The holder then uses its grant for an election in which one
  *   of the two is enough (raft/tie_break.c).
  *
+ * REBUILT QUORUM   Step 2 needs the last grant, which the recovered metadata may lack. From feature level 5 a rebuild therefore sets
+ *   every holder to TAKEOVER_UNKNOWN (broker/image/unknown_takeovers.h), and no takeover is allowed. The partition's next leader
+ *   reports its term, which is recorded as a grant without a holder. A log with an entry of that term has every earlier takeover.
+ *
  * FORCED RECOVERY   When a majority is lost, the controller picks the most complete replica that responds (survey.h), called the
  *   survivor. It does so on an operator's request, or because unclean.leader.election.enable is set. Entries that only the other
  *   replicas had are lost. The same metadata record gives every other replica a new id. A node that comes back therefore deletes
@@ -34,11 +38,12 @@
  */
 #pragma once
 
+#include "broker/image/unknown_takeovers.h"
 #include "broker/metadata/metadata.h"
 
 /* A replica's request for a takeover. */
 struct takeover_request {
-    uint64_t replica_id;
+    uint64_t replica_id; /* TAKEOVER_UNKNOWN: a leader only reports its term */
     int32_t term;
     int32_t log_term; /* term of the replica's last durable entry */
 };
@@ -57,6 +62,10 @@ bool takeover_awaits_node(const struct image *image, const struct image_partitio
 /* Records a grant if the takeover is allowed and the replica has no usable grant yet. The replica finds the grant in the image. */
 void takeover_grant(struct metadata *m, const struct image_topic *topic, int32_t partition,
                     const struct takeover_request *r);
+
+/* Replaces TAKEOVER_UNKNOWN, given the term in which a leader has served since the rebuild. Does nothing if the grant is known. */
+void takeover_confirm(struct metadata *m, const struct image_topic *topic, int32_t partition,
+                      int32_t term);
 
 /* Records a forced recovery from the replica at position `survivor`. `term_seen` is the highest term that any replica has
  * reported. Returns false, and records nothing, if the new term would be too large. */

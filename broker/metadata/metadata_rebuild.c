@@ -11,6 +11,7 @@
 #include "broker/core/node.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/image_edit.h"
+#include "broker/image/unknown_takeovers.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata_internal.h"
 #include "broker/peers/quorum_term.h"
@@ -39,6 +40,10 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
     if (e == OK && metadata_snapshots_need_repair(snapshots)) {
         e = fail(ERR_CORRUPT,
                  "the metadata in this directory is damaged: rebuild from another node");
+    }
+    if (e == OK &&
+        !m->core->node->is_restoring) { /* restored replicas compare their logs instead */
+        e = image_edit_forget_takeovers(metadata_writer_edit(&m->writer));
     }
     if (e == OK) {
         image_edit_forget_inherited(metadata_writer_edit(&m->writer),

@@ -121,7 +121,8 @@ void partition_to_change(struct partition_change_record *r, const struct image_p
     if (old->leader != now->leader || old->leader_epoch != now->leader_epoch) {
         r->leader = now->leader;
     }
-    if (old->takeover.term != now->takeover.term) {
+    if (old->takeover.term != now->takeover.term ||
+        old->takeover.replica_id != now->takeover.replica_id) {
         r->weir_takeover_replica = all.weir_takeover_replica;
         r->weir_takeover_term = all.weir_takeover_term;
         r->weir_forced_term = all.weir_forced_term;

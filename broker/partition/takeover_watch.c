@@ -68,8 +68,21 @@ static const struct image_partition *image_of(const struct partition *p)
                : &topic->partitions[p->key.partition];
 }
 
+/* True if this is the first leader after a quorum rebuild, and the controller does not know its term yet. */
+static bool must_report_term(const struct partition *p)
+{
+    const struct image_partition *now = p->replica.role.serving ? image_of(p) : NULL;
+
+    return now != NULL && now->takeover.replica_id == TAKEOVER_UNKNOWN;
+}
+
 static enum need need_of(struct partition *p, struct takeover_request *request)
 {
+    if (must_report_term(p)) {
+        *request = (struct takeover_request){.replica_id = TAKEOVER_UNKNOWN,
+                                             .term = p->replica.role.epoch};
+        return NEED_TAKEOVER;
+    }
     struct replica_stall s;
     const struct image_partition *now = replica_stall(&p->replica, &s) ? image_of(p) : NULL;
 
@@ -257,6 +270,9 @@ void takeover_watch_follow(struct partition *p, const struct image_partition *no
         log_warn("the other replica is unavailable; this one continues as the only in-sync replica",
                  "topic=%.*s partition=%d epoch=%d", BYTES_ARG(p->topic), p->key.partition,
                  t->term);
+    }
+    if (t->replica_id == TAKEOVER_UNKNOWN && p->replica.role.serving) {
+        stalled(p);
     }
 }
 

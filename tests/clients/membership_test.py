@@ -6,6 +6,7 @@
 import pathlib
 import signal
 import sys
+import time
 
 from ask import TOPIC, Client, patiently
 from joining import (
@@ -182,6 +183,39 @@ def old_voters_are_fenced_even_as_a_majority(nodes):
     assert sorted(run(CLI, "consume", "t", "-e", "-b", nodes.at(1)).split()) == [b"0", b"1", b"2"]
 
 
+def a_failover_that_a_rebuilt_quorum_has_forgotten_is_not_reversed(nodes):
+    listed_cluster(nodes)
+    start_broker(nodes, 4, (1, 2, 3))
+    until(lambda: nodes_of(nodes.at(1)) == [1, 2, 3, 4], "node 4 does not join")
+    with Client(nodes.at(1)) as client:
+        client.call("create_topics", 7, timeout_ms=30000, topics=[
+            {"name": "t", "num_partitions": -1, "replication_factor": -1, "assignments": [{"partition_index": 0, "broker_ids": [1, 4]}]}])
+    nodes.weir(1, "produce", "t", "both")
+    until(lambda: nodes.replicas(3, "t") == [[1, 4]], "node 3 does not know the topic")
+    for number in (3, 4):
+        nodes[number].end(signal.SIGKILL)
+    nodes.weir(1, "produce", "t", "alone")
+    for number in (1, 2):
+        nodes[number].end(signal.SIGKILL)
+    recover(nodes, 3, "--yes")
+    for number in (3, 1, 2):
+        nodes[number].begin().wait()
+    nodes.wait_for(1, 2, 3)
+    nodes[1].end(signal.SIGKILL)
+    nodes[4].begin().wait()
+    until(lambda: 4 in nodes_of(nodes.at(3)), "node 4 does not rejoin")
+    time.sleep(3)  # a failover takes a second
+    assert "only in-sync replica" not in nodes.log(4), "the stale replica leads"
+    nodes.weir(4, "topic", "alter", "t", "-c", "min.insync.replicas=2")
+    nodes[1].begin().wait()
+    nodes.weir(1, "produce", "t", "both")
+    nodes.weir(1, "topic", "alter", "t", "-c", "min.insync.replicas=1")
+    nodes.weir(1, "cluster", "health")
+    nodes[1].end(signal.SIGKILL)
+    nodes.weir(4, "produce", "t", "last")
+    assert run(CLI, "consume", "t", "-e", "-b", nodes.at(4)).split() == [b"both", b"alone", b"both", b"last"]
+
+
 def only_a_directory_of_a_cluster_is_recovered(nodes):
     assert nodes.start(1).wait().end() == 0
     recover(nodes, 1, "--yes", expect=1)
@@ -195,7 +229,8 @@ def main():
                  listed_voters_are_decommissioned_one_by_one, a_separate_controller_is_removed,
                  a_node_finds_the_others_at_their_new_addresses, a_node_that_has_just_joined_may_lose_its_disk,
                  empty_nodes_join_after_the_list_of_voters_was_edited, a_quorum_is_rebuilt_from_one_directory,
-                 old_voters_are_fenced_even_as_a_majority, only_a_directory_of_a_cluster_is_recovered):
+                 old_voters_are_fenced_even_as_a_majority, a_failover_that_a_rebuilt_quorum_has_forgotten_is_not_reversed,
+                 only_a_directory_of_a_cluster_is_recovered):
         if len(sys.argv) < 2 or sys.argv[1] in test.__name__:
             with Nodes() as nodes:
                 failed = tests.failed

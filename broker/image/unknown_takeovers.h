@@ -1,0 +1,13 @@
+/* broker/image/unknown_takeovers.h: marks the partitions whose last takeover grant may be missing from the metadata.
+ *
+ * broker/controller/takeover.h says what the mark prevents, and when it is removed. Any thread; no state.
+ */
+#pragma once
+
+#include "broker/image/image_edit.h"
+
+/* A value of image_takeover.replica_id. No replica has this id. */
+#define TAKEOVER_UNKNOWN UINT64_MAX
+
+/* Marks every partition with more than one replica. Does nothing below feature level 5. May return ERR_NOMEM. */
+enum err image_edit_forget_takeovers(struct image_edit *edit);
