@@ -48,6 +48,7 @@ const struct part_row part_rows[] = {
     {.name = "validation",     .percent = 25,  .part = &validation_part, .excludes = "level_0"},
     {.name = "links",          .percent = 25,  .part = &links_part, .excludes = "level_0"},
     {.name = "reassignments",  .percent = 30,  .part = &reassignments_part},
+    {.name = "tie_breaks",     .percent = 40,  .needs = "reassignments"},
     {.name = "fetch_memory",   .percent = 25,  .part = &fetch_memory_part},
 
     /* Faults */
