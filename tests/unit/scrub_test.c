@@ -173,6 +173,38 @@ TEST(a_failed_marker_is_written_later_and_does_not_outlive_its_segment)
     }
 }
 
+static void fail_next(struct storage_host *h, enum sim_disk_op op, const char *path_part)
+{
+    sim_disk_fault_add(
+        sim_node_disk(h->node),
+        &(struct sim_disk_fault){.op = op, .path_part = path_part, .nth = 1, .err = ERR_IO});
+}
+
+TEST(markers_survive_a_failed_sync_listing_and_removal)
+{
+    struct sim *sim;
+    struct storage_host *h = scrubbing(&sim, 6, 50000, 1 << 20);
+    char dir[ENV_PATH_BYTES];
+
+    plog_dir(h->logs[LOG].log, dir);
+    flip_segment_of(h, 0);
+    fail_next(h, SIM_DISK_SYNC_DIR, dir);
+    run_for(h, SECOND_US);
+    CHECK(!plog_segment_of(h->logs[LOG].log, 0)->marked);
+    run_for(h, 61 * SECOND_US);
+    restart(h, true);
+    fail_next(h, SIM_DISK_LIST, dir);
+    corrupt_marks_load(h->logs[LOG].log);
+    CHECK(stats_of(h).corrupt_logs == 1 && work_has_file(h, ".corrupt"));
+    flip_segment_of(h, 0);
+    fail_next(h, SIM_DISK_UNLINK, ".corrupt");
+    run_for(h, 6 * SECOND_US);
+    CHECK(stats_of(h).corrupt_logs == 0 && work_has_file(h, ".corrupt"));
+    run_for(h, 61 * SECOND_US);
+    CHECK(!work_has_file(h, ".corrupt"));
+    work_end(h, sim);
+}
+
 TEST(a_pass_continues_after_a_restart_and_distrusts_its_position)
 {
     enum { STOPPED, CRASHED, INSIDE_A_BATCH, PAST_THE_END, FILE_CORRUPT, CASES, RATE = 64 << 10 };
