@@ -2,7 +2,7 @@
  *
  * ANSWERED acks=0: when it is in the log. acks=1: when the kernel has it, so that the death of the process does not
  *          lose it; readers see it from then on. acks=-1: when it is durable, or like acks=1 where the topic's
- *          durability is relaxed. A batch of a transaction is never answered before it is durable.
+ *          durability is relaxed. A batch of a transaction with acks=1 or -1 is never answered before it is durable.
  *          A duplicate is answered like the batch it repeats, with that one's offset.
  * FAILED   KAFKA_STORAGE_ERROR: it is not in the log; or it is, written and never known to be durable. Then a
  *          retry is found to be a duplicate, if the producer is idempotent.
