@@ -1,7 +1,7 @@
 /* broker/controller/dead_letter_topics.c: compares the hazards of a dead-letter topic before and after a change.
  *
  * COST     Groups and subscriptions are searched only for a topic that gains compaction or validation.
- * LIMITS   A default in a broker's configuration file is not a change that the controller sees. Health reports its effect.
+ * LIMITS   A default in a broker's configuration file is not a change that the controller sees. broker/image/queue_defaults.h covers it.
  */
 #include "broker/controller/dead_letter_topics.h"
 

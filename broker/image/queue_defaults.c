@@ -23,14 +23,27 @@ static bool inherits(const struct image_topic *topic, enum topic_config_key key)
     return own(topic, key).at == NULL;
 }
 
+static bool sets(const struct image_topic *topic, enum topic_config_key key, struct bytes value)
+{
+    return !inherits(topic, key) && bytes_equal_ignoring_case(bytes_trim(own(topic, key)), value);
+}
+
+static bool takes_dead_letters(const struct image_topic *topic)
+{
+    return sets(topic, TOPIC_CONFIG_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, BYTES("true"));
+}
+
+bool topic_protects_dead_letters(const struct image_topic *topic)
+{
+    return takes_dead_letters(topic) &&
+           !sets(topic, TOPIC_CONFIG_WEIR_DEAD_LETTERS_PROTECT, BYTES("false"));
+}
+
 /* Is it a dead-letter topic that is meant to keep everything, like those of `weir share create`? */
 static bool keeps_dead_letters(const struct image_topic *topic)
 {
     return topic->settings.retention_ms < 0 && !inherits(topic, TOPIC_CONFIG_RETENTION_MS) &&
-           !inherits(topic, TOPIC_CONFIG_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE) &&
-           bytes_equal_ignoring_case(
-               bytes_trim(own(topic, TOPIC_CONFIG_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE)),
-               BYTES("true"));
+           takes_dead_letters(topic);
 }
 
 /* `queue` is NULL for an SNS topic. */
@@ -68,6 +81,10 @@ void queue_defaults_apply(const struct image *image, struct image_topic *topic)
                inherits(topic, TOPIC_CONFIG_RETENTION_BYTES)) {
         topic->settings.retention_bytes = -1;
     }
+    if (topic_protects_dead_letters(topic) && inherits(topic, TOPIC_CONFIG_CLEANUP_POLICY)) {
+        topic->settings.cleanup &=
+            CLEANUP_DELETE; /* not `=`, which would start to delete old letters */
+    }
 }
 
 static struct bytes number_if_changed(struct arena *arena, int64_t now, int64_t usual)
@@ -88,7 +105,7 @@ struct bytes queue_defaults_text(const struct config_view *view, const struct im
 {
     const struct topic_settings *s = &topic->settings;
 
-    if (!s->queue.enabled && !keeps_dead_letters(topic)) {
+    if (!s->queue.enabled && !takes_dead_letters(topic)) {
         return BYTES_NULL;
     }
     switch ((int)key) {
@@ -103,7 +120,8 @@ struct bytes queue_defaults_text(const struct config_view *view, const struct im
     case TOPIC_CONFIG_SEGMENT_BYTES:
         return number_if_changed(arena, s->segment_bytes, usual(view, topic).segment_bytes);
     case TOPIC_CONFIG_CLEANUP_POLICY:
-        return s->cleanup == usual(view, topic).cleanup ? BYTES_NULL : BYTES("delete");
+        return s->cleanup == usual(view, topic).cleanup ? BYTES_NULL
+                                                        : bytes_of(s->cleanup == 0 ? "" : "delete");
     case TOPIC_CONFIG_WEIR_DURABILITY:
         return s->relaxed == usual(view, topic).relaxed ? BYTES_NULL : BYTES("fsync");
     case TOPIC_CONFIG_UNCLEAN_LEADER_ELECTION_ENABLE:

@@ -21,3 +21,5 @@ void queue_defaults_apply(const struct image *image, struct image_topic *topic);
 /* The value that has replaced this setting of the topic, or null. It may be in the arena. */
 struct bytes queue_defaults_text(const struct config_view *view, const struct image_topic *topic,
                                  enum topic_config_key key, struct arena *arena);
+/* True if the topic takes the dead letters of share groups, and has not turned weir.dead.letters.protect off. */
+bool topic_protects_dead_letters(const struct image_topic *topic);

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/calls/broker_produce.h"
+#include "broker/image/queue_defaults.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
@@ -164,6 +165,10 @@ static const char *check_target(const struct share_partition *sp)
         return "the topic has weir.queue=true, which would delay, expire or drop dead letters by "
                "their original headers";
     }
+    if (dead_letters_are_compacted(sp) && topic_protects_dead_letters(target)) {
+        return "compaction would keep only the last one of each key; set cleanup.policy=delete on "
+               "the topic, or weir.dead.letters.protect=false to accept that";
+    }
     return NULL;
 }
 
@@ -175,10 +180,26 @@ bool dead_letters_are_compacted(const struct share_partition *sp)
     return target != NULL && (target->settings.cleanup & CLEANUP_COMPACT) != 0;
 }
 
+struct bytes dead_letters_target(const struct share_partition *sp)
+{
+    const struct partition *p = sp->partition;
+    struct uuid id;
+    const struct forwarding_record *r = subscription_of_group(share_partition_group(sp), &id)
+                                            ? image_forwarding(p->core->image, p->key.topic_id, id)
+                                            : NULL;
+
+    for (int32_t i = 0; r != NULL && i < r->attributes.len; i++) {
+        if (bytes_equal(r->attributes.at[i].name, BYTES(SUBSCRIPTION_DEAD_LETTER_QUEUE))) {
+            return r->attributes.at[i].value;
+        }
+    }
+    return sp->settings.dead_letter_topic;
+}
+
 bool dead_letters_are_validated(const struct share_partition *sp)
 {
     const struct image_topic *target =
-        image_topic_by_name(sp->partition->core->image, sp->settings.dead_letter_topic);
+        image_topic_by_name(sp->partition->core->image, dead_letters_target(sp));
 
     return target != NULL &&
            (target->settings.validation.keys || target->settings.validation.values);

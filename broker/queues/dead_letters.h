@@ -38,7 +38,9 @@ enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
 /* Is the group's dead-letter topic compacted? It then keeps only the last dead letter of each key. */
 bool dead_letters_are_compacted(const struct share_partition *sp);
-/* True if the dead-letter topic has schema validation, so that an invalid record would block all later dead letters. */
+/* The name of the group's dead-letter topic, or of its SNS subscription's dead-letter queue. Empty if there is none. */
+struct bytes dead_letters_target(const struct share_partition *sp);
+/* True if that topic has schema validation, so that an invalid record would block all later dead letters. */
 bool dead_letters_are_validated(const struct share_partition *sp);
 
 /* Returns the violated invariant, or NULL. Call it between event loop iterations. */

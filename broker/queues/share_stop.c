@@ -113,7 +113,7 @@ void share_stop_explain(struct share_partition *sp, enum queue_stop stop, char *
         snprintf(
             out, size,
             "an invalid job would block all later dead letters; turn schema validation off on %.*s",
-            BYTES_ARG(sp->settings.dead_letter_topic));
+            BYTES_ARG(dead_letters_target(sp)));
     } else if (sp->bands != NULL && share_decision_uses_keys(sp) != sp->settings.key_order) {
         snprintf(out, size, "--order %s",
                  sp->settings.key_order

@@ -157,3 +157,28 @@ TEST(a_redrive_policy_and_validation_exclude_each_other)
         trio_free(&t);
     }
 }
+
+TEST(a_subscription_waits_while_its_dead_letter_queue_has_validation)
+{
+    struct trio t = {.seed = 1, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    queue_create(a, "dead", "");
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    const char *arn = sns_subscribe_queue(a, "missing", NEWS RAW);
+
+    SNS_WORKS(a, "", SUBSCRIPTION_POLICY, arn);
+    CHECK(sets(&t, "dead", PROTECT, "false") && sets(&t, "dead", VALIDATE, "true"));
+    SNS_WORKS(a, "", "Publish&Message=1" NEWS);
+    stage_run_ms(&t, 30000);
+    CHECK_EQ(STAT(&t, sqs_forward_dropped), 0);
+    CHECK(leader_facts_of(&t, "sns.news").is_forwarding_paused);
+    CHECK(leader_facts_of(&t, "sns.news").validates_dead_letters);
+    SNS_WORKS(a, "dead has schema validation", "GetSubscriptionAttributes&SubscriptionArn=%s", arn);
+    CHECK(sets(&t, "dead", VALIDATE, NULL));
+    stage_run_ms(&t, 30000);
+    CHECK_BYTES_EQ(queue_log(&t, "dead"), BYTES("1"));
+    CHECK(!leader_facts_of(&t, "sns.news").validates_dead_letters);
+    trio_free(&t);
+}

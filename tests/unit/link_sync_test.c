@@ -60,6 +60,21 @@ TEST(link_sync_follows_the_settings_of_a_topic)
     stage_free(s);
 }
 
+TEST(link_sync_copies_compaction_to_a_mirror_that_is_named_for_dead_letters)
+{
+    struct stage *s = stage_new(arena, NULL, NULL);
+    const char *const *names_it = PAIRS("errors.deadletterqueue.topic.name", "jobs");
+
+    stage_configure(&s->target, RESOURCE_BROKER, BYTES(""),
+                    PAIRS("errors.deadletterqueue.topic.name.prefix", "j"));
+    stage_configure(&s->target, RESOURCE_GROUP, BYTES("before"), names_it);
+    stage_configure(&s->source, RESOURCE_TOPIC, JOBS, PAIRS("cleanup.policy", "compact"));
+    check_run(s, &link_sync_settings, NULL);
+    CHECK_BYTES_EQ(setting(s, "cleanup.policy"), BYTES("compact"));
+    stage_configure(&s->target, RESOURCE_GROUP, BYTES("after"), names_it);
+    stage_free(s);
+}
+
 TEST(link_sync_follows_the_settings_of_a_group)
 {
     struct stage *s =

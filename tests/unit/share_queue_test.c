@@ -251,6 +251,81 @@ TEST(share_dead_letter_topics_are_created_if_the_broker_allows_it)
     trio_free(&t);
 }
 
+static void reject_one(struct trio *t)
+{
+    stage_produce(t, (struct stage_batch){.key = "k"});
+    stage_settle(t, stage_fetch(t, "a", 1, 5000), SHARE_ACK_REJECT);
+    stage_run_ms(t, 3000);
+}
+
+TEST(share_dead_letter_topics_do_not_inherit_compaction_from_a_file)
+{
+    for (int exists = 0; exists < 2; exists++) {
+        struct trio t = {.count = 1,
+                         .arena = arena,
+                         .settings =
+                             PAIRS("errors.deadletterqueue.auto.create.topics.enable", "true")};
+
+        stage_start(&t, NULL, PAIRS(WITH_TARGET));
+        if (exists) {
+            stage_create(&t, LETTERS, PAIRS(ENABLE, "true"));
+        }
+        CHECK_OK(config_set(t.at[0].config, BYTES("log.cleanup.policy"), BYTES("compact"),
+                            CONFIG_FROM_SET));
+        restart(&t);
+        reject_one(&t);
+        CHECK_EQ(stage_topic(&t, JOBS)->settings.cleanup, CLEANUP_COMPACT);
+        CHECK_EQ(stage_topic(&t, LETTERS)->settings.cleanup, exists ? 0 : CLEANUP_DELETE);
+        CHECK_EQ(read_letters(&t, NULL, 0), 1);
+        trio_free(&t);
+    }
+}
+
+/* As a restore does it, without the controller's checks. */
+static void put_compacted_letters(struct metadata *m, struct metadata_change *change)
+{
+    static const int32_t replicas[] = {0};
+    const struct image_partition partition = {.replicas = replicas, .replica_count = 1};
+    const struct image_config configs[] = {{BYTES("cleanup.policy"), BYTES("compact")},
+                                           {BYTES(ENABLE), BYTES("true")}};
+
+    (void)change;
+    (void)metadata_put_topic(m, &(struct metadata_new_topic){.name = LETTERS,
+                                                             .partitions = &partition,
+                                                             .partition_count = 1,
+                                                             .configs = configs,
+                                                             .config_count = COUNT_OF(configs)});
+}
+
+static void check_changed(struct metadata_change *change)
+{
+    CHECK_OK(change->err);
+}
+
+TEST(share_dead_letters_wait_while_their_topic_is_compacted)
+{
+    for (int accepts = 0; accepts < 2; accepts++) {
+        struct trio t = {.count = 1, .arena = arena};
+        struct metadata_change change = {.decide = put_compacted_letters, .done = check_changed};
+
+        stage_start(&t, NULL, PAIRS(WITH_TARGET, WITH_COPY));
+        struct core *zero = trio_enter(&t, 0, 0);
+
+        metadata_submit(zero, &change);
+        trio_leave(zero);
+        stage_run_ms(&t, 1000);
+        reject_one(&t);
+        CHECK_EQ(stage_describe(&t).depth.dead_letters_pending, 1);
+        CHECK(strstr(advice(&t), "weir.dead.letters.protect=false") != NULL);
+        stage_configure(&t, RESOURCE_TOPIC, LETTERS,
+                        accepts ? PAIRS("weir.dead.letters.protect", "false")
+                                : PAIRS("cleanup.policy", "delete"));
+        stage_run_ms(&t, 10000);
+        CHECK_EQ(read_letters(&t, NULL, 0), 1);
+        trio_free(&t);
+    }
+}
+
 TEST(share_groups_take_no_new_records_at_their_waiting_limit)
 {
     struct trio t = {.count = 1, .arena = arena};

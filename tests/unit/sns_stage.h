@@ -123,7 +123,7 @@ static inline uint64_t stat_sum(const struct trio *t, size_t offset)
 
 struct leader_facts {
     size_t groups;
-    bool is_forwarding_paused; /* as cluster health sees it */
+    bool is_forwarding_paused, validates_dead_letters; /* as cluster health sees them */
 };
 
 static inline struct leader_facts leader_facts_of(struct trio *t, const char *name)
@@ -136,7 +136,8 @@ static inline struct leader_facts leader_facts_of(struct trio *t, const char *na
 
     CHECK(l != NULL);
     const struct leader_facts facts = {l->groups.len,
-                                       (share_stops_of(p) & 1U << QUEUE_STOP_FORWARDING) != 0};
+                                       (share_stops_of(p) & 1U << QUEUE_STOP_FORWARDING) != 0,
+                                       (share_stops_of(p) & 1U << SHARE_VALIDATED_BIT) != 0};
 
     trio_leave(c);
     return facts;

@@ -132,6 +132,24 @@ static void wait_for_room(struct plan *p, struct bytes queue)
                      BYTES_ARG(queue));
 }
 
+static bool has_validation(const struct plan *p, const struct sqs_queue_record *queue)
+{
+    const struct topic_settings *s = &image_topic_by_id(p->image, queue->topic_id)->settings;
+
+    return s->validation.keys || s->validation.values;
+}
+
+/* A message that the dead-letter queue refused would be lost, so it is not offered. */
+static void wait_for_dead_letter_queue(struct plan *p, struct bytes queue)
+{
+    p->is_full = true;
+    p->batch->error = KAFKA_INVALID_RECORD;
+    p->batch->problem = arena_format(&p->batch->arena,
+                                     "the dead-letter queue %.*s has schema validation; turn it "
+                                     "off, or change the RedrivePolicy",
+                                     BYTES_ARG(queue));
+}
+
 /* Makes the record for the first of the subscription's queue and its dead-letter queue that can take the message. MaximumMessageSize
  * applies to the message as it was published, and only decides between the two. Leaves out->queue NULL if there is no such queue. */
 static enum err choose_queue(struct plan *p, const struct forward_source *source,
@@ -142,7 +160,7 @@ static enum err choose_queue(struct plan *p, const struct forward_source *source
         name_values_get(NAME_VALUES(p->forwarding->attributes), SUBSCRIPTION_DEAD_LETTER_QUEUE)};
     const size_t bytes = sqs_message_bytes(message);
     int refusals = refusals_of(p->batch, source->place.offset);
-    struct bytes too_small = BYTES_NULL;
+    struct bytes too_small = BYTES_NULL, validated = BYTES_NULL;
 
     TRY(forward_wrap_message(&p->arena, source, message));
     for (size_t i = 0; i < 2 * COUNT_OF(names); i++) {
@@ -156,12 +174,16 @@ static enum err choose_queue(struct plan *p, const struct forward_source *source
         TRY(forward_message_record(&p->arena, source, message, out->queue, &out->record));
         if (!fits_topic(p, out)) {
             too_small = too_small.at == NULL ? out->queue->name : too_small;
+        } else if (i % COUNT_OF(names) == 1 && has_validation(p, out->queue)) {
+            validated = out->queue->name;
         } else if (refusals-- == 0) {
             return OK;
         }
     }
     out->queue = NULL;
-    if (too_small.at != NULL) {
+    if (validated.at != NULL) {
+        wait_for_dead_letter_queue(p, validated);
+    } else if (too_small.at != NULL) {
         wait_for_room(p, too_small);
     } else {
         p->batch->dropped++;
