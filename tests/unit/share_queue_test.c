@@ -246,7 +246,7 @@ TEST(share_dead_letter_topics_are_created_if_the_broker_allows_it)
     stage_settle(&t, stage_fetch(&t, "a", 1500, 5000), SHARE_ACK_REJECT);
     stage_run_ms(&t, 3000);
     CHECK_EQ(read_letters(&t, &letter, 1), 1500);
-    CHECK(letter.key.at == NULL && letter.header_count == 6);
+    CHECK(letter.key.at == NULL && letter.header_count == 7);
     CHECK_EQ(metrics(&t).outcomes[SHARE_DEAD_LETTERED], 1500);
     trio_free(&t);
 }
