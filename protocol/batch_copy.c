@@ -34,7 +34,7 @@ static enum err check_delta(const struct batch_header *h, int32_t delta)
     return delta >= 0 && delta <= h->last_offset_delta ? OK : ERR_MALFORMED;
 }
 
-static enum err check_plain(const struct batch *b)
+static enum err check_plain(const struct batch *b, struct batch_copy_visitor *visitor)
 {
     struct record_reader reader;
     struct record r;
@@ -43,6 +43,9 @@ static enum err check_plain(const struct batch *b)
     record_reader_init(&reader, batch_records(b->bytes), b->header.record_count);
     while ((e = record_next(&reader, &r)) == OK) {
         TRY(check_delta(&b->header, r.offset_delta));
+        if (visitor != NULL) {
+            visitor->visit(visitor, &r);
+        }
     }
     return e == ERR_NOT_FOUND ? OK : e;
 }
@@ -64,7 +67,35 @@ static enum err check_compressed(const struct batch *b, struct compression *comp
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static enum err visit_compressed(const struct batch *b, struct compression *compression,
+                                 size_t *bytes, struct batch_copy_visitor *visitor)
+{
+    struct record_stream stream;
+    struct record r;
+    struct buf spill;
+    enum err e;
+
+    TRY(compression_read_start(compression, (enum codec)batch_codec(&b->header),
+                               batch_records(b->bytes), BATCH_COPY_UNPACKED_BYTES_MAX));
+    record_stream_init(&stream, compression, b->header.record_count, BATCH_COPY_UNPACKED_BYTES_MAX);
+    buf_init(&spill, visitor->record_bytes_max);
+    while ((e = record_stream_read(&stream, &spill, &r)) == OK &&
+           check_delta(&b->header, r.offset_delta) == OK) {
+        *bytes += (size_t)r.body_bytes;
+        visitor->visit(visitor, &r);
+    }
+    buf_deinit(&spill);
+    /* The record may only have been too large for the visitor. */
+    return e == ERR_NOT_FOUND ? OK : check_compressed(b, compression, bytes);
+}
+
 enum err batch_copy_check(const struct batch *b, struct compression *compression, size_t *bytes)
+{
+    return batch_copy_visit(b, compression, bytes, NULL);
+}
+
+enum err batch_copy_visit(const struct batch *b, struct compression *compression, size_t *bytes,
+                          struct batch_copy_visitor *visitor)
 {
     struct batch_end_transaction marker;
 
@@ -77,8 +108,9 @@ enum err batch_copy_check(const struct batch *b, struct compression *compression
         return fail(ERR_MALFORMED, "its transaction marker is malformed");
     }
     enum err e = batch_codec(&b->header) == CODEC_NONE || b->bytes.len == BATCH_HEADER_BYTES
-                     ? check_plain(b)
-                     : check_compressed(b, compression, bytes);
+                     ? check_plain(b, visitor)
+                 : visitor != NULL ? visit_compressed(b, compression, bytes, visitor)
+                                   : check_compressed(b, compression, bytes);
 
     if (e == OK || e == ERR_NOMEM) {
         return e;

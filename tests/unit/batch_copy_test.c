@@ -94,6 +94,45 @@ TEST(a_compressed_old_message_becomes_a_batch_with_its_offsets_and_times)
     converter_deinit(&c);
 }
 
+struct counter {
+    struct batch_copy_visitor visitor;
+    size_t value_bytes;
+};
+
+static void count_value(struct batch_copy_visitor *visitor, const struct record *record)
+{
+    CONTAINER_OF(visitor, struct counter, visitor)->value_bytes += record->value.len;
+}
+
+TEST(a_record_that_is_too_large_for_the_visitor_is_still_valid)
+{
+    enum { LARGE = 1 << 20 };
+    const struct batch_builder_record record = {.value = {arena_alloc(arena, LARGE), LARGE}};
+    struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder builder;
+    struct converter c;
+    size_t bytes = 0;
+
+    converter_init(&c);
+    options.codec = CODEC_GZIP;
+    options.level = codec_level_default(CODEC_GZIP);
+    options.compression = c.compression;
+    batch_builder_init(&builder, 2 * LARGE);
+    CHECK_OK(batch_builder_add(&builder, &record));
+    CHECK_OK(batch_builder_finish(&builder, &options, &c.out));
+    struct bytes rest = buf_view(&c.out);
+
+    CHECK_OK(batch_next(&rest, &c.batch));
+    for (int fits = 0; fits < 2; fits++) {
+        struct counter counter = {.visitor = {count_value, fits ? 2 * LARGE : 1}};
+
+        CHECK_OK(batch_copy_visit(&c.batch, c.compression, &bytes, &counter.visitor));
+        CHECK_EQ(counter.value_bytes, fits ? LARGE : 0);
+    }
+    batch_builder_deinit(&builder);
+    converter_deinit(&c);
+}
+
 TEST(consecutive_old_messages_share_a_batch_that_is_smaller_than_they_are)
 {
     enum { COUNT = 100, APPEND_TIME = BATCH_LOG_APPEND_TIME };
