@@ -59,7 +59,6 @@ static enum err check_offset(const struct mirror_partition *m, const struct batc
 static enum err check_run(struct mirror_partition *m, struct bytes *rest, size_t *work,
                           struct bytes *out)
 {
-    struct core *c = m->partition->core;
     int64_t next = plog_end(m->partition->log);
     struct bytes after = *rest;
     struct batch b;
@@ -69,7 +68,7 @@ static enum err check_run(struct mirror_partition *m, struct bytes *rest, size_t
            !batch_copy_is_legacy(*rest)) {
         TRY(batch_next(&after, &b));
         TRY(check_offset(m, &b.header, next));
-        TRY(batch_copy_check(&b, c->compression, work));
+        TRY(mirror_schemas_check(m, &b, work));
         *rest = after;
         out->len += b.bytes.len;
         next = batch_next_offset(&b.header);
@@ -349,7 +348,7 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
             return MIRROR_RESPONSE_MORE;
         } else {
             check_some(f, m, work);
-            at->unscanned = at->checked;
+            at->unscanned = at->awaits_schema ? at->checked : BYTES("");
         }
     }
     if (e == OK && m->fetcher == f) {

@@ -1,8 +1,8 @@
 /* broker/links/mirror_schemas.c: finds the schema ids in fetched records, and copies the unknown ones, one at a time.
  *
- * KNOWN   An id that the topic's own subject has here needs no request. For any other the source is asked once, because the id may belong
- *         to another context there.
- * BINARY  Other data can look like an id, with a new one in every record. After several misses in a row, the topic's keys or values are
+ * KNOWN   The source is asked once for each id, even if it resolves here, because both clusters may have counted from 1. After a restart
+ *         that would delay a link with many topics. So for ids that the subject of an established mirror has here, the time is limited.
+ * BINARY  Other data can look like an id, with a new one in every record. After several misses in a row, the topic's unknown ids are
  *         ignored for a while, which grows unless the topic has a subject.
  */
 #include "broker/links/mirror_schemas.h"
@@ -10,13 +10,13 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/image/features.h"
-#include "broker/image/schema_store.h"
+#include "broker/image/schema_ids.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/link_sync.h"
+#include "broker/links/missing_schemas.h"
 #include "broker/links/schema_copy.h"
-#include "broker/links/schema_pass.h"
 #include "protocol/batch_copy.h"
-#include "protocol/record_stream.h"
+#include "protocol/wire.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 
@@ -24,7 +24,7 @@
 
 enum {
     SUBJECT_BYTES = 256 + sizeof("-value"),
-    SETTLED_MAX = 1024, /* of one topic's keys, or of its values */
+    SETTLED_MAX = 1 << 16, /* of one topic's keys, or of its values */
     SETTLED_US = 600 * US_PER_S,
     MISSES_MAX = 16,
     IGNORE_US = 10 * US_PER_S,
@@ -34,6 +34,10 @@ enum {
     FAILING_US_MAX = 15 * US_PER_S,
     FAILURE_US_MAX = 5 * US_PER_S, /* what one attempt adds to that */
     SUSPENDED_US = 60 * US_PER_S,
+    HELD_US = 3 * US_PER_S,
+    HELD_REASON_BYTES = 256,
+    COMPARING_US_MAX = 5 * US_PER_S, /* in each period; see KNOWN */
+    COMPARING_PERIOD_US = 30 * US_PER_S,
     PROBE_VERSION = 4, /* the first that lists Weir's feature */
     PROBE_BYTES_MAX = 1 << 20,
     LOG_INTERVAL_US = 60 * US_PER_S,
@@ -42,9 +46,11 @@ enum {
 /* The keys or the values of one topic. */
 struct subject_state {
     struct map_link link;
-    struct buf settled; /* the hashes of the ids for which the source has been asked */
+    struct buf settled; /* the sorted hashes of the ids whose records may pass */
     uint64_t settled_until_us, ignored_until_us;
     uint32_t misses;
+    uint64_t held_hash, held_until_us; /* the last id whose records may not */
+    char held_reason[HELD_REASON_BYTES];
     char name[SUBJECT_BYTES];
 };
 
@@ -52,24 +58,31 @@ struct mirror_schemas {
     struct core *core;
     struct map subjects;
     uint64_t retry_us, failing_us, suspended_until_us, log_us;
+    uint64_t comparing_us, period_end_us;
 
-    struct schema_copy *copy; /* NULL: none; the next three fields describe it */
+    struct schema_copy *copy; /* NULL: none; the next group of fields describes it */
     struct subject_state *subject;
+    struct wire_field field;
     uint64_t hash, began_us;
+    bool is_suspect, gives_up, is_comparing, has_url;
 
-    bool is_weir; /* false until the source has said so */
+    enum { SOURCE_UNKNOWN, SOURCE_WEIR, SOURCE_OTHER } source;
     struct outbound_call probe;
     struct api_versions_request probe_request;
     struct api_versions_response probe_response;
     struct arena arena;
 };
 
+/* Of one batch. */
 struct scan {
-    struct mirror_fetcher *fetcher;
+    struct batch_copy_visitor visitor;
     const struct mirror_partition *mirror;
+    const struct link_record *link;
+    bool may_ask, makes_progress;
+    enum err verdict; /* as mirror_schemas_await() returns it */
     struct scanned_side {
-        char name[SUBJECT_BYTES]; /* empty until a record has an id */
-        uint64_t passed;          /* the hash of the last id that needed nothing */
+        struct subject_state *subject; /* NULL until a record has an id */
+        uint64_t passed;               /* the hash of the last id that needed nothing */
     } sides[2];
 };
 
@@ -93,17 +106,27 @@ static void forget_subjects(struct mirror_schemas *s)
 }
 
 /* NULL if out of memory. */
-static struct subject_state *subject_of(struct mirror_client *c, const char name[SUBJECT_BYTES])
+static struct subject_state *subject_of(const struct mirror_partition *m, bool is_key)
 {
+    struct mirror_client *c = m->client;
+    char name[SUBJECT_BYTES] = "";
+
+    if (c->schemas == NULL && (c->schemas = mem_zalloc(1, sizeof(*c->schemas))) != NULL) {
+        c->schemas->core = c->mirrors->core;
+        arena_init(&c->schemas->arena, PROBE_BYTES_MAX);
+    }
     struct mirror_schemas *s = c->schemas;
+
+    if (s == NULL) {
+        return NULL;
+    }
+    (void)snprintf(name, sizeof(name), "%.*s-%s", BYTES_ARG(m->partition->topic),
+                   is_key ? "key" : "value");
     const uint64_t hash = bytes_hash(bytes_of(name), c->seed);
     struct map_link *found = map_find(&s->subjects, hash, has_name, name);
 
     if (found != NULL) {
         return CONTAINER_OF(found, struct subject_state, link);
-    }
-    if (s->copy == NULL && s->subjects.len > SUBJECTS_PER_PARTITION_MAX * c->partitions.len) {
-        forget_subjects(s);
     }
     struct subject_state *subject = mem_zalloc(1, sizeof(*subject));
 
@@ -115,18 +138,46 @@ static struct subject_state *subject_of(struct mirror_client *c, const char name
     return subject;
 }
 
+/* The byte position of the hash, or where it belongs. */
+static size_t settled_position(const struct subject_state *subject, uint64_t hash)
+{
+    size_t low = 0, high = subject->settled.len / sizeof(hash);
+
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+
+        if (wire_load_u64(subject->settled.at + middle * sizeof(hash)) < hash) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low * sizeof(hash);
+}
+
+static void add_settled(struct subject_state *subject, uint64_t hash)
+{
+    struct buf *all = &subject->settled;
+    const size_t at = settled_position(subject, hash);
+
+    if (buf_reserve(all, sizeof(hash)) != OK) {
+        buf_reset(all);
+        return;
+    }
+    memmove(all->at + at + sizeof(hash), all->at + at, all->len - at);
+    wire_store_u64(all->at + at, hash);
+    all->len += sizeof(hash);
+}
+
 static bool is_settled(struct subject_state *subject, uint64_t hash, uint64_t now_us)
 {
     if (now_us >= subject->settled_until_us) {
         buf_reset(&subject->settled);
         subject->settled_until_us = now_us + SETTLED_US;
     }
-    for (size_t at = 0; at < subject->settled.len; at += sizeof(hash)) {
-        if (memcmp(subject->settled.at + at, &hash, sizeof(hash)) == 0) {
-            return true;
-        }
-    }
-    return now_us < subject->ignored_until_us;
+    const size_t at = settled_position(subject, hash);
+
+    return at < subject->settled.len && wire_load_u64(subject->settled.at + at) == hash;
 }
 
 static bool is_registered(const struct core *c, const char *subject, const struct wire_field *field)
@@ -158,10 +209,7 @@ static void settle(struct mirror_schemas *s, bool is_miss)
     const uint32_t doublings_max = versions.first < versions.end ? 0 : IGNORE_DOUBLINGS;
 
     subject->misses = is_miss ? MIN(subject->misses + 1, MISSES_MAX + doublings_max) : 0;
-    if (buf_add(&subject->settled, (struct bytes){(const uint8_t *)&s->hash, sizeof(s->hash)}) !=
-        OK) {
-        subject->misses = MAX(subject->misses, (uint32_t)MISSES_MAX);
-    }
+    add_settled(subject, s->hash);
     if (subject->misses >= MISSES_MAX) {
         subject->ignored_until_us =
             s->core->now_us + ((uint64_t)IGNORE_US << (subject->misses - MISSES_MAX));
@@ -169,13 +217,39 @@ static void settle(struct mirror_schemas *s, bool is_miss)
 }
 
 /* Attempts are made only while records wait, so a source that is down does not use up the time. */
-static void count_failure(struct mirror_schemas *s, const char *subject, const char *reason)
+static void count_failure(struct mirror_schemas *s)
 {
     s->retry_us = s->core->now_us + RETRY_US;
     s->failing_us += MIN(s->retry_us - s->began_us, (uint64_t)FAILURE_US_MAX);
     if (s->failing_us >= FAILING_US_MAX) {
         s->suspended_until_us = s->core->now_us + SUSPENDED_US;
-        log_missing(s, subject, reason);
+    }
+}
+
+/* The cause comes last, because the text may be cut. */
+static void hold(struct mirror_schemas *s, enum schema_copy_result result, const char *cause)
+{
+    char *text = s->subject->held_reason;
+
+    s->subject->held_hash = s->hash;
+    s->subject->held_until_us = s->core->now_us + HELD_US;
+    if (result == SCHEMA_CONFLICT) {
+        (void)snprintf(text, HELD_REASON_BYTES,
+                       "The next records have schema id %d, which means another schema here. Use a "
+                       "cluster without that schema. If the mirror's consumers use the source's "
+                       "registry, alter the link with --skip schemas.",
+                       s->field.id);
+    } else if (result == SCHEMA_UNANSWERED) {
+        (void)snprintf(
+            text, HELD_REASON_BYTES,
+            "The next records wait for their schema (--skip schemas copies them anyway): %.130s",
+            cause);
+    } else {
+        (void)snprintf(
+            text, HELD_REASON_BYTES,
+            "Schema id %d may mean another schema here (--skip schemas copies its records "
+            "anyway): %.155s",
+            s->field.id, cause);
     }
 }
 
@@ -184,13 +258,23 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     struct mirror_schemas *s = owner;
 
     s->copy = NULL;
-    if (result == SCHEMA_UNANSWERED) {
-        count_failure(s, s->subject->name, reason);
+    s->comparing_us +=
+        s->is_comparing && result == SCHEMA_COPIED ? s->core->now_us - s->began_us : 0;
+    if (result == SCHEMA_UNANSWERED && !s->gives_up) {
+        count_failure(s);
         return;
     }
-    s->failing_us = 0;
-    settle(s, result != SCHEMA_COPIED);
-    if (result == SCHEMA_REFUSED) {
+    s->failing_us = s->gives_up ? s->failing_us : 0;
+    if (result == SCHEMA_CONFLICT || result == SCHEMA_UNANSWERED ||
+        (result != SCHEMA_COPIED && s->is_suspect)) {
+        s->suspended_until_us = 0; /* giving up does not help these records */
+        hold(s, result, reason);
+        return;
+    }
+    /* A Weir source refuses only ids that exist. A named registry may refuse the login itself. */
+    settle(s,
+           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url)));
+    if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &s->field)) {
         log_missing(s, s->subject->name, reason);
     }
 }
@@ -206,13 +290,13 @@ static void probe_ended(struct outbound_call *call, enum err e)
     const struct api_versions_response_supported_features *all =
         &s->probe_response.supported_features;
 
-    for (int32_t i = 0; e == OK && i < all->len; i++) {
-        s->is_weir = s->is_weir || bytes_equal(all->at[i].name, WEIR_FEATURE_LEVEL);
+    if (e == OK || e == ERR_UNSUPPORTED) {
+        s->source = SOURCE_OTHER;
+    } else {
+        s->retry_us = s->core->now_us + RETRY_US;
     }
-    if (e != OK && e != ERR_UNSUPPORTED) {
-        count_failure(s, "-", call->reason);
-    } else if (!s->is_weir) {
-        s->suspended_until_us = UINT64_MAX;
+    for (int32_t i = 0; e == OK && i < all->len; i++) {
+        s->source = bytes_equal(all->at[i].name, WEIR_FEATURE_LEVEL) ? SOURCE_WEIR : s->source;
     }
     arena_reset(&s->arena);
 }
@@ -225,7 +309,6 @@ static void start_probe(const struct mirror_fetcher *f)
     api_versions_request_init(&s->probe_request);
     s->probe_request.client_software_name = LINK_CLIENT_ID;
     s->probe_request.client_software_version = BYTES("1");
-    s->began_us = s->core->now_us;
     s->probe = (struct outbound_call){.api = API_API_VERSIONS,
                                       .version_min = PROBE_VERSION,
                                       .version_max = PROBE_VERSION,
@@ -243,139 +326,184 @@ static void start_copy(const struct mirror_fetcher *f, struct subject_state *sub
     struct mirror_schemas *s = f->client->schemas;
 
     s->subject = subject;
+    s->field =
+        (struct wire_field){.has_guid = field->has_guid, .id = field->id, .guid = field->guid};
     s->hash = hash;
     s->began_us = s->core->now_us;
+    s->gives_up = s->core->now_us < s->suspended_until_us;
     s->copy = schema_copy_start(&(struct schema_copy_options){.core = s->core,
                                                               .link_id = f->client->link_id,
                                                               .source = f->client->source,
                                                               .broker = f->broker,
                                                               .subject = bytes_of(subject->name),
-                                                              .field = *field,
+                                                              .field = s->field,
+                                                              .gives_up = s->gives_up,
                                                               .done = copy_ended,
                                                               .owner = s});
 }
 
-/* ---- scanning; these return false if the record must wait ---- */
+/* ---- scanning ---- */
 
-static bool passes_field(struct scan *scan, const struct record *record, bool is_key)
+static bool has_time_to_compare(struct mirror_schemas *s)
 {
-    struct mirror_client *c = scan->fetcher->client;
-    const struct core *core = c->schemas->core;
-    struct scanned_side *side = &scan->sides[is_key];
-    struct wire_field field;
-
-    /* A small 64-bit integer begins with five zero bytes. */
-    if (!wire_format_find(record, is_key, &field) || (!field.has_guid && field.id <= 0)) {
-        return true;
+    if (s->core->now_us >= s->period_end_us) {
+        s->period_end_us = s->core->now_us + COMPARING_PERIOD_US;
+        s->comparing_us = 0;
     }
-    const uint64_t hash =
-        field.has_guid ? bytes_hash((struct bytes){field.guid.at, sizeof(field.guid)}, c->seed)
-                       : (uint64_t)field.id;
-
-    if (side->name[0] == 0) {
-        (void)snprintf(side->name, sizeof(side->name), "%.*s-%s",
-                       BYTES_ARG(scan->mirror->partition->topic), is_key ? "key" : "value");
-    }
-    if (hash != side->passed && !is_registered(core, side->name, &field)) {
-        struct subject_state *subject = subject_of(c, side->name);
-
-        if (subject == NULL || !is_settled(subject, hash, core->now_us)) {
-            if (subject != NULL && !is_busy(c->schemas)) {
-                start_copy(scan->fetcher, subject, &field, hash);
-            }
-            return false;
-        }
-    }
-    side->passed = hash;
-    return true;
+    return s->comparing_us < COMPARING_US_MAX;
 }
 
-static bool passes_record(struct scan *scan, const struct record *record)
+/* For an id that is not settled. A *suspect* id resolves here, and nothing suggests that it came from the source; it passes only if the
+ * source confirms it. */
+static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field *field,
+                         uint64_t hash)
 {
-    return passes_field(scan, record, true) && passes_field(scan, record, false);
-}
+    const struct mirror_partition *m = scan->mirror;
+    struct mirror_schemas *s = m->client->schemas;
+    struct subject_state *subject = scan->sides[is_key].subject;
+    const bool has_url = scan->link->registry_url.len > 0;
+    const bool resolves = schema_copy_resolves(s->core, field);
+    const bool is_own = resolves && is_registered(s->core, subject->name, field);
+    const bool is_unique = field->has_guid || schema_id_is_from_range(field->id);
+    const bool may_be_number = is_key && field->data.len + WIRE_FORMAT_ID_BYTES == sizeof(int64_t);
+    const bool is_suspect =
+        resolves && !is_unique &&
+        ((!is_own && !has_url && !may_be_number) ||
+         missing_schema_is_listed(image_schemas(s->core->image), bytes_of(subject->name), field));
 
-/* The batch has been checked. So reading it fails only for a record that is too large to look at, which must not stop the mirror. */
-static bool passes_compressed(struct scan *scan, const struct batch *b)
-{
-    const struct core *core = scan->mirror->partition->core;
-    struct record_stream stream;
-    struct record record;
-    struct buf spill;
-    bool passes = true;
-    const enum err e =
-        compression_read_start(core->compression, (enum codec)batch_codec(&b->header),
-                               batch_records(b->bytes), BATCH_COPY_UNPACKED_BYTES_MAX);
-
-    record_stream_init(&stream, core->compression, b->header.record_count,
-                       BATCH_COPY_UNPACKED_BYTES_MAX);
-    buf_init(&spill, link_arena_bytes_max(core));
-    while (e == OK && passes && record_stream_read(&stream, &spill, &record) == OK) {
-        passes = passes_record(scan, &record);
+    if (!has_url && s->source == SOURCE_OTHER) {
+        return !is_suspect ? OK
+                           : fail(ERR_USAGE,
+                                  "Schema id %d may mean another schema here. Alter the link with "
+                                  "--source-registry to compare them, or with --skip schemas to "
+                                  "copy the records anyway.",
+                                  field->id);
     }
-    buf_deinit(&spill);
-    return passes;
-}
-
-static bool passes_batch(struct scan *scan, const struct batch *b)
-{
-    struct record_reader reader;
-    struct record record;
-    bool passes = true;
-
-    if (batch_is_control(&b->header) || b->header.record_count == 0) {
-        return true;
+    if (hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
+        return fail(ERR_USAGE, "%s", subject->held_reason);
     }
-    if (batch_codec(&b->header) != CODEC_NONE) {
-        return passes_compressed(scan, b);
-    }
-    record_reader_init(&reader, batch_records(b->bytes), b->header.record_count);
-    while (passes && record_next(&reader, &record) == OK) {
-        passes = passes_record(scan, &record);
-    }
-    return passes;
-}
-
-/* The ids of two sources would collide, so then only a link that names a registry copies schemas. */
-static bool wants_schemas(const struct mirror_client *c)
-{
-    const struct core *core = c->mirrors->core;
-    const struct link_record *link = image_link_by_id(core->image, c->link_id);
-
-    return link != NULL && !link_skips_step(link, &link_sync_schemas) &&
-           (c->schemas == NULL || core->now_us >= c->schemas->suspended_until_us) &&
-           (link->registry_url.len > 0 || link_is_only_schema_source(core->image, link));
-}
-
-enum err mirror_schemas_await(struct mirror_fetcher *f, const struct mirror_partition *m)
-{
-    struct mirror_client *c = f->client;
-    struct mirror_cursor *at = &f->cursor;
-    struct batch b;
-
-    if (at->unscanned.len == 0 || !wants_schemas(c)) {
-        at->awaits_schema = false;
+    if ((!resolves && s->core->now_us < subject->ignored_until_us) || (is_own && is_unique) ||
+        (is_own && !is_suspect && !has_time_to_compare(s) && !m->fetcher->cursor.is_first)) {
         return OK;
     }
-    if (c->schemas == NULL && (c->schemas = mem_zalloc(1, sizeof(*c->schemas))) != NULL) {
-        c->schemas->core = c->mirrors->core;
-        arena_init(&c->schemas->arena, PROBE_BYTES_MAX);
-    }
-    if (c->schemas == NULL || (at->awaits_schema && is_busy(c->schemas))) {
+    if (!scan->may_ask || is_busy(s)) {
         return ERR_LIMIT;
     }
-    if (!c->schemas->is_weir && !is_busy(c->schemas)) {
-        start_probe(f);
+    if (!has_url && s->source == SOURCE_UNKNOWN) {
+        start_probe(m->fetcher);
+        return ERR_LIMIT;
     }
-    struct scan scan = {.fetcher = f, .mirror = m};
+    scan->makes_progress = s->failing_us == 0 && hash != subject->held_hash;
+    s->is_suspect = is_suspect;
+    s->is_comparing = is_own;
+    s->has_url = has_url;
+    start_copy(m->fetcher, subject, field, hash);
+    return ERR_LIMIT;
+}
 
-    for (struct bytes rest = at->unscanned; batch_next(&rest, &b) == OK; at->unscanned = rest) {
-        at->awaits_schema = !passes_batch(&scan, &b);
-        if (at->awaits_schema) {
-            return ERR_LIMIT;
-        }
+static enum err admit_field(struct scan *scan, bool is_key, const struct wire_field *field)
+{
+    const struct mirror_partition *m = scan->mirror;
+    struct scanned_side *side = &scan->sides[is_key];
+    const uint64_t hash =
+        field->has_guid
+            ? bytes_hash((struct bytes){field->guid.at, sizeof(field->guid)}, m->client->seed)
+            : (uint64_t)field->id;
+
+    /* A small 64-bit integer begins with five zero bytes. */
+    if (hash == side->passed || (!field->has_guid && field->id <= 0)) {
+        return OK;
     }
+    if (side->subject == NULL && (side->subject = subject_of(m, is_key)) == NULL) {
+        return ERR_LIMIT;
+    }
+    side->passed = hash; /* otherwise the scan ends */
+    return is_settled(side->subject, hash, m->partition->core->now_us)
+               ? OK
+               : admit_id(scan, is_key, field, hash);
+}
+
+static void visit(struct batch_copy_visitor *visitor, const struct record *record)
+{
+    struct scan *scan = CONTAINER_OF(visitor, struct scan, visitor);
+    struct wire_field field;
+
+    if (scan->verdict == OK && wire_format_may_have_id(record, record->key) &&
+        wire_format_find(record, true, &field)) {
+        scan->verdict = admit_field(scan, true, &field);
+    }
+    if (scan->verdict == OK && wire_format_may_have_id(record, record->value) &&
+        wire_format_find(record, false, &field)) {
+        scan->verdict = admit_field(scan, false, &field);
+    }
+}
+
+/* NULL if the link does without schemas. */
+static const struct link_record *link_with_schemas(const struct mirror_partition *m)
+{
+    const struct link_record *link =
+        m->client == NULL ? NULL : image_link_by_id(m->partition->core->image, m->client->link_id);
+
+    return link == NULL || link_skips_step(link, &link_sync_schemas) ? NULL : link;
+}
+
+static enum err scan_batch(struct scan *scan, const struct batch *b, size_t *bytes)
+{
+    const struct core *core = scan->mirror->partition->core;
+
+    scan->link = batch_is_control(&b->header) ? NULL : link_with_schemas(scan->mirror);
+    scan->visitor = (struct batch_copy_visitor){visit, link_arena_bytes_max(core)};
+    return batch_copy_visit(b, core->compression, bytes,
+                            scan->link == NULL ? NULL : &scan->visitor);
+}
+
+enum err mirror_schemas_check(const struct mirror_partition *m, const struct batch *b,
+                              size_t *bytes)
+{
+    struct scan scan = {.mirror = m};
+
+    TRY(scan_batch(&scan, b, bytes));
+    m->fetcher->cursor.awaits_schema |= scan.verdict != OK;
     return OK;
+}
+
+enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition *m)
+{
+    struct mirror_schemas *s = f->client->schemas;
+    struct mirror_cursor *at = &f->cursor;
+    size_t bytes = 0;
+    struct batch b;
+
+    if (s != NULL && at->awaits_schema && is_busy(s)) {
+        return ERR_LIMIT;
+    }
+    if (s != NULL && s->copy == NULL &&
+        s->subjects.len > SUBJECTS_PER_PARTITION_MAX * f->client->partitions.len) {
+        forget_subjects(s);
+    }
+    for (struct bytes rest = at->unscanned; rest.len > 0 && batch_next(&rest, &b) == OK;
+         at->unscanned = rest) {
+        struct scan scan = {.mirror = m, .may_ask = true};
+
+        TRY(scan_batch(&scan, &b, &bytes));
+        if (scan.makes_progress) { /* a backoff would leave time for only one schema per fetch */
+            m->is_blocked = false;
+            m->failures = 0;
+        }
+        TRY(scan.verdict);
+    }
+    at->awaits_schema = false;
+    return OK;
+}
+
+const char *mirror_schemas_warning(const struct mirror_partition *m)
+{
+    const struct partition *p = m->partition;
+
+    return link_with_schemas(m) != NULL &&
+                   missing_schemas_of_topic(image_schemas(p->core->image), p->topic) > 0
+               ? " (Schemas of this topic are missing here.)"
+               : "";
 }
 
 void mirror_schemas_free(struct mirror_schemas *s)

@@ -1,13 +1,20 @@
-/* broker/links/mirror_schemas.h: holds back the records of a Weir source until this cluster has their schemas.
+/* broker/links/mirror_schemas.h: holds back fetched records until this cluster has their schemas.
  *
- * Records matter more than their schemas. So they go on without one that a registry refuses, or does not deliver for 15 s; the broker
- * logs that. OWNER: the fetcher's core.
+ * Records matter more than their schemas. So they go on without one that a registry refuses, or does not deliver for 15 s, once it is
+ * listed as missing (missing_schemas.h). They do not go on if consumers could decode them with another schema. OWNER: the fetcher's core.
  */
 #pragma once
 
 #include "broker/links/mirror_internal.h"
+#include "protocol/record_batch.h"
 
-/* Takes the batches whose schemas are here off f->cursor.unscanned. Returns ERR_LIMIT if some are left: call it again later. */
-enum err mirror_schemas_await(struct mirror_fetcher *f, const struct mirror_partition *m);
+/* Like batch_copy_check(). It also sets awaits_schema in the fetcher's cursor if the batch needs mirror_schemas_await(). */
+enum err mirror_schemas_check(const struct mirror_partition *m, const struct batch *b,
+                              size_t *bytes);
+/* Takes the batches that may be appended off f->cursor.unscanned. If some are left, it returns ERR_LIMIT (call it again soon), or
+ * another error with a reason (fetch them again later). */
+enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition *m);
+/* A sentence to append to the partition's error, or "". The step `schemas` reports nothing while the source is unreachable. */
+const char *mirror_schemas_warning(const struct mirror_partition *m);
 /* Before the client's connection is freed. `s` may be NULL. */
 void mirror_schemas_free(struct mirror_schemas *s);

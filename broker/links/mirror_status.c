@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/links/mirror_internal.h"
+#include "broker/links/mirror_schemas.h"
 #include "broker/partition/mirror_access.h"
 #include "storage/plog_mirror.h"
 
@@ -21,12 +22,13 @@ enum {
 
 void mirror_error_set(struct mirror_partition *m, const char *text)
 {
-    size_t bytes = text == NULL ? 0 : strlen(text) + 1;
+    const char *warning = text == NULL ? "" : mirror_schemas_warning(m);
+    size_t bytes = text == NULL ? 0 : strlen(text) + strlen(warning) + 1;
 
     mem_free(m->error);
     m->error = bytes == 0 ? NULL : mem_alloc(bytes);
     if (m->error != NULL) {
-        memcpy(m->error, text, bytes);
+        (void)snprintf(m->error, bytes, "%s%s", text, warning);
     }
 }
 

@@ -1,6 +1,6 @@
 /* broker/links/schema_copy.c: the requests that copy one schema.
  *
- * FLOW  GUID -> id -> subject and version -> each reference, depth first -> write
+ * FLOW  GUID -> id -> subject and version -> each reference, depth first -> write -> update the list of missing schemas
  *       A reference is read even if this cluster has a version of that number, because that may be another schema.
  */
 #include "broker/links/schema_copy.h"
@@ -9,6 +9,7 @@
 #include "broker/calls/broker_call.h"
 #include "broker/image/schema_ids.h"
 #include "broker/links/link_steps.h"
+#include "broker/links/missing_schemas.h"
 #include "broker/links/schema_pass.h"
 #include "broker/security/owner.h"
 #include "protocol/registry/client/registry_call.h"
@@ -30,7 +31,7 @@ typedef void copy_next(struct schema_copy *c);
 
 /* A version that waits for its references. */
 struct pending_version {
-    struct pending_version *referrer;
+    struct pending_version *referrer, *older;
     struct registry_version v;
     int32_t links_done;
     bool is_stored; /* only its soft delete is left */
@@ -39,11 +40,18 @@ struct pending_version {
 struct schema_copy {
     struct schema_copy_options options;
     struct arena arena;
-    struct pending_version *top;
+    struct pending_version *top, *root, *newest;
+    struct bytes query; /* selects the context of `id` */
+    int32_t id;
     int reads;
+    bool has_written;
+    enum schema_copy_result result;
+    char reason[OUTBOUND_REASON_BYTES];
+    struct timer timer;
     copy_next *next;
     struct registry_call reply;
 
+    struct schema_pass *get; /* may be NULL */
     struct outbound_call read;
     struct registry_request_request read_request;
     struct registry_request_response read_response;
@@ -54,6 +62,8 @@ struct schema_copy {
 void schema_copy_cancel(struct schema_copy *copy)
 {
     if (copy != NULL) {
+        timer_wheel_cancel(&copy->options.core->timers, &copy->timer);
+        schema_pass_free(copy->get);
         outbound_cancel(&copy->read);
         broker_call_cancel(&copy->write);
         arena_deinit(&copy->arena);
@@ -61,11 +71,100 @@ void schema_copy_cancel(struct schema_copy *copy)
     }
 }
 
+bool schema_copy_resolves(const struct core *c, const struct wire_field *field)
+{
+    struct stored_schema schema;
+
+    if (field->has_guid) {
+        const struct schema_range all =
+            schema_store_with_guid(image_schemas(c->image), field->guid);
+
+        return all.first < all.end;
+    }
+    return schema_store_schema(image_schemas(c->image), SCHEMA_DEFAULT_CONTEXT, field->id, &schema);
+}
+
+/* ---- the end ---- */
+
+static void report(struct schema_copy *c)
+{
+    c->options.done(c->options.owner, c->arena.exhausted ? SCHEMA_UNANSWERED : c->result,
+                    c->arena.exhausted ? "the broker has too little memory" : c->reason);
+    schema_copy_cancel(c);
+}
+
+/* `caller` NULL: this node. */
+static void start_write(struct schema_copy *c, const struct caller *caller,
+                        struct registry_write_request in,
+                        void (*done)(struct broker_call *call, enum err e))
+{
+    in.copied = true;
+    c->write = (struct broker_call){.caller = caller,
+                                    .api = API_REGISTRY_WRITE,
+                                    .in = &in,
+                                    .out = &c->write_response,
+                                    .arena = &c->arena,
+                                    .timeout_us = WRITE_US,
+                                    .done = done};
+    broker_call_start(c->options.core, image_controller_id(c->options.core->image), &c->write);
+}
+
+static void list_updated(struct broker_call *call, enum err e)
+{
+    struct schema_copy *c = CONTAINER_OF(call, struct schema_copy, write);
+
+    if (c->result == SCHEMA_REFUSED && (e != OK || c->write_response.error_code != KAFKA_NONE ||
+                                        c->write_response.status != REGISTRY_OK)) {
+        c->result = SCHEMA_UNANSWERED;
+        (void)snprintf(c->reason, sizeof(c->reason),
+                       "this cluster's registry is full, or its controller does not respond");
+    }
+    report(c);
+}
+
+/* The list is the link's status. The node writes it, because the owner's rights may be what is missing. */
 static void finish(struct schema_copy *c, enum schema_copy_result result, const char *reason)
 {
-    c->options.done(c->options.owner, c->arena.exhausted ? SCHEMA_UNANSWERED : result,
-                    c->arena.exhausted ? "the broker has too little memory" : reason);
-    schema_copy_cancel(c);
+    const struct schema_copy_options *o = &c->options;
+    const struct schema_store *store = image_schemas(o->core->image);
+    const bool is_listed = missing_schema_is_listed(store, o->subject, &o->field);
+    const bool is_missing = result == SCHEMA_CONFLICT ||
+                            (result == SCHEMA_REFUSED && !schema_copy_resolves(o->core, &o->field));
+    const bool changes = is_listed ? result == SCHEMA_COPIED || result == SCHEMA_UNKNOWN
+                                   : is_missing && missing_schemas_of_subject(store, o->subject) <
+                                                       MISSING_SCHEMAS_PER_SUBJECT_MAX;
+    char scope[MISSING_SCHEMA_SCOPE_BYTES];
+    const struct registry_write_request in = {
+        .method = is_listed ? BYTES("DELETE") : BYTES("PUT"),
+        .target = registry_target(&c->arena, "/config/",
+                                  missing_schema_scope(scope, o->subject, &o->field), ""),
+        .body = is_listed ? BYTES("") : BYTES("{\"normalize\":false}")};
+
+    c->result = result;
+    (void)snprintf(c->reason, sizeof(c->reason), "%s", reason);
+    if (changes && !c->arena.exhausted) {
+        start_write(c, NULL, in, list_updated);
+    } else {
+        report(c);
+    }
+}
+
+/* What matters then is which schema a consumer gets instead. Equal texts may have different references. */
+static void refuse(struct schema_copy *c, const char *reason)
+{
+    const struct schema_store *store = image_schemas(c->options.core->image);
+    const struct registry_version *v = c->root == NULL ? NULL : &c->root->v;
+    struct stored_schema here;
+
+    if (v == NULL || c->options.field.has_guid ||
+        (!schema_store_schema(store, schema_subject_context(v->subject), v->id, &here) &&
+         !schema_store_schema(store, SCHEMA_DEFAULT_CONTEXT, v->id, &here))) {
+        finish(c, SCHEMA_REFUSED, reason);
+    } else {
+        const bool is_same = v->link_count == 0 && bytes_equal(here.text, v->text);
+
+        finish(c, is_same ? SCHEMA_COPIED : SCHEMA_CONFLICT, reason);
+    }
 }
 
 /* ---- requests ---- */
@@ -84,8 +183,10 @@ static void take_reply(struct schema_copy *c, int status, struct bytes body, con
                    status, BYTES_ARG(c->reply.message));
     if (status >= REGISTRY_SERVER_ERROR || status == TOO_MANY_REQUESTS) {
         finish(c, SCHEMA_UNANSWERED, reason);
+    } else if (status == REGISTRY_NOT_FOUND && c->root == NULL) {
+        finish(c, SCHEMA_UNKNOWN, reason);
     } else {
-        finish(c, status == REGISTRY_NOT_FOUND ? SCHEMA_UNKNOWN : SCHEMA_REFUSED, reason);
+        refuse(c, reason);
     }
 }
 
@@ -100,15 +201,40 @@ static void source_responded(struct outbound_call *call, enum err e)
     }
 }
 
-/* Without memory for the target, the response finds the arena exhausted. */
+static void registry_responded(struct schema_pass *get)
+{
+    struct schema_copy *c = get->owner;
+
+    c->get = NULL;
+    if (get->failure[0] == 0) {
+        take_reply(c, get->status, arena_copy(&c->arena, get->reply), "the source's");
+    } else {
+        finish(c, SCHEMA_UNANSWERED, get->failure);
+    }
+    schema_pass_free(get);
+}
+
 static void read_source(struct schema_copy *c, struct bytes target, copy_next *next)
 {
+    const struct link_record *link = image_link_by_id(c->options.core->image, c->options.link_id);
+
     c->next = next;
     c->reads++;
+    if (link == NULL || c->arena.exhausted) {
+        finish(c, SCHEMA_UNANSWERED, "the link was deleted");
+        return;
+    }
+    if (link->registry_url.len > 0) {
+        if (schema_pass_get(c->options.core, link, target, &c->get) != OK) {
+            finish(c, SCHEMA_UNANSWERED, err_reason());
+            return;
+        }
+        c->get->done = registry_responded;
+        c->get->owner = c;
+        return;
+    }
     c->read_request = (struct registry_request_request){
-        .method = BYTES("GET"),
-        .target = target.at == NULL ? BYTES("/") : bytes_slice(target, 0, INT16_MAX),
-        .body = BYTES("")};
+        .method = BYTES("GET"), .target = bytes_slice(target, 0, INT16_MAX), .body = BYTES("")};
     c->read = (struct outbound_call){.api = API_REGISTRY_REQUEST,
                                      .channel = CHANNEL,
                                      .in = &c->read_request,
@@ -142,17 +268,16 @@ static void write_here(struct schema_copy *c, struct registry_write_request in, 
         finish(c, SCHEMA_REFUSED, "the link was deleted, or the subject is too long");
         return;
     }
+    /* The ids of two sources would collide. */
+    if (link->registry_url.len == 0 && !link_is_only_schema_source(core->image, link)) {
+        refuse(c,
+               "this cluster has links to several sources, and this one has no --source-registry");
+        return;
+    }
     owner_of(core->config, link->owner, &owner);
-    in.copied = true;
     c->next = next;
-    c->write = (struct broker_call){.caller = &owner,
-                                    .api = API_REGISTRY_WRITE,
-                                    .in = &in,
-                                    .out = &c->write_response,
-                                    .arena = &c->arena,
-                                    .timeout_us = WRITE_US,
-                                    .done = write_responded};
-    broker_call_start(core, image_controller_id(core->image), &c->write);
+    c->has_written = true;
+    start_write(c, &owner, in, write_responded);
 }
 
 /* ---- writing a version ---- */
@@ -214,6 +339,17 @@ static void write_version(struct schema_copy *c)
 
 /* ---- reading ---- */
 
+static bool has_same_references(const struct stored_schema *s, const struct registry_version *v)
+{
+    bool is_same = s->reference_count == v->link_count;
+
+    for (int32_t i = 0; is_same && i < v->link_count; i++) {
+        is_same = s->references[i].version == v->links[i].version &&
+                  bytes_equal(s->references[i].subject, v->links[i].subject);
+    }
+    return is_same;
+}
+
 /* If the id means another schema here, the write says so. */
 static bool is_here(const struct schema_copy *c, const struct registry_version *v)
 {
@@ -223,7 +359,20 @@ static bool is_here(const struct schema_copy *c, const struct registry_version *
 
     return schema_store_version(store, v->subject, v->version, &version) && version.id == v->id &&
            schema_store_schema(store, schema_subject_context(v->subject), v->id, &schema) &&
-           bytes_equal(schema.text, v->text);
+           bytes_equal(schema.text, v->text) && has_same_references(&schema, v);
+}
+
+/* A consumer's look-up prefers the topic's subject in the default context to every other context. */
+static bool is_shadowed(const struct schema_copy *c, const struct registry_version *v)
+{
+    const struct schema_store *store = image_schemas(c->options.core->image);
+    const struct schema_range uses = schema_store_uses_in(store, c->options.subject, v->id);
+    struct stored_schema schema;
+
+    return !c->options.field.has_guid && registry_context_of(v->subject).len > 0 &&
+           uses.first < uses.end &&
+           schema_store_schema(store, SCHEMA_DEFAULT_CONTEXT, v->id, &schema) &&
+           !bytes_equal(schema.text, v->text);
 }
 
 static void version_read(struct schema_copy *c)
@@ -232,13 +381,17 @@ static void version_read(struct schema_copy *c)
 
     if (p == NULL || registry_version_read(&c->arena, c->reply.json, &p->v) != OK ||
         p->v.subject.len == 0 || p->v.version <= 0 || p->v.id < 0 || c->reads > READS_MAX) {
-        finish(c, SCHEMA_REFUSED, "the source sent an invalid schema, or too many references");
+        refuse(c, "the source sent an invalid schema, or too many references");
         return;
     }
-    if (!is_here(c, &p->v)) {
-        p->referrer = c->top;
-        c->top = p;
+    if (c->root == NULL && is_shadowed(c, &p->v)) {
+        finish(c, SCHEMA_CONFLICT, "the default context has another schema with that id here");
+        return;
     }
+    p->referrer = c->top;
+    p->older = c->newest;
+    c->top = c->newest = p;
+    c->root = c->root == NULL ? p : c->root;
     advance(c);
 }
 
@@ -248,36 +401,80 @@ static void read_version(struct schema_copy *c, struct bytes subject, int32_t ve
                 version_read);
 }
 
+static bool was_read(const struct schema_copy *c, struct bytes subject, int32_t version)
+{
+    const struct pending_version *p = c->newest;
+
+    while (p != NULL && (p->v.version != version || !bytes_equal(p->v.subject, subject))) {
+        p = p->older;
+    }
+    return p != NULL;
+}
+
 static void advance(struct schema_copy *c)
 {
-    struct pending_version *p = c->top;
+    for (; c->top != NULL; c->top = c->top->referrer) {
+        struct pending_version *p = c->top;
 
-    if (p == NULL) {
-        finish(c, SCHEMA_COPIED, "");
-    } else if (p->links_done == p->v.link_count) {
-        write_version(c);
+        while (p->links_done < p->v.link_count) {
+            const struct schema_link *link = &p->v.links[p->links_done++];
+            const struct bytes subject =
+                registry_qualify(&c->arena, registry_context_of(p->v.subject), link->subject);
+
+            if (!was_read(c, subject, link->version)) {
+                read_version(c, subject, link->version);
+                return;
+            }
+        }
+        /* A write may have renumbered a reference, which this core's image does not show yet. */
+        if (!is_here(c, &p->v) || (c->has_written && p->v.link_count > 0)) {
+            write_version(c);
+            return;
+        }
+    }
+    finish(c, SCHEMA_COPIED, "");
+}
+
+/* Prefers the last version of the topic's own subject. */
+static void uses_read(struct schema_copy *c)
+{
+    const struct json_node *list = c->reply.json, *chosen = NULL;
+    int32_t version = 0;
+
+    for (size_t i = 0; list->kind == JSON_KIND_ARRAY && i < (size_t)list->count; i++) {
+        const struct bytes subject = json_tree_string(json_tree_get(&list->items[i], "subject"));
+
+        chosen = i == 0 || bytes_equal(subject, c->options.subject) ? &list->items[i] : chosen;
+    }
+    if (registry_json_number(json_tree_get(chosen, "version"), 1, &version)) {
+        read_version(c, json_tree_string(json_tree_get(chosen, "subject")), version);
     } else {
-        const struct schema_link *link = &p->v.links[p->links_done++];
-
-        read_version(c,
-                     registry_qualify(&c->arena, registry_context_of(p->v.subject), link->subject),
-                     link->version);
+        refuse(c, "the source's registry names no subject that has it");
     }
 }
 
+/* Only some registries name a subject and a version in this reply. */
 static void id_read(struct schema_copy *c)
 {
+    const struct bytes subject = json_tree_string(json_tree_get(c->reply.json, "subject"));
     int32_t version = 0;
 
-    (void)registry_json_number(json_tree_get(c->reply.json, "version"), 1, &version);
-    read_version(c, json_tree_string(json_tree_get(c->reply.json, "subject")), version);
+    if (subject.len > 0 &&
+        registry_json_number(json_tree_get(c->reply.json, "version"), 1, &version)) {
+        read_version(c, subject, version);
+    } else {
+        read_source(c,
+                    arena_format(&c->arena, "/schemas/ids/%d/versions?deleted=true&subject=%.*s",
+                                 c->id, BYTES_ARG(c->query)),
+                    uses_read);
+    }
 }
 
 static void read_id(struct schema_copy *c, int32_t id, struct bytes subject)
 {
-    const struct bytes escaped = registry_escape(&c->arena, subject);
-
-    read_source(c, arena_format(&c->arena, "/schemas/ids/%d?subject=%.*s", id, BYTES_ARG(escaped)),
+    c->id = id;
+    c->query = registry_escape(&c->arena, subject);
+    read_source(c, arena_format(&c->arena, "/schemas/ids/%d?subject=%.*s", id, BYTES_ARG(c->query)),
                 id_read);
 }
 
@@ -290,7 +487,7 @@ static void guid_read(struct schema_copy *c)
     int32_t id = 0;
 
     if (!registry_json_number(json_tree_get(first, "id"), 0, &id)) {
-        finish(c, SCHEMA_UNKNOWN, "");
+        refuse(c, "the source's registry names no id for it");
         return;
     }
     read_id(
@@ -298,24 +495,47 @@ static void guid_read(struct schema_copy *c)
         arena_format(&c->arena, ":%.*s:%.*s", BYTES_ARG(context), BYTES_ARG(c->options.subject)));
 }
 
+static void read_guid(struct schema_copy *c, const char *suffix, copy_next *next)
+{
+    const uint8_t *g = c->options.field.guid.at;
+
+    read_source(c,
+                arena_format(&c->arena, "/schemas/guids/%08x-%04x-%04x-%04x-%04x%08x%s",
+                             wire_load_u32(g), wire_load_u16(g + 4), wire_load_u16(g + 6),
+                             wire_load_u16(g + 8), wire_load_u16(g + 10), wire_load_u32(g + 12),
+                             suffix),
+                next);
+}
+
+/* The list of ids alone would not tell an unknown GUID from one that the link may not read. */
+static void guid_found(struct schema_copy *c)
+{
+    read_guid(c, "/ids", guid_read);
+}
+
+static void begin(struct timer *timer)
+{
+    struct schema_copy *c = CONTAINER_OF(timer, struct schema_copy, timer);
+
+    if (c->options.gives_up) {
+        refuse(c, "a registry does not respond");
+    } else if (c->options.field.has_guid) {
+        read_guid(c, "", guid_found);
+    } else {
+        read_id(c, c->options.field.id, c->options.subject);
+    }
+}
+
 struct schema_copy *schema_copy_start(const struct schema_copy_options *options)
 {
     struct schema_copy *c = mem_zalloc(1, sizeof(*c));
-    const uint8_t *guid = options->field.guid.at;
 
-    if (c == NULL) {
-        return NULL;
-    }
-    arena_init(&c->arena, link_arena_bytes_max(options->core));
-    c->options = *options;
-    c->options.subject = arena_copy(&c->arena, options->subject);
-    if (options->field.has_guid) {
-        read_source(c,
-                    arena_format(&c->arena, "/schemas/guids/%016" PRIx64 "%016" PRIx64 "/ids",
-                                 wire_load_u64(guid), wire_load_u64(guid + sizeof(uint64_t))),
-                    guid_read);
-    } else {
-        read_id(c, options->field.id, options->subject);
+    if (c != NULL) {
+        arena_init(&c->arena, link_arena_bytes_max(options->core));
+        c->options = *options;
+        c->options.subject = arena_copy(&c->arena, options->subject);
+        c->timer.fire = begin;
+        core_timer(options->core, &c->timer, 0);
     }
     return c;
 }

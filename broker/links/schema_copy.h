@@ -1,6 +1,7 @@
-/* broker/links/schema_copy.h: copies one schema, and those that it refers to, from a Weir source over the Kafka connection.
+/* broker/links/schema_copy.h: copies one schema, and those that it refers to, or lists it as missing (missing_schemas.h).
  *
- * It reads with the link's login and writes as the link's owner. It may be repeated, and may run on many cores at once.
+ * It reads the registry that the link names. Without one, the source must be Weir, and is read over the Kafka connection. It writes as
+ * the link's owner. It may be repeated, and may run on many cores at once.
  * OWNER: the core that started it.
  */
 #pragma once
@@ -11,8 +12,9 @@
 enum schema_copy_result {
     SCHEMA_COPIED,     /* it is committed here, or was here already */
     SCHEMA_UNKNOWN,    /* the source has no such schema */
-    SCHEMA_REFUSED,    /* by one of the registries; another attempt would fail too */
-    SCHEMA_UNANSWERED, /* another attempt may succeed */
+    SCHEMA_REFUSED,    /* it is listed as missing, unless its id resolves here */
+    SCHEMA_CONFLICT,   /* its id resolves to another schema here */
+    SCHEMA_UNANSWERED, /* it is not listed; another attempt may succeed */
 };
 
 struct schema_copy_options {
@@ -22,12 +24,16 @@ struct schema_copy_options {
     int32_t broker;          /* of the source */
     struct bytes subject;    /* TOPIC-key or TOPIC-value, which selects the context; copied */
     struct wire_field field; /* only its id or GUID is read */
+    bool gives_up;           /* ask no registry, and end as after a refusal */
     /* Called once, never inside schema_copy_start(). The copy is freed after it returns. */
     void (*done)(void *owner, enum schema_copy_result result, const char *reason);
     void *owner;
 };
 
 struct schema_copy;
+
+/* Would a consumer get some schema for this identifier from the default context here? */
+bool schema_copy_resolves(const struct core *c, const struct wire_field *field);
 
 /* NULL if out of memory. */
 struct schema_copy *schema_copy_start(const struct schema_copy_options *options);

@@ -30,7 +30,8 @@ struct pass {
     const struct schema_store *store;
     struct registry_client source, local;
     struct registry_server server;
-    struct bytes urls; /* those that have not been tried */
+    struct bytes urls;   /* those that have not been tried */
+    struct bytes target; /* of schema_pass_get() */
     struct buf body;
     struct registry_api_response response;
     struct registry_contents from, to;
@@ -240,6 +241,25 @@ static void run(struct outbound_job *job)
     buf_deinit(&p->body);
 }
 
+static void run_get(struct outbound_job *job)
+{
+    struct pass *p = CONTAINER_OF(job, struct pass, job);
+    struct registry_call call = {.method = "GET", .target = p->target};
+    enum err e = http_client_open(&p->server.http);
+
+    if (e == OK) {
+        e = send_to_source(&p->source, &p->arena, &call);
+        http_client_close(p->server.http);
+    }
+    if (e != OK) {
+        (void)snprintf(p->result.failure, sizeof(p->result.failure), "%s",
+                       err_reason()[0] != 0 ? err_reason() : err_text(e));
+    }
+    p->result.status = call.status;
+    p->result.reply = call.text;
+    buf_deinit(&p->body);
+}
+
 static void done(struct outbound_job *job)
 {
     struct pass *p = CONTAINER_OF(job, struct pass, job);
@@ -277,18 +297,19 @@ bool link_is_only_schema_source(const struct image *image, const struct link_rec
     return true;
 }
 
-enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
-                           struct schema_pass **out)
+/* `target` is null for a whole pass. */
+static enum err start(struct core *c, const struct link_record *link, bool with_settings,
+                      struct bytes target, struct schema_pass **out)
 {
     TRY(outbound_core_open(c));
     struct pass *p = outbound_has_room(c) ? mem_zalloc(1, sizeof(*p)) : NULL;
     if (p == NULL) {
         return fail(ERR_NOMEM, "out of memory");
     }
-    p->job.run = run;
+    p->job.run = target.at == NULL ? run : run_get;
     p->job.done = done;
     p->job.release = release;
-    p->job.is_long = true;
+    p->job.is_long = target.at == NULL;
     p->with_settings = with_settings;
     p->has_import_route = image_allows(c->image, FEATURE_LEVEL_5);
     p->renumbers = link_is_only_schema_source(c->image, link);
@@ -303,6 +324,7 @@ enum err schema_pass_start(struct core *c, const struct link_record *link, bool 
     registry_contents_init(&p->from, env_random(c->env));
     registry_contents_init(&p->to, env_random(c->env));
     p->from.arena.bytes_max = p->to.arena.bytes_max = p->bytes_max;
+    p->target = arena_copy(&p->arena, target);
     p->urls = arena_copy(&p->arena, link->registry_url);
     p->server = (struct registry_server){.timeout_ms = HTTP_TIMEOUT_MS, .body = &p->body};
     enum err e = outbound_security_read(&p->security, link->registry_properties);
@@ -316,6 +338,18 @@ enum err schema_pass_start(struct core *c, const struct link_record *link, bool 
     outbound_job_submit(c, &p->job);
     *out = &p->result;
     return OK;
+}
+
+enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
+                           struct schema_pass **out)
+{
+    return start(c, link, with_settings, BYTES_NULL, out);
+}
+
+enum err schema_pass_get(struct core *c, const struct link_record *link, struct bytes target,
+                         struct schema_pass **out)
+{
+    return start(c, link, false, target, out);
 }
 
 void schema_pass_free(struct schema_pass *pass)

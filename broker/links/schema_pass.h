@@ -26,6 +26,9 @@ struct schema_pass {
     struct copy_problems conflicts;      /* versions that cannot keep their id; they are left out */
     struct schema_write *writes;
     size_t write_count;
+
+    int status; /* these two are the only results of schema_pass_get() */
+    struct bytes reply;
 };
 
 /* False if another link may copy schemas from another registry. A link that names a registry has precedence over those that do not.
@@ -36,5 +39,8 @@ bool link_is_only_schema_source(const struct image *image, const struct link_rec
  * link's settings for the registry are invalid. ERR_NOMEM. */
 enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
                            struct schema_pass **out);
+/* The same, but only sends one GET to the link's registry. `target` is copied. */
+enum err schema_pass_get(struct core *c, const struct link_record *link, struct bytes target,
+                         struct schema_pass **out);
 /* At any time; done() is then not called. `pass` may be NULL. */
 void schema_pass_free(struct schema_pass *pass);

@@ -8,6 +8,8 @@
 #include "broker/links/link_sync.h"
 
 #include "base/mem.h"
+#include "broker/links/missing_schemas.h"
+#include "broker/links/schema_copy.h"
 #include "broker/links/schema_pass.h"
 #include "broker/links/sync_call.h"
 #include "protocol/registry/client/registry_call.h"
@@ -39,7 +41,8 @@ struct schema_state {
 
 struct schema_sync {
     struct sync_call call;
-    struct schema_state *state;
+    struct schema_state *state; /* NULL during the retry, which ends the run */
+    struct missing_schemas_retry retry;
     size_t next; /* in pass->writes */
     int busy;
     struct writer {
@@ -73,11 +76,17 @@ static void end_run(struct schema_sync *s)
     } else if (s->state->has_plan) {
         drop_pass(s->state);
     }
+    s->state = NULL;
 }
 
 static void cancel(struct link_run *run)
 {
-    end_run(run->current);
+    struct schema_sync *s = run->current;
+
+    if (s->state != NULL) {
+        end_run(s);
+    }
+    schema_copy_cancel(s->retry.copy);
     sync_cancel(run);
 }
 
@@ -88,7 +97,11 @@ static void repeat_outcome(struct sync_call *call)
     call->run->count = s->state->count;
     sync_fail(call, "%s", s->state->failure);
     end_run(s);
-    sync_finish(call);
+    if (call->failure[0] == 0) {
+        missing_schemas_retry(&s->retry, call);
+    } else {
+        sync_finish(call);
+    }
 }
 
 /* ---- writing a plan ---- */
@@ -234,12 +247,12 @@ static struct schema_state *state_of(struct link_run *run)
 
 static void start(struct link_run *run)
 {
-    if (run->link->registry_url.len == 0) {
-        link_run_finish(run, NULL);
-        return;
-    }
     struct schema_sync *s = sync_begin(run, sizeof(*s));
     if (s == NULL) {
+        return;
+    }
+    if (run->link->registry_url.len == 0) {
+        missing_schemas_retry(&s->retry, &s->call);
         return;
     }
     struct schema_state *state = s->state = state_of(run);

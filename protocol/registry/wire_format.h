@@ -33,6 +33,12 @@ enum err wire_format_read(const struct record *record, bool is_key, struct wire_
 /* The same without a reason, which is much faster for data that has no identifier. */
 bool wire_format_find(const struct record *record, bool is_key, struct wire_field *out);
 
+/* A still faster test, which is false for most such data. `data` is the record's key or value. */
+static inline bool wire_format_may_have_id(const struct record *record, struct bytes data)
+{
+    return record->headers.len > 0 || (data.len >= WIRE_FORMAT_ID_BYTES && data.at[0] <= 1);
+}
+
 /* The payload for the operations of `format`. It is a copy in `arena` only for Protobuf with the identifier in a header.
  * ERR_MALFORMED if that header has no message indexes; ERR_NOMEM. */
 enum err wire_format_payload(const struct wire_field *field, const struct schema_format *format,

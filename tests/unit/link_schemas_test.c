@@ -1,5 +1,6 @@
 /* tests/unit/link_schemas_test.c: between Weir clusters a schema arrives before its first record, and its id keeps its meaning. */
 #include "broker/image/schema_ids.h"
+#include "broker/links/missing_schemas.h"
 #include "protocol/registry/wire_format.h"
 #include "protocol/wire.h"
 #include "schema/registry_request.h"
@@ -85,6 +86,84 @@ static void link_jobs(struct link_stage *s, struct create_link_request link)
     AWAIT(&s->target, mirror_end(&s->target, "jobs") == 0);
 }
 
+static bool step_says(struct trio *t, const char *part)
+{
+    const struct describe_links_response_steps steps = link_describe(t).steps;
+
+    return steps.len > 0 && text_has(steps.at[steps.len - 1].failure, part);
+}
+
+static int32_t missing_count(struct trio *t)
+{
+    return missing_schemas_of_topic(image_schemas(trio_image(t, 0)), JOBS);
+}
+
+static void await_hold(struct trio *t, const char *part)
+{
+    AWAIT(t, text_has(link_mirror(t, "jobs").partitions.at[0].message, part));
+    stage_run_ms(t, 30000);
+    CHECK_EQ(mirror_end(t, "jobs"), 0);
+}
+
+TEST(link_schemas_hold_records_until_their_id_is_free)
+{
+    static const struct {
+        const char *there, *here, *message;
+    } rows[] = {{"jobs-value", "jobs-value", "means another"},
+                {"jobs-value", "stock-value", "means another"},
+                {":.team:jobs-value", "jobs-value", "means another"},
+                {":.unrelated:s", "stock-value", "may mean another"}};
+
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
+        struct link_stage s;
+        struct trio *t = &s.target;
+
+        link_stage_start(&s, arena, 1, NULL);
+        CHECK_EQ(add(t, rows[i].here, SCHEMA("~long~")), 1);
+        link_jobs(&s, link_request(SOURCE_ADDRESS));
+        (void)produce_id(&s.source, add(&s.source, rows[i].there, SCHEMA("~int~")));
+        await_hold(t, rows[i].message);
+        (void)rest(t, "DELETE", TEXT(t, "/subjects/%s", rows[i].here), "");
+        (void)rest(t, "DELETE", TEXT(t, "/subjects/%s?permanent=true", rows[i].here), "");
+        AWAIT(t, mirror_end(t, "jobs") == 1 && missing_count(t) == 0);
+        CHECK(!resolves(t, 1, "long"));
+        link_stage_free(&s);
+    }
+}
+
+TEST(link_schemas_with_equal_texts_are_compared_with_their_references)
+{
+    for (int differs = 0; differs < 2; differs++) {
+        struct link_stage s;
+
+        link_stage_start(&s, arena, 1, NULL);
+        (void)add(&s.source, "part", SCHEMA("{~type~:~fixed~,~name~:~P~,~size~:1}"));
+        (void)add(&s.target, "part",
+                  TEXT(&s.target, SCHEMA("{~type~:~fixed~,~name~:~P~,~size~:%d}"), 1 + differs));
+        (void)add(&s.source, "jobs-value", WITH("[~null~,~P~]", TO("part", "1")));
+        (void)add(&s.target, "jobs-value", WITH("[~null~,~P~]", TO("part", "1")));
+        link_jobs(&s, link_request(SOURCE_ADDRESS));
+        if (differs) {
+            (void)produce_id(&s.source, 2);
+            await_hold(&s.target, "means another");
+        } else {
+            copy_id(&s, 2);
+        }
+        link_stage_free(&s);
+    }
+}
+
+TEST(link_schemas_that_cannot_be_listed_as_missing_hold_their_records)
+{
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, PAIRS("weir.registry.max.bytes", "1"));
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    (void)produce_id(&s.source, add(&s.source, "jobs-value", SCHEMA("~int~")));
+    await_hold(&s.target, "registry is full");
+    link_stage_free(&s);
+}
+
 TEST(link_schemas_arrive_first_whenever_the_source_is_lost)
 {
     int arrived = 0, lost = 0;
@@ -160,6 +239,7 @@ TEST(link_schemas_that_are_refused_or_unknown_stop_no_record)
     }
     copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~long~")));
     CHECK(resolves(&s.target, 2, "long"));
+    AWAIT(&s.target, step_says(&s.target, "schema 1 for jobs-value"));
     link_stage_free(&s);
 }
 
@@ -185,6 +265,9 @@ TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
     AWAIT(&s.target, text_has(link_mirror(&s.target, "jobs").partitions.at[0].message,
                               "wait for their schema"));
     AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
+    CHECK_EQ(missing_count(&s.target), 1);
+    trio_up(&s.source, 0);
+    AWAIT(&s.target, missing_count(&s.target) == 0);
     link_stage_free(&s);
 }
 

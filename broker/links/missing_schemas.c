@@ -1,0 +1,164 @@
+/* broker/links/missing_schemas.c: reads the list of missing schemas, and tries its entries again.
+ *
+ * A run is short, so that the other steps go on. It begins at a random entry, so that those which keep failing hold up no other.
+ */
+#include "broker/links/missing_schemas.h"
+
+#include "broker/links/schema_copy.h"
+
+#include <stdio.h>
+
+#define PREFIX "weir-missing-schema/"
+
+enum { RUN_FAILURES_MAX = 8, RUN_US = 2 * US_PER_S };
+
+/* ---- the list ---- */
+
+struct bytes missing_schema_scope(char out[MISSING_SCHEMA_SCOPE_BYTES], struct bytes subject,
+                                  const struct wire_field *field)
+{
+    char id[UUID_TEXT_BYTES + 1];
+
+    if (field->has_guid) {
+        uuid_text(field->guid, id);
+    } else {
+        (void)snprintf(id, sizeof(id), "%d", field->id);
+    }
+    (void)snprintf(out, MISSING_SCHEMA_SCOPE_BYTES, PREFIX "%.*s/%s", BYTES_ARG(subject), id);
+    return bytes_of(out);
+}
+
+bool missing_schema_is_listed(const struct schema_store *s, struct bytes subject,
+                              const struct wire_field *field)
+{
+    char scope[MISSING_SCHEMA_SCOPE_BYTES];
+
+    return schema_store_setting(s, SCHEMA_SETTING_CONFIG,
+                                missing_schema_scope(scope, subject, field))
+               .at != NULL;
+}
+
+/* Where the scopes with this prefix begin or end. */
+static int32_t bound_of(const struct schema_store *s, struct bytes prefix, bool is_end)
+{
+    int32_t low = 0, high = schema_store_setting_count(s);
+
+    while (low < high) {
+        const int32_t middle = low + (high - low) / 2;
+        const struct stored_setting x = schema_store_setting_at(s, middle);
+
+        if (x.kind == SCHEMA_SETTING_CONFIG && (bytes_compare(x.scope, prefix) < 0 ||
+                                                (is_end && bytes_starts_with(x.scope, prefix)))) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static int32_t count_of(const struct schema_store *s, struct bytes name, const char *suffix)
+{
+    char prefix[MISSING_SCHEMA_SCOPE_BYTES];
+
+    (void)snprintf(prefix, sizeof(prefix), PREFIX "%.*s%s/", BYTES_ARG(name), suffix);
+    return bound_of(s, bytes_of(prefix), true) - bound_of(s, bytes_of(prefix), false);
+}
+
+int32_t missing_schemas_of_subject(const struct schema_store *s, struct bytes subject)
+{
+    return count_of(s, subject, "");
+}
+
+int32_t missing_schemas_of_topic(const struct schema_store *s, struct bytes topic)
+{
+    return count_of(s, topic, "-key") + count_of(s, topic, "-value");
+}
+
+/* ---- trying again ---- */
+
+/* False if the entry is not for one of the run's topics. A client may have written it. */
+static bool read_entry(struct missing_schemas_retry *r, int32_t at, struct wire_field *out)
+{
+    const struct link_run *run = r->call->run;
+    const struct bytes name = bytes_slice(
+        schema_store_setting_at(image_schemas(run->image), at).scope, strlen(PREFIX), SIZE_MAX);
+    int64_t id = 0;
+
+    r->subject = bytes_slice(name, 0, (size_t)MAX(bytes_find(name, '/'), (ptrdiff_t)0));
+    const uint8_t *dash = r->subject.len == 0 ? NULL : memrchr(name.at, '-', r->subject.len);
+
+    if (dash == NULL ||
+        sync_find_topic(run, bytes_slice(name, 0, (size_t)(dash - name.at))) == NULL) {
+        return false;
+    }
+    r->id = bytes_slice(name, r->subject.len + 1, SIZE_MAX);
+    *out = (struct wire_field){.has_guid = r->id.len == UUID_TEXT_BYTES};
+    if ((out->has_guid ? uuid_parse(r->id, &out->guid) : bytes_to_i64(r->id, &id)) != OK) {
+        return false;
+    }
+    out->id = (int32_t)id;
+    return out->id == id;
+}
+
+static void retry_next(struct missing_schemas_retry *r);
+
+static void copy_ended(void *owner, enum schema_copy_result result, const char *reason)
+{
+    struct missing_schemas_retry *r = owner;
+
+    r->copy = NULL;
+    if (result != SCHEMA_COPIED && result != SCHEMA_UNKNOWN) {
+        r->failures++;
+        sync_fail(
+            r->call,
+            "Records use the schema %.*s for %.*s, which is missing here. Fix the cause, or do "
+            "without schemas with --skip schemas. The cause: %s",
+            BYTES_ARG(r->id), SYNC_NAME(r->subject), reason);
+    }
+    retry_next(r);
+}
+
+static void retry_next(struct missing_schemas_retry *r)
+{
+    const struct link_run *run = r->call->run;
+    const int32_t count = r->entries.end - r->entries.first;
+    struct schema_copy_options options = {.core = run->core,
+                                          .link_id = run->link->link_id,
+                                          .source = run->source,
+                                          .broker = OUTBOUND_ANY_BROKER,
+                                          .done = copy_ended,
+                                          .owner = r};
+
+    while (r->visited < count && r->failures < RUN_FAILURES_MAX) {
+        if (!read_entry(r, r->entries.first + (r->first + r->visited++) % count, &options.field)) {
+            continue;
+        }
+        options.subject = r->subject;
+        r->copy = run->core->now_us < r->until_us ? schema_copy_start(&options) : NULL;
+        if (r->copy != NULL) {
+            return;
+        }
+        sync_fail(r->call, "The schemas of some records are still being copied.");
+        break;
+    }
+    sync_finish(r->call);
+}
+
+void missing_schemas_retry(struct missing_schemas_retry *r, struct sync_call *call)
+{
+    const struct link_run *run = call->run;
+    const struct schema_store *s = image_schemas(run->image);
+
+    *r = (struct missing_schemas_retry){
+        .call = call,
+        .entries = {bound_of(s, BYTES(PREFIX), false), bound_of(s, BYTES(PREFIX), true)},
+        .until_us = run->core->now_us + RUN_US};
+    if (run->is_dry_run || r->entries.first == r->entries.end) {
+        sync_finish(call);
+        return;
+    }
+    r->first =
+        (int32_t)(env_random(run->core->env) % (uint64_t)(r->entries.end - r->entries.first));
+    retry_next(r);
+}

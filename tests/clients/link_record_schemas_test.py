@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""A link copies a record's schema from the right registry, reports one that it cannot copy, and lets no id change its meaning."""
+import http.server
+import json
+import threading
+import time
+import uuid
+
+from acl_cluster import AUTHORIZER
+from ask import Client, accept
+from cli import CHECK, attempt, retry, weir
+from node import Node, Tests, until
+from registry import with_registry
+
+FAST = "weir.link.sync.interval.ms=100"
+
+
+def add(node, subject, field):
+    text = json.dumps({"type": "record", "name": "R", "fields": [{"name": field, "type": "int"}]})
+    return json.loads(retry(node.at, "schema", "add", subject, "-", "-o", "jsonl", stdin=text))["id"]
+
+
+def fill(source, subject, topic="pay"):
+    number = add(source, subject, "cents")
+    weir(source.at, "topic", "create", topic, "-p", "1")
+    weir(source.at, "produce", topic, "--value-schema", str(number), '{"cents":7}')
+
+
+def says(node, text, *command):
+    def has_text():
+        done = attempt(node.at, *command)
+        return text in " ".join((done.stdout + done.stderr).split())
+    until(has_text, f"'{text}' from {command}")
+
+
+def an_id_that_means_another_schema_holds_its_records():
+    with with_registry(Node()) as source:
+        fill(source, "pay-value")
+        for subject, options in ("pay-value", ()), ("stock-value", ()), ("pay-value", ("--source-registry", source.registry_url)):
+            with Node(FAST) as target:
+                add(target, subject, "items")
+                weir(target.at, "link", "create", "dr", "--source", source.at, *options)
+                says(target, "id 1, which means another schema here", "cluster", "health")
+                assert weir(target.at, "consume", "pay", "-e")[0] == ""
+                weir(target.at, "link", "alter", "dr", "--skip", "schemas")
+                until(lambda: retry(target.at, "consume", "pay", "-e"), "the record")
+
+
+def the_named_registry_is_read_and_not_the_built_in_one():
+    with Node() as source, with_registry(Node()) as other, Node("weir.link.sync.interval.ms=600000") as target:
+        add(source, "pay-value", "items")
+        weir(source.at, "topic", "create", "pay", "-p", "1")
+        retry(target.at, "link", "create", "dr", "--source", source.at, "--source-registry", other.registry_url)
+        says(target, "schemas 0, checked", "link", "status", "dr")
+        add(other, "pay-value", "cents")
+        weir(source.at, "produce", "pay", "--value-schema", "1", "--registry", other.registry_url, '{"cents":7}')
+        assert until(lambda: retry(target.at, "consume", "pay", "-e", "--decode"), "the record") == '{"cents":7}\n'
+
+
+class SlowRegistry(http.server.BaseHTTPRequestHandler):
+    """It is far away, lists nothing, and names no subject with an id, like older registries. Id N is version N of pay-value."""
+
+    def do_GET(self):
+        time.sleep(0.03)
+        parts = self.path.split("?")[0].split("/")
+        number = next((int(part) for part in parts if part.isdigit()), 0)
+        use, schema = {"subject": "pay-value", "version": number}, {"schema": json.dumps({"type": "int", "n": number})}
+        reply = {**use, **schema, "id": number} if parts[1] == "subjects" else [use] if parts[-1] == "versions" else schema
+        self.send_response(200 if number else 403)
+        self.end_headers()
+        self.wfile.write(json.dumps(reply).encode())
+
+    def log_message(self, *_):
+        pass
+
+
+def many_schemas_of_a_slow_registry_are_copied_without_pauses():
+    ids = range(20, 90)
+    with Node() as source, Node(FAST) as target, http.server.ThreadingHTTPServer(("127.0.0.1", 0), SlowRegistry) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        weir(source.at, "topic", "create", "pay", "-p", "1")
+        weir(source.at, "produce", "pay", stdin=b"".join(number.to_bytes(5, "big") + b"\2\n" for number in ids))
+        with Client(target.at) as client:
+            accept(client.call("create_link", 0, name="dr", link_id=str(uuid.uuid4()), bootstrap_servers=source.at,
+                               registry_url=f"http://127.0.0.1:{server.server_port}"), "create")
+        until(lambda: retry(target.at, "consume", "pay", "-e", "--decode") == "1\n" * len(ids), "the records")
+        server.shutdown()
+
+
+def the_ids_of_a_second_source_are_compared_but_not_copied():
+    with Node() as first, Node() as second, Node(FAST) as target:
+        fill(first, "pay-value")
+        retry(target.at, "link", "create", "a", "--source", first.at)
+        says(target, "cents", "consume", "pay", "-e", "--decode")
+        add(second, "stock-value", "items")
+        fill(second, "fees-value", "fees")
+        weir(second.at, "topic", "create", "stock", "-p", "1")
+        weir(second.at, "produce", "stock", "--value-schema", "1", '{"items":1}')
+        weir(target.at, "link", "create", "b", "--source", second.at)
+        says(target, "id 1, which means another schema here", "link", "status", "b")
+        says(target, "links to several sources", "link", "status", "b")
+        until(lambda: retry(target.at, "consume", "fees", "-e"), "the record whose id is free")
+
+
+def a_schema_that_the_link_may_not_read_is_reported_and_copied_later():
+    denial = ("User:*", "--operation", "All", "--topic", "shop.Payment", "--deny")
+    with Node(AUTHORIZER, "allow.everyone.if.no.acl.found=true") as source, Node(FAST) as target:
+        fill(source, "shop.Payment")
+        weir(source.at, "acl", "add", *denial)
+        retry(target.at, "link", "create", "dr", "--source", source.at, "--skip", "acls")
+        until(lambda: retry(target.at, "consume", "pay", "-e"), "the record")
+        for command in ("cluster", "health"), ("link", "status", "dr"), ("link", "failover", "dr", "--dry-run"):
+            says(target, "schema 1 for pay-value, which is missing", *command)
+        weir(target.at, "link", "promote", "dr", "--dry-run", expect=CHECK)
+        source.kill9()
+        target.kill9()
+        target.start()
+        says(target, "Schemas of this topic are missing", "link", "failover", "dr", "--dry-run")
+        source.start()
+        retry(source.at, "acl", "delete", *denial, "--yes")
+        says(target, '{"cents":7}', "consume", "pay", "-e", "--decode")
+        retry(target.at, "link", "promote", "dr", "--dry-run")
+
+
+if __name__ == "__main__":
+    tests = Tests()
+    tests.test(an_id_that_means_another_schema_holds_its_records)
+    tests.test(the_named_registry_is_read_and_not_the_built_in_one)
+    tests.test(a_schema_that_the_link_may_not_read_is_reported_and_copied_later)
+    tests.test(many_schemas_of_a_slow_registry_are_copied_without_pauses)
+    tests.test(the_ids_of_a_second_source_are_compared_but_not_copied)
+    tests.end()
