@@ -281,11 +281,12 @@ def what_cannot_be_restored_is_reported():
             weir(new.at, "remote", "restore", "--all", "--from", "elsewhere", expect=NOT_FOUND)
             weir(new.at, "topic", "create", "taken")
             weir(new.at, "schema", "add", "other-value", "-", stdin='"string"')
-            said = weir(new.at, "remote", "restore", "--all", expect=REFUSED)[1]
+            said = weir(new.at, "remote", "restore", "--all", "--accept-schema-conflicts", expect=REFUSED)[1]
             for text in "holed[0]: the offsets from 1 to 1", "from 3 to 3", "another topic with that name", "no authorizer", "other schemas":
                 assert text in said, said
             assert not list(store.glob("topics/*/owner"))
-            assert rows(new.at, "remote", "restore", "holed", "taken", "--accept-loss", expect=PARTLY)[0]["missing"] == 2
+            assert rows(new.at, "remote", "restore", "holed", "taken", "--accept-loss", "--accept-schema-conflicts",
+                        expect=PARTLY)[0]["missing"] == 2
             finding(new.at, "remote", "neither on disk nor in the object store")
             assert consume(new.at, "holed", "--from", "4") == ["e"]
     with Node() as plain:

@@ -6,7 +6,7 @@ import pathlib
 import signal
 import tempfile
 
-from cli import attempt, retry, rows, weir
+from cli import REFUSED, attempt, retry, rows, weir
 from joining import Nodes, listed_cluster, recover
 from node import Node, Tests, until
 
@@ -64,6 +64,20 @@ def a_topic_is_restored_and_used_before_its_schemas():
             assert weir(new.at, "consume", "orders", "-e", "--decode")[0].split() == ['{"f":{"f":1}}', '{"f":{"f":"a"}}']
 
 
+def a_restore_is_refused_if_an_id_means_another_schema():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            archive(old.at, "orders", "--value-schema", str(add(old.at, "orders-value", record("Order"))), '{"f":1}')
+            await_snapshots(store, b"Order")
+        with Node(*settings) as new:
+            add(new.at, "stock-value", record("Stock"))
+            for how in ("orders",), ("orders", "--skip", "acls"), ("--all",), ("--all", "--dry-run"):
+                assert "wrong schema" in weir(new.at, "remote", "restore", *how, "--force", expect=REFUSED)[1]
+            assert rows(new.at, "topic", "list") == []
+            weir(new.at, "remote", "restore", "orders", "--force", "--accept-schema-conflicts")
+
+
 def a_restored_cluster_leaves_the_old_range():
     with directory() as (store, settings):
         with Node(*settings) as old:
@@ -101,6 +115,7 @@ def a_rebuilt_quorum_leaves_the_old_range():
 if __name__ == "__main__":
     tests = Tests()
     tests.test(a_topic_is_restored_and_used_before_its_schemas)
+    tests.test(a_restore_is_refused_if_an_id_means_another_schema)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     tests.end()

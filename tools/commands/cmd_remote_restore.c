@@ -10,6 +10,7 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/remote_logs.h"
 #include "tools/admin/remote_topics.h"
+#include "tools/admin/restore_schemas.h"
 #include "tools/admin/restore_snapshot.h"
 
 #include <ctype.h>
@@ -436,6 +437,7 @@ int command_remote_restore(struct cli *c)
         return cli_fail(c, CLI_REFUSED, "this broker does not support --read-only; upgrade it");
     }
     exit = exit == CLI_OK && !cli_has(c, CLI_OPT_READ_ONLY) ? check_clusters(&r) : exit;
+    exit = exit == CLI_OK ? restore_check_schemas(c, &r.list, r.chosen, r.count) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
