@@ -7,7 +7,7 @@ import time
 import uuid
 
 from acl_cluster import AUTHORIZER
-from ask import Client, accept
+from ask import Client, accept, api
 from cli import CHECK, attempt, retry, weir
 from node import Node, Tests, until
 from registry import with_registry
@@ -81,8 +81,8 @@ def many_schemas_of_a_slow_registry_are_copied_without_pauses():
         weir(source.at, "topic", "create", "pay", "-p", "1")
         weir(source.at, "produce", "pay", stdin=b"".join(number.to_bytes(5, "big") + b"\2\n" for number in ids))
         with Client(target.at) as client:
-            accept(client.call("create_link", 0, name="dr", link_id=str(uuid.uuid4()), bootstrap_servers=source.at,
-                               registry_url=f"http://127.0.0.1:{server.server_port}"), "create")
+            accept(client.ask(api("create_link"), 0, {"name": "dr", "link_id": str(uuid.uuid4()), "bootstrap_servers": source.at,
+                                                      "registry_url": f"http://127.0.0.1:{server.server_port}"}), "create")
         until(lambda: retry(target.at, "consume", "pay", "-e", "--decode") == "1\n" * len(ids), "the records")
         server.shutdown()
 
