@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tiered storage with real processes: a cluster is lost and restored, the store fails, and the examples of docs/tiered-storage.md."""
 import contextlib
+import itertools
 import os
 import pathlib
 import re
@@ -138,6 +139,27 @@ def a_running_cluster_keeps_its_topics_unless_forced():
         weir(old.at, "topic", "delete", "orders", "--yes")
         until(lambda: is_healthy(old.at))
         assert consume(new.at, "orders") == ["a", "new"]
+
+
+def a_heartbeat_counts_by_its_changes_and_not_by_its_age():
+    def stamp(written_ms):
+        body = content[:8] + written_ms.to_bytes(8, "big") + (1000).to_bytes(4, "big") + content[20:-4]
+        (store / "next").write_bytes(body + crc32c(body).to_bytes(4, "big"))
+        (store / "next").replace(path)
+
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", *TIERED)
+            archive(old.at, "orders", "a")
+        [path] = store.glob("clusters/*/heartbeat")
+        content, times = path.read_bytes(), itertools.count(1)
+        with Node(*settings) as new:
+            stamp(next(times))
+            with subprocess.Popen([WEIR, "remote", "restore", "orders", "-b", new.at], stderr=subprocess.DEVNULL) as command:
+                until(lambda: stamp(next(times)) or command.poll() is not None)
+            assert command.returncode == REFUSED
+            stamp(1 << 50)
+            weir(new.at, "remote", "restore", "orders")
 
 
 def topic_keys(store):
@@ -443,6 +465,7 @@ def the_manuals_examples_work():
 tests = Tests()
 tests.test(a_lost_cluster_comes_back_whole)
 tests.test(a_running_cluster_keeps_its_topics_unless_forced)
+tests.test(a_heartbeat_counts_by_its_changes_and_not_by_its_age)
 tests.test(a_drill_takes_nothing_from_a_running_cluster)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)

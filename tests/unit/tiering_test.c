@@ -96,7 +96,32 @@ TEST(a_manifest_keeps_the_settings_and_notices_any_damage)
         CHECK_ERR(remote_manifest_parse(bytes_slice(buf_view(&out), 0, i), arena, &got),
                   ERR_CORRUPT);
     }
+    for (m.range.closed_end = m.range.end; m.range.closed_end <= m.range.end + 1;
+         m.range.closed_end++) {
+        buf_reset(&out);
+        CHECK_OK(remote_manifest_write(&m, &out));
+        CHECK_EQ(remote_manifest_parse(buf_view(&out), arena, &got) == OK,
+                 m.range.closed_end == m.range.end);
+        CHECK_EQ(got.range.closed_end, m.range.closed_end);
+    }
     buf_deinit(&out);
+}
+
+TEST(a_state_has_its_warnings_only_in_the_extended_format)
+{
+    struct remote_state s = {.range = {.end = 9, .closed_end = 7},
+                             .reclaim_term = 2,
+                             .warnings = {5, 6, 8}},
+                        got;
+    uint8_t value[REMOTE_STATE_EXTENDED_BYTES];
+
+    remote_state_put_extended(&s, value);
+    CHECK_ERR(remote_state_read((struct bytes){value, sizeof(value) - 1}, &got), ERR_CORRUPT);
+    CHECK_OK(remote_state_read((struct bytes){value, sizeof(value)}, &got));
+    CHECK(got.range.closed_end == 7 && got.reclaim_term == 2 && got.warnings.old_topic_crc == 8);
+    remote_state_put(&s, value);
+    CHECK_OK(remote_state_read((struct bytes){value, REMOTE_STATE_BYTES}, &got));
+    CHECK(got.range.end == 9 && got.range.closed_end == 0 && got.warnings.other_end == 0);
 }
 
 /* Loads the pages of the list, last page first, without the page `skipped`. */
