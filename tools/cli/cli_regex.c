@@ -64,6 +64,11 @@ static const char *rewrite(const char *at, char *to)
             at += 2;
             continue;
         }
+        if (at[0] == '\\' && in_brackets && ispunct((unsigned char)at[1])) {
+            to = stpcpy(to, (const char[]){'[', '.', at[1], '.', ']', 0});
+            at += 2;
+            continue;
+        }
         if (at[0] == '\\' && (isalpha((unsigned char)at[1]) || at[1] == '0')) {
             return at;
         }

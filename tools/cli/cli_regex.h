@@ -1,7 +1,7 @@
 /* tools/cli/cli_regex.h: the regular expressions that the command line matches itself.
  *
  * They are POSIX extended expressions. Users also know the syntax of subscriptions and links, so \d, \D, \t, \n and \r mean the same
- * here, and so do \d, \w, \s and \- inside brackets. Other syntax that POSIX would silently read as something else is refused.
+ * here, and so do \d, \w, \s and escaped punctuation inside brackets. Other syntax that POSIX would silently misread is refused.
  */
 #pragma once
 
