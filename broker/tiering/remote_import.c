@@ -192,6 +192,13 @@ static void compare(struct remote_import *im, const struct remote_range *range)
             s->range.start = MAX(range->start, MIN(own->range.start, range->end));
         }
     }
+    if (!tiered_log_is_owned(t) && t->session->has_state &&
+        t->session->valid_end >= own->range.end && own->range.end >= plog_start(p->log)) {
+        s->revision = 0; /* as in cut_at() */
+        s->warnings = own->warnings;
+        keep_own(im);
+        return;
+    }
     if (tiered_log_is_owned(t) && !(is_just_restored && s->range.end == restored_end)) {
         extend(im);
     }

@@ -22,6 +22,7 @@
 enum {
     APPEND_CHECK_US = 200 * 1000,
     REGISTRATION_US = 200 * 1000,
+    READ_ONLY_CHECK_US = 1000 * 1000,
     SLEEP_US_MAX = 60 * 1000 * 1000, /* due times follow the wall clock, which may step */
     LOAD_MS_MAX = 30 * 1000,         /* a map that takes longer counts as failing */
     READ_FAILURE_US =
@@ -124,6 +125,20 @@ static void consider(struct tiered_log *t, struct choice *best, struct choice jo
     }
 }
 
+/* The owner of a folder that this cluster only reads deletes and rewrites objects. A read that misses one has the list refreshed. */
+static uint64_t follow_owner(struct tiered_log *t)
+{
+    const struct remote_read_failure *f = &t->session->read_failure;
+
+    if (f->end == 0 || !f->is_missing || t->refreshed_base == f->base + 1) {
+        return READ_ONLY_CHECK_US;
+    }
+    t->refreshed_base = f->base + 1;
+    t->reload = RELOAD_IMPORT;
+    t->session->must_close = true;
+    return 0;
+}
+
 static struct choice choose(struct tiered_log *t)
 {
     struct choice best = {.wait_us = TIERED_NEVER};
@@ -136,7 +151,7 @@ static struct choice choose(struct tiered_log *t)
     }
     if (!tiered_log_is_owned(t)) {
         clear_troubles(t);
-        return best;
+        return (struct choice){.wait_us = follow_owner(t)};
     }
     upload.wait_us = remote_upload_due_us(t, &upload.bytes);
     rewrite.wait_us = remote_rewrite_due_us(t, &rewrite.bytes);

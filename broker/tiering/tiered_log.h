@@ -113,6 +113,8 @@ struct tiered_log {
     int32_t reclaim_term, forced_term; /* the last ones seen, of the folder and of the partition */
     enum tiered_gate gate;
     enum tiered_reload reload;
+    int64_t
+        refreshed_base; /* of the last missing object for which a read-only list was imported again, plus 1 */
     bool may_be_old;     /* since startup or a forced recovery, and no leader has compared it yet */
     uint64_t probed_us;  /* when the probe last made progress */
     int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */

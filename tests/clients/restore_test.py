@@ -190,6 +190,29 @@ def a_drill_takes_nothing_from_a_running_cluster():
         assert consume(live.at, "orders") == ["a", "b", "c"]
 
 
+def a_fork_follows_the_log_start_of_its_original():
+    with directory() as (store, settings), Node(*settings, "weir.erase.delay.ms=100") as live:
+        weir(live.at, "topic", "create", "orders", *TIERED)
+        archive(live.at, "orders", "a")
+        archive(live.at, "orders", "b", "c")
+        live.stop()
+        fork = Node(*settings)
+        shutil.copytree(f"{live.data}/data", f"{fork.data}/data")
+        subprocess.run([WEIR, "cluster", "fork", "drill", "-d", f"{fork.data}/data", "--yes"], check=True, capture_output=True)
+        live.start()
+        weir(live.at, "topic", "trim", "orders", "--to", "2", "--yes")
+        archive(live.at, "orders", "d")
+        until(lambda: min(int(path.name[:20]) for path in topic_keys(store)) == 2)
+        before = topic_keys(store)
+        with fork:
+            weir(fork.at, "produce", "orders", "fork")
+            until(lambda: attempt(fork.at, "consume", "orders", "-e").stdout.split() == ["c", "fork"])
+            assert partitions(fork.at, "orders")[0]["remote"]["state"] == "read-only"
+            weir(fork.at, "topic", "delete", "orders", "--yes")
+            until(lambda: states(fork.at)["orders"][0] == "in-use")
+        assert topic_keys(store) == before
+
+
 def a_folder_is_taken_back_and_both_histories_can_be_read():
     with directory() as (store, settings), Node(*settings, "weir.remote.request.timeout.ms=200") as live:
         weir(live.at, "topic", "create", "orders", *TIERED)
@@ -467,6 +490,7 @@ tests.test(a_lost_cluster_comes_back_whole)
 tests.test(a_running_cluster_keeps_its_topics_unless_forced)
 tests.test(a_heartbeat_counts_by_its_changes_and_not_by_its_age)
 tests.test(a_drill_takes_nothing_from_a_running_cluster)
+tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)

@@ -117,8 +117,6 @@ SCENARIO(tiering_deposed_leader_deletes_nothing, SIM_FEW_SEEDS)
     set_down(s, true);
     write_batches(s, 2);
     WAIT(s, status(s).failure != NULL);
-    set_down(s, false);
-    WAIT(s, local_start(s) == acked_end(s));
     int old = script_leader(s->model.client, TIERED_TOPIC, 0);
 
     for (int i = 0; i < s->cluster.count; i++) {
@@ -129,6 +127,7 @@ SCENARIO(tiering_deposed_leader_deletes_nothing, SIM_FEW_SEEDS)
     sim_node_pause(s->cluster.brokers[old].machine, 25 * SECOND_US);
     uint64_t awake_us = sim_now(s->sim) + 25 * SECOND_US;
 
+    set_down(s, false);
     archive(s, 5);
     run_for(s, awake_us + 2 * SECOND_US - MIN(awake_us, sim_now(s->sim)));
     sim_net_heal_all(s->sim);
