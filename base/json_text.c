@@ -40,9 +40,11 @@ static struct bytes escape(struct json_text_escaper *e, uint8_t c)
         e->escape[1] = letters[found - characters];
         return (struct bytes){(const uint8_t *)e->escape, 2};
     }
-    (void)snprintf(e->escape, sizeof(e->escape),
-                   e->style == JSON_TEXT_JACKSON ? "\\u%04X" : "\\u%04x", c);
-    return bytes_of(e->escape);
+    const char *digits = e->style == JSON_TEXT_JACKSON ? "0123456789ABCDEF" : "0123456789abcdef";
+    const char text[] = {'\\', 'u', '0', '0', digits[c / 16], digits[c % 16]};
+
+    memcpy(e->escape, text, sizeof(text));
+    return (struct bytes){(const uint8_t *)e->escape, sizeof(text)};
 }
 
 struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes)
