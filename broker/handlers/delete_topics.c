@@ -6,6 +6,7 @@
 #include "schema/delete_topics.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/controller/deleted_queues.h"
 #include "broker/controller/names.h"
 #include "broker/image/internal_topics.h"
 #include "broker/security/audit_change.h"
@@ -36,6 +37,7 @@ static const struct image_topic *find(const struct image *image,
 static void decide_delete_topics(struct metadata *m, struct metadata_change *change)
 {
     struct deletion *d = CONTAINER_OF(change, struct deletion, change);
+    int32_t queues = 0;
 
     for (int32_t i = 0; i < d->out->responses.len; i++) {
         struct delete_topics_response_topic *out = &d->out->responses.at[i];
@@ -58,9 +60,10 @@ static void decide_delete_topics(struct metadata *m, struct metadata_change *cha
         } else if (!quota_admits_mutation(metadata_core(m), d->rq, topic->partition_count)) {
             refuse_delete_topics(out, KAFKA_THROTTLING_QUOTA_EXCEEDED, QUOTA_MUTATION_MESSAGE);
         } else {
-            metadata_remove_topic(m, topic->id);
+            queues += deleted_queues_remove_topic(m, topic);
         }
     }
+    deleted_queues_trim(m, queues);
 }
 
 static void deleted(struct metadata_change *change)

@@ -8,6 +8,7 @@
 #include "broker/sqs/catalog/queue_storage.h"
 
 #include "broker/controller/alter_config.h"
+#include "broker/controller/deleted_queues.h"
 #include "broker/controller/sqs_settings.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/image/cordon.h"
@@ -21,7 +22,6 @@
 enum {
     MS_PER_S = 1000,
     DEFAULT_REPLICAS = 3,
-    DELETED_NAMES_MAX = 1000,
     DEDUPLICATION_IDS_MAX = 1000 * 1000,
     FIFO_ONLY_SETTINGS = 2,
     NUMBER_BYTES = 24,
@@ -119,28 +119,6 @@ bool queue_topic_adopt(struct queue_draft *d, const struct image_topic *topic)
     return true;
 }
 
-/* A Kafka client that still runs would otherwise create a plain topic with this name, which a new queue could not use. */
-static void remember_name(struct metadata *m, struct bytes topic)
-{
-    const struct image *image = metadata_draft(m);
-    const int32_t count = image_record_count(image, RECORDS_DELETED_QUEUE);
-    const struct deleted_queue_record *oldest = NULL;
-
-    for (int32_t i = 0; count >= DELETED_NAMES_MAX && i < count; i++) {
-        const struct deleted_queue_record *r = image_record_at(image, RECORDS_DELETED_QUEUE, i);
-
-        oldest = oldest == NULL || r->deleted_ms < oldest->deleted_ms ? r : oldest;
-    }
-    if (oldest != NULL) {
-        metadata_put_record(
-            m, &deleted_queue_record_message,
-            &(struct deleted_queue_record){.topic = oldest->topic, .removed = true});
-    }
-    metadata_put_record(
-        m, &deleted_queue_record_message,
-        &(struct deleted_queue_record){.topic = topic, .deleted_ms = metadata_core(m)->wall_ms});
-}
-
 bool queue_topic_delete(struct metadata *m, struct request *rq, struct queue_draft *d)
 {
     const struct image_topic *topic = image_topic_by_id(metadata_draft(m), d->record.topic_id);
@@ -151,18 +129,10 @@ bool queue_topic_delete(struct metadata *m, struct request *rq, struct queue_dra
             d, KAFKA_TOPIC_DELETION_DISABLED,
             "Queues cannot be deleted, because delete.topic.enable is false.");
     }
-    const struct bytes name = arena_copy(d->arena, topic->name);
-
-    if (d->arena->exhausted) {
-        return queue_draft_refuse_memory(d);
-    }
     if (!charge_mutation(m, rq, d, topic->partition_count)) {
         return false;
     }
-    metadata_remove_topic(m, topic->id);
-    if (image_allows(metadata_draft(m), FEATURE_LEVEL_5)) {
-        remember_name(m, name);
-    }
+    deleted_queues_trim(m, deleted_queues_remove_topic(m, topic));
     return true;
 }
 
