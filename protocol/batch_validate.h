@@ -28,8 +28,9 @@ struct batch_rules {
     bool compacted;                 /* cleanup.policy holds compact: records need keys */
     bool queue; /* weir.queue: protocol/queue_headers.h must accept the headers */
     int64_t queue_delay_max_ms;
-    /* With `queue`, the two values that the header sqs-sender may have; null: any. */
+    /* With `queue`, a header sqs-sender with neither value is renamed to sqs-origin; null: none is. */
     struct bytes sqs_user, sqs_account;
+    int64_t sns_record_bytes_max; /* with `queue`, for key, value and header values; 0: none */
 };
 
 /* Kafka's defaults of all of them. */

@@ -21,6 +21,7 @@ struct batch_check {
     struct bytes first_error; /* about the first invalid `weir-` header or schema; null: none */
     int64_t max_timestamp;
     int64_t uncounted_bytes; /* known once the records have been checked */
+    bool has_foreign_sender; /* a header sqs-sender must be renamed */
     bool nomem;
 };
 

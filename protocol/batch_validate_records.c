@@ -17,6 +17,9 @@
 #include "protocol/varint.h"
 #include "protocol/wire.h"
 
+#define UNCHECKED_SENDER "sqs-origin"
+_Static_assert(sizeof(UNCHECKED_SENDER) == sizeof(SQS_HEADER_SENDER), "it is renamed in place");
+
 static int64_t record_time(const struct batch_header *h, int64_t delta)
 {
     if ((h->attributes & BATCH_LOG_APPEND_TIME) != 0) {
@@ -50,17 +53,42 @@ static bool time_in_bounds(const struct batch_check *c, int64_t time)
            ahead <= c->in->rules->timestamp_after_max_ms;
 }
 
-static enum err check_sender(const struct batch_rules *rules, struct bytes headers)
+/* Returns the name of the next header that gives another user as the sender, or NULL. */
+static const uint8_t *next_foreign_sender(const struct batch_rules *rules, struct bytes *headers)
 {
-    for (struct record_header h; rules->sqs_user.at != NULL && record_header_next(&headers, &h);) {
+    for (struct record_header h; rules->sqs_user.at != NULL && record_header_next(headers, &h);) {
         if (bytes_equal(h.key, BYTES(SQS_HEADER_SENDER)) &&
             !bytes_equal(h.value, rules->sqs_user) && !bytes_equal(h.value, rules->sqs_account)) {
-            return fail(ERR_MALFORMED, "The header " SQS_HEADER_SENDER
-                                       " names another user. Leave it out, or produce as a user "
-                                       "with Alter on the cluster.");
+            return h.key.at;
         }
     }
-    return OK;
+    return NULL;
+}
+
+/* Programs that copy records keep their headers, so such a record must not be refused. */
+static void rename_foreign_senders(const struct batch_check *c, struct buf *plain)
+{
+    struct record_reader reader;
+    struct record record;
+
+    record_reader_init(&reader, buf_view(plain), c->header.record_count);
+    while (c->in->rules->sqs_user.at != NULL && record_next(&reader, &record) == OK) {
+        for (const uint8_t *name;
+             (name = next_foreign_sender(c->in->rules, &record.headers)) != NULL;) {
+            memcpy(plain->at + (name - plain->at), UNCHECKED_SENDER, sizeof(UNCHECKED_SENDER) - 1);
+        }
+    }
+}
+
+static int64_t content_bytes(const struct record *record)
+{
+    struct bytes headers = record->headers;
+    size_t bytes = record->key.len + record->value.len;
+
+    for (struct record_header h; record_header_next(&headers, &h);) {
+        bytes += h.value.len;
+    }
+    return (int64_t)bytes;
 }
 
 /* False: they are invalid, and the record is listed. */
@@ -69,8 +97,15 @@ static bool check_queue_headers(struct batch_check *c, const struct record *reco
     const struct batch_submission *in = c->in;
     struct queue_headers h;
     enum err e = queue_headers_parse(record, in->rules->log_append_time ? in->now_ms : time, &h);
+    struct bytes headers = record->headers;
 
-    e = e == OK ? check_sender(in->rules, record->headers) : e;
+    c->has_foreign_sender |= next_foreign_sender(in->rules, &headers) != NULL;
+    if (in->rules->sns_record_bytes_max > 0 &&
+        content_bytes(record) > in->rules->sns_record_bytes_max) {
+        e = fail(ERR_MALFORMED,
+                 "A record of an SNS topic can have at most %" PRId64 " bytes before compression.",
+                 in->rules->sns_record_bytes_max);
+    }
     if (e == OK && h.due_ms - in->now_ms > in->rules->queue_delay_max_ms) {
         e = fail(ERR_MALFORMED,
                  "The header " QUEUE_HEADER_DUE " or " QUEUE_HEADER_DELAY
@@ -395,6 +430,7 @@ static bool rebuild_with(struct batch_check *c, struct buf *plain, struct batch_
     if (e != OK) {
         return refuse_codec(c, e);
     }
+    rename_foreign_senders(c, plain);
     if (!walk_records(c, buf_view(plain), b) || !check_producer(c)) {
         return false;
     }
@@ -419,6 +455,26 @@ static bool rebuild(struct batch_check *c)
     return rebuilt;
 }
 
+/* Builds a valid batch again with its own codec. */
+static bool rebuild_without_senders(struct batch_check *c)
+{
+    const struct batch_submission *original = c->in;
+    struct batch_submission in = *original;
+    struct batch_rules rules = *in.rules;
+
+    rules.compression = batch_codec(&c->header);
+    rules.compression_level = codec_level_default((enum codec)rules.compression);
+    in.rules = &rules;
+    in.record_check = NULL;
+    c->in = &in;
+    c->index = 0;
+
+    const bool is_rebuilt = rebuild(c);
+
+    c->in = original;
+    return is_rebuilt;
+}
+
 bool batch_check_records(struct batch_check *c)
 {
     int codec = batch_codec(&c->header);
@@ -430,5 +486,5 @@ bool batch_check_records(struct batch_check *c)
     }
     return (codec == CODEC_NONE ? walk_records(c, batch_records(c->batch), NULL)
                                 : walk_stream(c)) &&
-           keep(c);
+           (c->has_foreign_sender ? rebuild_without_senders(c) : keep(c));
 }

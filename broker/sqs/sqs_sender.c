@@ -7,6 +7,7 @@
 
 #include "broker/image/sqs_catalog.h"
 #include "broker/security/access.h"
+#include "broker/sqs/sqs_message.h"
 
 struct bytes sqs_sender_of(struct bytes principal)
 {
@@ -16,6 +17,9 @@ struct bytes sqs_sender_of(struct bytes principal)
 void sqs_sender_restrict(const struct request *rq, const struct image_topic *topic,
                          struct batch_rules *rules)
 {
+    if (image_sns_topic_stored_in(rq->image, topic) != NULL) {
+        rules->sns_record_bytes_max = SQS_MESSAGE_BYTES_MAX + SQS_RECORD_OVERHEAD_BYTES;
+    }
     if (rq->caller.listener.len > 0 && image_topic_has_messages(rq->image, topic) &&
         !access_whole_cluster(rq, ACL_ALTER)) {
         rules->sqs_user = sqs_sender_of(caller_principal(&rq->caller));

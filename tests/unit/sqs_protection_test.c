@@ -1,5 +1,6 @@
 /* tests/unit/sqs_protection_test.c: Kafka clients and broker defaults cannot take, drop or forge the messages of SQS and SNS. */
 #include "schema/alter_sns.h"
+#include "schema/delete_topics.h"
 #include "schema/describe_configs.h"
 #include "schema/metadata.h"
 #include "tests/unit/sns_stage.h"
@@ -212,13 +213,9 @@ TEST(a_queue_at_its_own_size_limit_refuses_sends_and_deletes_only_finished_messa
 
 /* ---- SenderId ---- */
 
-static enum kafka_error produce_as_eve(struct trio *t, const char *topic, const char *sender,
-                                       enum codec codec)
+static enum kafka_error produce_batch(struct trio *t, const char *topic, struct stage_batch batch)
 {
-    struct produce_request_partition data = {
-        .records = stage_build(
-            t, (struct stage_batch){.headers = PAIRS("sqs-sender", "eve", "sqs-sender", sender),
-                                    .codec = codec})};
+    struct produce_request_partition data = {.records = stage_build(t, batch)};
     struct produce_request_topic target = {.topic_id = stage_topic(t, bytes_of(topic))->id,
                                            .partition_data = {&data, 1}};
     struct produce_response out;
@@ -227,6 +224,60 @@ static enum kafka_error produce_as_eve(struct trio *t, const char *topic, const 
               &(struct produce_request){.acks = -1, .timeout_ms = 5000, .topic_data = {&target, 1}},
               &out);
     return out.responses.at[0].partition_responses.at[0].error_code;
+}
+
+static enum kafka_error produce_as_eve(struct trio *t, const char *topic, const char *sender,
+                                       enum codec codec)
+{
+    return produce_batch(
+        t, topic,
+        (struct stage_batch){.headers = PAIRS("sqs-sender", "eve", "sqs-sender", sender),
+                             .codec = codec});
+}
+
+TEST(a_copied_record_is_accepted_without_its_sender)
+{
+    struct trio t = {.seed = 10, .count = 1, .arena = arena, .settings = SECURED};
+    const struct catalog_client admin = {&t, 0, "User:admin"};
+
+    trio_start(&t);
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "*");
+    SNS_WORKS(admin, "", "CreateTopic&Name=news");
+    queue_create(admin, "q", "");
+    (void)sns_subscribe_queue(admin, "q", NEWS RAW);
+    for (int i = 0; i < 6; i++) {
+        const struct stage_batch copy = {
+            .count = 3,
+            .value_bytes = 100,
+            .headers = PAIRS("sqs-sender", "ann", "color", "red", "sqs-sender", "ann"),
+            .codec = i % 2 == 0 ? CODEC_NONE : CODEC_ZSTD};
+
+        stage_configure(&t, RESOURCE_TOPIC, BYTES("q"),
+                        PAIRS("compression.type", i < 4 ? "producer" : "lz4"));
+        CHECK_EQ(produce_batch(&t, i < 2 ? "sns.news" : "q", copy), KAFKA_NONE);
+        stage_run_ms(&t, 1000);
+        for (int n = 0; n < copy.count; n++) {
+            SQS_WORKS(admin, "ReceiveMessage", "{'QueueUrl':'q','AttributeNames':['All']}",
+                      "'SenderId':'123456789012'");
+        }
+    }
+    trio_free(&t);
+}
+
+TEST(an_sns_topic_refuses_a_record_whose_notification_may_not_fit)
+{
+    struct trio t = {.seed = 11, .count = 1, .arena = arena, .settings = SECURED};
+    const struct catalog_client admin = {&t, 0, "User:admin"};
+    const struct stage_batch large = {.value_bytes = 1100000, .codec = CODEC_ZSTD};
+
+    trio_start(&t);
+    catalog_allow(&t, "User:eve", ACL_WRITE, ACL_TOPIC, "*");
+    SNS_WORKS(admin, "", "CreateTopic&Name=news");
+    queue_create(admin, "q", "");
+    (void)sns_subscribe_queue(admin, "q", NEWS RAW);
+    CHECK_EQ(produce_batch(&t, "sns.news", large), KAFKA_INVALID_RECORD);
+    CHECK_EQ(produce_batch(&t, "q", large), KAFKA_NONE);
+    trio_free(&t);
 }
 
 TEST(a_producer_can_name_only_itself_as_the_sender)
@@ -242,8 +293,6 @@ TEST(a_producer_can_name_only_itself_as_the_sender)
     queue_create(bob, "q", REDRIVE_TO_DEAD);
     SNS_WORKS(admin, "", "CreateTopic&Name=news");
     (void)sns_subscribe_queue(bob, "q", NEWS RAW);
-    CHECK_EQ(produce_as_eve(&t, "q", "ann", CODEC_NONE), KAFKA_INVALID_RECORD);
-    CHECK_EQ(produce_as_eve(&t, "sns.news", "ann", CODEC_ZSTD), KAFKA_INVALID_RECORD);
     CHECK_EQ(produce_as_eve(&t, "sns.news", "eve", CODEC_NONE), KAFKA_NONE);
     stage_run_ms(&t, 1000);
     SQS_WORKS(admin, "ReceiveMessage", RECEIVE("q"), "'SenderId':'eve'");
@@ -251,6 +300,7 @@ TEST(a_producer_can_name_only_itself_as_the_sender)
     SQS_WORKS(admin, "ReceiveMessage", RECEIVE("dead"), "'SenderId':'eve'");
     catalog_allow(&t, "User:eve", ACL_ALTER, ACL_CLUSTER, "kafka-cluster");
     CHECK_EQ(produce_as_eve(&t, "q", "ann", CODEC_NONE), KAFKA_NONE);
+    SQS_WORKS(admin, "ReceiveMessage", RECEIVE("q"), "'SenderId':'ann'");
     trio_free(&t);
 }
 
@@ -311,6 +361,26 @@ TEST(kafka_clients_do_not_recreate_the_topic_of_a_deleted_queue)
     }
     CHECK(is_created_on_use(&t, "other"));
     stage_create(&t, BYTES("q"), NULL);
+    trio_free(&t);
+}
+
+TEST(a_queue_that_a_kafka_client_deletes_keeps_its_name_too)
+{
+    struct trio t = {.seed = 12, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+    struct delete_topics_request_topic topics[] = {
+        {.name = BYTES("q")}, {.name = BYTES("sns.news")}, {.name = BYTES("plain")}};
+    struct delete_topics_response out;
+
+    trio_start(&t);
+    queue_create(a, "q", "");
+    SNS_WORKS(a, "", "CreateTopic&Name=news");
+    stage_create(&t, BYTES("plain"), NULL);
+    link_call(&t, NULL, API_DELETE_TOPICS,
+              &(struct delete_topics_request){.topics = {topics, 3}, .timeout_ms = 5000}, &out);
+    CHECK(!is_created_on_use(&t, "q") && !is_created_on_use(&t, "sns.news"));
+    CHECK(is_created_on_use(&t, "plain"));
+    queue_create(a, "q", "");
     trio_free(&t);
 }
 

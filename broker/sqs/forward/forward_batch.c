@@ -197,10 +197,6 @@ static enum err plan_message(struct plan *p, const struct forward_source *source
     struct sqs_message message;
     bool matches = true;
 
-    if (record_size(&source->record) > 2 * (size_t)SQS_MESSAGE_BYTES_MAX) {
-        p->batch->dropped++;
-        return OK;
-    }
     TRY(forward_read_message(&p->arena, source, &message));
     if (p->filter != NULL) {
         arena_reset(&p->scratch);

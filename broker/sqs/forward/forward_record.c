@@ -165,6 +165,13 @@ enum err forward_wrap_message(struct arena *arena, const struct forward_source *
     message->body = arena_copy(arena, buf_view(&text));
     message->attribute_count = 0;
     buf_deinit(&text);
+    if (e == ERR_LIMIT) {
+        return fail(e,
+                    "the record at offset %" PRId64
+                    " is too large for a notification; save it with 'weir consume', and remove it "
+                    "with 'weir topic trim'",
+                    source->place.offset);
+    }
     return e == OK ? checked(arena) : fail(ERR_NOMEM, "out of memory for a notification");
 }
 
