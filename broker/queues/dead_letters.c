@@ -11,6 +11,7 @@
 #include "broker/calls/broker_produce.h"
 #include "broker/image/queue_defaults.h"
 #include "broker/image/sqs_catalog.h"
+#include "broker/queues/letter_search.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_leader.h"
 #include "broker/queues/sqs_letters.h"
@@ -41,6 +42,8 @@ struct dead_letter_write {
     struct list_link link; /* share_core.dead_letter_writes */
     struct share_partition *sp;
     struct broker_produce produce;
+    struct letter_search search;
+    bool has_searched;
     struct share_reader reader;
     struct batch_builder letters;
     struct buf headers, batch; /* the batch is empty until the letters are complete */
@@ -74,6 +77,7 @@ void dead_letters_close(struct share_partition *sp)
     if (w != NULL) {
         list_remove(&sp->partition->core->share_core->dead_letter_writes, &w->link);
         broker_produce_cancel(&w->produce);
+        letter_search_close(&w->search);
         share_reader_close(&w->reader);
         batch_builder_deinit(&w->letters);
         buf_deinit(&w->headers);
@@ -510,12 +514,41 @@ static void read_ended(struct share_reader *r)
     share_partition_changed(sp);
 }
 
+static void letter_found(struct share_partition *sp, int64_t offset)
+{
+    struct share_span *span = share_spans_from(&sp->state, offset);
+
+    if (if_committed(&sp->state, span) != NULL && span->state == SHARE_RECORD_DEAD &&
+        span_first(span) == offset) {
+        finish_records(&sp->state, &offset, 1);
+        sp->dead_letters.finished_in = sp->state.generation;
+        share_partition_plan_sweep(sp);
+    }
+}
+
+static void search_ended(struct letter_search *search, bool is_complete)
+{
+    struct share_partition *sp = search->sp;
+
+    share_partition_refresh(sp);
+    sp->dead_letters.write->has_searched = true;
+    if (sp->state.records[SHARE_RECORD_DEAD] == 0) {
+        sp->dead_letters.failures = 0;
+        sp->dead_letters.problem = NULL;
+        dead_letters_close(sp);
+    } else if (!is_complete) {
+        retry_later(sp, "the dead-letter queue cannot be read; see 'weir cluster health'");
+    }
+    share_partition_changed(sp);
+}
+
 static struct dead_letter_write *write_new(struct share_partition *sp)
 {
     struct dead_letter_write *w = mem_zalloc(1, sizeof(*w));
 
     if (w != NULL) {
         w->sp = sp;
+        w->search = (struct letter_search){.sp = sp, .found = letter_found, .done = search_ended};
         list_add_last(&sp->partition->core->share_core->dead_letter_writes, &w->link);
         share_reader_init(&w->reader, sp->partition, read_ended);
         batch_builder_init(&w->letters, INT32_MAX);
@@ -623,7 +656,10 @@ void dead_letters_write(struct share_partition *sp)
     struct dead_letter_write *w = d->write;
 
     take_limits(w, target);
-
+    if (w->search.is_running || (w->is_for_sqs && w->deduplicates && !w->has_searched &&
+                                 letter_search_start(&w->search, target))) {
+        return;
+    }
     enum err e = add_letters(w);
 
     if (w->letters.count > 0) {

@@ -11,9 +11,9 @@ static bool has_forwarded(void *trio)
 }
 
 /* Cuts the power when the queue has a message whose acknowledgement cannot be durable yet. */
-static void crash_after_write(struct trio *t)
+static void crash_after_write(struct trio *t, bool (*is_written)(void *trio))
 {
-    CHECK(sim_run_until(t->sim, has_forwarded, t, TRIO_PATIENCE_US));
+    CHECK(sim_run_until(t->sim, is_written, t, TRIO_PATIENCE_US));
     for (int i = 0; i < t->count; i++) {
         trio_down(t, i);
     }
@@ -36,7 +36,7 @@ static void check_delivered_once(struct catalog_client a)
     stage_run_ms(a.trio, 5000);
     stage_configure(a.trio, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
     CHECK(!has_forwarded(a.trio));
-    crash_after_write(a.trio);
+    crash_after_write(a.trio, has_forwarded);
     SQS_WORKS(a, "GetQueueAttributes", "{'QueueUrl':'q.fifo','AttributeNames':['All']}",
               "'ApproximateNumberOfMessages':'4'");
 }
@@ -87,6 +87,65 @@ TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
               "{'SourceArn':'" QUEUE_ARN "dead.fifo','DestinationArn':'" QUEUE_ARN "q.fifo'}", "");
     check_delivered_once(a);
     trio_free(&t);
+}
+
+static bool has_dead_letters(void *trio)
+{
+    struct trio *t = trio;
+    const struct image_topic *topic = stage_topic(t, BYTES("q.fifo"));
+    struct node *node = t->at[leader_of(topic, 0).broker].node;
+    struct core *c = node_core(node, core_of_partition(node, &topic->id, 0));
+
+    return partition_high_watermark(partition_find(c, &topic->id, 0)) > 1;
+}
+
+static bool at_once(void *trio)
+{
+    (void)trio;
+    return true;
+}
+
+TEST(a_fifo_queue_gets_each_dead_letter_once_after_a_long_outage)
+{
+    for (int round = 0; round < 4; round++) {
+        struct trio t = {.seed = 4,
+                         .count = round % 2 == 0 ? 1 : 3,
+                         .arena = arena,
+                         .settings = PAIRS("compression.type", round == 0 ? "zstd" : "producer")};
+        const struct catalog_client a = {&t, 0, NULL};
+
+        trio_start(&t);
+        queue_create(a, "q.fifo", FIFO);
+        queue_create(a, "jobs.fifo",
+                     FIFO ",'RedrivePolicy':'{`maxReceiveCount`:1,`deadLetterTargetArn`:`" QUEUE_ARN
+                          "q.fifo`}'");
+        fill(a);
+        for (int i = 1; i <= 3; i++) {
+            (void)catalog_expect(
+                a, "SendMessage",
+                arena_format(arena,
+                             "{'QueueUrl':'jobs.fifo','MessageGroupId':'%d','MessageBody':'%d'}", i,
+                             i),
+                SQS_OK, "");
+        }
+        for (int i = 0; i < 2; i++) {
+            SQS_WORKS(a, "ReceiveMessage",
+                      "{'QueueUrl':'jobs.fifo','MaxNumberOfMessages':10,'VisibilityTimeout':1}",
+                      "");
+            stage_run_ms(&t, 2000);
+        }
+        if (round >= 2) { /* the search finds nothing */
+            crash_after_write(&t, at_once);
+        }
+        stage_configure(&t, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
+        crash_after_write(&t, has_dead_letters);
+        SQS_WORKS(a, "GetQueueAttributes",
+                  "{'QueueUrl':'q.fifo','AttributeNames':['ApproximateNumberOfMessages']}", "'4'");
+        SQS_WORKS(a, "SendMessage",
+                  "{'QueueUrl':'jobs.fifo','MessageGroupId':'3','MessageBody':'next'}", "");
+        SQS_WORKS(a, "ReceiveMessage", "{'QueueUrl':'jobs.fifo'}", "next");
+        trio_free(&t);
+    }
 }
 
 TEST(a_subscription_waits_until_it_can_search_its_fifo_queue)
