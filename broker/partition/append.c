@@ -30,6 +30,7 @@
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
+#include "protocol/batch_copy_range.h"
 #include "storage/store.h"
 
 enum {
@@ -124,6 +125,7 @@ static bool comes_too_early(const struct append *a, struct partition *p)
 {
     return replica_is_replicated(&p->replica) && a->header.base_sequence > 0 &&
            p->core->now_us - p->serves_since_us < TAKEOVER_US &&
+           copy_range_first(a->header.producer_id, a->header.base_sequence) < 0 &&
            !producers_know_sequence(plog_producers(p->log), a->header.producer_id);
 }
 

@@ -52,6 +52,7 @@
 #include "base/hash_map.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
 #include "storage/producers/refused.h"
 
@@ -221,13 +222,29 @@ void producers_refused(struct producers *p, const struct batch_header *header, i
     }
 }
 
+static enum producer_verdict check_range(const struct producer_entry *one,
+                                         const struct batch_header *header,
+                                         struct producer_duplicate *duplicate)
+{
+    const struct kept_batch *newest = &one->batches[one->count - 1];
+    const int16_t copied = one->epochs[one->count - 1];
+
+    if (header->producer_epoch <= copied) {
+        *duplicate = (struct producer_duplicate){-1, newest->last_offset, newest->timestamp};
+        return PRODUCER_DUPLICATE;
+    }
+    return copy_range_first(one->id, header->base_sequence) > copied ? PRODUCER_APPEND
+                                                                     : PRODUCER_OUT_OF_ORDER;
+}
+
 enum producer_verdict producers_check(const struct producers *p, const struct batch_header *header,
                                       struct producer_duplicate *duplicate)
 {
     const struct producer_entry *one =
         batch_has_producer(header) ? find(p, header->producer_id) : NULL;
 
-    if (!has_sequence(one) && refused_before(&p->refused, header)) {
+    if (!has_sequence(one) && refused_before(&p->refused, header) &&
+        copy_range_first(header->producer_id, header->base_sequence) < 0) {
         return PRODUCER_OUT_OF_ORDER;
     }
     if (one == NULL) {
@@ -245,6 +262,9 @@ enum producer_verdict producers_check(const struct producers *p, const struct ba
             .timestamp = b->timestamp,
         };
         return PRODUCER_DUPLICATE;
+    }
+    if (copy_range_first(one->id, header->base_sequence) >= 0) {
+        return check_range(one, header, duplicate);
     }
 
     int16_t epoch = one->epochs[one->count - 1];
@@ -472,10 +492,17 @@ bool producers_truncate(struct producers *p, int64_t end)
 void producers_expire(struct producers *p, int64_t before_ms, int max)
 {
     refused_expire(&p->refused, before_ms);
-    for (int i = 0; i < max; i++) {
-        struct producer_entry *one = oldest(p);
+    list_for_each (&p->by_age, link) {
+        struct producer_entry *one = CONTAINER_OF(link, struct producer_entry, by_age);
+        const bool is_recent_copy =
+            one->count > 0 &&
+            copy_range_first(one->id, one->batches[one->count - 1].last_sequence) >= 0 &&
+            one->append_time_ms + COPY_RANGE_KEPT_MS >= before_ms;
 
-        if (one == NULL || one->append_time_ms >= before_ms) {
+        if (is_recent_copy || transactions_begun_at(p->transactions, one->id) >= 0) {
+            continue;
+        }
+        if (max-- <= 0 || one->append_time_ms >= before_ms) {
             return;
         }
         forget(p, one);

@@ -2,6 +2,7 @@
 #include "storage/producers/producers.h"
 
 #include "base/mem.h"
+#include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
 #include "tests/harness/test.h"
 
@@ -49,6 +50,37 @@ static enum producer_verdict check(const struct producers *p, struct sent s)
 
     CHECK(v == PRODUCER_DUPLICATE || d.base_offset == -9);
     return v;
+}
+
+static struct sent range(int16_t first, int16_t last)
+{
+    return (struct sent){COPY_RANGE_PRODUCER_MIN, last, copy_range_sequence(first), 2, 0};
+}
+
+TEST(no_part_of_a_copied_range_is_appended_twice)
+{
+    struct producers *p = producers_or_die(10);
+    const struct batch_header refused = header_of(range(0, 9)), inner = header_of(range(5, 6));
+    struct producer_duplicate d;
+
+    producers_refused(p, &refused, 5000);
+    CHECK_EQ(check(p, range(4, 9)), PRODUCER_APPEND);
+    add(p, range(4, 9));
+    for (int16_t first = 0; first < 12; first++) {
+        for (int16_t last = first; last < 12; last++) {
+            CHECK_EQ(check(p, range(first, last)), last <= 9   ? PRODUCER_DUPLICATE
+                                                   : first > 9 ? PRODUCER_APPEND
+                                                               : PRODUCER_OUT_OF_ORDER);
+        }
+    }
+    add(p, (struct sent){7, 0, 0, 1, 2});
+    producers_expire(p, COPY_RANGE_KEPT_MS, 10);
+    CHECK_EQ(producers_count(p), 1);
+    CHECK_EQ(producers_check(p, &inner, &d), PRODUCER_DUPLICATE);
+    CHECK(d.base_offset == -1 && d.last_offset == 1);
+    producers_expire(p, 2 * COPY_RANGE_KEPT_MS, 10);
+    CHECK_EQ(producers_count(p), 0);
+    producers_free(p);
 }
 
 TEST(a_batch_without_producer_id_is_always_appended)

@@ -1,0 +1,42 @@
+/* protocol/batch_copy_range.h: batches that say which range of another log they copy, so that no part of it is stored twice.
+ *
+ * Sequence numbers recognize a repeat only if it is the same batch. Two runs of a command need not cut their batches alike. So such a
+ * batch has the last position of its range as its producer epoch, and the first one in its base sequence. Its producer id is one that no
+ * cluster gives out. The leader compares the range with the producer's newest epoch:
+ *
+ *     all of it is later    the batch is appended
+ *     none of it is later   it is a duplicate, acknowledged once the newest batch is; the offset is -1 unless it is that batch
+ *     otherwise             OUT_OF_ORDER_SEQUENCE_NUMBER; send smaller ranges
+ *
+ * Send such batches only from feature level 5 on. Any thread; no state.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define COPY_RANGE_PRODUCER_MIN (INT64_C(1) << 62)
+/* A leader keeps such a producer this much longer than others. */
+#define COPY_RANGE_KEPT_MS (INT64_C(30) * 24 * 60 * 60 * 1000)
+
+enum {
+    COPY_RANGE_FEATURE_LEVEL = 5,
+    COPY_RANGE_POSITIONS = 1 << 14, /* of one producer id; also the most records in a batch */
+    COPY_RANGE_SEQUENCE_MIN = 1 << 30,
+};
+
+static inline int32_t copy_range_sequence(int16_t first)
+{
+    return COPY_RANGE_SEQUENCE_MIN + first * COPY_RANGE_POSITIONS;
+}
+
+/* The first position of the range, given the sequence of any record of the batch. -1 for an ordinary batch. */
+static inline int32_t copy_range_first(int64_t producer_id, int32_t sequence)
+{
+    if (producer_id < COPY_RANGE_PRODUCER_MIN || sequence < COPY_RANGE_SEQUENCE_MIN) {
+        return -1;
+    }
+    const int32_t first = (sequence - COPY_RANGE_SEQUENCE_MIN) / COPY_RANGE_POSITIONS;
+
+    return first < COPY_RANGE_POSITIONS ? first : -1;
+}
