@@ -106,6 +106,18 @@ def a_fifo_redrive_keeps_the_order_and_is_no_duplicate(node, sqs):
     assert sum(count(sqs, jobs)) == len(bodies)
 
 
+def a_redrive_deletes_what_the_queue_took_of_a_batch(node, sqs):
+    dead = sqs.create("mixed-dead")
+    jobs = sqs.create("mixed", RedrivePolicy=redrive_to("mixed-dead"))
+    await_groups(node, "sqs.mixed-dead", "sqs.mixed")
+    fail_messages(sqs, jobs, dead, ["first", "x" * 2000, "last"])
+    weir(node.at, "topic", "alter", "mixed", "-c", "max.message.bytes=1000")
+    for _ in range(2):
+        weir(node.at, "dlq", "redrive", "sqs.mixed", expect=PARTLY)
+    assert (count(sqs, jobs), count(sqs, dead)) == ((2, 0), (1, 0)), count(sqs, jobs)
+    assert len(sqs.take(dead)[0]["Body"]) == 2000
+
+
 def a_seek_says_that_it_brings_messages_back_and_ends_their_handles(node, sqs):
     url = sqs.create("replayed", VisibilityTimeout=HOUR)
     await_groups(node, "sqs.replayed")
@@ -151,6 +163,7 @@ def main():
     tests.test(a_key_acts_as_its_user_until_it_is_revoked)
     with with_console(with_sqs(Node("offsets.topic.num.partitions=2", "share.coordinator.state.topic.num.partitions=2"))) as node:
         for test in (a_redrive_moves_only_the_messages_that_are_still_there, a_fifo_redrive_keeps_the_order_and_is_no_duplicate,
+                     a_redrive_deletes_what_the_queue_took_of_a_batch,
                      a_seek_says_that_it_brings_messages_back_and_ends_their_handles, share_delete_deletes_the_queue_and_keeps_what_is_not_its_own):
             tests.test(test, node, Sqs(node.sqs))
     tests.end()

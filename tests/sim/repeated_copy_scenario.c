@@ -2,6 +2,7 @@
  *
  * Each command is disturbed once at every one of its requests.
  */
+#include "schema/alter_sqs_queue.h"
 #include "tests/sim/command_pair.h"
 #include "tools/cli/cli.h"
 
@@ -64,13 +65,15 @@ static void check_once(const struct command_pair *p, int count)
     }
 }
 
-SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+static void disturb_redrives(struct scenario_run *run, const char *level)
 {
-    enum { KILLED, KILLED_WITH_ONLY, OVERTAKEN, CASES, LETTERS = 4 };
+    enum { KILLED, KILLED_WITH_ONLY, KILLED_BEFORE_ONLY, OVERTAKEN, CASES, LETTERS = 4 };
+    const char *const at_level[] = {"weir.feature.level.max", level, "offsets.topic.num.partitions",
+                                    "1", NULL};
     struct command_pair p;
     int count = 0;
 
-    pair_begin(&p, run, 3, settings);
+    pair_begin(&p, run, 3, at_level);
     struct rival rival = rival_of(run, REDRIVE " -n 3");
 
     pair_run(&p, CLI_OK, "share create g jobs -p 2 -r 3" ON_TARGET);
@@ -85,6 +88,9 @@ SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
             goes_on =
                 disturb(&p, &rival, kind == KILLED_WITH_ONLY ? only : REDRIVE, kind != OVERTAKEN);
             pair_sleep_ms(&p, 50);
+            if (kind == KILLED_BEFORE_ONLY) {
+                (void)command_run(&p.how, "%s", only);
+            }
             pair_run(&p, CLI_OK, REDRIVE);
         }
         check_once(&p, count);
@@ -93,6 +99,71 @@ SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
     pair_expect(&p, CLI_OK, REDRIVE, "\"redriven\":0");
     pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
     pair_expect(&p, CLI_OK, REDRIVE " --again -n 2", "\"redriven\":2");
+    pair_end(&p);
+}
+
+SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+{
+    disturb_redrives(run, "5");
+}
+
+SCENARIO(redrive_repeats_nothing_at_feature_level_4, SIM_FEW_SEEDS)
+{
+    disturb_redrives(run, "4");
+}
+
+static void create_queue(const struct command_pair *p, const char *name, const char *policy)
+{
+    struct alter_sqs_queue_request_attribute attribute = {.name = BYTES("RedrivePolicy"),
+                                                          .text = bytes_of(policy)};
+    struct alter_sqs_queue_request in;
+    struct alter_sqs_queue_response out;
+
+    alter_sqs_queue_request_init(&in);
+    in.operation = BYTES("CreateQueue");
+    in.name = bytes_of(name);
+    in.queue_id = uuid_random(1, bytes_hash(in.name, 0));
+    in.attributes = (struct alter_sqs_queue_request_attributes){&attribute, policy[0] != 0};
+    SCENARIO_CHECK(script_call(p->target_client, 0, API_ALTER_SQS_QUEUE, &in, &out) &&
+                       out.error_code == KAFKA_NONE,
+                   "cannot create %s", name);
+    pair_await(p, pair_format(p, "share status sqs.%s -o jsonl" ON_TARGET, name), "\"partition\"");
+}
+
+SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+{
+    enum { HIDDEN_MS = 301 * 1000 };
+    struct rival rival;
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, settings);
+    rival = rival_of(run, "dlq redrive sqs.jobs" ON_TARGET);
+    pair_run(&p, CLI_OK, "share create first first" ON_TARGET); /* starts the group coordinator */
+    create_queue(&p, "dead", "");
+    create_queue(&p, "jobs",
+                 "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:"
+                 "000000000000:dead\"}");
+    pair_run(&p, CLI_OK, "topic add-partitions jobs 2" ON_TARGET);
+    for (int kills = 0; kills < 2; kills++) {
+        rival.starts_at = 1;
+        for (bool goes_on = true; goes_on; rival.starts_at++) {
+            for (int i = 0; i < 3; i++, count++) {
+                pair_run(&p, CLI_OK,
+                         pair_format(&p,
+                                     "produce dead <%d> -H __dlq.errors.group=sqs.jobs -H "
+                                     "__dlq.errors.topic=jobs -H __dlq.errors.partition=%d -H "
+                                     "__dlq.errors.offset=%d" ON_TARGET,
+                                     count, i / 2, count));
+            }
+            goes_on = disturb(&p, &rival, rival.line, kills == 1);
+            pair_run(&p, CLI_OK, rival.line);
+        }
+    }
+    pair_sleep_ms(&p, HIDDEN_MS);
+    pair_expect(&p, CLI_OK, rival.line, "already handled");
+    check_once(&p, count);
+    pair_expect(&p, CLI_OK, "dlq list sqs.jobs -o jsonl" ON_TARGET, "\"pending\":0");
     pair_end(&p);
 }
 

@@ -1,21 +1,31 @@
 /* tools/admin/redrive_sender.c: sends each copy as an idempotent producer whose id and epoch follow from the dead letter's offset.
  *
- * The broker then answers a second write of the newest copy as a duplicate, and fences a write of an older one. That needs one batch for
- * each copy, because two redrives need not cut their batches alike. A transaction would not help: share groups deliver aborted records
- * by default, and the redrive's position cannot be part of one.
+ * From feature level 5 on, a batch names its range of offsets (protocol/batch_copy_range.h). Below that level, each copy is a batch: the broker
+ * answers a second write of the newest one as a duplicate, and fences a write of an older one. A transaction would not help: share groups
+ * deliver aborted records by default, and the redrive's position cannot be part of one.
  */
 #include "tools/admin/redrive_sender.h"
 
+#include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
 #include "protocol/record_batch.h"
+#include "schema/describe_producers.h"
+#include "tools/admin/feature_level.h"
 
 enum {
-    EPOCHS_PER_PRODUCER = 1 << 14,
+    PROGRESS_BYTES_MAX = 256 << 20,
     PLAIN_BYTES_MAX =
         16 << 20, /* a larger record may exceed the broker's request size uncompressed */
     GZIP_LEVEL = 9,
     ZSTD_LEVEL = 3,
     ZSTD_LEVEL_HIGH = 19,
+};
+
+enum result { NOT_STORED, STORED, STORED_BEFORE };
+
+struct redrive_progress {
+    uint64_t version; /* the sender's progress_version when it was loaded */
+    struct describe_producers_response_active_producers producers;
 };
 
 /* The leader epoch tells apart two dead letters that got the same offset, as after a forced recovery. */
@@ -24,66 +34,97 @@ static struct producer_identity identity_of(const struct redrive_sender *s,
 {
     const uint64_t numbers[] = {bytes_hash(s->letters->group, s->salt), (uint64_t)letter->partition,
                                 (uint64_t)letter->batch->leader_epoch,
-                                (uint64_t)letter->offset / EPOCHS_PER_PRODUCER};
+                                (uint64_t)letter->offset / COPY_RANGE_POSITIONS};
+    const int16_t position = (int16_t)(letter->offset % COPY_RANGE_POSITIONS);
 
     return (struct producer_identity){
         .id = producer_id_derived(s->letters->topic.topic_id, numbers, COUNT_OF(numbers)),
-        .epoch = (int16_t)(letter->offset % EPOCHS_PER_PRODUCER)};
+        .epoch = position,
+        .sequence = s->has_ranges ? copy_range_sequence(position) : 0};
 }
 
-/* ---- what earlier redrives have appended again ---- */
-
-static int load_appended(struct redrive_sender *s, int32_t partition)
+bool redrive_items_match(const struct redrive_item *a, const struct redrive_item *b)
 {
-    const struct bytes name = s->letters->topic.name;
-    struct describe_producers_request_topic topic = {.name = name,
-                                                     .partition_indexes = {&partition, 1}};
-    const struct describe_producers_request rq = {.topics = {&topic, 1}};
-    struct describe_producers_response rs;
-    struct client_call call = {.broker = s->letters->partitions[partition].leader,
-                               .api = API_DESCRIBE_PRODUCERS,
-                               .request = &rq,
-                               .response = &rs};
-    enum err e = client_do(s->cli->client, &call, s->cli->arena);
-
-    if (e != OK || rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1) {
-        return cli_fail_err(s->cli, e == OK ? ERR_MALFORMED : e, "redrive");
-    }
-    s->appended[partition] = rs.topics.at[0].partitions.at[0];
-    return s->appended[partition].error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(s->cli, name, s->appended[partition].error_code, BYTES_NULL);
+    return a->action == b->action && a->letter.partition == b->letter.partition &&
+           a->letter.batch->leader_epoch == b->letter.batch->leader_epoch &&
+           a->letter.offset / COPY_RANGE_POSITIONS == b->letter.offset / COPY_RANGE_POSITIONS;
 }
 
 int redrive_sender_open(struct redrive_sender *s)
 {
-    const struct dead_letters *d = s->letters;
+    int level = 0;
+    enum err e = feature_level_query(s->cli, &level);
 
-    s->dead_letter_topic.topic = d->topic;
-    s->appended =
-        describe_producers_response_partitions_new(s->cli->arena, d->topic.partitions.len).at;
-    if (s->appended == NULL) {
-        return cli_fail(s->cli, CLI_REFUSED, "out of memory");
-    }
-    int exit = CLI_OK;
-
-    for (int32_t i = 0; exit == CLI_OK && i < d->topic.partitions.len; i++) {
-        exit = d->partitions[i].at < d->partitions[i].to ? load_appended(s, i) : CLI_OK;
-    }
-    return exit;
+    s->dead_letter_topic.topic = s->letters->topic;
+    s->has_ranges = level >= COPY_RANGE_FEATURE_LEVEL;
+    s->progress_version = 1;
+    arena_init(&s->progress, PROGRESS_BYTES_MAX);
+    return e == OK ? CLI_OK : cli_fail_err(s->cli, e, "redrive");
 }
 
-bool redrive_was_passed(const struct redrive_sender *s, const struct consumed *letter)
-{
-    const struct describe_producers_response_partition *p = &s->appended[letter->partition];
-    const struct producer_identity own = identity_of(s, letter);
+/* ---- what other redrives have written ---- */
 
-    for (int32_t i = 0; i < p->active_producers.len; i++) {
-        if (p->active_producers.at[i].producer_id == own.id) {
-            return p->active_producers.at[i].producer_epoch >= own.epoch;
+static int load_progress(struct redrive_sender *s, struct redrive_target *t, int32_t partition)
+{
+    const struct bytes name = t->topic.name;
+    struct describe_producers_request_topic topic = {.name = name,
+                                                     .partition_indexes = {&partition, 1}};
+    const struct describe_producers_request rq = {.topics = {&topic, 1}};
+    struct describe_producers_response rs;
+    struct client_call call = {.api = API_DESCRIBE_PRODUCERS, .request = &rq, .response = &rs};
+    struct client_retry retry = {0};
+    struct metadata_response m;
+
+    for (;;) {
+        /* A former leader would answer too, so the leader is looked up each time. */
+        enum err e = client_metadata(s->cli->client, s->scratch, &name, 1, &m);
+
+        call.broker = e == OK ? client_leader(&m, name, partition) : CLIENT_ANY_BROKER;
+        e = e == OK ? client_do(s->cli->client, &call, &s->progress) : e;
+        if (e == OK && (rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1)) {
+            e = ERR_MALFORMED;
+        }
+        const enum kafka_error error = e != OK || call.broker < 0
+                                           ? KAFKA_LEADER_NOT_AVAILABLE
+                                           : rs.topics.at[0].partitions.at[0].error_code;
+
+        if (error == KAFKA_NONE || error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+            t->progress[partition] = (struct redrive_progress){
+                s->progress_version, rs.topics.at[0].partitions.at[0].active_producers};
+            return CLI_OK;
+        }
+        if (!kafka_error_info(error)->retriable || !client_retry(s->cli->client, &retry)) {
+            return e == OK ? cli_fail_kafka(s->cli, name, error, BYTES_NULL)
+                           : cli_fail_err(s->cli, e, "redrive");
         }
     }
-    return false;
+}
+
+void redrive_refresh(struct redrive_sender *s)
+{
+    arena_reset(&s->progress);
+    s->progress_version++;
+}
+
+int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
+                        struct redrive_target *t, int32_t partition, bool *out)
+{
+    *out = false;
+    if (t->progress == NULL) {
+        t->progress = ARENA_ARRAY(s->cli->arena, struct redrive_progress, t->topic.partitions.len);
+    }
+    if (t->progress == NULL) {
+        return cli_fail(s->cli, CLI_REFUSED, "out of memory");
+    }
+    const struct redrive_progress *p = &t->progress[partition];
+    const struct producer_identity own = identity_of(s, letter);
+    int exit = p->version == s->progress_version ? CLI_OK : load_progress(s, t, partition);
+
+    for (int32_t i = 0; exit == CLI_OK && i < p->producers.len; i++) {
+        *out |= p->producers.at[i].producer_id == own.id &&
+                p->producers.at[i].producer_epoch >= own.epoch;
+    }
+    return exit;
 }
 
 /* ---- writing ---- */
@@ -99,14 +140,16 @@ void redrive_target_close(struct redrive_target *t)
 void redrive_sender_close(struct redrive_sender *s)
 {
     redrive_target_close(&s->dead_letter_topic);
+    arena_deinit(&s->progress);
 }
 
 static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
 {
     struct redrive_target *t = context;
+    const int64_t end = t->ends[partition].error == KAFKA_NONE ? t->ends[partition].offset : 0;
 
     (void)count;
-    t->had_record = t->ends[partition].error == KAFKA_NONE && offset < t->ends[partition].offset;
+    t->results[partition] = offset < end ? STORED_BEFORE : STORED;
 }
 
 static enum err open_target(struct cli *c, struct redrive_target *t)
@@ -115,7 +158,8 @@ static enum err open_target(struct cli *c, struct redrive_target *t)
         return OK;
     }
     t->ends = cluster_offsets_of(c->arena, &t->topic, CLUSTER_OFFSET_END);
-    if (t->ends == NULL) {
+    t->results = ARENA_ARRAY(c->arena, uint8_t, t->topic.partitions.len);
+    if (t->ends == NULL || t->results == NULL) {
         return fail(ERR_NOMEM, "out of memory for partitions");
     }
     /* Only the counts depend on them. */
@@ -126,6 +170,7 @@ static enum err open_target(struct cli *c, struct redrive_target *t)
                                                    .topic = &t->topic,
                                                    .acks = PRODUCER_ACKS_ALL,
                                                    .has_own_identity = true,
+                                                   .never_splits = true,
                                                    .on_sent = on_sent,
                                                    .context = t},
                         &t->producer);
@@ -187,7 +232,7 @@ static enum err write_record(struct cli *c, struct writing *w)
     }
     if (w->error == KAFKA_INVALID_PRODUCER_EPOCH) {
         w->error = KAFKA_NONE;
-        w->to->had_record = true;
+        w->to->results[w->record.partition] = STORED_BEFORE;
     }
     return OK;
 }
@@ -210,13 +255,14 @@ static enum err append_again(struct redrive_sender *s, const struct consumed *r,
     return OK;
 }
 
-int redrive_keep(struct redrive_sender *s, const struct consumed *letter)
+static int keep(struct redrive_sender *s, const struct redrive_item *item)
 {
     enum kafka_error error = KAFKA_NONE;
-    enum err e = append_again(s, letter, letter->timestamp_ms, &error);
+    enum err e = append_again(s, &item->letter, item->letter.timestamp_ms, &error);
 
-    return e == OK && error == KAFKA_NONE ? CLI_OK
-                                          : report_failure(s->cli, &s->dead_letter_topic, e);
+    return e == OK && (error == KAFKA_NONE || item->action == REDRIVE_CONFIRM)
+               ? CLI_OK
+               : report_failure(s->cli, &s->dead_letter_topic, e);
 }
 
 /* It keeps its timestamp if it has no body, because that time is compared with the original record's. */
@@ -285,13 +331,23 @@ static enum err write_copy(struct redrive_sender *s, const struct consumed *body
     return OK;
 }
 
-int redrive_send(struct redrive_sender *s, const struct consumed *letter,
-                 const struct consumed *body, struct redrive_target *to, int32_t partition)
+static void count_copy(struct redrive_sender *s, const struct redrive_item *item)
 {
+    const bool is_repeat =
+        item->is_repeat || (!s->dry_run && item->to->results[item->partition] == STORED_BEFORE);
+
+    s->counts.redriven += !is_repeat;
+    s->counts.repeated += is_repeat;
+}
+
+static int send_copy(struct redrive_sender *s, const struct redrive_item *item)
+{
+    const struct consumed *letter = &item->letter, *body = &item->body;
+    struct redrive_target *to = item->to;
     struct writing w = {
         .to = to,
         .identity = identity_of(s, letter),
-        .record = {env_wall_ms(s->cli->env), body->key, body->value, NULL, 0, partition}};
+        .record = {env_wall_ms(s->cli->env), body->key, body->value, NULL, 0, item->partition}};
     enum err e = s->dry_run ? OK : write_copy(s, body, &w);
 
     if (e != OK || (w.error != KAFKA_NONE && !is_fault_of_record(w.error))) {
@@ -302,7 +358,80 @@ int redrive_send(struct redrive_sender *s, const struct consumed *letter,
                             producer_outcome(to->producer)->message);
         return redrive_skip(s, letter);
     }
-    s->counts.redriven += !to->had_record;
-    s->counts.repeated += to->had_record;
+    count_copy(s, item);
+    return CLI_OK;
+}
+
+int redrive_write(struct redrive_sender *s, struct redrive_item *item)
+{
+    int exit = item->action == REDRIVE_SEND ? send_copy(s, item) : keep(s, item);
+
+    item->is_done = exit == CLI_OK;
+    return exit;
+}
+
+/* ---- batches ---- */
+
+static enum err add_to_batch(struct redrive_sender *s, const struct redrive_item *item)
+{
+    const struct consumed *body = &item->body;
+    struct producer_record r = {body->timestamp_ms, body->key,      body->value, NULL,
+                                body->header_count, item->partition};
+
+    if (item->action == REDRIVE_SEND) {
+        r.timestamp_ms = env_wall_ms(s->cli->env);
+        TRY(copy_headers(s, body, false, &r));
+    } else if ((r.headers = consumed_headers(s->scratch, body)) == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a record");
+    }
+    return producer_add(item->to->producer, &r);
+}
+
+/* Writes those of the items that have the same target as the first. All its batches name the whole range. */
+static enum err write_batches(struct redrive_sender *s, struct redrive_item *items, int32_t count)
+{
+    struct redrive_target *t = items[0].to;
+    struct producer_identity range = identity_of(s, &items[0].letter);
+
+    range.epoch = identity_of(s, &items[count - 1].letter).epoch;
+    TRY(open_target(s->cli, t));
+    producer_restart(t->producer, CODEC_NONE, 0);
+    for (int32_t i = 0; i < count; i++) {
+        if (items[i].to == t) {
+            producer_identity_set(t->producer, items[i].partition, range);
+            t->results[items[i].partition] = NOT_STORED;
+        }
+    }
+    for (int32_t i = 0; i < count; i++) {
+        TRY(items[i].to == t && !items[i].is_done ? add_to_batch(s, &items[i]) : OK);
+    }
+    enum err e = producer_flush(t->producer);
+
+    for (struct redrive_item *item = items; item < items + count; item++) {
+        if (item->to == t && !item->is_done && t->results[item->partition] != NOT_STORED) {
+            item->is_done = true;
+            if (item->action == REDRIVE_SEND) {
+                count_copy(s, item);
+            }
+        }
+    }
+    return e;
+}
+
+int redrive_write_together(struct redrive_sender *s, struct redrive_item *items, int32_t count)
+{
+    ASSERT(s->has_ranges && !s->dry_run && redrive_items_match(items, &items[count - 1]));
+    for (int32_t i = 0; i < count; i++) {
+        int32_t first = 0;
+
+        while (items[first].to != items[i].to) {
+            first++;
+        }
+        enum err e = first == i ? write_batches(s, items + i, count - i) : OK;
+
+        if (e != OK) {
+            return report_failure(s->cli, items[i].to, e);
+        }
+    }
     return CLI_OK;
 }

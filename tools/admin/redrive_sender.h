@@ -1,16 +1,17 @@
 /* tools/admin/redrive_sender.h: writes dead letters back to their queues, so that a repeated or concurrent redrive stores no second copy.
  *
  * Pass the dead letters of a partition in order, and stop at the first error. A broker takes a stored copy as proof that all earlier
- * dead letters were handled. It remembers that for producer.id.expiration.ms.
+ * dead letters were handled. It remembers that for producer.id.expiration.ms, and longer with `has_ranges`.
  *
  * One thread. Functions that return int print their errors and return an exit code.
  */
 #pragma once
 
-#include "schema/describe_producers.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/dead_letters.h"
 #include "tools/client/producer.h"
+
+struct redrive_progress;
 
 /* A topic that records are written to. The caller sets the first two fields. */
 struct redrive_target {
@@ -18,7 +19,8 @@ struct redrive_target {
     bool may_be_queue;           /* the result of share_topic_may_be_queue() */
     struct producer *producer;   /* NULL until the first write; redrive_target_close() frees it */
     struct cluster_offset *ends; /* before the first write */
-    bool had_record;             /* another redrive had stored the last record that was written */
+    uint8_t *results;            /* of the last write, by partition */
+    struct redrive_progress *progress; /* by partition; NULL until it is needed */
 };
 
 void redrive_target_close(struct redrive_target *t);
@@ -41,18 +43,41 @@ struct redrive_sender {
 
     struct redrive_counts counts;
     struct redrive_target dead_letter_topic;
-    struct describe_producers_response_partition *appended; /* by dead-letter partition */
+    bool has_ranges; /* the cluster knows protocol/batch_copy_range.h */
+    struct arena progress;
+    uint64_t progress_version;
 };
 
+enum redrive_action {
+    REDRIVE_SEND, /* write the body to its queue, or skip the dead letter if the queue rejects it */
+    REDRIVE_KEEP, /* append a dead letter that was not chosen again, so that it stays pending */
+    REDRIVE_CONFIRM, /* the same after another redrive, whose write may not be committed yet */
+};
+
+struct redrive_item {
+    enum redrive_action action;
+    struct consumed letter, body;
+    struct redrive_target *to;
+    int32_t partition;
+    bool is_repeat; /* another redrive is known to have sent it */
+    bool is_done;
+};
+
+/* Close it even if this fails. */
 int redrive_sender_open(struct redrive_sender *s);
 void redrive_sender_close(struct redrive_sender *s);
 
-/* True if an earlier redrive got past this dead letter, appended one again, and did not store its position. */
-bool redrive_was_passed(const struct redrive_sender *s, const struct consumed *letter);
-/* Writes the key, value and headers of `body` to the partition. If the topic rejects the record, the dead letter is skipped. */
-int redrive_send(struct redrive_sender *s, const struct consumed *letter,
-                 const struct consumed *body, struct redrive_target *to, int32_t partition);
+/* Sets *out if a redrive has written this dead letter or a later one to the partition. Without Read on that topic, the result is false.
+ * The broker's answers are used until redrive_refresh(). */
+int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
+                        struct redrive_target *t, int32_t partition, bool *out);
+void redrive_refresh(struct redrive_sender *s);
+
+int redrive_write(struct redrive_sender *s, struct redrive_item *item);
+/* Can the two be written together? */
+bool redrive_items_match(const struct redrive_item *a, const struct redrive_item *b);
+/* Writes the items that are not done, with one batch for each partition. Needs `has_ranges`, and items that match. A refused batch is no
+ * error: its items are just not done. */
+int redrive_write_together(struct redrive_sender *s, struct redrive_item *items, int32_t count);
 /* Appends a dead letter that cannot be sent to its topic again, if that is allowed. The caller has printed the reason. */
 int redrive_skip(struct redrive_sender *s, const struct consumed *letter);
-/* Appends a dead letter that was not chosen to its topic again, so that it stays pending. */
-int redrive_keep(struct redrive_sender *s, const struct consumed *letter);

@@ -9,7 +9,7 @@
 #include "protocol/sqs_record.h"
 #include "schema/queue_receive.h"
 #include "schema/queue_settle.h"
-#include "tools/admin/cluster.h"
+#include "tools/admin/sqs_copies.h"
 #include "tools/client/share_records.h"
 
 enum {
@@ -18,14 +18,14 @@ enum {
     NEWER_MESSAGES_MAX = 2 * RECEIVE_MESSAGES,
     HIDE_MS = 5 * 60 * 1000,
     SETTLE_RECEIPTS_MAX = 1000,
-    /* Below the producer's batch size, so that the copies of one flush are stored or refused together. */
+    /* Below the producer's batch size, so that it sends nothing before the flush. */
     FLUSH_BYTES = 128 << 10,
     SCRATCH_BYTES_MAX = 256 << 20,
     KEPT_BYTES_MAX = 64 << 20,
 };
 
 /* The actions of QueueSettle. */
-enum { SETTLE_DELETE = 0, SETTLE_UNDO = 2 };
+enum { SETTLE_DELETE = 0, SETTLE_SHOW = 1, SETTLE_UNDO = 2 };
 
 struct mover {
     struct cli *cli;
@@ -33,6 +33,7 @@ struct mover {
     struct redrive_counts *counts;
     struct metadata_response_topic source; /* the queue that the dead letters return to */
     struct producer *producer;
+    struct sqs_copies copies;
     struct compression *compression;
     struct buf unpacked;
     struct arena scratch; /* for one receive */
@@ -45,6 +46,7 @@ struct mover {
     /* The messages whose copies the producer has not flushed. They all go to one partition. */
     struct queue_settle_request_receipt moving[RECEIVE_MESSAGES];
     int32_t moving_count, moving_partition;
+    int32_t stored_count; /* after the flush, the first ones have a copy */
     size_t moving_bytes;
 };
 
@@ -109,62 +111,90 @@ static int release_kept(struct mover *m)
 
 /* ---- moving ---- */
 
-/* Sets *is_stored to false if the queue has refused these records, but might take others. */
-static int store_copies(struct mover *m, bool *is_stored)
+/* The producer splits a batch that is too large, so the queue may take only some of the copies. */
+static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
+{
+    struct mover *m = context;
+    const struct producer_outcome *o = producer_outcome(m->producer);
+
+    (void)partition, (void)offset;
+    for (int64_t i = o->sent + o->failed - count; i < o->sent + o->failed; i++) {
+        ASSERT(i < m->moving_count);
+        const struct queue_settle_request_receipt stored = m->moving[i];
+
+        m->moving[i] = m->moving[m->stored_count];
+        m->moving[m->stored_count++] = stored;
+    }
+}
+
+/* Flushes the producer, and gives back the messages whose copies were not acknowledged. */
+static enum err store_copies(struct mover *m)
 {
     enum err e = producer_flush(m->producer);
     const struct producer_outcome *o = producer_outcome(m->producer);
+    const struct queue_settle_request_receipts rest = {m->moving + m->stored_count,
+                                                       m->moving_count - m->stored_count};
 
-    *is_stored = e == OK && o->failed == 0;
     if (e != OK) {
-        return cli_fail_err(m->cli, e, "redrive");
+        /* Their receive must count, so that the next redrive looks for copies. They stay hidden if a write may still be under way. */
+        m->exit = cli_fail_err(m->cli, e, "redrive");
+        if (o->error == KAFKA_NOT_ENOUGH_REPLICAS) {
+            (void)settle(m, SETTLE_SHOW, rest);
+        }
+        return OK;
     }
-    int exit = *is_stored ? CLI_OK
-                          : cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
-
+    m->exit = rest.len == 0
+                  ? CLI_OK
+                  : cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
     if (o->error == KAFKA_MESSAGE_TOO_LARGE || o->error == KAFKA_INVALID_RECORD) {
-        m->counts->skipped += m->moving_count;
-        exit = CLI_OK;
+        m->counts->skipped += rest.len;
+        m->exit = CLI_OK;
     }
     producer_restart(m->producer, CODEC_NONE, 0);
-    return exit;
+    return keep(m, rest.at, rest.len);
 }
 
 static enum err finish_moving(struct mover *m)
 {
-    const int32_t count = m->moving_count;
-    bool is_stored = true;
-
-    if (count > 0 && !m->job->discards) {
-        m->exit = store_copies(m, &is_stored);
-    }
+    m->stored_count = m->job->discards ? m->moving_count : 0;
+    TRY(m->stored_count < m->moving_count ? store_copies(m) : OK);
     m->moving_count = 0;
     m->moving_bytes = 0;
-    if (count == 0 || !is_stored) {
-        return keep(m, m->moving, count);
+    if (m->stored_count > 0) {
+        int exit = settle(m, SETTLE_DELETE,
+                          (struct queue_settle_request_receipts){m->moving, m->stored_count});
+
+        m->counts->redriven += exit == CLI_OK ? m->stored_count : 0;
+        m->exit = m->exit == CLI_OK ? exit : m->exit;
     }
-    m->exit = settle(m, SETTLE_DELETE, (struct queue_settle_request_receipts){m->moving, count});
-    m->counts->redriven += m->exit == CLI_OK ? count : 0;
     return OK;
 }
 
-/* The copy is a new message for retention, and only the queue's own group gets it. The queue would refuse another user's name as
- * its sender. */
+static int64_t mark_of(const struct mover *m, const struct consumed *record)
+{
+    return sqs_copy_mark(m->job->letters->topic.topic_id, m->state_epoch, record);
+}
+
+/* The copy is a new message for retention, and only the queue's own group gets it. It has no sender, because the queue would believe
+ * an administrator, who cannot tell whether that name was checked. */
 static enum err add_copy(struct mover *m, const struct consumed *record)
 {
     struct record_header *headers =
-        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 1);
+        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 2);
+    const struct bytes mark = arena_format(&m->scratch, "%" PRId64, mark_of(m, record));
     struct bytes rest = record->headers;
     int32_t count = 0;
 
-    if (headers == NULL) {
+    if (headers == NULL || mark.at == NULL) {
         return fail(ERR_NOMEM, "out of memory for a record");
     }
     while (record_header_next(&rest, &headers[count])) {
         count += dead_letter_keeps_header(headers[count].key) &&
                  !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT)) &&
-                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENDER));
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENDER)) &&
+                 !bytes_equal(headers[count].key, BYTES(SQS_COPY_HEADER));
     }
+    headers[count++] = (struct record_header){BYTES(SQS_COPY_HEADER), mark};
     headers[count++] =
         (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
     return producer_add(m->producer, &(struct producer_record){env_wall_ms(m->cli->env),
@@ -189,7 +219,7 @@ static bool is_wanted(const struct mover *m, const struct consumed *record,
 static enum err take(void *context, const struct consumed *record, int16_t receive_count)
 {
     struct mover *m = context;
-    const struct queue_settle_request_receipt receipt = {
+    struct queue_settle_request_receipt receipt = {
         .offset = record->offset, .state_epoch = m->state_epoch, .receive_count = receive_count};
     const size_t bytes = record->key.len + record->value.len + record->headers.len;
     struct dead_letter letter;
@@ -198,6 +228,14 @@ static enum err take(void *context, const struct consumed *record, int16_t recei
     if (m->exit != CLI_OK || record->offset >= m->partition.to || has_enough(m) ||
         !is_wanted(m, record, &letter)) {
         return keep(m, &receipt, 1);
+    }
+    if (receive_count > 1 && sqs_copies_has(&m->copies, mark_of(m, record))) {
+        TRY(finish_moving(m));
+        m->exit = m->exit == CLI_OK ? settle(m, SETTLE_DELETE,
+                                             (struct queue_settle_request_receipts){&receipt, 1})
+                                    : m->exit;
+        m->counts->repeated += m->exit == CLI_OK;
+        return OK;
     }
     /* A queue that was deleted and created again may have fewer partitions. */
     int32_t partition = letter.partition < m->source.partitions.len ? letter.partition : 0;
@@ -238,6 +276,10 @@ static enum err take_all(struct mover *m, const struct queue_receive_response *r
         received.acquired_records.at[i].first_offset = rs->ranges.at[i].first_offset;
         received.acquired_records.at[i].last_offset = rs->ranges.at[i].last_offset;
         received.acquired_records.at[i].delivery_count = (int16_t)rs->ranges.at[i].receive_count;
+        if (rs->ranges.at[i].receive_count > 1 && m->exit == CLI_OK && !m->job->discards &&
+            !cli_has(m->cli, CLI_OPT_AGAIN)) {
+            m->exit = sqs_copies_load(&m->copies, &m->scratch, rs->ranges.at[i].first_receive_ms);
+        }
     }
     m->state_epoch = rs->state_epoch;
     TRY(share_records_read(&reader, &received));
@@ -276,8 +318,12 @@ static int open_source(struct mover *m)
 {
     struct cli *c = m->cli;
     int exit = cluster_topic(c, c->arena, m->job->letters->sqs_queue, &m->source);
-    const struct producer_options options = {
-        .env = c->env, .client = c->client, .topic = &m->source, .acks = PRODUCER_ACKS_ALL};
+    const struct producer_options options = {.env = c->env,
+                                             .client = c->client,
+                                             .topic = &m->source,
+                                             .acks = PRODUCER_ACKS_ALL,
+                                             .on_sent = on_sent,
+                                             .context = m};
     enum err e = exit == CLI_OK ? producer_new(&options, &m->producer) : OK;
 
     return e == OK ? exit : cli_fail_err(c, e, "redrive");
@@ -293,6 +339,7 @@ int sqs_redrive_run(struct cli *c, const struct sqs_redrive *job, struct redrive
     }
     int exit = job->discards ? CLI_OK : open_source(&m);
 
+    sqs_copies_init(&m.copies, c, &m.source);
     arena_init(&m.scratch, SCRATCH_BYTES_MAX);
     buf_init(&m.unpacked, c->embedding != NULL ? RELAYED_UNPACKED_BYTES_MAX : SCRATCH_BYTES_MAX);
     buf_init(&m.kept, KEPT_BYTES_MAX);
@@ -300,6 +347,7 @@ int sqs_redrive_run(struct cli *c, const struct sqs_redrive *job, struct redrive
         m.partition = job->letters->partitions[i];
         exit = move_partition(&m);
     }
+    sqs_copies_deinit(&m.copies);
     buf_deinit(&m.kept);
     buf_deinit(&m.unpacked);
     arena_deinit(&m.scratch);

@@ -168,7 +168,7 @@ static bool take_answer(struct producer *p, struct part *t,
     }
     bool too_large =
         rs->error_code == KAFKA_MESSAGE_TOO_LARGE || rs->error_code == KAFKA_RECORD_LIST_TOO_LARGE;
-    if (too_large && t->asked > 1) {
+    if (too_large && t->asked > 1 && !p->options.never_splits) {
         t->piece = (t->asked + 1) / 2;
         t->asked = 0;
         return false;
@@ -460,7 +460,8 @@ enum err producer_add_numbered(struct producer *p, const struct producer_record 
                                                             .header_count = r->header_count}));
     TRY(buf_add(numbers, label));
     p->pending_bytes += r->key.len + r->value.len + RECORD_BYTES;
-    if (batch_builder_size(b) < BATCH_BYTES && p->pending_bytes < PENDING_BYTES) {
+    if (p->options.never_splits ||
+        (batch_builder_size(b) < BATCH_BYTES && p->pending_bytes < PENDING_BYTES)) {
         return OK;
     }
     choose_sticky(p);

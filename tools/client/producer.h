@@ -24,6 +24,7 @@ struct producer_options {
     partitioner *partitioner; /* NULL: murmur2 */
     bool stops_at_failure;    /* a refusal also fails the later pending records of its partition */
     bool has_own_identity;    /* the caller uses producer_identity_set() */
+    bool never_splits;        /* only producer_flush() sends, with one batch for each partition */
     /* A batch was stored; offset -1: unknown (acks=0, or a repetition that the broker had). */
     void (*on_sent)(void *context, int32_t partition, int64_t offset, int32_t count);
     void *context;
@@ -76,7 +77,7 @@ struct producer_identity {
     int32_t sequence; /* of the next record */
 };
 
-/* Sets the identity of the next records, which must all be for this partition. Nothing may be pending. */
+/* Sets the id and epoch of the next records, and their sequence in this partition. Nothing may be pending. */
 void producer_identity_set(struct producer *p, int32_t partition,
                            struct producer_identity identity);
 /* A producer id that depends only on the arguments. It is at least 2^62, far above those that clusters give out. */

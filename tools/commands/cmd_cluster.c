@@ -5,7 +5,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
-#include "schema/api_versions.h"
+#include "tools/admin/feature_level.h"
 #include "tools/admin/health.h"
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
@@ -17,8 +17,6 @@
 #include "tools/links/link_health.h"
 
 #include <stdio.h>
-
-#define FEATURE_LEVEL_NAME BYTES("weir.feature.level")
 
 static void cell_known(struct cli_table *t, int64_t number)
 {
@@ -74,29 +72,11 @@ static void print_moves(struct cli *c, const struct metadata_response *m)
 /* Returns " (feature level 1)", or "" if the node does not support feature levels. */
 static struct bytes feature_level_text(struct cli *c)
 {
-    struct api_versions_request rq;
-    struct api_versions_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_API_VERSIONS, .request = &rq, .response = &rs};
-    bool is_supported = false;
-    int level = 0; /* level 0 is not listed among the finalized features */
+    int level = -1;
 
-    api_versions_request_init(&rq);
-    rq.client_software_name = BYTES("weir");
-    rq.client_software_version = BYTES("1");
-    if (client_do(c->client, &call, c->arena) != OK) {
-        return BYTES("");
-    }
-    for (int32_t i = 0; i < rs.supported_features.len; i++) {
-        is_supported =
-            is_supported || bytes_equal(rs.supported_features.at[i].name, FEATURE_LEVEL_NAME);
-    }
-    for (int32_t i = 0; i < rs.finalized_features.len; i++) {
-        if (bytes_equal(rs.finalized_features.at[i].name, FEATURE_LEVEL_NAME)) {
-            level = rs.finalized_features.at[i].max_version_level;
-        }
-    }
-    return is_supported ? arena_format(c->arena, " (feature level %d)", level) : BYTES("");
+    return feature_level_query(c, &level) == OK && level >= 0
+               ? arena_format(c->arena, " (feature level %d)", level)
+               : BYTES("");
 }
 
 int command_cluster_status(struct cli *c)

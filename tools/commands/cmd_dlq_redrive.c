@@ -9,7 +9,7 @@
 #include "base/env_linux.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/dead_letter_choice.h"
-#include "tools/admin/redrive_sender.h"
+#include "tools/admin/redrive_buffer.h"
 #include "tools/admin/share_group.h"
 #include "tools/admin/sqs_redrive.h"
 
@@ -25,6 +25,7 @@ struct redrive {
         topics;                     /* the topics that the group consumes */
     struct redrive_target *targets; /* one per topic; its metadata is loaded on first use */
     struct redrive_sender sender;
+    struct redrive_buffer buffer;
     struct arena scratch;
     bool dry_run, discards;
     bool has_failed;     /* committing has failed, so do not try it again */
@@ -36,6 +37,7 @@ static int commit(void *context)
 {
     struct redrive *r = context;
     struct cli *c = r->cli;
+    int written = redrive_buffer_flush(&r->buffer);
     int exit = r->dry_run ? CLI_OK : dead_letters_commit(c, &r->letters);
 
     if (c->terminal_err && env_now_us(c->env) - r->shown_us > PROGRESS_US) {
@@ -44,10 +46,42 @@ static int commit(void *context)
     }
     r->uncommitted = 0;
     r->has_failed = exit != CLI_OK;
-    return exit;
+    redrive_refresh(&r->sender);
+    return written != CLI_OK ? written : exit;
 }
 
 /* ---- one dead letter ---- */
+
+static int skip(struct redrive *r, const struct consumed *record)
+{
+    int exit = redrive_buffer_flush(&r->buffer);
+
+    return exit == CLI_OK ? redrive_skip(&r->sender, record) : exit;
+}
+
+static int keep(struct redrive *r, const struct consumed *record, enum redrive_action action)
+{
+    const struct redrive_item item = {.action = action,
+                                      .letter = *record,
+                                      .body = *record,
+                                      .to = &r->sender.dead_letter_topic,
+                                      .partition = record->partition};
+
+    return redrive_buffer_add(&r->buffer, item);
+}
+
+static int send_body(struct redrive *r, const struct consumed *record, const struct consumed *body,
+                     struct redrive_target *t, const struct dead_letter *letter)
+{
+    const struct redrive_item item = {.action = REDRIVE_SEND,
+                                      .letter = *record,
+                                      .body = *body,
+                                      .to = t,
+                                      .partition = letter->partition,
+                                      .is_repeat = !dead_letter_is_chosen(&r->choice, letter)};
+
+    return redrive_buffer_add(&r->buffer, item);
+}
 
 static int add_gone(struct redrive *r, const struct consumed *record, const char *why)
 {
@@ -98,7 +132,7 @@ static int add_foreign(struct redrive *r, const struct consumed *record, struct 
     }
     dead_letters_report(r->cli, &r->letters, record,
                         "the group does not consume that topic, or this user may not describe it");
-    return redrive_skip(&r->sender, record);
+    return skip(r, record);
 }
 
 /* Handles a dead letter whose original record could not be read; `e` is the error. */
@@ -113,7 +147,7 @@ static int add_unread(struct redrive *r, const struct consumed *record, struct b
     if (e == ERR_LIMIT || e == ERR_CORRUPT || e == ERR_MALFORMED) {
         dead_letters_report(r->cli, &r->letters, record, "the original cannot be read: %s",
                             err_reason());
-        return redrive_skip(&r->sender, record);
+        return skip(r, record);
     }
     return e == ERR_USAGE ? cli_fail_kafka(r->cli, topic, error, BYTES_NULL)
                           : cli_fail_err(r->cli, e, "redrive");
@@ -135,9 +169,9 @@ static int send_original(struct redrive *r, const struct consumed *record,
                             "--discard drops the dead letter",
                             has_id ? "the topic was created again, or copied from another cluster"
                                    : "the record is newer than its dead letter");
-        return redrive_skip(&r->sender, record);
+        return skip(r, record);
     }
-    return redrive_send(&r->sender, record, original, t, letter->partition);
+    return send_body(r, record, original, t, letter);
 }
 
 /* Redrives a dead letter without key and value by fetching the original record. */
@@ -175,20 +209,9 @@ static int add_original(struct redrive *r, const struct consumed *record,
     return exit;
 }
 
-static int add_letter(struct redrive *r, const struct consumed *record,
-                      const struct dead_letter *letter)
+static int send_letter(struct redrive *r, const struct consumed *record,
+                       const struct dead_letter *letter)
 {
-    if (redrive_was_passed(&r->sender, record)) {
-        r->sender.counts.repeated++;
-        return CLI_OK;
-    }
-    if (!dead_letter_is_chosen(&r->choice, letter)) {
-        return redrive_keep(&r->sender, record);
-    }
-    if (r->discards) {
-        r->sender.counts.redriven++;
-        return CLI_OK;
-    }
     enum kafka_error error;
     struct redrive_target *t = target_of(r, letter->topic, &error);
 
@@ -209,22 +232,66 @@ static int add_letter(struct redrive *r, const struct consumed *record,
         return add_gone(r, record, "the partition is gone");
     }
     return record->key.at != NULL || record->value.at != NULL
-               ? redrive_send(&r->sender, record, record, t, letter->partition)
+               ? send_body(r, record, record, t, letter)
                : add_original(r, record, letter, t);
+}
+
+/* A dead letter that an interrupted redrive has sent must not be appended again. Sending it once more stores nothing, but waits until the
+ * first copy is committed. */
+static int add_unchosen(struct redrive *r, const struct consumed *record,
+                        const struct dead_letter *letter)
+{
+    enum kafka_error error;
+    struct redrive_target *t = target_of(r, letter->topic, &error);
+    int exit =
+        t != NULL && t->topic.partitions.len == 0 ? open_target(r, t, letter->topic) : CLI_OK;
+    bool was_sent = false;
+
+    if (exit == CLI_OK && t != NULL && letter->partition < t->topic.partitions.len) {
+        exit = redrive_has_reached(&r->sender, record, t, letter->partition, &was_sent);
+    }
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    return was_sent ? send_letter(r, record, letter) : keep(r, record, REDRIVE_KEEP);
+}
+
+static int add_letter(struct redrive *r, const struct consumed *record,
+                      const struct dead_letter *letter)
+{
+    bool was_passed = false;
+    int exit = redrive_has_reached(&r->sender, record, &r->sender.dead_letter_topic,
+                                   record->partition, &was_passed);
+
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    if (was_passed) {
+        r->sender.counts.repeated++;
+        return keep(r, record, REDRIVE_CONFIRM);
+    }
+    if (!dead_letter_is_chosen(&r->choice, letter)) {
+        return add_unchosen(r, record, letter);
+    }
+    r->sender.counts.redriven += r->discards;
+    return r->discards ? CLI_OK : send_letter(r, record, letter);
 }
 
 static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
 {
     struct redrive *r = context;
+    struct consumer_partition *p = &r->letters.partitions[record->partition];
+    const int32_t per_commit =
+        r->sender.has_ranges ? (int32_t)REDRIVE_BUFFER_ITEMS : LETTERS_PER_COMMIT;
 
     arena_reset(&r->scratch);
     int exit = add_letter(r, record, letter);
 
     if (exit != CLI_OK) {
-        r->letters.partitions[record->partition].at = record->offset; /* it stays pending */
+        p->at = MIN(p->at, record->offset); /* it stays pending */
         return exit;
     }
-    return !r->discards && ++r->uncommitted == LETTERS_PER_COMMIT ? commit(r) : CLI_OK;
+    return !r->discards && ++r->uncommitted == per_commit ? commit(r) : CLI_OK;
 }
 
 /* ---- the command ---- */
@@ -332,7 +399,8 @@ static int run_for_sqs(struct redrive *r, int64_t count_max)
         exit = cli_fail(r->cli, CLI_NO_SERVER,
                         "the request took too long; send it again for the rest");
     } else if (exit == CLI_OK &&
-               r->sender.counts.redriven + r->sender.counts.skipped < r->choice.count) {
+               r->sender.counts.redriven + r->sender.counts.repeated + r->sender.counts.skipped <
+                   r->choice.count) {
         exit = cli_fail(r->cli, CLI_NOT_FOUND,
                         "a chosen dead letter is deleted, is hidden, or waits for an earlier "
                         "message of its group");
@@ -352,6 +420,10 @@ static int find_topics(struct redrive *r)
     struct cli *c = r->cli;
     enum err e = share_group_describe(c, r->letters.group, -1, &r->topics);
 
+    if (e != OK && r->discards) { /* which needs no Describe on the group */
+        r->topics.len = 0;
+        return CLI_OK;
+    }
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, r->letters.group));
     }
@@ -373,7 +445,7 @@ int command_dlq_redrive(struct cli *c)
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
     exit = exit == CLI_OK ? dead_letter_choice_find(c, &r.letters, &r.choice) : exit;
-    exit = exit == CLI_OK && !r.discards ? find_topics(&r) : exit;
+    exit = exit == CLI_OK && (!r.discards || r.choice.unchosen > 0) ? find_topics(&r) : exit;
     if (exit == CLI_OK && r.discards && !r.dry_run) {
         exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
     }
@@ -397,10 +469,12 @@ int command_dlq_redrive(struct cli *c)
                                        .dry_run = r.dry_run,
                                        .salt = cli_has(c, CLI_OPT_AGAIN) ? env_random(c->env) : 0};
     exit = redrive_sender_open(&r.sender);
+    redrive_buffer_init(&r.buffer, &r.sender);
     exit = exit == CLI_OK ? run(&r, r.choice.count > 0 ? -1 : count_max) : exit;
     for (int32_t i = 0; i < r.topics.len; i++) {
         redrive_target_close(&r.targets[i]);
     }
+    redrive_buffer_deinit(&r.buffer);
     redrive_sender_close(&r.sender);
     arena_deinit(&r.scratch);
     return exit;
