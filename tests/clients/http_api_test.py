@@ -257,7 +257,7 @@ def a_queue_is_created_and_chosen_dead_letters_are_redriven(node, api):
 
 
 def an_interrupted_redrive_duplicates_nothing(api):
-    """A quota ends the request while the dead letters before the chosen one are appended again."""
+    """A quota ends the request after the dead letters before the chosen one are appended again."""
     count = 30
 
     def redrive():
@@ -269,7 +269,7 @@ def an_interrupted_redrive_duplicates_nothing(api):
     api.post("/topics/dlq.sorters/records", records=[{"value": "x" * 1000, "headers": {
         f"__dlq.errors.{name}": str(field) for name, field in (("group", "sorters"), ("topic", "parcels"), ("partition", 0), ("offset", n))}}
         for n in range(count)])
-    api.post("/quotas", user="ANONYMOUS", set=["producer_byte_rate=300"])
+    api.post("/quotas", user="ANONYMOUS", set=["producer_byte_rate=2200"])
     status = redrive()
     api.delete("/quotas", user="ANONYMOUS", name=["producer_byte_rate"])
     assert (status, *pending_and_sent()) == (429, list(range(count)), 0), (status, pending_and_sent())
