@@ -13,6 +13,8 @@
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/replica_internal.h"
+#include "broker/replica/replica_takeover.h"
+#include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
 
 struct bytes plog_note(const struct plog *l)
@@ -161,6 +163,18 @@ bool throttle_submit(const struct partition *p, struct replica_throttle *r)
     (void)p;
     (void)r;
     UNREACHABLE();
+}
+
+void replica_raise_term(struct replica *r, uint32_t term)
+{
+    (void)r;
+    (void)term;
+    UNREACHABLE();
+}
+
+void replica_truncation_free(struct replica *r)
+{
+    ASSERT(r->truncation == NULL);
 }
 
 bool replica_leadership_is_pending(const struct replica *r)

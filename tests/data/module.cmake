@@ -10,7 +10,8 @@ set(data_tested core/fetch_memory core/memory_held core/request replica/replica 
     partition/in_sync partition/partition partition/partition_offsets partition/partition_op partition/partition_doubles partition/trim partition/maintenance
     handlers/delete_records handlers/fetch handlers/list_offsets handlers/offset_for_leader_epoch handlers/produce
     coordinators/transactions/marker_sender
-    security/access security/acl_index security/authorizer partition/partition_observer partition/traffic core/metrics)
+    security/access security/acl_index security/authorizer security/forwarding_groups sqs/sqs_sender
+    partition/partition_observer partition/traffic core/metrics)
 list(TRANSFORM data_tested PREPEND ${CMAKE_SOURCE_DIR}/broker/)
 list(TRANSFORM data_tested APPEND .c)
 file(GLOB data_folders CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/storage/producers/*.c)
