@@ -24,6 +24,7 @@ import format_4_secured
 import format_5
 import format_6
 import format_7
+import format_8
 import three_nodes
 
 # What ages by the calendar must not age here: the archive gets older every day.
@@ -255,11 +256,12 @@ def a_secured_cluster_with_queues_opens_whole(archive, finish_more=None):
             finish_more(cluster)
 
 
-def a_cluster_with_a_link_and_tiered_topics_opens_whole():
-    with format_6.unpacked() as cluster:
+def a_cluster_with_a_link_and_tiered_topics_opens_whole(archive, check_more=lambda cluster: None):
+    with format_6.unpacked(archive) as cluster:
         three_nodes.check(cluster)
         format_6.check(cluster)
         format_6.fail_over_and_upload(cluster)
+        check_more(cluster)
 
 
 def a_cluster_with_sqs_queues_and_a_streams_group_opens_whole():
@@ -293,8 +295,10 @@ def main():
     tests.test(a_cluster_opens_whole_and_goes_on, format_4.ARCHIVE, format_4.SETTINGS, format_4.check)
     tests.test(a_secured_cluster_with_queues_opens_whole, format_4_secured.ARCHIVE)
     tests.test(a_secured_cluster_with_queues_opens_whole, format_5.ARCHIVE, format_5.finish_jobs)
-    tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole)
-    tests.test(format_6.restore_from_the_store)
+    tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole, format_6.ARCHIVE)
+    tests.test(a_cluster_with_a_link_and_tiered_topics_opens_whole, format_8.ARCHIVE, format_8.check)
+    for archive in format_6.ARCHIVE, format_8.ARCHIVE:
+        tests.test(format_6.restore_from_the_store, archive)
     tests.test(a_cluster_with_sqs_queues_and_a_streams_group_opens_whole)
     tests.end()
 

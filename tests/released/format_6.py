@@ -140,8 +140,8 @@ def with_store(cluster):
 # ---- checking ----
 
 
-def unpacked():
-    return with_store(three_nodes.unpacked(ARCHIVE, *SETTINGS))
+def unpacked(archive):
+    return with_store(three_nodes.unpacked(archive, *SETTINGS))
 
 
 def check_tiered(at, client):
@@ -174,10 +174,10 @@ def fail_over_and_upload(cluster):
         await_upload(cluster, topic)
 
 
-def restore_from_the_store():
+def restore_from_the_store(archive):
     """--force, because this machine's clock may be behind the heartbeat."""
     with tempfile.TemporaryDirectory(prefix="weir-test-") as folder:
-        shutil.unpack_archive(ARCHIVE, folder)
+        shutil.unpack_archive(archive, folder)
         with Node(*SMALL, *SETTINGS, store_in(folder)) as node, Client(node.at) as client:
             assert {row["result"] for row in rows(node.at, "remote", "restore", "--all", "--force")} == {"restored"}
             check_tiered(node.at, client)
