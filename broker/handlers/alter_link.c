@@ -80,7 +80,7 @@ static void decide_alter_link(struct metadata *m, struct link_change *c)
     const struct link_record link = altered(c->rq, *old);
     struct bytes why = check_credentials(old, in);
 
-    why = why.at != NULL ? why : link_check(&link, c->rq->arena);
+    why = why.at != NULL ? why : link_check(metadata_draft(m), &link, c->rq->arena);
     if (why.at != NULL) {
         link_change_refuse(c, KAFKA_INVALID_REQUEST, why);
     } else {

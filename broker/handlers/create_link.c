@@ -66,7 +66,7 @@ void handle_create_link(struct request *rq, const struct create_link_request *in
     } else if (uuid_is_zero(in->link_id)) {
         out->error_message = BYTES("The link's id must not be zero.");
     } else {
-        out->error_message = link_check(&link, rq->arena);
+        out->error_message = link_check(rq->image, &link, rq->arena);
     }
     if (out->error_message.at != NULL) {
         out->error_code = KAFKA_INVALID_REQUEST;

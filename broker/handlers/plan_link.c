@@ -240,8 +240,9 @@ void handle_plan_link(struct request *rq, const struct plan_link_request *in,
                                    .groups = in->groups,
                                    .skipped_steps = in->skipped_steps,
                                    .replication_factor = in->replication_factor};
+    out->owner = caller_principal(&rq->caller);
     out->error_message = image_allows(rq->image, FEATURE_LEVEL_3)
-                             ? link_check(&p->link, rq->arena)
+                             ? link_check(rq->image, &p->link, rq->arena)
                              : BYTES("Cannot create a link: " FEATURE_LEVEL_ADVICE ".");
     if (out->error_message.at != NULL) {
         out->error_code = KAFKA_INVALID_REQUEST;

@@ -36,15 +36,20 @@ struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes u
     return BYTES_NULL;
 }
 
-static struct bytes check_steps(const struct link_record *link, struct arena *arena)
+static struct bytes check_steps(const struct image *image, const struct link_record *link,
+                                struct arena *arena)
 {
     if (link->skipped_steps.len > LINK_STEPS_MAX) {
         return BYTES("Too many steps are skipped. Name each only once.");
     }
     for (int32_t i = 0; i < link->skipped_steps.len; i++) {
         const struct bytes name = link->skipped_steps.at[i];
+        const bool is_check = bytes_equal(name, bytes_of(link_tombstone_check.name));
 
-        if (link_step_named(name) == NULL) {
+        if (is_check && !image_allows(image, FEATURE_LEVEL_5)) {
+            return BYTES("The tombstone check cannot be skipped yet: " FEATURE_LEVEL_ADVICE ".");
+        }
+        if (!is_check && link_step_named(name) == NULL) {
             return arena_format(arena, "A link has no step named '%.*s' that could be skipped.",
                                 BYTES_ARG(name));
         }
@@ -52,7 +57,8 @@ static struct bytes check_steps(const struct link_record *link, struct arena *ar
     return BYTES_NULL;
 }
 
-struct bytes link_check(const struct link_record *link, struct arena *arena)
+struct bytes link_check(const struct image *image, const struct link_record *link,
+                        struct arena *arena)
 {
     struct link_filter filter = {0};
     struct bytes why = link_check_addresses(link->bootstrap_servers, link->registry_url);
@@ -76,7 +82,7 @@ struct bytes link_check(const struct link_record *link, struct arena *arena)
     link_filter_deinit(&filter);
 
     why = e != OK ? arena_format(arena, "The link is invalid: %s.", err_cause(e))
-                  : check_steps(link, arena);
+                  : check_steps(image, link, arena);
     return arena->exhausted ? BYTES("The broker is out of memory.") : why;
 }
 

@@ -5,7 +5,9 @@
  */
 #include "broker/links/mirror_core.h"
 
+#include "base/log.h"
 #include "base/mem.h"
+#include "broker/core/node.h"
 #include "broker/links/link_access.h"
 #include "broker/links/mirror_internal.h"
 #include "broker/partition/mirror_access.h"
@@ -70,26 +72,30 @@ static bool may_move_start(const struct mirror_partition *m)
 }
 
 /* As for DeleteRecords, the local start of a tiered partition moves only after the start of its objects. */
-void mirror_follow_start(struct mirror_partition *m)
+enum err mirror_move_start(struct partition *p, int64_t offset)
 {
-    struct partition *p = m->partition;
     struct partition_observer *remote = observers_remote(p);
     uint64_t mark;
 
-    if (!may_move_start(m) || plog_mirror(p->log, NULL).mode != MIRROR_LOG_COPYING) {
-        return;
+    if (remote != NULL ? !remote->hooks->remote_trim(remote, offset) : p->settings.remote.enabled) {
+        return ERR_AGAIN;
     }
-    if (remote != NULL ? !remote->hooks->remote_trim(remote, m->source_start)
-                       : p->settings.remote.enabled) {
-        retry_later(m, ERR_AGAIN);
-        return;
-    }
-    if (m->source_start <= MAX(plog_start(p->log), plog_start_said(p->log))) {
-        return;
+    if (offset <= MAX(plog_start(p->log), plog_start_said(p->log))) {
+        return OK;
     }
     observers_start_may_move(p, false);
-    enum err e = replica_start_set(&p->replica, m->source_start, &mark);
+    enum err e = replica_start_set(&p->replica, offset, &mark);
     observers_start_may_move(p, true);
+    return e;
+}
+
+void mirror_follow_start(struct mirror_partition *m)
+{
+    if (!may_move_start(m) || plog_mirror(m->partition->log, NULL).mode != MIRROR_LOG_COPYING) {
+        return;
+    }
+    enum err e = mirror_move_start(m->partition, m->source_start);
+
     if (e != OK) {
         retry_later(m, e);
     }
@@ -215,6 +221,12 @@ static enum err lead(struct mirror_partition *m, const struct mirror_record *rec
         return plog_mirror(p->log, NULL).mode == MIRROR_LOG_COPYING ? ERR_AGAIN : OK;
     }
     TRY(mirror_log_end(p, generation));
+    if (p->core->node->quorum_term > 0 && (record == NULL || record->epoch < generation)) {
+        log_warn(
+            "a mirror has become writable, because the metadata has no link for it; if the rebuild "
+            "of the quorum has lost a reversal, run 'weir link reverse' again",
+            "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
+    }
     mirror_error_set(m, NULL);
     make_due(m); /* the image may have a newer mirror already */
     return OK;

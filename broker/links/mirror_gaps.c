@@ -6,17 +6,29 @@
  */
 #include "broker/links/mirror_query.h"
 
+#include "broker/links/link_steps.h"
+
+static bool skips_check(const struct partition *p)
+{
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+
+    return record != NULL && link_skips_step(image_link_by_id(p->core->image, record->link_id),
+                                             &link_tombstone_check);
+}
+
 static enum err check_tombstones(struct mirror_partition *m)
 {
     int64_t retention_ms = INT64_MAX;
 
     TRY(mirror_query_retention(m, &retention_ms));
-    if (mirror_marks_age_ms(m) > retention_ms && !m->accepts_loss && !m->fetcher->cursor.is_first) {
+    if (mirror_marks_age_ms(m) > retention_ms && !m->accepts_loss && !m->fetcher->cursor.is_first &&
+        !skips_check(m->partition)) {
         mirror_stop(m, MIRROR_STOP_RECORDS_LOST,
                     "The source has compacted records from offset %" PRId64
                     " on, and the mirror may be more than delete.retention.ms (%" PRId64
                     ") behind, so it may keep deleted keys. Delete the mirror topic to copy it "
-                    "again. Or resume it with --accept-loss, and check it with 'weir link verify'.",
+                    "again. Or resume it with --accept-loss, and check it with 'weir link verify'. "
+                    "To accept this for good, use --skip tombstone-check.",
                     plog_end(m->partition->log), retention_ms);
     }
     return OK;

@@ -159,6 +159,8 @@ struct mirror_fetcher {
 struct mirror_partition *mirror_partition_of(const struct partition *p);
 /* Moves the log start to the source's, once the log has committed that far. */
 void mirror_follow_start(struct mirror_partition *m);
+/* Begins to move it to a committed offset. ERR_AGAIN, or an error of replica_start_set(): call again later. */
+enum err mirror_move_start(struct partition *p, int64_t offset);
 
 /* ---- mirror_status.c ---- */
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/partition/mirror_log.h"
+#include "broker/partition/remote_log.h"
 #include "storage/retention.h"
 
 #include <stdlib.h>
@@ -230,12 +231,41 @@ enum err mirror_markers_repair(struct mirror_partition *m, const struct batch_he
 
 /* ---- a gap before the source's log start ---- */
 
+static void count_open(void *count, const struct producer_view *one)
+{
+    *(int64_t *)count += one->begun_at >= 0;
+}
+
+/* A transaction that stays open across the gap may get the marker of its producer's next one. So its records are deleted first, as they
+ * are on the source. */
+static enum err delete_undecided(struct partition *p, int64_t room)
+{
+    const int64_t start = partition_log_start_min(p), end = plog_end(p->log);
+    int64_t open = 0;
+
+    producers_visit(plog_producers(p->log), count_open, &open);
+    if (open <= room || start >= end) {
+        return OK;
+    }
+    if (start < mirror_kept_end(image_mirror(p->core->image, p->key.topic_id), p->key.partition)) {
+        return fail(ERR_CLOSED,
+                    "The lost records may have aborted transactions that are open here. Save the "
+                    "records before offset %" PRId64
+                    ", which only this cluster has, and trim them.",
+                    end);
+    }
+    enum err e = replica_promised(&p->replica) < end ? OK : mirror_move_start(p, end);
+
+    return e == OK || e == ERR_AGAIN ? ERR_LIMIT : e;
+}
+
 enum err mirror_markers_skip(struct mirror_partition *m, int64_t offset)
 {
     struct mirror_fetcher *f = m->fetcher;
     const int64_t room = offset - plog_end(m->partition->log);
 
     ASSERT(room >= 0);
+    TRY(f->search == NULL ? delete_undecided(m->partition, room) : OK);
     TRY(begin_search(m, m->sent.offset));
     TRY(search_source(m, m->source_end, (size_t)room));
     if (f->search->count > (size_t)room && f->cursor.stable_end <= m->sent.offset) {

@@ -45,7 +45,11 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
         "  - Changes that this node has not received: topics, settings, reassignments.\n"
         "    Nodes that come back stop serving replicas that this metadata does not assign to "
         "them,\n"
-        "    and move their files to set-aside-* in the data directory.\n",
+        "    and move their files to set-aside-* in the data directory.\n"
+        "  - A recent 'weir link reverse'. Its topics are then writable on both clusters, and are "
+        "no longer copied.\n"
+        "    If this cluster is a standby, check 'weir link list' afterwards, and reverse the link "
+        "again.\n",
         p->node, p->end_offset);
     if (p->partitions_elsewhere > 0) {
         (void)fprintf(stderr,
