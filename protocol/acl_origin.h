@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/uuid.h"
+#include "protocol/acl.h"
 #include "protocol/wire.h"
 
 /* Stored ids have it, so it must never change. */
@@ -12,5 +13,19 @@ static inline struct uuid acl_origin_of(struct bytes cluster_id)
 
     wire_store_u32(origin.at, crc32c(0, cluster_id));
     wire_store_u32(origin.at + sizeof(uint32_t), crc32c(1, cluster_id));
+    return origin;
+}
+
+/* Could the nodes depend on this ACL? A link never deletes such a one unless it has created it. */
+static inline bool acl_may_serve_nodes(int8_t type, int8_t permission, int8_t operation)
+{
+    return type == ACL_CLUSTER && permission == ACL_ALLOW &&
+           (operation == ACL_CLUSTER_ACTION || operation == ACL_ALL);
+}
+
+/* The mark that it gets at a reversal, with which the link reports a deletion on the source. Stored too. */
+static inline struct uuid acl_origin_watched(struct uuid origin)
+{
+    origin.at[0] ^= 1;
     return origin;
 }

@@ -8,6 +8,7 @@
 #include "broker/security/acl_change.h"
 #include "broker/security/acl_index.h"
 #include "broker/security/audit_change.h"
+#include "protocol/acl_origin.h"
 
 #include <stdlib.h>
 
@@ -119,8 +120,12 @@ static void adopt(struct metadata *m, const struct acl_creation *c, const struct
         if (!acl_id_has_origin(acl.id, c->origin) &&
             bsearch(&acl, c->acls, (size_t)c->count, sizeof(acl), in_order) != NULL) {
             const uint64_t high = env_random(env);
+            const struct uuid origin =
+                acl_may_serve_nodes(acl.resource_type, acl.permission_type, acl.operation)
+                    ? acl_origin_watched(c->origin)
+                    : c->origin;
 
-            acl.id = acl_id_with_origin(uuid_random(high, env_random(env)), c->origin);
+            acl.id = acl_id_with_origin(uuid_random(high, env_random(env)), origin);
             metadata_put_record(m, &access_control_entry_record_message, &acl);
             metadata_put_record(m, &remove_access_control_entry_record_message, &removal);
         }

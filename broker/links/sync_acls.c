@@ -46,6 +46,11 @@ static int in_order(const void *a, const void *b)
 
 static void delete_next(struct sync_call *call);
 
+static bool source_has(const struct acl_sync *s, const struct access_control_entry_record *acl)
+{
+    return bsearch(acl, s->source, (size_t)s->source_count, sizeof(*acl), in_order) != NULL;
+}
+
 static void deleted(struct sync_call *call)
 {
     const struct acl_sync *s = CONTAINER_OF(call, struct acl_sync, call);
@@ -71,9 +76,14 @@ static void delete_next(struct sync_call *call)
     for (in.filters.len = 0; in.filters.len < room && s->next_local < acl_index_count(s->local);) {
         const struct access_control_entry_record *acl = acl_index_at(s->local, s->next_local++);
 
+        if (acl_id_has_origin(acl->id, acl_origin_watched(s->origin)) && !source_has(s, acl)) {
+            sync_fail(call,
+                      "The source has revoked %s on the cluster from %.*s, which may be a node "
+                      "here. Delete that ACL here too, or add it to the source again.",
+                      acl_operation_name(acl->operation), SYNC_NAME(acl->principal));
+        }
         if (acl_id_has_origin(acl->id, s->origin) &&
-            (!s->only_revokes || acl->permission_type == ACL_ALLOW) &&
-            bsearch(acl, s->source, (size_t)s->source_count, sizeof(*acl), in_order) == NULL) {
+            (!s->only_revokes || acl->permission_type == ACL_ALLOW) && !source_has(s, acl)) {
             in.filters.at[in.filters.len++] =
                 (struct delete_acls_request_filter){.resource_type_filter = acl->resource_type,
                                                     .resource_name_filter = acl->resource_name,

@@ -9,16 +9,17 @@ import signal
 import sys
 import tempfile
 
-from ask import Client
-from cli import CHECK, REFUSED, USAGE, attempt, retry, rows, weir
+from ask import Client, api
+from cli import CHECK, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
 from joining import Nodes, listed_cluster, recover
-from links import by_topic, catch_up, produce, small_node, status, values
+from links import by_topic, catch_up, mirror, produce, small_node, status, values
 from node import Tests, until
 from tls_node import AUTHORIZER
 from transaction_client import Producer, repeat
 
 PROMOTE = ("link", "promote", "dr", "--quiet-time", "100ms")
 FAST = ("log.retention.check.interval.ms=100", "log.cleaner.backoff.ms=100", "weir.erase.delay.ms=100")
+OPEN = (f"authorizer.class.name={AUTHORIZER}", "allow.everyone.if.no.acl.found=true")
 
 
 def follow(west, east, *options):
@@ -57,8 +58,12 @@ def older_records_are_kept_or_saved(folder):
         weir(east.at, "topic", "add-partitions", "short", "2")
         assert "add-partitions" in weir(east.at, *reverse(west.at, folder), expect=REFUSED)[1]
         weir(west.at, "topic", "add-partitions", "short", "2")
-        assert "will have a gap" in weir(east.at, *reverse(west.at, folder))[1]
-        assert "retention.ms is not copied" in weir(east.at, *PROMOTE)[1]
+        said = weir(east.at, *reverse(west.at, folder))[1]
+        assert "will have a gap" in said and "short keeps records that the new cluster deletes" in said, said
+        catch_up(east.at, "dr")
+        assert "earlier than its source" in by_topic(rows(east.at, "link", "verify", "dr"), "detail")["gap"]
+        said = weir(east.at, *PROMOTE)[1]
+        assert "retention.ms is not copied" in said and "gap still has 6 offsets that its source has deleted" in said, said
         assert values(east.at, "short") == ["a", "b", "c"]
         assert (values(east.at, "gap"), saved(folder, "gap")) == (["a", "b", "c", "new"], {".older": ["torn"]})
         assert (values(east.at, "rewritten"), saved(folder, "rewritten")) == (["c"], {".older": ["b"], ".jsonl": ["extra"]})
@@ -113,6 +118,130 @@ def removed_rights_and_quotas_do_not_return(folder):
         assert named(east) == [{"stays", "local"}] * 2, named(east)
 
 
+def rights_that_are_not_safe_to_remove_need_a_decision(folder):
+    secured = f"authorizer.class.name={AUTHORIZER}", "super.users=User:ANONYMOUS"
+    with small_node(*secured) as east, small_node(*secured) as west:
+        produce(east.at, "pay", "a")
+        for user in ("early", "later"):
+            weir(east.at, "acl", "add", user, "--operation", "All", "--cluster")
+        follow(west.at, east.at)
+        weir(west.at, *PROMOTE)
+        weir(west.at, "acl", "delete", "early", "--cluster", "--yes")
+        weir(east.at, "acl", "add", "banned", "--deny", "--operation", "Read", "--topic", "pay")
+        weir(east.at, "acl", "add", "ANONYMOUS", "--operation", "Delete", "--topic", "pay")
+        assert weir(east.at, *reverse(west.at, folder), expect=REFUSED)[1].count("needs a decision") == 3
+        weir(east.at, *reverse(west.at, folder), "--force")
+        weir(west.at, "acl", "delete", "later", "--cluster", "--yes")
+        until(lambda: "revoked All on the cluster from User:later" in attempt(east.at, "cluster", "health").stdout)
+        weir(east.at, *PROMOTE, "--wait", "1s", expect=CHECK)
+        weir(east.at, "acl", "delete", "later", "--cluster", "--yes")
+        weir(east.at, *PROMOTE)
+        assert all(user in weir(east.at, "acl", "list")[0] for user in ("early", "banned", "ANONYMOUS"))
+
+
+def readers_that_would_skip_or_repeat_records_are_named(folder):
+    def start_at_end(node, group, topic):
+        weir(node.at, "share", "create", group, topic, "--from", "end", "--dlq", "none")
+
+    with small_node(*OPEN, *FAST) as east, small_node() as west:
+        weir(east.at, "topic", "create", "table", "-c", "cleanup.policy=compact")
+        for key in "ab":
+            produce(east.at, "table", key, options=("-k", key))
+            produce(east.at, "jobs", key)
+        for group, topic in ("copied", "table"), ("local", "table"), ("workers", "jobs"):
+            start_at_end(east, group, topic)
+        weir(east.at, "group", "seek", "secret", "--topic", "table", "--to", "end", "--yes", folder=folder)
+        follow(west.at, east.at, "--groups", "copied", "--skip", "acls")
+        weir(west.at, *PROMOTE)
+        weir(west.at, "topic", "alter", "table", "-c", "cleanup.policy=compact,delete", "--yes")
+        weir(west.at, "topic", "trim", "table", "--to", "1", "--yes")
+        produce(east.at, "table", "extra", options=("-k", "b"))
+        produce(east.at, "jobs", "extra")
+        weir(east.at, "acl", "add", "other", "--operation", "Read", "--group", "secret")
+        plan = rows(east.at, *reverse(west.at, folder), "--dry-run")
+        assert by_topic(plan, "method") == {"jobs": "truncate", "table": "empty"}, plan
+        assert by_topic(plan, "also_lost")["table"] == ("the offsets of group local, any position of 1 group(s) that this user may not read "
+                                                        "(such as secret)"), plan
+        assert "--force" in weir(east.at, *reverse(west.at, folder), expect=REFUSED)[1]
+        weir(east.at, "acl", "delete", "other", "--group", "secret", "--yes")
+        start_at_end(west, "local", "table")
+        weir(east.at, "topic", "trim", "jobs", "--to", "1", "--yes")
+        until(lambda: "erased the records" in pathlib.Path(east.data, "log").read_text(encoding="utf-8"))
+        assert "lose the offsets of group workers" in weir(east.at, *reverse(west.at, folder), "--groups", ".*", expect=PARTLY)[1]
+        weir(east.at, "acl", "add", "other", "--operation", "Read", "--group", "secret")
+        weir(east.at, *reverse(west.at, folder), "--force")
+        until(lambda: values(east.at, "table") == ["b"])
+        assert saved(folder, "table") == {".older": ["a"], ".jsonl": ["extra"]}
+
+
+def a_run_after_a_partial_truncation_saves_nothing_twice(folder):
+    with small_node(*OPEN) as east, small_node() as west, Client(east.at) as client:
+        weir(east.at, "topic", "create", "orders", "-p", "2")
+        follow(west.at, east.at, "--skip", "acls")
+        weir(west.at, *PROMOTE)
+        extra = ["a", "b" * 100_000, "c", "d"]
+        produce(east.at, "orders", extra[0])
+        produce(east.at, "orders", *extra[1:], partition=1)
+        weir(east.at, "acl", "add", "ANONYMOUS", "--operation", "All", "--topic", "orders")
+        weir(east.at, "acl", "add", "ANONYMOUS", "--deny", "--operation", "Delete", "--topic", "orders")
+        weir(east.at, *reverse(west.at, folder), expect=PARTLY)
+        weir(east.at, "acl", "delete", "ANONYMOUS", "--deny", "--topic", "orders", "--yes")
+        [old] = client.ask(api("describe_links"), 0, {"name": "dr"})["links"][0]["mirrors"]
+        [begun] = client.ask(api("alter_mirrors"), 0, {"name": "dr", "action": "truncate", "topics": [{  # offset 2 is inside a batch
+            "name": "orders", "topic_id": old["topic_id"], "source_topic_id": old["source_topic_id"], "stopped_ms": old["state_ms"],
+            "end_offsets": [0, 2]}]})["topics"]
+        assert begun["state"] == "reversing", begun
+        until(lambda: mirror(east.at, "dr", "orders")["state"] == "stopped")
+        [first] = (folder / "orders").iterdir()
+        first.write_bytes(b"".join(first.read_bytes().splitlines(keepends=True)[:-1]))  # as if the next run found one more record
+        (folder / "orders" / "earlier.jsonl").touch()
+        said = weir(east.at, *reverse(west.at, folder))[1]
+        lines = b"".join(file.read_bytes() for file in sorted((folder / "orders").iterdir())).splitlines()
+        assert [json.loads(line)["value"] for line in lines] == extra
+        assert "files of another failover" in said
+
+
+def a_lost_marker_commits_nothing_among_kept_records(folder):
+    with small_node() as east, small_node() as west, Client(west.at) as client:
+        produce(east.at, "orders", "kept")
+        follow(west.at, east.at)
+        weir(west.at, *PROMOTE)
+        weir(west.at, "topic", "trim", "orders", "--to", "1", "--yes")
+        one, other = Producer(client, "one"), Producer(client, "other")
+        other.send("orders", 0, b"committed")
+        one.send("orders", 0, b"aborted")
+        weir(east.at, *reverse(west.at, folder))
+        catch_up(east.at, "dr")
+        east.stop()
+        repeat(one.end, False)
+        one.send("orders", 0, b"later")
+        repeat(one.end, True)
+        repeat(other.end, True)
+        weir(west.at, "topic", "trim", "orders", "--to", "4", "--yes")
+        east.start()
+        until(lambda: mirror(east.at, "dr", "orders")["state"] == "stopped")
+        weir(east.at, "link", "resume", "dr", "orders", "--accept-loss")
+        until(lambda: "before offset 3" in weir(east.at, "link", "status", "dr")[0] or "later" in values(east.at, "orders"))
+        assert values(east.at, "orders") == ["kept"], values(east.at, "orders")
+        weir(east.at, "topic", "trim", "orders", "--to", "1", "--yes")
+        until(lambda: values(east.at, "orders") == ["later"])
+
+
+def records_that_were_copied_back_are_not_extra(folder):
+    with small_node() as east, small_node() as west:
+        for topic in ("orders", "trimmed"):
+            produce(east.at, topic, "a")
+        follow(west.at, east.at)
+        weir(west.at, *PROMOTE)
+        for topic in ("orders", "trimmed"):
+            produce(west.at, topic, "back")
+        retry(west.at, "link", "copy-back", "dr")
+        produce(east.at, "orders", "extra")
+        weir(west.at, "topic", "trim", "trimmed", "--to", "2", "--yes")
+        weir(east.at, *reverse(west.at, folder))
+        assert (saved(folder, "orders"), saved(folder, "trimmed")) == ({".jsonl": ["extra"]}, {".older": ["back"]})
+
+
 def a_promotion_needs_its_source(_):
     with small_node() as east, small_node() as west:
         produce(east.at, "orders", "a")
@@ -142,10 +271,12 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
         until(lambda: values(east, "orders") == ["a", "b"])
         for number in (1, 2):
             nodes[number].end(signal.SIGKILL)
+        assert "writable on both" in weir(None, "raft", "recover", "-d", nodes[3].folder, "--dry-run")[1]
         recover(nodes, 3, "--yes")
         for number in (3, 1, 2):
             nodes[number].begin().wait()
         nodes.wait_for(1, 2, 3)
+        until(lambda: any("has lost a reversal" in nodes.log(number) for number in (1, 2, 3)))
         until(lambda: attempt(east, *reverse(west.at, folder)).returncode == 0)
         produce(west.at, "orders", "c")
         weir(east, *PROMOTE)
@@ -156,6 +287,9 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
 def main():
     tests, wanted = Tests(), sys.argv[1] if len(sys.argv) > 1 else ""
     for test in (older_records_are_kept_or_saved, a_cluster_at_level_4_names_what_it_would_lose, removed_rights_and_quotas_do_not_return,
+                 rights_that_are_not_safe_to_remove_need_a_decision, readers_that_would_skip_or_repeat_records_are_named,
+                 a_run_after_a_partial_truncation_saves_nothing_twice, a_lost_marker_commits_nothing_among_kept_records,
+                 records_that_were_copied_back_are_not_extra,
                  a_promotion_needs_its_source, a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated):
         if wanted in test.__name__:
             with tempfile.TemporaryDirectory(prefix="weir-test-") as name:

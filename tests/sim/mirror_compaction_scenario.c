@@ -158,22 +158,45 @@ SCENARIO(mirror_stops_if_its_first_copy_outlasts_a_tombstone, SIM_FEW_SEEDS)
     pair_end(&p);
 }
 
-SCENARIO(mirror_stops_if_it_is_reversed_after_a_tombstone_has_expired, SIM_FEW_SEEDS)
+/* In either case the newest common record is older than delete.retention.ms. */
+SCENARIO(mirror_is_copied_again_only_if_it_is_reversed_late, SIM_FEW_SEEDS)
 {
+    const bool is_late = run->seed % 2 == 0;
     struct command_pair p;
 
     begin(&p, run, settings, COMPACTED);
     pair_run(&p, CLI_OK, "link create dr --source 10.0.9.1:9092" ON_TARGET);
-    pair_run(&p, CLI_OK, CAUGHT_UP);
+    pair_sleep_ms(&p, LONG_S * UINT64_C(1000));
     pair_run(&p, CLI_OK, "link failover dr --yes" ON_TARGET);
     pair_run(&p, CLI_OK, "produce kv -k deleted -Z" ON_TARGET);
-    for (int i = 0; i < LONG_S; i++) {
+    for (int i = 0; i < (is_late ? LONG_S : SHORT_S); i++) {
         pair_run(&p, CLI_OK, "produce kv -k clock tick" ON_TARGET);
         pair_sleep_ms(&p, 1000);
     }
     pair_run(&p, CLI_OK, VERIFY);
-    (void)command_run(&p.how, "link reverse dr --source 10.0.0.1:9092 --yes" ON_SOURCE);
-    pair_await(&p, "link status dr" ON_SOURCE, "may keep deleted keys");
+    pair_expect(&p, CLI_OK, "link reverse dr --source 10.0.0.1:9092 --yes" ON_SOURCE,
+                is_late ? "are emptied" : "continue");
+    pair_run(&p, CLI_OK, "link status dr --wait 60s" ON_SOURCE);
+    pair_run(&p, CLI_OK, "link verify dr" ON_SOURCE);
+    pair_end(&p);
+}
+
+SCENARIO(mirror_goes_on_for_good_without_the_tombstone_check, SIM_FEW_SEEDS)
+{
+    const bool is_level_4 = run->seed % 3 == 0;
+    struct command_pair p;
+
+    begin(&p, run, is_level_4 ? level_4 : settings, COMPACTED);
+    pair_run(&p, CLI_OK, "topic alter kv -c delete.retention.ms=100" ON_SOURCE);
+    pair_link(&p);
+    pair_run(&p, is_level_4 ? CLI_REFUSED : CLI_OK,
+             "link alter dr --skip tombstone-check" ON_TARGET);
+    for (int i = 0; i < 2 && !is_level_4; i++) {
+        pause_link(&p);
+        overwrite(&p, SHORT_S);
+        resume_link(&p, i == 0);
+        pair_run(&p, CLI_OK, CAUGHT_UP);
+    }
     pair_end(&p);
 }
 

@@ -107,9 +107,7 @@ static enum err plan_partition(struct returning_topic *t, int32_t index)
     struct partition_cursor source = records_from(&t->source, index, copy_end),
                             local = records_from(&t->local, index, copy_end);
     /* Once the source has deleted an earlier run's batches, their sequence is unknown, and the id must change. */
-    const uint64_t numbers[] = {(uint64_t)index, (uint64_t)source.from};
-
-    p->identity.id = producer_id_derived(t->local.topic.topic_id, numbers, COUNT_OF(numbers));
+    p->identity.id = copy_back_producer_id(&t->local, index, source.from);
     enum err e = partition_cursor_open(&source, index);
 
     e = e == OK ? partition_cursor_open(&local, index) : e;

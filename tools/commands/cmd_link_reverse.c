@@ -36,6 +36,7 @@ struct reversed_topic {
     const struct describe_links_response_mirror *mirror; /* on the new cluster */
     enum action action;
     bool is_longer; /* a partition ends after the copy did */
+    bool is_emptied;
     struct int64_array kept_ends;
     int64_t kept_offsets;
     int64_t stopped_ms;     /* of the state in which it was saved */
@@ -54,7 +55,7 @@ struct reversal {
     struct reversed_topic *topics;               /* parallel to forward.mirrors */
     struct stray_topics strays;
     struct reversal_rights rights;
-    bool can_truncate, has_groups;
+    bool can_truncate, has_old_groups, has_new_groups;
     struct group_view old_groups, new_groups;
     struct arena scratch; /* for one topic */
 };
@@ -188,6 +189,7 @@ static enum err compare_topic(struct reversal *r, struct reversed_topic *t, stru
 {
     TRY(reversal_plan_make(x, &r->scratch));
     t->kept_offsets = x->kept_offsets;
+    t->is_emptied = x->is_emptied;
     t->kept_ends =
         int64_array_new(r->old->arena, r->can_truncate ? x->old.topic.partitions.len : 0);
     for (int32_t i = 0; i < t->kept_ends.len; i++) {
@@ -196,56 +198,102 @@ static enum err compare_topic(struct reversal *r, struct reversed_topic *t, stru
     return OK;
 }
 
-static int load_groups(struct reversal *r)
+/* The new cluster's groups matter only if this one gets its positions back from them. */
+static enum err load_groups(struct reversal *r, const struct reversal_plan *x)
 {
-    int exit = r->has_groups ? CLI_OK : reversal_groups_load(r->old, &r->old_groups);
+    const bool needs_new =
+        (!r->can_truncate || x->rewinds) && !link_skips(r->options.link.skipped_steps, "offsets");
 
-    if (exit == CLI_OK && !r->has_groups && !r->can_truncate) {
-        exit = reversal_groups_load(r->new, &r->new_groups);
+    if ((!r->has_old_groups && reversal_groups_load(r->old, &r->old_groups) != CLI_OK) ||
+        (needs_new && !r->has_new_groups &&
+         reversal_groups_load(r->new, &r->new_groups) != CLI_OK)) {
+        err_crumbs_reset();
+        return fail(ERR_CLOSED, "it is unknown which groups have read the topic");
     }
-    r->has_groups = exit == CLI_OK;
-    return exit;
+    r->has_old_groups = true;
+    r->has_new_groups |= needs_new;
+    return OK;
 }
 
-/* Sets t->also_lost for a cluster that cannot truncate. */
+static enum err add_deletion_losses(const struct reversal *r, const struct reversal_plan *x,
+                                    struct bytes *list)
+{
+    struct arena *arena = r->old->arena;
+    const struct metadata_response_topic *old = &x->old.topic, *new = &x->new.topic;
+    const int32_t chosen = r->options.link.replication_factor > 0
+                               ? r->options.link.replication_factor
+                               : r->reverse.replication_factor;
+    const bool loses_replicas = old->partitions.len > 0 && new->partitions.len > 0 &&
+                                old->partitions.at[0].replica_nodes.len >
+                                    (chosen > 0 ? chosen : new->partitions.at[0].replica_nodes.len);
+    struct describe_sqs_queue_response queue;
+
+    if (sqs_queue_of_group(r->old,
+                           arena_format(arena, SQS_QUEUE_GROUP_PREFIX "%.*s", BYTES_ARG(old->name)),
+                           &queue) != CLI_OK) {
+        return fail(ERR_CLOSED, "it is unknown what a deletion of the topic would remove");
+    }
+    *list = arena_format(
+        arena, "%.*s%.*s%s%s%s%s", BYTES_ARG(*list), BYTES_ARG(x->local_settings),
+        loses_replicas ? ", some of its replicas" : "",
+        old->partitions.len > new->partitions.len ? ", some of its partitions" : "",
+        queue.name.len > 0 ? ", its SQS queue" : "",
+        bytes_starts_with(old->name, SNS_TOPIC_PREFIX) ? ", its SNS topic and subscriptions" : "");
+    return OK;
+}
+
+/* Sets t->also_lost. */
 static enum err find_losses(struct reversal *r, struct reversed_topic *t,
                             const struct reversal_plan *x)
 {
     struct arena *arena = r->old->arena;
-    const struct metadata_response_topic *old = &x->old.topic, *new = &x->new.topic;
     struct bytes list =
-        x->shorter_setting.at == NULL
+        r->can_truncate || x->shorter_setting.at == NULL
             ? BYTES("")
             : arena_format(arena, ", records that the new cluster's %.*s does not keep",
                            BYTES_ARG(x->shorter_setting));
-    struct describe_sqs_queue_response queue;
 
     if (t->action == COPY_AGAIN) {
-        if (load_groups(r) != CLI_OK ||
-            sqs_queue_of_group(
-                r->old, arena_format(arena, SQS_QUEUE_GROUP_PREFIX "%.*s", BYTES_ARG(old->name)),
-                &queue) != CLI_OK) {
-            return fail(ERR_CLOSED, "it is unknown what a deletion of the topic would remove");
-        }
-        const struct bytes groups = reversal_groups_only_old(x, &r->old_groups, &r->new_groups);
-        const int32_t chosen = r->options.link.replication_factor > 0
-                                   ? r->options.link.replication_factor
-                                   : r->reverse.replication_factor;
-        const bool loses_replicas =
-            old->partitions.len > 0 && new->partitions.len > 0 &&
-            old->partitions.at[0].replica_nodes.len >
-                (chosen > 0 ? chosen : new->partitions.at[0].replica_nodes.len);
+        TRY(load_groups(r, x));
+        TRY(r->can_truncate ? OK : add_deletion_losses(r, x, &list));
+        const struct bytes hidden = reversal_groups_hidden(arena, &r->old_groups);
+        const struct bytes groups =
+            !r->can_truncate || x->rewinds
+                ? reversal_groups_only_old(x, &r->old_groups, &r->new_groups)
+                : BYTES("");
 
-        list = arena_format(
-            arena, "%.*s%.*s%.*s%s%s%s%s", BYTES_ARG(list), BYTES_ARG(x->local_settings),
-            BYTES_ARG(groups), loses_replicas ? ", some of its replicas" : "",
-            old->partitions.len > new->partitions.len ? ", some of its partitions" : "",
-            queue.name.len > 0 ? ", its SQS queue" : "",
-            bytes_starts_with(old->name, SNS_TOPIC_PREFIX) ? ", its SNS topic and subscriptions"
-                                                           : "");
+        list = arena_format(arena, "%.*s%.*s%.*s%s", BYTES_ARG(list), BYTES_ARG(groups),
+                            BYTES_ARG(hidden),
+                            x->rewinds && bytes_starts_with(t->mirror->name, SNS_TOPIC_PREFIX)
+                                ? ", the positions of its SNS subscriptions"
+                                : "");
     }
     t->also_lost = bytes_slice(list, strlen(", "), SIZE_MAX);
     return arena->exhausted ? fail(ERR_NOMEM, "out of memory") : OK;
+}
+
+static void print_warnings(struct cli *c, const struct reversal_plan *x)
+{
+    const struct bytes name = x->mirror->name;
+
+    if (x->has_gap) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: %.*s will have a gap, because the new cluster has deleted some of "
+                       "its own records",
+                       BYTES_ARG(name));
+    }
+    if (x->is_emptied) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: partitions of %.*s are emptied and copied again; until that is "
+                       "done, only the new cluster has their records",
+                       BYTES_ARG(name));
+    }
+    if (x->kept_offsets > 0 || (x->can_truncate && x->shorter_setting.at != NULL)) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: %.*s keeps records that the new cluster deletes; to erase "
+                       "records, trim it on both clusters",
+                       BYTES_ARG(name));
+    }
 }
 
 static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
@@ -282,13 +330,8 @@ static enum err plan_topic(struct reversal *r, struct reversed_topic *t)
             x.old.ends[i].offset > MAX(t->mirror->partitions.at[i].copy_end_offset, (int64_t)0);
     }
     t->action = x.can_continue ? CONTINUE : COPY_AGAIN;
-    if (x.has_gap) {
-        (void)cli_fail(r->old, CLI_OK,
-                       "warning: %.*s will have a gap, because the new cluster has deleted some of "
-                       "its own records",
-                       BYTES_ARG(t->mirror->name));
-    }
-    TRY(r->can_truncate ? OK : find_losses(r, t, &x));
+    print_warnings(r->old, &x);
+    TRY(find_losses(r, t, &x));
     return extra_records_count(&x, t->extra);
 }
 
@@ -340,6 +383,7 @@ static bool add_row(const struct reversal *r, struct cli_table *table, struct by
     link_cell_number(table,
                      t->action == CONTINUE || t->action == COPY_AGAIN ? t->kept_offsets : -1);
     link_cell_text(table, t->action != COPY_AGAIN ? BYTES("")
+                          : t->is_emptied         ? BYTES("empty")
                           : r->can_truncate       ? BYTES("truncate")
                                                   : BYTES("delete"));
     link_cell_text(table, t->also_lost);
@@ -406,8 +450,20 @@ static int confirm(const struct reversal *r)
     if (loses_more && !cli_has(c, CLI_OPT_FORCE)) {
         return cli_fail(
             c, CLI_REFUSED,
-            "nothing was changed, because this cluster is below feature level 5 and would lose "
-            "more than can be saved\n  upgrade it first, or accept the loss with --force");
+            r->can_truncate
+                ? "nothing was changed, because these readers could skip or repeat records\n  get "
+                  "Read on all groups, and give share groups their offsets on the new cluster; or "
+                  "accept it with --force"
+                : "nothing was changed, because this cluster is below feature level 5 and would "
+                  "lose "
+                  "more than can be saved\n  upgrade it first, or accept the loss with --force");
+    }
+    if (r->rights.undecided > 0 && !cli_has(c, CLI_OPT_FORCE)) {
+        return cli_fail(
+            c, CLI_REFUSED,
+            "nothing was changed, because %d ACL(s) need a decision\n  delete each here or add it "
+            "on the new cluster; with --force they stay here, and the next switch copies them",
+            r->rights.undecided);
     }
     if (extra > 0 && cli_value(c, CLI_OPT_SAVE_TO).len == 0) {
         return cli_fail(c, CLI_USAGE,
@@ -524,6 +580,12 @@ static enum err save_topic(struct reversal *r, struct reversed_topic *t, struct 
     if (t->action == CONTINUE && !x->can_continue) {
         return fail(ERR_USAGE, "the topic has got more records");
     }
+    /* Only a stopped mirror reports whether it must be emptied. */
+    TRY(find_losses(r, t, x));
+    if (t->also_lost.len > 0 && !cli_has(r->old, CLI_OPT_FORCE)) {
+        err_crumbs_reset();
+        return fail(ERR_USAGE, "it would also lose %.*s", BYTES_ARG(t->also_lost));
+    }
     if (directory.len > 0) {
         return extra_records_save(x, directory, t->extra, t->files);
     }
@@ -543,7 +605,6 @@ static int truncate_topic(struct reversal *r, struct reversed_topic *t,
         .kept_ends = t->kept_ends,
         .stopped_ms = x->stopped->state_ms};
     struct alter_mirrors_response_topics accepted;
-    int exit = load_groups(r);
 
     for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
         ASSERT(t->extra[kind] == 0 || t->files[kind].len > 0);
@@ -554,7 +615,8 @@ static int truncate_topic(struct reversal *r, struct reversed_topic *t,
     t->stopped_ms = topic.stopped_ms;
     rq.topics = (struct alter_mirrors_request_topics){&topic, 1};
     rq.accept_loss = x->has_gap;
-    exit = exit == CLI_OK ? reversal_groups_rewind(x, &r->old_groups) : exit;
+    const int exit = reversal_groups_rewind(x, &r->old_groups);
+
     return exit == CLI_OK ? link_alter_mirrors(r->old, &rq, &accepted) : exit;
 }
 
@@ -673,6 +735,7 @@ static int execute(struct reversal *r)
     r->wait = (struct link_wait){.pending = pending_read_only, .limit_ms = WAIT_MS};
     exit = exit == CLI_OK ? link_wait(r->old, &r->wait, &r->reverse) : exit;
     exit = exit == CLI_OK ? check_plan(r) : exit;
+    r->has_old_groups = false; /* they may have read on since the plan was made */
     exit = exit == CLI_OK ? save_topics(r, COPY_AGAIN) : exit;
     exit = exit == CLI_OK ? link_alter(r->old, &resume) : exit;
     exit = exit == CLI_OK && !r->can_truncate ? delete_topics(r) : exit;
@@ -687,7 +750,7 @@ static int execute(struct reversal *r)
 
 static int reverse(struct reversal *r)
 {
-    struct plan_link_response trial;
+    struct plan_link_response trial = {0};
     int exit = load_links(r);
 
     exit = exit == CLI_OK ? link_options_plan(r->old, &r->options, true, &trial) : exit;
@@ -695,6 +758,7 @@ static int reverse(struct reversal *r)
         return cli_fail(r->old, CLI_REFUSED,
                         "the brokers reach another cluster at --source than this command does");
     }
+    r->rights.user = trial.owner;
     exit = exit == CLI_OK ? plan(r) : exit;
     if (exit == CLI_OK && cli_has(r->old, CLI_OPT_DRY_RUN)) {
         return cli_fail(r->old, print_topics(r), "dry run: nothing was changed");

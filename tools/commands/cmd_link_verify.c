@@ -183,6 +183,11 @@ static void compare_partition(struct comparison *x)
                 p, from);
         }
     }
+    if (x->local.starts[p].offset < MIN(from, end) && x->detail.len == 0) {
+        x->detail = arena_format(
+            x->cli->arena, "partition %d starts at offset %" PRId64 ", earlier than its source", p,
+            x->local.starts[p].offset);
+    }
     if (compare_range(x, from, to) != OK) {
         conclude(x, UNKNOWN, arena_format(x->cli->arena, "partition %d: %s", p, err_reason()));
     }

@@ -4,9 +4,8 @@
  */
 #include "tools/links/extra_records.h"
 
-#include "base/durable_file.h"
 #include "protocol/record_batch.h"
-#include "tools/cli/data_folder.h"
+#include "tools/links/saved_file.h"
 #include "tools/records/record_json.h"
 
 #include <stdlib.h>
@@ -25,14 +24,12 @@ struct marker {
 struct search {
     const struct reversal_plan *x;
     struct arena scratch;
-    int64_t stable;     /* the last stable offset of the old cluster's current partition */
-    struct buf markers; /* those after it, by producer and offset */
+    int64_t stable;       /* the last stable offset of the old cluster's current partition */
+    struct buf markers;   /* those after it, by producer and offset */
+    int64_t copy_back_id; /* its records in that partition came from the new cluster */
     int64_t counts[EXTRA_KINDS];
-    FILE *to; /* NULL: only count */
+    struct saved_file file; /* zeroed: only count */
     enum extra_kind written;
-    int file;
-    uint64_t position;
-    enum err write_error;
 };
 
 static enum err stable_offset(struct search *s, const struct topic_side *side, int32_t partition,
@@ -118,6 +115,14 @@ static enum err take_record(void *context, const struct consumed *old, const str
     enum extra_kind kind =
         old->offset < s->x->partitions[old->partition].older_end ? EXTRA_OLDER : EXTRA_COMMITTED;
 
+    if (old->batch->producer_id == s->copy_back_id &&
+        old->partition < s->x->new.topic.partitions.len) {
+        if (s->x->new.starts[old->partition].offset <=
+            s->x->partitions[old->partition].common_end) {
+            return OK;
+        }
+        kind = EXTRA_OLDER;
+    }
     if (old->offset >= s->stable && (old->batch->attributes & BATCH_TRANSACTIONAL) != 0) {
         const struct marker *marker = marker_of(s, old);
 
@@ -127,7 +132,7 @@ static enum err take_record(void *context, const struct consumed *old, const str
         kind = marker == NULL ? EXTRA_UNFINISHED : kind;
     }
     s->counts[kind]++;
-    if (s->to == NULL || kind != s->written) {
+    if (s->file.to == NULL || kind != s->written) {
         return OK;
     }
     arena_reset(&s->scratch);
@@ -140,9 +145,8 @@ static enum err take_record(void *context, const struct consumed *old, const str
                                        .headers = consumed_headers(&s->scratch, old),
                                        .header_count = old->header_count};
     TRY(s->scratch.exhausted ? fail(ERR_NOMEM, "out of memory")
-                             : record_json_print(s->to, &s->scratch, &record));
-    (void)fputc('\n', s->to);
-    return s->write_error;
+                             : record_json_print(s->file.to, &s->scratch, &record));
+    return saved_file_end_line(&s->file);
 }
 
 /* Takes the old cluster's records in the range, except those that the new cluster shows too. */
@@ -185,7 +189,8 @@ static enum err search_partition(struct search *s, int32_t partition)
     const struct partition_reversal *p = &s->x->partitions[partition];
     const int64_t end = s->x->old.ends[partition].offset;
 
-    if (s->to == NULL || s->written != EXTRA_COMMITTED) {
+    s->copy_back_id = copy_back_producer_id(&s->x->new, partition, p->common_end);
+    if (s->file.to == NULL || s->written != EXTRA_COMMITTED) {
         TRY(search_offsets(s, partition, p->removed_from, MIN(p->older_end, end)));
     }
     return p->new_end == end
@@ -219,89 +224,37 @@ enum err extra_records_count(const struct reversal_plan *x, int64_t counts[EXTRA
 
 /* ---- the file ---- */
 
-static ssize_t write_to_file(void *context, const char *at, size_t len)
+static enum err fill_file(struct saved_file *f)
 {
-    struct search *s = context;
-    const struct env_slice slice = {(void *)(uintptr_t)at, len};
-
-    if (s->write_error == OK) {
-        s->write_error = env_write(s->x->old.cli->env, s->file, &slice, 1, s->position);
-    }
-    s->position += len;
-    return s->write_error == OK ? (ssize_t)len : 0;
+    return search_topic(CONTAINER_OF(f, struct search, file));
 }
 
-static enum err fill_file(void *context, int file)
+/* The names begin with the topic's id and the time of the failover. */
+static enum err save_file(const struct reversal_plan *x, struct bytes directory,
+                          enum extra_kind kind, int64_t *count, struct bytes *path)
 {
-    struct search *s = context;
-
-    s->file = file;
-    s->to = fopencookie(s, "w", (cookie_io_functions_t){.write = write_to_file});
-    if (s->to == NULL) {
-        return fail(ERR_NOMEM, "out of memory");
-    }
-    enum err e = search_topic(s);
-    (void)fclose(s->to);
-    return e == OK ? s->write_error : e;
-}
-
-/* Syncs every directory on the way to `folder` that may be new. Those that cannot be opened were there before. */
-static enum err create_durable_folder(struct cli *c, struct bytes folder)
-{
-    TRY(create_folders(c, folder));
-    for (size_t i = folder.len; i > 0; i--) {
-        if (folder.at[i - 1] == '/') {
-            (void)env_sync_dir(c->env, cli_cstr(c->arena, bytes_slice(folder, 0, i)));
-        }
-    }
-    (void)env_sync_dir(c->env, ".");
-    err_crumbs_reset();
-    return env_sync_dir(c->env,
-                        cli_cstr(c->arena, arena_format(c->arena, "%.*s/..", BYTES_ARG(folder))));
-}
-
-/* The name identifies the content: the topic's id, the time of the failover, and a sum of the offsets that bound the records. */
-static struct bytes file_name(const struct reversal_plan *x, struct bytes folder,
-                              enum extra_kind kind)
-{
-    static const char *const suffixes[EXTRA_KINDS] = {"jsonl", "unfinished", "older"};
+    static const char *const suffixes[EXTRA_KINDS] = {".jsonl", ".unfinished", ".older"};
+    struct cli *c = x->old.cli;
+    struct search s = {.x = x, .written = kind};
     char id[UUID_TEXT_BYTES + 1];
-    uint64_t sum = 0;
 
     uuid_text(x->old.topic.topic_id, id);
-    for (int32_t i = 0; i < x->old.topic.partitions.len; i++) {
-        const struct partition_reversal *p = &x->partitions[i];
-
-        sum += (uint64_t)x->old.ends[i].offset;
-        sum += kind == EXTRA_OLDER && p->removed_from < p->older_end
-                   ? (uint64_t)p->older_end + (p->new_end == 0)
-                   : 0;
+    s.file = (struct saved_file){
+        .cli = c,
+        .folder =
+            arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(x->old.topic.name)),
+        .prefix = arena_format(c->arena, "%s-%" PRId64 "-", id, x->mirror->state_ms),
+        .suffix = bytes_of(suffixes[kind]),
+        .fill = fill_file};
+    TRY(saved_file_write(&s.file));
+    if (s.file.has_others) {
+        (void)cli_fail(
+            c, CLI_OK,
+            "warning: %.*s also has %s files of another failover; do not append those again",
+            BYTES_ARG(s.file.folder), suffixes[kind]);
     }
-    return arena_format(x->old.cli->arena, "%.*s/%s-%" PRId64 "-%" PRIu64 ".%s", BYTES_ARG(folder),
-                        id, x->mirror->state_ms, sum, suffixes[kind]);
-}
-
-static enum err save_file(const struct reversal_plan *x, struct bytes directory,
-                          enum extra_kind kind, struct bytes *path)
-{
-    struct cli *c = x->old.cli;
-    const struct bytes folder =
-        arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(x->old.topic.name));
-    const struct bytes name = file_name(x, folder, kind);
-    const char *final = cli_cstr(c->arena, name), *parent = cli_cstr(c->arena, folder);
-    const char *temporary = cli_cstr(c->arena, arena_format(c->arena, "%s.tmp", final));
-    struct search s = {.x = x, .written = kind};
-    int file;
-
-    TRY(c->arena->exhausted ? fail(ERR_NOMEM, "out of memory") : create_durable_folder(c, folder));
-    if (env_open(c->env, final, ENV_OPEN_READ, &file) == OK) {
-        TRY(env_close(c->env, file));
-        TRY(env_sync_dir(c->env, parent));
-    } else {
-        TRY(durable_file_write(c->env, temporary, fill_file, &s));
-        TRY(durable_file_publish(c->env, temporary, final, parent));
-    }
-    *path = name;
+    *count = s.counts[kind];
+    *path = s.file.path;
     return OK;
 }
 
@@ -310,7 +263,7 @@ enum err extra_records_save(const struct reversal_plan *x, struct bytes director
 {
     TRY(extra_records_count(x, counts));
     for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
-        TRY(counts[kind] == 0 ? OK : save_file(x, directory, kind, &paths[kind]));
+        TRY(counts[kind] == 0 ? OK : save_file(x, directory, kind, &counts[kind], &paths[kind]));
     }
     return OK;
 }

@@ -73,6 +73,26 @@ static void warn(struct cli *c, const struct describe_links_response_mirror *m,
     }
 }
 
+/* `m` is from before the starts were listed. */
+static void warn_kept(struct cli *c, const struct describe_links_response_mirror *m,
+                      const struct cluster_offset *starts, int32_t count)
+{
+    int64_t kept = 0;
+
+    for (int32_t i = 0; i < count; i++) {
+        kept += starts[i].error != KAFKA_NONE
+                    ? 0
+                    : MAX(m->partitions.at[i].source_start_offset - starts[i].offset, (int64_t)0);
+    }
+    if (kept > 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: %.*s still has %" PRId64
+                       " offsets that its source has deleted\n  if they were erased on purpose, "
+                       "trim it here too",
+                       BYTES_ARG(m->name), kept);
+    }
+}
+
 static bool describe(struct cli *c, struct arena *arena, struct describe_links_response *out)
 {
     return link_query(c, arena, c->arguments[0], true, out) == OK &&
@@ -82,7 +102,7 @@ static bool describe(struct cli *c, struct arena *arena, struct describe_links_r
 /* The command's own requests report a link that cannot be described. */
 void link_warn_late_starts(struct cli *c)
 {
-    struct describe_links_response rs = {0};
+    struct describe_links_response before = {0}, rs = {0};
     struct metadata_response brokers;
     struct arena arena;
     int32_t count = 0;
@@ -90,7 +110,7 @@ void link_warn_late_starts(struct cli *c)
     arena_init(&arena, ARENA_BYTES_MAX);
     (void)client_metadata(c->client, &arena, c->arguments, 0, &brokers);
     const struct cluster_offset *starts =
-        describe(c, &arena, &rs) ? list_starts(c, &arena, rs.links.at, &count) : NULL;
+        describe(c, &arena, &before) ? list_starts(c, &arena, before.links.at, &count) : NULL;
 
     count = count > 0 && describe(c, &arena, &rs) ? count : 0;
     for (int32_t first = 0, end = 1; first < count; first = end++) {
@@ -100,6 +120,8 @@ void link_warn_late_starts(struct cli *c)
         while (end < count && starts[end].partition > 0) {
             end++;
         }
+        warn_kept(c, link_find_mirror(before.links.at, starts[first].topic), starts + first,
+                  end - first);
         if (m != NULL) {
             warn(c, m, starts + first, end - first);
         }

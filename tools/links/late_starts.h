@@ -1,4 +1,4 @@
-/* tools/links/late_starts.h: warns about mirrors that have deleted records which their source still has. */
+/* tools/links/late_starts.h: warns about mirrors that have deleted records which their source still has, or the reverse. */
 #pragma once
 
 #include "tools/links/link_view.h"

@@ -249,6 +249,16 @@ link_find_step(const struct describe_links_response_link *link, const char *name
     return NULL;
 }
 
+bool link_skips(struct string_array skipped_steps, const char *name)
+{
+    for (int32_t i = 0; i < skipped_steps.len; i++) {
+        if (bytes_equal(skipped_steps.at[i], bytes_of(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link)
 {
     int32_t kept = 0;

@@ -39,6 +39,7 @@ link_find_mirror(const struct describe_links_response_link *link, struct bytes t
 /* Returns NULL if the step is skipped, or the link's task has not reported. */
 const struct describe_links_response_step *
 link_find_step(const struct describe_links_response_link *link, const char *name);
+bool link_skips(struct string_array skipped_steps, const char *name);
 /* Removes the mirrors that the command's arguments after the first do not name, if it names any. Fails if one is missing. */
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link);
 

@@ -5,6 +5,7 @@
 #include "tools/links/partition_pair.h"
 
 #include "protocol/record_batch.h"
+#include "tools/client/producer.h"
 
 #include <stdlib.h>
 
@@ -201,4 +202,11 @@ const char *records_difference(const struct consumed *a, const struct consumed *
                    (a->batch->attributes & kind) != (b->batch->attributes & kind)
                ? "producer"
                : NULL;
+}
+
+int64_t copy_back_producer_id(const struct topic_side *origin, int32_t partition, int64_t from)
+{
+    const uint64_t numbers[] = {(uint64_t)partition, (uint64_t)from};
+
+    return producer_id_derived(origin->topic.topic_id, numbers, COUNT_OF(numbers));
 }

@@ -56,3 +56,6 @@ enum err partition_pair_walk(int32_t partition, struct partition_cursor a,
 
 /* Names the first field in which two records differ, such as "value". NULL: they are equal. */
 const char *records_difference(const struct consumed *a, const struct consumed *b);
+
+/* The producer id with which `weir link copy-back` appends the records of `origin` to another cluster, after its offset `from`. */
+int64_t copy_back_producer_id(const struct topic_side *origin, int32_t partition, int64_t from);

@@ -8,6 +8,12 @@
 
 enum { MEMBERS_WAIT_MS = 60000, RETRY_MS = 1000 };
 
+/* Whoever may describe the cluster can list all groups. */
+static bool is_hidden(const struct group_view_group *g)
+{
+    return g->error == KAFKA_GROUP_AUTHORIZATION_FAILED;
+}
+
 int reversal_groups_load(struct cli *c, struct group_view *out)
 {
     const int argument_count = c->argument_count;
@@ -16,7 +22,15 @@ int reversal_groups_load(struct cli *c, struct group_view *out)
     int exit = group_view_load(c, GROUP_VIEW_OFFSETS, out);
 
     c->argument_count = argument_count;
-    if (exit == CLI_OK) {
+    if (exit != CLI_OK) {
+        return exit;
+    }
+    bool has_failed = out->homeless || out->unsettled;
+
+    for (int32_t i = 0; i < out->count; i++) {
+        has_failed |= out->groups[i].error != KAFKA_NONE && !is_hidden(&out->groups[i]);
+    }
+    if (has_failed) {
         (void)group_view_tell(c, out, &exit);
     }
     return exit;
@@ -103,6 +117,38 @@ static bool reads_topic(const struct group_view_group *g, struct bytes topic)
     return false;
 }
 
+static bool loses_position(const struct reversal_plan *x, const struct group_view_group *g)
+{
+    for (int32_t i = 0; x->can_truncate && g->type == GROUP_SHARE && i < g->offset_count; i++) {
+        const struct group_offset *o = &g->offsets[i];
+
+        if (bytes_equal(o->topic, x->old.topic.name) && o->partition >= 0 &&
+            o->partition < x->old.topic.partitions.len &&
+            MIN(o->committed, x->partitions[o->partition].common_end) >
+                x->partitions[o->partition].new_end) {
+            return true;
+        }
+    }
+    return !x->can_truncate && reads_topic(g, x->old.topic.name);
+}
+
+struct bytes reversal_groups_hidden(struct arena *arena, const struct group_view *groups)
+{
+    struct bytes last = BYTES("");
+    int32_t count = 0;
+
+    for (int32_t i = 0; i < groups->count; i++) {
+        count += is_hidden(&groups->groups[i]);
+        last = is_hidden(&groups->groups[i]) ? groups->groups[i].name : last;
+    }
+    return count == 0
+               ? last
+               : arena_format(
+                     arena,
+                     ", any position of %d group(s) that this user may not read (such as %.*s)",
+                     count, BYTES_ARG(cli_plain(arena, last)));
+}
+
 struct bytes reversal_groups_only_old(const struct reversal_plan *x, const struct group_view *old,
                                       const struct group_view *new)
 {
@@ -110,7 +156,7 @@ struct bytes reversal_groups_only_old(const struct reversal_plan *x, const struc
 
     for (int32_t i = 0; i < old->count; i++) {
         const struct group_view_group *g = &old->groups[i];
-        bool is_lost = reads_topic(g, x->old.topic.name);
+        bool is_lost = loses_position(x, g);
 
         for (int32_t k = 0; is_lost && k < new->count; k++) {
             is_lost = !bytes_equal(new->groups[k].name, g->name) ||

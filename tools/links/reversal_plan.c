@@ -4,7 +4,8 @@
  * nothing is assumed, and they are compared from their starts.
  *
  * A compacted partition is emptied instead of truncated. A record that is removed may have replaced an older value of its key, on any
- * replica, and only the new cluster still has that value.
+ * replica, and only the new cluster still has that value. It is also emptied if it may have missed a tombstone, because the mirror would
+ * stop for that (broker/links/mirror_gaps.c).
  */
 #include "tools/links/reversal_plan.h"
 
@@ -13,7 +14,11 @@
 #include "schema/fetch.h"
 #include "tools/admin/configs.h"
 
-enum { SCRATCH_BYTES_MAX = 1 << 30, FETCH_VERSION_WITH_NAMES = 12 };
+enum {
+    SCRATCH_BYTES_MAX = 1 << 30,
+    FETCH_VERSION_WITH_NAMES = 12,
+    CATCH_UP_SHARE = 4, /* one part in so many of delete.retention.ms is left for the copying */
+};
 
 /* ---- where the logs part ---- */
 
@@ -209,6 +214,35 @@ static enum err find_open_transactions(const struct reversal_plan *x, int32_t i,
     return scan_transactions(x, i, arena);
 }
 
+static enum err count_record(void *count, const struct consumed *record,
+                             const struct consumed *none)
+{
+    (void)record;
+    (void)none;
+    ++*(int64_t *)count;
+    return OK;
+}
+
+/* Has the new cluster compacted its own records, so long after it took over that a tombstone can have expired? */
+static enum err may_miss_tombstones(const struct reversal_plan *x, int32_t i, bool *out)
+{
+    const int64_t copied = copy_end(x, i);
+    int64_t count = 0;
+
+    *out = x->can_truncate && x->is_compacted && copied > x->old.starts[i].offset &&
+           env_wall_ms(x->old.cli->env) - x->mirror->state_ms >
+               x->tombstone_ms - x->tombstone_ms / CATCH_UP_SHARE;
+    if (!*out) {
+        return OK;
+    }
+    const struct partition_cursor new = {
+        .side = &x->new, .from = MAX(copied, x->new.starts[i].offset), .to = x->new.ends[i].offset};
+
+    TRY(partition_pair_walk(i, new, (struct partition_cursor){0}, count_record, &count));
+    *out = count < new.to - new.from;
+    return OK;
+}
+
 static enum err compare_partition(struct reversal_plan *x, int32_t i, bool is_compacted,
                                   struct arena *arena)
 {
@@ -217,7 +251,7 @@ static enum err compare_partition(struct reversal_plan *x, int32_t i, bool is_co
     const int64_t rewritten = x->stopped != NULL && i < x->stopped->partitions.len
                                   ? x->stopped->partitions.at[i].rewritten_end
                                   : 0;
-    bool is_diverged;
+    bool is_diverged, is_stale = false;
 
     *p = (struct partition_reversal){.differs_from = copied, .common_end = copied, .new_end = end};
     if (copied > 0) {
@@ -225,17 +259,18 @@ static enum err compare_partition(struct reversal_plan *x, int32_t i, bool is_co
             MIN(MAX(x->new.starts[i].offset, x->mirror->partitions.at[i].lost_to), copied);
     }
     TRY(has_diverged(x, i, &is_diverged));
+    TRY(is_diverged || end != copied ? OK : may_miss_tombstones(x, i, &is_stale));
     if (is_diverged) {
         TRY(find_common_end(x, i, is_compacted));
         TRY(scan_transactions(x, i, arena));
-    } else if (end != copied || !x->can_truncate) {
+    } else if (end != copied || is_stale || !x->can_truncate) {
         TRY(find_open_transactions(x, i, is_compacted, arena));
     }
     if (is_compacted && !x->is_compacted) {
         p->older_end =
             MAX(p->older_end, p->common_end); /* only the old cluster has the replaced values */
     }
-    if (is_diverged || end != copied) {
+    if (is_diverged || is_stale || end != copied) {
         x->can_continue = false;
         p->new_end = x->is_compacted || p->differs_from <= rewritten ? 0 : p->differs_from;
     }
@@ -258,14 +293,26 @@ static enum err read_settings(const struct topic_side *side, struct arena *arena
     return e;
 }
 
-static bool compacts(struct describe_configs_response_configs settings)
+static struct bytes value_of(struct describe_configs_response_configs settings, const char *name)
 {
     for (int32_t i = 0; i < settings.len; i++) {
-        if (bytes_equal(settings.at[i].name, BYTES("cleanup.policy"))) {
-            return cleanup_policy_has(settings.at[i].value, "compact");
+        if (bytes_equal(settings.at[i].name, bytes_of(name))) {
+            return settings.at[i].value;
         }
     }
-    return false;
+    return BYTES("");
+}
+
+static bool compacts(struct describe_configs_response_configs settings)
+{
+    return cleanup_policy_has(value_of(settings, "cleanup.policy"), "compact");
+}
+
+static int64_t tombstone_ms(struct describe_configs_response_configs settings)
+{
+    int64_t ms = 0;
+
+    return bytes_to_i64(value_of(settings, "delete.retention.ms"), &ms) == OK ? ms : 0;
 }
 
 /* Sets *is_compacted if either cluster compacts the topic. */
@@ -277,6 +324,7 @@ static enum err compare_settings(struct reversal_plan *x, struct arena *arena, b
     TRY(read_settings(&x->new, arena, &new));
     x->is_compacted = compacts(old);
     *is_compacted = x->is_compacted || compacts(new);
+    x->tombstone_ms = MIN(tombstone_ms(old), tombstone_ms(new));
     x->local_settings = BYTES("");
     for (int32_t i = 0; i < old.len; i++) {
         const struct describe_configs_response_config *own = &old.at[i];
@@ -320,6 +368,8 @@ static void decide_kept(struct reversal_plan *x, int32_t i)
     p->removed_from = MAX(p->new_end, start);
     p->kept_end = x->shorter_setting.at != NULL ? p->new_end : older > 0 ? start + older : 0;
     x->kept_offsets += older;
+    x->is_emptied |= p->new_end == 0 && p->differs_from > start;
+    x->rewinds |= MAX(p->new_end, x->new.starts[i].offset) < p->common_end;
     x->has_gap |= !x->can_continue && p->new_end > 0 && p->new_end < x->new.starts[i].offset;
 }
 

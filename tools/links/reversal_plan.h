@@ -32,6 +32,9 @@ struct reversal_plan {
     bool is_compacted; /* on the old cluster */
     bool can_continue; /* nothing is truncated or deleted */
     bool has_gap;      /* the new cluster has deleted records that follow a truncated partition */
+    bool is_emptied;   /* some partition loses records that both clusters have, from its start */
+    bool rewinds;      /* some partition gets records again that both clusters have */
+    int64_t tombstone_ms;         /* the lower delete.retention.ms of the two */
     int64_t kept_offsets;         /* before older_end, that stay on the old cluster */
     struct bytes shorter_setting; /* with which the new cluster keeps fewer records; may be null */
     struct bytes

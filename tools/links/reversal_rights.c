@@ -1,22 +1,12 @@
 /* tools/links/reversal_rights.c: compares the ACLs and quotas of two clusters.
  *
- * What only the old cluster has counts as removed, unless the ended link shows that it did not copy everything. A grant of ClusterAction
- * always stays, because the old cluster's nodes may depend on it.
+ * What only the old cluster has counts as removed, unless the ended link shows that it did not copy everything. But it may also have
+ * been added after the last copy. So the operator decides about an ACL whose removal would give access, or lock out a node or this command.
  */
 #include "tools/links/reversal_rights.h"
 
 #include "protocol/acl_origin.h"
 #include "schema/describe_client_quotas.h"
-
-static bool skips(struct string_array steps, const char *name)
-{
-    for (int32_t i = 0; i < steps.len; i++) {
-        if (bytes_equal(steps.at[i], bytes_of(name))) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* A step that has succeeded once may have failed since, when its source was lost. */
 static bool was_incomplete(const struct describe_links_response_link *forward, const char *name)
@@ -27,20 +17,28 @@ static bool was_incomplete(const struct describe_links_response_link *forward, c
            (step->notes.len > 0 || (step->failure.len > 0 && step->succeeded_ms < 0));
 }
 
-static void print_outcome(struct cli *c, struct bytes what, bool is_removed)
+static void print_outcome(struct cli *c, struct bytes what, bool is_removed, const char *doubt)
 {
-    (void)cli_fail(c, CLI_OK, "%s%.*s is not on the new cluster, %s",
+    (void)cli_fail(c, CLI_OK, "%s%.*s is not on the new cluster, %s%s",
                    is_removed ? "" : "warning: ", BYTES_ARG(cli_plain(c->arena, what)),
-                   is_removed ? "so it is removed here"
-                              : "but stays here; delete it if it was removed on purpose");
+                   is_removed      ? "so it is removed here"
+                   : doubt != NULL ? "and needs a decision: "
+                                   : "but stays here; delete it if it was removed on purpose",
+                   doubt != NULL ? doubt : "");
 }
 
 /* ---- ACLs ---- */
 
-static bool may_serve_nodes(const struct acl_entry *acl)
+/* Returns NULL if the ACL is safe to remove. */
+static const char *doubt_about(const struct acl_entry *acl, struct bytes user)
 {
-    return acl->type == ACL_CLUSTER && acl->permission == ACL_ALLOW &&
-           (acl->operation == ACL_CLUSTER_ACTION || acl->operation == ACL_ALL);
+    if (acl->permission == ACL_DENY) {
+        return "it may have been added after the last copy";
+    }
+    if (acl_may_serve_nodes(acl->type, acl->permission, acl->operation)) {
+        return "a node may need it";
+    }
+    return bytes_equal(acl->principal, user) ? "this command and the link may need it" : NULL;
 }
 
 static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reversal_rights *out)
@@ -57,9 +55,13 @@ static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reve
     for (int32_t i = 0; i < own.len && !old->arena->exhausted; i++) {
         const struct acl_entry *acl = &own.at[i];
         const bool is_shared = acls_contain(&other, acl);
-        const bool follows = !may_serve_nodes(acl) && (is_shared || removes);
+        const char *doubt = is_shared ? NULL
+                            : removes ? doubt_about(acl, out->user)
+                                      : "the link has not copied all ACLs";
+        const bool follows = doubt == NULL;
         struct acl_entries *list = is_shared ? &out->shared : &out->revoked;
 
+        out->undecided += !follows;
         if (follows) {
             list->at[list->len++] = *acl;
         }
@@ -71,7 +73,7 @@ static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reve
                              acl_operation_name(acl->operation), acl_pattern_name(acl->pattern),
                              acl_resource_name(acl->type), BYTES_ARG(acl->name),
                              BYTES_ARG(acl->principal), BYTES_ARG(acl->host)),
-                follows);
+                follows, doubt);
         }
     }
     return CLI_OK;
@@ -152,7 +154,7 @@ plan_entity(struct cli *c, const struct describe_client_quotas_response_entry *o
             print_outcome(c,
                           arena_format(c->arena, "the quota %.*s=%.15g of%.*s", BYTES_ARG(key),
                                        own->values.at[i].value, BYTES_ARG(owner)),
-                          removes);
+                          removes, NULL);
         }
     }
     return out;
@@ -203,11 +205,12 @@ int reversal_rights_plan(struct cli *old, struct cli *new,
 {
     int exit = CLI_OK;
 
-    if (!skips(forward->skipped_steps, "acls") && !skips(reverse->skipped_steps, "acls")) {
+    if (!link_skips(forward->skipped_steps, "acls") &&
+        !link_skips(reverse->skipped_steps, "acls")) {
         exit = plan_acls(old, new, !was_incomplete(forward, "acls"), out);
     }
-    if (exit == CLI_OK && !skips(forward->skipped_steps, "quotas") &&
-        !skips(reverse->skipped_steps, "quotas")) {
+    if (exit == CLI_OK && !link_skips(forward->skipped_steps, "quotas") &&
+        !link_skips(reverse->skipped_steps, "quotas")) {
         exit = plan_quotas(old, new, !was_incomplete(forward, "quotas"), &out->quotas);
     }
     if (exit != CLI_OK) {

@@ -11,6 +11,8 @@
 
 /* Lives in the command's arena. Zeroed, it changes nothing. */
 struct reversal_rights {
+    struct bytes user; /* set by the caller: its principal on the old cluster; empty if unknown */
+    int32_t undecided; /* ACLs that only the old cluster has, and that are not safe to remove */
     struct acl_entries shared, revoked;
     struct alter_client_quotas_request_entries
         quotas; /* marks the shared ones, and removes the others */
