@@ -1,7 +1,7 @@
 /* broker/links/mirror_schemas.c: finds the schema ids in fetched records, and copies the unknown ones, one at a time.
  *
- * KNOWN   The source is asked once for each id, even if it resolves here, because both clusters may have counted from 1. After a restart
- *         that would delay a link with many topics. So for ids that the subject of an established mirror has here, the time is limited.
+ * KNOWN   The source is asked once for each id, even if it resolves here, because both clusters may have counted from 1. A confirmed id
+ *         is remembered as long as the client lives, so an outage of the registry stops no record that has it.
  * BINARY  Other data can look like an id, with a new one in every record. After several misses in a row, the topic's unknown ids are
  *         ignored for a while, which grows unless the topic has a subject.
  */
@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/image/features.h"
 #include "broker/image/schema_ids.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/link_sync.h"
@@ -17,8 +16,6 @@
 #include "broker/links/schema_copy.h"
 #include "protocol/batch_copy.h"
 #include "protocol/wire.h"
-#include "schema/api_versions.h"
-#include "schema/apis.h"
 
 #include <stdio.h>
 
@@ -36,9 +33,6 @@ enum {
     SUSPENDED_US = 60 * US_PER_S,
     HELD_US = 3 * US_PER_S,
     HELD_REASON_BYTES = 256,
-    COMPARING_US_MAX = 5 * US_PER_S, /* in each period; see KNOWN */
-    COMPARING_PERIOD_US = 30 * US_PER_S,
-    PROBE_VERSION = 4, /* the first that lists Weir's feature */
     PROBE_BYTES_MAX = 1 << 20,
     LOG_INTERVAL_US = 60 * US_PER_S,
 };
@@ -46,7 +40,8 @@ enum {
 /* The keys or the values of one topic. */
 struct subject_state {
     struct map_link link;
-    struct buf settled; /* the sorted hashes of the ids whose records may pass */
+    struct buf settled;   /* the sorted hashes of the ids whose records may pass */
+    struct buf confirmed; /* likewise, of those that were compared; it does not expire */
     uint64_t settled_until_us, ignored_until_us;
     uint32_t misses;
     uint64_t held_hash, held_until_us; /* the last id whose records may not */
@@ -58,13 +53,12 @@ struct mirror_schemas {
     struct core *core;
     struct map subjects;
     uint64_t retry_us, failing_us, suspended_until_us, log_us;
-    uint64_t comparing_us, period_end_us;
 
     struct schema_copy *copy; /* NULL: none; the next group of fields describes it */
     struct subject_state *subject;
     struct wire_field field;
     uint64_t hash, began_us;
-    bool is_suspect, gives_up, is_comparing, has_url;
+    bool is_suspect, needs_answer, gives_up, has_url;
 
     enum { SOURCE_UNKNOWN, SOURCE_WEIR, SOURCE_OTHER } source;
     struct outbound_call probe;
@@ -101,6 +95,7 @@ static void forget_subjects(struct mirror_schemas *s)
 
         map_remove(&s->subjects, link);
         buf_deinit(&subject->settled);
+        buf_deinit(&subject->confirmed);
         mem_free(subject);
     }
 }
@@ -133,20 +128,21 @@ static struct subject_state *subject_of(const struct mirror_partition *m, bool i
     if (subject != NULL) {
         memcpy(subject->name, name, SUBJECT_BYTES);
         buf_init(&subject->settled, SETTLED_MAX * sizeof(uint64_t));
+        buf_init(&subject->confirmed, SETTLED_MAX * sizeof(uint64_t));
         map_add(&s->subjects, hash, &subject->link);
     }
     return subject;
 }
 
 /* The byte position of the hash, or where it belongs. */
-static size_t settled_position(const struct subject_state *subject, uint64_t hash)
+static size_t position_of(const struct buf *all, uint64_t hash)
 {
-    size_t low = 0, high = subject->settled.len / sizeof(hash);
+    size_t low = 0, high = all->len / sizeof(hash);
 
     while (low < high) {
         const size_t middle = (low + high) / 2;
 
-        if (wire_load_u64(subject->settled.at + middle * sizeof(hash)) < hash) {
+        if (wire_load_u64(all->at + middle * sizeof(hash)) < hash) {
             low = middle + 1;
         } else {
             high = middle;
@@ -155,10 +151,16 @@ static size_t settled_position(const struct subject_state *subject, uint64_t has
     return low * sizeof(hash);
 }
 
-static void add_settled(struct subject_state *subject, uint64_t hash)
+static bool has_hash(const struct buf *all, uint64_t hash)
 {
-    struct buf *all = &subject->settled;
-    const size_t at = settled_position(subject, hash);
+    const size_t at = position_of(all, hash);
+
+    return at < all->len && wire_load_u64(all->at + at) == hash;
+}
+
+static void add_hash(struct buf *all, uint64_t hash)
+{
+    const size_t at = position_of(all, hash);
 
     if (buf_reserve(all, sizeof(hash)) != OK) {
         buf_reset(all);
@@ -175,9 +177,7 @@ static bool is_settled(struct subject_state *subject, uint64_t hash, uint64_t no
         buf_reset(&subject->settled);
         subject->settled_until_us = now_us + SETTLED_US;
     }
-    const size_t at = settled_position(subject, hash);
-
-    return at < subject->settled.len && wire_load_u64(subject->settled.at + at) == hash;
+    return has_hash(&subject->settled, hash);
 }
 
 static bool is_registered(const struct core *c, const char *subject, const struct wire_field *field)
@@ -209,7 +209,7 @@ static void settle(struct mirror_schemas *s, bool is_miss)
     const uint32_t doublings_max = versions.first < versions.end ? 0 : IGNORE_DOUBLINGS;
 
     subject->misses = is_miss ? MIN(subject->misses + 1, MISSES_MAX + doublings_max) : 0;
-    add_settled(subject, s->hash);
+    add_hash(&subject->settled, s->hash);
     if (subject->misses >= MISSES_MAX) {
         subject->ignored_until_us =
             s->core->now_us + ((uint64_t)IGNORE_US << (subject->misses - MISSES_MAX));
@@ -258,15 +258,17 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     struct mirror_schemas *s = owner;
 
     s->copy = NULL;
-    s->comparing_us +=
-        s->is_comparing && result == SCHEMA_COPIED ? s->core->now_us - s->began_us : 0;
+    if (result == SCHEMA_COPIED && !has_hash(&s->subject->confirmed, s->hash)) {
+        add_hash(&s->subject->confirmed, s->hash);
+    }
     if (result == SCHEMA_UNANSWERED && !s->gives_up) {
         count_failure(s);
         return;
     }
     s->failing_us = s->gives_up ? s->failing_us : 0;
     if (result == SCHEMA_CONFLICT || result == SCHEMA_UNANSWERED ||
-        (result != SCHEMA_COPIED && s->is_suspect)) {
+        (result != SCHEMA_COPIED && s->is_suspect) ||
+        (result == SCHEMA_REFUSED && s->needs_answer)) {
         s->suspended_until_us = 0; /* giving up does not help these records */
         hold(s, result, reason);
         return;
@@ -287,36 +289,25 @@ static bool is_busy(const struct mirror_schemas *s)
 static void probe_ended(struct outbound_call *call, enum err e)
 {
     struct mirror_schemas *s = CONTAINER_OF(call, struct mirror_schemas, probe);
-    const struct api_versions_response_supported_features *all =
-        &s->probe_response.supported_features;
 
     if (e == OK || e == ERR_UNSUPPORTED) {
-        s->source = SOURCE_OTHER;
+        s->source =
+            e == OK && schema_source_is_weir(&s->probe_response) ? SOURCE_WEIR : SOURCE_OTHER;
     } else {
         s->retry_us = s->core->now_us + RETRY_US;
-    }
-    for (int32_t i = 0; e == OK && i < all->len; i++) {
-        s->source = bytes_equal(all->at[i].name, WEIR_FEATURE_LEVEL) ? SOURCE_WEIR : s->source;
     }
     arena_reset(&s->arena);
 }
 
-/* Another broker would close the connection at a request of Weir's own. The fetcher's connection is idle now. */
+/* The fetcher's connection is idle now. */
 static void start_probe(const struct mirror_fetcher *f)
 {
     struct mirror_schemas *s = f->client->schemas;
 
-    api_versions_request_init(&s->probe_request);
-    s->probe_request.client_software_name = LINK_CLIENT_ID;
-    s->probe_request.client_software_version = BYTES("1");
-    s->probe = (struct outbound_call){.api = API_API_VERSIONS,
-                                      .version_min = PROBE_VERSION,
-                                      .version_max = PROBE_VERSION,
-                                      .channel = f->channel,
-                                      .in = &s->probe_request,
-                                      .out = &s->probe_response,
-                                      .arena = &s->arena,
-                                      .done = probe_ended};
+    s->probe = schema_source_probe(&s->probe_request, &s->probe_response);
+    s->probe.channel = f->channel;
+    s->probe.arena = &s->arena;
+    s->probe.done = probe_ended;
     outbound_start(f->client->source, f->broker, &s->probe);
 }
 
@@ -344,17 +335,8 @@ static void start_copy(const struct mirror_fetcher *f, struct subject_state *sub
 
 /* ---- scanning ---- */
 
-static bool has_time_to_compare(struct mirror_schemas *s)
-{
-    if (s->core->now_us >= s->period_end_us) {
-        s->period_end_us = s->core->now_us + COMPARING_PERIOD_US;
-        s->comparing_us = 0;
-    }
-    return s->comparing_us < COMPARING_US_MAX;
-}
-
 /* For an id that is not settled. A *suspect* id resolves here, and nothing suggests that it came from the source; it passes only if the
- * source confirms it. */
+ * source confirms it. Other ids that resolve here also pass if the source answers that it has no such schema. */
 static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field *field,
                          uint64_t hash)
 {
@@ -366,11 +348,15 @@ static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field
     const bool is_own = resolves && is_registered(s->core, subject->name, field);
     const bool is_unique = field->has_guid || schema_id_is_from_range(field->id);
     const bool may_be_number = is_key && field->data.len + WIRE_FORMAT_ID_BYTES == sizeof(int64_t);
+    const bool is_listed =
+        missing_schema_is_listed(image_schemas(s->core->image), bytes_of(subject->name), field);
     const bool is_suspect =
-        resolves && !is_unique &&
-        ((!is_own && !has_url && !may_be_number) ||
-         missing_schema_is_listed(image_schemas(s->core->image), bytes_of(subject->name), field));
+        resolves && !is_unique && ((!is_own && !has_url && !may_be_number) || is_listed);
 
+    if (resolves && !is_listed && has_hash(&subject->confirmed, hash)) {
+        add_hash(&subject->settled, hash);
+        return OK;
+    }
     if (!has_url && s->source == SOURCE_OTHER) {
         return !is_suspect ? OK
                            : fail(ERR_USAGE,
@@ -382,8 +368,7 @@ static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field
     if (hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
         return fail(ERR_USAGE, "%s", subject->held_reason);
     }
-    if ((!resolves && s->core->now_us < subject->ignored_until_us) || (is_own && is_unique) ||
-        (is_own && !is_suspect && !has_time_to_compare(s) && !m->fetcher->cursor.is_first)) {
+    if ((!resolves && s->core->now_us < subject->ignored_until_us) || (is_own && is_unique)) {
         return OK;
     }
     if (!scan->may_ask || is_busy(s)) {
@@ -395,7 +380,7 @@ static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field
     }
     scan->makes_progress = s->failing_us == 0 && hash != subject->held_hash;
     s->is_suspect = is_suspect;
-    s->is_comparing = is_own;
+    s->needs_answer = resolves && !is_unique;
     s->has_url = has_url;
     start_copy(m->fetcher, subject, field, hash);
     return ERR_LIMIT;
@@ -502,7 +487,7 @@ const char *mirror_schemas_warning(const struct mirror_partition *m)
 
     return link_with_schemas(m) != NULL &&
                    missing_schemas_of_topic(image_schemas(p->core->image), p->topic) > 0
-               ? " (Schemas of this topic are missing here.)"
+               ? " (Schemas of this topic are missing or differ here.)"
                : "";
 }
 

@@ -4,7 +4,11 @@
  */
 #include "broker/links/missing_schemas.h"
 
+#include "broker/links/link_steps.h"
+#include "broker/links/link_sync.h"
 #include "broker/links/schema_copy.h"
+#include "broker/links/schema_pass.h"
+#include "protocol/registry/schema_id_range.h"
 
 #include <stdio.h>
 
@@ -75,21 +79,81 @@ int32_t missing_schemas_of_topic(const struct schema_store *s, struct bytes topi
     return count_of(s, topic, "-key") + count_of(s, topic, "-value");
 }
 
+/* Empty if the text ends otherwise. */
+static struct bytes before(struct bytes text, const char *suffix)
+{
+    const size_t len = text.len - MIN(text.len, strlen(suffix));
+
+    return bytes_slice(text, 0,
+                       bytes_equal(bytes_slice(text, len, SIZE_MAX), bytes_of(suffix)) ? len : 0);
+}
+
+struct bytes missing_schema_topic(struct bytes subject)
+{
+    return before(subject, before(subject, "-key").len > 0 ? "-key" : "-value");
+}
+
+static struct bytes entry_at(const struct schema_store *s, int32_t at)
+{
+    return bytes_slice(schema_store_setting_at(s, at).scope, strlen(PREFIX), SIZE_MAX);
+}
+
+enum err missing_schemas_check_id(const struct image *image, const struct link_record *link,
+                                  int32_t id)
+{
+    const struct schema_store *s = image_schemas(image);
+    const int32_t end = bound_of(s, BYTES(PREFIX), true);
+    char suffix[sizeof("/-2147483648")];
+    struct stored_schema here;
+
+    if (id <= 0 || schema_id_is_from_range(id) ||
+        schema_store_schema(s, SCHEMA_DEFAULT_CONTEXT, id, &here)) {
+        return OK;
+    }
+    (void)snprintf(suffix, sizeof(suffix), "/%d", id);
+    for (int32_t at = bound_of(s, BYTES(PREFIX), false); at < end; at++) {
+        const struct bytes name = missing_schema_topic(before(entry_at(s, at), suffix));
+        const struct image_topic *topic = name.len == 0 ? NULL : image_topic_by_name(image, name);
+        const struct mirror_record *m = topic == NULL ? NULL : image_mirror(image, topic->id);
+        const struct link_record *other = m == NULL ? NULL : image_link_by_id(image, m->link_id);
+
+        if (topic != NULL && other == NULL) {
+            return fail(ERR_USAGE,
+                        "records from another source use id %d. To copy it anyway: weir schema "
+                        "config --unset compatibility " PREFIX "%.*s",
+                        id, BYTES_ARG(entry_at(s, at)));
+        }
+        if (other != NULL && !links_share_registry(link, other) &&
+            !link_skips_step(other, &link_sync_schemas)) {
+            return fail(ERR_USAGE,
+                        "records from another source use id %d. If their consumers use that "
+                        "source's registry: weir link alter %.*s --skip schemas",
+                        id, BYTES_ARG(other->name));
+        }
+    }
+    return OK;
+}
+
 /* ---- trying again ---- */
+
+void missing_schemas_report_conflict(struct sync_call *call, struct bytes subject, int32_t id)
+{
+    sync_fail(call,
+              "The source's schema id %d of %.*s means another schema here, so records with it "
+              "would be decoded wrongly. Use a cluster without that schema, or use --skip schemas "
+              "and let the mirrors' consumers use the source's registry.",
+              id, SYNC_NAME(subject));
+}
 
 /* False if the entry is not for one of the run's topics. A client may have written it. */
 static bool read_entry(struct missing_schemas_retry *r, int32_t at, struct wire_field *out)
 {
     const struct link_run *run = r->call->run;
-    const struct bytes name = bytes_slice(
-        schema_store_setting_at(image_schemas(run->image), at).scope, strlen(PREFIX), SIZE_MAX);
+    const struct bytes name = entry_at(image_schemas(run->image), at);
     int64_t id = 0;
 
     r->subject = bytes_slice(name, 0, (size_t)MAX(bytes_find(name, '/'), (ptrdiff_t)0));
-    const uint8_t *dash = r->subject.len == 0 ? NULL : memrchr(name.at, '-', r->subject.len);
-
-    if (dash == NULL ||
-        sync_find_topic(run, bytes_slice(name, 0, (size_t)(dash - name.at))) == NULL) {
+    if (sync_find_topic(run, missing_schema_topic(r->subject)) == NULL) {
         return false;
     }
     r->id = bytes_slice(name, r->subject.len + 1, SIZE_MAX);
@@ -108,7 +172,10 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     struct missing_schemas_retry *r = owner;
 
     r->copy = NULL;
-    if (result != SCHEMA_COPIED && result != SCHEMA_UNKNOWN) {
+    if (result == SCHEMA_CONFLICT) {
+        r->failures++;
+        missing_schemas_report_conflict(r->call, r->subject, r->field.id);
+    } else if (result != SCHEMA_COPIED && result != SCHEMA_UNKNOWN) {
         r->failures++;
         sync_fail(
             r->call,
@@ -131,10 +198,11 @@ static void retry_next(struct missing_schemas_retry *r)
                                           .owner = r};
 
     while (r->visited < count && r->failures < RUN_FAILURES_MAX) {
-        if (!read_entry(r, r->entries.first + (r->first + r->visited++) % count, &options.field)) {
+        if (!read_entry(r, r->entries.first + (r->first + r->visited++) % count, &r->field)) {
             continue;
         }
         options.subject = r->subject;
+        options.field = r->field;
         r->copy = run->core->now_us < r->until_us ? schema_copy_start(&options) : NULL;
         if (r->copy != NULL) {
             return;

@@ -20,6 +20,15 @@ bool missing_schema_is_listed(const struct schema_store *s, struct bytes subject
                               const struct wire_field *field);
 int32_t missing_schemas_of_subject(const struct schema_store *s, struct bytes subject);
 int32_t missing_schemas_of_topic(const struct schema_store *s, struct bytes topic);
+/* Empty for any other kind of subject. */
+struct bytes missing_schema_topic(struct bytes subject);
+
+/* May the link store a schema with this id in the default context? ERR_USAGE, with a reason, if the id is free here and listed for a
+ * topic from another source, whose records would then be decoded with that schema. It reads the whole list. */
+enum err missing_schemas_check_id(const struct image *image, const struct link_record *link,
+                                  int32_t id);
+/* Fails the step with the message for SCHEMA_CONFLICT. */
+void missing_schemas_report_conflict(struct sync_call *call, struct bytes subject, int32_t id);
 
 struct missing_schemas_retry {
     struct sync_call *call;
@@ -30,6 +39,7 @@ struct missing_schemas_retry {
     int32_t first, visited, failures;
     uint64_t until_us;
     struct bytes subject, id;
+    struct wire_field field;
 };
 
 /* Copies the listed schemas of the run's topics, and finishes the run, which fails if any is left. */

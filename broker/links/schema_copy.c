@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "broker/calls/broker_call.h"
+#include "broker/image/features.h"
 #include "broker/image/schema_ids.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/missing_schemas.h"
@@ -25,6 +26,7 @@ enum {
     READS_MAX = 4 * SCHEMA_REFERENCED_MAX,
     WRITE_US = 5 * US_PER_S,
     TOO_MANY_REQUESTS = 429,
+    PROBE_VERSION = 4, /* the first that lists Weir's feature */
 };
 
 typedef void copy_next(struct schema_copy *c);
@@ -69,6 +71,29 @@ void schema_copy_cancel(struct schema_copy *copy)
         arena_deinit(&copy->arena);
         mem_free(copy);
     }
+}
+
+struct outbound_call schema_source_probe(struct api_versions_request *in,
+                                         struct api_versions_response *out)
+{
+    api_versions_request_init(in);
+    in->client_software_name = LINK_CLIENT_ID;
+    in->client_software_version = BYTES("1");
+    return (struct outbound_call){.api = API_API_VERSIONS,
+                                  .version_min = PROBE_VERSION,
+                                  .version_max = PROBE_VERSION,
+                                  .in = in,
+                                  .out = out};
+}
+
+bool schema_source_is_weir(const struct api_versions_response *response)
+{
+    for (int32_t i = 0; i < response->supported_features.len; i++) {
+        if (bytes_equal(response->supported_features.at[i].name, WEIR_FEATURE_LEVEL)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool schema_copy_resolves(const struct core *c, const struct wire_field *field)
@@ -272,6 +297,11 @@ static void write_here(struct schema_copy *c, struct registry_write_request in, 
     if (link->registry_url.len == 0 && !link_is_only_schema_source(core->image, link)) {
         refuse(c,
                "this cluster has links to several sources, and this one has no --source-registry");
+        return;
+    }
+    if (registry_context_of(c->top->v.subject).len == 0 &&
+        missing_schemas_check_id(core->image, link, c->top->v.id) != OK) {
+        refuse(c, err_reason());
         return;
     }
     owner_of(core->config, link->owner, &owner);

@@ -8,6 +8,7 @@
 
 #include "broker/outbound/outbound.h"
 #include "protocol/registry/wire_format.h"
+#include "schema/api_versions.h"
 
 enum schema_copy_result {
     SCHEMA_COPIED,     /* it is committed here, or was here already */
@@ -31,6 +32,11 @@ struct schema_copy_options {
 };
 
 struct schema_copy;
+
+/* A request whose response tells whether the source is Weir. Another broker would close the connection at a request of Weir's own. */
+struct outbound_call schema_source_probe(struct api_versions_request *in,
+                                         struct api_versions_response *out);
+bool schema_source_is_weir(const struct api_versions_response *response);
 
 /* Would a consumer get some schema for this identifier from the default context here? */
 bool schema_copy_resolves(const struct core *c, const struct wire_field *field);

@@ -119,7 +119,7 @@ static enum err send_each(struct registry_client *r, const struct registry_batch
 static void add_write(struct pass *p, const char *method, struct bytes target, struct bytes body)
 {
     p->result.writes[p->result.write_count++] =
-        (struct schema_write){method, target, body, p->stage, false};
+        (struct schema_write){method, target, body, p->stage, false, 0};
 }
 
 static void add_version(struct pass *p, struct registry_version v)
@@ -127,10 +127,12 @@ static void add_version(struct pass *p, struct registry_version v)
     struct bytes target = registry_target(&p->arena, "/subjects/", v.subject,
                                           p->renumbers ? "/versions?renumber=true" : "/versions");
     const struct registry_entry *existing = registry_contents_find(&p->to, v.subject, v.version);
+    const int32_t id = registry_context_of(v.subject).len == 0 ? v.id : 0;
 
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     add_write(p, "POST", target, registry_version_json(&p->arena, &v));
+    p->result.writes[p->result.write_count - 1].id = id;
     p->result.writes[p->result.write_count - 1].renumbers =
         existing != NULL && existing->v.id != v.id;
 }
@@ -280,16 +282,20 @@ static void release(struct outbound_job *job)
     mem_free(p);
 }
 
+bool links_share_registry(const struct link_record *a, const struct link_record *b)
+{
+    return uuid_equal(a->link_id, b->link_id) ||
+           bytes_equal(a->source_cluster_id, b->source_cluster_id) ||
+           (a->registry_url.len > 0 && bytes_equal(a->registry_url, b->registry_url));
+}
+
 bool link_is_only_schema_source(const struct image *image, const struct link_record *link)
 {
     for (int32_t i = 0; i < image_record_count(image, RECORDS_LINK); i++) {
         const struct link_record *other = image_record_at(image, RECORDS_LINK, i);
-        const bool has_same_source =
-            uuid_equal(other->link_id, link->link_id) ||
-            bytes_equal(other->source_cluster_id, link->source_cluster_id) ||
-            (link->registry_url.len > 0 && bytes_equal(other->registry_url, link->registry_url));
 
-        if (!has_same_source && !other->ended && !link_skips_step(other, &link_sync_schemas) &&
+        if (!links_share_registry(link, other) && !other->ended &&
+            !link_skips_step(other, &link_sync_schemas) &&
             (other->registry_url.len > 0 || link->registry_url.len == 0)) {
             return false;
         }

@@ -15,6 +15,7 @@ struct schema_write {
     struct bytes target, body;
     int32_t stage;  /* all writes of earlier stages must have ended; the list is in that order */
     bool renumbers; /* this cluster has another schema under the version's number */
+    int32_t id;     /* that it gives a meaning in the default context, or 0 */
 };
 
 struct schema_pass {
@@ -31,6 +32,7 @@ struct schema_pass {
     struct bytes reply;
 };
 
+bool links_share_registry(const struct link_record *a, const struct link_record *b);
 /* False if another link may copy schemas from another registry. A link that names a registry has precedence over those that do not.
  * Only a sole source may renumber versions here, or two links would undo each other's work. */
 bool link_is_only_schema_source(const struct image *image, const struct link_record *link);

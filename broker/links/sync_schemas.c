@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "broker/links/missing_schemas.h"
+#include "broker/links/schema_audit.h"
 #include "broker/links/schema_copy.h"
 #include "broker/links/schema_pass.h"
 #include "broker/links/sync_call.h"
@@ -35,6 +36,7 @@ struct schema_state {
     int64_t connection_epoch;
     uint64_t passes, began_us, rested_us;
     struct schema_sync *waiting; /* the run that waits for the pass, or NULL */
+    struct schema_audit_progress audit;
     int64_t count;
     char failure[SYNC_FAILURE_BYTES]; /* of the last pass that was written */
 };
@@ -43,6 +45,7 @@ struct schema_sync {
     struct sync_call call;
     struct schema_state *state; /* NULL during the retry, which ends the run */
     struct missing_schemas_retry retry;
+    struct schema_audit audit;
     size_t next; /* in pass->writes */
     int busy;
     struct writer {
@@ -70,6 +73,8 @@ static void end_run(struct schema_sync *s)
     for (int i = 0; i < WRITES_AT_ONCE; i++) {
         sync_call_deinit(&s->writers[i].call);
     }
+    schema_copy_cancel(s->audit.copy);
+    sync_call_deinit(&s->audit.call);
     s->state->waiting = NULL;
     if (s->call.run->is_dry_run) {
         free_state(s->state);
@@ -102,6 +107,15 @@ static void repeat_outcome(struct sync_call *call)
     } else {
         sync_finish(call);
     }
+}
+
+static void audited(struct sync_call *call)
+{
+    struct schema_sync *s = call->run->current;
+
+    sync_fail(&s->call, "%s", call->failure);
+    end_run(s);
+    missing_schemas_retry(&s->retry, &s->call);
 }
 
 /* ---- writing a plan ---- */
@@ -187,6 +201,12 @@ static void write_stage(struct schema_sync *s)
         w->write = &pass->writes[s->next++];
         w->call.failure[0] = 0;
         arena_reset(&w->call.arena);
+        if (missing_schemas_check_id(s->call.run->core->image, s->call.run->link, w->write->id) !=
+            OK) {
+            sync_fail(&w->call, "Cannot copy a schema, because %s", err_reason());
+            sync_wait(&w->call, 0, written);
+            continue;
+        }
         const struct registry_write_request in = {.method = bytes_of(w->write->method),
                                                   .target = w->write->target,
                                                   .body = w->write->body,
@@ -251,10 +271,6 @@ static void start(struct link_run *run)
     if (s == NULL) {
         return;
     }
-    if (run->link->registry_url.len == 0) {
-        missing_schemas_retry(&s->retry, &s->call);
-        return;
-    }
     struct schema_state *state = s->state = state_of(run);
     if (state == NULL) {
         sync_fail(&s->call, "The broker has too little memory for this step.");
@@ -264,6 +280,11 @@ static void start(struct link_run *run)
     for (int i = 0; i < WRITES_AT_ONCE; i++) {
         sync_call_init(&s->writers[i].call, run);
         s->writers[i].call.failed = written;
+    }
+    sync_call_init(&s->audit.call, run);
+    if (run->link->registry_url.len == 0) {
+        schema_audit_run(&s->audit, &state->audit, audited);
+        return;
     }
     if (run->is_final || state->connection_epoch != run->link->connection_epoch ||
         (state->pass == NULL && run->core->now_us >= state->rested_us)) {

@@ -88,7 +88,7 @@ def many_schemas_of_a_slow_registry_are_copied_without_pauses():
 
 
 def the_ids_of_a_second_source_are_compared_but_not_copied():
-    with Node() as first, Node() as second, Node(FAST) as target:
+    with with_registry(Node()) as first, Node() as second, Node(FAST) as target:
         fill(first, "pay-value")
         retry(target.at, "link", "create", "a", "--source", first.at)
         says(target, "cents", "consume", "pay", "-e", "--decode")
@@ -100,6 +100,11 @@ def the_ids_of_a_second_source_are_compared_but_not_copied():
         says(target, "id 1, which means another schema here", "link", "status", "b")
         says(target, "links to several sources", "link", "status", "b")
         until(lambda: retry(target.at, "consume", "fees", "-e"), "the record whose id is free")
+        add(first, "tax-value", "rate")
+        weir(target.at, "link", "alter", "a", "--source-registry", first.registry_url)
+        says(target, "weir link alter b --skip schemas", "link", "status", "a")
+        weir(target.at, "link", "alter", "b", "--skip", "schemas")
+        says(target, "tax-value", "schema", "list")
 
 
 def a_schema_that_the_link_may_not_read_is_reported_and_copied_later():

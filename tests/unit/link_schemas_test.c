@@ -243,24 +243,33 @@ TEST(link_schemas_that_are_refused_or_unknown_stop_no_record)
     link_stage_free(&s);
 }
 
-TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
+/* The source cannot tell then that it lacks an id. The target has id 1. */
+static void start_without_source_controller(struct link_stage *s, struct arena *arena)
 {
-    struct link_stage s = {.source = {.count = 3, .voter_count = 1, .arena = arena},
-                           .target = {.count = 1, .arena = arena, .beside = &s.source}};
+    *s = (struct link_stage){.source = {.count = 3, .voter_count = 1, .arena = arena},
+                             .target = {.count = 1, .arena = arena, .beside = &s->source}};
     int32_t broker = 1;
     struct create_topics_request_assignment place = {.broker_ids = {&broker, 1}};
     struct create_topics_request_topic topic = {
         .name = JOBS, .num_partitions = -1, .replication_factor = -1, .assignments = {&place, 1}};
     struct create_topics_response created;
 
-    trio_start(&s.source);
-    trio_start(&s.target);
-    link_call(&s.source, NULL, API_CREATE_TOPICS,
+    trio_start(&s->source);
+    trio_start(&s->target);
+    (void)add(&s->target, "jobs-value", SCHEMA("~long~"));
+    link_call(&s->source, NULL, API_CREATE_TOPICS,
               &(struct create_topics_request){.topics = {&topic, 1}, .timeout_ms = 5000}, &created);
-    CHECK_EQ(link_create(&s.target, NULL, link_request(BYTES("10.0.0.2:9092"))).error_code,
+    CHECK_EQ(link_create(&s->target, NULL, link_request(BYTES("10.0.0.2:9092"))).error_code,
              KAFKA_NONE);
-    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 0);
-    trio_down(&s.source, 0);
+    AWAIT(&s->target, mirror_end(&s->target, "jobs") == 0);
+    trio_down(&s->source, 0);
+}
+
+TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
+{
+    struct link_stage s;
+
+    start_without_source_controller(&s, arena);
     (void)produce_id(&s.source, 7);
     AWAIT(&s.target, text_has(link_mirror(&s.target, "jobs").partitions.at[0].message,
                               "wait for their schema"));
@@ -268,6 +277,92 @@ TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
     CHECK_EQ(missing_count(&s.target), 1);
     trio_up(&s.source, 0);
     AWAIT(&s.target, missing_count(&s.target) == 0);
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_hold_an_id_that_cannot_be_compared)
+{
+    struct link_stage s;
+
+    start_without_source_controller(&s, arena);
+    (void)produce_id(&s.source, 1);
+    await_hold(&s.target, "may mean another");
+    trio_up(&s.source, 0);
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
+    link_stage_free(&s);
+}
+
+static void add_to_both(struct link_stage *s, int count)
+{
+    for (int i = 1; i <= count; i++) {
+        const char *body = TEXT(&s->source, SCHEMA("{~type~:~fixed~,~name~:~P~,~size~:%d}"), i);
+
+        CHECK_EQ(add(&s->source, "jobs-value", body), add(&s->target, "jobs-value", body));
+    }
+}
+
+TEST(link_schemas_are_compared_however_long_it_takes)
+{
+    enum { EQUAL = 12, LATENCY_US = 400 * US_PER_MS };
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, NULL);
+    add_to_both(&s, EQUAL);
+    (void)add(&s.target, "jobs-value", SCHEMA("~long~"));
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    copy_id(&s, 1);
+    sim_net_latency_set(s.source.at[0].machine, s.target.at[0].machine, LATENCY_US, LATENCY_US);
+    for (int32_t id = 2; id <= EQUAL; id++) {
+        (void)produce_id(&s.source, id);
+    }
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == EQUAL);
+    (void)produce_id(&s.source, add(&s.source, "jobs-value", SCHEMA("~int~")));
+    stage_run_ms(&s.target, 10000);
+    CHECK_EQ(mirror_end(&s.target, "jobs"), EQUAL);
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_of_records_that_were_copied_unchecked_are_compared)
+{
+    struct create_link_request link = link_request(SOURCE_ADDRESS);
+    struct alter_link_request alteration = link_alteration();
+    struct bytes step = BYTES("schemas");
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link.skipped_steps = (struct string_array){&step, 1};
+    link_stage_start(&s, arena, 1, NULL);
+    add_to_both(&s, 60);
+    (void)add(&s.source, "not-mirrored-value", SCHEMA("~float~"));
+    (void)add(t, "other-value", SCHEMA("~double~"));
+    (void)add(t, "stock-value", SCHEMA("~long~"));
+    link_jobs(&s, link);
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~int~")));
+    alteration.skipped_steps = (struct string_array){&step, 0};
+    CHECK_EQ(link_alter(t, NULL, alteration), KAFKA_NONE);
+    AWAIT(t, step_says(t, "id 62 of jobs-value means another"));
+    CHECK_EQ(missing_count(t), 1);
+    (void)rest(t, "DELETE", "/subjects/stock-value", "");
+    (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
+    AWAIT(t, resolves(t, 62, "int") && !step_says(t, " "));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_take_no_id_that_records_of_another_source_use)
+{
+    const char *entry = "/config/weir-missing-schema%2Fstock-value%2F1";
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link_stage_start(&s, arena, 1, NULL);
+    stage_create(t, BYTES("stock"), NULL);
+    (void)rest(t, "PUT", entry, "{'normalize':false}");
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~int~")));
+    CHECK(resolves(t, 1, "not found"));
+    AWAIT(t, step_says(t, "from another source"));
+    (void)rest(t, "DELETE", entry, "");
+    AWAIT(t, resolves(t, 1, "int"));
     link_stage_free(&s);
 }
 

@@ -1,0 +1,39 @@
+/* broker/links/schema_audit.h: finds the ids in the subjects of a link's topics that mean other schemas here than on a Weir source.
+ *
+ * Records may have arrived unchecked: under an older release, or while the step `schemas` was skipped. A conflict is listed
+ * (missing_schemas.h), so it is still known when the source is lost. A link that names a registry has schema_pass.h instead.
+ * OWNER: the core of the run.
+ */
+#pragma once
+
+#include "broker/links/sync_call.h"
+#include "protocol/registry/client/registry_version.h"
+#include "schema/api_versions.h"
+#include "schema/registry_request.h"
+
+/* Kept between runs, because a large registry takes several. Zeroed at first. */
+struct schema_audit_progress {
+    int64_t offset;  /* in the source's list of versions */
+    uint64_t due_us; /* 0 until the list has been read once */
+};
+
+struct schema_audit {
+    struct sync_call call;
+    struct schema_copy *copy; /* the step's cancel() passes it to schema_copy_cancel() */
+
+    /* Private from here on. */
+    sync_next *done;
+    struct schema_audit_progress *progress, final;
+    uint64_t until_us;
+    struct api_versions_request probe_request;
+    struct api_versions_response probe_response;
+    struct registry_request_request request;
+    struct registry_request_response response;
+    const struct json_node *page;
+    size_t next; /* in `page` */
+    struct registry_version version;
+};
+
+/* a->call must be initialized. done() gets it, now or later, with a failure if an id conflicts or was not compared. */
+void schema_audit_run(struct schema_audit *a, struct schema_audit_progress *progress,
+                      sync_next *done);
