@@ -394,7 +394,8 @@ static void meet(struct replica_node_of *n)
 {
     struct peer_cluster cluster = {.cluster_id = BYTES("replicas"),
                                    .directory_id = uuid_random((uint64_t)n->number + 1, 1),
-                                   .incarnation = env_random(n->node->env)};
+                                   .incarnation = n->node->incarnation,
+                                   .feature_level = FEATURE_LEVEL_LATEST};
 
     for (int i = 0; i < node_core_count(n->node); i++) {
         struct core *c = enter(n, i);
