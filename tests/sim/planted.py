@@ -73,8 +73,42 @@ def copy_tree(to):
         shutil.copymode(source, target)
 
 
-def build(tree, directory, sim):
-    return run(["nice", "ninja", "-C", directory, sim.program], cwd=tree)
+class Build:
+    """A built tree without any bug. A bug's objects are linked ahead of its libraries, which therefore need no rebuild."""
+
+    def __init__(self, tree, directory, program):
+        self.tree, self.directory = Path(tree), Path(directory)
+        self.intact, self.planted = self.directory / program, self.directory / (program + ".planted")
+        commands = must(["ninja", "-t", "commands", program], cwd=directory).splitlines()
+        self.link = commands[-1].replace(f" -o {program} ", f" -o {self.planted.name} @OBJECTS@ ")
+        self.compile = {found[1]: command for command in commands if (found := re.search(r" -o (\S+\.o) -c ", command))}
+        blocks = must(["ninja", "-t", "deps"], cwd=directory).split("\n\n")
+        self.inputs = {block.partition(":")[0]: block + "\n" for block in blocks}
+
+    def commands(self, changed):
+        """Shell commands that build `planted`, given the names of the changed files."""
+        objects = [o for o in self.compile if any(f"/{name}\n" in self.inputs[o] for name in changed)]
+        link = " ".join(word for word in self.link.split(" ") if word not in objects)
+        return [*(self.compile[o].replace(o, o + ".planted") for o in objects),
+                link.replace("@OBJECTS@", " ".join(o + ".planted" for o in objects))]
+
+    def plant(self, patch):
+        """Builds `planted`, and restores the tree with its file times. Returns what went wrong, or None."""
+        apply = ["patch", "-p1", "--force", "--no-backup-if-mismatch", "-i", str(patch)]
+        if (done := run([*apply, "--dry-run"], cwd=self.tree)).returncode != 0:
+            return f"does not apply any more\n{done.stdout}"
+        changed = re.findall(r"^\+\+\+ b/(\S+)", patch.read_text(), re.MULTILINE)
+        saved = [(path, path.read_bytes(), path.stat()) for path in (self.tree / name for name in changed)]
+        try:
+            must(apply, cwd=self.tree)
+            for command in self.commands(changed):
+                if (done := run(["nice", "sh", "-c", command], cwd=self.directory)).returncode != 0:
+                    return f"does not build\n{done.stdout[-2000:]}"
+        finally:
+            for path, text, stat in saved:
+                path.write_bytes(text)
+                os.utime(path, ns=(stat.st_atime_ns, stat.st_mtime_ns))
+        return None
 
 
 def why_of(lines):
@@ -92,12 +126,12 @@ def failure(program, arguments):
     return why_of(done.stdout.splitlines()).strip()[:150] if done.returncode != 0 else None
 
 
-def find(program, recorded, seeds_max):
+def find(build, recorded, seeds_max):
     """Tries the recorded run, and then the same with other seeds. Returns the first that finds the bug and what failed, or None."""
     for seed in dict.fromkeys([recorded.seed, *range(1, seeds_max + 1)]):
         attempt = recorded._replace(seed=seed)
-        if why := failure(program, attempt.arguments()):
-            if not (anyway := failure(program + ".intact", attempt.arguments())):
+        if why := failure(build.planted, attempt.arguments()):
+            if not (anyway := failure(build.intact, attempt.arguments())):
                 return attempt, why
             print(f"fails without any bug: {attempt}\n    {anyway}")
             return None
@@ -109,19 +143,13 @@ def record(patch, found):
     patch.write_text(re.sub(r"^(# found by: .*\n)(# run: .*\n)?", rf"\1{line}\n", patch.read_text(), count=1, flags=re.M))
 
 
-def plant(tree, directory, sim, patch, seeds_max):
+def check(build, patch, seeds_max):
     """True if the bug was found. With `seeds_max` 0, only its recorded run is tried."""
-    command = ["patch", "-p1", "--force", "--no-backup-if-mismatch", "-i", str(patch)]
-    applies = run([*command, "--dry-run"], cwd=tree)
-    if applies.returncode != 0:
-        print(f"{patch.stem}: does not apply any more\n{applies.stdout}")
-        return False
-    must(command, cwd=tree)
-    built = build(tree, directory, sim)
+    error = build.plant(patch)
     found, start = None, time.monotonic()
-    if built.returncode != 0:
-        print(f"{patch.stem}: does not build\n{built.stdout[-2000:]}")
-    elif found := find(os.path.join(directory, sim.program), planted_run(patch), seeds_max):
+    if error:
+        print(f"{patch.stem}: {error}")
+    elif found := find(build, planted_run(patch), seeds_max):
         print(f"{patch.stem}: found by seed {found[0].seed} in {time.monotonic() - start:.1f} s\n    {found[1]}")
         if seeds_max > 0:
             record(patch, found[0])
@@ -130,22 +158,17 @@ def plant(tree, directory, sim, patch, seeds_max):
     else:
         print(f"{patch.stem}: NOT FOUND by its run. Use --record to search for another seed.")
     sys.stdout.flush()
-    must([*command, "-R"], cwd=tree)
     return found is not None
 
 
 def prepare(home, sim):
-    """A copy of the tree without any bug, built: (tree, build folder)."""
+    """A copy of the tree without any bug, built."""
     tree, directory = os.path.join(home, "tree"), os.path.join(home, "build")
     os.makedirs(tree, exist_ok=True)
     copy_tree(tree)
     must(["cmake", "-S", tree, "-B", directory, "-G", "Ninja", "-DCMAKE_C_FLAGS=-g0", "-DWEIR_WERROR=OFF"])
-    built = build(tree, directory, sim)
-    if built.returncode != 0:
-        sys.exit(built.stdout[-4000:])
-    program = os.path.join(directory, sim.program)
-    shutil.copy(program, program + ".intact")
-    return tree, directory
+    must(["nice", "ninja", "-C", directory, sim.program])
+    return Build(tree, directory, sim.program)
 
 
 def main():
@@ -158,14 +181,15 @@ def main():
     options = parser.parse_args()
     sim = Simulator(options.raft)
     home = options.build or tempfile.mkdtemp(prefix="weir-planted-")
-    tree, directory = prepare(home, sim)
+    build = prepare(home, sim)
     patches = [p for p in sorted(Path(sim.folder).glob("*.patch")) if not options.words or any(w in p.name for w in options.words)]
     seeds_max = (options.seeds or sim.seeds_max) if options.record else 0
-    found = sum(plant(tree, directory, sim, p, seeds_max) for p in patches)
+    found = sum(check(build, p, seeds_max) for p in patches)
     if not options.build:
         shutil.rmtree(home)
     print(f"{found} passed, {len(patches) - found} failed")
     return 0 if 0 < found == len(patches) else 1
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())
