@@ -10,6 +10,7 @@
 #include "schema/produce.h"
 #include "schema/share_fetch.h"
 #include "schema/share_group_heartbeat.h"
+#include "tools/client/aborted.h"
 
 enum {
     TIMEOUT_MS = 5000,
@@ -22,13 +23,17 @@ enum {
 
 #define MEMBER_ID "script-member-AAAAAAAA"
 
-static struct bytes batch_of(struct script_client *c, const struct batch_builder_record *records,
-                             int32_t count)
+static struct bytes batch_of(struct script_client *c, const struct script_producer *as,
+                             const struct batch_builder_record *records, int32_t count)
 {
-    const struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder_options options = batch_builder_options_default();
     struct batch_builder b;
     struct buf out;
 
+    options.attributes = as->transactional_id.at == NULL ? 0 : BATCH_TRANSACTIONAL;
+    options.producer_id = as->id;
+    options.producer_epoch = as->epoch;
+    options.base_sequence = as->sequence;
     batch_builder_init(&b, BYTES_MAX);
     buf_init(&out, BYTES_MAX);
     for (int32_t i = 0; i < count; i++) {
@@ -45,14 +50,16 @@ static struct bytes batch_of(struct script_client *c, const struct batch_builder
     return copy;
 }
 
-struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
-                                     const struct batch_builder_record *records, int32_t count)
+struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,
+                                        const char *topic, int32_t partition,
+                                        const struct batch_builder_record *records, int32_t count)
 {
     struct arena *arena = script_client_arena(c);
     struct produce_request rq;
     struct produce_response rs;
 
     produce_request_init(&rq);
+    rq.transactional_id = as->transactional_id;
     rq.acks = -1;
     rq.timeout_ms = TIMEOUT_MS;
     rq.topic_data = produce_request_topics_new(arena, 1);
@@ -61,13 +68,21 @@ struct script_ack script_try_produce(struct script_client *c, const char *topic,
     to->name = bytes_of(topic);
     to->partition_data = produce_request_partitions_new(arena, 1);
     to->partition_data.at[0].index = partition;
-    to->partition_data.at[0].records = batch_of(c, records, count);
+    to->partition_data.at[0].records = batch_of(c, as, records, count);
     if (!script_try(c, script_serving(c, topic, partition), API_PRODUCE, &rq, &rs)) {
         return (struct script_ack){KAFKA_NETWORK_EXCEPTION, -1};
     }
     const struct produce_response_partition *got = &rs.responses.at[0].partition_responses.at[0];
 
     return (struct script_ack){got->error_code, got->base_offset};
+}
+
+struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
+                                     const struct batch_builder_record *records, int32_t count)
+{
+    const struct script_producer anonymous = {.id = -1, .epoch = -1, .sequence = -1};
+
+    return script_try_produce_as(c, &anonymous, topic, partition, records, count);
 }
 
 /* ---- reading ---- */
@@ -83,17 +98,21 @@ struct bytes script_record_header(const struct script_record *r, const char *nam
     return value;
 }
 
-static void take_records(struct script_reader *r, struct bytes records)
+/* `aborted` is NULL for read_uncommitted. */
+static void take_records(struct script_reader *r, struct bytes records,
+                         struct aborted_filter *aborted)
 {
     struct batch b;
 
     while (batch_next(&records, &b) == OK) {
+        const bool is_hidden = aborted != NULL && (aborted_filter_drops(aborted, &b.header) ||
+                                                   (b.header.attributes & BATCH_CONTROL) != 0);
         struct record_reader reader;
         struct record one;
 
         SCENARIO_CHECK(batch_crc_ok(b.bytes), "a batch of %s has a wrong checksum", r->topic);
         record_reader_init(&reader, batch_records(b.bytes), b.header.record_count);
-        while (record_next(&reader, &one) == OK) {
+        while (!is_hidden && record_next(&reader, &one) == OK) {
             const struct script_record record = {b.header.base_offset + one.offset_delta,
                                                  b.header.base_timestamp + one.timestamp_delta,
                                                  one.key, one.value, one.headers};
@@ -124,13 +143,17 @@ static void move_to_start(struct script_client *c, int broker, struct script_rea
     }
 }
 
-enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r)
+/* `stable` is NULL for read_uncommitted. */
+static enum kafka_error fetch(struct script_client *c, int broker, struct script_reader *r,
+                              int64_t *stable)
 {
     struct arena *arena = script_client_arena(c);
     struct fetch_request rq;
     struct fetch_response rs;
+    struct aborted_filter aborted;
 
     fetch_request_init(&rq);
+    rq.isolation_level = stable == NULL ? 0 : 1;
     rq.topics = fetch_request_topics_new(arena, 1);
     rq.topics.at[0].topic_id = script_topic_id(c, r->topic);
     rq.topics.at[0].partitions = fetch_request_partitions_new(arena, 1);
@@ -142,7 +165,11 @@ enum kafka_error script_try_fetch(struct script_client *c, int broker, struct sc
     }
     const struct fetch_response_partition *got = &rs.responses.at[0].partitions.at[0];
 
-    take_records(r, got->records);
+    if (stable != NULL) {
+        *stable = got->last_stable_offset;
+        aborted_filter_init(&aborted, got->aborted_transactions);
+    }
+    take_records(r, got->records, stable == NULL ? NULL : &aborted);
     if (got->error_code == KAFKA_NONE) {
         r->start = got->log_start_offset;
         r->high_watermark = got->high_watermark;
@@ -150,6 +177,17 @@ enum kafka_error script_try_fetch(struct script_client *c, int broker, struct sc
         move_to_start(c, broker, r);
     }
     return got->error_code;
+}
+
+enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r)
+{
+    return fetch(c, broker, r, NULL);
+}
+
+enum kafka_error script_try_fetch_committed(struct script_client *c, int broker,
+                                            struct script_reader *r, int64_t *stable)
+{
+    return fetch(c, broker, r, stable);
 }
 
 void script_read_all(struct script_client *c, struct script_reader *r)
@@ -223,6 +261,6 @@ enum kafka_error script_try_share_fetch(struct script_client *c, const char *gro
         return rs.error_code;
     }
     r->next = 0;
-    take_records(r, rs.responses.at[0].partitions.at[0].records);
+    take_records(r, rs.responses.at[0].partitions.at[0].records, NULL);
     return rs.responses.at[0].partitions.at[0].error_code;
 }

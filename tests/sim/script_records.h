@@ -11,6 +11,17 @@
 struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
                                      const struct batch_builder_record *records, int32_t count);
 
+struct script_producer {
+    struct bytes transactional_id; /* null: only idempotent */
+    int64_t id;
+    int16_t epoch;
+    int32_t sequence; /* of the batch's first record */
+};
+/* The same with a producer id. A transactional batch adds its partition to the transaction. */
+struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,
+                                        const char *topic, int32_t partition,
+                                        const struct batch_builder_record *records, int32_t count);
+
 struct script_record {
     int64_t offset, timestamp_ms;
     struct bytes key, value, headers;
@@ -28,6 +39,9 @@ struct script_reader {
 };
 /* One Fetch, with read_uncommitted. Below the start of the log, it moves `next` there instead. */
 enum kafka_error script_try_fetch(struct script_client *c, int broker, struct script_reader *r);
+/* The same with read_committed, and without transaction markers. A success sets *stable to the last stable offset. */
+enum kafka_error script_try_fetch_committed(struct script_client *c, int broker,
+                                            struct script_reader *r, int64_t *stable);
 /* Reads from the leader up to the high watermark, with retries. The seed fails if that is not possible. */
 void script_read_all(struct script_client *c, struct script_reader *r);
 

@@ -4,6 +4,8 @@
  */
 #include "tests/sim/everything/world.h"
 
+#include "tests/sim/draws.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -11,91 +13,33 @@ enum { PERCENT = 100, FAVOURED_PERCENT = 95, STOP_US_MAX = 60 * SECOND_US };
 
 /* ---- drawing ---- */
 
-/* Takes the first of the comma-separated names. */
-static struct bytes next_name(struct bytes *rest)
-{
-    ptrdiff_t comma = bytes_find(*rest, ',');
-    struct bytes name = bytes_slice(*rest, 0, comma < 0 ? rest->len : (size_t)comma);
-
-    *rest = bytes_slice(*rest, MIN(name.len + 1, rest->len), rest->len);
-    return name;
-}
-
-static bool list_has(const char *list, const char *name)
-{
-    for (struct bytes rest = bytes_of(list); rest.len > 0;) {
-        if (bytes_equal(next_name(&rest), bytes_of(name))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static uint64_t draw_named(const struct world *w, const char *name, uint64_t below)
-{
-    struct sim_random random = sim_random_of(w->run->seed, bytes_hash(bytes_of(name), 0));
-
-    return sim_random_below(&random, below);
-}
-
-static void note_drawn(struct world *w, const char *text)
-{
-    size_t len = strlen(w->run->drawn);
-
-    (void)snprintf(w->run->drawn + len, SCENARIO_DRAWN_BYTES - len, " %s", text);
-}
-
 /* The list of what a drawn row favours. For a few names of each seed it is empty, so that they are drawn as usual. */
 static const char *favoured_by(struct world *w, int row, const char *name)
 {
     const char *list = w->drawn[row].row->favours;
 
-    return list != NULL &&
-                   draw_named(w, world_text(w, "favoured %s", name), PERCENT) < FAVOURED_PERCENT
+    return list != NULL && draw_below(w->run, world_text(w, "favoured %s", name), PERCENT) <
+                               FAVOURED_PERCENT
                ? list
                : "";
 }
 
 bool world_option(struct world *w, const char *name, uint32_t percent)
 {
-    bool is_off = list_has(w->run->without, name) || list_has(w->run->without, "all");
-    bool is_drawn = draw_named(w, name, PERCENT) < percent;
-
     for (int i = 0; i < w->drawn_count; i++) {
-        is_drawn = is_drawn || list_has(favoured_by(w, i, name), name);
+        percent = draw_list_has(favoured_by(w, i, name), name) ? PERCENT : percent;
     }
-    bool is_on = list_has(w->run->with, name) || (!is_off && is_drawn);
-
-    if (is_on) {
-        note_drawn(w, name);
-    }
-    return is_on;
-}
-
-/* Changes *value if the list has NAME=VALUE. */
-static void take_value(struct world *w, const char *list, const char *name, int64_t *value)
-{
-    const struct bytes prefix = bytes_of(world_text(w, "%s=", name));
-
-    for (struct bytes rest = bytes_of(list); rest.len > 0;) {
-        struct bytes forced = next_name(&rest);
-
-        SCENARIO_CHECK(!bytes_starts_with(forced, prefix) ||
-                           bytes_to_i64(bytes_slice(forced, prefix.len, forced.len), value) == OK,
-                       "%s needs a number", name);
-    }
+    return draw_option(w->run, name, percent);
 }
 
 int64_t world_pick_from(struct world *w, const char *name, const int64_t *values, size_t count)
 {
-    int64_t value = values[draw_named(w, name, count)];
+    int64_t value = values[draw_below(w->run, name, count)];
 
     for (int i = 0; i < w->drawn_count; i++) {
-        take_value(w, favoured_by(w, i, name), name, &value);
+        draw_list_value(favoured_by(w, i, name), name, &value);
     }
-    take_value(w, w->run->with, name, &value);
-    note_drawn(w, world_text(w, "%s=%" PRId64, name, value));
-    return value;
+    return draw_pick(w->run, name, value);
 }
 
 static bool has_row(const struct world *w, struct bytes name)
@@ -127,7 +71,7 @@ bool world_has(const struct world *w, const char *row)
 static bool all_are(const struct world *w, const struct part_row *row, const char *list, bool drawn)
 {
     for (struct bytes rest = bytes_of(list == NULL ? "" : list); rest.len > 0;) {
-        struct bytes name = next_name(&rest);
+        struct bytes name = draw_list_next(&rest);
 
         ASSERT(is_earlier_row(name, row));
         if (has_row(w, name) != drawn) {

@@ -1,0 +1,18 @@
+/* tests/sim/operator/apps.h: the applications: an idempotent and a transactional producer, which also register schemas.
+ *
+ * They tell the model what they send and what is acknowledged. They write only during these calls.
+ */
+#pragma once
+
+#include "tests/sim/operator/estate.h"
+
+/* Starts or restarts them: they forget their producer ids and their schema. */
+void apps_restart(struct estate *e);
+/* Writes to all topics of the primary for about this long. Requests may fail. */
+void apps_work(struct estate *e, int ms);
+/* Writes until every partition has acknowledged a record. The seed fails if one does not. */
+void apps_must_work(struct estate *e);
+/* Begins a transaction, which the next call of the two above commits or aborts. */
+void apps_begin_transaction(struct estate *e);
+/* Tries to write to all topics of a drill. No other cluster may ever serve these records. */
+void apps_write_to_drill(struct estate *e, const struct site *drill);

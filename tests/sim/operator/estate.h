@@ -1,0 +1,70 @@
+/* tests/sim/operator/estate.h: everything that the simulated operator looks after, and how a procedure joins the scenario.
+ *
+ * A procedure is a function in a file of its own, and a row in procedures.c. It starts with healthy clusters, injects its disaster,
+ * tells the model what that destroyed, and follows the manual. The scenario then checks the clusters against the model.
+ */
+#pragma once
+
+#include "tests/sim/draws.h"
+#include "tests/sim/site.h"
+
+enum {
+    SECOND_US = 1000 * 1000,
+    WINDOW_MS = 4000, /* every retention and expiry that the scenario shortens */
+    PATIENCE_US = 90 * SECOND_US,
+    PARTITIONS_MAX = 2,
+    SITES_MAX = 14,
+};
+
+enum topic { PLAIN, TIERED, COMPACTED, TRANSACTIONAL, EXPIRING, TOPIC_COUNT };
+
+struct estate {
+    struct scenario_run *run;
+    struct sim *sim;
+    struct arena scratch; /* reset between procedures */
+    struct bucket *bucket;
+    struct sim_node *desk; /* runs the commands, and keeps saved records and backups */
+    struct site *primary;  /* where the applications write */
+    struct site *standby;  /* mirrors the primary; may be NULL */
+    struct model *model;
+    struct apps *apps;
+    int site_count; /* created so far */
+
+    struct backup {
+        const struct site *of; /* NULL: there is none */
+        int32_t mark;          /* model_mark() before the first node was copied */
+        bool is_rolling;
+    } backup;
+
+    /* Drawn for the whole seed. */
+    bool has_topic[TOPIC_COUNT];
+    int32_t partition_count;
+    bool uses_seeds, has_schemas, interrupts, crashes, repeats;
+};
+
+struct procedure {
+    const char *name;
+    uint32_t percent; /* share of seeds that may use it */
+    /* Returns false, and does nothing, if it does not apply to the clusters as they are. */
+    bool (*run)(struct estate *e);
+};
+
+/* Ends with a row without a name. */
+extern const struct procedure procedures[];
+extern const char *const topic_names[TOPIC_COUNT];
+
+/* A further cluster that uses the bucket. It is not started. */
+struct site *estate_add_site(struct estate *e, int node_count);
+/* Creates the topics that the primary lacks. */
+void estate_create_topics(struct estate *e);
+/* Whether this cluster uploads the topic TIERED. A mirror of it does not. */
+bool estate_is_tiered(const struct site *s);
+
+/* Unnamed draws. */
+int estate_below(struct estate *e, int below);
+bool estate_chance(struct estate *e, int percent);
+enum topic estate_any_topic(struct estate *e);
+
+void estate_sleep(struct estate *e, int ms);
+/* Formats a string in the scratch arena. */
+#define estate_text(e_, ...) ((const char *)arena_format(&(e_)->scratch, __VA_ARGS__).at)

@@ -1,0 +1,42 @@
+/* tests/sim/operator/forced_recovery.c: a topic with two replicas loses the disk of the only current one (docs/recovery.md). */
+#include "tests/sim/operator/procedures.h"
+#include "tests/sim/sim_disk_copy.h"
+
+void recover_partitions(struct estate *e)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+
+    shell_await_voters(e, e->primary);
+    do {
+        shell_step(e, e->primary, "partition recover --yes");
+        estate_sleep(e, 1000);
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "partitions stay offline:\n%s",
+                       shell_until(e, e->primary, "partition recover --dry-run"));
+    } while (shell_until(e, e->primary, "partition recover --dry-run -o jsonl")[0] != 0);
+}
+
+bool run_forced_recovery(struct estate *e)
+{
+    struct site *s = e->primary;
+    const enum topic topic = estate_any_topic(e);
+    const int stale = estate_below(e, 2), lost = 2; /* node 0 has no seed with which to rejoin */
+
+    if (s->stage.count == 1) {
+        return false;
+    }
+    (void)shell_until(
+        e, s, estate_text(e, "partition move %s --onto %d,%d", topic_names[topic], lost, stale));
+    shell_await_health(e, s);
+    const int32_t mark = model_mark(e);
+
+    site_stop(s, stale);
+    apps_work(e, 2000);
+    site_power_off(s, lost);
+    sim_disk_remove(site_disk(s, lost), SITE_DATA);
+    model_destroy(e, s, topic, mark);
+    site_start(s, SITE_ALL);
+    estate_sleep(e, 3000);
+    recover_partitions(e);
+    (void)shell_until(e, s, estate_text(e, "topic alter %s -r 3", topic_names[topic]));
+    return true;
+}

@@ -1,0 +1,37 @@
+/* tests/sim/operator/lost_majority.c: "Recover from a lost majority" of docs/runbooks.md, from a survivor that was behind. */
+#include "tests/sim/operator/procedures.h"
+#include "tests/sim/sim_disk_copy.h"
+
+bool run_lost_majority(struct estate *e)
+{
+    struct site *s = e->primary;
+    const int survivor = e->uses_seeds ? 0 : estate_below(e, s->stage.count);
+
+    if (s->stage.count == 1) {
+        return false;
+    }
+    const int32_t mark = model_mark(e);
+
+    if (!draw_option(e->run, "current_survivor", 25)) {
+        site_power_off(s, survivor);
+        apps_must_work(e);
+    }
+    apps_work(e, 1500);
+    site_power_off(s, SITE_ALL);
+    model_destroy(e, s, TOPIC_COUNT, mark);
+    shell_offline_step(e, s, survivor, "raft recover --yes");
+    site_start(s, survivor);
+    const int returning =
+        draw_option(e->run, "old_disk_returns", 25) ? (survivor + 1) % s->stage.count : -1;
+
+    for (int i = 0; i < s->stage.count; i++) {
+        if (i != survivor && i != returning) {
+            sim_disk_remove(site_disk(s, i), SITE_DATA);
+        }
+    }
+    estate_sleep(e, 1000);
+    site_start(s, SITE_ALL);
+    recover_partitions(e);
+    apps_restart(e);
+    return true;
+}

@@ -1,0 +1,84 @@
+/* tests/sim/operator/model.h: where each record still exists: in which clusters, in the bucket, and in saved files.
+ *
+ * CHECKED  No record leaves the primary or loses its last copy, unless a disaster destroyed it, a preview named it, or retention or
+ *          compaction was due. A primary that uploads serves everything in the bucket, and reuses none of those offsets. No cluster
+ *          serves a record twice, at another offset, from an aborted transaction, or from a drill. A standby that has caught up
+ *          shows consumers what the primary shows. A schema id or producer id that a record still carries is not given out again.
+ */
+#pragma once
+
+#include "tests/sim/operator/estate.h"
+
+/* Every record has a header with this text and its serial number, by which it is also found in objects and files. */
+#define MODEL_LABEL  "record-"
+#define MODEL_HEADER "label"
+#define MODEL_SAVED  "/saved" /* on the operator's machine */
+
+enum { MODEL_RECORDS_MAX = 8192 };
+
+/* Lower bits are the numbers of clusters. */
+enum { IN_BUCKET = 1 << SITES_MAX, IN_FILE = 2 << SITES_MAX };
+
+struct model_record {
+    int32_t serial;
+    enum topic topic;
+    int32_t partition, key;
+    int64_t offset; /* -1: unknown */
+    int64_t
+        producer_id; /* -1 after a promotion or failover, which makes the log forget its producers */
+    int32_t schema_id; /* 0: none */
+    uint64_t sent_us;
+    bool is_tombstone;
+    bool is_hidden; /* no commit was requested, or it was written to a drill */
+    bool may_go;    /* trimmed on the primary, or its key has a later record */
+    uint32_t places;
+    uint32_t trimmed_on; /* mirrors that need not have it */
+    uint32_t seen;       /* by the current survey */
+};
+
+struct model {
+    struct model_record records[MODEL_RECORDS_MAX];
+    int32_t count;
+};
+
+#define model_for_each(e_, r_)                              \
+    for (struct model_record * (r_) = (e_)->model->records; \
+         (r_) < (e_)->model->records + (e_)->model->count; (r_)++)
+
+static inline uint32_t model_place(const struct site *s)
+{
+    return 1U << s->options.number;
+}
+
+/* ---- what the applications do ---- */
+
+/* A record that is about to be sent. It is hidden at first. */
+struct model_record *model_add(struct estate *e, enum topic topic, int32_t partition);
+/* Consumers may see it from now on. */
+void model_reveal(struct estate *e, struct model_record *r);
+/* The primary has acknowledged it, or its commit. */
+void model_acknowledge(struct estate *e, struct model_record *r);
+/* The primary has given out an id for a new schema, or a new producer. */
+void model_new_schema_id(struct estate *e, int32_t id);
+void model_new_producer_id(struct estate *e, int64_t id);
+
+/* ---- what procedures do ---- */
+
+/* Waits until the followers have what was acknowledged, and returns the serial number of the next record. */
+int32_t model_mark(struct estate *e);
+/* A disaster has destroyed the cluster's copies of the records from this mark on. TOPIC_COUNT means all topics. */
+void model_destroy(struct estate *e, const struct site *s, enum topic topic, int32_t mark);
+/* The disks of one cluster are now those of another. */
+void model_move(struct estate *e, const struct site *from, const struct site *to);
+/* A preview has said that this partition will start at `start`. */
+void model_trim(struct estate *e, const struct site *s, enum topic topic, int32_t partition,
+                int64_t start);
+
+/* ---- checks ---- */
+
+/* Reads the primary, the standby, the bucket and the files. Other clusters are assumed to have what they had. */
+void model_check(struct estate *e);
+/* After model_check(): NULL if consumers see the same on both clusters, and otherwise a difference. */
+const char *model_standby_difference(struct estate *e);
+/* For messages. */
+const char *model_describe(struct estate *e, const struct model_record *r);

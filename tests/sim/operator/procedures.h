@@ -1,0 +1,28 @@
+/* tests/sim/operator/procedures.h: the procedures, each in the file of its name, and what their files need. */
+#pragma once
+
+#include "tests/sim/operator/apps.h"
+#include "tests/sim/operator/backup.h"
+#include "tests/sim/operator/model.h"
+#include "tests/sim/operator/shell.h"
+#include "tests/sim/operator/standby.h"
+
+bool run_put_back(struct estate *e);
+bool run_copy_beside(struct estate *e);
+bool run_new_addresses(struct estate *e);
+bool run_forced_recovery(struct estate *e);
+bool run_lost_majority(struct estate *e);
+bool run_restore(struct estate *e);
+bool run_restore_drill(struct estate *e);
+bool run_switch_over(struct estate *e);
+bool run_failover(struct estate *e);
+bool run_trim(struct estate *e);
+bool run_link_outage(struct estate *e);
+bool run_blackout(struct estate *e);
+
+/* Trims a random partition of this topic, unless it is compacted. */
+void trim_somewhere(struct estate *e, struct site *s, enum topic topic);
+/* Writes to a drill's topics, trims them and deletes them, while the applications use the primary. The drill may refuse all that. */
+void drill_misuse(struct estate *e, const struct site *drill);
+/* Runs `weir partition recover` until all partitions of the primary have a leader. */
+void recover_partitions(struct estate *e);

@@ -1,0 +1,28 @@
+/* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards. */
+#include "tests/sim/operator/procedures.h"
+
+bool run_restore(struct estate *e)
+{
+    struct site *lost = e->primary;
+
+    if (e->standby != NULL || !estate_is_tiered(lost)) {
+        return false;
+    }
+    apps_work(e, 1500);
+    site_power_off(lost, SITE_ALL);
+    model_destroy(e, lost, TOPIC_COUNT, 0);
+    e->primary = estate_add_site(e, (int)draw_pick(e->run, "restored_nodes", 1, 3));
+    site_start(e->primary, SITE_ALL);
+    shell_await_health(e, e->primary);
+    shell_step(e, e->primary, "remote restore --all");
+    estate_create_topics(e);
+    model_check(e);
+    apps_restart(e);
+    if (draw_option(e->run, "lost_cluster_returns", 30)) {
+        site_start(lost, SITE_ALL);
+        apps_work(e, 3000);
+        drill_misuse(e, lost);
+    }
+    site_free(lost);
+    return true;
+}

@@ -1,0 +1,134 @@
+/* tests/sim/operator/shell.c: retries and interruptions around command_run(). */
+#include "tests/sim/operator/shell.h"
+
+enum {
+    RETRY_MS = 500,
+    INTERRUPTIONS_MAX = 3,
+    REQUEST_BITS_MAX = 7, /* commands send between 3 and about 100 requests */
+    DISK_OPERATIONS_MAX = 12,
+    DOWN_US_MAX = 2 * SECOND_US,
+};
+
+struct crash {
+    struct estate *estate;
+    struct site *site;
+    uint32_t request;
+};
+
+static struct command_result run(struct estate *e, const struct site *s, const char *line,
+                                 struct command how)
+{
+    how.machine = e->desk;
+    how.arena = &e->scratch;
+    const struct command_result r = command_run(&how, "%s -b %s --timeout 3", line, s->addresses);
+
+    sim_node_power_off(e->desk);
+    SCENARIO_CHECK(r.status == 0 || r.status == COMMAND_KILLED || r.err[0] != 0 || r.out[0] != 0,
+                   "weir %s exits with status %d and gives no reason", line, r.status);
+    return r;
+}
+
+struct command_result shell_try(struct estate *e, const struct site *s, const char *line)
+{
+    return run(e, s, line, (struct command){0});
+}
+
+const char *shell_until(struct estate *e, const struct site *s, const char *line)
+{
+    for (const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;; estate_sleep(e, RETRY_MS)) {
+        const struct command_result r = shell_try(e, s, line);
+
+        if (r.status == 0) {
+            return r.out;
+        }
+        SCENARIO_CHECK(sim_now(e->sim) < end_us,
+                       "weir %s keeps failing on cluster %d with status %d:\n%s%s%s", line,
+                       s->options.number, r.status, r.out, r.err, s->refusal);
+    }
+}
+
+static uint32_t any_request(struct estate *e)
+{
+    return 2 + (uint32_t)estate_below(e, 2 << estate_below(e, REQUEST_BITS_MAX));
+}
+
+static void crash_a_node(void *context, uint32_t request)
+{
+    const struct crash *c = context;
+
+    if (request == c->request) {
+        const int broker = estate_below(c->estate, c->site->stage.count);
+
+        site_crash(c->site, broker, (uint64_t)estate_below(c->estate, DOWN_US_MAX));
+    }
+}
+
+void shell_step(struct estate *e, struct site *s, const char *line)
+{
+    bool is_done = false;
+
+    for (int i = 0; i < INTERRUPTIONS_MAX && !is_done; i++) {
+        struct crash crash = {e, estate_chance(e, 75) || e->primary == NULL ? s : e->primary, 0};
+        struct command how = {.on_request = crash_a_node, .context = &crash};
+
+        crash.request = e->crashes && i == 0 ? any_request(e) : 0;
+        how.dies_at = e->interrupts ? any_request(e) : 0;
+        is_done = run(e, s, line, how).status == 0;
+        estate_sleep(e, is_done || estate_chance(e, 50) ? 0 : RETRY_MS);
+    }
+    if (!is_done) {
+        (void)shell_until(e, s, line);
+    }
+    if (e->repeats) {
+        (void)shell_try(e, s, line);
+    }
+}
+
+void shell_offline_step(struct estate *e, const struct site *s, int broker, const char *line)
+{
+    const struct command how = {.machine = s->stage.brokers[broker].machine, .arena = &e->scratch};
+    struct command_result r = {.status = COMMAND_KILLED};
+
+    for (int i = 0; r.status == COMMAND_KILLED; i++) {
+        if (e->interrupts && i < INTERRUPTIONS_MAX) {
+            sim_disk_crash_in(site_disk(s, broker),
+                              1 + (uint64_t)estate_below(e, DISK_OPERATIONS_MAX));
+        }
+        r = command_run(&how, "%s -d " SITE_DATA, line);
+    }
+    SCENARIO_CHECK(r.status == 0, "weir %s exits with status %d: %s", line, r.status, r.err);
+    if (e->repeats) {
+        (void)command_run(&how, "%s -d " SITE_DATA, line);
+    }
+    sim_node_power_off(how.machine);
+}
+
+static int occurrences(const char *text, const char *word)
+{
+    int count = 0;
+
+    for (const char *at = strstr(text, word); at != NULL; at = strstr(at + 1, word)) {
+        count++;
+    }
+    return count;
+}
+
+void shell_await_voters(struct estate *e, const struct site *s)
+{
+    for (const uint64_t end_us = sim_now(e->sim) + PATIENCE_US; s->stage.count > 1;
+         estate_sleep(e, RETRY_MS)) {
+        const char *out = shell_until(e, s, "raft status -o csv");
+
+        if (occurrences(out, ",leader,") + occurrences(out, ",voter,") == s->stage.count) {
+            return;
+        }
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "cluster %d lacks voters:\n%s%s",
+                       s->options.number, out, s->refusal);
+    }
+}
+
+void shell_await_health(struct estate *e, const struct site *s)
+{
+    shell_await_voters(e, s);
+    (void)shell_until(e, s, "cluster health");
+}

@@ -1,0 +1,109 @@
+/* tests/sim/operator/standby.c: the remedies are those in the table of stop reasons in docs/links.md. */
+#include "tests/sim/operator/standby.h"
+
+#include "tests/sim/operator/apps.h"
+#include "tests/sim/operator/model.h"
+#include "tests/sim/operator/shell.h"
+
+enum { RETRY_MS = 500, DIFFERENCES_MAX = 10 /* the status may be a few seconds old */ };
+
+void standby_prepare(struct estate *e)
+{
+    if (e->standby != NULL) {
+        return;
+    }
+    e->standby = estate_add_site(e, (int)draw_pick(e->run, "standby_nodes", 1, 1, 3));
+    site_start(e->standby, SITE_ALL);
+    shell_await_health(e, e->standby);
+    shell_step(e, e->standby,
+               estate_text(e, "link create dr --if-not-exists --source %s", e->primary->addresses));
+    standby_catch_up(e);
+}
+
+static void save_and_delete(struct estate *e, const char *topic)
+{
+    const char *records =
+        shell_until(e, e->standby, estate_text(e, "consume %s -e -o jsonl", topic));
+
+    sim_disk_put(sim_node_disk(e->desk),
+                 estate_text(e, MODEL_SAVED "/%" PRIu64 ".jsonl", sim_now(e->sim)),
+                 bytes_of(records));
+    (void)shell_try(e, e->standby, estate_text(e, "topic delete %s --yes", topic));
+}
+
+static bool has_stopped(struct estate *e, const char *status, const char *topic, const char *reason)
+{
+    const char *at =
+        strstr(status, estate_text(e, "\"topic\":\"%s\",\"state\":\"stopped\"", topic));
+
+    return at != NULL && bytes_starts_with(bytes_of(strstr(at, "\"reason\":")),
+                                           bytes_of(estate_text(e, "\"reason\":\"%s\"", reason)));
+}
+
+static void apply_remedy(struct estate *e, const char *status, const char *topic)
+{
+    if (has_stopped(e, status, topic, "records-lost")) {
+        (void)shell_try(e, e->standby, estate_text(e, "link resume dr %s --accept-loss", topic));
+    } else if (has_stopped(e, status, topic, "diverged")) {
+        save_and_delete(e, topic);
+    }
+}
+
+static void await_mirrors(struct estate *e)
+{
+    for (const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;; estate_sleep(e, RETRY_MS)) {
+        const struct command_result r =
+            shell_try(e, e->standby, "link status dr --wait 5s -o json");
+
+        if (r.status == 0) {
+            return;
+        }
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the standby does not catch up:\n%s%s",
+                       shell_try(e, e->standby, "link status dr").out, r.err);
+        for (enum topic t = 0; t < TOPIC_COUNT; t++) {
+            apply_remedy(e, r.out, topic_names[t]);
+        }
+    }
+}
+
+void standby_catch_up(struct estate *e)
+{
+    for (int i = 0;; i++) {
+        await_mirrors(e);
+        model_check(e);
+        const char *difference = model_standby_difference(e);
+
+        if (difference == NULL) {
+            break;
+        }
+        SCENARIO_CHECK(i < DIFFERENCES_MAX, "the standby has caught up, but %s", difference);
+        estate_sleep(e, RETRY_MS);
+    }
+    (void)shell_until(e, e->standby, "link verify dr");
+    shell_await_health(e, e->standby);
+}
+
+struct site *standby_take_over(struct estate *e)
+{
+    struct site *old = e->primary;
+
+    e->primary = e->standby;
+    e->standby = NULL;
+    e->backup.of = NULL;
+    model_for_each(e, r)
+    {
+        r->producer_id = -1;
+    }
+    model_check(e);
+    apps_restart(e);
+    return old;
+}
+
+void standby_reverse(struct estate *e, struct site *old)
+{
+    const char *line = estate_text(e, "link reverse dr --source %s", e->primary->addresses);
+
+    (void)shell_until(e, old, estate_text(e, "%s --dry-run", line));
+    shell_step(e, old, estate_text(e, "%s --save-to " MODEL_SAVED " --yes", line));
+    e->standby = old;
+}
