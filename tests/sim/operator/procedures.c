@@ -15,6 +15,7 @@ const struct procedure procedures[] = {
     {"trim",            25, run_trim},
     {"link_outage",     30, run_link_outage},
     {"blackout",        15, run_blackout},
+    {"fifo_outage",      8, run_fifo_outage},
     {NULL, 0, NULL},
 };
 /* clang-format on */

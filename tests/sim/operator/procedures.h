@@ -19,6 +19,7 @@ bool run_failover(struct estate *e);
 bool run_trim(struct estate *e);
 bool run_link_outage(struct estate *e);
 bool run_blackout(struct estate *e);
+bool run_fifo_outage(struct estate *e);
 
 /* Trims a random partition of this topic, unless it is compacted. */
 void trim_somewhere(struct estate *e, struct site *s, enum topic topic);
