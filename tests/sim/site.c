@@ -25,7 +25,7 @@ static void cut_power(struct cluster_broker *b)
 static bool ask_seed(struct site *s, int broker)
 {
     const bool is_new = !sim_disk_exists(site_disk(s, broker), SITE_DATA "/meta.properties");
-    const struct node *seed = s->stage.brokers[0].node;
+    const struct node *seed = s->stage.brokers[s->seed].node;
 
     cluster_stage_configure(&s->stage, broker, "cluster.id",
                             is_new && seed != NULL ? seed->cluster_id : "");
@@ -36,7 +36,7 @@ static void start_node(struct site *s, int broker)
 {
     struct cluster_broker *b = &s->stage.brokers[broker];
     const bool has_voters = !s->options.uses_seeds && s->stage.count > 1;
-    const bool has_seed = s->options.uses_seeds && broker > 0;
+    const bool has_seed = s->options.uses_seeds && broker != s->seed;
 
     if (has_seed && !ask_seed(s, broker)) {
         return;
@@ -49,7 +49,7 @@ static void start_node(struct site *s, int broker)
         .memory_bytes = MEMORY_BYTES,
         .voters = s->stage.voters,
         .voter_count = has_voters ? s->stage.count : 0,
-        .seeds = &s->stage.voters[0].at,
+        .seeds = &s->stage.voters[s->seed].at,
         .seed_count = has_seed ? 1 : 0,
         .clustered = has_voters || has_seed,
         .object_backend = s->options.bucket == NULL ? NULL : bucket_backend(s->options.bucket)};
@@ -59,7 +59,7 @@ static void start_node(struct site *s, int broker)
     if (node_start(b->node) != OK) {
         (void)snprintf(s->refusal, sizeof(s->refusal), "%s", err_reason());
         sim_note(s->stage.run->sim, "it refuses: %s", s->refusal);
-        site_crash(s, broker, RETRY_US);
+        site_power_cycle(s, broker, RETRY_US);
     }
 }
 
@@ -137,7 +137,7 @@ void site_free(struct site *s)
     }
 }
 
-void site_start(struct site *s, int broker)
+void site_power_on(struct site *s, int broker)
 {
     for (int i = 0; i < s->stage.count; i++) {
         if ((broker == SITE_ALL || broker == i) && s->stage.brokers[i].node == NULL) {
@@ -159,7 +159,7 @@ static bool has_stopped(void *context)
     return true;
 }
 
-void site_stop(struct site *s, int broker)
+void site_shut_down(struct site *s, int broker)
 {
     for (int i = 0; i < s->stage.count; i++) {
         if (broker != SITE_ALL && broker != i) {
@@ -184,7 +184,7 @@ void site_power_off(struct site *s, int broker)
     }
 }
 
-void site_crash(struct site *s, int broker, uint64_t down_us)
+void site_power_cycle(struct site *s, int broker, uint64_t down_us)
 {
     if (s->stage.brokers[broker].node != NULL) {
         s->start_us[broker] = sim_now(s->stage.run->sim) + down_us;

@@ -14,7 +14,7 @@ enum { SITE_ALL = -1 /* in place of a broker */, SITE_TEXT_BYTES = 400 };
 struct site_options {
     int number;                  /* its addresses are 10.1.NUMBER.* */
     int count;                   /* of nodes */
-    bool uses_seeds;             /* the others join node 0; otherwise all have a list of voters */
+    bool uses_seeds;             /* the others join the seed; otherwise all have a list of voters */
     const char *const *settings; /* name, value, ..., NULL */
     struct bucket *bucket;       /* borrowed; may be NULL */
     struct arena *scratch;       /* for the client */
@@ -24,6 +24,7 @@ struct site {
     struct site_options options;
     struct cluster_stage stage; /* only the brokers and their addresses */
     struct script_client *client;
+    int seed; /* with uses_seeds: the node that the others contact at startup; 0 at first */
     const char *addresses;                  /* for -b */
     char refusal[SITE_TEXT_BYTES];          /* why a node last failed to start */
     uint64_t start_us[CLUSTER_BROKERS_MAX]; /* when a node that is down starts; UINT64_MAX: never */
@@ -36,11 +37,11 @@ struct site *site_new(struct scenario_run *run, const struct site_options *optio
 void site_free(struct site *s);
 
 /* These three accept SITE_ALL, and nodes that are in that state already. */
-void site_start(struct site *s, int broker);
-void site_stop(struct site *s, int broker);
+void site_power_on(struct site *s, int broker);
+void site_shut_down(struct site *s, int broker);
 void site_power_off(struct site *s, int broker);
 /* If the node is running, it loses power and starts again after this time. */
-void site_crash(struct site *s, int broker, uint64_t down_us);
+void site_power_cycle(struct site *s, int broker, uint64_t down_us);
 
 struct sim_disk *site_disk(const struct site *s, int broker);
 /* No packet passes between their brokers until sim_net_heal_all(). */

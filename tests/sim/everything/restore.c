@@ -140,7 +140,7 @@ static void verify(struct world *w, void *state)
                     .count = 1, .settings = settings, .bucket = r->copy, .scratch = &w->scratch});
     const struct command how = {.machine = sim_node_add(w->sim, "10.0.6.2"), .arena = &w->scratch};
 
-    site_start(spare, SITE_ALL);
+    site_power_on(spare, SITE_ALL);
     sim_run_for(w->sim, SECOND_US);
     const struct command_result report = command_run(
         &how, "remote restore --all --force --skip acls -o jsonl -b %s", spare->addresses);

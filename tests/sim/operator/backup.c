@@ -15,17 +15,17 @@ void backup_take(struct estate *e)
     e->backup = (struct backup){s, model_mark(e), is_rolling};
     for (int i = 0; i < s->stage.count; i++) {
         if (stops) {
-            site_stop(s, is_rolling ? i : SITE_ALL);
+            site_shut_down(s, is_rolling ? i : SITE_ALL);
         }
         sim_disk_copy(site_disk(s, i), SITE_DATA, sim_node_disk(e->desk),
                       estate_text(e, "/backup/%d", i));
         if (is_rolling) {
-            site_start(s, i);
+            site_power_on(s, i);
             apps_work(e, 500);
             shell_await_health(e, s);
         }
     }
-    site_start(s, SITE_ALL);
+    site_power_on(s, SITE_ALL);
     apps_must_work(e);
 }
 
@@ -35,4 +35,41 @@ void backup_unpack(struct estate *e, const struct site *to)
         sim_disk_copy(sim_node_disk(e->desk), estate_text(e, "/backup/%d", i), site_disk(to, i),
                       SITE_DATA);
     }
+}
+
+static int newest_copy(struct estate *e, const struct site *s)
+{
+    int64_t best_term = -1, best_offset = -1;
+    int best = 0;
+
+    for (int i = 0; i < s->stage.count; i++) {
+        const struct command how = {.machine = s->stage.brokers[i].machine, .arena = &e->scratch};
+        const struct command_result r =
+            command_run(&how, "raft recover -d " SITE_DATA " --dry-run -o jsonl");
+        const int64_t term = command_number(bytes_of(r.out), "term");
+        const int64_t offset = command_number(bytes_of(r.out), "offset");
+
+        SCENARIO_CHECK(r.status == 0, "the copy of node %d cannot be read: %s", i, r.err);
+        if (term > best_term || (term == best_term && offset > best_offset)) {
+            best = i;
+            best_term = term;
+            best_offset = offset;
+        }
+    }
+    return best;
+}
+
+void backup_start_with(struct estate *e, struct site *s, const char *command)
+{
+    for (int i = 0; i < s->stage.count; i++) {
+        shell_offline_step(e, s, i, command);
+    }
+    if (s->stage.count > 1 &&
+        (e->backup.is_rolling || draw_option(e->run, "rebuilds_quorum", 40))) {
+        s->seed = newest_copy(e, s);
+        shell_offline_step(e, s, s->seed, "raft recover --yes");
+        site_power_on(s, s->seed);
+        estate_sleep(e, estate_below(e, 1000));
+    }
+    site_power_on(s, SITE_ALL);
 }

@@ -12,9 +12,9 @@ bool run_blackout(struct estate *e)
         site_power_off(e->standby, SITE_ALL);
     }
     estate_sleep(e, OUTAGE_MS);
-    site_start(e->primary, SITE_ALL);
+    site_power_on(e->primary, SITE_ALL);
     if (e->standby != NULL) {
-        site_start(e->standby, SITE_ALL);
+        site_power_on(e->standby, SITE_ALL);
     }
     return true;
 }

@@ -8,7 +8,7 @@ bool run_copy_beside(struct estate *e)
     backup_take(e);
     apps_work(e, 1000);
     backup_unpack(e, copy);
-    site_start(copy, SITE_ALL);
+    site_power_on(copy, SITE_ALL);
     apps_work(e, 3000);
     drill_misuse(e, copy);
     site_free(copy);

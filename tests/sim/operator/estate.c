@@ -64,6 +64,17 @@ void estate_create_topics(struct estate *e)
     }
 }
 
+void estate_replicate(struct estate *e)
+{
+    for (enum topic t = 0; t < TOPIC_COUNT; t++) {
+        if (e->has_topic[t]) {
+            (void)shell_until(
+                e, e->primary,
+                estate_text(e, "topic alter %s -r %d", topic_names[t], e->primary->stage.count));
+        }
+    }
+}
+
 bool estate_is_tiered(const struct site *s)
 {
     const struct uuid id = script_topic_id(s->client, topic_names[TIERED]);

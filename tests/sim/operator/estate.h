@@ -10,8 +10,8 @@
 
 enum {
     SECOND_US = 1000 * 1000,
-    WINDOW_MS = 4000, /* every retention and expiry that the scenario shortens */
-    PATIENCE_US = 90 * SECOND_US,
+    WINDOW_MS = 4000,              /* every retention and expiry that the scenario shortens */
+    PATIENCE_US = 150 * SECOND_US, /* after two timeouts, a step of a link pauses for 80 s */
     PARTITIONS_MAX = 2,
     SITES_MAX = 14,
 };
@@ -57,6 +57,8 @@ extern const char *const topic_names[TOPIC_COUNT];
 struct site *estate_add_site(struct estate *e, int node_count);
 /* Creates the topics that the primary lacks. */
 void estate_create_topics(struct estate *e);
+/* Gives all topics of the primary a replica on each node. Restores and links keep the replica count of a smaller cluster. */
+void estate_replicate(struct estate *e);
 /* Whether this cluster uploads the topic TIERED. A mirror of it does not. */
 bool estate_is_tiered(const struct site *s);
 

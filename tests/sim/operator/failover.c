@@ -23,7 +23,7 @@ bool run_failover(struct estate *e)
     if (draw_option(e->run, "late_return", 25)) {
         apps_work(e, 2 * WINDOW_MS);
     }
-    site_start(old, SITE_ALL);
+    site_power_on(old, SITE_ALL);
     standby_reverse(e, old);
     return true;
 }

@@ -87,7 +87,7 @@ bool run_fifo_outage(struct estate *e)
     ASSERT(env_poller_new(env, &poller) == OK);
     sqs_link_init(&f.link, env, poller);
     sqs_clients_configure(&f.site->stage, 0);
-    site_start(f.site, SITE_ALL);
+    site_power_on(f.site, SITE_ALL);
     (void)call(&f, "CreateQueue",
                "{\"QueueName\":\"q.fifo\",\"Attributes\":{\"FifoQueue\":\"true\"}}");
     (void)call(&f, NULL,
@@ -98,14 +98,13 @@ bool run_fifo_outage(struct estate *e)
                "q.fifo&Attributes.entry.1.key=RawMessageDelivery&Attributes.entry.1.value=true");
     publish(&f, 0);
     SCENARIO_CHECK(sim_run_until(e->sim, is_forwarded, &f, PATIENCE_US), "nothing is forwarded");
-    /* A known defect, so it is only forced: a message is repeated if the outage begins before its forwarding is recorded. */
-    if (!draw_option(e->run, "mid_forward", 0)) {
+    if (!draw_option(e->run, "mid_forward", 70)) {
         estate_sleep(e, 1000);
     }
     sqs_link_close(&f.link);
     site_power_off(f.site, SITE_ALL);
     sim_node_wall_jump(f.site->stage.brokers[0].machine, OUTAGE_MS);
-    site_start(f.site, SITE_ALL);
+    site_power_on(f.site, SITE_ALL);
     publish(&f, MESSAGES);
     for (int i = 0; i < 2 * MESSAGES; i++) {
         receive(&f, i);

@@ -19,7 +19,7 @@ bool run_forced_recovery(struct estate *e)
 {
     struct site *s = e->primary;
     const enum topic topic = estate_any_topic(e);
-    const int stale = estate_below(e, 2), lost = 2; /* node 0 has no seed with which to rejoin */
+    const int stale = estate_below(e, 3), lost = (stale + 1) % 3;
 
     if (s->stage.count == 1) {
         return false;
@@ -29,14 +29,15 @@ bool run_forced_recovery(struct estate *e)
     shell_await_health(e, s);
     const int32_t mark = model_mark(e);
 
-    site_stop(s, stale);
+    site_shut_down(s, stale);
     apps_work(e, 2000);
     site_power_off(s, lost);
     sim_disk_remove(site_disk(s, lost), SITE_DATA);
     model_destroy(e, s, topic, mark);
-    site_start(s, SITE_ALL);
+    s->seed = stale;
+    site_power_on(s, SITE_ALL);
     estate_sleep(e, 3000);
     recover_partitions(e);
-    (void)shell_until(e, s, estate_text(e, "topic alter %s -r 3", topic_names[topic]));
+    estate_replicate(e);
     return true;
 }

@@ -5,7 +5,7 @@
 bool run_lost_majority(struct estate *e)
 {
     struct site *s = e->primary;
-    const int survivor = e->uses_seeds ? 0 : estate_below(e, s->stage.count);
+    const int survivor = estate_below(e, s->stage.count);
 
     if (s->stage.count == 1) {
         return false;
@@ -20,7 +20,8 @@ bool run_lost_majority(struct estate *e)
     site_power_off(s, SITE_ALL);
     model_destroy(e, s, TOPIC_COUNT, mark);
     shell_offline_step(e, s, survivor, "raft recover --yes");
-    site_start(s, survivor);
+    s->seed = survivor;
+    site_power_on(s, survivor);
     const int returning =
         draw_option(e->run, "old_disk_returns", 25) ? (survivor + 1) % s->stage.count : -1;
 
@@ -30,7 +31,7 @@ bool run_lost_majority(struct estate *e)
         }
     }
     estate_sleep(e, 1000);
-    site_start(s, SITE_ALL);
+    site_power_on(s, SITE_ALL);
     recover_partitions(e);
     apps_restart(e);
     return true;

@@ -160,6 +160,18 @@ void model_check(struct estate *e)
     }
 }
 
+void model_check_drill(struct estate *e, const struct site *drill, uint32_t place, int32_t mark)
+{
+    survey_begin(e);
+    survey_site(e, drill);
+    model_for_each(e, r)
+    {
+        SCENARIO_CHECK(r->serial >= mark || (r->places & place) == 0 || !is_needed(e, r) ||
+                           r->seen != 0,
+                       "the drill does not serve %s", model_describe(e, r));
+    }
+}
+
 /* NULL if a consumer of that cluster ends up without a value for the key. */
 static const struct model_record *value_of(const struct estate *e, const struct site *s,
                                            const struct model_record *like)

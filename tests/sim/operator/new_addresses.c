@@ -8,7 +8,7 @@ bool run_new_addresses(struct estate *e)
     struct site *moved = estate_add_site(e, old->stage.count);
 
     apps_work(e, 0);
-    (estate_chance(e, 50) ? site_stop : site_power_off)(old, SITE_ALL);
+    (estate_chance(e, 50) ? site_shut_down : site_power_off)(old, SITE_ALL);
     for (int i = 0; i < old->stage.count; i++) {
         sim_disk_copy(site_disk(old, i), SITE_DATA, site_disk(moved, i), SITE_DATA);
     }
@@ -16,7 +16,7 @@ bool run_new_addresses(struct estate *e)
     model_move(e, old, moved);
     e->primary = moved;
     e->backup.of = e->backup.of == old ? moved : NULL;
-    site_start(moved, SITE_ALL);
+    site_power_on(moved, SITE_ALL);
     if (e->standby != NULL) {
         shell_step(e, e->standby, estate_text(e, "link alter dr --source %s", moved->addresses));
     }

@@ -24,10 +24,17 @@ static void begin(struct estate *e)
     e->crashes = draw_option(run, "crashes", 35);
     e->repeats = draw_option(run, "repeats", 40);
     e->bucket = bucket_new(e->sim);
+    if (draw_option(run, "slow_store", 30)) {
+        bucket_faults_set(e->bucket, (struct bucket_faults){.latency_us_min = 1000,
+                                                            .latency_us_max = 100000,
+                                                            .busy_ppm = 20000,
+                                                            .lost_response_ppm = 20000,
+                                                            .short_page_ppm = 100000});
+    }
     e->desk = sim_node_add(e->sim, "10.0.6.1");
     e->model = ARENA_NEW(run->arena, struct model);
     e->primary = estate_add_site(e, (int)draw_pick(run, "nodes", 1, 3, 3, 3));
-    site_start(e->primary, SITE_ALL);
+    site_power_on(e->primary, SITE_ALL);
     shell_await_health(e, e->primary);
     estate_create_topics(e);
     apps_restart(e);

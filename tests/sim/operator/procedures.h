@@ -9,6 +9,9 @@
 
 bool run_put_back(struct estate *e);
 bool run_copy_beside(struct estate *e);
+bool run_fork(struct estate *e);
+bool run_one_old_disk(struct estate *e);
+bool run_reclaim(struct estate *e);
 bool run_new_addresses(struct estate *e);
 bool run_forced_recovery(struct estate *e);
 bool run_lost_majority(struct estate *e);

@@ -8,7 +8,12 @@ bool run_put_back(struct estate *e)
     site_power_off(e->primary, SITE_ALL);
     model_destroy(e, e->primary, TOPIC_COUNT, e->backup.mark);
     backup_unpack(e, e->primary);
-    site_start(e->primary, SITE_ALL);
+    /* Without the command, the records must still be safe. Only the command protects schema ids. */
+    if (e->backup.is_rolling || e->has_schemas || !draw_option(e->run, "forgets_restore", 60)) {
+        backup_start_with(e, e->primary, "cluster restore --yes");
+    } else {
+        site_power_on(e->primary, SITE_ALL);
+    }
     apps_restart(e);
     return true;
 }

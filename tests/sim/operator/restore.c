@@ -1,6 +1,8 @@
 /* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards. */
 #include "tests/sim/operator/procedures.h"
 
+enum { SNAPSHOT_MS = 8000 }; /* a cluster that was restored itself has written a snapshot by then */
+
 bool run_restore(struct estate *e)
 {
     struct site *lost = e->primary;
@@ -8,18 +10,20 @@ bool run_restore(struct estate *e)
     if (e->standby != NULL || !estate_is_tiered(lost)) {
         return false;
     }
+    estate_sleep(e, lost->options.number == 0 ? 0 : SNAPSHOT_MS);
     apps_work(e, 1500);
     site_power_off(lost, SITE_ALL);
     model_destroy(e, lost, TOPIC_COUNT, 0);
     e->primary = estate_add_site(e, (int)draw_pick(e->run, "restored_nodes", 1, 3));
-    site_start(e->primary, SITE_ALL);
+    site_power_on(e->primary, SITE_ALL);
     shell_await_health(e, e->primary);
     shell_step(e, e->primary, "remote restore --all");
     estate_create_topics(e);
+    estate_replicate(e);
     model_check(e);
     apps_restart(e);
     if (draw_option(e->run, "lost_cluster_returns", 30)) {
-        site_start(lost, SITE_ALL);
+        site_power_on(lost, SITE_ALL);
         apps_work(e, 3000);
         drill_misuse(e, lost);
     }

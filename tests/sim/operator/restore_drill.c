@@ -11,9 +11,14 @@ bool run_restore_drill(struct estate *e)
     if (draw_option(e->run, "spare_clock_ahead", 50)) {
         sim_node_wall_jump(spare->stage.brokers[0].machine, 60000);
     }
-    site_start(spare, SITE_ALL);
+    site_power_on(spare, SITE_ALL);
     shell_await_health(e, spare);
-    (void)shell_try(e, spare, "remote restore --all");
+    if (draw_option(e->run, "forgets_read_only", 40)) {
+        (void)shell_try(e, spare, "remote restore --all");
+    } else {
+        shell_step(e, spare, "remote restore --all --read-only");
+        model_check_drill(e, spare, IN_BUCKET, e->model->count);
+    }
     drill_misuse(e, spare);
     site_free(spare);
     return true;

@@ -59,7 +59,7 @@ static void crash_a_node(void *context, uint32_t request)
     if (request == c->request) {
         const int broker = estate_below(c->estate, c->site->stage.count);
 
-        site_crash(c->site, broker, (uint64_t)estate_below(c->estate, DOWN_US_MAX));
+        site_power_cycle(c->site, broker, (uint64_t)estate_below(c->estate, DOWN_US_MAX));
     }
 }
 

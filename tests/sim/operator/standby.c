@@ -13,7 +13,7 @@ void standby_prepare(struct estate *e)
         return;
     }
     e->standby = estate_add_site(e, (int)draw_pick(e->run, "standby_nodes", 1, 1, 3));
-    site_start(e->standby, SITE_ALL);
+    site_power_on(e->standby, SITE_ALL);
     shell_await_health(e, e->standby);
     shell_step(e, e->standby,
                estate_text(e, "link create dr --if-not-exists --source %s", e->primary->addresses));
@@ -42,9 +42,11 @@ static bool has_stopped(struct estate *e, const char *status, const char *topic,
 
 static void apply_remedy(struct estate *e, const char *status, const char *topic)
 {
-    if (has_stopped(e, status, topic, "records-lost")) {
+    const bool has_loss = has_stopped(e, status, topic, "records-lost");
+
+    if (has_loss && topic != topic_names[COMPACTED]) {
         (void)shell_try(e, e->standby, estate_text(e, "link resume dr %s --accept-loss", topic));
-    } else if (has_stopped(e, status, topic, "diverged")) {
+    } else if (has_loss || has_stopped(e, status, topic, "diverged")) {
         save_and_delete(e, topic);
     }
 }
@@ -95,6 +97,7 @@ struct site *standby_take_over(struct estate *e)
         r->producer_id = -1;
     }
     model_check(e);
+    estate_replicate(e);
     apps_restart(e);
     return old;
 }

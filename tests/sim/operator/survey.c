@@ -177,8 +177,7 @@ void survey_files(struct estate *e)
         const char *path = (const char *)paths.at + at;
         const char *extension = strrchr(path, '.');
 
-        if (extension != NULL &&
-            (strcmp(extension, ".jsonl") == 0 || strcmp(extension, ".unfinished") == 0)) {
+        if (extension != NULL && draw_list_has(".jsonl,.unfinished,.older", extension)) {
             ASSERT(sim_disk_peek(disk, path, &content) == OK);
         }
     }

@@ -1,0 +1,22 @@
+/* tests/sim/operator/reclaim.c: a spare node takes the primary's folder with --force, and the primary takes it back. */
+#include "tests/sim/operator/procedures.h"
+
+bool run_reclaim(struct estate *e)
+{
+    if (!estate_is_tiered(e->primary)) {
+        return false;
+    }
+    struct site *spare = estate_add_site(e, 1);
+
+    site_power_on(spare, SITE_ALL);
+    apps_work(e, 1000);
+    shell_step(e, spare, "remote restore --all --force");
+    apps_work(e, 2000);
+    if (draw_option(e->run, "spare_deletes", 50)) {
+        (void)shell_try(e, spare, "topic delete tiered --yes");
+        apps_work(e, 2000);
+    }
+    site_free(spare);
+    shell_step(e, e->primary, "remote reclaim --all");
+    return true;
+}
