@@ -123,6 +123,7 @@ enum err mirror_fetcher_add(struct mirror_partition *m, int32_t broker)
         return fail(ERR_NOMEM, "out of memory for a fetcher");
     }
     m->fetcher = f;
+    m->is_reconnected = true;
     m->source_stable = -1;
     m->tombstone_valid_us = 0;
     list_add_last(&f->partitions, &m->place);
@@ -140,6 +141,7 @@ void mirror_fetcher_remove(struct mirror_partition *m)
 
     m->confirmed_us = mirror_confirmed_us(m);
     mirror_marks_confirm(m);
+    mirror_overlap_end(m);
     f->must_reset = f->must_reset || m->is_sent;
     m->is_sent = m->is_answered = m->is_out_of_range = false;
     if (list_linked(&m->dirty_link)) {

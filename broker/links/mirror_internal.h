@@ -54,6 +54,10 @@ struct mirror_partition {
     int32_t leader_epoch;        /* the source's */
     bool is_blocked;             /* its log has taken nothing since a response gave up waiting */
 
+    bool is_reconnected; /* and not compared with the source since */
+    uint32_t overlap_failures;
+    struct mirror_overlap *overlap; /* that comparison; owned; may be NULL */
+
     bool is_sent; /* the fetcher's session has it, at `sent` */
     struct mirror_position sent;
     bool is_out_of_range;
@@ -229,6 +233,14 @@ enum err mirror_markers_repair(struct mirror_partition *m, const struct batch_he
 enum err mirror_markers_skip(struct mirror_partition *m, int64_t offset);
 /* Frees the fetcher's search and query. */
 void mirror_markers_end(struct mirror_fetcher *f);
+
+/* ---- mirror_overlap.c ---- */
+
+/* Call it before appending to the partition at its fetcher's cursor. It takes the partition out of the fetcher if the source has other
+ * records than were copied. ERR_LIMIT: it waits for the disk. Other errors as in mirror_query.h. */
+enum err mirror_overlap_check(struct mirror_partition *m);
+/* Cancels the comparison, if there is one. */
+void mirror_overlap_end(struct mirror_partition *m);
 
 /* ---- mirror_retention.c ---- */
 

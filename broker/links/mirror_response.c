@@ -336,11 +336,12 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
 {
     struct mirror_cursor *at = &f->cursor;
     const uint64_t now_us = m->partition->core->now_us;
-    enum err e = OK;
 
     if (!at->has_begun && !begin_partition(f, m, r)) {
         return MIRROR_RESPONSE_DONE;
     }
+    enum err e = mirror_overlap_check(m);
+
     while (e == OK && m->fetcher == f && at->checked.len + at->rest.len > 0) {
         if (at->checked.len > 0) {
             e = append_checked(f, m);
