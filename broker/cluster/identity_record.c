@@ -8,7 +8,6 @@
 #include "broker/core/node.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/remote_folders.h"
-#include "broker/metadata/id_skip.h"
 #include "broker/metadata/metadata.h"
 
 enum { RETRY_US = 1000 * 1000 };
@@ -27,6 +26,7 @@ static bool is_due(const struct core *c, const struct image *image)
             (c->peers != NULL && image_cluster_identity(image) == NULL));
 }
 
+/* Any change makes a restored controller skip them, even an empty one. */
 static bool must_skip_ids(const struct core *c)
 {
     return c->node->is_restoring && !c->identity_record->has_skipped_ids;
@@ -57,9 +57,6 @@ static void decide(struct metadata *m, struct metadata_change *change)
     const struct image *draft = metadata_draft(m);
     const struct cluster_identity_record *old = image_cluster_identity(draft);
 
-    if (must_skip_ids(c)) {
-        metadata_skip_ids(m);
-    }
     if (!is_due(c, draft)) {
         return;
     }

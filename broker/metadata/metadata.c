@@ -21,6 +21,7 @@
 #include "broker/image/cluster_identity.h"
 #include "broker/image/features.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/metadata/id_skip.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_fetch.h"
 #include "broker/metadata/metadata_level.h"
@@ -189,7 +190,7 @@ static void role_changed(void *context)
     struct metadata *m = context;
 
     if (!m->replica.role.serving && m->deciding) {
-        m->deciding = false;
+        m->deciding = m->has_skipped_ids = false;
         pending_failed(m, ERR_NOT_LEADER);
     }
     metadata_follow(m);
@@ -229,16 +230,10 @@ static enum err commit(struct metadata *m)
     return OK;
 }
 
-static void change_arrived(struct core *on, struct message *message)
+static enum err decide_and_commit(struct metadata *m, struct metadata_change *c)
 {
-    struct metadata_change *c = CONTAINER_OF(message, struct metadata_change, message);
-    struct metadata *m = on->metadata;
     int64_t producer_id_next = m->producer_id_next, block_end = m->producer_id_block_end;
 
-    if (!m->deciding) {
-        change_send_home(m, c, ERR_NOT_LEADER);
-        return;
-    }
     enum err e = metadata_writer_begin(&m->writer, m->core->config, m->draft);
     if (e == OK) {
         c->decide(m, c);
@@ -252,6 +247,34 @@ static void change_arrived(struct core *on, struct message *message)
     if (e != OK) {
         m->producer_id_next = producer_id_next;
         m->producer_id_block_end = block_end;
+    }
+    return e;
+}
+
+static void decide_skip(struct metadata *m, struct metadata_change *c)
+{
+    (void)c;
+    metadata_skip_ids(m);
+}
+
+/* A restored node skips ids ahead of the first change of each term, because that change may assign one. */
+static enum err skip_ids_if_restored(struct metadata *m)
+{
+    if (m->core->node->is_restoring && !m->has_skipped_ids) {
+        TRY(decide_and_commit(m, &(struct metadata_change){.decide = decide_skip}));
+        m->has_skipped_ids = true;
+    }
+    return OK;
+}
+
+static void change_arrived(struct core *on, struct message *message)
+{
+    struct metadata_change *c = CONTAINER_OF(message, struct metadata_change, message);
+    struct metadata *m = on->metadata;
+    enum err e = m->deciding ? skip_ids_if_restored(m) : ERR_NOT_LEADER;
+
+    e = e == OK ? decide_and_commit(m, c) : e;
+    if (e != OK) {
         change_send_home(m, c, e);
         return;
     }
