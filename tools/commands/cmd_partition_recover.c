@@ -7,7 +7,7 @@
  *            planned       a forced recovery from SURVIVOR is needed
  *            recovered     the forced recovery was carried out
  *            electing      the running replicas will elect a leader without help
- *            no survivor   no usable replica is running
+ *            no survivor   no usable replica is running, or only an empty one while another may return
  *            failed        the controller refused; standard error has the reason
  *          A table is printed before the confirmation. Other formats are printed once, at the end.
  */
@@ -38,7 +38,7 @@ struct recovery {
     struct cli *cli;
     struct partition_list partitions;
     struct recovery_row *rows;
-    int32_t room, count, planned, stuck;
+    int32_t room, count, planned, stuck, only_empty; /* the last is a part of `stuck` */
 };
 
 static int elect(struct cli *c, const struct elect_leaders_request *rq,
@@ -116,6 +116,21 @@ static int name_partitions(struct recovery *r, struct elect_leaders_request *rq)
                : cli_fail(c, CLI_NOT_FOUND, "no partition matches -p");
 }
 
+/* True if the survivor has never received anything, and another replica may only be restarting. */
+static bool erases_all(const struct elect_leaders_response_partition *p)
+{
+    bool is_blank = false, may_return = false;
+
+    for (int32_t i = 0; i < p->weir_replicas.len; i++) {
+        const struct elect_leaders_response_replica *r = &p->weir_replicas.at[i];
+
+        is_blank |= r->broker_id == p->weir_survivor && r->end_offset <= 0 && r->last_epoch <= 0;
+        may_return |=
+            bytes_equal(r->state, BYTES("unreachable")) || bytes_equal(r->state, BYTES("starting"));
+    }
+    return is_blank && may_return;
+}
+
 static int add_row(struct recovery *r, struct bytes topic,
                    const struct elect_leaders_response_partition *p)
 {
@@ -127,6 +142,10 @@ static int add_row(struct recovery *r, struct bytes topic,
     enum status status = not_needed ? ELECTING : NO_SURVIVOR;
 
     status = p->error_code == KAFKA_NONE ? PLANNED : status;
+    if (status == PLANNED && erases_all(p) && !cli_has(r->cli, CLI_OPT_FORCE)) {
+        status = NO_SURVIVOR;
+        r->only_empty++;
+    }
     r->rows[r->count++] = (struct recovery_row){topic, p, status};
     r->planned += status == PLANNED;
     r->stuck += status == NO_SURVIVOR;
@@ -234,11 +253,20 @@ static void explain(const struct recovery *r)
             "acknowledged. The other replicas delete their logs and copy the survivor's.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
     }
-    if (r->stuck > 0) {
+    if (r->only_empty > 0) {
+        (void)fprintf(stderr,
+                      "%d partition%s only an empty replica running, so a recovery would delete "
+                      "all records.\n"
+                      "Start the UNAVAILABLE nodes. If their data is lost for good, add --force.\n",
+                      r->only_empty, r->only_empty == 1 ? " has" : "s have");
+    }
+    const int32_t unusable = r->stuck - r->only_empty;
+
+    if (unusable > 0) {
         (void)fprintf(stderr,
                       "%d partition%s no usable replica. Start a node that has one; a node with "
                       "an empty disk\nlets the partition be recovered without its records.\n",
-                      r->stuck, r->stuck == 1 ? " has" : "s have");
+                      unusable, unusable == 1 ? " has" : "s have");
     }
 }
 
