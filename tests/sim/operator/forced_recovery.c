@@ -37,6 +37,16 @@ bool run_forced_recovery(struct estate *e)
     s->seed = stale;
     site_power_on(s, SITE_ALL);
     estate_sleep(e, 3000);
+    if (draw_option(e->run, "survivor_away", 35)) {
+        shell_await_voters(e, s);
+        site_power_off(s, stale);
+        estate_sleep(e, 2000);
+        (void)shell_try(e, s, "partition recover --yes");
+        const char *forced = shell_until(e, s, "partition recover --force --dry-run");
+
+        SCENARIO_CHECK(strstr(forced, "no survivor") == NULL, "--force is refused:\n%s", forced);
+        site_power_on(s, stale);
+    }
     recover_partitions(e);
     estate_replicate(e);
     return true;

@@ -96,6 +96,9 @@ SCENARIO(operator_loses_nothing_that_no_preview_named, SIM_FEW_SEEDS)
     arena_init(&e.scratch, SCRATCH_BYTES);
     begin(&e);
     check(&e);
+    if (draw_option(run, "early_standby", 15)) {
+        standby_prepare(&e);
+    }
     if (draw_option(run, "early_backup", 25)) {
         backup_take(&e);
         check(&e);

@@ -8,6 +8,11 @@ bool run_put_back(struct estate *e)
     site_power_off(e->primary, SITE_ALL);
     model_destroy(e, e->primary, TOPIC_COUNT, e->backup.mark);
     backup_unpack(e, e->primary);
+    const bool is_unseen = e->standby != NULL && draw_option(e->run, "standby_away", 50);
+
+    if (is_unseen) {
+        site_power_off(e->standby, SITE_ALL);
+    }
     /* Without the command, the records must still be safe. Only the command protects schema ids. */
     if (e->backup.is_rolling || e->has_schemas || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
@@ -15,5 +20,10 @@ bool run_put_back(struct estate *e)
         site_power_on(e->primary, SITE_ALL);
     }
     apps_restart(e);
+    if (is_unseen) { /* until the logs have passed the mirrors' ends */
+        apps_must_work(e);
+        apps_work(e, 2500);
+        site_power_on(e->standby, SITE_ALL);
+    }
     return true;
 }

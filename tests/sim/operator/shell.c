@@ -119,7 +119,8 @@ void shell_await_voters(struct estate *e, const struct site *s)
          estate_sleep(e, RETRY_MS)) {
         const char *out = shell_until(e, s, "raft status -o csv");
 
-        if (occurrences(out, ",leader,") + occurrences(out, ",voter,") == s->stage.count) {
+        if (occurrences(out, ",leader,") + occurrences(out, ",voter,") == s->stage.count &&
+            occurrences(out, "\n") == 1 + s->stage.count) {
             return;
         }
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "cluster %d lacks voters:\n%s%s",
