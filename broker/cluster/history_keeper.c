@@ -335,7 +335,6 @@ enum err history_keeper_load(struct node *n, uint32_t starts)
     if (k->file.state == HISTORY_RESTORING) {
         drop_sightings_before(&k->file.sightings, n->quorum_term);
         k->core->node->is_restoring = true;
-        k->shared.has_mixed_copies = k->file.quorum_term != n->quorum_term;
     } else {
         k->file.quorum_term = n->quorum_term;
     }

@@ -43,8 +43,6 @@ struct history_runs {
 struct peer_history {
     struct history_runs earlier;
     struct history_sightings at_startup;
-    /* While node.is_restoring is set: the nodes' copies may be from different moments (broker/replica/raft_group_restore.h). */
-    bool has_mixed_copies;
 };
 
 void history_mark_write(struct wire_writer *w, struct history_mark mark);

@@ -5,7 +5,6 @@
 #include "broker/replica/raft_group_restore.h"
 
 #include "broker/core/node.h"
-#include "broker/peers/peer_history.h"
 #include "broker/replica/raft_group_internal.h"
 
 enum { PATIENCE_US = 60 * 1000 * 1000 };
@@ -14,8 +13,7 @@ static bool applies(const struct raft_group *g)
 {
     const struct node *n = g->core->node;
 
-    return n->is_restoring && n->history->has_mixed_copies && !g->restore.is_over &&
-           !g->config.persists_commit && !g->fatal;
+    return n->is_restoring && !g->restore.is_over && !g->config.persists_commit && !g->fatal;
 }
 
 static bool is_awaited(const struct raft_group *g, uint32_t at, const struct raft_peer_view *p)

@@ -3,6 +3,7 @@
  * A majority of such replicas can lack committed entries and terms that a newer copy has. So the first leader needs the pre-vote of
  * every voter. Its log is then the most complete, and its term is above all that any copy has seen. A voter is not awaited if the
  * metadata has replaced it, or if it stays silent although its node is up. Takeovers wait too, but a forced recovery does not.
+ * Every restored node waits, because two older copies may meet before they learn that a newer one exists.
  *
  * OWNER    The replica's core.
  */
