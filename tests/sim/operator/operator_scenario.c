@@ -6,7 +6,7 @@
 #include "tests/sim/bucket.h"
 #include "tests/sim/operator/procedures.h"
 
-enum { SCRATCH_BYTES = 256 << 20, PROCEDURES_MAX = 32, ATTEMPTS_MAX = 30 };
+enum { SCRATCH_BYTES = 256 << 20, PROCEDURES_MAX = 32, ATTEMPTS_MAX = 30, SLOW_US_MAX = 8000 };
 
 static void begin(struct estate *e)
 {
@@ -87,12 +87,15 @@ static void run_procedures(struct estate *e)
 
 SCENARIO(operator_loses_nothing_that_no_preview_named, SIM_FEW_SEEDS)
 {
-    const struct sim_profile calm = sim_profile_calm();
+    struct sim_profile profile = sim_profile_calm();
     const enum log_level level = log_level();
     struct estate e = {.run = run, .sim = run->sim};
 
     log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
-    sim_profile_set(run->sim, &calm);
+    if (draw_option(run, "slow_world", 30)) {
+        profile.latency_us_max = profile.sync_us_max = SLOW_US_MAX;
+    }
+    sim_profile_set(run->sim, &profile);
     arena_init(&e.scratch, SCRATCH_BYTES);
     begin(&e);
     check(&e);

@@ -119,8 +119,9 @@ void shell_await_voters(struct estate *e, const struct site *s)
          estate_sleep(e, RETRY_MS)) {
         const char *out = shell_until(e, s, "raft status -o csv");
 
+        /* The voter of a lost disk is listed for a while, without an end offset. */
         if (occurrences(out, ",leader,") + occurrences(out, ",voter,") == s->stage.count &&
-            occurrences(out, "\n") == 1 + s->stage.count) {
+            strstr(out, ",,") == NULL) {
             return;
         }
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "cluster %d lacks voters:\n%s%s",
