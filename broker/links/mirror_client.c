@@ -130,6 +130,15 @@ void mirror_client_retry_after(struct mirror_partition *m, enum kafka_error erro
             m, "The link's user may not read the topic on the source. Grant it Read there.");
         return;
     }
+    /* No reason to stop, because a replaced leader answers the same until it learns of its successor. */
+    if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
+        m->leader_epoch == plog_mirror_source_epoch(m->partition->log)) {
+        mirror_client_retry(
+            m,
+            "The source's leader epoch is older than the copied records (UNKNOWN_LEADER_EPOCH). If "
+            "it was restored from a backup, save what you need and delete the mirror topic.");
+        return;
+    }
     (void)snprintf(why, sizeof(why), "The source answers %s.", kafka_error_info(error)->name);
     mirror_client_retry(m, why);
 }
