@@ -162,12 +162,6 @@ void model_check(struct estate *e)
 
 void model_check_drill(struct estate *e, const struct site *drill, uint32_t place, int32_t mark)
 {
-    model_for_each(e, r)
-    {
-        if (r->topic == TIERED && (r->trimmed_on & IN_BUCKET) != 0) {
-            return;
-        }
-    }
     survey_begin(e);
     survey_site(e, drill);
     model_for_each(e, r)

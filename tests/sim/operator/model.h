@@ -78,8 +78,7 @@ void model_trim(struct estate *e, const struct site *s, enum topic topic, int32_
 
 /* Reads the primary, the standby, the bucket and the files. Other clusters are assumed to have what they had. */
 void model_check(struct estate *e);
-/* A drill must serve the records before the mark that are known to be in this place. It is not checked after a trim of the topic TIERED,
- * because the primary then deletes and rewrites objects that the drill refers to. */
+/* A drill must serve the records before the mark that are known to be in this place. */
 void model_check_drill(struct estate *e, const struct site *drill, uint32_t place, int32_t mark);
 /* After model_check(): NULL if consumers see the same on both clusters, and otherwise a difference. */
 const char *model_standby_difference(struct estate *e);

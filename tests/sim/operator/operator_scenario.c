@@ -8,6 +8,11 @@
 
 enum { SCRATCH_BYTES = 256 << 20, PROCEDURES_MAX = 32, ATTEMPTS_MAX = 30, SLOW_US_MAX = 8000 };
 
+static void trace_object(void *sim, struct bytes key, struct bytes content)
+{
+    sim_note(sim, "%s %.*s", content.at == NULL ? "DELETE" : "PUT", BYTES_ARG(key));
+}
+
 static void begin(struct estate *e)
 {
     static const uint32_t topic_percents[TOPIC_COUNT] = {
@@ -24,6 +29,7 @@ static void begin(struct estate *e)
     e->crashes = draw_option(run, "crashes", 35);
     e->repeats = draw_option(run, "repeats", 40);
     e->bucket = bucket_new(e->sim);
+    bucket_watch(e->bucket, trace_object, e->sim);
     if (draw_option(run, "slow_store", 30)) {
         bucket_faults_set(e->bucket, (struct bucket_faults){.latency_us_min = 1000,
                                                             .latency_us_max = 100000,

@@ -1,7 +1,7 @@
 /* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards. */
 #include "tests/sim/operator/procedures.h"
 
-enum { SNAPSHOT_MS = 8000 }; /* a cluster that was restored itself has written a snapshot by then */
+enum { SNAPSHOT_MS = 8000 }; /* a new cluster has written a snapshot by then */
 
 bool run_restore(struct estate *e)
 {
@@ -10,7 +10,7 @@ bool run_restore(struct estate *e)
     if (e->standby != NULL || !estate_is_tiered(lost)) {
         return false;
     }
-    estate_sleep(e, lost->options.number == 0 ? 0 : SNAPSHOT_MS);
+    estate_sleep(e, SNAPSHOT_MS);
     apps_work(e, 1500);
     site_power_off(lost, SITE_ALL);
     model_destroy(e, lost, TOPIC_COUNT, 0);

@@ -1,4 +1,4 @@
-/* tests/sim/operator/standby.c: the remedies are those in the table of stop reasons in docs/links.md. */
+/* tests/sim/operator/standby.c: the remedies are those that docs/links.md and the status name. */
 #include "tests/sim/operator/standby.h"
 
 #include "tests/sim/operator/apps.h"
@@ -31,23 +31,25 @@ static void save_and_delete(struct estate *e, const char *topic)
     (void)shell_try(e, e->standby, estate_text(e, "topic delete %s --yes", topic));
 }
 
-static bool has_stopped(struct estate *e, const char *status, const char *topic, const char *reason)
+/* Looks at the topic's reason and messages in the JSON of `weir link status`. */
+static bool says(struct estate *e, const char *status, const char *topic, const char *text)
 {
-    const char *at =
-        strstr(status, estate_text(e, "\"topic\":\"%s\",\"state\":\"stopped\"", topic));
+    const char *at = strstr(status, estate_text(e, "\"topic\":\"%s\"", topic));
 
-    return at != NULL && bytes_starts_with(bytes_of(strstr(at, "\"reason\":")),
-                                           bytes_of(estate_text(e, "\"reason\":\"%s\"", reason)));
+    return at != NULL && memmem(at, strcspn(at, "]"), text, strlen(text)) != NULL;
 }
 
 static void apply_remedy(struct estate *e, const char *status, const char *topic)
 {
-    const bool has_loss = has_stopped(e, status, topic, "records-lost");
+    const bool has_loss = says(e, status, topic, "records-lost");
 
     if (has_loss && topic != topic_names[COMPACTED]) {
         (void)shell_try(e, e->standby, estate_text(e, "link resume dr %s --accept-loss", topic));
-    } else if (has_loss || has_stopped(e, status, topic, "diverged")) {
+    } else if (has_loss || says(e, status, topic, "diverged") ||
+               says(e, status, topic, "restored from a backup")) {
         save_and_delete(e, topic);
+    } else if (says(e, status, topic, "status 404: Schema")) { /* the primary has lost it */
+        (void)shell_try(e, e->standby, "link alter dr --skip schemas");
     }
 }
 
