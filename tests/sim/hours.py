@@ -19,6 +19,7 @@ from dataclasses import dataclass
 # Seeds in each round: most go to the scenarios with most kinds of faults.
 SEEDS = {
     "everything_at_once_keeps_its_promises_and_converges": 100,
+    "operator_loses": 100,
     "clusters_lose_nothing_in_trouble": 120,
     "transactions_in_a_cluster_are_whole_or_not_there": 50,
     "partitions_move_in_trouble": 30,
