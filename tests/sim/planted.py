@@ -5,7 +5,7 @@
     tests/sim/planted.py commit session     those whose name holds one of the words
     tests/sim/planted.py --raft             bugs of the Raft core: weir_raft_sim, tests/raft/planted
     --record       if a bug's run does not find it, search for a seed that does, and write it into the patch
-    --seeds N      give up that search after so many seeds (default 1000; with --raft 10000)
+    --seeds N      give up that search after so many seeds (default 10000). It also ends after a minute of CPU time
     --build DIR    keep the copy of the tree and its build there, for the next time
 
 Each NAME.patch plants one bug in a copy of the tree. Its first lines say what it breaks, which scenario or laws
@@ -27,6 +27,7 @@ from runs import planted_run
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+SEARCH_CPU_SECONDS = 60  # a bug that takes longer to find needs a directed scenario
 
 
 class Simulator:
@@ -35,7 +36,6 @@ class Simulator:
     def __init__(self, raft):
         self.program = "weir_raft_sim" if raft else "weir_sim"
         self.folder = os.path.join(ROOT, "tests", "raft" if raft else "sim", "planted")
-        self.seeds_max = 10000 if raft else 1000
 
 
 def run(command, **more):
@@ -126,9 +126,17 @@ def failure(program, arguments):
     return why_of(done.stdout.splitlines()).strip()[:150] if done.returncode != 0 else None
 
 
+def cpu_seconds():
+    times = os.times()
+    return times.children_user + times.children_system
+
+
 def find(build, recorded, seeds_max):
     """Tries the recorded run, and then the same with other seeds. Returns the first that finds the bug and what failed, or None."""
+    deadline = cpu_seconds() + SEARCH_CPU_SECONDS
     for seed in dict.fromkeys([recorded.seed, *range(1, seeds_max + 1)]):
+        if cpu_seconds() > deadline:
+            break
         attempt = recorded._replace(seed=seed)
         if why := failure(build.planted, attempt.arguments()):
             if not (anyway := failure(build.intact, attempt.arguments())):
@@ -154,7 +162,7 @@ def check(build, patch, seeds_max):
         if seeds_max > 0:
             record(patch, found[0])
     elif seeds_max > 0:
-        print(f"{patch.stem}: NOT FOUND by {seeds_max} seeds in {time.monotonic() - start:.1f} s")
+        print(f"{patch.stem}: NOT FOUND by a search of {time.monotonic() - start:.1f} s")
     else:
         print(f"{patch.stem}: NOT FOUND by its run. Use --record to search for another seed.")
     sys.stdout.flush()
@@ -176,14 +184,14 @@ def main():
     parser.add_argument("words", nargs="*")
     parser.add_argument("--raft", action="store_true")
     parser.add_argument("--record", action="store_true")
-    parser.add_argument("--seeds", type=int)
+    parser.add_argument("--seeds", type=int, default=10000)
     parser.add_argument("--build", type=os.path.abspath)
     options = parser.parse_args()
     sim = Simulator(options.raft)
     home = options.build or tempfile.mkdtemp(prefix="weir-planted-")
     build = prepare(home, sim)
     patches = [p for p in sorted(Path(sim.folder).glob("*.patch")) if not options.words or any(w in p.name for w in options.words)]
-    seeds_max = (options.seeds or sim.seeds_max) if options.record else 0
+    seeds_max = options.seeds if options.record else 0
     found = sum(check(build, p, seeds_max) for p in patches)
     if not options.build:
         shutil.rmtree(home)
