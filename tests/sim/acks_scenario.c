@@ -2,12 +2,16 @@
  *
  * HOW      One request at a time. Each acknowledgement is checked against the brokers' logs at the moment it arrives.
  */
+#include "protocol/batch_builder.h"
+#include "schema/produce.h"
 #include "tests/sim/script_client.h"
+#include "tests/sim/takeover_stage.h"
 
 enum {
     BROKERS = 3,
     ALL = -1,
     VALUE_BYTES = 10,
+    BATCH_BYTES_MAX = 1024,
     ROUNDS = 20,
     SETTLE_US = 1000 * 1000,
     STALL_US = 1500 * 1000,
@@ -128,6 +132,61 @@ SCENARIO(a_leader_without_followers_acknowledges_for_one_election_timeout, SIM_F
         sim_run_for(run->sim, ANSWER_US);
     }
     SCENARIO_CHECK(acknowledged > 0, "acks=1 waits for the followers from the start");
+    script_client_end(c);
+}
+
+/* Sends one record of an idempotent producer. */
+static enum kafka_error produce_sequence(struct script_client *c, int broker, int32_t sequence)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    struct batch_builder b;
+    struct buf batch;
+    struct produce_request rq;
+    struct produce_response rs;
+
+    options.producer_id = 1;
+    options.producer_epoch = 0;
+    options.base_sequence = sequence;
+    batch_builder_init(&b, BATCH_BYTES_MAX);
+    buf_init(&batch, BATCH_BYTES_MAX);
+    SCENARIO_CHECK(
+        batch_builder_add(&b, &(struct batch_builder_record){.timestamp_ms = script_wall_ms(c)}) ==
+                OK &&
+            batch_builder_finish(&b, &options, &batch) == OK,
+        "no batch");
+    produce_request_init(&rq);
+    rq.acks = ALL;
+    rq.timeout_ms = STALL_US / 1000;
+    rq.topic_data = produce_request_topics_new(script_client_arena(c), 1);
+    rq.topic_data.at[0].name = BYTES("t");
+    rq.topic_data.at[0].partition_data = produce_request_partitions_new(script_client_arena(c), 1);
+    rq.topic_data.at[0].partition_data.at[0].records = buf_view(&batch);
+    bool answered = script_call(c, broker, API_PRODUCE, &rq, &rs);
+
+    buf_deinit(&batch);
+    batch_builder_deinit(&b);
+    return answered ? rs.responses.at[0].partition_responses.at[0].error_code
+                    : KAFKA_NETWORK_EXCEPTION;
+}
+
+/* That error is fatal for a producer. The clock of a suspended machine stands still, so its replica resumes as a leader. */
+SCENARIO(a_replaced_leader_calls_no_batch_out_of_order, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = {.run = run, .count = BROKERS};
+    struct script_client *c = script_client_begin(&s);
+    int old = begin_with_acks_one(c, &s);
+
+    SCENARIO_CHECK(produce_sequence(c, old, 0) == KAFKA_NONE, "the first batch fails");
+    SCENARIO_CHECK(produce_sequence(c, old, 2) == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER,
+                   "a real gap is not reported");
+    takeover_isolate(&s, old);
+    sim_node_suspend(s.brokers[old].machine, 2 * STALL_US);
+    sim_run_for(run->sim, 2 * STALL_US);
+    SCENARIO_CHECK(produce_sequence(c, script_serving(c, "t", 0), 1) == KAFKA_NONE,
+                   "the second batch fails");
+    enum kafka_error error = produce_sequence(c, old, 2);
+
+    SCENARIO_CHECK(error == KAFKA_NOT_LEADER_OR_FOLLOWER, "a replaced leader answers %d", error);
     script_client_end(c);
 }
 

@@ -3,6 +3,7 @@
  * bands_stage.h says what is checked throughout.
  */
 #include "broker/core/node.h"
+#include "broker/image/internal_topics.h"
 #include "broker/queues/band_block.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/bands_stage.h"
@@ -241,6 +242,70 @@ SCENARIO(queue_state_fences_a_deposed_leader, SIM_FEW_SEEDS)
     }
     (void)bands_stage_finish(&s);
     bands_stage_end(&s);
+}
+
+struct opening {
+    struct durable_map *map; /* NULL: it was fenced */
+    bool is_loaded;
+};
+
+static enum err opening_entry(void *context, struct bytes group, uint64_t key, struct bytes value)
+{
+    (void)context, (void)group, (void)key, (void)value;
+    return OK;
+}
+
+static void opening_loaded(void *context, int64_t valid_end)
+{
+    (void)valid_end;
+    ((struct opening *)context)->is_loaded = true;
+}
+
+static void opening_committed(void *context, uint64_t mark)
+{
+    (void)context;
+    SCENARIO_CHECK(mark == 0, "a fenced opening has written");
+}
+
+static void opening_close(void *context)
+{
+    struct opening *o = context;
+
+    durable_map_close(o->map);
+    o->map = NULL;
+}
+
+static void leave_and_run(struct sim *sim, struct core *c)
+{
+    (void)core_act_as(NULL);
+    env_wake(c->env, c->poller);
+    sim_run_for(sim, SECOND_US);
+}
+
+/* Neither opening has written yet, so sequence numbers cannot tell them apart. */
+SCENARIO(queue_state_fences_an_earlier_opening, SIM_FEW_SEEDS)
+{
+    static const struct durable_map_user user = {SHARE_STATE_TOPIC, opening_entry, opening_loaded,
+                                                 opening_committed, opening_close};
+    struct cluster_stage s = {.run = run, .count = 1};
+    struct script_client *c = script_client_begin(&s);
+    struct opening openings[2] = {0};
+
+    script_create(c, &(struct script_topic){"t", 1, {0}, 1, {NULL}});
+    struct partition *p = (struct partition *)(uintptr_t)script_replica(c, 0, "t", 0);
+
+    for (size_t i = 0; i < COUNT_OF(openings); i++) {
+        (void)core_act_as(p->core);
+        SCENARIO_CHECK(durable_map_open(p, &user, &openings[i], &openings[i].map) == OK, "open");
+        leave_and_run(run->sim, p->core);
+        SCENARIO_CHECK(openings[i].is_loaded, "the map is not loaded");
+    }
+    (void)core_act_as(p->core);
+    durable_map_put(openings[0].map, BYTES("group"), 0, BYTES("value"));
+    opening_close(&openings[1]);
+    leave_and_run(run->sim, p->core);
+    SCENARIO_CHECK(openings[0].map == NULL, "the earlier opening is not fenced");
+    script_client_end(c);
 }
 
 SCENARIO(queue_state_is_not_ahead_of_a_log_after_a_power_loss, SIM_FEW_SEEDS)

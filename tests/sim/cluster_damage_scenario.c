@@ -117,22 +117,31 @@ SCENARIO(clusters_repair_what_a_disk_has_lost, SIM_FEW_SEEDS)
     cluster_stage_teardown(&s);
 }
 
-/* Flips a bit in one of the last batches, avoiding those damaged on other brokers (`before`), so that it can be repaired. */
-static void damage_end(struct cluster_stage *s, int broker, int32_t partition, int64_t *before)
+/* Reads the partition's last segment into `content`, which the caller frees. */
+static void read_last_segment(const struct sim_disk *disk, int32_t partition,
+                              char path[ENV_PATH_BYTES], struct buf *content)
 {
-    struct sim_disk *disk = sim_node_disk(s->brokers[broker].machine);
-    struct buf names, content;
-    const char *last = NULL;
-    struct batch b, chosen = {0};
+    struct buf names;
 
     buf_init(&names, FILE_BYTES_MAX);
-    buf_init(&content, FILE_BYTES_MAX);
+    buf_init(content, FILE_BYTES_MAX);
     list_segments(disk, partition, &names);
     for (const char *at = (const char *)names.at; at < (const char *)names.at + names.len;
          at += strlen(at) + 1) {
-        last = at;
+        (void)snprintf(path, ENV_PATH_BYTES, "%s", at);
     }
-    SCENARIO_CHECK(last != NULL && sim_disk_peek(disk, last, &content) == OK, "no segment");
+    SCENARIO_CHECK(names.len > 0 && sim_disk_peek(disk, path, content) == OK, "no segment");
+    buf_deinit(&names);
+}
+
+/* Flips a bit in one of the last batches, avoiding those damaged on other brokers (`before`), so that it can be repaired. */
+static void damage_end(struct cluster_stage *s, int broker, int32_t partition, int64_t *before)
+{
+    char last[ENV_PATH_BYTES];
+    struct buf content;
+    struct batch b, chosen = {0};
+
+    read_last_segment(sim_node_disk(s->brokers[broker].machine), partition, last, &content);
     struct bytes rest = buf_view(&content);
     while (batch_next(&rest, &b) == OK) {
         if (b.header.base_offset > *before &&
@@ -147,7 +156,6 @@ static void damage_end(struct cluster_stage *s, int broker, int32_t partition, i
                  sim_random_below(s->random, chosen.bytes.len));
     }
     buf_deinit(&content);
-    buf_deinit(&names);
 }
 
 static bool all_is_read(void *context)
@@ -231,6 +239,42 @@ SCENARIO(clusters_repair_the_ends_of_logs, SIM_FEW_SEEDS)
         check_use_of(&s, i);
         cluster_stage_check(&s);
     }
+    cluster_stage_teardown(&s);
+}
+
+/* Adds at least 256 to the leader epoch of the last batch. No checksum covers that field. */
+static void raise_last_epoch(struct cluster_stage *s, int broker, int32_t partition)
+{
+    char path[ENV_PATH_BYTES];
+    struct buf content;
+    struct batch b;
+    uint64_t last = 0;
+
+    read_last_segment(sim_node_disk(s->brokers[broker].machine), partition, path, &content);
+    for (struct bytes rest = buf_view(&content); batch_next(&rest, &b) == OK;) {
+        last = (uint64_t)(b.bytes.at - content.at);
+    }
+    flip(s, broker, path, last + BATCH_OVERHEAD_BYTES + 2);
+    buf_deinit(&content);
+}
+
+/* Startup takes an epoch from the segment only if the batch has bypassed the journal, and no checkpoint covers it yet. */
+SCENARIO(clusters_repair_the_epoch_of_a_last_batch, SIM_FEW_SEEDS)
+{
+    static const char *const settings[] = {"weir.stream.bytes", "1", NULL};
+    struct cluster_stage s = {
+        .run = run, .count = 3, .settings = settings, .value_bytes_max = VALUE_BYTES_MAX};
+    int broker = (int)(run->seed % 3);
+
+    cluster_stage_set(&s);
+    cluster_stage_check(&s);
+    for (int32_t p = 0; p < CLUSTER_WRITERS; p++) {
+        raise_last_epoch(&s, broker, p);
+    }
+    cluster_stage_power_cut(&s, broker);
+    sim_run_for(run->sim, READ_US / 4);
+    check_use_of(&s, broker);
+    cluster_stage_check(&s);
     cluster_stage_teardown(&s);
 }
 

@@ -84,20 +84,30 @@ static void end(struct cluster_stage *s)
     cluster_stage_teardown(s);
 }
 
-/* The leader is paused during the reassignment, and resumes when its members are the target again. It reaches only the controller. */
+/* The leader is suspended while its successor adds a voter, and resumes when its own members are the target again. Its clock stands
+ * still, or it would step down at once. The successor can neither report to the controller nor learn of the cancellation. */
 SCENARIO(a_replaced_leader_does_not_finish_a_move, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run, .count = BROKERS};
     struct cast c = begin(&s);
 
-    sim_node_pause(machine(&s, c.leader), 3 * STEP_US);
+    sim_node_suspend(machine(&s, c.leader), 6 * STEP_US + sim_random_below(s.random, STEP_US));
     sim_net_cut_both(machine(&s, c.leader), machine(&s, c.followers[0]));
     sim_net_cut_both(machine(&s, c.leader), machine(&s, c.followers[1]));
     sim_run_for(run->sim, STEP_US);
-    move(&s, (const int32_t[]){c.leader, c.newcomer},
-         2); /* cannot complete without the old leader */
+    struct sim_node *successor = machine(&s, c.followers[leads(&s, c.followers[0]) ? 0 : 1]);
+    int32_t target[REPLICAS + 1];
+
+    /* Keep the order, or the old leader would first have to commit new priorities. */
+    for (int i = 0; i <= REPLICAS; i++) {
+        target[i] = (c.controller + 1 + i) % BROKERS;
+    }
+    sim_net_clog(successor, machine(&s, c.newcomer), STEP_US);
+    move(&s, target, REPLICAS + 1);
+    sim_net_cut_both(successor, machine(&s, c.controller));
+    sim_run_for(run->sim, 2 * STEP_US);
     move(&s, NULL, 0);
-    sim_run_for(run->sim, STEP_US);
+    sim_run_for(run->sim, 3 * STEP_US);
     end(&s);
 }
 

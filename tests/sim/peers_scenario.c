@@ -213,6 +213,9 @@ static void begin(int node)
     for (int i = 0; i < n->cores; i++) {
         talk->speakers[node][i] = (struct speaker){.chore.run = speaks};
         struct core *c = stage_enter(&talk->stage, node, i);
+        if (below(2) == 0) { /* so that links often pause for lack of memory */
+            c->peers->load_bytes_max = BODY_BYTES_MAX / 2;
+        }
         core_chore_add(c, &talk->speakers[node][i].chore);
         stage_leave(c);
     }

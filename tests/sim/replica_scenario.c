@@ -462,3 +462,43 @@ SCENARIO(replicas_keep_their_word_when_deposed, SIM_FEW_SEEDS)
     replica_world_check(&w);
     replica_world_teardown(&w);
 }
+
+static bool is_following(void *context)
+{
+    const struct replica_node_of *n = context;
+
+    return n->replica.group->leader != 0 &&
+           plog_durable_end(n->replica.group->log) >= n->world->end;
+}
+
+/* The write that fails has the new term. Power fails before a checkpoint can save that term instead. */
+SCENARIO(a_replica_saves_its_term_again_after_a_failed_write, SIM_FEW_SEEDS)
+{
+    struct replica_world w = {.run = run, .count = 3};
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(run->sim, &calm);
+    replica_world_set(&w);
+    SCENARIO_CHECK(sim_run_until(run->sim, many_are_committed, &w, TROUBLE_US), "too few values");
+    struct replica_node_of *old = newest_leader(&w);
+    struct sim_disk *d = sim_node_disk(old->machine);
+
+    silence(&w, old, CUT_OFF);
+    sim_run_for(run->sim, ELECTED_US);
+    sim_disk_fault_add(d,
+                       &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                .path_part = "/journal/",
+                                                .nth = 1,
+                                                .err = run->seed % 2 == 0 ? ERR_IO : ERR_NOSPACE});
+    sim_disk_fault_add(d, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                   .path_part = "/checkpoint",
+                                                   .nth = 1,
+                                                   .for_ever = true,
+                                                   .slow_us = ELECTED_US});
+    sim_net_heal_all(run->sim);
+    SCENARIO_CHECK(sim_run_until(run->sim, is_following, old, TROUBLE_US), "it does not catch up");
+    sim_disk_faults_clear(d);
+    replica_world_power_cut(&w, old->number);
+    replica_world_check(&w);
+    replica_world_teardown(&w);
+}

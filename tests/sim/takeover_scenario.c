@@ -173,9 +173,12 @@ static void remove_partition_files(struct cluster_stage *s, int broker, const ch
 
 SCENARIO(a_replica_that_was_left_out_never_leads, SIM_FEW_SEEDS)
 {
+    static const char *const snapshots[] = {"metadata.log.max.record.bytes.between.snapshots", "1",
+                                            NULL};
     struct cluster_stage s = pair_stage(run, 3);
     int followers[CLUSTER_BROKERS_MAX];
 
+    s.settings = run->seed % 9 == 0 ? NULL : snapshots;
     end_stalls(run);
     cluster_stage_set(&s);
     int leader = takeover_wait_whole(&s, followers);
@@ -197,6 +200,41 @@ SCENARIO(a_replica_that_was_left_out_never_leads, SIM_FEW_SEEDS)
     takeover_wait_leader(&s, stale);
     takeover_power_on(&s, holder);
     cluster_stage_read_again(&s);
+    cluster_stage_check(&s);
+    cluster_stage_teardown(&s);
+}
+
+static bool logs_end_in_one_term(void *groups)
+{
+    const struct raft_group *const *g = groups;
+
+    return plog_bound_last(g[0]->log).term == plog_bound_last(g[1]->log).term;
+}
+
+/* It has an entry of the takeover's term, so the controller would grant its request. */
+SCENARIO(a_replica_that_is_catching_up_never_takes_over, SIM_FEW_SEEDS)
+{
+    struct cluster_stage s = pair_stage(run, 3);
+    int followers[CLUSTER_BROKERS_MAX];
+
+    end_stalls(run);
+    cluster_stage_set(&s);
+    int holder = takeover_wait_whole(&s, followers), learner = followers[0];
+    const struct raft_group *groups[] = {takeover_group(&s, holder, 0),
+                                         takeover_group(&s, learner, 0)};
+
+    takeover_isolate(&s, learner);
+    SCENARIO_CHECK(cluster_stage_wait(&s, one_leads_alone, FAILOVER_US), "no takeover");
+    sim_net_heal_all(run->sim);
+    SCENARIO_CHECK(sim_run_until(run->sim, logs_end_in_one_term, groups, TAKEOVER_PATIENCE_US),
+                   "it gets no entries");
+    takeover_isolate(&s, learner);
+    takeover_wait_written(&s, SOME_VALUES);
+    takeover_power_off(&s, holder);
+    sim_net_reset(s.brokers[holder].machine, s.brokers[learner].machine);
+    sim_net_heal_all(run->sim);
+    takeover_check_leaderless(&s);
+    takeover_power_on(&s, holder);
     cluster_stage_check(&s);
     cluster_stage_teardown(&s);
 }
