@@ -129,6 +129,7 @@ struct env_vtable {
     enum err (*list)(struct env *, const char *path, struct buf *names);
     enum err (*lock)(struct env *, const char *path, int *out);
     enum err (*space)(struct env *, const char *path, struct env_disk_space *out);
+    bool (*is_copy)(struct env *, const char *path);
 
     /* a file from a step: never blocks */
     enum err (*read_cached)(struct env *, int file, void *to, size_t len, uint64_t position,
@@ -291,6 +292,11 @@ static inline enum err env_lock(struct env *e, const char *path, int *out)
 static inline enum err env_space(struct env *e, const char *path, struct env_disk_space *out)
 {
     return e->v->space(e, path, out);
+}
+/* B. True if the file was created after its last modification, as by `cp -a`, `rsync -a` or `tar`. False if that is unknown. */
+static inline bool env_is_copy(struct env *e, const char *path)
+{
+    return e->v->is_copy(e, path);
 }
 /* Reads what is in the page cache: ERR_AGAIN when the disk would be touched (then use a job). */
 static inline enum err env_read_cached(struct env *e, int file, void *to, size_t len,

@@ -381,6 +381,19 @@ static enum err path_space(struct env *e, const char *path, struct env_disk_spac
     return OK;
 }
 
+static bool path_is_copy(struct env *e, const char *path)
+{
+    const unsigned wanted = STATX_BTIME | STATX_MTIME;
+    struct statx s;
+
+    (void)e;
+    if (statx(AT_FDCWD, path, 0, wanted, &s) != 0 || (s.stx_mask & wanted) != wanted) {
+        return false;
+    }
+    return s.stx_btime.tv_sec != s.stx_mtime.tv_sec ? s.stx_btime.tv_sec > s.stx_mtime.tv_sec
+                                                    : s.stx_btime.tv_nsec > s.stx_mtime.tv_nsec;
+}
+
 /* No crumb for ERR_AGAIN: it is an ordinary answer on a hot path. */
 static enum err file_read_cached(struct env *e, int file, void *to, size_t len, uint64_t position,
                                  size_t *got)
@@ -447,6 +460,7 @@ void env_linux_file_calls(struct env_vtable *v)
     v->list = folder_list;
     v->lock = file_lock;
     v->space = path_space;
+    v->is_copy = path_is_copy;
     v->read_cached = file_read_cached;
     v->is_cached = file_is_cached;
 }

@@ -39,6 +39,7 @@
 #include "broker/core/module.h"
 #include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
+#include "broker/image/own_endpoints.h"
 #include "broker/image/peer_addresses.h"
 #include "broker/links/link_task.h"
 #include "broker/links/mirror_core.h"
@@ -557,6 +558,7 @@ static enum err listen(struct node *n)
 
     TRY(listeners_open(n->cores[0], at->listeners, at->count + at->count_controllers, &limits));
     n->port = listeners_port(n->cores[0]);
+    n->has_moved = n->options.clustered && own_endpoints_have_moved(n, n->cores[0]->image);
     return http_listeners_open(n->cores[0], &listeners_lender);
 }
 

@@ -1,6 +1,7 @@
 /* broker/cluster/history_file.c: the format of <data>/history.
  *
- *     u8 version, u8 state, u32 quorum term, u32 known from, u16 runs, u16 sightings, mark..., sighting..., u32 CRC-32C
+ *     u8 version, u8 state, u32 known from, u16 runs, u16 sightings, mark..., sighting...,
+ *     u8 is copied, u16 nodes left out, i32 node..., u32 CRC-32C
  *     mark: u64 incarnation, u32 start, u32 step          sighting: i32 node, u32 quorum term, uuid directory, mark
  */
 #include "broker/cluster/history_file.h"
@@ -12,11 +13,12 @@
 
 enum {
     VERSION = 1,
-    HEAD_BYTES = 14,
+    HEAD_BYTES = 10,
     SIGHTING_BYTES = 24 + HISTORY_MARK_BYTES,
+    TAIL_BYTES_MAX = 3 + 4 * HISTORY_SIGHTINGS_MAX,
     CRC_BYTES = 4,
     FILE_BYTES_MAX = HEAD_BYTES + HISTORY_RUNS_MAX * HISTORY_MARK_BYTES +
-                     HISTORY_SIGHTINGS_MAX * SIGHTING_BYTES + CRC_BYTES,
+                     HISTORY_SIGHTINGS_MAX * SIGHTING_BYTES + TAIL_BYTES_MAX + CRC_BYTES,
 };
 
 static const char name[] = "history";
@@ -27,7 +29,6 @@ static bool parse(struct bytes in, struct history_file *out)
     uint8_t version = wire_u8(&r);
     uint8_t state = wire_u8(&r);
 
-    out->quorum_term = wire_u32(&r);
     out->runs.known_from = wire_u32(&r);
     out->runs.count = wire_u16(&r);
     out->sightings.count = wire_u16(&r);
@@ -46,6 +47,14 @@ static bool parse(struct bytes in, struct history_file *out)
         s->quorum_term = wire_u32(&r);
         s->directory = wire_uuid(&r);
         s->mark = history_mark_read(&r);
+    }
+    out->is_copied = wire_u8(&r) != 0;
+    out->left_out.count = wire_u16(&r);
+    if (out->left_out.count > HISTORY_SIGHTINGS_MAX) {
+        return false;
+    }
+    for (int i = 0; i < out->left_out.count; i++) {
+        out->left_out.nodes[i] = wire_i32(&r);
     }
     uint32_t crc = wire_u32(&r);
     return r.err == OK && crc == crc32c(0, bytes_slice(in, 0, in.len - CRC_BYTES));
@@ -76,7 +85,6 @@ enum err history_file_write(struct env *env, const char *data_dir, const struct 
 
     wire_put_u8(&w, VERSION);
     wire_put_u8(&w, (uint8_t)f->state);
-    wire_put_u32(&w, f->quorum_term);
     wire_put_u32(&w, f->runs.known_from);
     wire_put_u16(&w, (uint16_t)f->runs.count);
     wire_put_u16(&w, (uint16_t)f->sightings.count);
@@ -90,6 +98,11 @@ enum err history_file_write(struct env *env, const char *data_dir, const struct 
         wire_put_u32(&w, s->quorum_term);
         wire_put_uuid(&w, s->directory);
         history_mark_write(&w, s->mark);
+    }
+    wire_put_u8(&w, f->is_copied);
+    wire_put_u16(&w, (uint16_t)f->left_out.count);
+    for (int i = 0; i < f->left_out.count; i++) {
+        wire_put_i32(&w, f->left_out.nodes[i]);
     }
     wire_put_u32(&w, crc32c(0, (struct bytes){memory, (size_t)(w.at - memory)}));
     return small_file_write(env, data_dir, name, (struct bytes){memory, (size_t)(w.at - memory)});

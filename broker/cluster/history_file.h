@@ -14,11 +14,18 @@ enum history_state {
     HISTORY_RESTORING = 2,  /* restored or forked; until the node and its replicas have rejoined */
 };
 
+/* The nodes without which a quorum has accepted this directory's state. What they saw before that no longer stops the node. */
+struct history_left_out {
+    int count;
+    int32_t nodes[HISTORY_SIGHTINGS_MAX];
+};
+
 struct history_file {
     enum history_state state;
-    uint32_t quorum_term; /* when the state was last HISTORY_CURRENT */
+    bool is_copied; /* the files' times have shown that; until the node has rejoined */
     struct history_runs runs;
     struct history_sightings sightings;
+    struct history_left_out left_out;
 };
 
 /* A missing file is an empty history. A damaged file proves nothing: it is logged, and the directory's `starts` runs so far count as

@@ -17,20 +17,23 @@
 #include "protocol/wire.h"
 #include "storage/store.h"
 
+#include <stdio.h>
+
 /* How long a restored node that was contradicted waits to hear of a rebuilt quorum. */
 enum { RESTORE_PATIENCE_US = 15 * 1000 * 1000 };
 
 #define OLDER_COPY                                                                               \
-    "the data directory is an older copy. To start a backup, see 'weir cluster restore --help' " \
-    "or 'weir cluster fork --help'. If the rest of the cluster works, start this node empty"
-#define MIXED_COPIES                                                                             \
-    "the copies are from different moments: restore or fork fresh copies on all nodes, and run " \
-    "'weir raft recover' on the newest before any starts"
+    "the data directory is an older copy: to start a backup, see 'weir cluster restore --help' " \
+    "or 'weir cluster fork --help'; if the other nodes work, start this one empty"
+#define MIXED_COPIES                                                                         \
+    "the copies are from different moments: restore or fork fresh copies on all nodes, run " \
+    "'weir raft recover' on the newest, and start that node first"
 
 struct history_keeper {
     struct peer_history shared;
     struct core *core;
-    struct history_file file; /* lent to the other cores and to the job during a round */
+    struct history_file file;         /* lent to the other cores and to the job during a round */
+    struct history_left_out left_out; /* goes into `file` in each round */
     struct timer timer;
     struct core_collect collect;
     struct env_lane *lane; /* NULL until needed */
@@ -52,7 +55,7 @@ static struct history_keeper *keeper_of(const struct core *c)
 
 static bool has_rounds(const struct core *c)
 {
-    return c->peers != NULL || c->node->is_restoring;
+    return c->peers != NULL || c->node->history->is_on_copy;
 }
 
 static bool takes_steps(const struct history_keeper *k)
@@ -71,6 +74,45 @@ static void take_step(struct history_keeper *k)
     runs->at[runs->count - 1].step = k->step;
     k->wants_step = false;
     k->is_dirty = true;
+}
+
+/* ---- nodes that were left out ---- */
+
+static bool is_left_out(const struct history_keeper *k, int32_t node)
+{
+    for (int i = 0; i < k->left_out.count; i++) {
+        if (k->left_out.nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void leave_out(struct history_keeper *k, int32_t node)
+{
+    if (node >= 0 && !is_left_out(k, node) && k->left_out.count < HISTORY_SIGHTINGS_MAX) {
+        k->left_out.nodes[k->left_out.count++] = node;
+    }
+}
+
+static void update_left_out(struct history_keeper *k)
+{
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+    const uint32_t count = k->shared.is_on_copy && takes_steps(k) && registration_is_known(k->core)
+                               ? peers_known(k->core, nodes)
+                               : 0;
+    struct history_left_out absent = {0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        leave_out(k, nodes[i]);
+    }
+    for (int i = 0; i < k->left_out.count; i++) {
+        if (!peers_is_alive(k->core, k->left_out.nodes[i])) {
+            absent.nodes[absent.count++] = k->left_out.nodes[i];
+        }
+    }
+    k->is_dirty = k->is_dirty || memcmp(&absent, &k->file.left_out, sizeof(absent)) != 0;
+    k->file.left_out = k->left_out = absent;
 }
 
 /* ---- messages ---- */
@@ -169,10 +211,9 @@ static void update_state(struct history_keeper *k)
     if (k->contradicted_us != 0 && k->file.state == HISTORY_CURRENT) {
         k->file.state = HISTORY_OLDER_COPY;
         k->is_dirty = true;
-    } else if (k->file.state == HISTORY_RESTORING && k->contradicted_us == 0 &&
-               !k->restore_goes_on) {
+    } else if (k->shared.is_on_copy && k->contradicted_us == 0 && !k->restore_goes_on) {
+        k->shared.is_on_copy = k->file.is_copied = false;
         k->file.state = HISTORY_CURRENT;
-        k->file.quorum_term = k->core->node->quorum_term;
         k->core->node->is_restoring = false;
         k->is_dirty = true;
     }
@@ -183,6 +224,7 @@ static void visited(struct core_collect *t)
     struct history_keeper *k = CONTAINER_OF(t, struct history_keeper, collect);
     struct core *c = k->core;
 
+    update_left_out(k);
     update_state(k);
     if (takes_steps(k) && (k->wants_step || k->step == 0 || k->writes != k->writes_before)) {
         take_step(k);
@@ -206,9 +248,8 @@ static bool visit(struct core *on, struct core_collect *t)
     if (on->index != 0 && on->peers != NULL) {
         *peers_sightings(on) = k->file.sightings;
     }
-    if (k->core->node->is_restoring &&
-        (raft_groups_restore_continue(on) || registration_is_awaited(on) ||
-         identity_record_is_pending(on))) {
+    if (k->shared.is_on_copy && (raft_groups_restore_continue(on) || registration_is_awaited(on) ||
+                                 identity_record_is_pending(on))) {
         k->restore_goes_on = true;
     }
     return false;
@@ -243,7 +284,12 @@ void history_keeper_contradicted(struct core *zero, int32_t witness)
 {
     struct history_keeper *k = running(zero);
 
-    if (k == NULL || k->contradicted_us != 0 || registration_is_known(zero)) {
+    if (k == NULL || k->contradicted_us != 0 || is_left_out(k, witness)) {
+        return;
+    }
+    if (registration_is_known(zero)) {
+        leave_out(k, witness);
+        round_soon(k);
         return;
     }
     log_warn("another node has seen a later state of this data directory", "node=%d", witness);
@@ -318,6 +364,32 @@ static void drop_sightings_before(struct history_sightings *all, uint32_t quorum
     all->count = kept;
 }
 
+static bool is_copy(const struct node *n, const char *name)
+{
+    char path[ENV_PATH_BYTES];
+
+    return snprintf(path, sizeof(path), "%s/%s", n->data_dir, name) < (int)sizeof(path) &&
+           env_is_copy(n->env, path);
+}
+
+/* Every run replaces the clock file, so the finding is saved first. If the file that was just saved looks like a copy too, the file
+ * system's times mean nothing. */
+static void notice_copy(struct history_keeper *k, const struct node *n)
+{
+    if (!is_copy(n, "clock")) {
+        return;
+    }
+    k->file.is_copied = true;
+    enum err e = history_file_write(n->env, n->data_dir, &k->file);
+
+    k->file.is_copied = e != OK || !is_copy(n, "history");
+    k->is_dirty = true;
+    if (k->file.is_copied) {
+        log_info("the data directory was copied, so new schema ids and producer ids may skip ahead",
+                 "path=%s", n->data_dir);
+    }
+}
+
 enum err history_keeper_load(struct node *n, uint32_t starts)
 {
     struct history_keeper *k = mem_zalloc(1, sizeof(*k));
@@ -335,9 +407,10 @@ enum err history_keeper_load(struct node *n, uint32_t starts)
     if (k->file.state == HISTORY_RESTORING) {
         drop_sightings_before(&k->file.sightings, n->quorum_term);
         k->core->node->is_restoring = true;
-    } else {
-        k->file.quorum_term = n->quorum_term;
     }
+    notice_copy(k, n);
+    k->shared.is_on_copy = n->is_restoring || k->file.is_copied;
+    k->left_out = k->file.left_out;
     k->shared.earlier = k->file.runs;
     k->shared.at_startup = k->file.sightings;
     return OK;

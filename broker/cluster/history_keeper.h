@@ -4,6 +4,7 @@
  *          are written, and when another node has met a second process of it. So an idle node writes nothing.
  * COPY     A node that learns that it is an older copy before it has registered records that, stops, and refuses to start again. The
  *          witness may be down next time. A registered node only refuses the witness, because a quorum has accepted its history.
+ *          It remembers that witness, and the nodes that were absent from its restore, so that they cannot stop it after a restart.
  * LEVEL    Steps are taken from feature level 5 on, and never on a single node.
  * OWNER    Core 0, through its module hooks (broker/node_life.c).
  */

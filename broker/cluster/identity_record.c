@@ -9,6 +9,7 @@
 #include "broker/image/cluster_identity.h"
 #include "broker/image/remote_folders.h"
 #include "broker/metadata/metadata.h"
+#include "broker/peers/peer_history.h"
 
 enum { RETRY_US = 1000 * 1000 };
 
@@ -29,7 +30,8 @@ static bool is_due(const struct core *c, const struct image *image)
 /* Any change makes a restored controller skip them, even an empty one. */
 static bool must_skip_ids(const struct core *c)
 {
-    return c->node->is_restoring && !c->identity_record->has_skipped_ids;
+    return c->node->history != NULL && c->node->history->is_on_copy &&
+           !c->identity_record->has_skipped_ids;
 }
 
 bool identity_record_is_pending(const struct core *c)

@@ -2,7 +2,7 @@
  *
  * It does so once, when the cluster reaches feature level 5. A single node needs none. The first controller of a fork stores the record
  * again under the new cluster id, and in the same change gives up what the fork shares with the original.
- * A controller that runs on a restored or forked directory also skips the ids that were assigned after the backup.
+ * A controller that runs on a restored, forked or copied directory also skips the ids that were assigned after the backup.
  *
  * OWNER    Core 0, through its module hooks (broker/node_life.c).
  */

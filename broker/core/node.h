@@ -74,6 +74,7 @@ struct node {
     bool is_quorum_source;    /* likewise */
     uint64_t incarnation;     /* of this process */
     struct endpoints endpoints;
+    bool has_moved;               /* at startup, the metadata had another address for this node */
     struct peer_history *history; /* broker/peers/peer_history.h; NULL without a data directory */
     /* Core 0 sets these three (broker/cluster/history_keeper.h). */
     _Atomic uint32_t history_step; /* the last saved step of this run */

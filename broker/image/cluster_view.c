@@ -2,11 +2,15 @@
  *
  * WHY      A broker has one address per listener. An empty host or port means the one that the client connected to.
  *          Most partitions have only healthy replicas; for those, the image's own array is returned without a copy.
+ * MOVED    A node at a new address may be a copy, whose metadata has the addresses of the running original. So it gives clients an address
+ *          from before its own registration only after it has reached the process that registered it.
  * OWNER    The request's core.
  */
 #include "broker/image/cluster_view.h"
 
+#include "broker/image/cluster_identity.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
 
 int32_t controller_view(const struct request *rq)
@@ -17,11 +21,31 @@ int32_t controller_view(const struct request *rq)
     return id < 0 || (b != NULL && b->only_controls) ? rq->core->node->broker_id : id;
 }
 
+static bool is_process(const struct node *n, const struct image_broker *b, uint64_t incarnation)
+{
+    return b != NULL && incarnation != 0 &&
+           uuid_equal(b->incarnation, cluster_incarnation_id(bytes_of(n->cluster_id), incarnation));
+}
+
+/* A fenced broker is only shown to operators. */
+static bool is_unconfirmed(const struct request *rq, const struct image_broker *b)
+{
+    const struct node *n = rq->core->node;
+
+    if (!n->has_moved || b->fenced) {
+        return false;
+    }
+    const struct image_broker *own = image_broker_find(rq->image, n->broker_id);
+
+    return !(is_process(n, own, n->incarnation) && b->epoch >= own->epoch) &&
+           !is_process(n, b, peers_incarnation(rq->core, b->id));
+}
+
 bool broker_view(const struct request *rq, const struct image_broker *b, struct broker_view *out)
 {
     const struct image_endpoint *at = b == NULL ? NULL : endpoint_for_client(rq, b);
 
-    if (at == NULL) {
+    if (at == NULL || is_unconfirmed(rq, b)) {
         return false;
     }
     *out = (struct broker_view){.id = b->id,
@@ -168,7 +192,7 @@ enum kafka_error leader_error(const struct request *rq, int32_t leader)
 {
     const struct image_broker *b = image_broker_find(rq->image, leader);
 
-    if (b == NULL || b->fenced) {
+    if (b == NULL || b->fenced || is_unconfirmed(rq, b)) {
         return KAFKA_LEADER_NOT_AVAILABLE;
     }
     return image_broker_endpoint(b, rq->caller.listener) == NULL ? KAFKA_LISTENER_NOT_FOUND

@@ -77,6 +77,26 @@ int own_endpoints(const struct node *n, bool for_others,
     return count;
 }
 
+bool own_endpoints_have_moved(const struct node *n, const struct image *image)
+{
+    const struct image_broker *b = image_broker_find(image, n->broker_id);
+    struct image_endpoint own[OWN_ENDPOINTS_MAX];
+    const int count = own_endpoints(n, true, own);
+
+    for (int32_t i = 0; b != NULL && b->epoch >= 0 && i < b->endpoint_count; i++) {
+        bool is_kept = false;
+
+        for (int k = 0; k < count && !is_kept; k++) {
+            is_kept = own[k].port == b->endpoints[i].port &&
+                      bytes_equal(own[k].host, b->endpoints[i].host);
+        }
+        if (!is_kept) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_published(const struct image_endpoint *at)
 {
     return bytes_equal(at->host, PUBLISHED_HOST);

@@ -18,6 +18,9 @@ enum { OWN_ENDPOINTS_MAX = LISTENER_COUNT_MAX * NETWORK_ADDRESSES_MAX + 1 };
 int own_endpoints(const struct node *n, bool for_others,
                   struct image_endpoint out[OWN_ENDPOINTS_MAX]);
 
+/* True if the image has an address for this node that it does not advertise now. */
+bool own_endpoints_have_moved(const struct node *n, const struct image *image);
+
 /* Returns the address of `b` that best suits the client's listener and network, or NULL if `b` lacks that listener. */
 const struct image_endpoint *endpoint_for_client(const struct request *rq,
                                                  const struct image_broker *b);

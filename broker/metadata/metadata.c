@@ -28,6 +28,7 @@
 #include "broker/metadata/metadata_members.h"
 #include "broker/metadata/metadata_rebuild.h"
 #include "broker/metadata/remote_folder_records.h"
+#include "broker/peers/peer_history.h"
 #include "broker/replica/replica_id.h"
 #include "storage/plog_raft.h"
 
@@ -260,7 +261,9 @@ static void decide_skip(struct metadata *m, struct metadata_change *c)
 /* A restored node skips ids ahead of the first change of each term, because that change may assign one. */
 static enum err skip_ids_if_restored(struct metadata *m)
 {
-    if (m->core->node->is_restoring && !m->has_skipped_ids) {
+    const struct peer_history *history = m->core->node->history;
+
+    if (history != NULL && history->is_on_copy && !m->has_skipped_ids) {
         TRY(decide_and_commit(m, &(struct metadata_change){.decide = decide_skip}));
         m->has_skipped_ids = true;
     }

@@ -241,6 +241,8 @@ void peer_inbound_tick(struct peer_inbound *g)
         peer_link_end(&g->link, "timed out");
     } else if (peer_identity_objection(&g->link) != NULL) {
         peer_link_end(&g->link, peer_identity_objection(&g->link));
+    } else if (peer_identity_needs_new_hello(g)) {
+        peer_link_end(&g->link, "the cluster has formed, and must check the node again");
     } else if (!is_still_admitted(g)) {
         peer_link_end(&g->link, "its principal has lost ClusterAction");
     } else if (g->catches_up && g->link.state == PEER_LINK_OPEN &&
@@ -341,8 +343,8 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        /* A quorum that was rebuilt from a copy must not fence the original. */
-        if (is_genuine && peer_identity_is_proven(&h, theirs)) {
+        /* A quorum that was rebuilt from a copy dials the original too, and must not fence it. */
+        if (zero->node->is_restoring && is_genuine && peer_identity_is_proven(&h, theirs)) {
             peers_report_refusal(p, theirs, NULL);
         }
         if (peer_link_send_hello(l, &h) == OK) {
@@ -366,6 +368,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->incarnation = theirs->incarnation;
     g->directory_id = theirs->directory_id;
     g->flags = theirs->flags;
+    g->lacks_identities = peer_identity_is_lacking(&h, theirs);
     g->joining = theirs->cluster_id.len == 0;
     g->by_address = theirs->wanted == PEER_ANY_NODE;
     g->channel = l->channel = (enum peer_channel)theirs->channel;

@@ -197,7 +197,7 @@ static enum err check_quorum(const struct peer_hello *a, const struct peer_hello
     return fail(
         ERR_USAGE,
         "the metadata quorum was rebuilt without node %d, which must fetch the new metadata "
-        "(an older version cannot: upgrade it)",
+        "through its voters or seeds (an older version cannot: upgrade it)",
         a->quorum_term < b->quorum_term ? a->node : b->node);
 }
 

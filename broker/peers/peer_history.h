@@ -39,10 +39,12 @@ struct history_runs {
     struct history_mark at[HISTORY_RUNS_MAX]; /* the last mark of each, oldest first */
 };
 
-/* This node's history (node.history). It is constant while the cores run. */
+/* This node's history (node.history). The runs and sightings are constant while the cores run. */
 struct peer_history {
     struct history_runs earlier;
     struct history_sightings at_startup;
+    /* Core 0 changes it. The directory was restored, forked or visibly copied, and the node has not fully rejoined. */
+    bool is_on_copy;
 };
 
 void history_mark_write(struct wire_writer *w, struct history_mark mark);

@@ -140,15 +140,37 @@ static enum err check_installation(const struct peers *p, const struct peer_hell
     return OK;
 }
 
+bool peer_identity_is_lacking(const struct peer_hello *mine, const struct peer_hello *theirs)
+{
+    return uuid_is_zero(mine->lineage.identity) && theirs->cluster_id.len > 0 &&
+           theirs->features_in_use > FEATURE_LEVEL_0 && theirs->features_in_use < FEATURE_LEVEL_5;
+}
+
+static bool is_stranger(const struct peers *p, const struct peer_inbound *g)
+{
+    return g->lacks_identities && !uuid_equal(origin_of(p, g->node).directory, g->directory_id);
+}
+
+bool peer_identity_needs_new_hello(const struct peer_inbound *g)
+{
+    const struct peers *p = g->link.core->peers;
+
+    return is_stranger(p, g) && !uuid_is_zero(origin_of(p, g->node).identity);
+}
+
 bool peers_has_other_identity(const struct core *zero, int32_t node)
 {
     const struct uuid own = origin_of(zero->peers, node).identity;
+    const uint32_t level = zero->peers->hello.features_in_use;
+    /* A cluster that is held at a level between these gets no identity. */
+    const bool will_check = level == FEATURE_LEVEL_0 || level >= FEATURE_LEVEL_5;
 
     list_for_each (&zero->peers->inbound, link) {
         const struct peer_inbound *g = CONTAINER_OF(link, struct peer_inbound, here_link);
 
-        if (g->node == node && !uuid_is_zero(g->link.identity) &&
-            !uuid_equal(g->link.identity, own)) {
+        if (g->node == node &&
+            (uuid_is_zero(g->link.identity) ? will_check && is_stranger(zero->peers, g)
+                                            : !uuid_equal(g->link.identity, own))) {
             return true;
         }
     }

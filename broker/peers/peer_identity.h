@@ -9,7 +9,8 @@
  * HELLO   Each side sends what it knows about the other, and checks what the other knows against its own history. The first two rows
  *         need feature level 5.
  * TRUST   A copy can dial any node, so what an inbound connection says only ever closes that connection. A node records sightings, and
- *         believes that it is itself a copy, only on connections that it has dialed.
+ *         believes that it is itself a copy, only on connections that it has dialed. The same goes for following a rebuilt quorum, unless
+ *         the operator has marked the node as restored.
  * OWNER   Each core. Only core 0 records sightings; broker/cluster/history_keeper.c passes them to the others.
  */
 #pragma once
@@ -17,6 +18,7 @@
 #include "broker/peers/peer_hello.h"
 
 struct core;
+struct peer_inbound;
 struct peer_link;
 struct peer_node;
 struct peers;
@@ -31,7 +33,7 @@ bool peers_take_news(struct core *zero);
 bool peers_take_rival(struct core *zero, int32_t node);
 /* The incarnation of the process that was last reached at the node's address, or 0. */
 uint64_t peers_incarnation(const struct core *c, int32_t node);
-/* True if the node has connected with a cluster identity that this node's metadata does not have, or not yet. */
+/* True if the node has connected with metadata that may be another installation's, so that it must not become a member yet. */
 bool peers_has_other_identity(const struct core *zero, int32_t node);
 
 /* ---- internal to broker/peers ---- */
@@ -47,5 +49,9 @@ enum err peer_identity_check(struct peers *p, const struct peer_hello *mine,
 bool peer_identity_is_proven(const struct peer_hello *mine, const struct peer_hello *theirs);
 /* Records the process that has accepted a connection to `n`, and closes inbound connections from copies of it. */
 void peer_identity_reached(struct peer_node *n, const struct peer_hello *theirs);
+/* True if the other node has metadata from below feature level 5, and this node has no identity to show it either. */
+bool peer_identity_is_lacking(const struct peer_hello *mine, const struct peer_hello *theirs);
+/* True if such a connection comes from an unknown directory, and this node has an identity by now. */
+bool peer_identity_needs_new_hello(const struct peer_inbound *g);
 /* Returns why an open connection must be closed after all, or NULL. */
 const char *peer_identity_objection(const struct peer_link *l);

@@ -117,6 +117,7 @@ struct peer_inbound {
     struct message beat; /* carries a heartbeat through the cores before it is echoed */
     int beat_at;
     bool beating, leaving;
+    bool lacks_identities;    /* see peer_identity_is_lacking() */
     uint8_t flags;            /* from the hello */
     struct peer_offer *offer; /* the offer that it came from, owned by the home core; or NULL */
     uint64_t admitted_us;     /* core->image_us at the last authorization check */

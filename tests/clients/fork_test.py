@@ -6,7 +6,7 @@ import tempfile
 
 from ask import Client
 from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
-from node import Node, Tests, until
+from node import Node, Tests, run, until
 
 FAST = ("log.retention.check.interval.ms=100", "weir.remote.state.topic.num.partitions=1", "weir.remote.heartbeat.interval.ms=200")
 TIERED = ("-p", "1", "-c", "remote.storage.enable=true", "-c", "weir.remote.lag.max.ms=0", "-c", "local.retention.ms=1")
@@ -72,10 +72,24 @@ def a_restore_skips_ids_once(node):
     assert SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
 
 
+def a_copy_skips_ids_once_without_a_command(node):
+    before, data = producer_id(node), f"{node.data}/data"
+    node.stop()
+    shutil.move(data, f"{data}.old")
+    shutil.copytree(f"{data}.old", data)
+    first = producer_id(node.start())
+    node.stop()
+    assert before + SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
+
+
 tests = Tests()
 with tempfile.TemporaryDirectory(prefix="weir-test-") as scratch:
     tests.test(a_fork_only_reads_the_originals_objects, pathlib.Path(scratch))
 with Node() as single:
     tests.test(mistakes_are_refused, single)
     tests.test(a_restore_skips_ids_once, single)
+    if int(run("stat", "-c", "%W", single.data)) > 0:
+        tests.test(a_copy_skips_ids_once_without_a_command, single)
+    else:
+        tests.skip("a copy skips ids", "the file system has no creation times")
 tests.end()

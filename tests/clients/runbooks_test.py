@@ -83,6 +83,16 @@ def back_up_test_and_restore():
         assert machines.on("node1", "weir cluster id") == cluster
 
 
+def a_backup_during_a_reassignment_is_refused():
+    with Machines() as machines:
+        machines.start_cluster()
+        (_, begin), _, (_, end) = runbook.steps("Back up a cluster")
+        machines.on("node1", "weir topic create single -p 3 -r 1")
+        machines.on("node1", begin + "weir partition move single --onto 1")
+        said = machines.on("node1", f"set +e; (set -e\n{end}); test ! -e /backup/last")
+        assert "single" in said and "orders" not in said, said
+
+
 def change_the_nodes_password():
     with Machines() as machines:
         machines.start_cluster(secure(machines))
@@ -115,7 +125,7 @@ def main():
     for procedure in (replace_a_disk, add_and_remove_a_broker, replace_a_voter, replace_a_dead_voter, recover_from_a_lost_majority):
         if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
             tests.test(on_a_new_cluster(procedure))
-    for procedure in (back_up_test_and_restore, change_the_nodes_password):
+    for procedure in (back_up_test_and_restore, a_backup_during_a_reassignment_is_refused, change_the_nodes_password):
         if len(sys.argv) < 2 or sys.argv[1] in procedure.__name__:
             tests.test(procedure)
     tests.end()

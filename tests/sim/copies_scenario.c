@@ -301,14 +301,16 @@ SCENARIO(copies_left_from_another_installation_are_refused, SIM_FEW_SEEDS)
     copies_begin(&s);
     copies_write(&s);
     copies_stop_writers(&s);
-    if (run->seed % 3 != 1) { /* otherwise it is there while the new cluster forms */
-        site_stop(&s.home, LAST);
-    }
+    site_stop(&s.home, LAST);
     for (int i = 0; i < SITE_VOTERS; i++) {
         site_wipe(&s.home, i);
     }
     site_set(&s.home, "weir.feature.level.max", "5");
+    if (run->seed % 2 == 1) { /* it is there while the new cluster forms */
+        site_start(&s.home, LAST);
+    }
     for (int i = 0; i < SITE_VOTERS; i++) {
+        copies_run(&s, HISTORY_STEP_US);
         site_start(&s.home, i);
     }
     copies_run(&s, SETTLE_US);

@@ -38,6 +38,7 @@ static void copy_file(const struct sim_file *from, struct sim_disk *to, const ch
     ASSERT(sim_tree_find(&to->tree, path, &at));
     struct sim_file *file = &at.inode->file;
 
+    at.inode->is_copy = true;
     sim_file_truncate(file, from->size);
     for (size_t i = 0; i < from->chunk_count && i * SIM_CHUNK_BYTES < from->size; i++) {
         const uint64_t position = i * SIM_CHUNK_BYTES;

@@ -27,6 +27,7 @@ struct sim_entries {
 struct sim_inode {
     struct list_link link;     /* in the tree's list of all, in order of creation */
     bool is_dir, locked, mark; /* mark: of one walk over the changes */
+    bool is_copy;              /* made by sim_disk_copy() */
     uint32_t refs;             /* 0: freed */
     uint32_t names,
         opens;        /* how many entries (not the medium's) and handles: 0 both: takes no space */

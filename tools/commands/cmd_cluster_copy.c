@@ -33,7 +33,8 @@ static const char *consequences(const struct copied_directory *d, bool forks)
     }
     return "The directory leaves its cluster for good, so make sure that it is a copy.\n"
            "It forgets the addresses of the original's nodes, and only reads the original's "
-           "objects.\nIf the settings have cluster.id, remove it.";
+           "objects.\nIn its settings, remove cluster.id, and replace the original's addresses, "
+           "also in advertised.listeners.";
 }
 
 static int prepare(struct cli *c, const struct copied_directory *d, bool forks)

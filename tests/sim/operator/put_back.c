@@ -13,8 +13,8 @@ bool run_put_back(struct estate *e)
     if (is_unseen) {
         site_power_off(e->standby, SITE_ALL);
     }
-    /* Without the command, the records must still be safe. Only the command protects schema ids. */
-    if (e->backup.is_rolling || e->has_schemas || !draw_option(e->run, "forgets_restore", 60)) {
+    /* Without the command, records and ids must still be safe. */
+    if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
     } else {
         site_power_on(e->primary, SITE_ALL);
