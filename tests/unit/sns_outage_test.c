@@ -65,12 +65,8 @@ TEST(a_subscription_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
     }
 }
 
-TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
+static void prepare_move(struct catalog_client a)
 {
-    struct trio t = {.seed = 2, .count = 1, .arena = arena};
-    const struct catalog_client a = {&t, 0, NULL};
-
-    trio_start(&t);
     queue_create(a, "dead.fifo", FIFO);
     queue_create(a, "q.fifo",
                  FIFO ",'RedrivePolicy':'{`maxReceiveCount`:1,`deadLetterTargetArn`:`" QUEUE_ARN
@@ -79,12 +75,64 @@ TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
     for (int i = 1; i <= 3; i++) {
         (void)catalog_expect(
             a, "SendMessage",
-            arena_format(arena, "{'QueueUrl':'dead.fifo','MessageGroupId':'g','MessageBody':'%d'}",
-                         i),
+            arena_format(a.trio->arena,
+                         "{'QueueUrl':'dead.fifo','MessageGroupId':'g','MessageBody':'%d'}", i),
             SQS_OK, "");
     }
-    SQS_WORKS(a, "StartMessageMoveTask",
-              "{'SourceArn':'" QUEUE_ARN "dead.fifo','DestinationArn':'" QUEUE_ARN "q.fifo'}", "");
+}
+
+/* Returns the task's handle. */
+static const char *start_move(struct catalog_client a)
+{
+    return text_between(a.trio,
+                        SQS_WORKS(a, "StartMessageMoveTask",
+                                  "{'SourceArn':'" QUEUE_ARN
+                                  "dead.fifo','DestinationArn':'" QUEUE_ARN "q.fifo'}",
+                                  ""),
+                        "\"TaskHandle\":\"", '"');
+}
+
+TEST(a_new_move_task_does_not_repeat_what_a_cancelled_one_has_written)
+{
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct trio t = {.seed = 2,
+                         .count = 1,
+                         .arena = arena,
+                         .settings = PAIRS(WITH_AUTHORIZER, "super.users",
+                                           "User:admin;User:eve;User:ANONYMOUS")};
+        const struct catalog_client a = {&t, 0, "User:admin"}, eve = {&t, 0, "User:eve"};
+
+        trio_start(&t);
+        prepare_move(a);
+        const char *handle = start_move(eve);
+
+        stage_run_ms(&t, 5000);
+        stage_configure(&t, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
+        CHECK(sim_run_until(t.sim, has_forwarded, &t, TRIO_PATIENCE_US));
+        trio_down(&t, 0);
+        /* The task's owner loses her rights, so that it cannot finish. */
+        trio_set(t.at[0].config, "super.users", "User:admin;User:ANONYMOUS");
+        trio_up(&t, 0);
+        stage_run_ms(&t, 15000);
+        (void)catalog_expect(a, "CancelMessageMoveTask",
+                             arena_format(arena, "{'TaskHandle':'%s'}", handle), SQS_OK, "");
+        stage_run_ms(&t, is_late ? OUTAGE_MS : 0);
+        (void)start_move(a);
+        stage_run_ms(&t, 40000);
+        SQS_WORKS(a, "GetQueueAttributes",
+                  "{'QueueUrl':'q.fifo','AttributeNames':['ApproximateNumberOfMessages']}", "'4'");
+        trio_free(&t);
+    }
+}
+
+TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)
+{
+    struct trio t = {.seed = 2, .count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    prepare_move(a);
+    (void)start_move(a);
     check_delivered_once(a);
     trio_free(&t);
 }

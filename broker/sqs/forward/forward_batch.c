@@ -235,12 +235,12 @@ static enum err skip_repeat(const struct plan *p, const struct forward_source *s
 {
     const bool has_time = !p->batch->is_move && p->source->settings.log_append_time;
     const int64_t since_ms =
-        MAX(p->forwarding->created_ms, has_time ? source->place.timestamp_ms : 0);
+        MAX(forwarding_since_ms(p->forwarding), has_time ? source->place.timestamp_ms : 0);
     bool is_written = false;
 
     if (next->queue != NULL && next->queue->fifo) {
-        TRY(forward_repeats_check(p->batch->repeats, next->queue->topic_id, source->place.offset,
-                                  since_ms, &is_written));
+        TRY(forward_repeats_check(p->batch->repeats, next->queue->topic_id,
+                                  forward_id_number(source), since_ms, &is_written));
     }
     p->batch->written += is_written;
     next->queue = is_written ? NULL : next->queue;
@@ -290,6 +290,7 @@ static enum err plan_batch(struct plan *p, const struct batch *batch)
         .forwarding = p->forwarding,
         .is_raw = name_values_is_true(p->version.attributes, "RawMessageDelivery"),
         .has_checked_sender = !image_topic_is_adopted(p->image, p->source),
+        .state_epoch = p->part->state_epoch,
         .now_ms = p->batch->core->wall_ms,
         .place = {.topic_id = p->part->topic_id, .partition = p->part->partition}};
     struct record *r = &source.record;
@@ -486,6 +487,7 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
 
     ASSERT(b->acks == NULL && part->acquired_count > 0);
     b->is_move = forwarding->kind == FORWARDING_MOVE_TASK;
+    b->repeats->forwarding_id = forward_id_of(forwarding);
     forget_refusals(b, part->acquired[0].first_offset);
     arena_init(&p.arena, PLAN_ARENA_BYTES);
     arena_init(&p.scratch, PLAN_ARENA_BYTES);

@@ -1,6 +1,6 @@
 /* broker/sqs/forward/forward_record.c: builds notifications, and the headers of forwarded records.
  *
- * For a FIFO queue, `weir-id` names the forwarding and the source offset, not the MessageDeduplicationId. The queue then drops a record
+ * For a FIFO queue, `weir-id` names the record in its source, not the MessageDeduplicationId. The queue then drops a record
  * that is forwarded twice after a failover, but never a different message that a delay has brought into the same five minutes.
  */
 #include "broker/sqs/forward/forward_record.h"
@@ -42,6 +42,28 @@ struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, i
     return arena_format(arena, "%s.%" PRId32 ".", id, partition);
 }
 
+static bool shares_ids(const struct forwarding_record *r)
+{
+    return r->kind == FORWARDING_MOVE_TASK &&
+           name_values_get(NAME_VALUES(r->attributes), MOVE_SINCE).len > 0;
+}
+
+struct uuid forward_id_of(const struct forwarding_record *forwarding)
+{
+    return shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
+}
+
+/* Between two tasks, a forced recovery may give an offset to another message, and a reset of the group may ask for a repeat. */
+int64_t forward_id_number(const struct forward_source *source)
+{
+    if (!shares_ids(source->forwarding)) {
+        return source->place.offset;
+    }
+    const int64_t parts[] = {source->place.offset, source->place.timestamp_ms, source->state_epoch};
+
+    return (int64_t)(bytes_hash((struct bytes){(const uint8_t *)parts, sizeof(parts)}, 0) >> 1);
+}
+
 /* `headers` has room for QUEUE_HEADERS_MAX more. */
 static void add_queue_headers(struct arena *arena, const struct forward_source *source,
                               const struct sqs_queue_record *queue, struct record_header *headers,
@@ -49,11 +71,11 @@ static void add_queue_headers(struct arena *arena, const struct forward_source *
 {
     if (queue->fifo) {
         const struct bytes prefix =
-            forward_id_prefix(arena, source->forwarding->id, source->place.partition);
+            forward_id_prefix(arena, forward_id_of(source->forwarding), source->place.partition);
 
         headers[(*count)++] = (struct record_header){
             BYTES(QUEUE_HEADER_ID),
-            arena_format(arena, "%.*s%" PRId64, BYTES_ARG(prefix), source->place.offset)};
+            arena_format(arena, "%.*s%" PRId64, BYTES_ARG(prefix), forward_id_number(source))};
     }
     if (queue->delay_seconds > 0) {
         headers[(*count)++] = (struct record_header){

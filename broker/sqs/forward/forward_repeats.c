@@ -24,7 +24,7 @@ enum {
 struct searched_queue {
     struct uuid topic_id;
     int64_t next_offset;
-    struct buf written; /* int64_t: the source offsets that were found last */
+    struct buf written; /* int64_t: the numbers of the ids that were found last */
     bool is_current;    /* the search has reached the end, and nothing has failed since */
 };
 
@@ -75,7 +75,7 @@ static enum err select_queue(struct forward_repeats *r, struct uuid topic_id)
     return buf_add(&r->queues, (struct bytes){(const uint8_t *)&added, sizeof(added)});
 }
 
-enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t offset,
+enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t number,
                                int64_t since_ms, bool *is_written)
 {
     *is_written = false;
@@ -93,7 +93,7 @@ enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int
         return ERR_AGAIN;
     }
     for (size_t i = 0; i < q->written.len / sizeof(*written) && !*is_written; i++) {
-        *is_written = written[i] == offset;
+        *is_written = written[i] == number;
     }
     return OK;
 }
@@ -116,13 +116,13 @@ enum err forward_unpack(struct core *c, const struct batch *batch, struct buf *r
     return OK;
 }
 
-static enum err remember(struct buf *written, int64_t offset)
+static enum err remember(struct buf *written, int64_t number)
 {
     if (written->len == 2 * (size_t)WRITTEN_BYTES_KEPT) {
         memcpy(written->at, written->at + WRITTEN_BYTES_KEPT, WRITTEN_BYTES_KEPT);
         written->len = WRITTEN_BYTES_KEPT;
     }
-    return buf_add(written, (struct bytes){(const uint8_t *)&offset, sizeof(offset)});
+    return buf_add(written, (struct bytes){(const uint8_t *)&number, sizeof(number)});
 }
 
 static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
@@ -139,12 +139,12 @@ static enum err read_batch(struct forward_repeats *r, const struct batch *batch,
     record_reader_init(&reader, records, batch->header.record_count);
     while (record_next(&reader, &record) == OK) {
         struct queue_headers h;
-        int64_t offset = 0;
+        int64_t number = 0;
 
         (void)queue_headers_parse(&record, 0, &h);
         if (bytes_starts_with(h.id, prefix) &&
-            bytes_to_i64(bytes_slice(h.id, prefix.len, h.id.len), &offset) == OK) {
-            TRY(remember(&queue_at(r, r->wanted)->written, offset));
+            bytes_to_i64(bytes_slice(h.id, prefix.len, h.id.len), &number) == OK) {
+            TRY(remember(&queue_at(r, r->wanted)->written, number));
         }
     }
     return OK;

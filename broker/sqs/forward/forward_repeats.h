@@ -14,12 +14,12 @@
 
 struct forward_repeats {
     struct core *core;
-    struct uuid forwarding_id;
     int32_t partition; /* of the source */
     void (*done)(struct forward_repeats *r);
 
-    bool needs_search;      /* forward_repeats_check() has returned ERR_AGAIN */
-    enum kafka_error error; /* of the last search */
+    struct uuid forwarding_id; /* forward_id_of(); the caller sets it before a search */
+    bool needs_search;         /* forward_repeats_check() has returned ERR_AGAIN */
+    enum kafka_error error;    /* of the last search */
 
     /* Private to forward_repeats.c. */
     struct buf queues; /* struct searched_queue */
@@ -38,9 +38,9 @@ void forward_repeats_deinit(struct forward_repeats *r);
 
 /* Call after a write or an acknowledgement has failed: the queues may now have further records that will be fetched again. */
 void forward_repeats_invalidate(struct forward_repeats *r);
-/* Sets *is_written if the queue with this topic id has the source's record at `offset`. Neither that record nor a later one was forwarded
- * before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM or ERR_LIMIT. */
-enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t offset,
+/* Sets *is_written if the queue with this topic id has the record with this forward_id_number(). Neither it nor a later one was
+ * forwarded before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM or ERR_LIMIT. */
+enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t number,
                                int64_t since_ms, bool *is_written);
 /* Calls done() once, possibly inside this function. A search that fails keeps its progress. */
 void forward_repeats_search(struct forward_repeats *r);

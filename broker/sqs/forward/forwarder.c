@@ -477,8 +477,8 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     f->needs_release = true; /* an earlier forwarder of the group may have left locks */
     f->call.core = pool->core;
     buf_init(&f->owner_text, OWNER_BYTES_MAX);
-    f->repeats = (struct forward_repeats){
-        .core = pool->core, .forwarding_id = f->id, .partition = partition, .done = search_done};
+    f->repeats =
+        (struct forward_repeats){.core = pool->core, .partition = partition, .done = search_done};
     forward_repeats_init(&f->repeats);
     forward_batch_init(&f->batch, &f->repeats, batch_done);
     f->next = decide;

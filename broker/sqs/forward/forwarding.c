@@ -68,6 +68,13 @@ struct name_values move_progress_put(struct arena *arena, const struct forwardin
                                          progress.moved, progress.is_done));
 }
 
+int64_t forwarding_since_ms(const struct forwarding_record *r)
+{
+    struct bytes text = name_values_get(NAME_VALUES(r->attributes), MOVE_SINCE);
+
+    return forwarding_take_number(&text, r->created_ms);
+}
+
 int32_t move_rate_of(const struct forwarding_record *task)
 {
     struct bytes text = name_values_get(NAME_VALUES(task->attributes), MOVE_RATE);

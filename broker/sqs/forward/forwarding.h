@@ -18,6 +18,8 @@
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"
+/* From feature level 5 on: when the first of the tasks began whose work this one continues, in ms. */
+#define MOVE_SINCE "since"
 
 enum { FORWARD_REASON_BYTES = 512 };
 
@@ -45,6 +47,8 @@ struct move_progress move_progress_of(const struct forwarding_record *task, int3
 /* Returns the task's attributes with this progress. */
 struct name_values move_progress_put(struct arena *arena, const struct forwarding_record *task,
                                      int32_t partition, struct move_progress progress);
+/* The earliest time at which a record that is still in the source may have been forwarded. */
+int64_t forwarding_since_ms(const struct forwarding_record *r);
 /* Messages per second; 0: no limit. */
 int32_t move_rate_of(const struct forwarding_record *task);
 

@@ -100,6 +100,19 @@ static bool add_task(struct metadata *m, struct forwarding_change *c,
     return true;
 }
 
+/* A task that was cancelled or has failed may have written messages that are still in the source. */
+static int64_t unfinished_since_ms(const struct image *image, const struct forwarding_record *task)
+{
+    const struct forwarding_record *other, *newest = NULL;
+
+    for (int32_t i = 0; (other = image_forwarding_at(image, task->source_topic_id, i)) != NULL;
+         i++) {
+        newest = newest == NULL || other->created_ms > newest->created_ms ? other : newest;
+    }
+    return newest == NULL || newest->state == MOVE_COMPLETED ? task->created_ms
+                                                             : forwarding_since_ms(newest);
+}
+
 static bool start(struct metadata *m, struct forwarding_change *c)
 {
     const struct alter_move_task_request *in = c->rq->in;
@@ -128,6 +141,11 @@ static bool start(struct metadata *m, struct forwarding_change *c)
         name_values_with(c->rq->arena, (struct name_values){0}, BYTES(MOVE_RATE),
                          arena_format(c->rq->arena, "%" PRId32, in->rate));
 
+    if (source->fifo && image_allows(image, FEATURE_LEVEL_5)) {
+        attributes = name_values_with(
+            c->rq->arena, attributes, BYTES(MOVE_SINCE),
+            arena_format(c->rq->arena, "%" PRId64, unfinished_since_ms(image, &task)));
+    }
     NAME_VALUES_STORE(task.attributes, attributes);
     return check_origins(c, image, source->name, !has_destination) &&
            (!has_destination || check_destination(c, image, source, task.target)) &&
