@@ -10,6 +10,7 @@
 #include "broker/controller/topic_plan.h"
 #include "broker/core/collect.h"
 #include "broker/core/node.h"
+#include "protocol/batch_copy_range.h"
 
 enum { PRODUCERS_PER_TURN = 1000 };
 
@@ -36,6 +37,18 @@ static void each(void *context, const struct producer_view *one)
     };
 }
 
+static void each_derived(void *context, const struct producer_view *one)
+{
+    if (one->producer_id >= COPY_RANGE_PRODUCER_MIN) {
+        each(context, one);
+    }
+}
+
+static bool wants_only_derived(const struct request *rq)
+{
+    return ((const struct describe_producers_request *)rq->in)->weir_only_derived;
+}
+
 /* Returns the number of producers of the partition. */
 static int32_t describe(struct describing *d, struct partition *p,
                         struct describe_producers_response_partition *out)
@@ -50,7 +63,8 @@ static int32_t describe(struct describing *d, struct partition *p,
     out->active_producers = describe_producers_response_active_producers_new(d->rq->arena, count);
     if (out->active_producers.len == count) {
         out->active_producers.len = 0;
-        producers_visit(producers, each, &out->active_producers);
+        producers_visit(producers, wants_only_derived(d->rq) ? each_derived : each,
+                        &out->active_producers);
     }
     return count;
 }
@@ -105,8 +119,10 @@ static const struct image_topic *begin_topic(struct request *rq,
     struct bytes wrong = BYTES_NULL;
     bool valid = topic_name_ok(in->name, rq->arena, &wrong);
     const struct image_topic *topic = NULL;
-    bool denied =
-        valid && access_topic(rq, in->name, ACL_READ, &topic) == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    const bool is_writer = valid && wants_only_derived(rq) &&
+                           caller_allowed(&rq->caller, rq->image, ACL_WRITE, ACL_TOPIC, in->name);
+    bool denied = valid && access_topic(rq, in->name, is_writer ? ACL_WRITE : ACL_READ, &topic) ==
+                               KAFKA_TOPIC_AUTHORIZATION_FAILED;
 
     out->name = in->name;
     out->partitions =

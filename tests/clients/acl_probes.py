@@ -124,6 +124,8 @@ PROBES = [
     Probe("offset_for_leader_epoch", "ClusterAction Cluster", epoch, error="TOPIC_AUTHORIZATION_FAILED"),
     Probe("delete_records", "Delete Topic", lambda n: {"topics": [{"name": n.topic, "partitions": [{"offset": 0}]}]}),
     Probe("describe_producers", "Read Topic", lambda n: {"topics": [{"name": n.topic, "partition_indexes": [0]}]}),
+    Probe("describe_producers", "Write Topic", lambda n: {"topics": [{"name": n.topic, "partition_indexes": [0]}], "weir_only_derived": True},
+          instead="Read"),
     # topics
     Probe("metadata", "Describe Topic", lambda n: metadata([{"name": n.topic}]), range(4, 100)),
     Probe("metadata", "Describe Topic", lambda n: metadata([{"name": n.topic}]), range(4), exists=(True,)),  # these always create

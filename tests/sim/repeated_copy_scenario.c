@@ -8,9 +8,23 @@
 
 #define COPY_BACK "link copy-back dr -o jsonl" ON_TARGET
 #define REDRIVE   "dlq redrive g -o jsonl" ON_TARGET
+#define SHORT_SESSIONS                                                                      \
+    "group.share.session.timeout.ms", "2000", "group.share.min.session.timeout.ms", "2000", \
+        "group.share.heartbeat.interval.ms", "500", "group.share.min.heartbeat.interval.ms", "500"
 
 static const char *const settings[] = {"weir.link.sync.interval.ms", "1000",
                                        "offsets.topic.num.partitions", "1", NULL};
+
+static const char *const secured[] = {SHORT_SESSIONS,
+                                      "authorizer.class.name",
+                                      "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                      "allow.everyone.if.no.acl.found",
+                                      "true",
+                                      "offsets.topic.num.partitions",
+                                      "1",
+                                      NULL};
+
+enum { SESSION_MS = 46 * 1000 };
 
 struct rival {
     struct command how;
@@ -68,8 +82,8 @@ static void check_once(const struct command_pair *p, int count)
 static void disturb_redrives(struct scenario_run *run, const char *level)
 {
     enum { KILLED, KILLED_WITH_ONLY, KILLED_BEFORE_ONLY, OVERTAKEN, CASES, LETTERS = 4 };
-    const char *const at_level[] = {"weir.feature.level.max", level, "offsets.topic.num.partitions",
-                                    "1", NULL};
+    const char *const at_level[] = {
+        SHORT_SESSIONS, "weir.feature.level.max", level, "offsets.topic.num.partitions", "1", NULL};
     struct command_pair p;
     int count = 0;
 
@@ -95,6 +109,7 @@ static void disturb_redrives(struct scenario_run *run, const char *level)
         }
         check_once(&p, count);
     }
+    pair_sleep_ms(&p, SESSION_MS);
     pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
     pair_expect(&p, CLI_OK, REDRIVE, "\"redriven\":0");
     pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
@@ -110,6 +125,119 @@ SCENARIO(redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
 SCENARIO(redrive_repeats_nothing_at_feature_level_4, SIM_FEW_SEEDS)
 {
     disturb_redrives(run, "4");
+}
+
+static void allow_on_jobs(const struct command_pair *p, const char *operations)
+{
+    pair_run(
+        p, CLI_OK,
+        pair_format(p, "acl add User:ANONYMOUS --topic jobs --operation %s" ON_TARGET, operations));
+}
+
+/* Returns the command that sends only the last of them. */
+static const char *add_letters(const struct command_pair *p, int *count)
+{
+    for (int i = 0; i < 4; i++, ++*count) {
+        write_letter(p, *count, pair_format(p, "<%d>", *count));
+    }
+    return pair_format(p, REDRIVE " --only jobs:1:%d", *count - 1);
+}
+
+SCENARIO(redrive_of_one_letter_excludes_other_runs, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, settings);
+    struct rival rival = rival_of(run, NULL);
+
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    for (int is_first = 0; is_first < 2; is_first++) {
+        rival.starts_at = 1;
+        for (bool goes_on = true; goes_on; rival.starts_at++) {
+            const char *only = add_letters(&p, &count);
+
+            /* The first run stands still while its rival runs, so the rival must not outwait its session. */
+            rival.line = pair_format(&p, "%s --timeout 1", is_first ? REDRIVE : only);
+            goes_on = disturb(&p, &rival, is_first ? only : REDRIVE, false);
+            pair_run(&p, CLI_OK, REDRIVE);
+        }
+        check_once(&p, count);
+    }
+    pair_end(&p);
+}
+
+static void stall(void *context, uint32_t number)
+{
+    (void)number;
+    pair_sleep_ms(context, 700);
+}
+
+SCENARIO(redrive_stops_when_its_session_has_ended, SIM_FEW_SEEDS)
+{
+    static const char *const brief[] = {SHORT_SESSIONS, "offsets.topic.num.partitions", "1", NULL};
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, brief);
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    struct command slow = p.how;
+
+    slow.on_request = stall;
+    slow.context = &p;
+    const struct command_result r = command_run(&slow, "%s", add_letters(&p, &count));
+
+    SCENARIO_CHECK(r.status != CLI_OK && strstr(r.err, "run it again") != NULL, "it goes on: %s",
+                   r.err);
+    pair_expect(&p, CLI_OK, REDRIVE, "\"redriven\":4");
+    pair_end(&p);
+}
+
+SCENARIO(redrive_needs_no_read_to_recognize_its_copies, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 3, secured);
+    struct rival killer = rival_of(run, NULL);
+
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    allow_on_jobs(&p, "Write");
+    for (bool goes_on = true; goes_on; killer.starts_at++) {
+        const char *only = add_letters(&p, &count);
+
+        goes_on = disturb(&p, &killer, REDRIVE, true);
+        const struct command_result r = command_run(&p.how, "%s", only);
+
+        SCENARIO_CHECK(r.status == CLI_OK || r.status == CLI_NOT_FOUND, "%s", r.err);
+        pair_run(&p, CLI_OK, REDRIVE);
+    }
+    allow_on_jobs(&p, "Read");
+    check_once(&p, count);
+    pair_end(&p);
+}
+
+SCENARIO(redrive_again_continues_after_a_kill, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, settings);
+    struct rival killer = rival_of(run, NULL);
+
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    for (bool goes_on = true; goes_on; killer.starts_at++) {
+        (void)add_letters(&p, &count);
+        goes_on = disturb(&p, &killer, REDRIVE " --again", true);
+        pair_run(&p, CLI_OK, REDRIVE " --again");
+    }
+    check_once(&p, count);
+    pair_sleep_ms(&p, SESSION_MS);
+    pair_run(&p, CLI_OK, "group delete weir-redrive.g --yes" ON_TARGET);
+    pair_expect(&p, CLI_OK, REDRIVE " --again -n 2", "a new --id");
+    pair_run(&p, CLI_USAGE, REDRIVE " --id third");
+    pair_expect(&p, CLI_OK, REDRIVE " --again --id third -n 2", "\"redriven\":2");
+    pair_end(&p);
 }
 
 static void create_queue(const struct command_pair *p, const char *name, const char *policy)
@@ -130,14 +258,14 @@ static void create_queue(const struct command_pair *p, const char *name, const c
     pair_await(p, pair_format(p, "share status sqs.%s -o jsonl" ON_TARGET, name), "\"partition\"");
 }
 
-SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+static void disturb_sqs_redrives(struct scenario_run *run, bool may_read)
 {
     enum { HIDDEN_MS = 301 * 1000 };
     struct rival rival;
     struct command_pair p;
     int count = 0;
 
-    pair_begin(&p, run, 1, settings);
+    pair_begin(&p, run, may_read ? 1 : 3, may_read ? settings : secured);
     rival = rival_of(run, "dlq redrive sqs.jobs" ON_TARGET);
     pair_run(&p, CLI_OK, "share create first first" ON_TARGET); /* starts the group coordinator */
     create_queue(&p, "dead", "");
@@ -145,6 +273,9 @@ SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
                  "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:"
                  "000000000000:dead\"}");
     pair_run(&p, CLI_OK, "topic add-partitions jobs 2" ON_TARGET);
+    if (!may_read) {
+        allow_on_jobs(&p, "Write");
+    }
     for (int kills = 0; kills < 2; kills++) {
         rival.starts_at = 1;
         for (bool goes_on = true; goes_on; rival.starts_at++) {
@@ -162,9 +293,22 @@ SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
     }
     pair_sleep_ms(&p, HIDDEN_MS);
     pair_expect(&p, CLI_OK, rival.line, "already handled");
+    if (!may_read) {
+        allow_on_jobs(&p, "Read");
+    }
     check_once(&p, count);
     pair_expect(&p, CLI_OK, "dlq list sqs.jobs -o jsonl" ON_TARGET, "\"pending\":0");
     pair_end(&p);
+}
+
+SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
+{
+    disturb_sqs_redrives(run, true);
+}
+
+SCENARIO(sqs_redrive_repeats_nothing_without_read, SIM_FEW_SEEDS)
+{
+    disturb_sqs_redrives(run, false);
 }
 
 static void check_same(const struct command_pair *p)

@@ -5,9 +5,6 @@
  */
 #include "tools/admin/dead_letter_choice.h"
 
-#include "protocol/acl.h"
-#include "schema/metadata.h"
-
 enum { ALL_FOUND = -1 }; /* returned by the visitor to stop reading; not an exit code */
 
 struct dead_letter_name {
@@ -101,19 +98,11 @@ static int visit(void *context, const struct consumed *record, const struct dead
 
 static int check_may_append(struct cli *c, struct bytes topic, int64_t unchosen)
 {
-    struct metadata_request_topic wanted = {.name = topic};
-    struct metadata_request rq = {.topics = {&wanted, 1},
-                                  .include_topic_authorized_operations = true};
-    struct metadata_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_METADATA, .request = &rq, .response = &rs};
-    enum err e = client_do(c->client, &call, c->arena);
+    bool may_write = false;
+    int exit = dead_letters_check_right(c, topic, ACL_WRITE, &may_write);
 
-    if (e != OK || rs.topics.len != 1) {
-        return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, "metadata");
-    }
-    if (((uint32_t)rs.topics.at[0].topic_authorized_operations & acl_bit(ACL_WRITE)) != 0) {
-        return CLI_OK;
+    if (exit != CLI_OK || may_write) {
+        return exit;
     }
     return cli_fail(c, CLI_DENIED,
                     "keeping %" PRId64

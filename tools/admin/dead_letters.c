@@ -82,6 +82,24 @@ int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out)
     return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, group));
 }
 
+int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operation operation,
+                             bool *out)
+{
+    struct metadata_request_topic wanted = {.name = topic};
+    struct metadata_request rq = {.topics = {&wanted, 1},
+                                  .include_topic_authorized_operations = true};
+    struct metadata_response rs;
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = API_METADATA, .request = &rq, .response = &rs};
+    enum err e = client_do(c->client, &call, c->arena);
+
+    if (e != OK || rs.topics.len != 1) {
+        return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, "metadata");
+    }
+    *out = ((uint32_t)rs.topics.at[0].topic_authorized_operations & acl_bit(operation)) != 0;
+    return CLI_OK;
+}
+
 enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes topic,
                                                    const char *prefix)
 {

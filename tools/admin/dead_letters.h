@@ -12,6 +12,7 @@
  */
 #pragma once
 
+#include "protocol/acl.h"
 #include "tools/cli/cli.h"
 #include "tools/client/consumer.h"
 
@@ -47,6 +48,10 @@ struct dead_letters {
 int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
 /* CLI_NOT_FOUND if the group has no dead-letter topic. */
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
+
+/* Sets *out if this user may do that with the topic. */
+int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operation operation,
+                             bool *out);
 
 enum dead_letters_policy { DEAD_LETTERS_KEPT, DEAD_LETTERS_COMPACTED, DEAD_LETTERS_POLICY_UNKNOWN };
 /* Reads cleanup.policy of a dead-letter topic. If it is compacted, this prints the consequence and the remedy after `prefix`. */

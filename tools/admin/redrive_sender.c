@@ -9,7 +9,7 @@
 #include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
 #include "protocol/record_batch.h"
-#include "schema/describe_producers.h"
+#include "protocol/redrive_member.h"
 #include "tools/admin/feature_level.h"
 
 enum {
@@ -57,6 +57,7 @@ int redrive_sender_open(struct redrive_sender *s)
 
     s->dead_letter_topic.topic = s->letters->topic;
     s->has_ranges = level >= COPY_RANGE_FEATURE_LEVEL;
+    s->has_lock = level >= REDRIVE_MEMBER_FEATURE_LEVEL;
     s->progress_version = 1;
     arena_init(&s->progress, PROGRESS_BYTES_MAX);
     return e == OK ? CLI_OK : cli_fail_err(s->cli, e, "redrive");
@@ -69,7 +70,7 @@ static int load_progress(struct redrive_sender *s, struct redrive_target *t, int
     const struct bytes name = t->topic.name;
     struct describe_producers_request_topic topic = {.name = name,
                                                      .partition_indexes = {&partition, 1}};
-    const struct describe_producers_request rq = {.topics = {&topic, 1}};
+    const struct describe_producers_request rq = {.topics = {&topic, 1}, .weir_only_derived = true};
     struct describe_producers_response rs;
     struct client_call call = {.api = API_DESCRIBE_PRODUCERS, .request = &rq, .response = &rs};
     struct client_retry retry = {0};
@@ -88,6 +89,13 @@ static int load_progress(struct redrive_sender *s, struct redrive_target *t, int
                                            ? KAFKA_LEADER_NOT_AVAILABLE
                                            : rs.topics.at[0].partitions.at[0].error_code;
 
+        if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED && !t->is_hidden) {
+            t->is_hidden = true;
+            (void)cli_fail(s->cli, CLI_OK,
+                           "warning: without Read on topic %.*s, what an interrupted redrive has "
+                           "sent can be sent again",
+                           BYTES_ARG(name));
+        }
         if (error == KAFKA_NONE || error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
             t->progress[partition] = (struct redrive_progress){
                 s->progress_version, rs.topics.at[0].partitions.at[0].active_producers};
@@ -106,10 +114,10 @@ void redrive_refresh(struct redrive_sender *s)
     s->progress_version++;
 }
 
-int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
-                        struct redrive_target *t, int32_t partition, bool *out)
+int redrive_producers(struct redrive_sender *s, struct redrive_target *t, int32_t partition,
+                      struct describe_producers_response_active_producers *out)
 {
-    *out = false;
+    *out = (struct describe_producers_response_active_producers){0};
     if (t->progress == NULL) {
         t->progress = ARENA_ARRAY(s->cli->arena, struct redrive_progress, t->topic.partitions.len);
     }
@@ -117,12 +125,22 @@ int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
         return cli_fail(s->cli, CLI_REFUSED, "out of memory");
     }
     const struct redrive_progress *p = &t->progress[partition];
-    const struct producer_identity own = identity_of(s, letter);
     int exit = p->version == s->progress_version ? CLI_OK : load_progress(s, t, partition);
 
-    for (int32_t i = 0; exit == CLI_OK && i < p->producers.len; i++) {
-        *out |= p->producers.at[i].producer_id == own.id &&
-                p->producers.at[i].producer_epoch >= own.epoch;
+    *out = exit == CLI_OK ? p->producers : *out;
+    return exit;
+}
+
+int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
+                        struct redrive_target *t, int32_t partition, bool *out)
+{
+    const struct producer_identity own = identity_of(s, letter);
+    struct describe_producers_response_active_producers all;
+    int exit = redrive_producers(s, t, partition, &all);
+
+    *out = false;
+    for (int32_t i = 0; i < all.len; i++) {
+        *out |= all.at[i].producer_id == own.id && all.at[i].producer_epoch >= own.epoch;
     }
     return exit;
 }
@@ -139,6 +157,7 @@ void redrive_target_close(struct redrive_target *t)
 
 void redrive_sender_close(struct redrive_sender *s)
 {
+    redrive_lock_release(&s->lock);
     redrive_target_close(&s->dead_letter_topic);
     arena_deinit(&s->progress);
 }
@@ -268,6 +287,9 @@ static int keep(struct redrive_sender *s, const struct redrive_item *item)
 /* It keeps its timestamp if it has no body, because that time is compared with the original record's. */
 int redrive_skip(struct redrive_sender *s, const struct consumed *letter)
 {
+    if (redrive_lock_renew(&s->lock) != CLI_OK) {
+        return s->lock.lost;
+    }
     const bool has_body = letter->key.at != NULL || letter->value.at != NULL;
     enum kafka_error error = KAFKA_NONE;
     enum err e =
@@ -364,6 +386,9 @@ static int send_copy(struct redrive_sender *s, const struct redrive_item *item)
 
 int redrive_write(struct redrive_sender *s, struct redrive_item *item)
 {
+    if (redrive_lock_renew(&s->lock) != CLI_OK) {
+        return s->lock.lost;
+    }
     int exit = item->action == REDRIVE_SEND ? send_copy(s, item) : keep(s, item);
 
     item->is_done = exit == CLI_OK;
@@ -426,6 +451,9 @@ int redrive_write_together(struct redrive_sender *s, struct redrive_item *items,
 
         while (items[first].to != items[i].to) {
             first++;
+        }
+        if (first == i && redrive_lock_renew(&s->lock) != CLI_OK) {
+            return s->lock.lost;
         }
         enum err e = first == i ? write_batches(s, items + i, count - i) : OK;
 

@@ -7,8 +7,9 @@
  */
 #pragma once
 
+#include "schema/describe_producers.h"
 #include "tools/admin/cluster.h"
-#include "tools/admin/dead_letters.h"
+#include "tools/admin/redrive_lock.h"
 #include "tools/client/producer.h"
 
 struct redrive_progress;
@@ -21,6 +22,7 @@ struct redrive_target {
     struct cluster_offset *ends; /* before the first write */
     uint8_t *results;            /* of the last write, by partition */
     struct redrive_progress *progress; /* by partition; NULL until it is needed */
+    bool is_hidden;                    /* a leader has refused to list its producers */
 };
 
 void redrive_target_close(struct redrive_target *t);
@@ -43,7 +45,9 @@ struct redrive_sender {
 
     struct redrive_counts counts;
     struct redrive_target dead_letter_topic;
-    bool has_ranges; /* the cluster knows protocol/batch_copy_range.h */
+    bool has_ranges;          /* the cluster knows protocol/batch_copy_range.h */
+    bool has_lock;            /* the cluster knows protocol/redrive_member.h */
+    struct redrive_lock lock; /* the caller takes it; the sender renews and releases it */
     struct arena progress;
     uint64_t progress_version;
 };
@@ -67,8 +71,11 @@ struct redrive_item {
 int redrive_sender_open(struct redrive_sender *s);
 void redrive_sender_close(struct redrive_sender *s);
 
-/* Sets *out if a redrive has written this dead letter or a later one to the partition. Without Read on that topic, the result is false.
- * The broker's answers are used until redrive_refresh(). */
+/* The producers with derived ids that have written to the partition; perhaps others too. The list is kept until redrive_refresh(). If the
+ * broker denies it, this warns, and the list is empty. */
+int redrive_producers(struct redrive_sender *s, struct redrive_target *t, int32_t partition,
+                      struct describe_producers_response_active_producers *out);
+/* Sets *out if that list shows that a redrive has written this dead letter or a later one. */
 int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
                         struct redrive_target *t, int32_t partition, bool *out);
 void redrive_refresh(struct redrive_sender *s);

@@ -1,6 +1,6 @@
 /* tools/admin/sqs_copies.c: extends the range that it has read of each partition at both ends, so no record is read twice.
  *
- * Producer ids cannot do this job, because dead letters are received in any order.
+ * Producer ids can do this job only without batches (sqs_copy_ids.h), because dead letters are received in any order.
  */
 #include "tools/admin/sqs_copies.h"
 
@@ -69,7 +69,7 @@ static enum err read_range(struct sqs_copies *s, const struct cluster_offset *wh
     struct consumed record;
     enum err e = OK;
 
-    if (from >= to || s->is_denied) {
+    if (from >= to) {
         return OK;
     }
     TRY(topic_reader_new(&options, &reader));
@@ -77,10 +77,8 @@ static enum err read_range(struct sqs_copies *s, const struct cluster_offset *wh
         e = topic_reader_next(reader, &record);
         e = e == OK ? add_mark(s, record.headers) : e;
     }
-    s->is_denied =
-        e == ERR_USAGE && topic_reader_refused(reader)->error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     topic_reader_free(reader);
-    return e == ERR_NOT_FOUND || s->is_denied ? OK : e;
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 static enum err read_partitions(struct sqs_copies *s, struct arena *scratch)
@@ -119,8 +117,7 @@ static enum err read_partitions(struct sqs_copies *s, struct arena *scratch)
 
 int sqs_copies_load(struct sqs_copies *s, struct arena *scratch, int64_t since_ms)
 {
-    if (s->is_denied ||
-        (since_ms >= s->since_ms && env_now_us(s->cli->env) - s->read_us < FRESH_US)) {
+    if (since_ms >= s->since_ms && env_now_us(s->cli->env) - s->read_us < FRESH_US) {
         return CLI_OK;
     }
     s->since_ms = MIN(s->since_ms, since_ms);
@@ -130,14 +127,8 @@ int sqs_copies_load(struct sqs_copies *s, struct arena *scratch, int64_t since_m
         qsort(s->marks.at, s->marks.len / sizeof(int64_t), sizeof(int64_t), compare_marks);
     }
     s->read_us = env_now_us(s->cli->env);
-    if (s->is_denied) {
-        (void)cli_fail(s->cli, CLI_OK,
-                       "warning: without Read on topic %.*s, messages that an interrupted redrive "
-                       "has sent are sent again",
-                       BYTES_ARG(s->queue->name));
-    }
     return e == OK ? CLI_OK
                    : cli_fail_err(
                          s->cli, e,
-                         "cannot look for the copies of an earlier redrive (--again skips that)");
+                         "cannot look for the copies of an earlier redrive (--force skips that)");
 }

@@ -17,7 +17,6 @@ struct sqs_copies {
     struct consumer_partition *read; /* what has been read: from `start` to `end` */
     int64_t since_ms;
     uint64_t read_us;
-    bool is_denied;
 };
 
 void sqs_copies_init(struct sqs_copies *s, struct cli *c,
@@ -26,7 +25,6 @@ void sqs_copies_deinit(struct sqs_copies *s);
 
 /* A reset of the dead-letter queue's group changes `state_epoch`, so that its messages can be sent again on purpose. */
 int64_t sqs_copy_mark(struct uuid topic_id, int32_t state_epoch, const struct consumed *letter);
-/* Loads the marks that were written since that time. Without Read on the queue it only warns. Prints its errors and returns an exit
- * code. */
+/* Loads the marks that were written since that time. Needs Read on the queue. Prints its errors and returns an exit code. */
 int sqs_copies_load(struct sqs_copies *s, struct arena *scratch, int64_t since_ms);
 bool sqs_copies_has(const struct sqs_copies *s, int64_t mark);

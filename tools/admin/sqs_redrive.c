@@ -10,6 +10,7 @@
 #include "schema/queue_receive.h"
 #include "schema/queue_settle.h"
 #include "tools/admin/sqs_copies.h"
+#include "tools/admin/sqs_copy_ids.h"
 #include "tools/client/share_records.h"
 
 enum {
@@ -34,6 +35,8 @@ struct mover {
     struct metadata_response_topic source; /* the queue that the dead letters return to */
     struct producer *producer;
     struct sqs_copies copies;
+    struct sqs_copy_ids ids;
+    bool uses_ids; /* instead of `copies`, which needs Read on the queue */
     struct compression *compression;
     struct buf unpacked;
     struct arena scratch; /* for one receive */
@@ -202,6 +205,30 @@ static enum err add_copy(struct mover *m, const struct consumed *record)
                                                                count, m->moving_partition});
 }
 
+static enum err move_alone(struct mover *m, const struct consumed *record,
+                           struct queue_settle_request_receipt receipt)
+{
+    struct sqs_copy copy = {.letter = record,
+                            .state_epoch = m->state_epoch,
+                            .partition = m->moving_partition,
+                            .was_received = receipt.receive_count > 1};
+    const int64_t before = m->counts->redriven;
+
+    m->exit = sqs_copy_identify(&m->ids, &copy);
+    if (m->exit != CLI_OK) {
+        return keep(m, &receipt, 1);
+    }
+    producer_identity_set(m->producer, copy.partition, copy.identity);
+    m->moving[m->moving_count++] = receipt;
+    TRY(add_copy(m, record));
+    TRY(finish_moving(m));
+    if (copy.is_repeat) {
+        m->counts->repeated += m->counts->redriven - before;
+        m->counts->redriven = before;
+    }
+    return OK;
+}
+
 static bool has_enough(const struct mover *m)
 {
     return m->job->count_max >= 0 && m->counts->redriven + m->moving_count >= m->job->count_max;
@@ -248,6 +275,9 @@ static enum err take(void *context, const struct consumed *record, int16_t recei
         return keep(m, &receipt, 1);
     }
     m->moving_partition = partition;
+    if (m->uses_ids) {
+        return move_alone(m, record, receipt);
+    }
     TRY(m->job->discards ? OK : add_copy(m, record));
     m->moving[m->moving_count++] = receipt;
     m->moving_bytes += bytes;
@@ -277,9 +307,12 @@ static enum err take_all(struct mover *m, const struct queue_receive_response *r
         received.acquired_records.at[i].last_offset = rs->ranges.at[i].last_offset;
         received.acquired_records.at[i].delivery_count = (int16_t)rs->ranges.at[i].receive_count;
         if (rs->ranges.at[i].receive_count > 1 && m->exit == CLI_OK && !m->job->discards &&
-            !cli_has(m->cli, CLI_OPT_AGAIN)) {
+            !m->uses_ids && !cli_has(m->cli, CLI_OPT_FORCE)) {
             m->exit = sqs_copies_load(&m->copies, &m->scratch, rs->ranges.at[i].first_receive_ms);
         }
+    }
+    if (m->uses_ids) {
+        redrive_refresh(&m->ids.sender);
     }
     m->state_epoch = rs->state_epoch;
     TRY(share_records_read(&reader, &received));
@@ -318,10 +351,22 @@ static int open_source(struct mover *m)
 {
     struct cli *c = m->cli;
     int exit = cluster_topic(c, c->arena, m->job->letters->sqs_queue, &m->source);
+    bool may_read = true;
+
+    exit = exit == CLI_OK ? dead_letters_check_right(c, m->source.name, ACL_READ, &may_read) : exit;
+    m->uses_ids = !may_read;
+    if (m->uses_ids) {
+        m->ids = (struct sqs_copy_ids){
+            .sender = {.cli = c, .letters = m->job->letters, .scratch = &m->scratch},
+            .queue.topic = m->source,
+            .serial = env_random(c->env)};
+        exit = redrive_sender_open(&m->ids.sender);
+    }
     const struct producer_options options = {.env = c->env,
                                              .client = c->client,
                                              .topic = &m->source,
                                              .acks = PRODUCER_ACKS_ALL,
+                                             .has_own_identity = m->uses_ids,
                                              .on_sent = on_sent,
                                              .context = m};
     enum err e = exit == CLI_OK ? producer_new(&options, &m->producer) : OK;
@@ -346,6 +391,9 @@ int sqs_redrive_run(struct cli *c, const struct sqs_redrive *job, struct redrive
     for (int32_t i = 0; i < job->letters->topic.partitions.len && exit == CLI_OK; i++) {
         m.partition = job->letters->partitions[i];
         exit = move_partition(&m);
+    }
+    if (m.uses_ids) {
+        redrive_sender_close(&m.ids.sender);
     }
     sqs_copies_deinit(&m.copies);
     buf_deinit(&m.kept);

@@ -28,7 +28,7 @@ struct consumed {
     struct bytes key, value; /* may be null */
     struct bytes headers;    /* as encoded: record_header_next() */
     int32_t header_count;
-    const struct batch_header *batch; /* NULL unless it comes from topic_reader_next() */
+    const struct batch_header *batch; /* set by topic_reader_next() and share_records_read() */
 };
 
 /* The record's headers as an array in the arena. NULL: out of memory. */

@@ -56,7 +56,8 @@ static enum err take_record(struct walk *w, const struct batch_header *h, const 
                               .key = r->key,
                               .value = r->value,
                               .headers = r->headers,
-                              .header_count = r->header_count};
+                              .header_count = r->header_count,
+                              .batch = h};
 
     if (__builtin_add_overflow(h->base_offset, r->offset_delta, &record.offset) ||
         record.offset < w->next || record.offset == INT64_MAX) {

@@ -47,7 +47,8 @@ static int commit(void *context)
     r->uncommitted = 0;
     r->has_failed = exit != CLI_OK;
     redrive_refresh(&r->sender);
-    return written != CLI_OK ? written : exit;
+    exit = written != CLI_OK ? written : exit;
+    return exit == CLI_OK ? redrive_lock_renew(&r->sender.lock) : exit;
 }
 
 /* ---- one dead letter ---- */
@@ -320,8 +321,9 @@ static int print_counts(const struct redrive *r)
         (void)cli_fail(c, CLI_OK,
                        "another redrive had already handled %" PRId64
                        " dead letters, so they were not sent\n  to repeat them on purpose, reset "
-                       "%.*s and add --again",
-                       r->sender.counts.repeated, BYTES_ARG(r->letters.redrive_group));
+                       "%.*s and add --again%s",
+                       r->sender.counts.repeated, BYTES_ARG(r->letters.redrive_group),
+                       cli_has(c, CLI_OPT_AGAIN) ? " with a new --id" : "");
     }
     if (r->dry_run) {
         (void)fputs("dry run: nothing was changed\n", cli_err(c));
@@ -431,6 +433,39 @@ static int find_topics(struct redrive *r)
     return r->targets != NULL ? CLI_OK : cli_fail(c, CLI_REFUSED, "out of memory");
 }
 
+/* Takes the lock, and leaves out what other runs have finished before that. */
+static int lock(struct redrive *r)
+{
+    struct cli *c = r->cli;
+    struct dead_letters now;
+    bool has_moved = false;
+    int exit = redrive_lock_take(&r->sender.lock, c, &r->letters,
+                                 r->choice.count > 0 || cli_has(c, CLI_OPT_FORCE));
+
+    exit = exit == CLI_OK ? dead_letters_open(c, r->letters.group, &now) : exit;
+    if (exit != CLI_OK || !uuid_equal(now.topic.topic_id, r->letters.topic.topic_id)) {
+        return exit;
+    }
+    for (int32_t i = 0; i < MIN(now.topic.partitions.len, r->letters.topic.partitions.len); i++) {
+        struct consumer_partition *p = &r->letters.partitions[i];
+
+        if (now.partitions[i].at > p->at) {
+            has_moved = true;
+            p->at = now.partitions[i].at;
+            /* The other run may have appended dead letters again. But only confirmed ones are discarded. */
+            p->to = r->discards && r->choice.count == 0 ? MAX(p->to, p->at) : now.partitions[i].to;
+        }
+    }
+    return has_moved ? dead_letter_choice_find(c, &r->letters, &r->choice) : CLI_OK;
+}
+
+static uint64_t salt_of(const struct cli *c)
+{
+    const struct bytes id = cli_has(c, CLI_OPT_ID) ? cli_value(c, CLI_OPT_ID) : BYTES("");
+
+    return cli_has(c, CLI_OPT_AGAIN) ? bytes_hash(id, 0) | 1 : 0;
+}
+
 int command_dlq_redrive(struct cli *c)
 {
     struct redrive r = {.cli = c,
@@ -442,10 +477,13 @@ int command_dlq_redrive(struct cli *c)
     if (!cli_count(c, &count_max)) {
         return CLI_USAGE;
     }
+    if (cli_has(c, CLI_OPT_ID) && !cli_has(c, CLI_OPT_AGAIN)) {
+        return cli_fail(c, CLI_USAGE, "--id needs --again");
+    }
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
     exit = exit == CLI_OK ? dead_letter_choice_find(c, &r.letters, &r.choice) : exit;
-    exit = exit == CLI_OK && (!r.discards || r.choice.unchosen > 0) ? find_topics(&r) : exit;
+    exit = exit == CLI_OK && (!r.discards || r.choice.count > 0) ? find_topics(&r) : exit;
     if (exit == CLI_OK && r.discards && !r.dry_run) {
         exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
     }
@@ -467,8 +505,9 @@ int command_dlq_redrive(struct cli *c)
                                        .letters = &r.letters,
                                        .scratch = &r.scratch,
                                        .dry_run = r.dry_run,
-                                       .salt = cli_has(c, CLI_OPT_AGAIN) ? env_random(c->env) : 0};
+                                       .salt = salt_of(c)};
     exit = redrive_sender_open(&r.sender);
+    exit = exit == CLI_OK && r.sender.has_lock && !r.dry_run ? lock(&r) : exit;
     redrive_buffer_init(&r.buffer, &r.sender);
     exit = exit == CLI_OK ? run(&r, r.choice.count > 0 ? -1 : count_max) : exit;
     for (int32_t i = 0; i < r.topics.len; i++) {

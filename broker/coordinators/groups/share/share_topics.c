@@ -8,6 +8,7 @@
 #include "broker/coordinators/groups/share/share_queues.h"
 #include "broker/coordinators/groups/subscription_hash.h"
 #include "broker/security/authorizer.h"
+#include "protocol/redrive_member.h"
 
 /* Heartbeats wait this long before they repeat work that has failed. */
 enum { WORK_RETRY_US = 1000 * 1000 };
@@ -285,15 +286,28 @@ void share_topics_prepare(struct groups *g, const struct share_group_member *mem
 
 /* ---- admin requests ---- */
 
+static bool has_consumers(const struct group *group)
+{
+    list_for_each (&group->share->members, link) {
+        if (!bytes_starts_with(CONTAINER_OF(link, struct share_group_member, link)->id,
+                               BYTES(REDRIVE_MEMBER_PREFIX))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Sets work->error unless `group` is a share group that may be changed now. */
-static bool may_change(const struct groups *g, const struct group *group, struct share_work *work)
+static bool may_change(const struct groups *g, const struct group *group, struct share_work *work,
+                       enum share_work_kind kind)
 {
     if (!group_id_ok(work->group)) {
         work->error = KAFKA_INVALID_GROUP_ID;
     } else if (group == NULL || group->share == NULL) {
         work->error = KAFKA_GROUP_ID_NOT_FOUND;
         work->message = share_why_not_found(work->arena, group, work->group);
-    } else if (!list_empty(&group->share->members)) {
+    } else if (kind == SHARE_WORK_RESET ? has_consumers(group)
+                                        : !list_empty(&group->share->members)) {
         work->error = KAFKA_NON_EMPTY_GROUP;
     } else if (share_is_working(g, group)) {
         work->error = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
@@ -337,7 +351,7 @@ void group_share_reset(struct groups *g, struct coordinator_call *c)
         }
         group = share_add(g, work->group);
     }
-    if (may_change(g, group, work)) {
+    if (may_change(g, group, work, SHARE_WORK_RESET)) {
         share_put_next_epoch(g, group, group->share->metadata_hash);
         share_put_target_epoch(g, group, 0);
         record_reset_topics(g, group, work);
@@ -367,7 +381,8 @@ void group_share_delete_topics(struct groups *g, struct coordinator_call *c)
 {
     struct group *group = group_find(g, c->share_work->group);
 
-    if (may_change(g, group, c->share_work) && !share_queues_refuse_deletion(g, c->share_work)) {
+    if (may_change(g, group, c->share_work, SHARE_WORK_DELETE) &&
+        !share_queues_refuse_deletion(g, c->share_work)) {
         begin_deletion(g, group, c->share_work);
     }
     group_call_end(g, group, c);
@@ -378,8 +393,8 @@ void group_share_delete(struct groups *g, struct coordinator_call *c)
     struct share_work *work = c->share_work;
     struct group *group = group_find(g, work->group);
 
-    if (may_change(g, group, work) && list_partitions(g, group, ALL_TOPICS, work) &&
-        !share_queues_refuse_deletion(g, work)) {
+    if (may_change(g, group, work, SHARE_WORK_DELETE) &&
+        list_partitions(g, group, ALL_TOPICS, work) && !share_queues_refuse_deletion(g, work)) {
         work->deletes_group = true;
         begin_deletion(g, group, work);
     }
