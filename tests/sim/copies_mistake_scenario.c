@@ -236,3 +236,29 @@ SCENARIO(copies_whose_entries_end_at_another_index_stop_only_that_replica, SIM_F
     copies_write(&s);
     copies_end(&s);
 }
+
+SCENARIO(copies_are_never_suspected_after_crashes_and_failed_saves, SIM_FEW_SEEDS)
+{
+    struct copies_stage s = {.run = run, .uses_seeds = run->seed % 2};
+
+    copies_begin(&s);
+    copies_write(&s);
+    for (int round = 0; round < 12; round++) {
+        const int node = (int)copies_below(&s, SITE_NODES);
+        struct sim_disk *disk = sim_node_disk(s.home.at[node].machine);
+
+        sim_disk_faults_clear(disk);
+        if (copies_below(&s, 2) == 0) {
+            sim_disk_fault_add(disk, &(struct sim_disk_fault){.op = SIM_DISK_WRITE,
+                                                              .path_part = "history",
+                                                              .nth = 1,
+                                                              .for_ever = true,
+                                                              .err = ERR_NOSPACE});
+        }
+        copies_run(&s, copies_below(&s, 2) * copies_below(&s, SETTLE_US));
+        site_crash(&s.home, node);
+        site_crash(&s.home, (int)copies_below(&s, SITE_NODES));
+        site_start_all(&s.home);
+    }
+    finish(&s, NULL);
+}
