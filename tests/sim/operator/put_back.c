@@ -4,7 +4,8 @@
 bool run_put_back(struct estate *e)
 {
     backup_take(e);
-    apps_work(e, 1500);
+    /* After the backup's restart, uploads take a few seconds to resume. */
+    apps_work(e, estate_is_tiered(e->primary) ? 5000 : 1500);
     site_power_off(e->primary, SITE_ALL);
     model_destroy(e, e->primary, TOPIC_COUNT, e->backup.mark);
     backup_unpack(e, e->primary);
