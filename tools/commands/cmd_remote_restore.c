@@ -7,6 +7,7 @@
 #include "tools/cli/cli_internal.h"
 
 #include "schema/restore_remote_topic.h"
+#include "tools/admin/acls.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/remote_logs.h"
 #include "tools/admin/remote_topics.h"
@@ -243,13 +244,31 @@ static int report_refused(struct restore *r, struct bytes topic, int exit)
     return exit;
 }
 
+/* No snapshot has the ACLs of a topic that was created after this cluster's backup, or of a cluster that wrote none. */
+static int check_unknown_acls(struct cli *c, struct bytes topic)
+{
+    struct acl_entries acls = {0};
+    int exit = acls_load_if_enabled(c, &acls);
+
+    if (exit != CLI_OK || acls.at == NULL) {
+        return exit;
+    }
+    return cli_fail(c, CLI_REFUSED,
+                    "%.*s is not restored, because the ACLs that protected it are unknown\n  add "
+                    "them with 'weir acl add', and then restore it with --skip acls",
+                    BYTES_ARG(topic));
+}
+
 /* Fails if the topic would be open to users whom the old cluster kept out. */
 static int check_protection(struct restore *r, const struct list_remote_topics_response_topic *t)
 {
     struct cli *c = r->cli;
 
-    if (cli_has(c, CLI_OPT_SKIP) || t->cluster.len == 0 || is_restored(t) || is_unusable(t)) {
+    if (cli_has(c, CLI_OPT_SKIP) || is_restored(t) || is_unusable(t)) {
         return CLI_OK;
+    }
+    if (t->cluster.len == 0) {
+        return check_unknown_acls(c, t->name);
     }
     if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
         struct restore_remote_snapshot_response_protections found;
