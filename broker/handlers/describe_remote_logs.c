@@ -11,6 +11,7 @@
 #include "broker/image/image_records.h"
 #include "broker/objects/object_store.h"
 #include "broker/restore/cluster_backup.h"
+#include "broker/tiering/store_access.h"
 #include "broker/tiering/tiering.h"
 
 enum { PARTITIONS_PER_TURN = 256 };
@@ -150,6 +151,11 @@ void handle_describe_remote_logs(struct request *rq, const struct describe_remot
                              .topics = topics,
                              .shows_deletions = access_whole_cluster(rq, ACL_DESCRIBE)};
     out->has_store = object_store_exists(rq->core->node);
+    /* Another node asks this way: see broker/restore/store_claim.h. */
+    if (in->topics.len == 0 && d->shows_deletions && out->has_store &&
+        store_access(rq->core) != STORE_GRANTED) {
+        out->backup_failure = BYTES("the cluster's heartbeat is not confirmed yet");
+    }
     out->folders_to_delete = d->shows_deletions ? deleted_count(rq->image) : -1;
     out->topics.len = 0;
     for (int32_t i = 0; i < count; i++) {

@@ -89,7 +89,7 @@ bool partition_epoch_end(const struct partition *p, int32_t epoch, int32_t *foun
     enum { ELECTED_EPOCH_MIN = 2, RECOVERED_EPOCH_MIN = 1000 };
     struct remote_log log = {0};
 
-    if (!find_epoch_end(p, epoch, found_epoch, end_offset)) {
+    if (p->holds_writes || !find_epoch_end(p, epoch, found_epoch, end_offset)) {
         return false;
     }
     if (epoch < 0 || epoch >= ELECTED_EPOCH_MIN || !replica_is_replicated(&p->replica) ||

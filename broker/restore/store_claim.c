@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "broker/controller/registration.h"
+#include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/tiering/remote_layout.h"
 #include "broker/tiering/tiering.h"
@@ -23,16 +24,6 @@ enum {
 static struct store_claim *claim_of(struct bucket_task *t)
 {
     return CONTAINER_OF(t, struct store_claim, task);
-}
-
-static int64_t process_of(const struct core *c, const struct image_broker *b)
-{
-    uint64_t id = 0;
-
-    for (size_t i = 0; i < sizeof(id); i++) {
-        id |= (uint64_t)b->incarnation.at[i] << (8 * i);
-    }
-    return (int64_t)(b->id == c->node->broker_id ? c->node->incarnation : id);
 }
 
 static bool lists(const struct cluster_heartbeat *h, int64_t process)
@@ -142,8 +133,7 @@ static bool is_own(const struct store_claim *claim)
     if (claim->read.processes.len > 0) {
         return lists(&claim->read, (int64_t)c->node->incarnation);
     }
-    return claim->is_readable && (claim->holds || (!image_allows(c->image, FEATURE_LEVEL_5) &&
-                                                   image_broker_count(c->image) > 1));
+    return claim->is_readable && claim->holds;
 }
 
 static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
@@ -158,7 +148,7 @@ static void accept_own(struct store_claim *claim, const struct remote_folders_su
     claim->takeovers = h->takeovers;
     claim->watch = (struct claim_watch){0};
     for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
-        claim->is_current &= lists(h, process_of(c, image_broker_at(c->image, i)));
+        claim->is_current &= lists(h, store_process_of(c, image_broker_at(c->image, i)));
     }
     if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
         set_access(claim, STORE_GRANTED);
@@ -212,6 +202,44 @@ static void observe(struct store_claim *claim)
     }
     /* This cluster's own metadata has listed this process ever since its registration. */
     w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
+    for (int32_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        int64_t process = store_process_of(c, b);
+
+        /* The same holds for the others, so all nodes come to one result. */
+        w->is_old |= b->epoch >= 0 && b->epoch < claim->read.metadata_offset && process != 0 &&
+                     !lists(&claim->read, process);
+    }
+}
+
+static bool is_longer(int64_t limit, int64_t own)
+{
+    return own >= 0 && (limit < 0 || limit > own);
+}
+
+/* Returns true if the takeover must wait. */
+static bool check_retention(struct store_claim *claim)
+{
+    const struct core *c = claim->task.core;
+    const struct cluster_heartbeat *h = &claim->read;
+    struct config_view view = config_view_of(c->config, c->image);
+    struct topic_settings own;
+
+    if (!claim->is_readable) {
+        return store_access(c) == STORE_KEEPS_MORE;
+    }
+    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &own);
+    if (!claim->watch.is_old || (!is_longer(h->retention_ms, own.retention_ms) &&
+                                 !is_longer(h->retention_bytes, own.retention_bytes))) {
+        return false;
+    }
+    if (store_access(c) != STORE_KEEPS_MORE) {
+        log_warn("the store has a longer default retention; uploads and retention are paused",
+                 "log.retention.ms=%" PRId64 " log.retention.bytes=%" PRId64, h->retention_ms,
+                 h->retention_bytes);
+    }
+    set_access(claim, STORE_KEEPS_MORE);
+    return true;
 }
 
 static void watch_other(struct store_claim *claim)
@@ -232,9 +260,13 @@ static void watch_other(struct store_claim *claim)
                           .is_copy = true, .reclaim_term = claim->read.reclaim_term});
         return;
     }
-    set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
-    keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
-    if ((claim->is_readable || w->written_ms == 0) &&
+    bool keeps_more = check_retention(claim);
+
+    if (!keeps_more) {
+        set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
+        keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
+    }
+    if (!keeps_more && (claim->is_readable || w->written_ms == 0) &&
         c->now_us - w->since_us >= watch_us(claim, w->is_old || w->changes > 0
                                                        ? OLD_WATCH_HALF_INTERVALS
                                                        : WATCH_HALF_INTERVALS)) {
@@ -251,6 +283,44 @@ static void watch_other(struct store_claim *claim)
     }
 }
 
+static void member_answered(struct bucket_task *t)
+{
+    struct store_claim *claim = claim_of(t);
+    struct remote_folders_summary folders = remote_folders_summarize(t->core->image);
+    bool has_access =
+        t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
+
+    t->err = OK;
+    if (has_access) {
+        accept_own(claim, &folders);
+    } else {
+        watch_other(claim);
+    }
+}
+
+/* A heartbeat without ids is this cluster's if another of its brokers has access. Each check asks the next one. */
+static void ask_member(struct store_claim *claim)
+{
+    const struct core *c = claim->task.core;
+    int32_t count = image_broker_count(c->image);
+    struct describe_remote_logs_request request = {.topics.len = 0};
+
+    for (int32_t i = 0; i < count; i++) {
+        claim->member_at = (claim->member_at + 1) % count;
+        const struct image_broker *b = image_broker_at(c->image, claim->member_at);
+
+        if (b->id != c->node->broker_id && !b->only_controls && peers_is_alive(c, b->id)) {
+            bucket_task_call(&claim->task, b->id,
+                             (struct broker_call){.api = API_DESCRIBE_REMOTE_LOGS,
+                                                  .in = &request,
+                                                  .out = &claim->member},
+                             member_answered);
+            return;
+        }
+    }
+    watch_other(claim);
+}
+
 static void decide(struct store_claim *claim)
 {
     struct remote_folders_summary folders = remote_folders_summarize(claim->task.core->image);
@@ -262,6 +332,8 @@ static void decide(struct store_claim *claim)
         claim->may_write = true;
         keep_waiting(claim, REPORT_US);
         finish(claim);
+    } else if (claim->is_readable && claim->read.processes.len <= 0) {
+        ask_member(claim);
     } else {
         watch_other(claim);
     }
@@ -373,6 +445,6 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
     h->metadata_offset = image_version(c->image);
     h->processes = int64_array_new(&claim->task.arena, image_broker_count(c->image));
     for (int32_t i = 0; i < h->processes.len; i++) {
-        h->processes.at[i] = process_of(c, image_broker_at(c->image, i));
+        h->processes.at[i] = store_process_of(c, image_broker_at(c->image, i));
     }
 }

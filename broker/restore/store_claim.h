@@ -9,7 +9,8 @@
  * STORE     The first heartbeat has a random store id. A second broker that reads it has it recorded in the metadata. From then on a
  *           store with neither that id nor one of the cluster's folders is the wrong one, also for the writer.
  * OLD       If the heartbeat knows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
- * LEVEL     Below feature level 5 a heartbeat has no ids, so only a cluster with one broker can tell that another one writes it.
+ *           If it also has a longer default retention, the takeover waits for the operator.
+ * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access.
  *
  * It runs on core 0, and publishes the result in broker/tiering/store_access.h.
  */
@@ -19,6 +20,7 @@
 #include "broker/restore/cluster_files.h"
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
+#include "schema/describe_remote_logs.h"
 #include "schema/restore_remote_snapshot.h"
 
 /* Initially zero, apart from the task. */
@@ -44,6 +46,8 @@ struct store_claim {
         bool is_old;
     } watch;
     bool has_reported_old, has_newer_schemas, has_found_folder;
+    int32_t member_at;
+    struct describe_remote_logs_response member;
     struct alter_remote_folders_response response;
     struct restore_remote_snapshot_response restored;
 };

@@ -18,6 +18,7 @@ struct topic_draft {
     /* Private. */
     int64_t revision, producer_id_max;
     int32_t partition_room, replica_count;
+    int32_t limited_count; /* partitions for which cut_transactions_are_limited() holds */
 };
 
 /* Makes the draft have at least so many partitions. They are empty until they are added. ERR_NOMEM, or ERR_LIMIT for too many. */

@@ -3,8 +3,10 @@
  * Only stable records are uploaded, so each such transaction had ended: it was aborted if its object's index says so, and otherwise
  * committed. The search begins at the manifest's closed_end. If the manifest has none, it covers only the newest objects.
  */
-#include "broker/tiering/remote_import.h"
+#include "broker/tiering/cut_transactions.h"
 
+#include "base/log.h"
+#include "broker/tiering/remote_import.h"
 #include "protocol/batch_builder.h"
 
 enum { KNOWN_BYTES_MAX = 1 << 30, UNKNOWN_BYTES_MAX = 64 << 20, UNKNOWN_OBJECTS_MAX = 64 };
@@ -80,7 +82,6 @@ static void scan_next(struct remote_job *j)
     if (im->err == OK) {
         im->after_step(j);
     } else {
-        buf_reset(markers);
         remote_job_fail(j, "out of memory for the open transactions");
     }
 }
@@ -98,8 +99,20 @@ static size_t first_entry(const struct remote_list *l, int64_t closed_end)
     return i;
 }
 
+bool cut_transactions_are_limited(const struct remote_list *l, const struct remote_range *range)
+{
+    return range->producer_id_max != BATCH_NO_PRODUCER_ID &&
+           first_entry(l, range->closed_end) > remote_list_find(l, range->closed_end);
+}
+
 void cut_transactions_find(struct remote_import *im, remote_step *done)
 {
+    const struct partition *p = ((struct tiered_log *)im->scan.job.owner)->partition;
+
+    if (cut_transactions_are_limited(&im->list, &im->state.range)) {
+        log_warn(CUT_TRANSACTIONS_LIMITED, "topic=%.*s partition=%d", BYTES_ARG(p->topic),
+                 p->key.partition);
+    }
     im->after_step = done;
     im->entry = first_entry(&im->list, im->state.range.closed_end);
     scan_next(&im->scan.job);

@@ -66,9 +66,13 @@ static void resume(struct remote_job *j)
     if (plog_end(t->partition->log) == im->common_end) {
         adopt(im, INT64_MAX, true);
     } else {
-        buf_reset(&t->session->markers);
         remote_job_fail(j, "the log has grown while it was compared");
     }
+}
+
+static void find_sequences(struct remote_job *j)
+{
+    uploaded_sequences_find((struct remote_import *)j, resume);
 }
 
 static void note_other_history(const struct partition *p, struct remote_state *other)
@@ -121,7 +125,7 @@ static void matched(struct remote_job *j)
     } else if (may_resume &&
                (plog_end(log) < end || (plog_end(log) == end &&
                                         (plog_start(log) == end || im->match == LOG_WAS_FILLED)))) {
-        cut_transactions_find(im, resume);
+        cut_transactions_find(im, find_sequences);
     } else {
         adopt(im, INT64_MAX, im->match == LOG_WAS_FILLED);
     }
@@ -366,10 +370,14 @@ static void listed(struct remote_job *j)
 static void start(struct remote_job *j)
 {
     struct remote_import *im = (struct remote_import *)j;
+    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
 
     buf_init(&im->found, FOUND_BYTES_MAX);
     buf_init(&im->open, OPEN_BYTES_MAX);
-    j->key = ((struct tiered_log *)j->owner)->session->folder;
+    buf_init(&im->last_batches, OPEN_BYTES_MAX);
+    buf_reset(&s->markers); /* of an import that has failed */
+    buf_reset(&s->sequences);
+    j->key = s->folder;
     remote_job_list(j, 0, listed);
 }
 
@@ -381,6 +389,7 @@ static void deinit(struct remote_job *j)
     remote_list_deinit(&im->list);
     buf_deinit(&im->found);
     buf_deinit(&im->open);
+    buf_deinit(&im->last_batches);
     mem_free(im->manifest);
 }
 

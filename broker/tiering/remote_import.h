@@ -1,4 +1,4 @@
-/* broker/tiering/remote_import.h: the import job, and its two steps that download records. Only their files include it. */
+/* broker/tiering/remote_import.h: the import job, and its steps that download records. Only their files include it. */
 #pragma once
 
 #include "broker/tiering/remote_scan.h"
@@ -26,8 +26,9 @@ struct remote_import {
     bool has_read;
     struct batch_header local;
 
-    /* cut_transactions.c */
-    struct buf open; /* struct batch_end_transaction */
+    /* cut_transactions.c and uploaded_sequences.c */
+    struct buf last_batches; /* struct batch_header, in offset order */
+    struct buf open;         /* struct batch_end_transaction */
     size_t entry;
     enum err err;
 };
@@ -38,3 +39,5 @@ void log_match_start(struct remote_import *im, remote_step *done);
 void log_match_release(struct remote_job *j);
 /* Fills the session's `markers` for the transactions that have records in im->list, but no marker. */
 void cut_transactions_find(struct remote_import *im, remote_step *done);
+/* Fills the session's `sequences` for a log that ends at im->common_end. */
+void uploaded_sequences_find(struct remote_import *im, remote_step *done);

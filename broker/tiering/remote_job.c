@@ -105,6 +105,7 @@ static void request_done(struct core *c, struct object_request *r)
     count(&c->stats, r);
     if (r->err == OK || r->err == ERR_NOT_FOUND) {
         c->tiering->is_store_silent = false;
+        c->tiering->failing_us = 0;
     }
     if (j->owner == NULL) {
         job_free(j);

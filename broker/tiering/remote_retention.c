@@ -127,7 +127,12 @@ static int64_t retained_start(const struct tiered_log *t, const struct plog_rete
 static bool may_expire(const struct tiered_log *t)
 {
     const struct tiered_session *s = t->session;
+    enum store_access access = store_access(t->partition->core);
 
+    if (tiered_log_is_owned(t) && object_store_exists(t->partition->core->node) &&
+        (access == STORE_CHECKING || access == STORE_KEEPS_MORE)) {
+        return false;
+    }
     return s->next.warnings.old_topic_crc != t->topic_crc && !s->must_close &&
            (!t->may_be_old || t->troubles[WORK_LOAD].failures > 0);
 }

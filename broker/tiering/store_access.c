@@ -11,6 +11,16 @@ enum store_access store_access(const struct core *c)
     return store_has_heartbeats(c) ? c->tiering->access : STORE_GRANTED;
 }
 
+int64_t store_process_of(const struct core *c, const struct image_broker *b)
+{
+    uint64_t id = 0;
+
+    for (size_t i = 0; i < sizeof(id); i++) {
+        id |= (uint64_t)b->incarnation.at[i] << (8 * i);
+    }
+    return (int64_t)(b->id == c->node->broker_id ? c->node->incarnation : id);
+}
+
 static bool visit(struct core *on, struct core_collect *round)
 {
     if (on->index != 0) {
@@ -53,6 +63,9 @@ const char *store_access_failure(enum store_access access)
             "the brokers do not see each other's heartbeat; weir.remote.url must name the same "
             "store on all brokers, and __remote_log_state needs a leader",
         [STORE_USED_BY_OTHER] = REMOTE_IS_COPY,
+        [STORE_KEEPS_MORE] =
+            "the cluster had a longer default retention after this backup; apply the values in the "
+            "broker's log with 'weir config set', or run 'weir remote reclaim --all'",
     };
 
     return texts[access];

@@ -6,6 +6,7 @@
 
 #include "broker/config/config.h"
 #include "broker/core/node.h"
+#include "broker/image/image.h"
 
 #define REMOTE_NO_HEARTBEAT                                                                       \
     "it does not have this cluster's heartbeat; weir.remote.url must name the same store on all " \
@@ -22,12 +23,16 @@ enum store_access {
     STORE_WRONG,
     STORE_UNCONFIRMED,
     STORE_USED_BY_OTHER,
+    STORE_KEEPS_MORE, /* the metadata is old, and its default retention would delete too much */
 };
 
 static inline bool store_has_heartbeats(const struct core *c)
 {
     return config_i64(c->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS) != 0;
 }
+
+/* The id of the broker's process, as a heartbeat lists it. */
+int64_t store_process_of(const struct core *c, const struct image_broker *b);
 
 /* STORE_GRANTED if heartbeats are off. */
 enum store_access store_access(const struct core *c);

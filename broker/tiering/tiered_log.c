@@ -191,7 +191,7 @@ static void job_ended(struct remote_job *j, const char *failure)
         tiered_gate_set(t, GATE_OPEN);
     }
     if (failure != NULL && t->gate == GATE_PROBING && j->kind == &remote_probe_job) {
-        tiered_gate_set(t, GATE_BLIND);
+        tiered_gate_probe_failed(t);
     }
     s->job = NULL;
     s->job_has_written = false;

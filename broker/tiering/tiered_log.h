@@ -39,7 +39,7 @@ enum tiered_gate {
     GATE_PROBING,   /* not yet: the log may be older than the bucket */
     GATE_COMPARING, /* in a moment: the ends fit, and the comparison with the map is awaited */
     GATE_BEHIND,    /* no: the bucket has later offsets */
-    GATE_BLIND,     /* yes, because the store did not respond */
+    GATE_BLIND,     /* yes, because the store did not respond, or an earlier leader is trusted */
     GATE_OPEN,
 };
 
@@ -70,8 +70,9 @@ struct tiered_session {
     int64_t valid_end;
     uint64_t unstored_page; /* the next page of an imported list to store, or 0 */
 
-    struct buf markers;  /* batches that end the transactions which are open at next.range.end */
-    uint64_t start_mark; /* of replica_start_set() while resuming; 0: none */
+    struct buf sequences; /* the first empty batches of the gap; see uploaded_sequences.c */
+    struct buf markers;   /* batches that end the transactions which are open at next.range.end */
+    uint64_t start_mark;  /* of replica_start_set() while resuming; 0: none */
     bool must_close;
 
     struct remote_job *job;
@@ -116,6 +117,7 @@ struct tiered_log {
     int64_t
         refreshed_base; /* of the last missing object for which a read-only list was imported again, plus 1 */
     bool may_be_old;     /* since startup or a forced recovery, and no leader has compared it yet */
+    bool trusts_leader;  /* that is why the gate is GATE_BLIND */
     uint64_t probed_us;  /* when the probe last made progress */
     int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */
     struct remote_warnings
@@ -149,10 +151,11 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
 void tiered_gate_role_changed(struct tiered_log *t);
 /* Also call it with t->gate after the session's phase has changed. */
 void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate);
-/* Ends GATE_COMPARING when its time is over. */
+/* Ends GATE_COMPARING, or a follower's GATE_PROBING, when its time is over. */
 void tiered_gate_check_time(struct tiered_log *t);
 /* For GATE_PROBING, with a session. Returns true if remote_probe_job must start now. Otherwise the log is woken again. */
 bool tiered_gate_needs_probe(struct tiered_log *t);
+void tiered_gate_probe_failed(struct tiered_log *t);
 
 /* ---- remote_store_check.c ---- */
 

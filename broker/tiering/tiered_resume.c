@@ -23,14 +23,14 @@ static int32_t uploaded_epoch(const struct remote_list *l)
     return MIN(epoch, EPOCH_MAX);
 }
 
-static enum err append_markers(struct partition *p, struct buf *markers)
+static enum err append_batches(struct partition *p, struct buf *batches)
 {
     struct plog_appended at;
 
-    if (markers->len > 0) {
-        TRY(replica_append(&p->replica, buf_view(markers), &at));
-        partition_appended(p, markers->len);
-        buf_reset(markers);
+    if (batches->len > 0) {
+        TRY(replica_append(&p->replica, buf_view(batches), &at));
+        partition_appended(p, batches->len);
+        buf_reset(batches);
     }
     return OK;
 }
@@ -42,7 +42,7 @@ static enum err end_transactions(struct partition *p, struct buf *markers, int64
     const struct producers *producers = plog_producers(p->log);
     int64_t id;
 
-    TRY(append_markers(p, markers));
+    TRY(append_batches(p, markers));
     while ((id = transactions_oldest(partition_transactions(p))) >= 0 &&
            transactions_begun_at(partition_transactions(p), id) < end) {
         const struct batch_end_transaction marker = {
@@ -52,7 +52,7 @@ static enum err end_transactions(struct partition *p, struct buf *markers, int64
             .timestamp_ms = p->core->wall_ms};
 
         TRY(batch_end_transaction_build(markers, &marker));
-        TRY(append_markers(p, markers));
+        TRY(append_batches(p, markers));
     }
     return OK;
 }
@@ -62,6 +62,7 @@ static enum err move_log(struct tiered_log *t, int64_t end)
     struct partition *p = t->partition;
     uint64_t mark;
 
+    TRY(append_batches(p, &t->session->sequences));
     if (plog_end(p->log) < end) {
         enum err e = partition_start_at(p, end);
 

@@ -554,6 +554,7 @@ void tiered_session_open(struct tiered_log *t)
     remote_partition_folder(folder, p->key.partition, &s->folder);
     buf_init(&s->pages.bytes, PAGES_BYTES_MAX);
     buf_init(&s->markers, MARKERS_BYTES_MAX);
+    buf_init(&s->sequences, MARKERS_BYTES_MAX);
     t->session = s;
 }
 
@@ -578,6 +579,7 @@ void tiered_session_close(struct tiered_log *t)
         durable_map_close(s->map);
         remote_list_deinit(&s->list);
         buf_deinit(&s->markers);
+        buf_deinit(&s->sequences);
         mem_free(s->warning);
         buf_deinit(&s->pages.bytes);
         mem_free(s);

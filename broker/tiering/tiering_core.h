@@ -20,6 +20,7 @@ struct tiering {
     struct timer spare_timer; /* frees them */
     int probe_count;          /* running jobs of write_gate.c */
     bool is_store_silent; /* one of them got no response in time, and no job has got one since */
+    uint64_t failing_us;  /* start of the first that has failed since the last response; 0: none */
     struct timer retry;   /* after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
 

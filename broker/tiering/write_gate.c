@@ -1,7 +1,9 @@
 /* broker/tiering/write_gate.c: keeps a leader whose log may be old from giving out offsets that the bucket already has.
  *
  * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
- *        reclaimed. A replica that has received new records from another leader relies on that leader's check.
+ *        reclaimed.
+ * TRUST  A follower relies on its leader's check if it has received new records. It also does if the leader's process is older than its
+ *        own restart, or has led for a long time; it then still compares when it leads, but holds nobody. So an election does not wait.
  * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state. They wait for the
  *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
  * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.
@@ -12,10 +14,15 @@
 
 #include "base/mem.h"
 #include "broker/image/restored_topics.h"
+#include "broker/peers/peer_identity.h"
+#include "broker/peers/peers.h"
 
 enum {
     PATIENCE_US = 3 * 1000 * 1000,
     FOLLOWED_MS = 10 * 1000, /* allows for a difference between the clocks */
+    LONG_LEAD_MS = 2 * 60 * 1000,
+    RECOVERED_LEAD_MS = 15 * 60 * 1000, /* __remote_log_state may need a recovery first */
+    CONNECT_US = 200 * 1000,
     TURN_US = 20 * 1000,
     PROBES_MAX = 16,
     ARENA_BYTES = 64 << 10,
@@ -45,6 +52,7 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     bool is_resuming = t->session != NULL && t->session->phase == TIERED_RESUMING;
 
     t->gate = gate;
+    t->trusts_leader = t->trusts_leader && gate == GATE_BLIND;
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
     p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_BLIND) ||
                                              is_resuming || awaits_markers(t));
@@ -74,28 +82,66 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
     t->reclaim_term = folder->reclaim_term;
 }
 
+/* A backup that is put back knows none of the running processes. */
+static bool ran_before_startup(const struct core *c, int32_t node)
+{
+    const struct image_broker *b = image_broker_find(c->image, node);
+
+    return b != NULL && c->peers != NULL && b->epoch <= c->tiering->opened_version &&
+           !c->node->is_restoring && store_process_of(c, b) != 0 &&
+           store_process_of(c, b) == (int64_t)peers_incarnation(c, node);
+}
+
+static bool follows(const struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+
+    return p->replica.role.leader >= 0 && p->replica.role.leader != p->core->node->broker_id;
+}
+
 void tiered_gate_role_changed(struct tiered_log *t)
 {
-    const struct core *c = t->partition->core;
-    const struct replica_role *role = &t->partition->replica.role;
-    const struct plog *log = t->partition->log;
-    bool follows = role->leader >= 0 && role->leader != c->node->broker_id;
+    const struct partition *p = t->partition;
+    const struct plog *log = p->log;
 
     if (t->may_be_old && t->followed_ms != 0 && plog_end(log) > plog_start(log) &&
         plog_stamp_at(log, plog_end(log) - 1).append_ms > t->followed_ms + FOLLOWED_MS) {
         t->may_be_old = false;
         t->gate = GATE_OPEN;
-    } else if (follows && t->may_be_old) {
+    } else if (follows(t) && t->may_be_old && !t->trusts_leader) {
         t->gate = GATE_PROBING;
     }
-    t->followed_ms = !follows ? 0 : t->followed_ms != 0 ? t->followed_ms : c->wall_ms;
+    t->followed_ms = !follows(t) ? 0 : t->followed_ms != 0 ? t->followed_ms : p->core->wall_ms;
     tiered_gate_set(t, t->gate);
+}
+
+/* After a forced recovery or a reclaim, a process that has run all the time may have to catch up too. */
+static void check_leader(struct tiered_log *t)
+{
+    const struct partition *p = t->partition;
+    bool is_ordinary = t->forced_term == 0 && t->reclaim_term == 0;
+
+    t->followed_ms = t->followed_ms != 0 ? t->followed_ms : p->core->wall_ms;
+    int64_t left_ms =
+        (is_ordinary ? LONG_LEAD_MS : RECOVERED_LEAD_MS) - tiered_age_ms(t, t->followed_ms);
+
+    if (left_ms <= 0 || (is_ordinary && ran_before_startup(p->core, p->replica.role.leader))) {
+        t->trusts_leader = true;
+        tiered_gate_set(t, GATE_BLIND);
+    } else {
+        tiered_log_wake(t, peers_is_alive(p->core, p->replica.role.leader)
+                               ? (uint64_t)left_ms * US_PER_MS
+                               : CONNECT_US);
+    }
 }
 
 void tiered_gate_check_time(struct tiered_log *t)
 {
     uint64_t left_us = tiered_until_us(t, t->probed_us + PATIENCE_US);
 
+    if (t->gate == GATE_PROBING && follows(t)) {
+        check_leader(t);
+    }
     if (t->gate == GATE_COMPARING && left_us > 0) {
         tiered_log_wake(t, left_us);
     } else if (t->gate == GATE_COMPARING) {
@@ -110,7 +156,8 @@ bool tiered_gate_needs_probe(struct tiered_log *t)
     const struct remote_job *job = t->session->job;
     bool is_forced = t->forced_term != 0 && t->forced_term == p->replica.role.epoch;
 
-    if (job != NULL && tiered_until_us(t, t->probed_us + PATIENCE_US) == 0) {
+    if ((job != NULL && tiered_until_us(t, t->probed_us + PATIENCE_US) == 0) ||
+        (all->failing_us != 0 && tiered_until_us(t, all->failing_us + PATIENCE_US) == 0)) {
         all->is_store_silent = true;
     }
     if (all->is_store_silent && !is_forced) {
@@ -118,6 +165,14 @@ bool tiered_gate_needs_probe(struct tiered_log *t)
     }
     tiered_log_wake(t, TURN_US);
     return t->gate == GATE_PROBING && job == NULL && all->probe_count < PROBES_MAX;
+}
+
+void tiered_gate_probe_failed(struct tiered_log *t)
+{
+    struct tiering *all = t->partition->core->tiering;
+
+    all->failing_us = all->failing_us != 0 ? all->failing_us : t->probed_us;
+    tiered_gate_set(t, GATE_BLIND);
 }
 
 /* ---- the probe ---- */

@@ -6,13 +6,15 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
+import threading
 
 from ask import Client, patiently
 from batch import crc32c
 from cli import DENIED, NOT_FOUND, PARTLY, REFUSED, USAGE, attempt, retry, rows, weir
-from cluster import Cluster
+from cluster import Cluster, kill
 from health import finding, is_healthy
 from node import WAIT_S, WEIR, Node, Tests, until
 from s3_servers import MINIO, NO_MINIO, Minio, S3Mock
@@ -141,18 +143,24 @@ def a_running_cluster_keeps_its_topics_unless_forced():
         assert consume(new.at, "orders") == ["a", "new"]
 
 
-def a_heartbeat_counts_by_its_changes_and_not_by_its_age():
+def heartbeat_writer(store):
+    """Returns a function that rewrites the store's heartbeat with a given time, as its cluster would."""
     def stamp(written_ms):
         body = content[:8] + written_ms.to_bytes(8, "big") + (1000).to_bytes(4, "big") + content[20:-4]
         (store / "next").write_bytes(body + crc32c(body).to_bytes(4, "big"))
         (store / "next").replace(path)
 
+    [path] = store.glob("clusters/*/heartbeat")
+    content = path.read_bytes()
+    return stamp
+
+
+def a_heartbeat_counts_by_its_changes_and_not_by_its_age():
     with directory() as (store, settings):
         with Node(*settings) as old:
             weir(old.at, "topic", "create", "orders", *TIERED)
             archive(old.at, "orders", "a")
-        [path] = store.glob("clusters/*/heartbeat")
-        content, times = path.read_bytes(), itertools.count(1)
+        stamp, times = heartbeat_writer(store), itertools.count(1)
         with Node(*settings) as new:
             stamp(next(times))
             with subprocess.Popen([WEIR, "remote", "restore", "orders", "-b", new.at], stderr=subprocess.DEVNULL) as command:
@@ -284,6 +292,87 @@ def a_backup_gets_the_later_records_and_their_schemas():
         archive(node.at, "orders", "d")
         assert consume(node.at, "orders", "--isolation", "read_committed") == ["a", "b", "c", "d"]
         assert rows(node.at, "schema", "list") == schemas
+
+
+def a_copy_of_three_nodes_deletes_nothing_at_level_4():
+    def run_original(stamp):
+        for written_ms in range(1, 10 * int(WAIT_S)):
+            stamp(written_ms)
+            if stopped.wait(0.2):
+                return
+
+    with directory() as (store, settings), Cluster().set(*settings, "weir.feature.level.max=4") as cluster:
+        for topic in "orders", "other":
+            retry(cluster.at, "topic", "create", topic, "-r", "3", *TIERED)
+            archive(cluster.at, topic, "a")
+        for member in cluster.members:
+            member.stop(signal.SIGKILL)
+        before, stopped = topic_keys(store), threading.Event()
+        threading.Thread(target=run_original, args=[heartbeat_writer(store)], daemon=True).start()
+        cluster.start()
+        retry(cluster.at, "topic", "delete", "orders", "--yes")
+        retry(cluster.at, "topic", "trim", "other", "--to", "1", "--yes")
+        until(lambda: topic_keys(store) != before or "is a copy" in attempt(cluster.at, "cluster", "health").stdout)
+        stopped.set()
+        assert topic_keys(store) == before
+        kill(cluster.members)
+        until(lambda: not topic_keys(store), "the takeover of the stopped heartbeat")
+
+
+@contextlib.contextmanager
+def undone_by_a_backup(node):
+    node.stop()
+    shutil.copytree(f"{node.data}/data", f"{node.data}/backup")
+    node.start()
+    yield
+    node.kill9()
+    shutil.rmtree(f"{node.data}/data")
+    os.rename(f"{node.data}/backup", f"{node.data}/data")
+    node.start()
+
+
+def a_backup_gets_no_later_topic_without_its_acls():
+    with directory() as (_, settings), Node(*settings, *SECURED, SUPER_USER) as node:
+        weir(node.at, "topic", "create", "orders", *TIERED)
+        archive(node.at, "orders", "a")
+        with undone_by_a_backup(node):
+            weir(node.at, "acl", "add", "User:alice", "--operation", "read", "--topic", "secret")
+            weir(node.at, "topic", "create", "secret", *TIERED)
+            archive(node.at, "secret", "s")
+        for which in "secret", "--all":
+            assert "--skip acls" in attempt(node.at, "remote", "restore", which).stderr
+            weir(node.at, "topic", "describe", "secret", expect=NOT_FOUND)
+        weir(node.at, "remote", "restore", "secret", "--skip", "acls")
+        assert consume(node.at, "secret") == ["s"]
+
+
+def a_backup_does_not_apply_its_shorter_default_retention():
+    with directory() as (store, settings), Node(*settings, "log.retention.bytes=1000") as node:
+        weir(node.at, "topic", "create", "orders", *TIERED)
+        archive(node.at, "orders", "a")
+        with undone_by_a_backup(node):
+            weir(node.at, "config", "set", "log.retention.bytes=987654321")
+            archive(node.at, "orders", os.urandom(2000).hex())
+            until(lambda: (987654321).to_bytes(8, "big") in next(store.glob("clusters/*/heartbeat")).read_bytes())
+        before = topic_keys(store)
+        until(lambda: topic_keys(store) != before or "longer default retention" in attempt(node.at, "cluster", "health").stdout)
+        assert consume(node.at, "orders")[0] == "a"
+        weir(node.at, "remote", "reclaim", "--all")
+        until(lambda: before - topic_keys(store))
+
+
+def a_limited_search_for_cut_transactions_is_reported():
+    with directory() as (_, settings):
+        with Node(*settings, "weir.remote.object.bytes=1024", "weir.feature.level.max=4") as old, Client(old.at) as client:
+            weir(old.at, "topic", "create", "orders", *TIERED)
+            archive(old.at, "orders", "a")
+            producer = patiently(Producer, client, "writer")
+            for _ in range(70):
+                producer.send("orders", 0, b"x" * 1100)
+            repeat(producer.end, True)
+            archive(old.at, "orders", "b")
+        with Node(*settings) as new:
+            assert "only the newest objects" in weir(new.at, "remote", "restore", "orders", "--force")[1]
 
 
 def cut_transactions_get_their_markers():
@@ -494,6 +583,10 @@ tests.test(a_fork_follows_the_log_start_of_its_original)
 tests.test(a_folder_is_taken_back_and_both_histories_can_be_read)
 tests.test(a_topic_deleted_on_a_copy_keeps_its_objects)
 tests.test(a_backup_gets_the_later_records_and_their_schemas)
+tests.test(a_copy_of_three_nodes_deletes_nothing_at_level_4)
+tests.test(a_backup_gets_no_later_topic_without_its_acls)
+tests.test(a_backup_does_not_apply_its_shorter_default_retention)
+tests.test(a_limited_search_for_cut_transactions_is_reported)
 tests.test(cut_transactions_get_their_markers)
 tests.test(what_cannot_be_restored_is_reported)
 tests.test(the_owner_file_decides_after_a_second_loss)

@@ -104,6 +104,57 @@ SCENARIO(tiering_backup_and_bucket_give_the_whole_log, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* Returns a follower that has committed the empty batches and still has them, or -1. */
+static int filled_follower(const struct stage *s)
+{
+    for (int i = 0; i < s->cluster.count; i++) {
+        const struct partition *p = script_replica(s->model.client, i, TIERED_TOPIC, 0);
+
+        if (p != NULL && !p->replica.role.serving && plog_start(p->log) < acked_end(s) &&
+            partition_high_watermark(p) >= acked_end(s)) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static bool has_filled(void *stage)
+{
+    return filled_follower(stage) >= 0 || (local_start(stage) >= acked_end(stage));
+}
+
+static void ignore_record(void *context, const struct script_record *r)
+{
+    (void)context, (void)r;
+}
+
+SCENARIO(tiering_follower_does_not_serve_the_gap_of_a_catch_up, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    struct script_reader r = {.topic = TIERED_TOPIC, .take = ignore_record, .next = acked_end(s)};
+
+    back_up(s);
+    archive(s, 3);
+    put_back(s);
+    SCENARIO_CHECK(sim_run_until(s->sim, has_filled, s, PATIENCE_STEPS * STEP_US), "no catch-up");
+    int follower = filled_follower(s);
+
+    if (follower >= 0) {
+        for (int i = 1; i < s->cluster.count; i++) {
+            sim_net_cut_both(s->cluster.brokers[follower].machine,
+                             s->cluster.brokers[(follower + i) % s->cluster.count].machine);
+        }
+        for (int attempt = 0; attempt < 3; attempt++) {
+            (void)script_try_fetch(s->model.client, follower, &r);
+        }
+        SCENARIO_CHECK(r.next < acked_end(s), "the consumer has skipped uploaded records");
+        sim_net_heal_all(s->sim);
+    }
+    write_batches(s, 1);
+    converge(s);
+    end(s);
+}
+
 SCENARIO(tiering_reused_offsets_keep_both_histories, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
