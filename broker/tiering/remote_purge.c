@@ -5,7 +5,7 @@
  * AGAIN  Leaders may still be uploading when the deletion is committed, so the folder is emptied as after any incident.
  * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder has the record removed only if its
  *        store has the cluster's heartbeat. It may have written that itself, so it also waits until the other brokers have had their turn.
- * OTHERS A folder that this cluster only reads is forgotten at once. An owner file is not deleted, but finally names nobody.
+ * OTHERS A folder that this cluster only reads is forgotten at once. An owner file is not deleted, but finally names no cluster.
  */
 #include "broker/tiering/remote_purge.h"
 

@@ -3,7 +3,7 @@
  * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
  *        reclaimed.
  * TRUST  A follower relies on its leader's check if it has received new records. It also does if the leader's process is older than its
- *        own restart, or has led for a long time; it then still compares when it leads, but holds nobody. So an election does not wait.
+ *        own restart, or has led for a long time; it then still compares when it leads, but holds no client. So an election does not wait.
  * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state. They wait for the
  *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
  * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.

@@ -8,7 +8,7 @@
 
 enum { MEMBERS_WAIT_MS = 60000, RETRY_MS = 1000 };
 
-/* Whoever may describe the cluster can list all groups. */
+/* A user who may describe the cluster can list all groups. */
 static bool is_hidden(const struct group_view_group *g)
 {
     return g->error == KAFKA_GROUP_AUTHORIZATION_FAILED;

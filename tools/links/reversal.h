@@ -1,0 +1,80 @@
+/* tools/links/reversal.h: the state and the steps of `weir link reverse`.
+ *
+ * One thread. Functions that return int print their errors and return an exit code. Results live in the old cluster's `cli` arena.
+ */
+#pragma once
+
+#include "tools/links/extra_records.h"
+#include "tools/links/link_options.h"
+#include "tools/links/link_wait.h"
+#include "tools/links/reversal_groups.h"
+#include "tools/links/reversal_rights.h"
+#include "tools/links/stray_topics.h"
+
+enum reversal_action {
+    REVERSAL_CONTINUE,   /* the old topic ends where the copying did */
+    REVERSAL_COPY_AGAIN, /* it has other records, which are saved and removed */
+    REVERSAL_COPY,       /* the old cluster no longer has it */
+    REVERSAL_DONE,       /* it is a mirror of the new topic already */
+    REVERSAL_CONFLICT,   /* the old cluster has another topic of this name */
+    REVERSAL_ONLY_HERE,  /* the new cluster never copied it, or has deleted it */
+};
+
+struct reversed_topic {
+    const struct describe_links_response_mirror *mirror; /* on the new cluster */
+    enum reversal_action action;
+    bool is_longer; /* a partition ends after the copy did */
+    bool is_emptied;
+    struct int64_array kept_ends;
+    int64_t kept_offsets;
+    int64_t stopped_ms;     /* of the state in which it was saved */
+    struct bytes also_lost; /* besides the saved records; may be empty */
+    int64_t extra[EXTRA_KINDS];
+    struct bytes files[EXTRA_KINDS];
+};
+
+struct reversal {
+    struct link_wait wait;
+    struct cli *old, *new;
+    struct link_options options;
+    struct bytes new_id;
+    struct describe_links_response_link forward; /* on the new cluster */
+    struct describe_links_response_link reverse; /* on the old one; its name is null at first */
+    struct reversed_topic *topics;               /* parallel to forward.mirrors */
+    struct stray_topics strays;
+    struct reversal_rights rights;
+    bool can_truncate, has_old_groups, has_new_groups;
+    struct group_view old_groups, new_groups;
+    struct arena scratch; /* for one topic */
+};
+
+static inline bool has_stopped_for_records(const struct describe_links_response_mirror *m)
+{
+    return m != NULL && link_mirror_is(m, "stopped") &&
+           (bytes_equal(m->stop_reason, BYTES("extra-records")) ||
+            bytes_equal(m->stop_reason, BYTES("diverged")));
+}
+
+static inline int64_t extra_total(const struct reversed_topic *t)
+{
+    return t->extra[EXTRA_COMMITTED] + t->extra[EXTRA_UNFINISHED] + t->extra[EXTRA_OLDER];
+}
+
+/* Connects to both clusters and reads their links. The caller has set `old`, `new`, `options` and `scratch`. */
+int reversal_load_links(struct reversal *r);
+/* Chooses the action for each topic, and the changes of ACLs and quotas. It changes nothing. */
+int reversal_prepare(struct reversal *r);
+/* Carries out what was prepared. After a failure, a new run continues from there. */
+int reversal_apply(struct reversal *r);
+
+/* ---- one topic; reversal_apply() repeats these once it is read-only ---- */
+
+/* Reads the topic on both clusters into `x`, which is valid until the next call. ERR_NOT_FOUND: the old cluster lacks the topic. */
+enum err reversal_load_topic(struct reversal *r, const struct reversed_topic *t,
+                             struct reversal_plan *x);
+/* Completes `x`, and notes in `t` which records stay. */
+enum err reversal_compare_topic(struct reversal *r, struct reversed_topic *t,
+                                struct reversal_plan *x);
+/* Sets t->also_lost. */
+enum err reversal_find_losses(struct reversal *r, struct reversed_topic *t,
+                              const struct reversal_plan *x);
