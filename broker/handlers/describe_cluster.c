@@ -66,7 +66,12 @@ void handle_describe_cluster(struct request *rq, const struct describe_cluster_r
     out->controller_id = rq->to_controller ? active_controller(rq) : controller_view(rq);
     for (int32_t i = 0; i < list.len; i++) {
         const struct image_broker *b = image_broker_at(rq->image, i);
+        struct image_broker down = *b;
         struct broker_view v;
+
+        /* A node that has moved keeps unconfirmed addresses from clients, but operators must see those brokers. */
+        down.fenced = true;
+        b = rq->to_controller || broker_view(rq, b, &v) ? b : &down;
         if (is_asked_for(rq, in, b) && broker_view(rq, b, &v)) {
             list.at[count++] = (struct describe_cluster_response_broker){
                 .broker_id = v.id,

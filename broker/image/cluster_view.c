@@ -3,7 +3,7 @@
  * WHY      A broker has one address per listener. An empty host or port means the one that the client connected to.
  *          Most partitions have only healthy replicas; for those, the image's own array is returned without a copy.
  * MOVED    A node at a new address may be a copy, whose metadata has the addresses of the running original. So it gives clients an address
- *          from before its own registration only after it has reached the process that registered it.
+ *          from before its own registration only after it has reached the process that registered it. For itself it gives the new one.
  * OWNER    The request's core.
  */
 #include "broker/image/cluster_view.h"
@@ -43,9 +43,18 @@ static bool is_unconfirmed(const struct request *rq, const struct image_broker *
 
 bool broker_view(const struct request *rq, const struct image_broker *b, struct broker_view *out)
 {
+    struct image_endpoint own[OWN_ENDPOINTS_MAX];
+    struct image_broker moved;
+
+    if (b != NULL && is_unconfirmed(rq, b)) {
+        moved = *b;
+        moved.endpoints = own;
+        moved.endpoint_count = own_endpoints(rq->core->node, false, own);
+        b = b->id == rq->core->node->broker_id ? &moved : NULL;
+    }
     const struct image_endpoint *at = b == NULL ? NULL : endpoint_for_client(rq, b);
 
-    if (at == NULL || is_unconfirmed(rq, b)) {
+    if (at == NULL) {
         return false;
     }
     *out = (struct broker_view){.id = b->id,

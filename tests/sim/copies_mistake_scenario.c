@@ -113,7 +113,13 @@ SCENARIO(copies_send_no_client_to_the_original, SIM_FEW_SEEDS)
     const struct command how = {.machine = s.shell, .arena = run->arena};
     struct command_result r = command_run(&how, "cluster status -b 10.0.1.1");
 
-    SCENARIO_CHECK(strstr(r.out, "10.0.0.") == NULL, "the copy says: %s", r.out);
+    for (const char *at = strstr(r.out, "10.0.0."); at != NULL; at = strstr(at + 1, "10.0.0.")) {
+        const char *up = strstr(at, " up ");
+
+        SCENARIO_CHECK(up == NULL || up > strchr(at, '\n'), "the copy says: %s", r.out);
+    }
+    r = command_run(&how, "cluster health -b 10.0.1.1");
+    SCENARIO_CHECK(r.status != 0, "health misses no node: %s", r.out);
     (void)command_run(&how, "topic delete " NODE_TOPIC " --yes -b 10.0.1.1");
     finish(&s, NULL);
 }
