@@ -5,7 +5,7 @@ import shutil
 import tempfile
 
 from ask import Client
-from cli import NOT_FOUND, REFUSED, USAGE, rows, weir
+from cli import NOT_FOUND, REFUSED, USAGE, attempt, rows, weir
 from node import Node, Tests, run, until
 
 FAST = ("log.retention.check.interval.ms=100", "weir.remote.state.topic.num.partitions=1", "weir.remote.heartbeat.interval.ms=200")
@@ -55,6 +55,22 @@ def a_fork_only_reads_the_originals_objects(store):
         assert weir(original.at, "consume", "orders", "-e")[0].split() == ["old", "new"]
 
 
+def commands_do_not_follow_a_fork_to_the_original():
+    with Node() as original, Node(f"advertised.listeners=PLAINTEXT://{original.at}") as copy:
+        weir(original.at, "topic", "create", "orders", "-p", "1")
+        weir(original.at, "produce", "orders", "kept")
+        original.stop()
+        copy.stop()
+        shutil.rmtree(f"{copy.data}/data")
+        shutil.copytree(f"{original.data}/data", f"{copy.data}/data")
+        weir(None, "cluster", "fork", "drill", "-d", f"{copy.data}/data", "--yes")
+        original.start()
+        copy.start()
+        done = attempt(copy.at, "produce", "orders", "drill", "--timeout", "2s")
+        assert weir(original.at, "consume", "orders", "-e")[0].split() == ["kept"]
+        assert done.returncode != 0 and "correct advertised.listeners" in done.stderr, done.stderr
+
+
 def mistakes_are_refused(node):
     for command in ("fork", "drill"), ("restore",):
         assert "stop it first" in weir(None, "cluster", *command, "-d", f"{node.data}/data", "--yes", expect=REFUSED)[1]
@@ -85,6 +101,7 @@ def a_copy_skips_ids_once_without_a_command(node):
 tests = Tests()
 with tempfile.TemporaryDirectory(prefix="weir-test-") as scratch:
     tests.test(a_fork_only_reads_the_originals_objects, pathlib.Path(scratch))
+tests.test(commands_do_not_follow_a_fork_to_the_original)
 with Node() as single:
     tests.test(mistakes_are_refused, single)
     tests.test(a_restore_skips_ids_once, single)

@@ -23,6 +23,8 @@ enum {
     API_KEYS_MAX = 128,
     BOOTSTRAP_MAX = 16,
     METADATA_WITH_CREATION_FLAG = 4,
+    API_VERSIONS_WITH_IDENTITY = 5,
+    FORK_ID_BYTES_MAX = 32,
     RETRY_FIRST_MS = 20,
     RETRY_DOUBLINGS = 5,
     SETTLE_LOOKS_MAX = 9,  /* 3 s */
@@ -54,6 +56,9 @@ struct client {
     bool was_dropped;
     bool creates; /* client_create_topics() */
     bool may_have_changed;
+    /* The cluster id, if `weir cluster fork` made it; otherwise empty. Such a copy may still advertise the original's addresses, so
+     * each broker must confirm the id. */
+    char fork_id[FORK_ID_BYTES_MAX];
 };
 
 /* ---- connections ---- */
@@ -175,7 +180,17 @@ static enum err ask_versions(struct client *c, struct client_connection *conn)
     api_versions_request_init(&rq);
     rq.client_software_name = BYTES("weir");
     rq.client_software_version = BYTES("1");
+    if (c->fork_id[0] != 0 && conn->broker != CLIENT_ANY_BROKER && !client_is_relayed(c)) {
+        call.version = API_VERSIONS_WITH_IDENTITY;
+        rq.cluster_id = bytes_of(c->fork_id);
+        rq.node_id = conn->broker;
+    }
     enum err e = exchange(c, conn, api, &call, &arena);
+    if (e == OK && rs.error_code == KAFKA_REBOOTSTRAP_REQUIRED) {
+        e = fail(ERR_UNSUPPORTED,
+                 "%s:%u is not broker %d of %s: correct advertised.listeners in that fork",
+                 conn->channel.address.host, conn->channel.address.port, conn->broker, c->fork_id);
+    }
     if (e == ERR_MALFORMED || (e == OK && rs.error_code == KAFKA_UNSUPPORTED_VERSION)) {
         call.version = 0;
         api_versions_request_init(&rq);
@@ -505,6 +520,9 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
         e = request_metadata(c, arena, names, name_count, out);
     }
     TRY(e);
+    if (bytes_starts_with(out->cluster_id, BYTES("fork-"))) {
+        (void)bytes_to_cstr(out->cluster_id, c->fork_id, sizeof(c->fork_id));
+    }
     for (int32_t i = 0; i < out->brokers.len; i++) {
         note_broker(c, &out->brokers.at[i]);
     }
