@@ -11,6 +11,7 @@
 #include "broker/partition/produce_forward.h"
 #include "broker/partition/reassignment_apply.h"
 #include "broker/partition/throttle.h"
+#include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
 #include "broker/replica/replica_internal.h"
 #include "broker/replica/replica_takeover.h"
@@ -162,6 +163,13 @@ bool throttle_submit(const struct partition *p, struct replica_throttle *r)
 {
     (void)p;
     (void)r;
+    UNREACHABLE();
+}
+
+uint64_t peers_incarnation(const struct core *c, int32_t node)
+{
+    (void)c;
+    (void)node;
     UNREACHABLE();
 }
 
