@@ -87,7 +87,7 @@ static bool ran_before_startup(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
 
-    return b != NULL && c->peers != NULL && b->epoch <= c->tiering->opened_version &&
+    return b != NULL && c->peers != NULL && b->epoch < c->tiering->opened_version &&
            !c->node->is_restoring && store_process_of(c, b) != 0 &&
            store_process_of(c, b) == (int64_t)peers_incarnation(c, node);
 }

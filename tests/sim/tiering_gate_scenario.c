@@ -45,6 +45,33 @@ SCENARIO(tiering_elections_do_not_wait_for_the_store, SIM_FEW_SEEDS)
     end(s);
 }
 
+SCENARIO(tiering_refusing_store_holds_all_partitions_only_once, SIM_FEW_SEEDS)
+{
+    enum { PARTITIONS = 300 };
+    struct stage *s =
+        begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+
+    archive(s, 1);
+    script_create(s->model.client,
+                  &(struct script_topic){"many", PARTITIONS, {0}, 1, {TIERED_FOR_EVER}});
+    run_for(s, 5 * SECOND_US);
+    power_off(s, 0);
+    cluster_stage_configure(&s->cluster, 0, "weir.remote.request.timeout.ms", "30000");
+    bucket_faults_set(s->model.bucket, (struct bucket_faults){.latency_us_min = 2 * STEP_US,
+                                                              .latency_us_max = 2 * STEP_US,
+                                                              .is_denied = true});
+    power_on(s, 0);
+    WAIT(s, is_served(s));
+    run_for(s, 8 * SECOND_US);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        const struct partition *p = script_replica(s->model.client, 0, "many", i);
+
+        SCENARIO_CHECK(p == NULL || !p->replica.role.serving || !p->holds_writes,
+                       "partition %d still holds its clients", i);
+    }
+    end(s);
+}
+
 /* Sends one record of an idempotent producer. */
 static struct script_ack try_sequence(struct stage *s, int32_t sequence)
 {
