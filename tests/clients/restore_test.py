@@ -554,6 +554,17 @@ def health_reports_a_failing_store_while_producers_continue():
         until(lambda: not s3.objects)
 
 
+def health_says_which_partition_to_trim():
+    with directory() as (store, settings), Node(*settings) as node:
+        for topic, values in ("one", "a"), ("two", "ab"):
+            weir(node.at, "topic", "create", topic, *TIERED)
+            archive(node.at, topic, *values)
+            shutil.rmtree(next(store.glob(f"topics/{topic}-*")))
+            weir(node.at, "produce", topic, "c")
+            until(lambda topic=topic: "trimming" in (partitions(node.at, topic)[0]["remote"]["failure"] or ""))
+        assert re.search(r"for one\[0\]: .* to offset 1;|for two\[0\]: .* to offset 2;", attempt(node.at, "cluster", "health").stdout)
+
+
 def run_examples(text, node):
     with tempfile.TemporaryDirectory() as folder:
         os.symlink(WEIR, f"{folder}/weir")
@@ -597,6 +608,7 @@ with lost_secured_cluster() as lost:
     tests.test(hidden_topics_do_not_look_like_an_empty_store, *lost)
     tests.test(an_invalid_record_does_not_reach_the_metadata, *lost)
 tests.test(health_reports_a_failing_store_while_producers_continue)
+tests.test(health_says_which_partition_to_trim)
 tests.test(the_manuals_examples_work)
 tests.test(three_nodes_are_restored_from_s3, S3Mock() if MINIO is None else Minio())
 if MINIO is None:

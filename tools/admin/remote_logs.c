@@ -167,6 +167,8 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
     struct describe_remote_logs_response response;
     struct health_problem failing = {0};
     const struct describe_remote_logs_response_partition *oldest = NULL;
+    struct bytes oldest_topic = BYTES_NULL;
+    bool has_other_causes = false;
 
     if (!ask(c, node, (struct string_array){NULL, -1}, &response)) {
         add_finding(f, node, "did not report on tiered storage", bytes_of(err_reason()));
@@ -179,7 +181,9 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
 
             if (p->failure.at != NULL) {
                 health_problem_add(c->arena, &failing, t->name, p->partition_index);
+                has_other_causes |= oldest != NULL && !bytes_equal(p->failure, oldest->failure);
                 oldest = oldest == NULL || p->failing_ms > oldest->failing_ms ? p : oldest;
+                oldest_topic = oldest == p ? t->name : oldest_topic;
             }
             if (p->missing_offsets > 0) {
                 health_problem_add(c->arena, missing, t->name, p->partition_index);
@@ -187,13 +191,21 @@ static void check_node(struct findings *f, int32_t node, struct health_problem *
         }
     }
     if (oldest != NULL) {
+        /* A cause may advise a trim, which must not be applied to the other partitions. */
+        struct bytes cause =
+            !has_other_causes
+                ? oldest->failure
+                : arena_format(
+                      c->arena, "for %.*s[%d]: %.*s; 'weir topic describe' shows the other causes",
+                      BYTES_ARG(oldest_topic), oldest->partition_index, BYTES_ARG(oldest->failure));
+
         health_problem_report(
             f, &failing,
             (struct finding){.check = "remote",
                              .wrong = true,
                              .what =
                                  arena_format(c->arena, "tiered storage fails on node %d (%.*s)",
-                                              node, BYTES_ARG(oldest->failure)),
+                                              node, BYTES_ARG(cause)),
                              .advice = BYTES("run 'weir remote check'; records that are not "
                                              "uploaded stay on the disk, which may fill up"),
                              .since_ms = env_wall_ms(c->env) - oldest->failing_ms});
