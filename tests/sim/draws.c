@@ -1,4 +1,7 @@
-/* tests/sim/draws.c: the hash of a name selects its stream of randomness. */
+/* tests/sim/draws.c: the hash of a name selects its stream of randomness.
+ *
+ * The lists are those of --with and --without.
+ */
 #include "tests/sim/draws.h"
 
 #include <stdio.h>

@@ -51,7 +51,6 @@ static struct bytes batch_of(struct script_client *c, const struct script_produc
 }
 
 struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,
-                                        const char *topic, int32_t partition,
                                         const struct batch_builder_record *records, int32_t count)
 {
     struct arena *arena = script_client_arena(c);
@@ -65,11 +64,11 @@ struct script_ack script_try_produce_as(struct script_client *c, const struct sc
     rq.topic_data = produce_request_topics_new(arena, 1);
     struct produce_request_topic *to = &rq.topic_data.at[0];
 
-    to->name = bytes_of(topic);
+    to->name = bytes_of(as->topic);
     to->partition_data = produce_request_partitions_new(arena, 1);
-    to->partition_data.at[0].index = partition;
+    to->partition_data.at[0].index = as->partition;
     to->partition_data.at[0].records = batch_of(c, as, records, count);
-    if (!script_try(c, script_serving(c, topic, partition), API_PRODUCE, &rq, &rs)) {
+    if (!script_try(c, script_serving(c, as->topic, as->partition), API_PRODUCE, &rq, &rs)) {
         return (struct script_ack){KAFKA_NETWORK_EXCEPTION, -1};
     }
     const struct produce_response_partition *got = &rs.responses.at[0].partition_responses.at[0];
@@ -80,9 +79,10 @@ struct script_ack script_try_produce_as(struct script_client *c, const struct sc
 struct script_ack script_try_produce(struct script_client *c, const char *topic, int32_t partition,
                                      const struct batch_builder_record *records, int32_t count)
 {
-    const struct script_producer anonymous = {.id = -1, .epoch = -1, .sequence = -1};
+    const struct script_producer anonymous = {
+        .id = -1, .epoch = -1, .topic = topic, .partition = partition, .sequence = -1};
 
-    return script_try_produce_as(c, &anonymous, topic, partition, records, count);
+    return script_try_produce_as(c, &anonymous, records, count);
 }
 
 /* ---- reading ---- */

@@ -15,11 +15,12 @@ struct script_producer {
     struct bytes transactional_id; /* null: only idempotent */
     int64_t id;
     int16_t epoch;
+    const char *topic; /* of the next batch, like the following fields */
+    int32_t partition;
     int32_t sequence; /* of the batch's first record */
 };
 /* The same with a producer id. A transactional batch adds its partition to the transaction. */
 struct script_ack script_try_produce_as(struct script_client *c, const struct script_producer *as,
-                                        const char *topic, int32_t partition,
                                         const struct batch_builder_record *records, int32_t count);
 
 struct script_record {

@@ -1,4 +1,7 @@
-/* tests/sim/sim_disk_copy.c: walks the tree of names. Holes stay holes, because journals are large and mostly empty. */
+/* tests/sim/sim_disk_copy.c: walks the tree of names. Holes stay holes, because journals are large and mostly empty.
+ *
+ * The copy shares no memory with the original.
+ */
 #include "tests/sim/sim_disk_copy.h"
 
 #include "tests/sim/sim_disk_internal.h"

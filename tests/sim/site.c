@@ -1,4 +1,7 @@
-/* tests/sim/site.c: a periodic event plays the service manager. */
+/* tests/sim/site.c: a periodic event plays the service manager.
+ *
+ * Every stop ends with a power loss, so only durable files reach the next startup.
+ */
 #include "tests/sim/site.h"
 
 #include "tests/sim/bucket.h"

@@ -1,4 +1,7 @@
-/* tests/sim/operator/apps.c: one request at a time. After any failure a producer asks for a new id or epoch, and sends nothing again. */
+/* tests/sim/operator/apps.c: one request at a time. After any failure a producer asks for a new id or epoch, and sends nothing again.
+ *
+ * A transaction stays open while the idempotent producer writes, so their records are interleaved.
+ */
 #include "tests/sim/operator/apps.h"
 
 #include "schema/end_txn.h"
@@ -105,7 +108,9 @@ static bool prepare(struct estate *e, struct app_producer *p)
     if (rs.producer_id != p->as.id || rq.transactional_id.at == NULL) {
         model_new_producer_id(e, rs.producer_id);
     }
-    *p = (struct app_producer){.as = {rq.transactional_id, rs.producer_id, rs.producer_epoch, 0},
+    *p = (struct app_producer){.as = {.transactional_id = rq.transactional_id,
+                                      .id = rs.producer_id,
+                                      .epoch = rs.producer_epoch},
                                .is_ready = true,
                                .coordinator = broker};
     return true;
@@ -164,10 +169,11 @@ static void write_batch(struct estate *e, struct app_producer *p, enum topic top
             model_reveal(e, r);
         }
     }
+    p->as.topic = topic_names[topic];
+    p->as.partition = partition;
     p->as.sequence = p->sequences[topic][partition];
     p->sequences[topic][partition] += count;
-    const struct script_ack ack = script_try_produce_as(
-        e->primary->client, &p->as, topic_names[topic], partition, batch, count);
+    const struct script_ack ack = script_try_produce_as(e->primary->client, &p->as, batch, count);
 
     sim_note(e->sim, "%d records from %d to %s[%d]: %s, offset %" PRId64, count, first->serial,
              topic_names[topic], partition, kafka_error_info(ack.error)->name, ack.offset);

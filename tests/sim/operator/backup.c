@@ -1,4 +1,9 @@
-/* tests/sim/operator/backup.c: the operator's machine keeps one directory for each node. */
+/* tests/sim/operator/backup.c: the operator's machine keeps one directory for each node.
+ *
+ * A backup is kept until another cluster becomes the primary, so other procedures may run before it is used.
+ */
+#include "tests/sim/operator/backup.h"
+
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
 

@@ -1,4 +1,7 @@
-/* tests/sim/operator/blackout.c: all clusters are off for longer than every retention and expiry, and the applications outlive that. */
+/* tests/sim/operator/blackout.c: all clusters are off for longer than every retention and expiry, and the applications outlive that.
+ *
+ * A transaction is open when the power fails.
+ */
 #include "tests/sim/operator/procedures.h"
 
 enum { OUTAGE_MS = 6 * 60 * 1000 };

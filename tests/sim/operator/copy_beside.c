@@ -1,4 +1,7 @@
-/* tests/sim/operator/copy_beside.c: a backup is started at other addresses while the original runs, and is then used carelessly. */
+/* tests/sim/operator/copy_beside.c: a backup is started at other addresses while the original runs, and is then used carelessly.
+ *
+ * The copy has the original's identity and bucket. It need not work, but the original must not notice it.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_copy_beside(struct estate *e)

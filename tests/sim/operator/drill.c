@@ -1,4 +1,7 @@
-/* tests/sim/operator/drill.c: what people do to a cluster that they take for a harmless copy. */
+/* tests/sim/operator/drill.c: what people do to a cluster that they take for a harmless copy.
+ *
+ * The applications keep writing to the primary, so that the drill's state becomes older.
+ */
 #include "tests/sim/operator/procedures.h"
 
 void drill_misuse(struct estate *e, const struct site *drill)

@@ -1,4 +1,7 @@
-/* tests/sim/operator/estate.c: the settings of the clusters and topics. Intervals are short, so that a seed takes little time. */
+/* tests/sim/operator/estate.c: the settings of the clusters and topics. Intervals are short, so that a seed takes little time.
+ *
+ * All clusters have the same settings and share one bucket.
+ */
 #include "tests/sim/operator/estate.h"
 
 #include "broker/image/remote_folders.h"

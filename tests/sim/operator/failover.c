@@ -1,4 +1,7 @@
-/* tests/sim/operator/failover.c: "Fail over" and "Go back" of docs/disaster-recovery.md. */
+/* tests/sim/operator/failover.c: "Fail over" and "Go back" of docs/disaster-recovery.md.
+ *
+ * The old primary keeps its disks, so nothing may be lost: what the standby lacks must stay there or be saved.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_failover(struct estate *e)

@@ -1,4 +1,7 @@
-/* tests/sim/operator/forced_recovery.c: a topic with two replicas loses the disk of the only current one (docs/recovery.md). */
+/* tests/sim/operator/forced_recovery.c: a topic with two replicas loses the disk of the only current one (docs/recovery.md).
+ *
+ * The metadata quorum survives. Only the records that the other replica had missed may be lost.
+ */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
 

@@ -1,4 +1,7 @@
-/* tests/sim/operator/fork.c: "Test a backup" of docs/runbooks.md. The fork must serve what the backup had. */
+/* tests/sim/operator/fork.c: "Test a backup" of docs/runbooks.md. The fork must serve what the backup had.
+ *
+ * It must become healthy too, and its misuse must not harm the original.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_fork(struct estate *e)

@@ -1,4 +1,7 @@
-/* tests/sim/operator/link_outage.c: the standby is away for longer than the primary keeps records, tombstones, markers and producer ids. */
+/* tests/sim/operator/link_outage.c: the standby is away for longer than the primary keeps records, tombstones, markers and producer ids.
+ *
+ * A transaction is open when it leaves. A mirror may stop with a reason, but must not differ silently.
+ */
 #include "tests/sim/operator/procedures.h"
 
 enum absence { POWERED_OFF, CUT_OFF, PAUSED };

@@ -1,4 +1,7 @@
-/* tests/sim/operator/lost_majority.c: "Recover from a lost majority" of docs/runbooks.md, from a survivor that was behind. */
+/* tests/sim/operator/lost_majority.c: "Recover from a lost majority" of docs/runbooks.md, from a survivor that was behind.
+ *
+ * What the survivor had missed may be lost, unless the bucket or the standby has it.
+ */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
 

@@ -1,4 +1,7 @@
-/* tests/sim/operator/new_addresses.c: all nodes of the primary return at other addresses, with their disks. That is no copy. */
+/* tests/sim/operator/new_addresses.c: all nodes of the primary return at other addresses, with their disks. That is no copy.
+ *
+ * The checks against copies must let the cluster continue, without a command on its directories.
+ */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
 

@@ -1,4 +1,7 @@
-/* tests/sim/operator/one_old_disk.c: one node is started with its backup, against the manual. Then its disk is replaced. */
+/* tests/sim/operator/one_old_disk.c: one node is started with its backup, against the manual. Then its disk is replaced.
+ *
+ * A second node crashes meanwhile, so the old copy could complete a majority. Nothing may be lost.
+ */
 #include "tests/sim/operator/procedures.h"
 #include "tests/sim/sim_disk_copy.h"
 

@@ -1,4 +1,7 @@
-/* tests/sim/operator/procedures.c: all procedures, and how often each is drawn. */
+/* tests/sim/operator/procedures.c: all procedures, and how often each is drawn.
+ *
+ * Each step of a seed runs one of its drawn procedures. tests/sim/runs.py lists seeds that cover them all.
+ */
 #include "tests/sim/operator/procedures.h"
 
 /* clang-format off */

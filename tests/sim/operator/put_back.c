@@ -1,4 +1,7 @@
-/* tests/sim/operator/put_back.c: all disks are lost, and a backup is put back in place (docs/operation.md). */
+/* tests/sim/operator/put_back.c: all disks are lost, and a backup is put back in place (docs/operation.md).
+ *
+ * What was written since may be lost, unless the bucket or the standby has it.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_put_back(struct estate *e)

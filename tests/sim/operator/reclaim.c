@@ -1,4 +1,7 @@
-/* tests/sim/operator/reclaim.c: a spare node takes the primary's folder with --force, and the primary takes it back. */
+/* tests/sim/operator/reclaim.c: a spare node takes the primary's folder with --force, and the primary takes it back.
+ *
+ * Nothing may be lost, even if the spare deletes the topic.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_reclaim(struct estate *e)

@@ -1,4 +1,7 @@
-/* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards. */
+/* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards.
+ *
+ * Everything that a manifest covered must come back. The other topics are created again.
+ */
 #include "tests/sim/operator/procedures.h"
 
 enum { SNAPSHOT_MS = 8000 }; /* a new cluster has written a snapshot by then */

@@ -1,4 +1,7 @@
-/* tests/sim/operator/restore_drill.c: a restore is rehearsed on a spare node while the primary runs. */
+/* tests/sim/operator/restore_drill.c: a restore is rehearsed on a spare node while the primary runs.
+ *
+ * Without --read-only it must leave the folder to the primary, also if the spare's clock is wrong.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_restore_drill(struct estate *e)

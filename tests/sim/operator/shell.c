@@ -1,4 +1,7 @@
-/* tests/sim/operator/shell.c: retries and interruptions around command_run(). */
+/* tests/sim/operator/shell.c: retries and interruptions around command_run().
+ *
+ * The faults of a step end after a few attempts, so that it can be expected to succeed.
+ */
 #include "tests/sim/operator/shell.h"
 
 enum {

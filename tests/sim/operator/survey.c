@@ -1,4 +1,7 @@
-/* tests/sim/operator/survey.c: clusters are read as a consumer reads them; objects and files are searched for the records' labels. */
+/* tests/sim/operator/survey.c: clusters are read as a consumer reads them; objects and files are searched for the records' labels.
+ *
+ * The applications do not compress, so the labels are plain text everywhere.
+ */
 #include "tests/sim/operator/survey.h"
 
 #include "broker/tiering/remote_rebuild.h"

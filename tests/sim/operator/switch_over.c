@@ -1,4 +1,7 @@
-/* tests/sim/operator/switch_over.c: "Switch without loss" of docs/disaster-recovery.md. The standby may keep less history. */
+/* tests/sim/operator/switch_over.c: "Switch without loss" of docs/disaster-recovery.md. The standby may keep less history.
+ *
+ * The promotion must have copied everything, and the reversal must keep what only the old primary has.
+ */
 #include "tests/sim/operator/procedures.h"
 
 bool run_switch_over(struct estate *e)

@@ -1,4 +1,7 @@
-/* tests/sim/operator/trim.c: `weir topic trim` on either cluster. Only what its dry run names may go. */
+/* tests/sim/operator/trim.c: `weir topic trim` on either cluster. Only what its dry run names may go.
+ *
+ * The real run gets the dry run's offset, so repeating it deletes nothing more.
+ */
 #include "tests/sim/operator/procedures.h"
 
 void trim_somewhere(struct estate *e, struct site *s, enum topic topic)
