@@ -92,7 +92,7 @@ int acls_load_if_enabled(struct cli *c, struct acl_entries *out)
     struct describe_acls_response rs;
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_ACLS, .request = &rq, .response = &rs};
-    int exit = cli_connect(c);
+    int exit = c->client != NULL ? CLI_OK : cli_connect(c);
 
     if (exit != CLI_OK) {
         return exit;

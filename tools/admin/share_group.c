@@ -12,7 +12,7 @@
 
 int share_group_connect(struct cli *c)
 {
-    int exit = cli_connect(c);
+    int exit = c->client != NULL ? CLI_OK : cli_connect(c);
 
     if (exit == CLI_OK && client_version(c->client, CLIENT_ANY_BROKER, API_SHARE_FETCH) < 0) {
         return cli_fail(c, CLI_REFUSED,
