@@ -237,7 +237,7 @@ void mirror_markers_end(struct mirror_fetcher *f);
 /* ---- mirror_overlap.c ---- */
 
 /* Call it before appending to the partition at its fetcher's cursor. It takes the partition out of the fetcher if the source has other
- * records than were copied. ERR_LIMIT: it waits for the disk. Other errors as in mirror_query.h. */
+ * records than were copied. ERR_LIMIT: it waits for a read. Other errors as in mirror_query.h. */
 enum err mirror_overlap_check(struct mirror_partition *m);
 /* Cancels the comparison, if there is one. */
 void mirror_overlap_end(struct mirror_partition *m);

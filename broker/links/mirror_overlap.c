@@ -27,6 +27,7 @@ struct mirror_overlap {
 void mirror_overlap_end(struct mirror_partition *m)
 {
     if (m->overlap != NULL && (m->overlap->state == READING || m->overlap->state == READ)) {
+        m->overlap_failures++; /* an object store that is down must not stop the copying */
         partition_read_release(&m->overlap->local);
     }
     mem_free(m->overlap);
@@ -49,6 +50,7 @@ static enum err read_own(struct partition *p, struct mirror_overlap *o)
                                                     .bytes_max = 1,
                                                     .first_whole = true,
                                                     .may_jump = true},
+                                           .waits = true,
                                            .done = was_read};
         o->state = partition_read_start(p, &o->local) ? READ : READING;
     }
@@ -57,10 +59,10 @@ static enum err read_own(struct partition *p, struct mirror_overlap *o)
             batch_header_read(r->ranges[0].at, &o->own) != OK) {
             o->own = (struct batch_header){0};
         }
+        o->state = r->err == ERR_LIMIT ? TO_READ : ASKING;
         partition_read_release(&o->local);
-        o->state = ASKING;
     }
-    return o->state == READING ? ERR_LIMIT : OK;
+    return o->state == ASKING ? OK : ERR_LIMIT;
 }
 
 static bool is_uncompacted(const struct batch_header *h)
@@ -95,7 +97,7 @@ static enum verdict compare(const struct batch_header *own, struct bytes batches
 static enum err compare_next(struct mirror_partition *m, enum verdict *out)
 {
     struct mirror_overlap *o = m->overlap;
-    const int64_t start = MAX(m->source_start, plog_start(m->partition->log));
+    const int64_t start = MAX(m->source_start, partition_log_start_min(m->partition));
     struct bytes batches = BYTES_NULL;
 
     *out = UNKNOWN;

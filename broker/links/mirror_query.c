@@ -18,6 +18,7 @@ enum {
     RETENTION_VALID_US = 10 * 1000 * 1000,
     FETCH_BYTES_FIRST = 1 << 10, /* usually the first batch gives the answer */
     FETCH_DOUBLINGS_MAX = 10,
+    FETCH_WAIT_MS = 1000, /* for batches in the source's object store */
     THROTTLED_FETCHES_MAX = 20,
 };
 
@@ -177,6 +178,8 @@ static enum err ask_batches(struct mirror_query *q, const struct mirror_partitio
     const struct fetch_request_partitions partitions = fetch_request_partitions_new(&q->arena, 1);
 
     fetch_request_init(&q->fetch);
+    q->fetch.min_bytes = 1;
+    q->fetch.max_wait_ms = FETCH_WAIT_MS;
     q->fetch.max_bytes = FETCH_BYTES_FIRST << MIN(q->fetches, (uint32_t)FETCH_DOUBLINGS_MAX);
     q->fetch.topics = fetch_request_topics_new(&q->arena, 1);
     q->fetches++;
@@ -192,6 +195,7 @@ static enum err ask_batches(struct mirror_query *q, const struct mirror_partitio
     return send_query(q, (struct outbound_call){.api = API_FETCH,
                                                 .version_min = q->fetcher->call.version_min,
                                                 .version_max = q->fetcher->call.version_max,
+                                                .wait_ms = FETCH_WAIT_MS,
                                                 .in = &q->fetch,
                                                 .out = &q->fetched});
 }

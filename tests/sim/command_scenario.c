@@ -1,4 +1,7 @@
-/* tests/sim/command_scenario.c: tests of the command runner and of copies of simulated directories. */
+/* tests/sim/command_scenario.c: tests of the command runner and of copies of simulated directories.
+ *
+ * A command is killed at each of its requests in turn, and an offline command reads a copy of a running node.
+ */
 #include "tests/sim/command.h"
 
 #include "base/log.h"

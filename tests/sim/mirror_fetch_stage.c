@@ -249,7 +249,7 @@ static bool serve(struct server *server, struct server_peer *peer, const struct 
         return false;
     } else if (message_read(&body, &server->arena, rq->api->request, rq->version, &in) != OK) {
         scenario_fail(__FILE__, __LINE__, "a malformed request");
-    } else if (rq->key == API_FETCH && in.fetch.min_bytes == 0) {
+    } else if (rq->key == API_FETCH && in.fetch.session_epoch < 0 && in.fetch.max_wait_ms > 0) {
         answer_query(s, &in.fetch, &out.fetch);
     } else if (rq->key == API_FETCH) {
         answer_fetch(s, &s->sessions[peer - server->peers], &in.fetch, &out.fetch);

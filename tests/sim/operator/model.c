@@ -144,10 +144,12 @@ void model_check(struct estate *e)
     if (e->standby != NULL) {
         survey_site(e, e->standby);
     }
-    const uint32_t owed = primary | (estate_is_tiered(e->primary) ? IN_BUCKET : 0);
+    const uint32_t bucket = estate_is_tiered(e->primary) ? IN_BUCKET : 0;
 
     model_for_each(e, r)
     {
+        /* A reversal saves records, and takes them out of the manifest later. */
+        const uint32_t owed = primary | ((r->places & IN_FILE) == 0 ? bucket : 0);
         const uint32_t now = (r->places & ~surveyed) | (r->seen & ~(r->trimmed_on & IN_BUCKET));
 
         SCENARIO_CHECK(!is_needed(e, r) || r->places == 0 || now != 0,
