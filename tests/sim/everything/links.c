@@ -200,11 +200,14 @@ static void try_going_back(struct world *w, struct links *l)
     if (action == NULL) {
         return;
     }
+    /* Like `weir link reverse`, it empties a compacted topic, because the broker refuses to truncate inside a compacted range. */
+    int64_t zeros[PARTITIONS] = {0};
+    const bool empties = l->is_compacted && strcmp(action, "truncate") == 0;
     struct alter_mirrors_request_topic named = {
         .name = BYTES(TOPIC),
         .topic_id = topic->id,
         .source_topic_id = mirror->source_topic_id,
-        .end_offsets = {l->copy_ends, topic->partition_count},
+        .end_offsets = {empties ? zeros : l->copy_ends, topic->partition_count},
         .stopped_ms = mirror->state_ms};
     const struct alter_mirrors_request in = {
         .name = LINK, .action = bytes_of(action), .topics = {&named, 1}};
