@@ -66,7 +66,7 @@ def commands_do_not_follow_a_fork_to_the_original():
         weir(None, "cluster", "fork", "drill", "-d", f"{copy.data}/data", "--yes")
         original.start()
         copy.start()
-        done = attempt(copy.at, "produce", "orders", "drill", "--timeout", "2s")
+        done = attempt(copy.at, "produce", "orders", "drill", "--timeout", "2")
         assert weir(original.at, "consume", "orders", "-e")[0].split() == ["kept"]
         assert done.returncode != 0 and "correct advertised.listeners" in done.stderr, done.stderr
 
