@@ -7,6 +7,8 @@
 
 #include "base/mem.h"
 #include "broker/objects/object_store.h"
+#include "storage/plog_discard.h"
+#include "storage/plog_mirror.h"
 
 #include <stdio.h>
 
@@ -201,6 +203,43 @@ static bool is_remote_offset(const struct partition *p, int64_t offset)
     return offset < plog_start(p->log) && partition_is_tiered(p);
 }
 
+/* The end of the last offsets that the result passes without records, or 0. */
+static int64_t last_gap_end(const struct plog_read *read)
+{
+    int64_t next = read->offset, end = 0;
+    struct batch b;
+
+    for (int i = 0; i < read->range_count; i++) {
+        for (struct bytes rest = read->ranges[i].at; batch_next(&rest, &b) == OK;) {
+            end = b.header.base_offset > next ? b.header.base_offset : end;
+            next = batch_next_offset(&b.header);
+            end = b.header.record_count == 0 ? next : end;
+        }
+    }
+    return read->range_count == 0 && read->next_offset > next ? read->next_offset : end;
+}
+
+/* In a tiered log, a gap that neither compaction nor a mirror has left stands for uploaded records: see tiering/tiered_resume.c.
+ * Readers wait until the local start has passed it, or until it was uploaded as a part of a new history. */
+static void refuse_unexplained_gap(struct partition_read *r)
+{
+    const struct partition *p = r->partition;
+    int64_t end = r->read.err == OK && p->settings.remote.enabled ? last_gap_end(&r->read) : 0;
+    struct remote_log log;
+
+    if (end == 0 || end <= plog_rewritten_end(p->log) ||
+        (partition_remote_log(p, &log) && end <= log.end)) {
+        return;
+    }
+    struct mirror_entry mirror = plog_mirror(p->log, NULL);
+
+    if (mirror.mode == MIRROR_LOG_NEVER ||
+        (mirror.mode == MIRROR_LOG_PROMOTED && end > mirror.offset)) {
+        r->read.err = ERR_LIMIT;
+        r->read.next_offset = r->offset;
+    }
+}
+
 static bool start_local(struct partition_read *r)
 {
     const struct transactions *t = partition_transactions(r->partition);
@@ -215,6 +254,7 @@ static bool start_local(struct partition_read *r)
     if (read->err == OK && !plog_read_start(read)) {
         return false;
     }
+    refuse_unexplained_gap(r);
     read->offset = r->offset;
     return true;
 }
@@ -250,6 +290,7 @@ static void local_done(struct plog_read *read)
     struct partition_read *r = CONTAINER_OF(read, struct partition_read, read);
     bool has_moved = read->err == ERR_NOT_FOUND && is_remote_offset(r->partition, read->offset);
 
+    refuse_unexplained_gap(r);
     read->offset = r->offset;
     if (has_moved) {
         plog_read_release(read);

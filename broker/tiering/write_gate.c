@@ -3,7 +3,7 @@
  * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
  *        reclaimed.
  * TRUST  A follower relies on its leader's check if it has received new records. It also does if the leader's process is older than its
- *        own restart, or has led for a long time; it then still compares when it leads, but holds no client. So an election does not wait.
+ *        own restart, or has led for a long time; that leader may not have caught up, so it still probes when elected, but briefly.
  * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state. They wait for the
  *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
  * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.
@@ -19,6 +19,7 @@
 
 enum {
     PATIENCE_US = 3 * 1000 * 1000,
+    TRUSTING_PATIENCE_US = 500 * 1000,
     FOLLOWED_MS = 10 * 1000, /* allows for a difference between the clocks */
     LONG_LEAD_MS = 2 * 60 * 1000,
     RECOVERED_LEAD_MS = 15 * 60 * 1000, /* __remote_log_state may need a recovery first */
@@ -52,7 +53,7 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     bool is_resuming = t->session != NULL && t->session->phase == TIERED_RESUMING;
 
     t->gate = gate;
-    t->trusts_leader = t->trusts_leader && gate == GATE_BLIND;
+    t->trusts_leader = t->trusts_leader && (gate == GATE_BLIND || gate == GATE_PROBING);
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
     p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_BLIND) ||
                                              is_resuming || awaits_markers(t));
@@ -73,6 +74,7 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
                folder->reclaim_term != t->reclaim_term) {
         t->may_be_old = true;
         t->followed_ms = 0;
+        t->trusts_leader = false;
         tiered_gate_set(t, GATE_PROBING);
         if (t->session != NULL) {
             t->session->must_close = true;
@@ -110,6 +112,9 @@ void tiered_gate_role_changed(struct tiered_log *t)
         t->gate = GATE_OPEN;
     } else if (follows(t) && t->may_be_old && !t->trusts_leader) {
         t->gate = GATE_PROBING;
+    } else if (t->trusts_leader && p->replica.role.serving && t->session == NULL) {
+        t->gate = GATE_PROBING;
+        t->probed_us = p->core->now_us;
     }
     t->followed_ms = !follows(t) ? 0 : t->followed_ms != 0 ? t->followed_ms : p->core->wall_ms;
     tiered_gate_set(t, t->gate);
@@ -139,7 +144,12 @@ void tiered_gate_check_time(struct tiered_log *t)
 {
     uint64_t left_us = tiered_until_us(t, t->probed_us + PATIENCE_US);
 
-    if (t->gate == GATE_PROBING && follows(t)) {
+    if (t->gate == GATE_PROBING && t->trusts_leader) {
+        if (tiered_until_us(t, t->probed_us + TRUSTING_PATIENCE_US) == 0) {
+            tiered_gate_set(t, GATE_BLIND);
+        }
+        tiered_log_wake(t, TURN_US);
+    } else if (t->gate == GATE_PROBING && follows(t)) {
         check_leader(t);
     }
     if (t->gate == GATE_COMPARING && left_us > 0) {
@@ -160,7 +170,7 @@ bool tiered_gate_needs_probe(struct tiered_log *t)
         (all->failing_us != 0 && tiered_until_us(t, all->failing_us + PATIENCE_US) == 0)) {
         all->is_store_silent = true;
     }
-    if (all->is_store_silent && !is_forced) {
+    if (all->is_store_silent && !is_forced && !t->trusts_leader) {
         tiered_gate_set(t, GATE_BLIND);
     }
     tiered_log_wake(t, TURN_US);
@@ -182,7 +192,9 @@ static void conclude(struct remote_job *j, bool is_behind)
     struct tiered_log *t = j->owner;
 
     if (t->gate == GATE_PROBING) {
-        tiered_gate_set(t, is_behind ? GATE_BEHIND : GATE_COMPARING);
+        tiered_gate_set(t, is_behind          ? GATE_BEHIND
+                           : t->trusts_leader ? GATE_BLIND
+                                              : GATE_COMPARING);
     }
     remote_job_succeed(j);
 }

@@ -155,6 +155,71 @@ SCENARIO(tiering_follower_does_not_serve_the_gap_of_a_catch_up, SIM_FEW_SEEDS)
     end(s);
 }
 
+static bool has_committed_gap(void *stage)
+{
+    const struct stage *s = stage;
+
+    return has_moved(stage) &&
+           partition_high_watermark(tiered_leader(&s->model, 0)) >= acked_end(s);
+}
+
+SCENARIO(tiering_interrupted_catch_up_hides_its_gap_during_an_outage, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+    struct script_reader r = {.topic = TIERED_TOPIC, .take = ignore_record, .next = acked_end(s)};
+
+    back_up(s);
+    archive(s, 3);
+    int64_t uploaded = acked_end(s);
+
+    put_back(s);
+    SCENARIO_CHECK(sim_run_until(s->sim, has_committed_gap, s, PATIENCE_STEPS * STEP_US),
+                   "no catch-up");
+    set_down(s, true);
+    cluster_stage_blackout(&s->cluster);
+    write_batches(s, 1);
+    for (int attempt = 0; attempt < 9; attempt++) {
+        (void)script_try_fetch(s->model.client, attempt % s->cluster.count, &r);
+    }
+    SCENARIO_CHECK(r.next < uploaded, "the consumer has skipped uploaded records");
+    set_down(s, false);
+    converge(s);
+    end(s);
+}
+
+static bool accepts_writes(void *stage)
+{
+    const struct partition *p = tiered_leader(&((const struct stage *)stage)->model, 0);
+
+    return p != NULL && !p->holds_writes;
+}
+
+SCENARIO(tiering_interrupted_leader_leaves_the_catch_up_to_the_next, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 3);
+
+    back_up(s);
+    archive(s, 3);
+    set_down(s, true);
+    put_back(s);
+    run_for(s, (run->seed % 2 == 0 ? 150 : 20) * SECOND_US);
+    int leader = script_leader(s->model.client, TIERED_TOPIC, 0);
+
+    for (int i = 1; run->seed % 2 != 0 && i < s->cluster.count; i++) {
+        cluster_stage_power_cut(&s->cluster, (leader + i) % s->cluster.count);
+        run_for(s, 8 * SECOND_US);
+    }
+    power_off(s, leader);
+    set_down(s, false);
+    SCENARIO_CHECK(sim_run_until(s->sim, accepts_writes, s, PATIENCE_STEPS * STEP_US) &&
+                       has_moved(s),
+                   "the new leader gives out uploaded offsets");
+    power_on(s, leader);
+    write_batches(s, 1);
+    converge(s);
+    end(s);
+}
+
 SCENARIO(tiering_reused_offsets_keep_both_histories, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
