@@ -393,7 +393,8 @@ void replica_world_down(struct replica_world *w, int node)
 static void meet(struct replica_node_of *n)
 {
     struct peer_cluster cluster = {.cluster_id = BYTES("replicas"),
-                                   .directory_id = uuid_random((uint64_t)n->number + 1, 1),
+                                   .directory_id =
+                                       uuid_random((uint64_t)n->number + 1, (uint64_t)n->disks + 1),
                                    .incarnation = n->node->incarnation,
                                    .feature_level = FEATURE_LEVEL_LATEST};
 
