@@ -65,6 +65,11 @@ TEST(sqs_send_fails_only_the_records_that_the_topic_refuses)
     trio_free(&t);
 }
 
+static bool has_appended(void *context)
+{
+    return plog_end(leading_replica(context)->log) > 1;
+}
+
 static bool has_record(void *context)
 {
     return partition_high_watermark(leading_replica(context)) > 1;
@@ -84,6 +89,8 @@ TEST(sqs_send_is_stored_once_if_the_leader_dies_before_it_responds)
 
     struct route_send *s = start_one(&t, other, "second");
 
+    CHECK(sim_run_until(t.sim, has_appended, &t, TRIO_PATIENCE_US));
+    sim_net_cut_both(t.at[leader].machine, t.at[other.node].machine); /* no response gets out */
     CHECK(sim_run_until(t.sim, has_record, &t, TRIO_PATIENCE_US));
     trio_down(&t, leader);
     route_await(&t, &s->ended);
