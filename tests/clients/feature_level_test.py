@@ -101,7 +101,9 @@ def an_upgrade_can_be_rolled_back_until_the_level_rises(folder, old, old_level):
         assert nodes[1].end() == 0
         nodes[1].command[0] = old
         nodes[1].begin()
-        until(lambda: re.search("run (a later|that) version", log_of(nodes[1])), "the old build is not told why")
+        # At level 0, a build cannot tell a newer record from damage.
+        reason = "run (a later|that) version" + ("|a record of type 134 is not known" if old_level == 0 else "")
+        until(lambda: re.search(reason, log_of(nodes[1])), "the old build is not told why")
         nodes[1].end()  # from level 1 on, it has exited by itself
         nodes[1].command[0] = WEIR
         nodes[1].begin().wait()
