@@ -58,6 +58,7 @@ void raft_take_over(struct raft *r)
     if (r->term >= order->term) {
         raft_say(r, "takeover in term %u: expired", order->term);
     } else if (order->is_foreign) {
+        raft_say(r, "takeover in term %u: for another replica", order->term);
         raft_become_follower(r, order->term, 0);
     } else if (order->forced) {
         raft_unfence(r);
