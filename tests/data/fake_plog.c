@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "protocol/record.h"
+#include "storage/plog_discard.h"
 #include "storage/plog_mirror.h"
 #include "storage/store.h"
 #include "tests/harness/test.h"
@@ -421,6 +422,12 @@ void fake_plog_answer(struct plog *l)
         find_now(f);
         f->done(f);
     }
+}
+
+int64_t plog_rewritten_end(const struct plog *l)
+{
+    (void)l;
+    return 0;
 }
 
 struct mirror_entry plog_mirror(const struct plog *l, uint64_t *index)
