@@ -342,7 +342,7 @@ bool history_keeper_handover_done(struct core *c)
 {
     struct history_keeper *k = keeper_of(c);
 
-    if (running(c) != NULL) {
+    if (k != NULL && running(c) != NULL) {
         k->is_stopping = k->wants_step = true;
         round_soon(k);
     }
