@@ -118,7 +118,7 @@ static void send_chunk(struct bucket_task *t)
             return;
         }
         if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r) &&
-            !is_left_out(s, r.kind)) {
+            !is_left_out(s, (int)r.kind)) {
             in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
                                         in.records.len + r.encoded.len};
         } else if (in.records.len > 0) {
