@@ -65,7 +65,7 @@
 #include "broker/partition/takeover_watch.h"
 #include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
-#include "broker/queues/band_index.h"
+#include "broker/queues/bands/band_index.h"
 #include "broker/queues/share_events.h"
 #include "broker/registry/registry_service.h"
 #include "broker/registry/validation/batch_validation.h"

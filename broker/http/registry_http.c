@@ -4,7 +4,7 @@
  */
 #include "broker/http/registry_http.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "broker/http/http_media.h"
 #include "broker/registry/api/registry_api.h"
 #include "broker/registry/registry_service.h"

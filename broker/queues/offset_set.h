@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
-#include "broker/queues/ordered_set.h"
+#include "base/ordered_set.h"
 
 enum { OFFSET_PAGE_OFFSETS = 2048 };
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/bands.h"
 #include "broker/queues/dead_letters.h"
 #include "broker/queues/share_admin.h"
 #include "broker/queues/share_fence.h"

@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/bands.h"
 
 struct share_partition;
 

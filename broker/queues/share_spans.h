@@ -1,6 +1,6 @@
 /* broker/queues/share_spans.h: the unfinished records of one share group on one partition, in memory. No I/O and no clock.
  *
- * Records that the group has not reached yet have no state here (broker/queues/bands.h), and finished records are forgotten.
+ * Records that the group has not reached yet have no state here (broker/queues/bands/bands.h), and finished records are forgotten.
  * The others form spans: ranges of offsets that are in the same state. Spans are split as needed and never joined.
  *
  *     add -> AVAILABLE -- lock --> LOCKED -- accept, gap --> finished

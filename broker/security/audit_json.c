@@ -5,7 +5,7 @@
  */
 #include "broker/security/audit_json.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "protocol/frame.h"

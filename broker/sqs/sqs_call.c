@@ -5,7 +5,7 @@
  */
 #include "broker/sqs/sqs_call.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "base/text.h"
 #include "broker/calls/broker_call.h"
 #include "broker/security/audit.h"

@@ -4,7 +4,7 @@
  */
 #include "broker/sqs/sqs_json.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 /* ---- input ---- */
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "base/json/json_tree.h"
 #include "broker/sqs/sqs_call.h"
-#include "protocol/registry/json_tree.h"
 
 bool sqs_input_string(struct sqs_call *call, const struct json_node *object, const char *name,
                       struct bytes *out);

@@ -4,8 +4,8 @@
  * PASSES   What is decoded is encoded to the same bytes, or for a position to the same position.
  */
 #include "base/crc32c.h"
-#include "broker/queues/band_block.h"
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/band_block.h"
+#include "broker/queues/bands/bands.h"
 #include "protocol/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
  *
  * jansson must agree on what is valid and on what escapes mean, and printed text must read back equal.
  */
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
 #include "base/text.h"
 

@@ -3,7 +3,7 @@
  * INPUT    Headers, each as a byte that picks the name, a length and a value. The whole input is also read as the records of a batch.
  * PASSES   What is parsed is in range. The index has one entry for each offset of a batch, whatever its records are.
  */
-#include "broker/queues/band_table.h"
+#include "broker/queues/bands/band_table.h"
 #include "protocol/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

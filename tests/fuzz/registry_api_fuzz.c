@@ -3,8 +3,8 @@
  * Every response must be JSON, an answer in an early place must equal the controller's, and after each change every version must
  * have its schema, every schema a version, and every reference its target.
  */
+#include "base/json/json_tree.h"
 #include "broker/registry/api/registry_api.h"
-#include "protocol/registry/json_tree.h"
 
 enum { REQUESTS_MAX = 32, DEPTH_MAX = 16, MEMORY_BYTES_MAX = 256 << 20 };
 

@@ -4,7 +4,7 @@
  */
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
-#include "broker/queues/band_block.h"
+#include "broker/queues/bands/band_block.h"
 #include "schema/delete_topics.h"
 #include "tests/sim/bands_stage.h"
 #include "tests/sim/nemesis.h"

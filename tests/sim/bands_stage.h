@@ -10,7 +10,7 @@
 #pragma once
 
 #include "broker/maps/durable_map.h"
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/bands.h"
 #include "tests/sim/script_client.h"
 
 #define BANDS_TOPIC "jobs"

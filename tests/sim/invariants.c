@@ -5,7 +5,7 @@
 #include "tests/sim/invariants.h"
 
 #include "broker/partition/partition.h"
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/bands.h"
 #include "broker/queues/share_check.h"
 #include "broker/queues/share_leader_check.h"
 #include "broker/replica/replica_id.h"

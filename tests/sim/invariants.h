@@ -5,7 +5,7 @@
  *          last stable offset never decreases. No position in a log is past its end, and no durable ticket is past the last one
  *          issued. A store's journal and jobs stay within their limits. The newest leader has no voter on a node that the newest
  *          metadata has removed from the partition, because that node deletes its log. A queue's index, its readers and
- *          its share groups keep their invariants (broker/queues/bands_check.c, share_check.c). A violation fails the seed.
+ *          its share groups keep their invariants (broker/queues/bands/bands_check.c, share_check.c). A violation fails the seed.
  */
 #pragma once
 

@@ -5,11 +5,11 @@
  */
 #include "tests/sim/sns_clients.h"
 
+#include "base/json/json_tree.h"
 #include "broker/core/node.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_leader.h"
-#include "protocol/registry/json_tree.h"
 #include "tests/sim/sim_mem.h"
 #include "tests/sim/sns_model.h"
 #include "tests/sim/sqs_link.h"

@@ -5,7 +5,7 @@
  */
 #include "tests/sim/sqs_clients.h"
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 #include "tests/sim/sim_mem.h"
 #include "tests/sim/sqs_model.h"
 

@@ -1,7 +1,7 @@
 /* tests/unit/json_text_test.c: any bytes as a JSON string. */
 #include "tools/records/json_text.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "tests/harness/test.h"
 
 #include <math.h>

@@ -1,8 +1,8 @@
 /* tests/unit/json_tree_test.c: parsing, comparing and printing JSON, and exact numbers. */
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
+#include "base/json/json_number.h"
 #include "base/mem.h"
-#include "protocol/registry/json_number.h"
 #include "protocol/registry/schema_finding.h"
 #include "tests/harness/test.h"
 

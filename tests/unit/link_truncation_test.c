@@ -2,7 +2,7 @@
 #include "tests/sim/link_stage.h"
 
 #include "broker/partition/partition.h"
-#include "broker/queues/band_block.h"
+#include "broker/queues/bands/band_block.h"
 #include "broker/replica/raft_group_internal.h"
 
 enum { COPIED = 10 };

@@ -1,7 +1,7 @@
 /* tests/unit/queue_headers_test.c: how a queue topic validates the `weir-` headers of a batch, and which ids are duplicates. */
 #include "protocol/queue_headers.h"
 
-#include "broker/queues/band_ids.h"
+#include "broker/queues/bands/band_ids.h"
 #include "protocol/batch_builder.h"
 #include "protocol/batch_validate.h"
 #include "tests/harness/test.h"

@@ -4,7 +4,7 @@
  */
 #include "tools/api/api_internal.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "tools/records/json_text.h"
 #include "tools/records/schema_name.h"
 #include "tools/registry/registry_client.h"

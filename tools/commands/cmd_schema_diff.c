@@ -4,7 +4,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "tools/commands/schema_command.h"
 #include "tools/registry/line_diff.h"
 #include "tools/registry/schema_verdict.h"

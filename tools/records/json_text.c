@@ -4,7 +4,7 @@
  */
 #include "tools/records/json_text.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 void json_text_print(FILE *to, struct bytes text)
 {

@@ -4,7 +4,7 @@
  */
 #include "tools/registry/record_encoder.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "base/text.h"
 #include "protocol/registry/protobuf/protobuf.h"
 #include "protocol/registry/wire_format.h"

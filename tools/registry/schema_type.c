@@ -4,10 +4,10 @@
  */
 #include "tools/registry/schema_type.h"
 
+#include "base/json/json_tree.h"
 #include "base/text.h"
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/json_schema/json_schema.h"
-#include "protocol/registry/json_tree.h"
 #include "protocol/registry/protobuf/protobuf.h"
 
 enum { JSON_DEPTH_MAX = 4 * SCHEMA_NESTING_MAX };

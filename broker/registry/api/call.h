@@ -5,10 +5,10 @@
  */
 #pragma once
 
-#include "broker/registry/api/json_out.h"
+#include "base/json/json_out.h"
+#include "base/json/json_tree.h"
 #include "broker/registry/api/registry_api.h"
 #include "broker/registry/api/target.h"
-#include "protocol/registry/json_tree.h"
 
 /* Confluent's codes. The HTTP status is the first three digits. */
 enum rest_error {

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "broker/registry/api/json_out.h"
+#include "base/json/json_out.h"
 
 enum { DEPTH_MAX = 8, RULE_NAME_BYTES_MAX = 256 };
 

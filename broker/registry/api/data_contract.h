@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
 enum { DATA_CONTRACT_BYTES_MAX = 1 << 20 }; /* of either text */
 

@@ -4,7 +4,7 @@
  */
 #include "broker/registry/validation/subject_name.h"
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
 enum { CONFIG_DEPTH_MAX = 64 };
 

@@ -5,10 +5,10 @@
  */
 #include "broker/sqs/catalog/queue_policies.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
+#include "base/json/json_tree.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/sqs_message.h"
-#include "protocol/registry/json_tree.h"
 
 enum { DOCUMENT_DEPTH_MAX = 16, SOURCE_QUEUES_MAX = 10, QUOTED_BYTES_MAX = 1024 };
 

@@ -5,7 +5,7 @@
  */
 #include "broker/sqs/catalog/queue_api.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "broker/controller/auto_create.h"
 #include "broker/image/internal_topics.h"
 #include "broker/sqs/catalog/queue_attributes.h"

@@ -6,7 +6,7 @@
 #include "broker/sqs/forward/forward_record.h"
 
 #include "base/base64.h"
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "base/text.h"
 #include "protocol/queue_headers.h"
 

@@ -1,8 +1,8 @@
 /* broker/sqs/forward/sns_filter_internal.h: a compiled filter policy. For sns_filter_compile.c and sns_filter_match.c only. */
 #pragma once
 
+#include "base/json/json_tree.h"
 #include "broker/sqs/forward/sns_filter.h"
-#include "protocol/registry/json_tree.h"
 
 #include <float.h>
 

@@ -5,8 +5,8 @@
  */
 #include "broker/sqs/sns/sns_attributes.h"
 
+#include "base/json/json_tree.h"
 #include "broker/sqs/catalog/queue_names.h"
-#include "protocol/registry/json_tree.h"
 
 enum {
     TEXT_BYTES_MAX = 2048,

@@ -5,11 +5,11 @@
 #include "broker/sqs/sns/sns_message.h"
 
 #include "base/base64.h"
+#include "base/json/json_tree.h"
 #include "base/text.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/forward/forward_record.h"
 #include "broker/sqs/sns/sns_attributes.h"
-#include "protocol/registry/json_tree.h"
 
 #define INVALID(arena, ...) sqs_failure((arena), SNS_INVALID_PARAMETER, __VA_ARGS__)
 

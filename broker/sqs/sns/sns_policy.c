@@ -4,13 +4,13 @@
  */
 #include "broker/sqs/sns/sns_policy.h"
 
+#include "base/json/json_tree.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/catalog/queue_policies.h"
 #include "broker/sqs/catalog/unenforced.h"
 #include "broker/sqs/sns/sns_attributes.h"
 #include "broker/sqs/sns/sns_names.h"
 #include "broker/sqs/sns/sns_operations.h"
-#include "protocol/registry/json_tree.h"
 
 #define ACTIONS                                                                    \
     "\"SNS:GetTopicAttributes\",\"SNS:SetTopicAttributes\",\"SNS:AddPermission\"," \

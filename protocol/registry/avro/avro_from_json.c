@@ -5,10 +5,10 @@
  * Nested unions can make that exponential, so the number of steps is limited. If no branch fits,
  * the error is the one that was found deepest in the value.
  */
-#include "base/json_text.h"
+#include "base/json/json_number.h"
+#include "base/json/json_text.h"
 #include "protocol/registry/avro/avro_logical.h"
 #include "protocol/registry/avro/avro_path.h"
-#include "protocol/registry/json_number.h"
 #include "protocol/varint.h"
 
 #include <math.h>

@@ -4,7 +4,7 @@
  */
 #include "protocol/registry/avro/avro_names.h"
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
 #include <stdlib.h>
 

@@ -3,9 +3,9 @@
  * The stored form is, byte for byte, what Java's Schema.toString() prints, because GUIDs are hashes of it. So the order of the
  * attributes is fixed, and a named type is defined at its first use. The other forms are variations of it.
  */
-#include "base/json_text.h"
+#include "base/json/json_number.h"
+#include "base/json/json_text.h"
 #include "protocol/registry/avro/avro_schema.h"
-#include "protocol/registry/json_number.h"
 
 #include <math.h>
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "base/json/json_tree.h"
 #include "protocol/registry/avro/avro_names.h"
-#include "protocol/registry/json_tree.h"
 #include "protocol/registry/schema_format.h"
 
 enum {

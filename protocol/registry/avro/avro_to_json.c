@@ -3,7 +3,7 @@
  * The payload is validated first, so reading cannot fail here. Values of zero size make the text larger without using up the
  * payload, so the text has its own limit. That also bounds the time, because every value adds text.
  */
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "protocol/registry/avro/avro_logical.h"
 #include "protocol/varint.h"
 

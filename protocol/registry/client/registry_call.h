@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/http_client.h"
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 #include "protocol/sasl/credentials.h"
 
 enum { REGISTRY_REPLY_BYTES_MAX = 100 << 20 };

@@ -4,7 +4,7 @@
  */
 #include "protocol/registry/client/registry_version.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 enum { JSON_BYTES_MAX = 256 << 20 };
 

@@ -1,7 +1,7 @@
 /* protocol/registry/client/registry_version.h: one schema version in the JSON form of the REST API, and the names of contexts. No I/O. */
 #pragma once
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 #include "protocol/registry/schema_resolve.h"
 
 struct registry_version {

@@ -2,7 +2,7 @@
  *
  * Each keyword is compared only with itself, as in Confluent: replacing `maximum` by a larger `exclusiveMaximum` is incompatible.
  */
-#include "protocol/registry/json_number.h"
+#include "base/json/json_number.h"
 #include "protocol/registry/json_schema/comparer.h"
 
 static const struct bound {

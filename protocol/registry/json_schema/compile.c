@@ -5,7 +5,7 @@
  */
 #include "protocol/registry/json_schema/compile.h"
 
-#include "protocol/registry/json_number.h"
+#include "base/json/json_number.h"
 #include "protocol/registry/json_schema/pattern.h"
 #include "protocol/registry/json_schema/resolver.h"
 #include "protocol/registry/json_schema/string_format.h"

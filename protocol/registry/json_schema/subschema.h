@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 #include "protocol/registry/schema_format.h"
 
 enum draft { DRAFT_4, DRAFT_6, DRAFT_7, DRAFT_2019, DRAFT_2020 };

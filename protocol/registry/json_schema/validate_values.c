@@ -2,7 +2,7 @@
  *
  * Each check pays for its work in steps before it starts.
  */
-#include "protocol/registry/json_number.h"
+#include "base/json/json_number.h"
 #include "protocol/registry/json_schema/string_format.h"
 #include "protocol/registry/json_schema/validator.h"
 

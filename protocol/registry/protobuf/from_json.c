@@ -6,7 +6,7 @@
 #include "protocol/registry/protobuf/payload.h"
 
 #include "base/base64.h"
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 #include "protocol/registry/protobuf/time_text.h"
 
 #include <math.h>

@@ -6,7 +6,7 @@
 #include "protocol/registry/protobuf/payload.h"
 
 #include "base/base64.h"
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 #include "protocol/registry/protobuf/time_text.h"
 
 struct converter {

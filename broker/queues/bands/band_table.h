@@ -1,10 +1,10 @@
-/* broker/queues/band_table.h: the blocks of a partition's band index in memory, and how batches are added to them.
+/* broker/queues/bands/band_table.h: the blocks of a partition's band index in memory, and how batches are added to them.
  *
  * A block is sealed when it is full, or when the next batch is in another segment. No I/O; not thread-safe.
  */
 #pragma once
 
-#include "broker/queues/band_files.h"
+#include "broker/queues/bands/band_files.h"
 #include "protocol/compression.h"
 #include "protocol/record_batch.h"
 

@@ -1,4 +1,4 @@
-/* base/json_text.h: writes JSON strings and numbers (RFC 8259).
+/* base/json/json_text.h: writes JSON strings and numbers (RFC 8259).
  *
  * The output is valid JSON and valid UTF-8 whatever the input is: bytes that are not UTF-8 become U+FFFD. The functions that
  * append fail only as buf_add() does, and may then have written a part.

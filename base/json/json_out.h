@@ -1,4 +1,4 @@
-/* broker/registry/api/json_out.h: appends JSON to a buffer, and keeps the first error for one check at the end. */
+/* base/json/json_out.h: appends JSON to a buffer, and keeps the first error for one check at the end. */
 #pragma once
 
 #include "base/bytes.h"

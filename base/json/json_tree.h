@@ -1,4 +1,4 @@
-/* protocol/registry/json_tree.h: JSON documents as immutable trees in an arena.
+/* base/json/json_tree.h: JSON documents as immutable trees in an arena.
  *
  * Numbers keep their source text, so none is ever rounded. Strings and names are valid UTF-8 and may contain NUL. If a name occurs
  * twice in an object, the last value counts, at the position of the first, as in Jackson. Any thread may read a tree.

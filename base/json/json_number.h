@@ -1,4 +1,4 @@
-/* protocol/registry/json_number.h: exact arithmetic on the source text of JSON numbers.
+/* base/json/json_number.h: exact arithmetic on the source text of JSON numbers.
  *
  * Every text must be that of a number in a json_tree. Nothing allocates, and the time is linear in the length of the text.
  */

@@ -1,11 +1,11 @@
-/* protocol/registry/json_tree.c: looks up, compares and prints values.
+/* base/json/json_tree.c: looks up, compares and prints values.
  *
  * Members are found by binary search, which needs no random seed and has no bad case that a client could choose.
  */
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
-#include "base/json_text.h"
-#include "protocol/registry/json_number.h"
+#include "base/json/json_number.h"
+#include "base/json/json_text.h"
 
 /* In UTF-16, U+E000 to U+FFFF sort after the characters that need a surrogate pair. */
 static int utf16_rank(uint8_t c)

@@ -1,13 +1,13 @@
-/* protocol/registry/json_tree_parse.c: builds a tree from text.
+/* base/json/json_tree_parse.c: builds a tree from text.
  *
  * It does not use jansson, whose tree rounds numbers, knows no comments, rejects NUL in names, and takes memory outside the arena's
  * limit. Its decoding of escapes took more than half of the CPU time of sending an SQS message.
  */
-#include "protocol/registry/json_tree.h"
+#include "base/json/json_tree.h"
 
-#include "base/json_text.h"
+#include "base/json/json_number.h"
+#include "base/json/json_text.h"
 #include "base/text.h"
-#include "protocol/registry/json_number.h"
 
 #include <stdlib.h>
 

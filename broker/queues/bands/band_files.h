@@ -1,12 +1,12 @@
-/* broker/queues/band_files.h: the files of the band index, `<first offset, 20 digits>.lanes` in the log's directory.
+/* broker/queues/bands/band_files.h: the files of the band index, `<first offset, 20 digits>.lanes` in the log's directory.
  *
- * A file is a sequence of blocks (broker/queues/band_block.h). Nothing is synced: crash damage is detected by a checksum or by a gap
+ * A file is a sequence of blocks (broker/queues/bands/band_block.h). Nothing is synced: crash damage is detected by a checksum or by a gap
  * in the offsets, and is rebuilt from the log. The files may be deleted at any time. All functions block.
  */
 #pragma once
 
 #include "base/env.h"
-#include "broker/queues/band_ids.h"
+#include "broker/queues/bands/band_ids.h"
 
 struct band_place {
     int64_t file; /* the offset in the file's name */

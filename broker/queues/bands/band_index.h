@@ -1,4 +1,4 @@
-/* broker/queues/band_index.h: maintains a queue partition's band index (each record's priority and due time), on every replica.
+/* broker/queues/bands/band_index.h: maintains a queue partition's band index (each record's priority and due time), on every replica.
  *
  * The index covers only records that are committed and synced, so it never has to be truncated. Followers build it
  * too, so that a new leader can deliver at once. It also keeps retention.ms from deleting records before they were due.
@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/partition/partition.h"
-#include "broker/queues/band_table.h"
+#include "broker/queues/bands/band_table.h"
 
 struct band_index;
 

@@ -1,9 +1,9 @@
-/* broker/queues/bands_internal.h: the private types and functions of a reader, shared by the bands*.c files. */
+/* broker/queues/bands/bands_internal.h: the private types and functions of a reader, shared by the bands*.c files. */
 #pragma once
 
 #include "broker/partition/remote_log.h"
-#include "broker/queues/band_index.h"
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/band_index.h"
+#include "broker/queues/bands/bands.h"
 
 enum { BANDS_DUE_RUN_MAX = 128, BANDS_RUN_MAX = 512, BANDS_SKEW_MS_MAX = 60 * 1000 };
 

@@ -1,4 +1,4 @@
-/* broker/queues/band_block.h: a block of the band index: priorities and due times of up to BAND_BLOCK_RECORDS consecutive offsets.
+/* broker/queues/bands/band_block.h: a block of the band index: priorities and due times of up to BAND_BLOCK_RECORDS consecutive offsets.
  *
  * A band is the set of records with one priority (bands.h). A block has two parts. Its summary has counts per band, and stays in
  * memory. Its detail has an entry per record, and is read from disk when a reader needs it. This code does no I/O and is not

@@ -1,4 +1,4 @@
-/* broker/queues/band_block.c: a block of the band index, in memory and on disk.
+/* broker/queues/bands/band_block.c: a block of the band index, in memory and on disk.
  *
  * FORMAT   Numbers are big-endian.
  *
@@ -13,7 +13,7 @@
  *          | 10 each | offset - first (2) and due time (8), by band, due time and offset  |
  *          | 24 each | hash (16) and timestamp (8) of an id                               |
  */
-#include "broker/queues/band_block.h"
+#include "broker/queues/bands/band_block.h"
 
 #include "base/crc32c.h"
 #include "base/mem.h"

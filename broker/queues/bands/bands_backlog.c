@@ -1,9 +1,9 @@
-/* broker/queues/bands_backlog.c: counts the records that a reader has yet to yield, without disk reads.
+/* broker/queues/bands/bands_backlog.c: counts the records that a reader has yet to yield, without disk reads.
  *
  * A block whose detail is in memory is counted exactly. In any other block, records are assumed to be spread evenly over its offsets
  * and due times. That estimate matters only if the position or the current time falls inside the block.
  */
-#include "broker/queues/bands_internal.h"
+#include "broker/queues/bands/bands_internal.h"
 
 struct counting {
     const struct bands_reader *reader;

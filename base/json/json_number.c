@@ -1,10 +1,10 @@
-/* protocol/registry/json_number.c: reads a number as a sequence of digits and a power of ten.
+/* base/json/json_number.c: reads a number as a sequence of digits and a power of ten.
  *
  * The digits stay in the source text. A power of ten is never expanded, so 1e999999999 costs no more than 1.
  */
-#include "protocol/registry/json_number.h"
+#include "base/json/json_number.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 #include <math.h>
 #include <stdio.h>

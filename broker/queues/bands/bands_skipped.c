@@ -1,4 +1,4 @@
-/* broker/queues/bands_skipped.c: the delayed records that a band has skipped, and the order in which they are yielded.
+/* broker/queues/bands/bands_skipped.c: the delayed records that a band has skipped, and the order in which they are yielded.
  *
  * BOUNDS   For each index block with skipped records, the band keeps a lower bound of their due times and offsets. The band reads a
  *          block only when that bound is due, so records that are due next week cost 40 bytes per block and no I/O.
@@ -9,7 +9,7 @@
  * PREVIEWS A group that keeps up finds only one due record in a block. So reading a block also caches its next few records in a
  *          preview of about 250 bytes. The block is not read again until the last record of the preview is due.
  */
-#include "broker/queues/bands_internal.h"
+#include "broker/queues/bands/bands_internal.h"
 
 #include "base/mem.h"
 

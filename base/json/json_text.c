@@ -1,8 +1,8 @@
-/* base/json_text.c: escapes strings and formats floating-point numbers.
+/* base/json/json_text.c: escapes strings and formats floating-point numbers.
  *
  * The shortest form of a number is found by printing it with more and more digits until it reads back the same.
  */
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 #include "base/text.h"
 

@@ -1,11 +1,11 @@
-/* broker/queues/band_ids.h: the recent `weir-id` header values of a partition, for de-duplication.
+/* broker/queues/bands/band_ids.h: the recent `weir-id` header values of a partition, for de-duplication.
  *
  * The window is measured between record timestamps, so every replica finds the same duplicates, whenever it reads the records.
  * An id costs 32 bytes. A zeroed struct is empty. No I/O; not thread-safe.
  */
 #pragma once
 
-#include "broker/queues/band_block.h"
+#include "broker/queues/bands/band_block.h"
 
 struct band_ids {
     struct band_id *ring;

@@ -1,11 +1,11 @@
-/* broker/queues/band_table.c: sorts the records of batches into bands.
+/* broker/queues/bands/band_table.c: sorts the records of batches into bands.
  *
  * The index never hides a record, so three odd cases are indexed as ordinary records of priority 0:
  * - a record with an invalid header, written before the topic became a queue,
  * - the records of a batch that cannot be decompressed,
  * - an offset that is missing from its batch.
  */
-#include "broker/queues/band_table.h"
+#include "broker/queues/bands/band_table.h"
 
 #include "base/limits.h"
 #include "base/mem.h"

@@ -1,10 +1,10 @@
-/* broker/registry/api/json_out.c: JSON output with a sticky error.
+/* base/json/json_out.c: JSON output with a sticky error.
  *
  * The last byte of the buffer tells whether a comma is needed, so no state is kept per level.
  */
-#include "broker/registry/api/json_out.h"
+#include "base/json/json_out.h"
 
-#include "base/json_text.h"
+#include "base/json/json_text.h"
 
 void json_out_raw(struct json_out *o, struct bytes text)
 {

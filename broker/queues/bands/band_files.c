@@ -1,8 +1,8 @@
-/* broker/queues/band_files.c: reads and writes the files of the band index, on a helper thread.
+/* broker/queues/bands/band_files.c: reads and writes the files of the band index, on a helper thread.
  *
  * Every call opens and closes its file, so an idle queue holds no descriptor.
  */
-#include "broker/queues/band_files.h"
+#include "broker/queues/bands/band_files.h"
 
 #include "base/mem.h"
 

@@ -1,4 +1,4 @@
-/* broker/queues/bands_reorder.c: changes a reader's order without repeating or dropping a record.
+/* broker/queues/bands/bands_reorder.c: changes a reader's order without repeating or dropping a record.
  *
  * A position with one band converts to any order at once. So does a position with priorities, if one offset separates the yielded
  * records from the others. Otherwise the reader merges its bands: it yields their remaining records in offset order, ignoring
@@ -7,7 +7,7 @@
  * A plain reader ignores due times, so a reader becomes plain only when no record ahead of it is scheduled for later. A reader in
  * offset order must also have no scheduled records behind it, because those records may still be waiting for their key.
  */
-#include "broker/queues/bands_internal.h"
+#include "broker/queues/bands/bands_internal.h"
 
 /* Returns true if the band may have records between `from` and `end`. It reads only block summaries, so false positives are
  * possible. */

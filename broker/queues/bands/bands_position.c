@@ -1,11 +1,11 @@
-/* broker/queues/bands_position.c: the stored form of a reader's position.
+/* broker/queues/bands/bands_position.c: the stored form of a reader's position.
  *
  * FORMAT   The first byte is the order, and the rest are zig-zag varints. An order with one band stores only that band's offset.
  *          BANDS_PRIORITY stores the floor, and then offset, due_ms and due_offset for each band. Each of these three is stored as the
  *          difference from the previous band, so an idle band takes three bytes. While any band makes a pass, the first byte is
  *          ORDER_WITH_PASSES, and each band also stores pass_ms and pass_offset after its three numbers.
  */
-#include "broker/queues/bands.h"
+#include "broker/queues/bands/bands.h"
 
 #include "protocol/varint.h"
 

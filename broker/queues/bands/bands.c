@@ -1,4 +1,4 @@
-/* broker/queues/bands.c: moves a reader's position over the band index. bands.h explains the offset cursor and the time cursor.
+/* broker/queues/bands/bands.c: moves a reader's position over the band index. bands.h explains the offset cursor and the time cursor.
  *
  * INVARIANT  The position alone determines which records were yielded: see band_is_pending(). The rest of the reader is derived
  *            from it, and is rebuilt when the index is reloaded.
@@ -6,7 +6,7 @@
  *            clock may be earlier than the cursor. A new record that is due before the cursor cannot be skipped, even if it is not
  *            due yet by this clock. The band then waits for that record, but at most BANDS_SKEW_MS_MAX.
  */
-#include "broker/queues/bands_internal.h"
+#include "broker/queues/bands/bands_internal.h"
 
 #include "base/mem.h"
 #include "storage/store.h"

@@ -1,4 +1,4 @@
-/* broker/queues/bands.h: the order in which one share group is offered the records of a partition.
+/* broker/queues/bands/bands.h: the order in which one share group is offered the records of a partition.
  *
  * A reader yields (returns to its caller) each offset once. The reader's state is a small position. The caller stores that position
  * together with the yielded records that are unfinished. A reader that is opened at a stored position, on any replica, yields exactly

@@ -1,8 +1,8 @@
-/* broker/queues/bands_check.c: the invariants of a partition's band index and of its readers.
+/* broker/queues/bands/bands_check.c: the invariants of a partition's band index and of its readers.
  *
  * It reads only summaries, so its cost grows with the blocks and not with the records.
  */
-#include "broker/queues/bands_internal.h"
+#include "broker/queues/bands/bands_internal.h"
 
 static const char *check_block(const struct band_block *b, int64_t after)
 {

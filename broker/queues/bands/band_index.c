@@ -1,4 +1,4 @@
-/* broker/queues/band_index.c: reads the log into the band table, and moves blocks between memory and disk.
+/* broker/queues/bands/band_index.c: reads the log into the band table, and moves blocks between memory and disk.
  *
  * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration. File I/O runs on helper threads. At
  *          most one task at a time loads, writes or removes files, and at most one other task reads a block.
@@ -7,7 +7,7 @@
  * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed. A damaged block triggers a reload,
  *          which drops that block and all later ones.
  */
-#include "broker/queues/band_index.h"
+#include "broker/queues/bands/band_index.h"
 
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* broker/queues/ordered_set.h: an intrusive set of nodes, ordered by a pair of numbers.
+/* base/ordered_set.h: an intrusive set of nodes, ordered by a pair of numbers.
  *
  * Operations take logarithmic time and cannot fail. A zeroed set is empty. The set owns nothing. Not thread-safe.
  */

@@ -1,8 +1,8 @@
-/* broker/queues/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
+/* broker/queues/bands/band_ids.c: a ring of ids in order of arrival, with a chained hash table over it.
  *
  * If memory runs out, ids are forgotten early, unless room was reserved. That may let a duplicate through, but never loses a record.
  */
-#include "broker/queues/band_ids.h"
+#include "broker/queues/bands/band_ids.h"
 
 #include "base/mem.h"
 

@@ -1,8 +1,8 @@
-/* broker/queues/ordered_set.c: implements the ordered set as a treap.
+/* base/ordered_set.c: implements the ordered set as a treap.
  *
  * A node's heap priority is a hash of its sort key. So the priority takes no memory, and the shape of the tree is deterministic.
  */
-#include "broker/queues/ordered_set.h"
+#include "base/ordered_set.h"
 
 static uint64_t priority(const struct ordered_node *node)
 {
