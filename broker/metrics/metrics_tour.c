@@ -14,13 +14,12 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/node.h"
-#include "broker/image/cluster_links.h"
 #include "broker/image/leaders.h"
+#include "broker/metrics/metrics_family.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/remote_log.h"
 #include "broker/partition/traffic.h"
 #include "broker/peers/peers.h"
-#include "broker/tiering/tiering.h"
 
 enum {
     VISITS_PER_TURN = 4096,
@@ -29,27 +28,11 @@ enum {
     SERIES_OF_POSITION = 2,
     SERIES_OF_PARTITION = 2,
     SERIES_OF_TOPIC = 5,
-    SERIES_OF_SHARE = 8 + SHARE_OUTCOME_COUNT,
-    /* What the figures of one share group cost, in visits. On a queue topic the backlog of every band is counted. */
-    SHARE_VISITS = 16,
-    SHARE_VISITS_OF_QUEUE = 1024,
     LAG_VISITS = 2,
     LAG_READ_VISITS = 256,
     LATE_TRANSACTION_MS = 5 * 60 * 1000,
-    ALIGN_BYTES = 16, /* what one allocation may cost more than it asks for */
     ARENA_FACTOR = 2, /* blocks of an arena are not filled to their end */
 };
-
-/* Takes it from what may be held; otherwise so many series are left out. */
-static bool has_room(struct metrics_tour *t, size_t bytes, size_t series)
-{
-    if (t->arena.exhausted || METRICS_TOUR_BYTES_MAX - t->taken < bytes + ALIGN_BYTES) {
-        t->left_out += series;
-        return false;
-    }
-    t->taken += bytes + ALIGN_BYTES;
-    return true;
-}
 
 /* ---- groups ---- */
 
@@ -60,8 +43,8 @@ static void take_group(void *context, const struct group_numbers *n)
 
     t->group = NULL;
     t->current = NULL;
-    if (!has_room(t, sizeof(*g) + n->id.len + ALIGN_BYTES,
-                  SERIES_OF_GROUP + (n->streams.is_known ? SERIES_OF_STREAMS : 0))) {
+    if (!metrics_tour_has_room(t, sizeof(*g) + n->id.len + METRICS_ALIGN_BYTES,
+                               SERIES_OF_GROUP + (n->streams.is_known ? SERIES_OF_STREAMS : 0))) {
         return;
     }
     g = ARENA_NEW(&t->arena, struct metrics_group);
@@ -89,7 +72,8 @@ static struct metrics_topic *topic_add(struct metrics_tour *t, const struct grou
     size_t bytes = p->of * sizeof(struct metrics_position);
 
     if (t->group == NULL ||
-        !has_room(t, sizeof(struct metrics_topic) + p->topic.len + bytes + 2 * ALIGN_BYTES, 0)) {
+        !metrics_tour_has_room(
+            t, sizeof(struct metrics_topic) + p->topic.len + bytes + 2 * METRICS_ALIGN_BYTES, 0)) {
         return NULL;
     }
     struct metrics_topic *topic = ARENA_NEW(&t->arena, struct metrics_topic);
@@ -223,24 +207,6 @@ static void count_replica(struct metrics_replicas *r, const struct partition *p,
     }
 }
 
-static void take_share(void *context, const struct share_metrics *m)
-{
-    struct metrics_tour *t = context;
-    const struct image_topic *topic = image_topic_at(t->image, t->topic);
-    struct metrics_share *share = NULL;
-
-    t->visits_left -= topic->settings.queue.enabled ? SHARE_VISITS_OF_QUEUE : SHARE_VISITS;
-    if (has_room(t, sizeof(*share) + m->group.len + ALIGN_BYTES, SERIES_OF_SHARE)) {
-        share = ARENA_NEW(&t->arena, struct metrics_share);
-    }
-    if (share != NULL) {
-        *share = (struct metrics_share){.next = t->shares, .numbers = *m};
-        share->numbers.group = arena_copy(&t->arena, m->group);
-        share->numbers.topic = topic->name;
-        t->shares = share;
-    }
-}
-
 static void add_usage(struct metrics_tour *t, const struct traffic *traffic, uint64_t size_bytes)
 {
     if (t->usages != NULL && traffic != NULL) {
@@ -249,46 +215,6 @@ static void add_usage(struct metrics_tour *t, const struct traffic *traffic, uin
         traffic_add(&u->traffic, traffic);
         u->size_bytes += size_bytes;
         u->is_here = true;
-    }
-}
-
-static void take_mirror(struct metrics_tour *t, const struct image_topic *topic,
-                        const struct partition *p)
-{
-    const size_t topics = (size_t)image_topic_count(t->image),
-                 count = (size_t)topic->partition_count;
-
-    if (t->mirrors == NULL && has_room(t, topics * sizeof(struct metrics_mirror *), 0)) {
-        t->mirrors = ARENA_ARRAY(&t->arena, struct metrics_mirror *, topics);
-    }
-    if (t->mirrors == NULL) {
-        return;
-    }
-    if (t->mirrors[t->topic] == NULL &&
-        has_room(t, count * sizeof(struct metrics_mirror) + ALIGN_BYTES, 1)) {
-        t->mirrors[t->topic] = ARENA_ARRAY(&t->arena, struct metrics_mirror, count);
-    }
-    if (t->mirrors[t->topic] != NULL) {
-        t->mirrors[t->topic][t->partition] = metrics_mirror_of(p);
-    }
-}
-
-static void add_remote(struct metrics_tour *t, const struct partition *p)
-{
-    struct tiering_status s;
-
-    if (t->usages != NULL && tiering_status(p, &s)) {
-        struct metrics_remote *r = &t->usages[t->topic].remote;
-
-        r->led++;
-        r->loading += !s.is_loaded;
-        r->failing += s.failure != NULL;
-        r->bytes += s.bytes;
-        r->objects += s.objects;
-        r->missing_offsets += s.missing_offsets;
-        r->lag_bytes += s.lag_bytes;
-        r->lag_ms = MAX(r->lag_ms, s.lag_ms);
-        r->delete_lag_offsets += s.delete_lag_offsets;
     }
 }
 
@@ -305,11 +231,9 @@ static void partition_take(struct core *on, struct metrics_tour *t, const struct
     if (p != NULL) {
         count_replica(&t->replicas, p, &topic->partitions[t->partition]);
         add_usage(t, &p->traffic, plog_bytes(p->log));
-        add_remote(t, p);
-        share_metrics_of(p, take_share, t);
-    }
-    if (p != NULL && image_mirror(t->image, topic->id) != NULL) {
-        take_mirror(t, topic, p);
+        metrics_tiering_gather(t, p);
+        metrics_queues_gather(t, p);
+        metrics_mirrors_gather(t, p);
     }
     if (p != NULL && t->ranges != NULL && plog_is_known(p->log)) {
         t->ranges[t->topic][t->partition] =
@@ -348,10 +272,10 @@ static void ranges_new(struct metrics_tour *t)
     for (size_t i = 0; i < topics; i++) {
         partitions += (size_t)image_topic_at(t->image, (int32_t)i)->partition_count;
     }
-    if (!has_room(t,
-                  topics * (sizeof(struct metrics_range *) + ALIGN_BYTES) +
-                      partitions * sizeof(struct metrics_range),
-                  SERIES_OF_PARTITION * partitions)) {
+    if (!metrics_tour_has_room(t,
+                               topics * (sizeof(struct metrics_range *) + METRICS_ALIGN_BYTES) +
+                                   partitions * sizeof(struct metrics_range),
+                               SERIES_OF_PARTITION * partitions)) {
         return;
     }
     struct metrics_range **ranges = ARENA_ARRAY(&t->arena, struct metrics_range *, topics);
@@ -373,7 +297,7 @@ static void usages_new(struct metrics_tour *t)
 {
     size_t topics = (size_t)image_topic_count(t->image);
 
-    if (has_room(t, topics * sizeof(struct metrics_usage), SERIES_OF_TOPIC * topics)) {
+    if (metrics_tour_has_room(t, topics * sizeof(struct metrics_usage), SERIES_OF_TOPIC * topics)) {
         t->usages = ARENA_ARRAY(&t->arena, struct metrics_usage, topics);
     }
 }

@@ -10,7 +10,7 @@
 #include "broker/coordinators/groups/groups.h"
 #include "broker/metrics/lag_time.h"
 #include "broker/metrics/metrics_clients.h"
-#include "broker/metrics/metrics_links.h"
+#include "broker/metrics/metrics_text.h"
 #include "broker/metrics/node_summary.h"
 #include "broker/queues/share_metrics.h"
 
@@ -105,6 +105,19 @@ struct metrics_tour {
     size_t position;
     int reads_left; /* for lag_time_ms(), on this core */
 };
+
+enum { METRICS_ALIGN_BYTES = 16 }; /* the most padding that the arena adds to an allocation */
+
+/* Reserves memory within METRICS_TOUR_BYTES_MAX. If there is none, counts `series` as left out and returns false. */
+static inline bool metrics_tour_has_room(struct metrics_tour *t, size_t bytes, size_t series)
+{
+    if (t->arena.exhausted || METRICS_TOUR_BYTES_MAX - t->taken < bytes + METRICS_ALIGN_BYTES) {
+        t->left_out += series;
+        return false;
+    }
+    t->taken += bytes + METRICS_ALIGN_BYTES;
+    return true;
+}
 
 /* On core 0. `done` is called there, in a later turn, unless the node ends before. When arena.exhausted is set by then,
  * there was no memory, and what was gathered is of no use. */
