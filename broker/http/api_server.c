@@ -1,24 +1,17 @@
 /* broker/http/api_server.c: handles one API request: logs in if needed, then serves /session or starts a job.
  *
  * IDENTITY An Authorization header takes precedence, then the session cookie, then the client certificate.
- * FAILURE  A failed login gets its response a fixed time after the request arrived, with the same text for every cause.
- * THROTTLE A throttled login gets 429 at once, because a waiting connection would occupy a slot. Looking up a header in the cache of
- *          verified headers also tests a password. So the throttle is checked first, and a cache miss that no login job verifies
- *          counts as a failed login.
+ *          http_identity.h checks headers and login forms; this file adds the cookies.
  */
 #include "broker/http/api_server.h"
 
 #include "base/base64.h"
 #include "base/version.h"
-#include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/http/http_login.h"
 #include "broker/http/http_origin.h"
 #include "broker/security/audit_json.h"
-#include "broker/security/login_throttle.h"
 #include "broker/security/node_tls.h"
-
-enum { LOGIN_WORK_MS = 200 }; /* longer than the slowest SASL mechanism takes */
 
 #define JSON "application/json"
 
@@ -32,11 +25,7 @@ struct api_request_state {
     struct bytes principal; /* null if the client has not logged in */
     const char *cookie;     /* a Set-Cookie line, or NULL */
     struct api_job *job;
-    uint64_t began_us, stamp;
-    bool by_password;
-    bool may_lack_user; /* when the login began, the node had not caught up with the metadata */
-    struct login_attempt attempt;
-    struct timer delay;
+    struct http_identity identity;
 };
 
 static void respond(struct http_request *rq, enum http_status status, const char *headers,
@@ -46,11 +35,17 @@ static void respond(struct http_request *rq, enum http_status status, const char
                          .status = status, .type = JSON, .headers = headers, .body = json});
 }
 
+static void respond_error(struct http_request *rq, enum http_status status, const char *headers,
+                          const char *why)
+{
+    respond(rq, status, headers, arena_format(&rq->arena, "{\"error\":\"%s\"}\n", why));
+}
+
 void api_respond_error(struct http_request *rq, enum http_status status, const char *why)
 {
     /* A Basic challenge would make browsers open their own login dialog. */
-    respond(rq, status, status == HTTP_UNAUTHORIZED ? "WWW-Authenticate: Bearer\r\n" : NULL,
-            arena_format(&rq->arena, "{\"error\":\"%s\"}\n", why));
+    respond_error(rq, status, status == HTTP_UNAUTHORIZED ? "WWW-Authenticate: Bearer\r\n" : NULL,
+                  why);
 }
 
 static bool is_method(const struct api_request_state *v, const char *method)
@@ -153,27 +148,9 @@ static void respond_session(struct api_request_state *v)
 
 /* ---- jobs ---- */
 
-/* Creates a job. On failure, responds with 429 and returns NULL. */
-static struct api_job *job_new(struct api_request_state *v, enum api_job_kind kind,
-                               void (*done)(struct api_job *job))
+static void refuse_overloaded(struct http_request *rq)
 {
-    const struct node *n = v->rq->core->node;
-    struct api_job *job = v->job = api_job_new(&v->server->jobs, kind);
-
-    if (job == NULL) {
-        api_respond_error(v->rq, HTTP_TOO_MANY_REQUESTS,
-                          "too many requests are under way; try again");
-        return NULL;
-    }
-    /* The listener determines which broker addresses are advertised to the client. */
-    job->caller = (struct caller){.principal = arena_copy(&job->arena, v->principal),
-                                  .listener = n->endpoints.listeners[0].name,
-                                  .peer = v->rq->peer};
-    job->local = v->rq->local;
-    job->local.port = node_port(n);
-    job->done = done;
-    job->owner = v;
-    return job;
+    api_respond_error(rq, HTTP_TOO_MANY_REQUESTS, "too many requests are under way; try again");
 }
 
 static void request_done(struct api_job *job)
@@ -196,18 +173,29 @@ static void request_done(struct api_job *job)
 static void start_request(struct api_request_state *v)
 {
     const struct http_message *m = v->rq->message;
-    struct api_job *job = job_new(v, API_JOB_REQUEST, request_done);
+    const struct node *n = v->rq->core->node;
+    struct api_job *job = v->job = api_job_new(&v->server->logins.jobs, API_JOB_REQUEST);
 
-    if (job != NULL) {
-        job->run = v->rq->core->node->options.api_serve;
-        job->exchange.method = arena_copy(&job->arena, m->method);
-        job->exchange.path = arena_copy(&job->arena, v->path);
-        job->exchange.query = arena_copy(&job->arena, m->query);
-        job->exchange.body = arena_copy(&job->arena, m->body);
-        job->exchange.may_write = may_write(v);
-        job->exchange.may_read_records = may_read_records(v);
-        api_job_start(job);
+    if (job == NULL) {
+        refuse_overloaded(v->rq);
+        return;
     }
+    /* The listener determines which broker addresses are advertised to the client. */
+    job->caller = (struct caller){.principal = arena_copy(&job->arena, v->principal),
+                                  .listener = n->endpoints.listeners[0].name,
+                                  .peer = v->rq->peer};
+    job->local = v->rq->local;
+    job->local.port = node_port(n);
+    job->done = request_done;
+    job->owner = v;
+    job->run = n->options.api_serve;
+    job->exchange.method = arena_copy(&job->arena, m->method);
+    job->exchange.path = arena_copy(&job->arena, v->path);
+    job->exchange.query = arena_copy(&job->arena, m->query);
+    job->exchange.body = arena_copy(&job->arena, m->body);
+    job->exchange.may_write = may_write(v);
+    job->exchange.may_read_records = may_read_records(v);
+    api_job_start(job);
 }
 
 /* Serves the request after authentication has finished. */
@@ -235,152 +223,65 @@ static void serve_identified(struct api_request_state *v)
 
 /* ---- logins ---- */
 
-static void refuse_login(struct timer *t)
+static void refuse_login(const struct http_identity *identity)
 {
-    const struct api_request_state *v = CONTAINER_OF(t, struct api_request_state, delay);
+    struct http_request *rq = identity->rq;
 
-    if (v->may_lack_user) {
-        api_respond_error(v->rq, HTTP_UNAVAILABLE,
-                          "this node has not joined its cluster yet, so it cannot check the login; "
-                          "try another broker");
+    if (identity->status == HTTP_TOO_MANY_REQUESTS) {
+        respond_error(rq, identity->status, http_identity_retry_header(identity), identity->why);
+    } else if (identity->refusal == HTTP_REFUSAL_MALFORMED) {
+        api_respond_error(rq, HTTP_BAD_REQUEST, "give a user and a password, or a token");
+    } else if (identity->refusal == HTTP_REFUSAL_OVERLOADED) {
+        refuse_overloaded(rq);
     } else {
-        api_respond_error(v->rq, HTTP_UNAUTHORIZED, "the login failed: invalid credentials");
+        api_respond_error(rq, identity->status, identity->why);
     }
 }
 
-/* If logins from this address are throttled, responds with 429 and returns true. */
-static bool is_throttled(struct api_request_state *v)
+/* Creates a session for a user who has logged in with the form, and sets its cookie. */
+static enum err start_session(struct api_request_state *v)
 {
-    struct http_request *rq = v->rq;
-    uint64_t wait_us = login_throttle_wait_us(rq->core, &v->attempt);
-
-    if (wait_us > 0) {
-        struct bytes retry =
-            arena_format(&rq->arena, "Retry-After: %" PRIu64 "\r\n%c", wait_us / US_PER_S + 1, 0);
-
-        respond(rq, HTTP_TOO_MANY_REQUESTS, (const char *)retry.at,
-                BYTES("{\"error\":\"too many logins from this address have failed; try again "
-                      "later\"}\n"));
-    }
-    return wait_us > 0;
-}
-
-static void count_unchecked(const struct api_request_state *v)
-{
-    if (v->by_password && !is_session(v, "POST")) {
-        login_throttle_failed(v->rq->core, &v->attempt);
-    }
-}
-
-/* Sets a cookie for a new session, and returns its secret. */
-static struct bytes new_cookie(struct api_request_state *v)
-{
+    const struct http_identity *login = &v->identity;
+    const struct core *zero = v->rq->core;
+    struct http_login session = {login->principal,
+                                 zero->now_us + (uint64_t)HTTP_SESSION_S * US_PER_S, login->stamp};
     uint8_t random[HTTP_SECRET_BYTES];
 
-    crypto_random(v->rq->core->env, random, sizeof(random));
+    if (login->expires_us != 0) {
+        session.expires_us = MIN(session.expires_us, login->expires_us);
+    }
+    crypto_random(zero->env, random, sizeof(random));
     struct bytes secret = base64url_encode(&v->rq->arena, (struct bytes){random, sizeof(random)});
     set_cookie(v, secret);
-    return secret;
+    secret = scoped_secret(v, secret);
+    return v->rq->arena.exhausted ? ERR_NOMEM
+                                  : http_session_add(&v->server->cookies, secret, &session);
 }
 
-static void login_done(struct api_job *job)
+static void login_done(struct http_identity *identity)
 {
-    struct api_request_state *v = job->owner;
-    struct core *zero = v->rq->core;
-    const struct login *login = &job->login;
+    struct api_request_state *v = CONTAINER_OF(identity, struct api_request_state, identity);
 
-    v->job = NULL;
-    if (login->state == LOGIN_FAILED) {
-        int64_t ms = config_i64(zero->config, CONFIG_CONNECTION_FAILED_AUTHENTICATION_DELAY_MS) +
-                     LOGIN_WORK_MS;
-
-        v->delay.fire = refuse_login;
-        core_timer(zero, &v->delay,
-                   MAX(v->began_us + (uint64_t)ms * US_PER_MS, zero->now_us) - zero->now_us);
-        return;
-    }
-    if (login->state != LOGIN_DONE) {
-        count_unchecked(v);
-        if (is_throttled(v)) {
-            return;
-        }
-    }
-    bool has_cookie = is_session(v, "POST");
-    uint64_t expires_us =
-        zero->now_us + (uint64_t)(has_cookie ? HTTP_SESSION_S : HTTP_HEADER_SESSION_S) * US_PER_S;
-    expires_us = login->expires_us == 0 ? expires_us : MIN(expires_us, login->expires_us);
-    v->principal = arena_copy(&v->rq->arena, login_principal(login));
-    struct bytes secret = has_cookie ? new_cookie(v) : http_header(v->rq->message, "Authorization");
-    struct bytes user = bytes_slice(v->principal, strlen("User:"), v->principal.len);
-    const struct http_login session = {v->principal, expires_us,
-                                       v->by_password ? v->stamp : http_login_stamp(zero, user)};
-    if (login->state != LOGIN_DONE || v->rq->arena.exhausted ||
-        http_session_add(has_cookie ? &v->server->cookies : &v->server->headers,
-                         scoped_secret(v, secret), &session) != OK) {
+    if (identity->status != HTTP_OK) {
+        refuse_login(identity);
+    } else if (is_session(v, "POST") && start_session(v) != OK) {
         api_respond_error(v->rq, HTTP_UNAVAILABLE, "the login cannot be checked now; try again");
-        return;
-    }
-    serve_identified(v);
-}
-
-static void start_login(struct api_request_state *v, const struct sasl_credentials *given)
-{
-    if (job_new(v, API_JOB_LOGIN, login_done) == NULL) {
-        count_unchecked(v);
-        return;
-    }
-    v->stamp = v->by_password ? http_login_stamp(v->rq->core, given->username) : 0;
-    v->may_lack_user =
-        v->by_password && v->methods.stored_password && registration_is_awaited(v->rq->core);
-    http_login_prepare(v->rq->core, v->job, given, api_scope(v->is_local));
-    api_job_start(v->job);
-}
-
-/* Returns true, and sets the principal, if this Authorization header was verified recently. */
-static bool has_header_session(struct api_request_state *v)
-{
-    struct bytes header = scoped_secret(v, http_header(v->rq->message, "Authorization"));
-
-    if (!is_session(v, "POST")) {
-        v->principal = arena_copy(&v->rq->arena, http_session_find(&v->server->headers, header));
-    }
-    return v->principal.at != NULL;
-}
-
-static void check_credentials(struct api_request_state *v, const struct sasl_credentials *given)
-{
-    struct core *zero = v->rq->core;
-
-    v->by_password = given->token.len == 0;
-    v->attempt = (struct login_attempt){&v->rq->peer,
-                                        http_login_listener(zero, given, api_scope(v->is_local)),
-                                        v->by_password ? given->username : BYTES_NULL};
-    if (is_throttled(v)) {
-        zero->stats.sasl_logins_throttled++;
-    } else if (has_header_session(v)) {
+    } else {
+        v->principal = identity->principal;
         serve_identified(v);
-    } else {
-        start_login(v, given);
     }
 }
 
-static void read_credentials(struct api_request_state *v)
+static void start_login(struct api_request_state *v)
 {
-    struct http_request *rq = v->rq;
-    struct sasl_credentials given;
-    enum err e = is_session(v, "POST")
-                     ? http_credentials_from_json(&rq->arena, rq->message->body, &given)
-                     : http_credentials_from_header(
-                           &rq->arena, http_header(rq->message, "Authorization"), &given);
+    struct http_identities *ids = &v->server->identities;
 
-    if (e != OK) {
-        api_respond_error(rq, HTTP_BAD_REQUEST, err_reason());
-    } else if (!(given.token.len > 0 ? v->methods.token : v->methods.password)) {
-        api_respond_error(rq, HTTP_UNAUTHORIZED,
-                          given.token.len > 0 ? "this broker takes no OAuth tokens"
-                                              : "this broker takes no passwords");
+    http_identities_refresh(ids);
+    v->identity = (struct http_identity){.rq = v->rq, .done = login_done};
+    if (is_session(v, "POST")) {
+        http_identify_form(ids, &v->identity);
     } else {
-        check_credentials(v, &given);
+        http_identify(ids, &v->identity);
     }
 }
 
@@ -390,7 +291,7 @@ static void request_released(struct http_request *rq)
 {
     struct api_request_state *v = rq->state;
 
-    timer_wheel_cancel(&rq->core->timers, &v->delay);
+    http_identity_cancel(&v->identity);
     if (v->job != NULL) {
         api_job_cancel(v->job);
     }
@@ -405,19 +306,12 @@ static void identify(struct api_request_state *v)
         v->methods.is_required ? http_header(rq->message, "Authorization") : BYTES_NULL;
     struct bytes cookie = http_cookie(rq->message, cookie_name(v));
 
-    if ((header.at != NULL || is_session(v, "POST")) && !rq->is_tls && !v->is_local &&
-        !config_bool(rq->core->config, CONFIG_WEIR_HTTP_PLAINTEXT_LOGIN)) {
-        api_respond_error(rq, HTTP_FORBIDDEN,
-                          "logins from other machines need HTTPS: set weir.http.tls.listener, or "
-                          "weir.http.plaintext.login=true behind a proxy that adds TLS");
-        return;
-    }
     if (is_session(v, "DELETE")) {
         http_session_end(&s->cookies, scoped_secret(v, cookie));
         set_cookie(v, BYTES(""));
     }
     if (is_session(v, "POST") || header.at != NULL) {
-        read_credentials(v);
+        start_login(v);
         return;
     }
     v->principal = arena_copy(&rq->arena, http_session_find(&s->cookies, scoped_secret(v, cookie)));
@@ -447,8 +341,7 @@ void api_server_serve(struct api_server *s, struct http_request *rq)
     *v = (struct api_request_state){.server = s,
                                     .rq = rq,
                                     .path = bytes_slice(m->path, API_PATH_PREFIX.len, m->path.len),
-                                    .is_local = http_is_local(m, &rq->peer),
-                                    .began_us = rq->core->now_us};
+                                    .is_local = http_is_local(m, &rq->peer)};
     v->methods = http_login_methods(rq->core, api_scope(v->is_local));
     rq->state = v;
     rq->release = request_released;
@@ -461,14 +354,19 @@ void api_server_serve(struct api_server *s, struct http_request *rq)
 
 enum err api_server_open(struct core *zero, struct api_server *s)
 {
+    /* allow_anonymous is not needed, because only requests with credentials reach http_identify(). */
+    const struct http_identity_settings settings = {.tls_listener = CONFIG_WEIR_HTTP_TLS_LISTENER,
+                                                    .plaintext_login =
+                                                        CONFIG_WEIR_HTTP_PLAINTEXT_LOGIN};
+
     http_sessions_init(zero, &s->cookies);
-    http_sessions_init(zero, &s->headers);
-    return api_jobs_open(zero, &s->jobs);
+    http_identities_init(zero, &s->identities, &settings, &s->logins);
+    return http_login_queue_open(zero, &s->logins);
 }
 
 void api_server_free(struct api_server *s)
 {
-    api_jobs_free(&s->jobs);
+    http_login_queue_free(&s->logins);
+    http_identities_deinit(&s->identities);
     http_sessions_deinit(&s->cookies);
-    http_sessions_deinit(&s->headers);
 }

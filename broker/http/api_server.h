@@ -5,15 +5,15 @@
 #pragma once
 
 #include "broker/http/api_job.h"
-#include "broker/http/http_login.h"
+#include "broker/http/http_identity.h"
 #include "broker/http/http_server.h"
 #include "broker/http/http_sessions.h"
 
 /* Must be zero-initialized. */
 struct api_server {
-    struct api_jobs jobs;
-    struct http_sessions cookies,
-        headers; /* two tables, so that an unthrottled cookie lookup cannot test a password */
+    struct http_login_queue logins; /* its helper threads also run the requests */
+    struct http_identities identities;
+    struct http_sessions cookies;
 };
 
 static inline struct http_scope api_scope(bool is_local)

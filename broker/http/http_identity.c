@@ -28,6 +28,7 @@ struct entry {
     uint64_t stamp;        /* http_login_stamp() from before the check */
     uint64_t began_us, expires_us;
     bool is_verified;
+    bool is_form;        /* the entry is not in ids->by_digest, and is freed when its check ends */
     struct list waiters; /* struct http_identity */
     struct timer delay;
 };
@@ -72,9 +73,9 @@ static void refuse_unchecked(struct http_identity *identity, const struct login_
     }
 }
 
-static void count_unchecked(struct core *c, const struct login_attempt *attempt)
+static void count_unchecked(struct core *c, const struct login_attempt *attempt, bool is_form)
 {
-    if (attempt->user.at != NULL) {
+    if (!is_form && attempt->user.at != NULL) {
         login_throttle_failed(c, attempt);
     }
 }
@@ -118,7 +119,9 @@ static void entry_free(struct entry *e)
 
     ASSERT(list_empty(&e->waiters));
     timer_wheel_cancel(&ids->core->timers, &e->delay);
-    map_remove(&ids->by_digest, &e->by_digest);
+    if (!e->is_form) {
+        map_remove(&ids->by_digest, &e->by_digest);
+    }
     list_remove(e->is_verified ? &ids->verified : &ids->checking, &e->link);
     arena_deinit(&e->arena);
     mem_free(e);
@@ -185,6 +188,22 @@ static void accept_waiters(struct entry *e)
     }
 }
 
+static void accept_form(struct entry *e)
+{
+    struct bytes principal = e->check.principal;
+    struct bytes user = bytes_slice(principal, strlen("User:"), principal.len);
+
+    if (!list_empty(&e->waiters)) {
+        struct http_identity *identity = next_waiter(e);
+
+        identity->expires_us = e->check.expires_us;
+        identity->stamp =
+            e->check.credentials.token.len == 0 ? e->stamp : http_login_stamp(e->ids->core, user);
+        accept_as(identity, principal);
+    }
+    entry_free(e);
+}
+
 static void check_done(struct http_login_check *check)
 {
     struct entry *e = CONTAINER_OF(check, struct entry, check);
@@ -192,7 +211,9 @@ static void check_done(struct http_login_check *check)
     const struct login_attempt attempt = attempt_of(e);
 
     wipe_secrets(&check->credentials);
-    if (check->result == HTTP_LOGIN_ACCEPTED) {
+    if (check->result == HTTP_LOGIN_ACCEPTED && e->is_form) {
+        accept_form(e);
+    } else if (check->result == HTTP_LOGIN_ACCEPTED) {
         accept_waiters(e);
     } else if (check->result == HTTP_LOGIN_REJECTED) {
         int64_t ms =
@@ -202,7 +223,7 @@ static void check_done(struct http_login_check *check)
         core_timer(c, &e->delay,
                    MAX(e->began_us + (uint64_t)ms * US_PER_MS, c->now_us) - c->now_us);
     } else {
-        count_unchecked(c, &attempt);
+        count_unchecked(c, &attempt, e->is_form);
         while (!list_empty(&e->waiters)) {
             refuse_unchecked(next_waiter(e), &attempt);
         }
@@ -221,8 +242,11 @@ static struct entry *entry_new(struct http_identities *ids, const struct crypto_
         return NULL;
     }
     e->ids = ids;
-    e->digest = *digest;
-    map_add(&ids->by_digest, hash_of(digest), &e->by_digest);
+    e->is_form = digest == NULL;
+    if (digest != NULL) {
+        e->digest = *digest;
+        map_add(&ids->by_digest, hash_of(digest), &e->by_digest);
+    }
     list_add_last(&ids->checking, &e->link);
     arena_init(&e->arena, ENTRY_ARENA_BYTES_MAX);
     e->check = (struct http_login_check){
@@ -241,15 +265,20 @@ static struct entry *entry_new(struct http_identities *ids, const struct crypto_
     return e;
 }
 
+/* `digest` is the cache key of the Authorization header, or NULL for a login form. */
 static void start_check(struct http_identities *ids, struct http_identity *identity,
                         const struct crypto_digest *digest, struct http_scope scope)
 {
     struct http_request *rq = identity->rq;
     const struct login_methods *methods = scope.is_local ? &ids->local : &ids->remote;
     struct sasl_credentials given;
+    enum err parsed = digest == NULL
+                          ? http_credentials_from_json(&rq->arena, rq->message->body, &given)
+                          : http_credentials_from_header(
+                                &rq->arena, http_header(rq->message, "Authorization"), &given);
 
-    if (http_credentials_from_header(&rq->arena, http_header(rq->message, "Authorization"),
-                                     &given) != OK) {
+    if (parsed != OK) {
+        identity->refusal = HTTP_REFUSAL_MALFORMED;
         refuse(identity, HTTP_UNAUTHORIZED,
                "the Authorization header needs Basic with a user and a password, or Bearer with a "
                "token");
@@ -268,7 +297,8 @@ static void start_check(struct http_identities *ids, struct http_identity *ident
     }
     struct entry *e = entry_new(ids, digest, &given);
     if (e == NULL) {
-        count_unchecked(rq->core, &attempt);
+        count_unchecked(rq->core, &attempt, digest == NULL);
+        identity->refusal = HTTP_REFUSAL_OVERLOADED;
         refuse_unchecked(identity, &attempt);
         return;
     }
@@ -332,8 +362,14 @@ static void identify_by_header(struct http_identities *ids, struct http_identity
     accept_as(identity, e->check.principal);
 }
 
-static void refuse_plaintext(const struct http_identities *ids, struct http_identity *identity)
+/* If the credentials crossed the network without TLS, and no setting allows that, refuses the request and returns true. */
+static bool lacks_tls(const struct http_identities *ids, struct http_identity *identity,
+                      bool is_local)
 {
+    if (identity->rq->is_tls || is_local ||
+        config_bool(ids->core->config, ids->settings.plaintext_login)) {
+        return false;
+    }
     struct bytes why = arena_format(
         &identity->rq->arena,
         "logins from other machines need HTTPS: set %s, or %s=true behind a proxy that adds TLS%c",
@@ -341,6 +377,7 @@ static void refuse_plaintext(const struct http_identities *ids, struct http_iden
         config_info(ids->settings.plaintext_login)->name, 0);
 
     refuse(identity, HTTP_FORBIDDEN, why.at == NULL ? "out of memory" : (const char *)why.at);
+    return true;
 }
 
 void http_identify(struct http_identities *ids, struct http_identity *identity)
@@ -353,10 +390,8 @@ void http_identify(struct http_identities *ids, struct http_identity *identity)
     if (is_required && http_header(rq->message, "Authorization").at != NULL) {
         bool is_local = http_is_local(rq->message, &rq->peer);
 
-        if (rq->is_tls || is_local || config_bool(config, ids->settings.plaintext_login)) {
+        if (!lacks_tls(ids, identity, is_local)) {
             identify_by_header(ids, identity, is_local);
-        } else {
-            refuse_plaintext(ids, identity);
         }
     } else if (rq->certified.len > 0) {
         accept_as(identity, rq->certified);
@@ -367,6 +402,24 @@ void http_identify(struct http_identities *ids, struct http_identity *identity)
                "log in with a user and a password, an OAuth token or a client certificate of this "
                "cluster");
     }
+}
+
+void http_identify_form(struct http_identities *ids, struct http_identity *identity)
+{
+    bool is_local = http_is_local(identity->rq->message, &identity->rq->peer);
+
+    if (!lacks_tls(ids, identity, is_local)) {
+        start_check(ids, identity, NULL, (struct http_scope){ids->settings.tls_listener, is_local});
+    }
+}
+
+const char *http_identity_retry_header(const struct http_identity *identity)
+{
+    return identity->retry_us == 0
+               ? NULL
+               : (const char *)arena_format(&identity->rq->arena, "Retry-After: %" PRIu64 "\r\n%c",
+                                            identity->retry_us / US_PER_S + 1, 0)
+                     .at;
 }
 
 void http_identity_cancel(struct http_identity *identity)
@@ -400,6 +453,9 @@ void http_identities_deinit(struct http_identities *ids)
     map_for_each(&ids->by_digest, link)
     {
         entry_free(CONTAINER_OF(link, struct entry, by_digest));
+    }
+    while (!list_empty(&ids->checking)) {
+        entry_free(CONTAINER_OF(list_first(&ids->checking), struct entry, link));
     }
     map_deinit(&ids->by_digest);
 }

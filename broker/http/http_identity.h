@@ -1,4 +1,4 @@
-/* broker/http/http_identity.h: finds out who sent a request to an HTTP service.
+/* broker/http/http_identity.h: finds out who sent a request to the HTTP API or to an HTTP service.
  *
  * An Authorization header (Basic or Bearer) takes precedence over a client certificate. A verified header is cached for
  * HTTP_IDENTITY_US, or until its token expires or its user's password changes. Requests that have the same header share one check.
@@ -47,10 +47,13 @@ struct http_identity {
     struct http_request *rq;
     void (*done)(struct http_identity *identity);
 
+    enum { HTTP_REFUSAL_OTHER, HTTP_REFUSAL_MALFORMED, HTTP_REFUSAL_OVERLOADED } refusal;
     enum http_status status; /* HTTP_OK, or the status with which to refuse the request */
     const char *why;         /* the message for that refusal */
     uint64_t retry_us;       /* with HTTP_TOO_MANY_REQUESTS */
     struct bytes principal;  /* in the request's memory; null for an anonymous client */
+    uint64_t expires_us;     /* after a form login: when its token expires, or 0 for never */
+    uint64_t stamp;          /* after a form login: the user's http_login_stamp() */
 
     /* Private. */
     struct list *waits_in;
@@ -67,5 +70,9 @@ void http_identities_deinit(struct http_identities *ids);
 
 /* Calls identity->done(), immediately or later. `rq` and `done` must be set, and the other fields zero. */
 void http_identify(struct http_identities *ids, struct http_identity *identity);
+/* Like http_identify(), but the credentials are in the JSON body of a login form. They are always checked, and never cached. */
+void http_identify_form(struct http_identities *ids, struct http_identity *identity);
+/* Returns the Retry-After header line of a throttled login, in the request's memory, or NULL for any other result. */
+const char *http_identity_retry_header(const struct http_identity *identity);
 /* done() will not be called. Does nothing if it has been. */
 void http_identity_cancel(struct http_identity *identity);

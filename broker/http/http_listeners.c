@@ -209,7 +209,7 @@ void http_listeners_stop(struct core *zero)
         http_server_close(l->metrics);
         http_server_close(l->console);
         l->metrics = l->console = NULL;
-        api_jobs_stop(&l->api.jobs);
+        http_login_queue_stop(&l->api.logins);
         for (int i = 0; i < SERVICE_COUNT; i++) {
             if (l->services[i] != NULL) {
                 http_service_stop_accepting(l->services[i]);

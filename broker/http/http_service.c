@@ -52,11 +52,7 @@ static const char *refusal_headers(const struct http_identity *identity)
         return "WWW-Authenticate: Basic realm=\"weir\"\r\nWWW-Authenticate: Bearer "
                "realm=\"weir\"\r\n";
     }
-    return identity->retry_us == 0
-               ? NULL
-               : (const char *)arena_format(&identity->rq->arena, "Retry-After: %" PRIu64 "\r\n%c",
-                                            identity->retry_us / US_PER_S + 1, 0)
-                     .at;
+    return http_identity_retry_header(identity);
 }
 
 static void identified(struct http_identity *identity)

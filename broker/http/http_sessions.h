@@ -1,8 +1,7 @@
 /* broker/http/http_sessions.h: the sessions of users who have logged in over HTTP.
  *
- * A session is looked up by a secret, which is either a cookie's value or a whole Authorization header. A header's session lasts one
- * minute, during which the header is not verified again. Only a keyed hash of the secret is stored. Sessions exist only in the memory
- * of one node.
+ * A session is looked up by a secret, the value of its cookie. Only a keyed hash of the secret is stored. Sessions exist only in the
+ * memory of one node.
  *
  * OWNER  Core 0.
  */
@@ -16,7 +15,6 @@ enum {
     HTTP_USER_SESSIONS_MAX = 32, /* so that one user cannot evict the sessions of others */
     HTTP_SESSION_S = 12 * 60 * 60,
     HTTP_SESSION_IDLE_S = 60 * 60,
-    HTTP_HEADER_SESSION_S = 60,
     HTTP_SECRET_BYTES = 32,
 };
 

@@ -16,7 +16,7 @@ from http_api import (
     with_console,
 )
 from identity_servers import NO_PROVIDER, Key, Provider, claims, encode
-from node import Node, Tests, until
+from node import WAIT_S, Node, Tests, until
 from sasl import SaslNode, jaas, start_error
 from tls_node import AUTHORIZER, TlsNode
 
@@ -97,6 +97,15 @@ def a_cookie_lasts_until_the_logout(node):
     name = api.headers["Cookie"].split("=")[0]
     assert Api(node.http, basic("ann", "plain:text")).get("/topics") == []
     assert Api(node.http, {"Cookie": f"{name}={basic('ann', 'plain:text')['Authorization']}"}).status("GET", "/topics") == 401
+
+
+def each_address_is_audited(node, admin):
+    for address in "127.0.0.21", "127.0.0.22", "127.0.0.23":
+        connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=WAIT_S, source_address=(address, 0))
+        connection.request("GET", "/api/v1/session", headers=admin.headers)
+        assert connection.getresponse().status == 200
+        connection.close()
+        audited(admin, principal="User:admin", event="login", address=address)
 
 
 def failures_are_alike_delayed_and_audited(node, admin):
@@ -250,7 +259,8 @@ def main():
         admin = Api(node.http, basic("admin", "secret"))
         tests.test(nothing_is_open_before_a_login, node)
         tests.test(a_cookie_lasts_until_the_logout, node)
-        for test in failures_are_alike_delayed_and_audited, a_user_with_few_rights, summaries_counters_and_queues_obey_acls, quotas_apply:
+        for test in (each_address_is_audited, failures_are_alike_delayed_and_audited, a_user_with_few_rights,
+                     summaries_counters_and_queues_obey_acls, quotas_apply):
             tests.test(test, node, admin)
     tests.test(logins_from_other_machines)
     tests.test(unsigned_tokens_count_only_on_this_machine)
