@@ -6,7 +6,8 @@
  */
 #include "tools/admin/cluster.h"
 
-#include <fnmatch.h>
+#include "tools/cli/cli_pattern.h"
+
 #include <stdlib.h>
 
 enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
@@ -173,15 +174,7 @@ void cluster_await_topic(struct cli *c, struct bytes name)
 
 bool cluster_topic_is_named(struct cli *c, struct bytes topic)
 {
-    bool named = c->argument_count == 0;
-
-    for (int i = 0; i < c->argument_count && !named; i++) {
-        struct bytes glob = arena_format(c->arena, "%.*s%c", BYTES_ARG(c->arguments[i]), 0);
-        struct bytes name = arena_format(c->arena, "%.*s%c", BYTES_ARG(topic), 0);
-        named = glob.at != NULL && name.at != NULL &&
-                fnmatch((const char *)glob.at, (const char *)name.at, 0) == 0;
-    }
-    return named;
+    return cli_arguments_match(c, topic);
 }
 
 int32_t cluster_replicas(const struct metadata_response_topic *t)

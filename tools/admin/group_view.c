@@ -11,10 +11,9 @@
 #include "schema/list_groups.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
-#include "tools/cli/cli_regex.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/client/share_member.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -117,8 +116,7 @@ int group_place_compare(const void *a, const void *b)
 /* ---- which groups ---- */
 
 struct chosen {
-    regex_t *regexes;
-    int regex_count;
+    struct cli_pattern regexes;
     bool matched[CLI_ARGUMENTS_MAX]; /* by argument */
     bool exact[CLI_ARGUMENTS_MAX];   /* a group has this very name: it is meant alone */
     struct bytes one;                /* only this one; null: by arguments */
@@ -136,49 +134,22 @@ static bool is_chosen(struct cli *c, struct chosen *by, struct bytes group)
     if (by->one.at != NULL) {
         return bytes_equal(by->one, group);
     }
-    bool yes = c->argument_count == 0 && by->regex_count == 0;
-    const char *name = yes ? "" : cli_cstr(c->arena, group);
+    bool yes = c->argument_count == 0 && by->regexes.first == NULL;
 
     for (int i = 0; i < c->argument_count; i++) {
-        if (by->exact[i] ? bytes_equal(c->arguments[i], group)
-                         : is_pattern(c, by, i) &&
-                               fnmatch(cli_cstr(c->arena, c->arguments[i]), name, 0) == 0) {
+        if (by->exact[i]
+                ? bytes_equal(c->arguments[i], group)
+                : is_pattern(c, by, i) && cli_glob_matches(c->arena, c->arguments[i], group)) {
             by->matched[i] = yes = true;
         }
     }
-    for (int i = 0; i < by->regex_count && !yes; i++) {
-        yes = regexec(&by->regexes[i], name, 0, NULL, 0) == 0;
-    }
-    return yes;
+    return yes || cli_pattern_matches(&by->regexes, c->arena, group);
 }
 
 static int chosen_init(struct cli *c, struct bytes one, struct chosen *out)
 {
-    struct bytes text;
-    int count = 0;
-
     *out = (struct chosen){.one = one};
-    while (cli_value_at(c, CLI_OPT_REGEX, count, &text)) {
-        count++;
-    }
-    out->regexes = ARENA_ARRAY(c->arena, regex_t, count);
-    for (int i = 0; i < count && out->regexes != NULL; i++) {
-        (void)cli_value_at(c, CLI_OPT_REGEX, i, &text);
-        int exit = cli_regex_compile(c, "-r", text, &out->regexes[i]);
-
-        if (exit != CLI_OK) {
-            return exit;
-        }
-        out->regex_count++;
-    }
-    return CLI_OK;
-}
-
-static void chosen_deinit(struct chosen *by)
-{
-    for (int i = 0; i < by->regex_count; i++) {
-        regfree(&by->regexes[i]);
-    }
+    return cli_pattern_add_options(c, &out->regexes);
 }
 
 static bool may_lack_groups(const struct group_view *v)
@@ -497,7 +468,7 @@ static int load_view(const struct loading *l, struct group_view *out)
     if (exit == CLI_OK) {
         out->missing = count_missing(c, &by, out, l->parts);
     }
-    chosen_deinit(&by);
+    cli_pattern_deinit(&by.regexes);
     return exit;
 }
 

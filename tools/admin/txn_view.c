@@ -11,7 +11,6 @@
 #include "schema/list_transactions.h"
 #include "tools/admin/cluster.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 
 enum { IDS_AT_ONCE = 1000, POLLS_MAX = 30, POLL_INTERVAL_MS = 100 };

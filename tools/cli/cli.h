@@ -30,6 +30,15 @@ enum cli_exit {
     CLI_INTERRUPTED = 130,
 };
 
+/* Returns the exit status of `call` from the calling function, unless it is CLI_OK. Like TRY(), it frees nothing. */
+#define CLI_TRY(call)              \
+    do {                           \
+        int try_exit_ = (call);    \
+        if (try_exit_ != CLI_OK) { \
+            return try_exit_;      \
+        }                          \
+    } while (0)
+
 enum cli_format { CLI_TABLE, CLI_JSON, CLI_JSONL, CLI_CSV, CLI_NAME, CLI_PATTERN };
 
 /* All options. Each row of tools/commands.def lists the ones that its command accepts. */
@@ -156,6 +165,37 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing);
 /* The same for an answer of the server: NOT_FOUND and DENIED codes are told apart. */
 int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error error,
                    struct bytes message);
+
+/* CLI_OK if `e` is OK, otherwise cli_fail_err(). */
+static inline int cli_check(const struct cli *c, enum err e, const char *doing)
+{
+    return e == OK ? CLI_OK : cli_fail_err(c, e, doing);
+}
+
+/* CLI_OK if `error` is KAFKA_NONE, otherwise cli_fail_kafka(). */
+static inline int cli_check_kafka(const struct cli *c, struct bytes what, enum kafka_error error,
+                                  struct bytes message)
+{
+    return error == KAFKA_NONE ? CLI_OK : cli_fail_kafka(c, what, error, message);
+}
+
+/* Prints a warning or progress as "weir: ..." to standard error. */
+#define cli_note(c, ...) ((void)cli_fail((c), CLI_OK, __VA_ARGS__))
+
+/* Prints "out of memory" and returns the exit status. */
+static inline int cli_no_memory(const struct cli *c)
+{
+    cli_note(c, "out of memory");
+    return CLI_REFUSED;
+}
+
+/* Sends a request to any broker, and decodes the response into the command's arena. If no response arrives, prints "`doing`: why"
+ * and returns the exit status. The caller checks the error codes inside the response. */
+int cli_call(const struct cli *c, int16_t api, const void *request, void *response,
+             const char *doing);
+/* cli_call() for the broker with this id. */
+int cli_call_broker(const struct cli *c, int32_t broker, int16_t api, const void *request,
+                    void *response, const char *doing);
 
 /* ---- output ---- */
 

@@ -1,4 +1,4 @@
-/* tools/cli/cli_connect.c: connects a command to its cluster.
+/* tools/cli/cli_connect.c: connects a command to its cluster, and sends its requests.
  *
  * profile_apply() has chosen the addresses and the settings. Certificates and credentials are loaded only here, on first use.
  */
@@ -135,4 +135,19 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
                     "cannot connect to a broker at %.*s: %s\n"
                     "  start one with 'weir dev', or give another address with -b HOST:PORT",
                     BYTES_ARG(bootstrap), err_reason());
+}
+
+int cli_call_broker(const struct cli *c, int32_t broker, int16_t api, const void *request,
+                    void *response, const char *doing)
+{
+    struct client_call call = {
+        .broker = broker, .api = api, .request = request, .response = response};
+
+    return cli_check(c, client_do(c->client, &call, c->arena), doing);
+}
+
+int cli_call(const struct cli *c, int16_t api, const void *request, void *response,
+             const char *doing)
+{
+    return cli_call_broker(c, CLIENT_ANY_BROKER, api, request, response, doing);
 }

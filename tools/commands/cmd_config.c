@@ -9,11 +9,11 @@
 #include "broker/config/config_value.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/configs.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/cli/client_settings.h"
 #include "tools/cli/password.h"
 
 #include <ctype.h>
-#include <fnmatch.h>
 
 /* The resources that a command applies to. There is more than one only for the log levels of all brokers. */
 struct targets {
@@ -167,7 +167,7 @@ static bool is_named(struct cli *c, struct bytes name, bool found[CLI_ARGUMENTS_
     bool named = c->argument_count == 0;
 
     for (int i = 0; i < c->argument_count; i++) {
-        if (fnmatch(cli_cstr(c->arena, c->arguments[i]), cli_cstr(c->arena, name), 0) == 0) {
+        if (cli_glob_matches(c->arena, c->arguments[i], name)) {
             named = found[i] = true;
         }
     }

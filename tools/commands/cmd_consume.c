@@ -207,18 +207,9 @@ static int take_isolation(struct consume *k)
 static int take_regexes(struct consume *k)
 {
     struct cli *c = k->cli;
-    struct bytes text;
 
-    k->regexes = ARENA_ARRAY(c->arena, regex_t, c->value_count);
-    for (; k->regexes != NULL && cli_value_at(c, CLI_OPT_REGEX, k->regex_count, &text);
-         k->regex_count++) {
-        int exit = cli_regex_compile(c, "-r", text, &k->regexes[k->regex_count]);
-
-        if (exit != CLI_OK) {
-            return exit;
-        }
-    }
-    return c->argument_count + k->regex_count > 0
+    CLI_TRY(cli_pattern_add_options(c, &k->regexes));
+    return c->argument_count > 0 || k->regexes.first != NULL
                ? CLI_OK
                : cli_fail(
                      c, CLI_USAGE,
@@ -294,9 +285,7 @@ int command_consume(struct cli *c)
         arena_deinit(&k.scratch);
         arena_deinit(&k.source_arena);
     }
-    consume_filter_deinit(&k);
-    for (int i = 0; i < k.regex_count; i++) {
-        regfree(&k.regexes[i]);
-    }
+    cli_pattern_deinit(&k.grep);
+    cli_pattern_deinit(&k.regexes);
     return exit;
 }

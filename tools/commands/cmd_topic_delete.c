@@ -6,9 +6,8 @@
 
 #include "schema/delete_topics.h"
 #include "tools/admin/cluster.h"
-#include "tools/cli/cli_regex.h"
+#include "tools/cli/cli_pattern.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 
 enum { VERSION_WITH_TOPIC_IDS = 6 };
@@ -36,42 +35,40 @@ static int by_name(const void *a, const void *b)
 }
 
 /* Marks the topics that match `regex`, or the glob `pattern` if `regex` is NULL. */
-static int match(struct deletion *d, struct bytes pattern, const regex_t *regex)
+static int match(struct deletion *d, struct bytes pattern, const struct cli_pattern *regex)
 {
     struct cli *c = d->cli;
-    const char *glob = cli_cstr(c->arena, pattern);
     bool any = false;
 
     for (int32_t i = 0; i < d->existing.len; i++) {
-        const char *name = cli_cstr(c->arena, d->existing.at[i].name);
+        struct bytes name = d->existing.at[i].name;
 
         if (!d->existing.at[i].is_internal &&
-            (regex != NULL ? regexec(regex, name, 0, NULL, 0) : fnmatch(glob, name, 0)) == 0) {
+            (regex != NULL ? cli_pattern_matches(regex, c->arena, name)
+                           : cli_glob_matches(c->arena, pattern, name))) {
             d->matched[i] = any = true;
         }
     }
     return any || cli_has(c, CLI_OPT_IF_EXISTS)
                ? CLI_OK
                : cli_fail(c, CLI_NOT_FOUND,
-                          "no topic matches %s, so nothing was deleted\n  list topics with 'weir "
+                          "no topic matches %.*s, so nothing was deleted\n  list topics with 'weir "
                           "topic list'",
-                          glob);
+                          BYTES_ARG(pattern));
 }
 
 static int match_regex(struct deletion *d, struct bytes text)
 {
-    regex_t regex;
+    struct cli_pattern regex = {0};
 
     /* Reject an empty regex. It matches every topic, and usually comes from an unset shell variable. */
     if (text.len == 0) {
         return cli_fail(d->cli, CLI_USAGE, "-r '': not a regular expression");
     }
-    int exit = cli_regex_compile(d->cli, "-r", text, &regex);
+    CLI_TRY(cli_pattern_add(d->cli, "-r", text, &regex));
+    int exit = match(d, text, &regex);
 
-    if (exit == CLI_OK) {
-        exit = match(d, text, &regex);
-        regfree(&regex);
-    }
+    cli_pattern_deinit(&regex);
     return exit;
 }
 

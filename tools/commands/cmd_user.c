@@ -10,9 +10,8 @@
 #include "schema/delete_access_keys.h"
 #include "schema/describe_access_keys.h"
 #include "schema/describe_user_scram_credentials.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/cli/password.h"
-
-#include <fnmatch.h>
 
 enum { SCRAM_COUNT = 2 };
 
@@ -184,13 +183,8 @@ int command_user_list(struct cli *c)
     struct cli_table *t = table_begin(c);
     for (int32_t i = 0; i < rs.results.len; i++) {
         struct user u = user_of(&rs.results.at[i]);
-        bool matches = c->argument_count == 0;
 
-        for (int k = 0; k < c->argument_count && !matches; k++) {
-            matches =
-                fnmatch(cli_cstr(c->arena, c->arguments[k]), cli_cstr(c->arena, u.name), 0) == 0;
-        }
-        if (matches && has_any(&u)) {
+        if (cli_arguments_match(c, u.name) && has_any(&u)) {
             add_row(c, t, &u);
         }
     }

@@ -9,8 +9,7 @@
 #include "schema/create_access_key.h"
 #include "schema/delete_access_keys.h"
 #include "schema/describe_access_keys.h"
-
-#include <fnmatch.h>
+#include "tools/cli/cli_pattern.h"
 
 #define KEY_ID_PREFIX "WEIR"
 #define USER_PREFIX   "User:"
@@ -92,8 +91,7 @@ static int create_key(struct cli *c)
 static bool is_selected(struct cli *c, struct bytes user)
 {
     for (int i = 1; i < c->argument_count; i++) {
-        if (fnmatch(cli_cstr(c->arena, user_name(c->arguments[i])), cli_cstr(c->arena, user), 0) ==
-            0) {
+        if (cli_glob_matches(c->arena, user_name(c->arguments[i]), user)) {
             return true;
         }
     }

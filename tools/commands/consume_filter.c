@@ -21,17 +21,7 @@ int consume_filter_init(struct consume *k)
     if (cli_value_at(c, CLI_OPT_GREP, 1, &second)) {
         return cli_fail(c, CLI_USAGE, "--grep can be given only once; write alternatives as 'a|b'");
     }
-    int exit = regex.at == NULL ? CLI_OK : cli_regex_compile(c, "--grep", regex, &k->grep);
-
-    k->has_grep = regex.at != NULL && exit == CLI_OK;
-    return exit;
-}
-
-void consume_filter_deinit(struct consume *k)
-{
-    if (k->has_grep) {
-        regfree(&k->grep);
-    }
+    return regex.at == NULL ? CLI_OK : cli_pattern_add(c, "--grep", regex, &k->grep);
 }
 
 /* `wanted` is the same JSON value in any notation, or the content of a string. */
@@ -80,19 +70,6 @@ static bool has_header(const struct consumed *record, struct bytes wanted)
     return false;
 }
 
-static bool matches_value(struct consume *k, struct bytes value)
-{
-    /* REG_STARTEND searches past zero bytes. The copy adds the terminator that sanitizers still expect. */
-    char *text = value.at == NULL ? NULL : ARENA_ARRAY(&k->record, char, value.len + 1);
-    regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)value.len};
-
-    if (text == NULL) {
-        return false;
-    }
-    memcpy(text, value.at, value.len);
-    return regexec(&k->grep, text, 1, &range, REG_STARTEND) == 0;
-}
-
 bool consume_filter_matches(struct consume *k, const struct consumed *record,
                             const struct record_json *shown)
 {
@@ -104,5 +81,6 @@ bool consume_filter_matches(struct consume *k, const struct consumed *record,
         }
     }
     return matches_key(k, shown) &&
-           (!k->has_grep || matches_value(k, record_json_shown_value(shown)));
+           (k->grep.first == NULL ||
+            cli_pattern_matches(&k->grep, &k->record, record_json_shown_value(shown)));
 }

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "tools/cli/cli.h"
-#include "tools/cli/cli_regex.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/client/consumer.h"
 #include "tools/client/group_session.h"
 #include "tools/registry/record_decoder.h"
@@ -44,10 +44,8 @@ struct consume {
     bool read_committed;
     int64_t count_max, idle_ms; /* -1: no limit */
     struct bytes null_text;     /* printed for a null key or value */
-    regex_t *regexes;
-    int regex_count;
-    bool has_filter, has_grep;
-    regex_t grep;
+    struct cli_pattern regexes, grep;
+    bool has_filter;
     /* What is read. */
     struct consume_source *sources, *last_source;
     struct arena source_arena; /* reset by consume_close_sources() */
@@ -110,7 +108,6 @@ int32_t consume_waiting_count(const struct consume *k);
 
 /* Reads -k, -H and --grep. */
 int consume_filter_init(struct consume *k);
-void consume_filter_deinit(struct consume *k);
 /* Allocates in the arena k->record. The caller must check whether that arena is exhausted. */
 bool consume_filter_matches(struct consume *k, const struct consumed *record,
                             const struct record_json *shown);

@@ -10,7 +10,6 @@
 #include "tools/cli/cli_position.h"
 #include "tools/cli/partition_list.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -23,7 +22,7 @@ static int out_of_memory(const struct consume *k)
 
 bool consume_has_patterns(const struct consume *k)
 {
-    bool found = k->regex_count > 0;
+    bool found = k->regexes.first != NULL;
 
     for (int i = 0; i < k->cli->argument_count; i++) {
         found = found || cli_is_glob(k->cli->arguments[i]);
@@ -34,18 +33,15 @@ bool consume_has_patterns(const struct consume *k)
 /* Patterns never match internal topics, as in the Java consumer. */
 static bool is_selected(struct consume *k, const struct metadata_response_topic *t)
 {
-    const char *name = cli_cstr(&k->scratch, t->name);
-    bool selected = false;
-
-    for (int i = 0; i < k->cli->argument_count && !selected; i++) {
+    for (int i = 0; i < k->cli->argument_count; i++) {
         struct bytes argument = k->cli->arguments[i];
-        selected = bytes_equal(argument, t->name) ||
-                   (!t->is_internal && fnmatch(cli_cstr(&k->scratch, argument), name, 0) == 0);
+
+        if (bytes_equal(argument, t->name) ||
+            (!t->is_internal && cli_glob_matches(&k->scratch, argument, t->name))) {
+            return true;
+        }
     }
-    for (int i = 0; i < k->regex_count && !selected && !t->is_internal; i++) {
-        selected = regexec(&k->regexes[i], name, 0, NULL, 0) == 0;
-    }
-    return selected;
+    return !t->is_internal && cli_pattern_matches(&k->regexes, &k->scratch, t->name);
 }
 
 static int by_name(const void *a, const void *b)

@@ -1,11 +1,18 @@
-/* tools/cli/cli_regex.c: rewrites escapes into POSIX syntax before regcomp() sees them.
+/* tools/cli/cli_pattern.c: rewrites escapes into POSIX syntax before regcomp() sees them.
  *
  * regcomp() reads an unknown escape as the plain letter, and a backslash inside brackets as a member of the set. A command that
  * deletes its matches would then delete the wrong things.
  */
-#include "tools/cli/cli_regex.h"
+#include "tools/cli/cli_pattern.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
+#include <regex.h>
+
+struct cli_regex {
+    regex_t compiled;
+    struct cli_regex *next;
+};
 
 enum { GROWTH_MAX = 5 }; /* output bytes per input byte */
 
@@ -84,12 +91,14 @@ static const char *rewrite(const char *at, char *to)
     return NULL;
 }
 
-int cli_regex_compile(const struct cli *c, const char *option, struct bytes text, regex_t *out)
+int cli_pattern_add(const struct cli *c, const char *option, struct bytes text,
+                    struct cli_pattern *pattern)
 {
     const char *given = cli_cstr(c->arena, text);
     char *posix = arena_alloc(c->arena, text.len * GROWTH_MAX + 1);
+    struct cli_regex *regex = ARENA_NEW(c->arena, struct cli_regex);
 
-    if (posix == NULL || c->arena->exhausted) {
+    if (posix == NULL || regex == NULL || c->arena->exhausted) {
         return cli_fail(c, CLI_REFUSED, "%s: out of memory", option);
     }
     const char *escape = rewrite(given, posix);
@@ -100,7 +109,65 @@ int cli_regex_compile(const struct cli *c, const char *option, struct bytes text
                         "^, $, [^0-9] or [[:alpha:]]",
                         option, given, escape);
     }
-    return regcomp(out, posix, REG_EXTENDED | REG_NOSUB) == 0
-               ? CLI_OK
-               : cli_fail(c, CLI_USAGE, "%s %s: not a regular expression", option, given);
+    if (regcomp(&regex->compiled, posix, REG_EXTENDED | REG_NOSUB) != 0) {
+        return cli_fail(c, CLI_USAGE, "%s %s: not a regular expression", option, given);
+    }
+    regex->next = pattern->first;
+    pattern->first = regex;
+    return CLI_OK;
+}
+
+int cli_pattern_add_options(const struct cli *c, struct cli_pattern *pattern)
+{
+    struct bytes text;
+
+    for (int i = 0; cli_value_at(c, CLI_OPT_REGEX, i, &text); i++) {
+        CLI_TRY(cli_pattern_add(c, "-r", text, pattern));
+    }
+    return CLI_OK;
+}
+
+bool cli_pattern_matches(const struct cli_pattern *pattern, struct arena *scratch,
+                         struct bytes text)
+{
+    if (pattern->first == NULL || text.at == NULL) {
+        return false;
+    }
+    /* REG_STARTEND searches past zero bytes. The copy adds the terminator that sanitizers still expect. */
+    char *copy = arena_alloc(scratch, text.len + 1);
+
+    if (copy == NULL) {
+        return false;
+    }
+    memcpy(copy, text.at, text.len);
+    for (const struct cli_regex *regex = pattern->first; regex != NULL; regex = regex->next) {
+        regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)text.len};
+
+        if (regexec(&regex->compiled, copy, 1, &range, REG_STARTEND) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void cli_pattern_deinit(struct cli_pattern *pattern)
+{
+    for (; pattern->first != NULL; pattern->first = pattern->first->next) {
+        regfree(&pattern->first->compiled);
+    }
+}
+
+bool cli_glob_matches(struct arena *scratch, struct bytes glob, struct bytes name)
+{
+    return fnmatch(cli_cstr(scratch, glob), cli_cstr(scratch, name), 0) == 0 && !scratch->exhausted;
+}
+
+bool cli_arguments_match(const struct cli *c, struct bytes name)
+{
+    for (int i = 0; i < c->argument_count; i++) {
+        if (cli_glob_matches(c->arena, c->arguments[i], name)) {
+            return true;
+        }
+    }
+    return c->argument_count == 0;
 }

@@ -1,6 +1,6 @@
-/* tests/unit/cli_regex_test.c: a regular expression of the command line means what its author expects, or is refused. */
+/* tests/unit/cli_pattern_test.c: a regular expression of the command line means what its author expects, or is refused. */
 #include "tests/harness/test.h"
-#include "tools/cli/cli_regex.h"
+#include "tools/cli/cli_pattern.h"
 
 TEST(escapes_select_what_they_select_in_subscriptions)
 {
@@ -30,12 +30,14 @@ TEST(escapes_select_what_they_select_in_subscriptions)
     const struct cli c = {.arena = arena, .program = "weir"};
 
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
-        regex_t regex;
+        struct cli_pattern regex = {0};
 
-        CHECK_EQ(cli_regex_compile(&c, "-r", bytes_of(rows[i].regex), &regex), CLI_OK);
-        CHECK_SAYS(regexec(&regex, rows[i].matching, 0, NULL, 0) == 0, "%s", rows[i].regex);
-        CHECK_SAYS(regexec(&regex, rows[i].other, 0, NULL, 0) != 0, "%s", rows[i].regex);
-        regfree(&regex);
+        CHECK_EQ(cli_pattern_add(&c, "-r", bytes_of(rows[i].regex), &regex), CLI_OK);
+        CHECK_SAYS(cli_pattern_matches(&regex, arena, bytes_of(rows[i].matching)), "%s",
+                   rows[i].regex);
+        CHECK_SAYS(!cli_pattern_matches(&regex, arena, bytes_of(rows[i].other)), "%s",
+                   rows[i].regex);
+        cli_pattern_deinit(&regex);
     }
 }
 
@@ -46,14 +48,15 @@ TEST(syntax_that_posix_would_misread_is_refused)
                                           "a\\",     "[a",    "[[:a"};
     struct arena small;
     struct cli c = {.arena = arena, .program = "weir"};
-    regex_t regex;
+    struct cli_pattern regex = {0};
 
     for (size_t i = 0; i < COUNT_OF(refused); i++) {
-        CHECK_SAYS(cli_regex_compile(&c, "-r", bytes_of(refused[i]), &regex) == CLI_USAGE, "%s",
+        CHECK_SAYS(cli_pattern_add(&c, "-r", bytes_of(refused[i]), &regex) == CLI_USAGE, "%s",
                    refused[i]);
     }
     arena_init(&small, 1);
     c.arena = &small;
-    CHECK_EQ(cli_regex_compile(&c, "-r", BYTES("orders"), &regex), CLI_REFUSED);
+    CHECK_EQ(cli_pattern_add(&c, "-r", BYTES("orders"), &regex), CLI_REFUSED);
+    CHECK(!cli_glob_matches(&small, BYTES("a*"), BYTES("b")));
     arena_deinit(&small);
 }
