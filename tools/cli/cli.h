@@ -193,9 +193,8 @@ static inline int cli_no_memory(const struct cli *c)
  * and returns the exit status. The caller checks the error codes inside the response. */
 int cli_call(const struct cli *c, int16_t api, const void *request, void *response,
              const char *doing);
-/* cli_call() for the broker with this id. */
-int cli_call_broker(const struct cli *c, int32_t broker, int16_t api, const void *request,
-                    void *response, const char *doing);
+/* cli_call() for a request that needs a certain broker, version or wait. */
+int cli_send(const struct cli *c, struct client_call *call, const char *doing);
 
 /* ---- output ---- */
 

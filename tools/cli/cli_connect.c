@@ -137,17 +137,16 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
                     BYTES_ARG(bootstrap), err_reason());
 }
 
-int cli_call_broker(const struct cli *c, int32_t broker, int16_t api, const void *request,
-                    void *response, const char *doing)
+int cli_send(const struct cli *c, struct client_call *call, const char *doing)
 {
-    struct client_call call = {
-        .broker = broker, .api = api, .request = request, .response = response};
-
-    return cli_check(c, client_do(c->client, &call, c->arena), doing);
+    return cli_check(c, client_do(c->client, call, c->arena), doing);
 }
 
 int cli_call(const struct cli *c, int16_t api, const void *request, void *response,
              const char *doing)
 {
-    return cli_call_broker(c, CLIENT_ANY_BROKER, api, request, response, doing);
+    struct client_call call = {
+        .broker = CLIENT_ANY_BROKER, .api = api, .request = request, .response = response};
+
+    return cli_send(c, &call, doing);
 }
