@@ -32,7 +32,9 @@ struct topic_settings {
     bool relaxed;               /* weir.durability=relaxed */
     bool retention_from_record; /* weir.retention.from=record */
     struct queue_settings {
-        bool enabled; /* weir.queue */
+        bool enabled;            /* weir.queue */
+        bool keeps_dedup_window; /* at dedup_max ids, refuse records instead of forgetting ids */
+        bool takes_dead_letters; /* errors.deadletterqueue.group.enable */
         int32_t dedup_max;
         int64_t dedup_ms, delay_max_ms;
         int64_t depth_max; /* -1: no limit */
