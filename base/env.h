@@ -130,6 +130,7 @@ struct env_vtable {
     enum err (*lock)(struct env *, const char *path, int *out);
     enum err (*space)(struct env *, const char *path, struct env_disk_space *out);
     bool (*is_copy)(struct env *, const char *path);
+    uint64_t (*modified_ns)(struct env *, const char *path);
 
     /* a file from a step: never blocks */
     enum err (*read_cached)(struct env *, int file, void *to, size_t len, uint64_t position,
@@ -297,6 +298,11 @@ static inline enum err env_space(struct env *e, const char *path, struct env_dis
 static inline bool env_is_copy(struct env *e, const char *path)
 {
     return e->v->is_copy(e, path);
+}
+/* B. When the file was last modified, in nanoseconds since 1970 by the file system's clock. 0 if that is unknown. */
+static inline uint64_t env_modified_ns(struct env *e, const char *path)
+{
+    return e->v->modified_ns(e, path);
 }
 /* Reads what is in the page cache: ERR_AGAIN when the disk would be touched (then use a job). */
 static inline enum err env_read_cached(struct env *e, int file, void *to, size_t len,

@@ -394,6 +394,17 @@ static bool path_is_copy(struct env *e, const char *path)
                                                     : s.stx_btime.tv_nsec > s.stx_mtime.tv_nsec;
 }
 
+static uint64_t path_modified_ns(struct env *e, const char *path)
+{
+    enum { NS_IN_SECOND = 1000 * 1000 * 1000 };
+    struct stat s;
+
+    (void)e;
+    return stat(path, &s) != 0
+               ? 0
+               : (uint64_t)s.st_mtim.tv_sec * NS_IN_SECOND + (uint64_t)s.st_mtim.tv_nsec;
+}
+
 /* No crumb for ERR_AGAIN: it is an ordinary answer on a hot path. */
 static enum err file_read_cached(struct env *e, int file, void *to, size_t len, uint64_t position,
                                  size_t *got)
@@ -461,6 +472,7 @@ void env_linux_file_calls(struct env_vtable *v)
     v->lock = file_lock;
     v->space = path_space;
     v->is_copy = path_is_copy;
+    v->modified_ns = path_modified_ns;
     v->read_cached = file_read_cached;
     v->is_cached = file_is_cached;
 }

@@ -110,6 +110,7 @@ const struct env_vtable sim_vtable = {
     .lock = sim_env_lock,
     .space = sim_env_space,
     .is_copy = sim_env_is_copy,
+    .modified_ns = sim_env_modified_ns,
     .read_cached = sim_env_read_cached,
     .is_cached = sim_env_is_cached,
     .listen = sim_env_listen,

@@ -80,3 +80,11 @@ void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim
     ASSERT(sim_tree_find(&from->tree, from_dir, &at) && at.inode != NULL);
     copy_inode(at.inode, to, to_dir);
 }
+
+void sim_disk_touch(struct sim_disk *d)
+{
+    d->tree.modified_ns++;
+    list_for_each (&d->tree.inodes, link) {
+        CONTAINER_OF(link, struct sim_inode, link)->is_copy = false;
+    }
+}

@@ -9,3 +9,5 @@ void sim_disk_remove(struct sim_disk *d, const char *path);
  * running node it is an atomic snapshot. */
 void sim_disk_copy(const struct sim_disk *from, const char *from_dir, struct sim_disk *to,
                    const char *to_dir);
+/* Gives all files a new modification time, so that a copy looks as if `cp -r` had made it. Before the first call, times are unknown. */
+void sim_disk_touch(struct sim_disk *d);

@@ -45,6 +45,7 @@ struct sim_tree {
     struct sim_name_change *changes; /* oldest first */
     size_t change_count, change_cap;
     uint64_t block_count; /* of files that take space */
+    uint64_t modified_ns; /* of all files; 0 until sim_disk_touch() */
 };
 
 /* Where a path leads: the directory that holds its last part, and what is there (NULL: nothing). */
