@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/calls/broker_call.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/clients/admission.h"
 #include "broker/clients/connection.h"
 #include "broker/clients/forward.h"
@@ -187,6 +188,10 @@ static const struct core_module parts[] = {
      .image_changed = registry_image_changed,
      .stop = registry_stop,
      .release = registry_release},
+    {.open = metadata_syncs_open,
+     .image_changed = metadata_syncs_image_changed,
+     .stop = metadata_syncs_stop,
+     .release = metadata_syncs_stop},
     {.open = link_tasks_open,
      .image_changed = link_tasks_image_changed,
      .stop = link_tasks_stop,

@@ -16,7 +16,7 @@
  */
 #include "broker/coordinators/coordinator_request.h"
 
-#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/group_partition.h"
 #include "broker/partition/in_sync.h"
 #include "broker/partition/machine.h"
 #include "broker/security/access.h"

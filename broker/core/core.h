@@ -192,6 +192,7 @@ struct core {
     struct map auto_topics;
     uint64_t auto_seed;
     struct http_listeners *http;           /* core 0 only: http/http_listeners.h; NULL: none */
+    struct metadata_syncs *metadata_syncs; /* calls/metadata_sync.c; NULL after shutdown began */
     struct registry_core *registry;        /* registry/registry_service.h */
     struct validation_core *validation;    /* registry/validation/; NULL until needed */
     struct link_tasks *link_tasks;         /* core 0 only: links/link_task.c; NULL until needed */

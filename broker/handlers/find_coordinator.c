@@ -14,9 +14,9 @@
 
 #include "broker/controller/auto_create.h"
 #include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_view.h"
+#include "broker/image/group_partition.h"
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEYS_FROM = 4, SHARE_FROM = 6 };
 

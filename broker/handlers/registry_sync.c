@@ -1,5 +1,5 @@
 /* broker/handlers/registry_sync.c: RegistrySync, one of Weir's own requests: the controller's side of
- * broker/registry/registry_sync.h.
+ * broker/calls/metadata_sync.h.
  */
 #include "schema/registry_sync.h"
 #include "broker/handlers/handler.h"

@@ -7,9 +7,9 @@
 #include "schema/txn_offset_commit.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/transactions/transaction_check.h"
 #include "broker/handlers/handler.h"
+#include "broker/image/group_partition.h"
 
 enum { KNOWS_ABORTABLE_FROM = 4, ADDS_PARTITION_FROM = 5 }; /* KIP-890 */
 enum { IDS_FROM = 6 };

@@ -6,7 +6,7 @@
 #include "broker/links/sync_group.h"
 
 #include "broker/controller/auto_create.h"
-#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
 #include "schema/apis.h"

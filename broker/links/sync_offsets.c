@@ -8,7 +8,7 @@
 #include "broker/links/link_sync.h"
 
 #include "base/mem.h"
-#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/links/sync_group.h"
 #include "protocol/acl.h"

@@ -161,7 +161,6 @@ enum err registry_open(struct core *c)
     }
     r->core = c;
     registry_api_response_init(&r->response);
-    registry_syncs_init(r);
     update_gauges(c);
     return OK;
 }
@@ -170,9 +169,6 @@ void registry_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
     update_gauges(c);
-    if (c->registry != NULL) {
-        registry_syncs_image_changed(c->registry);
-    }
 }
 
 void registry_stop(struct core *c)
@@ -180,7 +176,6 @@ void registry_stop(struct core *c)
     if (c->registry != NULL) {
         c->registry->is_stopping = true;
         registry_tasks_stop(c->registry);
-        registry_syncs_stop(c->registry);
     }
 }
 
@@ -197,7 +192,6 @@ void registry_release(struct core *c)
         r->lane = NULL;
     }
     registry_tasks_release(r);
-    registry_syncs_release(r);
 }
 
 /* Finished jobs may be dropped only now: until the store was closed, the poller also had the store's jobs. */

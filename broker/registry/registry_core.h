@@ -3,7 +3,6 @@
 
 #include "broker/calls/broker_call.h"
 #include "broker/registry/api/registry_api.h"
-#include "schema/registry_sync.h"
 
 enum {
     REGISTRY_JOBS_MAX = 2, /* per core, not counting the writer's */
@@ -46,19 +45,6 @@ struct registry_core {
         int run_count;                                       /* the others go back to `runnable` */
         uint64_t client;
     } jobs[REGISTRY_JOBS_MAX];
-
-    /* registry_sync.c. A wait is in one of the three lists. */
-    struct registry_syncs {
-        struct list unsent; /* they began after the current request to the controller */
-        struct list sent;
-        struct list behind; /* they know which version they need */
-        struct broker_call call;
-        struct registry_sync_response reply;
-        struct arena arena;
-        struct timer timer;
-        uint64_t next_us; /* no request before this time */
-        bool is_calling;
-    } syncs;
 
     struct registry_writer *writer; /* registry_writer.c; core 0 only, NULL until needed */
 
@@ -113,15 +99,3 @@ void registry_allowance_request(struct registry_core *r, struct registry_allowan
 void registry_allowance_cancel(struct registry_core *r, struct registry_allowance_wait *wait);
 /* Does nothing unless `wait` holds the allowance. */
 void registry_allowance_return(struct registry_core *r, struct registry_allowance_wait *wait);
-
-/* ---- registry_sync.c ---- */
-
-struct registry_sync;
-
-/* Like registry_sync_start(), for a version that is already known. */
-void registry_sync_await(struct core *c, struct registry_sync *sync, int64_t version,
-                         uint64_t timeout_us);
-void registry_syncs_init(struct registry_core *r);
-void registry_syncs_image_changed(struct registry_core *r);
-void registry_syncs_stop(struct registry_core *r);
-void registry_syncs_release(struct registry_core *r);

@@ -11,10 +11,10 @@
 #include "broker/registry/registry_service.h"
 
 #include "base/mem.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/controller/controller_call.h"
 #include "broker/core/node.h"
 #include "broker/registry/registry_core.h"
-#include "broker/registry/registry_sync.h"
 #include "broker/security/authorizer.h"
 #include "schema/apis.h"
 #include "schema/registry_write.h"
@@ -41,7 +41,7 @@ struct registry_task {
     struct caller caller;
     struct bytes client_id, method, target, body;
 
-    struct registry_sync sync;
+    struct metadata_sync sync;
     bool
         is_current; /* the core's image has every change that was acknowledged before the task began */
     bool needs_current; /* an older image could not answer it */
@@ -86,7 +86,7 @@ static struct registry_exchange *detach(struct registry_task *t)
     timer_wheel_cancel(&c->timers, &t->deadline);
     timer_wheel_cancel(&c->timers, &t->retry);
     registry_allowance_cancel(t->registry, &t->allowance);
-    registry_sync_cancel(&t->sync);
+    metadata_sync_cancel(&t->sync);
     broker_call_cancel(&t->call);
     if (list_linked(&t->runnable_link)) {
         list_remove(&t->registry->runnable, &t->runnable_link);
@@ -151,7 +151,7 @@ static void deadline_passed(struct timer *timer)
 
 /* ---- sending a write to the controller ---- */
 
-static void caught_up_with_write(struct registry_sync *sync, enum err e)
+static void caught_up_with_write(struct metadata_sync *sync, enum err e)
 {
     struct registry_task *t = CONTAINER_OF(sync, struct registry_task, sync);
 
@@ -169,7 +169,7 @@ static void write_replied(struct broker_call *call, enum err e)
     if (e == OK && t->reply.error_code == KAFKA_NONE) {
         timer_wheel_cancel(&c->timers, &t->deadline);
         t->sync.done = caught_up_with_write;
-        registry_sync_await(c, &t->sync, t->reply.metadata_version, CATCH_UP_US);
+        metadata_sync_await(c, &t->sync, t->reply.metadata_version, CATCH_UP_US);
     } else if (!changed_nothing && bytes_equal(t->method, BYTES("DELETE"))) {
         /* Other writes can be repeated. A second deletion of `latest` would delete another version. */
         refuse(t, REGISTRY_FAILS_FORWARDING,
@@ -280,7 +280,7 @@ static void follow_response(struct registry_task *t)
         send_write(&t->retry);
     } else if (needed == REGISTRY_ON_CONTROLLER && !t->is_current) {
         t->needs_current = true;
-        registry_sync_start(r->core, &t->sync, LAST_SYNC_US);
+        metadata_sync_start(r->core, &t->sync, LAST_SYNC_US);
     } else {
         list_add_last(&r->runnable, &t->runnable_link);
         start_jobs(r);
@@ -369,7 +369,7 @@ static void start_jobs(struct registry_core *r)
     }
 }
 
-static void synced(struct registry_sync *sync, enum err e)
+static void synced(struct metadata_sync *sync, enum err e)
 {
     struct registry_task *t = CONTAINER_OF(sync, struct registry_task, sync);
     const bool has_registry = image_allows(t->registry->core->image, FEATURE_LEVEL_2);
@@ -420,7 +420,7 @@ static bool answer_at_once(struct registry_core *r, struct registry_exchange *x,
                            const struct caller *caller)
 {
     struct core *c = r->core;
-    const bool is_current = !registry_sync_is_needed(c);
+    const bool is_current = !metadata_sync_is_needed(c);
 
     if (!image_allows(c->image, FEATURE_LEVEL_2) || (!is_current && !asks_for_constant(x))) {
         return false;
@@ -513,10 +513,10 @@ static bool start_task(struct registry_core *r, struct registry_exchange *x,
     r->task_bytes += bytes;
     core_timer(c, &t->deadline, REGISTRY_TIMEOUT_US);
     if (!image_allows(c->image, FEATURE_LEVEL_2)) {
-        registry_sync_start(c, &t->sync, LAST_SYNC_US);
+        metadata_sync_start(c, &t->sync, LAST_SYNC_US);
     } else {
         const bool is_cut_off = controller_is_elsewhere(c) && !controller_is_reachable(c);
-        registry_sync_start(c, &t->sync, is_cut_off ? 0 : FIRST_SYNC_US);
+        metadata_sync_start(c, &t->sync, is_cut_off ? 0 : FIRST_SYNC_US);
     }
     return true;
 }

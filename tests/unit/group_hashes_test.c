@@ -1,7 +1,7 @@
 /* tests/unit/group_hashes_test.c: numbers that Kafka computes about groups, against its own. */
-#include "broker/coordinators/groups/group_partition.h"
-#include "broker/coordinators/groups/java_string.h"
 #include "broker/coordinators/groups/subscription_hash.h"
+#include "broker/image/group_partition.h"
+#include "protocol/java_string.h"
 #include "tests/harness/test.h"
 
 TEST(a_text_has_javas_hash)

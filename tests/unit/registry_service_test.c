@@ -2,9 +2,9 @@
 #include "broker/registry/registry_service.h"
 
 #include "base/mem.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/image/schema_store.h"
 #include "broker/metadata/schema_records.h"
-#include "broker/registry/registry_sync.h"
 #include "broker/security/audit_topic.h"
 #include "schema/dispatch.h"
 #include "schema/registry_write.h"
@@ -583,12 +583,12 @@ TEST(a_registry_write_without_memory_fails_whole)
 }
 
 struct counted_sync {
-    struct registry_sync sync;
+    struct metadata_sync sync;
     enum err err;
     bool ended;
 };
 
-static void sync_ended(struct registry_sync *sync, enum err e)
+static void sync_ended(struct metadata_sync *sync, enum err e)
 {
     struct counted_sync *s = CONTAINER_OF(sync, struct counted_sync, sync);
 
@@ -614,9 +614,9 @@ TEST(many_registry_syncs_share_few_requests)
     struct core *c = trio_enter(&t, follower(&t, 1), 1);
     for (int i = 0; i < FLOOD; i++) {
         syncs[i].sync.done = sync_ended;
-        registry_sync_start(c, &syncs[i].sync, SECOND_US);
+        metadata_sync_start(c, &syncs[i].sync, SECOND_US);
     }
-    registry_sync_cancel(&syncs[1].sync);
+    metadata_sync_cancel(&syncs[1].sync);
     trio_leave(c);
     sim_run_for(t.sim, 2 * (uint64_t)SECOND_US);
     for (int i = 0; i < FLOOD; i++) {

@@ -1,8 +1,8 @@
 /* tests/unit/sqs_catalog_test.c: the life of an SQS queue in a cluster: its topic and group, failures, and rights. */
 #include "tests/unit/sns_stage.h"
 
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/image/config_view.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/metadata/metadata_records.h"
 #include "broker/security/owner.h"

@@ -10,7 +10,7 @@
  */
 #include "broker/coordinators/groups/subscription_hash.h"
 
-#include "broker/coordinators/groups/java_string.h"
+#include "protocol/java_string.h"
 
 #define XXH_INLINE_ALL /* compiled in, so the program needs no library at run time */
 #include <xxhash.h>

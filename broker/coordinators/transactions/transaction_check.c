@@ -15,9 +15,9 @@
 #include "broker/coordinators/transactions/transaction_check.h"
 
 #include "broker/controller/topic_plan.h"
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/node.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/leaders.h"
 
 enum { VERIFIES = 4, ADDS = 5 }; /* versions of AddPartitionsToTxn */

@@ -15,8 +15,8 @@
  * UNKNOWN  If any topic or partition does not exist, no partition is added, and the others get OPERATION_NOT_ATTEMPTED.
  */
 #include "broker/controller/topic_plan.h"
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/transactions/txns_internal.h"
+#include "broker/image/group_partition.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/add_partitions_to_txn.h"
 

@@ -131,7 +131,7 @@ static void keep_verdict(struct batch_validation *v)
 
 static void finish_in_order(struct batch_validation *v);
 static void job_done(struct validation_job *job);
-static void synced(struct registry_sync *sync, enum err e);
+static void synced(struct metadata_sync *sync, enum err e);
 
 static void hold_newest_image(struct batch_validation *v)
 {
@@ -147,11 +147,11 @@ static bool conclude(struct batch_validation *v)
     struct core *c = v->rq->core;
 
     if (v->retry != NULL || !v->result.depends_on_store || v->is_synced ||
-        !registry_sync_is_needed(c)) {
+        !metadata_sync_is_needed(c)) {
         return true;
     }
     v->sync.done = synced;
-    registry_sync_start(c, &v->sync, SYNC_US);
+    metadata_sync_start(c, &v->sync, SYNC_US);
     return false;
 }
 
@@ -190,7 +190,7 @@ static void job_done(struct validation_job *job)
     }
 }
 
-static void synced(struct registry_sync *sync, enum err e)
+static void synced(struct metadata_sync *sync, enum err e)
 {
     struct batch_validation *v = CONTAINER_OF(sync, struct batch_validation, sync);
     bool has_changed = image_schemas(v->rq->core->image) != image_schemas(v->image);
@@ -312,7 +312,7 @@ void batch_validations_release(struct core *c)
         struct batch_validation *v =
             CONTAINER_OF(list_take(&c->validation->waiting), struct batch_validation, link);
 
-        registry_sync_cancel(&v->sync);
+        metadata_sync_cancel(&v->sync);
         if (v->image != NULL) {
             image_unref(v->image);
         }

@@ -6,8 +6,8 @@
  */
 #pragma once
 
+#include "broker/calls/metadata_sync.h"
 #include "broker/core/request.h"
-#include "broker/registry/registry_sync.h"
 #include "broker/registry/validation/record_check.h"
 #include "broker/registry/validation/validation_core.h"
 
@@ -36,7 +36,7 @@ struct batch_validation {
     struct map_link map_link;
     struct batch_validation *next; /* of the same client and partition */
     struct validation_job job;
-    struct registry_sync sync;
+    struct metadata_sync sync;
 };
 
 /* Does an earlier batch of this client still wait? Validation may have been turned off since. */

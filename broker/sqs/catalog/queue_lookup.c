@@ -28,7 +28,7 @@ bool sqs_input_queue_name(struct sqs_call *call, struct bytes *name)
     return name->at != NULL || sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
 }
 
-static void caught_up(struct registry_sync *sync, enum err e)
+static void caught_up(struct metadata_sync *sync, enum err e)
 {
     struct sqs_queue_lookup *lookup = CONTAINER_OF(sync, struct sqs_queue_lookup, sync);
     const struct sqs_queue_record *queue = image_sqs_queue(lookup->call->core->image, lookup->name);
@@ -48,17 +48,17 @@ void sqs_queue_lookup_start(struct sqs_queue_lookup *lookup)
 {
     struct core *c = lookup->call->core;
 
-    lookup->sync = (struct registry_sync){.done = caught_up};
-    if (!registry_sync_is_needed(c)) {
+    lookup->sync = (struct metadata_sync){.done = caught_up};
+    if (!metadata_sync_is_needed(c)) {
         caught_up(&lookup->sync, OK);
         return;
     }
-    registry_sync_start(c, &lookup->sync,
+    metadata_sync_start(c, &lookup->sync,
                         image_sqs_queue(c->image, lookup->name) != NULL ? KNOWN_QUEUE_WAIT_US
                                                                         : UNKNOWN_QUEUE_WAIT_US);
 }
 
 void sqs_queue_lookup_cancel(struct sqs_queue_lookup *lookup)
 {
-    registry_sync_cancel(&lookup->sync);
+    metadata_sync_cancel(&lookup->sync);
 }

@@ -1,15 +1,15 @@
 /* broker/sqs/catalog/queue_lookup.h: finds the queue that a call names, even if this node has not yet heard of it.
  *
  * Another node may have just created or changed the queue, so the lookup first catches up with the controller. All lookups of a core
- * share one request (broker/registry/registry_sync.h). Check the caller's rights first, so that a denial does not reveal whether the
+ * share one request (broker/calls/metadata_sync.h). Check the caller's rights first, so that a denial does not reveal whether the
  * queue exists.
  *
  * OWNER    The call's core. Cancel a lookup before its memory is freed.
  */
 #pragma once
 
+#include "broker/calls/metadata_sync.h"
 #include "broker/image/sqs_catalog.h"
-#include "broker/registry/registry_sync.h"
 #include "broker/sqs/sqs_call.h"
 
 struct sqs_queue_lookup {
@@ -19,7 +19,7 @@ struct sqs_queue_lookup {
      * is no such queue, or if that cannot be known, the lookup fails the call instead. */
     void (*found)(struct sqs_queue_lookup *lookup, const struct sqs_queue_record *queue);
 
-    struct registry_sync sync; /* private */
+    struct metadata_sync sync; /* private */
 };
 
 /* Always catches up. If the controller does not respond in time, a queue that this node knows is still found. A frequent operation

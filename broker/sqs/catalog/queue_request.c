@@ -4,10 +4,9 @@
  */
 #include "broker/sqs/catalog/queue_request.h"
 
-#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
-#include "broker/registry/registry_core.h"
 #include "schema/apis.h"
 
 enum {
@@ -23,7 +22,7 @@ static void cancel(struct sqs_call *call)
     struct queue_request *r = call->state;
 
     sqs_queue_lookup_cancel(&r->lookup);
-    registry_sync_cancel(&r->sync);
+    metadata_sync_cancel(&r->sync);
     broker_call_cancel(&r->remote);
     queue_admin_end(&r->admin);
     timer_wheel_cancel(&call->core->timers, &r->timer);
@@ -116,7 +115,7 @@ void queue_request_find(struct queue_request *r, queue_request_step *then)
     }
 }
 
-static void caught_up(struct registry_sync *sync, enum err e)
+static void caught_up(struct metadata_sync *sync, enum err e)
 {
     struct queue_request *r = CONTAINER_OF(sync, struct queue_request, sync);
 
@@ -128,7 +127,7 @@ void queue_request_catch_up(struct queue_request *r, queue_request_step *then)
 {
     r->then = then;
     r->sync.done = caught_up;
-    registry_sync_start(r->call->core, &r->sync, CATCH_UP_US);
+    metadata_sync_start(r->call->core, &r->sync, CATCH_UP_US);
 }
 
 /* ---- changing ---- */
@@ -169,7 +168,7 @@ static void change_answered(struct broker_call *remote, enum err e)
         queue_request_fail(r, r->changed.error_code, r->changed.error_message);
     } else {
         r->sync.done = caught_up;
-        registry_sync_await(r->call->core, &r->sync, r->changed.metadata_version, OWN_CHANGE_US);
+        metadata_sync_await(r->call->core, &r->sync, r->changed.metadata_version, OWN_CHANGE_US);
     }
 }
 

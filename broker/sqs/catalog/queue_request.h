@@ -28,7 +28,7 @@ struct queue_request {
     queue_request_step *then;
     const struct image *image;
     struct sqs_queue_lookup lookup;
-    struct registry_sync sync;
+    struct metadata_sync sync;
     struct broker_call remote;
     struct client_request encoded;
     struct delete_groups_response group_deleted;

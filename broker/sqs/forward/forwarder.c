@@ -76,7 +76,7 @@ static void report_done(struct move_report *report)
     resume(CONTAINER_OF(report, struct forwarder, move));
 }
 
-static void sync_done(struct registry_sync *sync, enum err e)
+static void sync_done(struct metadata_sync *sync, enum err e)
 {
     struct forwarder *f = CONTAINER_OF(sync, struct forwarder, sync);
 
@@ -87,8 +87,8 @@ static void sync_done(struct registry_sync *sync, enum err e)
 static void catch_up(struct forwarder *f, void (*next)(struct forwarder *f))
 {
     f->next = next;
-    f->sync = (struct registry_sync){.done = sync_done};
-    registry_sync_start(f->pool->core, &f->sync, SYNC_US);
+    f->sync = (struct metadata_sync){.done = sync_done};
+    metadata_sync_start(f->pool->core, &f->sync, SYNC_US);
 }
 
 static void start_admin(struct forwarder *f, struct share_admin admin,
@@ -237,7 +237,7 @@ static void fetched(struct forwarder *f)
     f->fetched_us = f->pool->core->now_us;
     f->found_nothing = false;
     if (error == KAFKA_NONE && part->acquired_count > 0) {
-        f->is_image_current = !registry_sync_is_needed(f->pool->core);
+        f->is_image_current = !metadata_sync_is_needed(f->pool->core);
         forward_claim_start(&f->claim);
         return;
     }
@@ -508,7 +508,7 @@ void forwarder_release(struct forwarder *f)
 {
     timer_wheel_cancel(&f->pool->core->timers, &f->timer);
     forward_claim_end(&f->claim);
-    registry_sync_cancel(&f->sync);
+    metadata_sync_cancel(&f->sync);
     share_call_end(&f->call);
     forward_batch_deinit(&f->batch);
     forward_repeats_deinit(&f->repeats);

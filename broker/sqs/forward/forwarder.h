@@ -11,8 +11,8 @@
 #pragma once
 
 #include "base/hash_map.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/queues/share_admin.h"
-#include "broker/registry/registry_sync.h"
 #include "broker/sqs/forward/forward_batch.h"
 #include "broker/sqs/forward/forward_budget.h"
 #include "broker/sqs/forward/forward_repeats.h"
@@ -73,7 +73,7 @@ struct forwarder {
     struct share_call call;
     struct share_part part;
     struct share_admin admin;
-    struct registry_sync sync;
+    struct metadata_sync sync;
     enum err sync_result;
     struct forward_batch batch;
     struct forward_repeats repeats;

@@ -5,7 +5,6 @@
 #include "broker/sqs/forward/forwarding_call.h"
 
 #include "broker/image/leaders.h"
-#include "broker/registry/registry_core.h"
 #include "schema/apis.h"
 
 enum {
@@ -21,7 +20,7 @@ enum {
 
 void forwarding_call_cancel(struct forwarding_call *fc)
 {
-    registry_sync_cancel(&fc->sync);
+    metadata_sync_cancel(&fc->sync);
     broker_call_cancel(&fc->remote);
     timer_wheel_cancel(&fc->call->core->timers, &fc->timer);
 }
@@ -70,7 +69,7 @@ static uint64_t time_left_us(const struct forwarding_call *fc)
 
 /* ---- catching up ---- */
 
-static void caught_up(struct registry_sync *sync, enum err e)
+static void caught_up(struct metadata_sync *sync, enum err e)
 {
     struct forwarding_call *fc = CONTAINER_OF(sync, struct forwarding_call, sync);
 
@@ -82,8 +81,8 @@ void forwarding_catch_up(struct forwarding_call *fc, bool is_missing, forwarding
 {
     fc->then = then;
     fc->sync.done = caught_up;
-    if (registry_sync_is_needed(fc->call->core)) {
-        registry_sync_start(fc->call->core, &fc->sync,
+    if (metadata_sync_is_needed(fc->call->core)) {
+        metadata_sync_start(fc->call->core, &fc->sync,
                             is_missing ? MISSING_CATCH_UP_US : KNOWN_CATCH_UP_US);
     } else {
         caught_up(&fc->sync, OK);
@@ -114,7 +113,7 @@ static void change_answered(struct broker_call *remote, enum err e)
                        "The cluster's controller did not confirm the change. Try again.");
     } else if (*x->error == KAFKA_NONE) {
         fc->sync.done = caught_up;
-        registry_sync_await(call->core, &fc->sync, *x->metadata_version, OWN_CHANGE_US);
+        metadata_sync_await(call->core, &fc->sync, *x->metadata_version, OWN_CHANGE_US);
     } else if (*x->error != KAFKA_NOT_CONTROLLER ||
                !retry_later(fc, CHANGE_RETRY_US, send_change)) {
         enum sqs_error error = *x->error == KAFKA_RESOURCE_NOT_FOUND ? x->not_found

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "broker/calls/broker_call.h"
-#include "broker/registry/registry_sync.h"
+#include "broker/calls/metadata_sync.h"
 #include "broker/sqs/forward/forwarding.h"
 #include "schema/await_forwarding.h"
 
@@ -46,7 +46,7 @@ struct forwarding_call {
 
     /* Private to forwarding_call.c. */
     forwarding_step *then;
-    struct registry_sync sync;
+    struct metadata_sync sync;
     struct forwarding_exchange exchange;
     struct client_request encoded;
     struct forwarding_wait wait;

@@ -6,8 +6,8 @@
  */
 #include "broker/coordinators/groups/share/share_queues.h"
 
-#include "broker/coordinators/groups/group_partition.h"
 #include "broker/coordinators/groups/share/share_internal.h"
+#include "broker/image/group_partition.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/sqs_catalog.h"
 

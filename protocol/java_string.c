@@ -1,4 +1,4 @@
-/* broker/coordinators/groups/java_string.c: a UTF-8 decoder with the manners of Java's.
+/* protocol/java_string.c: a UTF-8 decoder with the manners of Java's.
  *
  * WHY      A group's partition is chosen by a hash over UTF-16, so the hash of an id with a character beyond ASCII,
  *          or with broken bytes, has to walk the same units as Java's.
@@ -6,7 +6,7 @@
  *          decoding goes on with that byte. Unlike Unicode's advice, a surrogate written in three bytes is one
  *          U+FFFD, not three.
  */
-#include "broker/coordinators/groups/java_string.h"
+#include "protocol/java_string.h"
 
 enum {
     REPLACEMENT = 0xfffd,

@@ -1,11 +1,11 @@
-/* broker/coordinators/groups/group_partition.c: a hash, folded to the partitions there are.
+/* broker/image/group_partition.c: a hash, folded to the partitions there are.
  *
  * WHY      An int has one value more below zero than above: the absolute value of the least one is not an int.
  *          Kafka says 0 for it, and so do we.
  */
-#include "broker/coordinators/groups/group_partition.h"
+#include "broker/image/group_partition.h"
 
-#include "broker/coordinators/groups/java_string.h"
+#include "protocol/java_string.h"
 
 int32_t group_partition_of(struct bytes group_id, int32_t partition_count)
 {

@@ -1,4 +1,4 @@
-/* broker/coordinators/groups/group_partition.h: which partition of __consumer_offsets a group's records are in, as Kafka has it.
+/* broker/image/group_partition.h: which partition of __consumer_offsets a group's records are in, as Kafka has it.
  *
  * Java's String.hashCode() of the id, its absolute value (0 for the one int without), modulo the number of
  * partitions. Tools that read the topic count on it.
