@@ -5,6 +5,7 @@
 #include "broker/registry/api/config.h"
 
 #include "broker/registry/api/data_contract.h"
+#include "broker/registry/api/ids.h"
 #include "broker/registry/api/mode.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
@@ -265,7 +266,8 @@ bool rest_put_config(struct rest_call *x)
     if (!read_fields(x, body, true, &c) || !check_alias(x, old_alias, c.values[REST_ALIAS])) {
         return false;
     }
-    if (!rest_require_writable(x, x->subject) || !print_for_store(x, &c, &text) ||
+    if (!rest_require_writable(x, x->subject) || !rest_check_missing_entry(x) ||
+        !print_for_store(x, &c, &text) ||
         (text.len > old.len && !rest_has_room(x, text.len - old.len)) ||
         !rest_change_setting(x, SCHEMA_SETTING_CONFIG, x->subject, text)) {
         return false;

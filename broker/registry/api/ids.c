@@ -1,4 +1,4 @@
-/* broker/registry/api/ids.c: assigns schema ids, and serves /weir/import.
+/* broker/registry/api/ids.c: assigns schema ids, and serves /weir/import and /weir/missing.
  *
  * Ids count up from a context's highest, as in Confluent, until the cluster shares records with another history. From then on they come
  * from the cluster's range (broker/image/schema_ids.h).
@@ -6,6 +6,7 @@
 #include "broker/registry/api/ids.h"
 
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_missing.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
@@ -42,13 +43,68 @@ bool rest_assign_id(struct rest_call *x, struct bytes context, int32_t *out)
     return true;
 }
 
-/* An id from the rest of this cluster's range shows that another registry uses the range too. */
+/* NULL unless a link sent the request. */
+static const struct link_record *writing_link(const struct rest_call *x)
+{
+    struct uuid id;
+
+    return x->request->is_copied &&
+                   uuid_parse(rest_target_parameter(&x->target, "weirLink"), &id) == OK
+               ? image_link_by_id(x->request->image, id)
+               : NULL;
+}
+
 bool rest_accept_id(struct rest_call *x, int32_t id)
 {
+    const struct stored_version version = {.subject = x->subject, .id = id};
     struct schema_change change;
 
+    if (!rest_target_flag(&x->target, "weirSupplyMissing") &&
+        schema_missing_check_id(x->request->image, x->store, writing_link(x), version) != OK) {
+        return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s", err_reason());
+    }
+    /* An id from the rest of this cluster's range shows that another registry uses the range too. */
     return !schema_ids_is_upcoming(x->store, id) || !schema_ids_leave_range(x->store, &change) ||
            rest_change(x, change);
+}
+
+static bool has_schema(const struct rest_call *x, struct schema_missing entry)
+{
+    struct stored_schema s;
+
+    return entry.id > 0 && schema_store_schema(x->store, SCHEMA_DEFAULT_CONTEXT, entry.id, &s);
+}
+
+bool rest_check_missing_entry(struct rest_call *x)
+{
+    const struct schema_missing entry = schema_missing_parse(x->subject);
+
+    return !rest_target_flag(&x->target, "weirUnlessTaken") || !has_schema(x, entry) ||
+           rest_refuse(x, REST_NOT_PERMITTED,
+                       "Id %d has a schema, so it cannot be listed as missing", entry.id);
+}
+
+bool rest_get_missing(struct rest_call *x)
+{
+    const struct schema_range all = schema_missing_entries(x->store, BYTES(SCHEMA_MISSING_PREFIX));
+    struct rest_page page;
+
+    if (!rest_page_begin(x, &page)) {
+        return false;
+    }
+    for (int32_t at = all.first; at < all.end && rest_page_is_open(x, &page); at++) {
+        const struct schema_missing entry = schema_missing_at(x->store, at);
+
+        if (schema_missing_is_at_risk(x->request->image, entry) && !has_schema(x, entry) &&
+            rest_may(x, REGISTRY_MAY_DESCRIBE, entry.subject) && rest_page_takes(x, &page)) {
+            json_out_text(&x->out, "{");
+            json_out_string_member(&x->out, "subject", entry.subject);
+            json_out_int_member(&x->out, "id", entry.id);
+            json_out_text(&x->out, "}");
+        }
+    }
+    json_out_text(&x->out, "]");
+    return !x->has_ended;
 }
 
 /* Success tells the caller that every node knows the parameter weirImport. */

@@ -5,5 +5,7 @@
 
 /* Chooses the id of a new schema, and adds the changes that reserve it. */
 bool rest_assign_id(struct rest_call *x, struct bytes context, int32_t *out);
-/* Call it for an id that another registry has assigned. */
+/* Checks an id that another registry has assigned to a schema of x->subject. Refuses it if stored records use it for a missing schema. */
 bool rest_accept_id(struct rest_call *x, int32_t id);
+/* For PUT /config. With weirUnlessTaken=true, refuses to list an id as missing if the id has a schema by now. */
+bool rest_check_missing_entry(struct rest_call *x);
