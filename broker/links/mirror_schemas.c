@@ -58,7 +58,7 @@ struct mirror_schemas {
     struct subject_state *subject;
     struct wire_field field;
     uint64_t hash, began_us;
-    bool is_suspect, needs_answer, gives_up, has_url;
+    bool is_suspect, is_unique, gives_up, has_url;
 
     enum { SOURCE_UNKNOWN, SOURCE_WEIR, SOURCE_OTHER } source;
     struct outbound_call probe;
@@ -268,7 +268,7 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     s->failing_us = s->gives_up ? s->failing_us : 0;
     if (result == SCHEMA_CONFLICT || result == SCHEMA_UNANSWERED ||
         (result != SCHEMA_COPIED && s->is_suspect) ||
-        (result == SCHEMA_REFUSED && s->needs_answer)) {
+        (result == SCHEMA_REFUSED && !s->is_unique && schema_copy_resolves(s->core, &s->field))) {
         s->suspended_until_us = 0; /* giving up does not help these records */
         hold(s, result, reason);
         return;
@@ -380,7 +380,7 @@ static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field
     }
     scan->makes_progress = s->failing_us == 0 && hash != subject->held_hash;
     s->is_suspect = is_suspect;
-    s->needs_answer = resolves && !is_unique;
+    s->is_unique = is_unique;
     s->has_url = has_url;
     start_copy(m->fetcher, subject, field, hash);
     return ERR_LIMIT;

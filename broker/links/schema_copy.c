@@ -9,6 +9,7 @@
 #include "broker/calls/broker_call.h"
 #include "broker/image/features.h"
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_missing.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/schema_pass.h"
@@ -162,7 +163,8 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
     const struct registry_write_request in = {
         .method = is_listed ? BYTES("DELETE") : BYTES("PUT"),
         .target = registry_target(&c->arena, "/config/",
-                                  missing_schema_scope(scope, o->subject, &o->field), ""),
+                                  missing_schema_scope(scope, o->subject, &o->field),
+                                  result == SCHEMA_REFUSED ? "?weirUnlessTaken=true" : ""),
         .body = is_listed ? BYTES("") : BYTES("{\"normalize\":false}")};
 
     c->result = result;
@@ -361,9 +363,10 @@ static void write_version(struct schema_copy *c)
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     write_here(c,
-               (struct registry_write_request){.method = BYTES("POST"),
-                                               .target = target,
-                                               .body = registry_version_json(&c->arena, &v)},
+               (struct registry_write_request){
+                   .method = BYTES("POST"),
+                   .target = schema_missing_link_target(&c->arena, target, c->options.link_id),
+                   .body = registry_version_json(&c->arena, &v)},
                version_written);
 }
 

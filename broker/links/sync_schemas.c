@@ -8,6 +8,7 @@
 #include "broker/links/link_sync.h"
 
 #include "base/mem.h"
+#include "broker/image/schema_missing.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/schema_audit.h"
 #include "broker/links/schema_copy.h"
@@ -207,10 +208,12 @@ static void write_stage(struct schema_sync *s)
             sync_wait(&w->call, 0, written);
             continue;
         }
-        const struct registry_write_request in = {.method = bytes_of(w->write->method),
-                                                  .target = w->write->target,
-                                                  .body = w->write->body,
-                                                  .copied = true};
+        const struct registry_write_request in = {
+            .method = bytes_of(w->write->method),
+            .target = schema_missing_link_target(&w->call.arena, w->write->target,
+                                                 s->call.run->link->link_id),
+            .body = w->write->body,
+            .copied = true};
         sync_ask_local(
             &w->call, image_controller_id(s->call.run->core->image),
             (struct broker_call){.api = API_REGISTRY_WRITE, .in = &in, .out = &w->response},

@@ -4,6 +4,7 @@
 #include "protocol/registry/wire_format.h"
 #include "protocol/wire.h"
 #include "schema/registry_request.h"
+#include "schema/registry_write.h"
 #include "tests/sim/link_stage.h"
 #include "tests/unit/registry_api_support.h"
 
@@ -385,5 +386,81 @@ TEST(link_schemas_keep_their_ids_if_they_are_skipped_and_the_link_is_deleted)
     stage_run_ms(&s.target, 3000);
     CHECK(schema_id_is_from_range(add(&s.target, ":.new:s", SCHEMA("~long~"))));
     CHECK(resolves(&s.target, 1, "not found"));
+    link_stage_free(&s);
+}
+
+/* Stores `long` under id 1, as another link does that has not yet seen the list of missing schemas. */
+static bool copy_from_other_source(struct trio *t, const char *subject)
+{
+    const struct registry_write_request in = {
+        .method = BYTES("POST"),
+        .target = bytes_of(TEXT(t, "/subjects/%s/versions", subject)),
+        .body = expanded(t->arena, WITH("~long~", "'id':1,'version':1")),
+        .copied = true};
+    struct registry_write_response out;
+
+    link_call(t, NULL, API_REGISTRY_WRITE, &in, &out);
+    return out.status == 200;
+}
+
+/* The source gets a record with id 1, whose schema is too large for the target. */
+static void start_with_refused_schema(struct link_stage *s, struct arena *arena)
+{
+    static const char *const settings[] = {"weir.registry.schema.max.bytes", "1024", NULL};
+
+    link_stage_start(s, arena, 1, settings);
+    link_jobs(s, link_request(SOURCE_ADDRESS));
+    (void)produce_id(&s->source, add(&s->source, "jobs-value",
+                                     TEXT(&s->source, SCHEMA("{~type~:~int~,~n~:~%02000d~}"), 1)));
+}
+
+TEST(link_schemas_race_for_an_id_has_one_winner)
+{
+    int wins[2] = {0};
+
+    for (uint64_t delay_us = 100; delay_us < 2 * SECOND_US; delay_us += delay_us / 2) {
+        struct link_stage s;
+
+        start_with_refused_schema(&s, arena);
+        sim_run_for(s.source.sim, delay_us);
+        const bool is_taken = copy_from_other_source(&s.target, "stock-value");
+
+        stage_run_ms(&s.target, 5000);
+        CHECK_EQ(mirror_end(&s.target, "jobs"), is_taken ? 0 : 1);
+        wins[is_taken]++;
+        link_stage_free(&s);
+    }
+    CHECK(wins[false] > 0 && wins[true] > 0);
+}
+
+TEST(link_schemas_race_is_decided_on_the_controller)
+{
+    struct fixture *f = fixture_new(arena);
+
+    DOES(f, "POST /subjects/stock-value/versions", SCHEMA("~long~"));
+    FAILS(f, "PUT /config/weir-missing-schema%2Fjobs-value%2F1?weirUnlessTaken=true", "{}", 42205,
+          "has a schema");
+    DOES(f, "PUT /config/weir-missing-schema%2Fjobs-value%2F2?weirUnlessTaken=true", "{}");
+    fixture_free(f);
+}
+
+TEST(link_schemas_race_with_an_import_needs_an_override)
+{
+    const char *body = WITH("~long~", "'id':1,'version':1");
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    start_with_refused_schema(&s, arena);
+    AWAIT(t, mirror_end(t, "jobs") == 1);
+    CHECK_EQ(link_act(t, "failover", NULL), KAFKA_NONE);
+    CHECK(!copy_from_other_source(t, ":.team:jobs-value"));
+    CHECK(copy_from_other_source(t, ":.team:stock-value"));
+    CHECK_STR_EQ(rest(t, "GET", "/weir/missing", ""), "[{'subject':'jobs-value','id':1}]");
+    (void)rest(t, "PUT", "/mode?force=true", "{'mode':'IMPORT'}");
+    CHECK(strstr(rest(t, "POST", "/subjects/jobs-value/versions", body), "42205") != NULL);
+    CHECK(resolves(t, 1, "not found"));
+    (void)rest(t, "POST", "/subjects/jobs-value/versions?weirSupplyMissing=true", body);
+    CHECK(resolves(t, 1, "long"));
+    CHECK_STR_EQ(rest(t, "GET", "/weir/missing", ""), "[]");
     link_stage_free(&s);
 }
