@@ -112,10 +112,26 @@ def a_rebuilt_quorum_leaves_the_old_range():
         assert "Next" in retry(nodes.at(3), "schema", "get", "orders-value")
 
 
+def an_import_needs_force_for_an_id_that_records_use():
+    with Node() as node:
+        weir(node.at, "topic", "create", "orders", "-p", "1")
+        weir(node.at, "schema", "config", "weir-missing-schema/orders-value/1", "--compatibility", "none")
+        for file in EARLIER, EARLIER.replace("first", ":.team:orders-value"):
+            for how in (), ("--dry-run",):
+                said = weir(node.at, "schema", "import", "-", *how, stdin=file, expect=REFUSED)[1]
+                assert "records of orders-value with id 1" in said and "--force" in said, said
+        assert rows(node.at, "schema", "list") == []
+        weir(node.at, "schema", "import", "-", stdin=EARLIER.replace("first", ":.team:first"))
+        weir(node.at, "schema", "import", "-", "--force", stdin=EARLIER)
+        weir(node.at, "schema", "import", "-", stdin=EARLIER)
+        assert "int" in weir(node.at, "schema", "get", "--id", "1")[0]
+
+
 if __name__ == "__main__":
     tests = Tests()
     tests.test(a_topic_is_restored_and_used_before_its_schemas)
     tests.test(a_restore_is_refused_if_an_id_means_another_schema)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
+    tests.test(an_import_needs_force_for_an_id_that_records_use)
     tests.end()

@@ -199,7 +199,8 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
                                  .to = r,
                                  .arena = c->arena,
                                  .progress = &line.progress,
-                                 .is_dry_run = cli_has(c, CLI_OPT_DRY_RUN)};
+                                 .is_dry_run = cli_has(c, CLI_OPT_DRY_RUN),
+                                 .supplies_missing = cli_has(c, CLI_OPT_FORCE)};
 
     if (c->client != NULL) {
         client_ignore_stop(c->client); /* the modes are restored after an interrupt */
@@ -209,7 +210,13 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
     end_progress(&line);
     print_problems(c, &copy.problems);
     int exit = CLI_OK;
-    if (e == ERR_EXISTS) {
+    if (e == ERR_EXISTS && copy.missing_ids > 0) {
+        exit = cli_fail(
+            c, CLI_REFUSED,
+            "nothing was changed, because a link copied records with these ids but not their "
+            "schemas\n"
+            "  if the records were written with the registry that you import, add --force");
+    } else if (e == ERR_EXISTS) {
         exit = cli_fail(
             c, CLI_REFUSED,
             "nothing was changed, because the destination uses these ids or versions for other "

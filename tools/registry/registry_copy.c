@@ -70,7 +70,9 @@ static enum err prepare_addition(void *context, size_t index, struct arena *aren
     struct registry_version v = *run->steps[index].v;
 
     call->method = "POST";
-    call->target = registry_target(arena, "/subjects/", v.subject, "/versions");
+    call->target = registry_target(arena, "/subjects/", v.subject,
+                                   run->copy->supplies_missing ? "/versions?weirSupplyMissing=true"
+                                                               : "/versions");
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     call->body = registry_version_json(arena, &v);
@@ -303,6 +305,54 @@ static enum err ask_about_modes(struct run *run)
     return OK;
 }
 
+/* The added version with which consumers would decode the records of `subject` that have this id, or NULL. */
+static const struct registry_version *find_supplier(const struct copy_plan *plan,
+                                                    struct bytes subject, int32_t id)
+{
+    for (size_t i = 0; i < plan->addition_count; i++) {
+        const struct registry_version *v = plan->additions[i].v;
+
+        if (v->id != id) {
+            continue;
+        }
+        const size_t context_len = registry_context_of(v->subject).len;
+
+        if (context_len == 0 ||
+            bytes_equal(bytes_slice(v->subject, context_len, SIZE_MAX), subject)) {
+            return v;
+        }
+    }
+    return NULL;
+}
+
+/* Weir's controller would refuse these versions too, but only after others were written. Other registries do not have the route. */
+static enum err check_missing_ids(struct run *run)
+{
+    struct registry_copy *copy = run->copy;
+    struct registry_call call = {.method = "GET", .target = BYTES("/weir/missing")};
+    const enum err e = registry_send(copy->to, copy->arena, &call);
+
+    if (e != OK || call.status != REGISTRY_OK || call.json->kind != JSON_KIND_ARRAY) {
+        return e == ERR_MALFORMED ? OK : e;
+    }
+    for (int32_t i = 0; i < call.json->count; i++) {
+        const struct json_node *entry = &call.json->items[i];
+        const struct bytes subject = json_tree_string(json_tree_get(entry, "subject"));
+        int32_t id = 0;
+        const struct registry_version *v = registry_json_number(json_tree_get(entry, "id"), 1, &id)
+                                               ? find_supplier(&run->plan, subject, id)
+                                               : NULL;
+
+        copy->missing_ids += v != NULL;
+        if (v != NULL && !copy->supplies_missing) {
+            copy_problems_add(&copy->problems, copy->arena,
+                              "records of %.*s with id %d would be decoded with version %d of %.*s",
+                              BYTES_ARG(subject), id, v->version, BYTES_ARG(v->subject));
+        }
+    }
+    return copy->problems.count == 0 ? OK : fail(ERR_EXISTS, "records use ids of the source");
+}
+
 static enum err write_all(struct run *run)
 {
     const struct copy_plan *plan = &run->plan;
@@ -366,6 +416,7 @@ static enum err make_plan(struct run *run)
     if (copy->problems.count > 0) {
         return fail(ERR_EXISTS, "ids or versions of the source are in use for other schemas");
     }
+    TRY(check_missing_ids(run));
     TRY(registry_read_settings(&reader));
     TRY(copy_plan_settings(&run->plan));
     copy->importing = ARENA_ARRAY(copy->arena, struct bytes, copy->from->scope_count);

@@ -15,9 +15,12 @@ struct registry_copy {
     struct arena *arena;                /* for the plan and the texts below */
     struct registry_progress *progress; /* may be NULL */
     bool is_dry_run;
+    /* The user vouches that the source has the right schemas for the ids that records in the destination use without one. */
+    bool supplies_missing;
 
     /* Results; the caller zeroes them. In a dry run they say what would happen. */
     size_t added, present, deleted, settings;
+    size_t missing_ids;            /* that records in the destination use, and that get a schema */
     size_t changed_guids;          /* added versions that got another GUID than they had */
     struct copy_problems problems; /* conflicts, or what the destination refused */
     /* The source's contexts and subjects that are left in IMPORT mode, for example by an earlier copy that was killed. */
@@ -25,6 +28,6 @@ struct registry_copy {
     size_t importing_count;
 };
 
-/* OK even if single versions or settings were refused; see `problems`. ERR_EXISTS if there are conflicts: then nothing was changed.
- * Other errors as in schema_fetch.h. */
+/* OK even if single versions or settings were refused; see `problems`. ERR_EXISTS if there are conflicts, or missing_ids without
+ * supplies_missing: then nothing was changed. Other errors as in schema_fetch.h. */
 enum err registry_copy_run(struct registry_copy *copy);
