@@ -57,6 +57,11 @@ bool bytes_starts_with(struct bytes b, struct bytes prefix)
     return b.len >= prefix.len && (prefix.len == 0 || memcmp(b.at, prefix.at, prefix.len) == 0);
 }
 
+bool bytes_ends_with(struct bytes b, struct bytes suffix)
+{
+    return b.len >= suffix.len && bytes_equal(bytes_slice(b, b.len - suffix.len, b.len), suffix);
+}
+
 struct bytes bytes_slice(struct bytes b, size_t from, size_t len)
 {
     from = MIN(from, b.len);
@@ -85,6 +90,26 @@ struct bytes bytes_trim(struct bytes b)
         b.len--;
     }
     return b;
+}
+
+struct bytes bytes_take_until(struct bytes *rest, uint8_t separator)
+{
+    ptrdiff_t at = bytes_find(*rest, separator);
+    struct bytes part = {rest->at, at < 0 ? rest->len : (size_t)at};
+
+    *rest = bytes_slice(*rest, part.len + 1, rest->len);
+    return part;
+}
+
+bool bytes_take_item(struct bytes *list, uint8_t separator, struct bytes *item)
+{
+    while (list->len > 0) {
+        *item = bytes_trim(bytes_take_until(list, separator));
+        if (item->len > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 enum err bytes_to_i64(struct bytes b, int64_t *out)

@@ -29,12 +29,17 @@ bool bytes_equal_ignoring_case(struct bytes a, struct bytes b);
 /* memcmp order, a prefix sorts first. */
 int bytes_compare(struct bytes a, struct bytes b);
 bool bytes_starts_with(struct bytes b, struct bytes prefix);
+bool bytes_ends_with(struct bytes b, struct bytes suffix);
 /* The part from position `from` on, at most `len` long; both are cut to what is there. */
 struct bytes bytes_slice(struct bytes b, size_t from, size_t len);
 /* Index of the first `c`, or -1. */
 ptrdiff_t bytes_find(struct bytes b, uint8_t c);
 /* Without leading and trailing blanks (space, tab, CR, LF). */
 struct bytes bytes_trim(struct bytes b);
+/* Returns the text before the first `separator`, and removes both from *rest. Takes all of *rest if it has no separator. */
+struct bytes bytes_take_until(struct bytes *rest, uint8_t separator);
+/* Takes the next item of a list such as "a, b,,c". Trims items and skips empty ones. Returns false at the end of the list. */
+bool bytes_take_item(struct bytes *list, uint8_t separator, struct bytes *item);
 /* Decimal, whole slice, optional sign; ERR_MALFORMED otherwise or on overflow. */
 enum err bytes_to_i64(struct bytes b, int64_t *out);
 /* A well-mixed 64-bit hash for tables of ours. `seed` makes it unguessable: take it from env_random

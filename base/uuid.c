@@ -6,6 +6,7 @@
 #include "base/uuid.h"
 
 #include "base/env.h"
+#include "base/hex.h"
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -91,4 +92,45 @@ enum err uuid_parse(struct bytes text, struct uuid *out)
     }
     *out = u;
     return OK;
+}
+
+static bool follows_dash(size_t byte)
+{
+    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
+}
+
+struct bytes uuid_dashed_text(struct uuid u, char out[UUID_DASHED_BYTES + 1])
+{
+    static const uint8_t group_bytes[] = {4, 2, 2, 2, 6};
+    const uint8_t *from = u.at;
+    char *to = out;
+
+    for (size_t i = 0; i < COUNT_OF(group_bytes); from += group_bytes[i++]) {
+        to += hex_encode((struct bytes){from, group_bytes[i]}, to).len;
+        *to++ = '-';
+    }
+    out[UUID_DASHED_BYTES] = 0;
+    return (struct bytes){(const uint8_t *)out, UUID_DASHED_BYTES};
+}
+
+bool uuid_dashed_parse(struct bytes text, struct uuid *out)
+{
+    struct uuid u;
+
+    if (text.len != UUID_DASHED_BYTES) {
+        return false;
+    }
+    for (size_t i = 0, at = 0; i < sizeof(u.at); i++, at += 2) {
+        if (follows_dash(i) && text.at[at++] != '-') {
+            return false;
+        }
+        int64_t byte = hex_number(text, at, 2);
+
+        if (byte < 0) {
+            return false;
+        }
+        u.at[i] = (uint8_t)byte;
+    }
+    *out = u;
+    return true;
 }

@@ -7,7 +7,7 @@
 #include "base/base.h"
 #include "base/bytes.h"
 
-enum { UUID_TEXT_BYTES = 22 };
+enum { UUID_TEXT_BYTES = 22, UUID_DASHED_BYTES = 36 };
 
 struct uuid {
     uint8_t at[16];
@@ -27,3 +27,8 @@ struct uuid uuid_draw(struct env *env);
 void uuid_text(struct uuid u, char out[UUID_TEXT_BYTES + 1]);
 /* ERR_MALFORMED unless it is exactly 22 characters of base64url whose unused bits are zero. */
 enum err uuid_parse(struct bytes text, struct uuid *out);
+
+/* Writes the standard form, such as 123e4567-e89b-42d3-a456-426614174000, and a NUL. The result is a view of `out`. */
+struct bytes uuid_dashed_text(struct uuid u, char out[UUID_DASHED_BYTES + 1]);
+/* Reads the standard form in either letter case. Returns false, and leaves *out unchanged, for any other text. */
+bool uuid_dashed_parse(struct bytes text, struct uuid *out);

@@ -160,3 +160,20 @@ TEST(a_buffer_without_memory_keeps_what_it_has)
     CHECK_BYTES_EQ(buf_view(&b), BYTES("kept"));
     buf_deinit(&b);
 }
+
+TEST(a_slice_is_split_at_separators)
+{
+    struct bytes rest = BYTES("a=b=");
+
+    CHECK(bytes_ends_with(rest, BYTES("b=")) && bytes_ends_with(BYTES_NULL, BYTES("")));
+    CHECK(!bytes_ends_with(rest, BYTES("b")) && !bytes_ends_with(BYTES("="), rest));
+    CHECK_BYTES_EQ(bytes_take_until(&rest, '='), BYTES("a"));
+    CHECK_BYTES_EQ(bytes_take_until(&rest, '&'), BYTES("b="));
+    CHECK_EQ(rest.len + bytes_take_until(&rest, '&').len, 0);
+
+    struct bytes list = BYTES(" a ,, b, "), item;
+
+    CHECK(bytes_take_item(&list, ',', &item) && bytes_equal(item, BYTES("a")));
+    CHECK(bytes_take_item(&list, ',', &item) && bytes_equal(item, BYTES("b")));
+    CHECK(!bytes_take_item(&list, ',', &item));
+}

@@ -243,7 +243,7 @@ bool rest_require_compatible(struct rest_call *x, const struct rest_candidate *c
 {
     struct check k = {.x = x, .c = c};
     struct buf details;
-    struct json_out o = {.buf = &details};
+    struct json_out o = json_out_jackson(&details);
 
     if (!run(&k, 0) || k.message_count == 0) {
         return !x->has_ended;

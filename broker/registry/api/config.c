@@ -226,7 +226,7 @@ bool rest_get_config(struct rest_call *x)
 static bool print_for_store(struct rest_call *x, const struct rest_config *c, struct bytes *out)
 {
     struct buf text;
-    struct json_out o = {.buf = &text};
+    struct json_out o = json_out_jackson(&text);
 
     buf_init(&text, STORED_BYTES_MAX);
     print(&o, c, false);

@@ -354,7 +354,7 @@ static enum err print(struct arena *arena, enum data_contract_part part,
                       struct bytes *out)
 {
     struct buf text;
-    struct printer p = {arena, {.buf = &text}};
+    struct printer p = {arena, json_out_jackson(&text)};
 
     buf_init(&text, DATA_CONTRACT_BYTES_MAX);
     json_out_text(&p.out, "{");

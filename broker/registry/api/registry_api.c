@@ -258,7 +258,7 @@ static void clear(struct registry_api_response *r, enum registry_place place, in
 void registry_api_refuse(struct registry_api_response *response, int32_t error_code,
                          struct bytes message)
 {
-    struct json_out o = {.buf = &response->body};
+    struct json_out o = json_out_jackson(&response->body);
     int32_t status = error_code;
 
     while (status >= STATUS_END) {
@@ -289,7 +289,7 @@ void registry_api_run(const struct schema_store *store, const struct registry_ap
                           .request = request,
                           .response = response,
                           .scratch = &scratch,
-                          .out = {.buf = &response->body},
+                          .out = json_out_jackson(&response->body),
                           .subject = BYTES("")};
 
     arena_init(&scratch, work_bytes);

@@ -1,0 +1,18 @@
+/* tools/records/json_file.h: a JSON writer that prints to a stdio stream. */
+#pragma once
+
+#include "base/json/json_out.h"
+
+#include <stdio.h>
+
+static inline enum err json_file_write(void *file, struct bytes text)
+{
+    (void)fwrite(text.at, 1, text.len, file);
+    return OK;
+}
+
+/* The writer needs no cleanup. As for other output, ferror() reports a failed write. */
+static inline struct json_out json_file(FILE *file)
+{
+    return (struct json_out){.write = json_file_write, .stream = file};
+}
