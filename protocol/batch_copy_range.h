@@ -25,6 +25,9 @@ enum {
     COPY_RANGE_SEQUENCE_MIN = 1 << 30,
 };
 
+/* What DescribeProducers reports about a producer's newest batch. An older broker reports nothing. */
+enum copy_state { COPY_UNREPORTED = 0, COPY_UNCOMMITTED = 1, COPY_COMMITTED = 2 };
+
 static inline int32_t copy_range_sequence(int16_t first)
 {
     return COPY_RANGE_SEQUENCE_MIN + first * COPY_RANGE_POSITIONS;

@@ -37,10 +37,19 @@ static void each(void *context, const struct producer_view *one)
     };
 }
 
+struct derived_list {
+    struct describe_producers_response_active_producers *out;
+    int64_t high_watermark;
+};
+
 static void each_derived(void *context, const struct producer_view *one)
 {
+    const struct derived_list *list = context;
+
     if (one->producer_id >= COPY_RANGE_PRODUCER_MIN) {
-        each(context, one);
+        each(list->out, one);
+        list->out->at[list->out->len - 1].weir_copy_state =
+            one->last_offset < list->high_watermark ? COPY_COMMITTED : COPY_UNCOMMITTED;
     }
 }
 
@@ -53,7 +62,9 @@ static bool wants_only_derived(const struct request *rq)
 static int32_t describe(struct describing *d, struct partition *p,
                         struct describe_producers_response_partition *out)
 {
-    out->error_code = p == NULL ? KAFKA_NOT_LEADER_OR_FOLLOWER : partition_check_reader(p, -1);
+    out->error_code = p == NULL                   ? KAFKA_NOT_LEADER_OR_FOLLOWER
+                      : wants_only_derived(d->rq) ? partition_check_epoch(p, -1)
+                                                  : partition_check_reader(p, -1);
     if (out->error_code != KAFKA_NONE) {
         return 0;
     }
@@ -63,8 +74,13 @@ static int32_t describe(struct describing *d, struct partition *p,
     out->active_producers = describe_producers_response_active_producers_new(d->rq->arena, count);
     if (out->active_producers.len == count) {
         out->active_producers.len = 0;
-        producers_visit(producers, wants_only_derived(d->rq) ? each_derived : each,
-                        &out->active_producers);
+        if (wants_only_derived(d->rq)) {
+            producers_visit(
+                producers, each_derived,
+                &(struct derived_list){&out->active_producers, partition_high_watermark(p)});
+        } else {
+            producers_visit(producers, each, &out->active_producers);
+        }
     }
     return count;
 }

@@ -451,6 +451,7 @@ void producers_visit(const struct producers *p,
                           .last_timestamp = one->last_timestamp,
                           .coordinator_epoch = one->coordinator_epoch,
                           .begun_at = transactions_begun_at(p->transactions, one->id),
+                          .last_offset = last->last_offset,
                       });
     }
 }

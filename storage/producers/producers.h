@@ -80,6 +80,7 @@ struct producer_view {
         last_timestamp; /* of its last batch or marker; after a restart perhaps of the last batch */
     int32_t coordinator_epoch; /* of its newest marker; -1: none is known */
     int64_t begun_at;          /* first offset of its open transaction; -1: it has none */
+    int64_t last_offset;       /* of its newest batch */
 };
 /* The one idle longest comes first. */
 void producers_visit(const struct producers *p,
