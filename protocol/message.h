@@ -109,6 +109,9 @@ struct api_info {
     bool response_header_zero; /* answers keep header 0 in flexible versions */
     uint8_t listeners;         /* enum api_listener */
     const struct message_info *request, *response;
+    bool is_audited, is_query, client_repeats; /* see protocol/schema/README.md */
+    /* The first version that the controller mutation quota can refuse, or -1 if that quota does not apply. */
+    int16_t mutation_quota_from;
 };
 
 /* A tagged field that no schema of ours knows, kept by message_read_all(). */

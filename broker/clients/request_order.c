@@ -9,6 +9,7 @@
 #include "broker/clients/dispatch.h"
 #include "broker/image/image.h"
 #include "schema/apis.h"
+#include "schema/dispatch.h"
 
 static bool moves_records(int16_t api)
 {
@@ -16,43 +17,9 @@ static bool moves_records(int16_t api)
            api == API_SHARE_ACKNOWLEDGE;
 }
 
-static bool is_query(int16_t api)
-{
-    switch (api) {
-    case API_CONSUMER_GROUP_DESCRIBE:
-    case API_DESCRIBE_ACLS:
-    case API_DESCRIBE_CLIENT_QUOTAS:
-    case API_DESCRIBE_CLUSTER:
-    case API_DESCRIBE_CONFIGS:
-    case API_DESCRIBE_DELEGATION_TOKEN:
-    case API_DESCRIBE_GROUPS:
-    case API_DESCRIBE_LOG_DIRS:
-    case API_DESCRIBE_PRODUCERS:
-    case API_DESCRIBE_QUORUM:
-    case API_DESCRIBE_SHARE_GROUP_OFFSETS:
-    case API_DESCRIBE_TOPIC_PARTITIONS:
-    case API_DESCRIBE_TRANSACTIONS:
-    case API_DESCRIBE_USER_SCRAM_CREDENTIALS:
-    case API_FIND_COORDINATOR:
-    case API_LIST_CONFIG_RESOURCES:
-    case API_LIST_GROUPS:
-    case API_LIST_OFFSETS:
-    case API_LIST_PARTITION_REASSIGNMENTS:
-    case API_LIST_TRANSACTIONS:
-    case API_METADATA:
-    case API_OFFSET_FETCH:
-    case API_OFFSET_FOR_LEADER_EPOCH:
-    case API_SHARE_GROUP_DESCRIBE:
-    case API_STREAMS_GROUP_DESCRIBE:
-        return true;
-    default:
-        return false;
-    }
-}
-
 static bool query_must_wait(const struct exchange *e)
 {
-    if (!is_query(e->rq.api_key)) {
+    if (!e->row->api->is_query) {
         return false;
     }
     list_for_each (&e->connection->exchanges, link) {

@@ -20,6 +20,7 @@
 #include "broker/security/audit_json.h"
 #include "broker/security/audit_run.h"
 #include "protocol/batch_builder.h"
+#include "protocol/frame.h"
 #include "schema/apis.h"
 #include "schema/dispatch.h"
 #include "schema/plan_link.h"
@@ -63,50 +64,6 @@ struct audit {
 };
 
 static const char *const kind_names[AUDIT_KIND_COUNT] = {"login", "login_failed", "denied"};
-
-static const int16_t administrative_apis[] = {
-    API_CREATE_TOPICS,
-    API_DELETE_TOPICS,
-    API_CREATE_PARTITIONS,
-    API_DELETE_RECORDS,
-    API_ALTER_CONFIGS,
-    API_INCREMENTAL_ALTER_CONFIGS,
-    API_CREATE_ACLS,
-    API_DELETE_ACLS,
-    API_ALTER_CLIENT_QUOTAS,
-    API_ALTER_USER_SCRAM_CREDENTIALS,
-    API_CREATE_DELEGATION_TOKEN,
-    API_RENEW_DELEGATION_TOKEN,
-    API_EXPIRE_DELEGATION_TOKEN,
-    API_DELETE_GROUPS,
-    API_OFFSET_DELETE,
-    API_ALTER_SHARE_GROUP_OFFSETS,
-    API_DELETE_SHARE_GROUP_OFFSETS,
-    API_WRITE_TXN_MARKERS,
-    API_ALTER_PARTITION_REASSIGNMENTS,
-    API_ALTER_REPLICA_LOG_DIRS,
-    API_ELECT_LEADERS,
-    API_UPDATE_FEATURES,
-    API_UNREGISTER_BROKER,
-    API_UNREGISTER_CONTROLLER,
-    API_REGISTRY_WRITE,
-    API_ALTER_SQS_QUEUE,
-    API_CREATE_ACCESS_KEY,
-    API_DELETE_ACCESS_KEYS,
-    API_ALTER_SNS,
-    API_ALTER_MOVE_TASK,
-    API_PLAN_LINK,
-    API_CREATE_LINK,
-    API_ALTER_LINK,
-    API_DELETE_LINK,
-    API_ALTER_MIRRORS,
-    API_UPDATE_MIRRORS,
-    API_RESTORE_REMOTE_TOPIC,
-    API_RECLAIM_REMOTE_TOPICS,
-    API_RESTORE_REMOTE_SNAPSHOT,
-    API_ADD_RAFT_VOTER,
-    API_REMOVE_RAFT_VOTER,
-};
 
 /* ---- writing ---- */
 
@@ -340,12 +297,9 @@ void audit_record(struct core *c, const struct audit_event *event)
 
 static bool is_administrative(int16_t api_key)
 {
-    for (size_t i = 0; i < COUNT_OF(administrative_apis); i++) {
-        if (administrative_apis[i] == api_key) {
-            return true;
-        }
-    }
-    return false;
+    const struct api_info *api = api_find(api_key);
+
+    return api != NULL && api->is_audited;
 }
 
 static bool is_purge(const struct request *rq)

@@ -224,36 +224,16 @@ void quota_request_ends(struct request *rq, const struct dispatch_row *row)
 
 /* ---- controller mutations ---- */
 
-static const struct mutation_api {
-    int16_t key;
-    int16_t throttle_from; /* first version whose response begins with throttle_time_ms */
-    int16_t refuses_from;  /* first version that supports THROTTLING_QUOTA_EXCEEDED (KIP-599) */
-} mutation_apis[] = {{API_CREATE_TOPICS, 2, 6},
-                     {API_CREATE_PARTITIONS, 0, 3},
-                     {API_DELETE_TOPICS, 1, 5},
-                     {API_ALTER_SQS_QUEUE, 0, 0},
-                     {API_ALTER_SNS, 0, 0}};
-
-static const struct mutation_api *mutation_api_of(int16_t key)
-{
-    for (size_t i = 0; i < COUNT_OF(mutation_apis); i++) {
-        if (mutation_apis[i].key == key) {
-            return &mutation_apis[i];
-        }
-    }
-    return NULL;
-}
-
 bool quota_admits_mutation(struct core *controller, struct request *rq, int32_t partitions)
 {
-    const struct mutation_api *api = mutation_api_of(rq->api_key);
+    const struct api_info *api = api_find(rq->api_key);
 
-    ASSERT(api != NULL);
+    ASSERT(api->mutation_quota_from >= 0);
     if (!is_subject(rq)) {
         return true;
     }
     struct account a = account_of(controller, rq, QUOTA_MUTATION);
-    bool refuses = rq->version >= api->refuses_from;
+    bool refuses = rq->version >= api->mutation_quota_from;
     uint32_t ms = charge(&a, refuses ? 0 : partitions);
     if (ms == 0) {
         (void)charge(&a, refuses ? partitions : 0);
@@ -281,12 +261,12 @@ bool quota_admits_auto_creation(struct request *rq)
 
 void quota_request_forwarded(struct request *rq, struct bytes answer)
 {
-    const struct mutation_api *api = mutation_api_of(rq->api_key);
+    const struct api_info *api = api_find(rq->api_key);
     struct frame_response f;
 
-    if (api != NULL && rq->version >= api->throttle_from &&
-        frame_read_response(bytes_slice(answer, FRAME_LENGTH_BYTES, answer.len),
-                            api_find(rq->api_key), rq->version, &f) == OK) {
+    if (api != NULL && api->mutation_quota_from >= 0 &&
+        frame_read_response(bytes_slice(answer, FRAME_LENGTH_BYTES, answer.len), api, rq->version,
+                            &f) == OK) {
         struct wire_reader r = wire_reader_of(f.body);
         uint32_t ms = wire_u32(&r);
 

@@ -198,7 +198,8 @@ def apis_c(house):
         on = " | ".join("API_ON_" + where.upper() for where in a.listeners) or "0"
         text += (f'    {{"{a.name}", API_{a.c_name.upper()}, {a.versions[0]}, {a.versions[1]}, {a.last_stable}, '
                  f"{a.advertise_from}, {flexible}, {'true' if a.response_header_zero else 'false'},\n"
-                 f"     {on}, &{a.c_name}_request_message, &{a.c_name}_response_message}},\n")
+                 f"     {on}, &{a.c_name}_request_message, &{a.c_name}_response_message,\n"
+                 f"     {a.audited:d}, {a.query:d}, {a.client_repeats:d}, {a.mutation_quota_from}}},\n")
     return text + "};\n"
 
 

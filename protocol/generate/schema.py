@@ -26,8 +26,9 @@ NEVER = 32767
 DEPTH_MAX = 8
 OWN_KEY_FIRST = 30000  # Weir's own requests have the keys from here on
 
+API_FLAGS = ("for_controller", "audited", "query", "client_repeats")  # required, so that none is forgotten
 API_KEYS = {"api", "key", "versions", "flexible", "unstable", "advertise_from", "response_header",
-            "listeners", "for_controller", "access", "about",
+            "listeners", *API_FLAGS, "mutation_quota", "access", "about",
             "request", "response", "request_structs", "response_structs"}
 MESSAGE_KEYS = {"name", "kind", "key", "versions", "flexible", "about", "structs", "fields"}
 FIELD_KEYS = {"name", "type", "versions", "nullable", "tag", "default", "ignorable", "flexible", "about",
@@ -221,6 +222,19 @@ class Message:
         return min(struct.wire_min(v, self.is_flexible(v)) for v in range(first, last + 1))
 
 
+def check_properties(raw: dict, where: str) -> None:
+    """Refuses an API whose properties are missing or contradict each other."""
+    for flag in API_FLAGS:
+        if not isinstance(raw.get(flag), bool):
+            raise Mistake(f'{where}: set "{flag}" to true or false; see protocol/schema/README.md')
+    if raw["query"] and raw["audited"]:
+        raise Mistake(f"{where}: a query changes nothing, so it cannot be audited")
+    if "mutation_quota" in raw:
+        first = next(iter(raw["response"]), {})
+        if first.get("name") != "throttle_time_ms" or "versions" in first:
+            raise Mistake(f"{where}: with mutation_quota, every version of the response must begin with throttle_time_ms")
+
+
 class Api:
     def __init__(self, raw, where):
         if set(raw) - API_KEYS:
@@ -236,7 +250,9 @@ class Api:
         self.listeners = raw["listeners"]
         if not self.listeners and self.key < OWN_KEY_FIRST:
             raise Mistake(f"{where}: only Weir's own requests, with keys from {OWN_KEY_FIRST} on, may have no listener")
-        self.for_controller = raw.get("for_controller", False)
+        check_properties(raw, where)
+        self.for_controller, self.audited, self.query, self.client_repeats = (raw[flag] for flag in API_FLAGS)
+        self.mutation_quota_from = versions(raw["mutation_quota"])[0] if "mutation_quota" in raw else -1
         self.access = raw.get("access")
         self.c_name = snake(self.name)
 

@@ -37,32 +37,9 @@ struct open_attempt {
 
 bool change_is_for_controller(int16_t api)
 {
-    switch (api) {
-    case API_ALTER_CLIENT_QUOTAS:
-    case API_ALTER_LINK:
-    case API_ALTER_MIRRORS:
-    case API_ALTER_PARTITION_REASSIGNMENTS:
-    case API_ALTER_SQS_QUEUE:
-    case API_ALTER_USER_SCRAM_CREDENTIALS:
-    case API_CREATE_ACCESS_KEY:
-    case API_CREATE_ACLS:
-    case API_CREATE_DELEGATION_TOKEN:
-    case API_CREATE_LINK:
-    case API_CREATE_PARTITIONS:
-    case API_CREATE_TOPICS:
-    case API_DELETE_ACCESS_KEYS:
-    case API_DELETE_ACLS:
-    case API_DELETE_LINK:
-    case API_DELETE_TOPICS:
-    case API_ELECT_LEADERS:
-    case API_EXPIRE_DELEGATION_TOKEN:
-    case API_INCREMENTAL_ALTER_CONFIGS:
-    case API_RENEW_DELEGATION_TOKEN:
-    case API_UNREGISTER_BROKER:
-        return true;
-    default:
-        return false;
-    }
+    const struct api_info *info = api_find(api);
+
+    return info != NULL && info->client_repeats;
 }
 
 /* ---- the results in a response ---- */
