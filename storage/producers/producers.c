@@ -456,6 +456,33 @@ void producers_visit(const struct producers *p,
     }
 }
 
+enum err producers_last_batches(const struct producers *p, int64_t end, struct buf *out)
+{
+    list_for_each (&p->by_age, link) {
+        const struct producer_entry *one = CONTAINER_OF(link, const struct producer_entry, by_age);
+
+        if (one->coordinator_epoch >= 0 || transactions_begun_at(p->transactions, one->id) >= 0) {
+            continue;
+        }
+        for (int i = one->count - 1, left = PRODUCER_BATCHES_SENT; i >= 0 && left > 0; i--) {
+            const struct kept_batch *b = &one->batches[i];
+
+            if (b->last_offset < end && b->last_sequence >= 0) {
+                const struct producer_batch batch = {
+                    .producer_id = one->id,
+                    .base_offset = b->last_offset - b->offset_delta,
+                    .base_sequence = (b->last_sequence - b->offset_delta) & INT32_MAX,
+                    .last_offset_delta = b->offset_delta,
+                    .epoch = one->epochs[i]};
+
+                TRY(buf_add(out, (struct bytes){(const uint8_t *)&batch, sizeof(batch)}));
+                left--;
+            }
+        }
+    }
+    return OK;
+}
+
 int64_t producers_open_since_ms(const struct producers *p)
 {
     int64_t oldest = transactions_oldest(p->transactions);

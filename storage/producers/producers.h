@@ -85,6 +85,15 @@ struct producer_view {
 /* The one idle longest comes first. */
 void producers_visit(const struct producers *p,
                      void (*each)(void *context, const struct producer_view *one), void *context);
+/* A batch that an idempotent producer may send again. */
+struct producer_batch {
+    int64_t producer_id, base_offset;
+    int32_t base_sequence, last_offset_delta;
+    int16_t epoch;
+};
+/* Appends the last PRODUCER_BATCHES_SENT batches (struct producer_batch) before offset `end` of each producer that does not use
+ * transactions, in no particular order. ERR_NOMEM, ERR_LIMIT. */
+enum err producers_last_batches(const struct producers *p, int64_t end, struct buf *out);
 /* When the producer of the oldest open transaction wrote last, by the broker's clock; INT64_MAX: none is open. */
 int64_t producers_open_since_ms(const struct producers *p);
 /* Forgets everything that came from offset `end` on, a batch boundary. False: some producer lost all the
