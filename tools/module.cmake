@@ -1,5 +1,5 @@
 # weir: the one program: broker and command line. weir_tools is all of it but main(), so that tests can link it.
-set(WEIR_VERSION 0.2.0)
+set(WEIR_VERSION 0.3.0)
 weir_module(tools weir_broker weir_storage weir_protocol_json weir_protocol weir_base)
 get_target_property(sources weir_tools SOURCES)
 list(FILTER sources EXCLUDE REGEX "tools/main\\.c$")

@@ -1,4 +1,4 @@
-# cmake -DSOURCE=FOLDER -DVERSION=0.2.0 -DOUTPUT=FILE -P tools/version.cmake: writes the definition of weir_version.
+# cmake -DSOURCE=FOLDER -DVERSION=0.3.0 -DOUTPUT=FILE -P tools/version.cmake: writes the definition of weir_version.
 # It runs in every build, and leaves an unchanged file alone, so a new commit recompiles only that file.
 cmake_minimum_required(VERSION 3.25)
 
