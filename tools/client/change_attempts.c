@@ -8,6 +8,7 @@
  */
 #include "tools/client/change_attempts.h"
 
+#include "protocol/frame.h"
 #include "schema/apis.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
