@@ -6,11 +6,11 @@
 #include "broker/http/api_server.h"
 
 #include "base/base64.h"
+#include "base/json/json_out.h"
 #include "base/version.h"
 #include "broker/core/node.h"
 #include "broker/http/http_login.h"
 #include "broker/http/http_origin.h"
-#include "broker/security/audit_json.h"
 #include "broker/security/node_tls.h"
 
 #define JSON "application/json"
@@ -35,10 +35,33 @@ static void respond(struct http_request *rq, enum http_status status, const char
                          .status = status, .type = JSON, .headers = headers, .body = json});
 }
 
+static struct json_out begin_object(struct buf *text)
+{
+    struct json_out o = {.buf = text, .style = JSON_TEXT_NUMERIC};
+
+    buf_init(text, API_RESPONSE_BYTES_MAX);
+    json_out_open(&o, NULL, '{');
+    return o;
+}
+
+/* Frees the writer's buffer. Returns the text in the request's memory, or null if out of memory. */
+static struct bytes end_object(struct http_request *rq, struct json_out *o)
+{
+    json_out_close(o, '}');
+    json_out_text(o, "\n");
+    struct bytes json = o->err == OK ? arena_copy(&rq->arena, buf_view(o->buf)) : BYTES_NULL;
+    buf_deinit(o->buf);
+    return json;
+}
+
 static void respond_error(struct http_request *rq, enum http_status status, const char *headers,
                           const char *why)
 {
-    respond(rq, status, headers, arena_format(&rq->arena, "{\"error\":\"%s\"}\n", why));
+    struct buf text;
+    struct json_out o = begin_object(&text);
+
+    json_out_string_member(&o, "error", bytes_of(why));
+    respond(rq, status, headers, end_object(rq, &o));
 }
 
 void api_respond_error(struct http_request *rq, enum http_status status, const char *why)
@@ -111,11 +134,6 @@ static void set_cookie(struct api_request_state *v, struct bytes value)
             .at;
 }
 
-static const char *boolean(bool value)
-{
-    return value ? "true" : "false";
-}
-
 static void respond_session(struct api_request_state *v)
 {
     struct http_request *rq = v->rq;
@@ -126,24 +144,27 @@ static void respond_session(struct api_request_state *v)
             NULL;
     struct bytes user =
         v->principal.at == NULL && !v->methods.is_required ? CALLER_ANONYMOUS : v->principal;
-    struct bytes methods =
-        arena_format(&rq->arena, "%s%s%s", v->methods.password ? ",\"password\"" : "",
-                     v->methods.token ? ",\"token\"" : "", certificate ? ",\"certificate\"" : "");
-    struct audit_json text = {0};
+    struct buf text;
+    struct json_out o = begin_object(&text);
 
-    buf_init(&text.text, AUDIT_RECORD_BYTES_MAX);
-    audit_json_text(&text, "user", user);
-    struct bytes json = arena_format(
-        &rq->arena,
-        "{\"node\":%d,\"version\":\"%s\"%.*s,\"login_required\":%s,\"login_methods\":[%.*s],\"can_"
-        "write\":%s,\"can_read_records\":%s}\n",
-        zero->node->broker_id, weir_version,
-        BYTES_ARG(text.text.len == 0 || text.failed ? BYTES(",\"user\":null")
-                                                    : buf_view(&text.text)),
-        boolean(v->methods.is_required), BYTES_ARG(bytes_slice(methods, 1, methods.len)),
-        boolean(may_write(v)), boolean(may_read_records(v)));
-    buf_deinit(&text.text);
-    respond(rq, HTTP_OK, v->cookie, json);
+    json_out_int_member(&o, "node", zero->node->broker_id);
+    json_out_string_member(&o, "version", bytes_of(weir_version));
+    json_out_nullable_member(&o, "user", user);
+    json_out_bool_member(&o, "login_required", v->methods.is_required);
+    json_out_open(&o, "login_methods", '[');
+    if (v->methods.password) {
+        json_out_string_member(&o, NULL, BYTES("password"));
+    }
+    if (v->methods.token) {
+        json_out_string_member(&o, NULL, BYTES("token"));
+    }
+    if (certificate) {
+        json_out_string_member(&o, NULL, BYTES("certificate"));
+    }
+    json_out_close(&o, ']');
+    json_out_bool_member(&o, "can_write", may_write(v));
+    json_out_bool_member(&o, "can_read_records", may_read_records(v));
+    respond(rq, HTTP_OK, v->cookie, end_object(rq, &o));
 }
 
 /* ---- jobs ---- */

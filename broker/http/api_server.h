@@ -28,5 +28,5 @@ void api_server_free(struct api_server *s);
 
 /* The path must begin with API_PATH_PREFIX, and the caller must have checked the request's host and origin. */
 void api_server_serve(struct api_server *s, struct http_request *rq);
-/* Responds with {"error": why}. `why` must not need JSON escaping. */
+/* Responds with {"error": why}. */
 void api_respond_error(struct http_request *rq, enum http_status status, const char *why);

@@ -4,21 +4,12 @@
  */
 #include "broker/http/http_signature.h"
 
-#include <time.h>
+#include "base/calendar.h"
+#include "base/percent.h"
 
 #define ALGORITHM BYTES("AWS4-HMAC-SHA256")
 
-enum { DATE_BYTES = 8, TIME_BYTES = 16, MS_PER_SECOND = 1000, PARAMETERS_MAX = 512 };
-
-/* Returns the text before the first separator, and removes both from *rest. */
-static struct bytes take_until(struct bytes *rest, uint8_t separator)
-{
-    ptrdiff_t at = bytes_find(*rest, separator);
-    struct bytes part = bytes_slice(*rest, 0, at < 0 ? rest->len : (size_t)at);
-
-    *rest = bytes_slice(*rest, part.len + 1, rest->len);
-    return part;
-}
+enum { DATE_BYTES = 8, TIME_BYTES = 16, PARAMETERS_MAX = 512 };
 
 static enum err checked(const struct arena *a)
 {
@@ -40,32 +31,10 @@ bool http_signature_is_name(struct bytes text)
 
 /* ---- the query ---- */
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
 /* A plus is a space, as it is when the query is read as a form. */
 static struct bytes decoded(struct arena *a, struct bytes text)
 {
-    uint8_t *out = arena_alloc(a, text.len);
-    size_t len = 0;
-
-    for (size_t i = 0; out != NULL && i < text.len; i++) {
-        int high = text.at[i] == '%' && i + 2 < text.len ? hex_value(text.at[i + 1]) : -1;
-        int low = high < 0 ? -1 : hex_value(text.at[i + 2]);
-
-        if (low >= 0) {
-            out[len++] = (uint8_t)(high * 16 + low);
-            i += 2;
-        } else {
-            out[len++] = text.at[i] == '+' ? ' ' : text.at[i];
-        }
-    }
-    return (struct bytes){out, len};
+    return percent_decode(a, text, PERCENT_PLUS_IS_SPACE);
 }
 
 struct query {
@@ -78,7 +47,7 @@ static enum err read_query(struct arena *a, struct bytes text, struct query *out
 {
     out->fields = ARENA_ARRAY(a, struct sigv4_field, MIN(text.len, (size_t)PARAMETERS_MAX));
     while (out->fields != NULL && text.len > 0) {
-        struct bytes value = take_until(&text, '&');
+        struct bytes value = bytes_take_until(&text, '&');
 
         if (value.len == 0) {
             continue;
@@ -86,7 +55,7 @@ static enum err read_query(struct arena *a, struct bytes text, struct query *out
         if (out->count == PARAMETERS_MAX) {
             return fail(ERR_MALFORMED, "the query has more than %d parameters", PARAMETERS_MAX);
         }
-        struct bytes name = decoded(a, take_until(&value, '='));
+        struct bytes name = decoded(a, bytes_take_until(&value, '='));
         if (bytes_equal(name, BYTES("X-Amz-Signature"))) {
             out->signature = decoded(a, value);
         } else {
@@ -111,11 +80,11 @@ static struct bytes parameter(const struct query *q, const char *name)
 /* Returns a part of "ALGORITHM Credential=..., SignedHeaders=..., Signature=...", or null. */
 static struct bytes part_of(struct bytes authorization, const char *name)
 {
-    (void)take_until(&authorization, ' ');
+    (void)bytes_take_until(&authorization, ' ');
     while (authorization.len > 0) {
-        struct bytes part = bytes_trim(take_until(&authorization, ','));
+        struct bytes part = bytes_trim(bytes_take_until(&authorization, ','));
 
-        if (bytes_equal(take_until(&part, '='), bytes_of(name))) {
+        if (bytes_equal(bytes_take_until(&part, '='), bytes_of(name))) {
             return part;
         }
     }
@@ -144,22 +113,21 @@ static enum err read_time(struct http_signature *s)
         digits_at(t, 0, DATE_BYTES) < 0 || digits_at(t, DATE_BYTES + 1, 6) < 0) {
         return fail(ERR_MALFORMED, "X-Amz-Date must be a time such as 20260131T235959Z");
     }
-    struct tm parts = {.tm_year = digits_at(t, 0, 4) - 1900,
-                       .tm_mon = digits_at(t, 4, 2) - 1,
-                       .tm_mday = digits_at(t, 6, 2),
-                       .tm_hour = digits_at(t, 9, 2),
-                       .tm_min = digits_at(t, 11, 2),
-                       .tm_sec = digits_at(t, 13, 2)};
-    s->time_ms = (int64_t)timegm(&parts) * MS_PER_SECOND;
+    s->time_ms = calendar_to_ms((struct calendar_time){.year = digits_at(t, 0, 4),
+                                                       .month = digits_at(t, 4, 2),
+                                                       .day = digits_at(t, 6, 2),
+                                                       .hour = digits_at(t, 9, 2),
+                                                       .minute = digits_at(t, 11, 2),
+                                                       .second = digits_at(t, 13, 2)});
     return OK;
 }
 
 static enum err read_credential(struct bytes text, struct http_signature *s)
 {
-    s->key_id = take_until(&text, '/');
-    struct bytes date = take_until(&text, '/');
-    s->region = take_until(&text, '/');
-    s->service = take_until(&text, '/');
+    s->key_id = bytes_take_until(&text, '/');
+    struct bytes date = bytes_take_until(&text, '/');
+    s->region = bytes_take_until(&text, '/');
+    s->service = bytes_take_until(&text, '/');
     if (s->key_id.len == 0 || !http_signature_is_name(s->region) ||
         !http_signature_is_name(s->service) || !bytes_equal(text, BYTES("aws4_request"))) {
         return fail(ERR_MALFORMED, "Credential must be KEY/DATE/REGION/SERVICE/aws4_request");
@@ -172,7 +140,7 @@ static enum err read_credential(struct bytes text, struct http_signature *s)
 static bool is_signed(const struct http_signature *s, struct bytes header)
 {
     for (struct bytes rest = s->signed_headers; rest.len > 0;) {
-        if (bytes_equal_ignoring_case(take_until(&rest, ';'), header)) {
+        if (bytes_equal_ignoring_case(bytes_take_until(&rest, ';'), header)) {
             return true;
         }
     }
@@ -204,7 +172,7 @@ enum err http_signature_read(struct arena *a, const struct http_message *m,
                                        .signed_headers = part_of(header, "SignedHeaders"),
                                        .hex = part_of(header, "Signature")};
         credential = part_of(header, "Credential");
-        algorithm = take_until(&header, ' ');
+        algorithm = bytes_take_until(&header, ' ');
     } else if (q.signature.at != NULL) {
         *out = (struct http_signature){.time = parameter(&q, "X-Amz-Date"),
                                        .signed_headers = parameter(&q, "X-Amz-SignedHeaders"),
@@ -233,9 +201,9 @@ struct bytes http_signature_region(const struct http_message *m)
 {
     struct bytes rest = part_of(http_header(m, "Authorization"), "Credential");
 
-    (void)take_until(&rest, '/');
-    (void)take_until(&rest, '/');
-    struct bytes region = take_until(&rest, '/');
+    (void)bytes_take_until(&rest, '/');
+    (void)bytes_take_until(&rest, '/');
+    struct bytes region = bytes_take_until(&rest, '/');
     return http_signature_is_name(region) ? region : BYTES_NULL;
 }
 

@@ -4,7 +4,7 @@
  */
 #include "broker/http/registry_http.h"
 
-#include "base/json/json_text.h"
+#include "base/json/json_out.h"
 #include "broker/http/http_media.h"
 #include "broker/registry/api/registry_api.h"
 #include "broker/registry/registry_service.h"
@@ -26,12 +26,14 @@ static void refuse(struct http_request *rq, enum http_status status, const char 
                    const char *why)
 {
     struct buf text;
+    struct json_out o = {.buf = &text};
 
     buf_init(&text, ERROR_BYTES_MAX);
-    struct bytes message =
-        json_text_add_string(&text, bytes_of(why)) == OK ? buf_view(&text) : BYTES("\"\"");
-    struct bytes body = arena_format(&rq->arena, "{\"error_code\":%d,\"message\":%.*s}",
-                                     (int)status, BYTES_ARG(message));
+    json_out_open(&o, NULL, '{');
+    json_out_int_member(&o, "error_code", status);
+    json_out_string_member(&o, "message", bytes_of(why));
+    json_out_close(&o, '}');
+    struct bytes body = o.err == OK ? arena_copy(&rq->arena, buf_view(&text)) : BYTES_NULL;
     buf_deinit(&text);
     http_respond(rq, &(struct http_response){
                          .status = status, .type = types[0], .headers = headers, .body = body});

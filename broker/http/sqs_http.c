@@ -5,6 +5,7 @@
  */
 #include "broker/http/sqs_http.h"
 
+#include "base/calendar.h"
 #include "broker/http/http_origin.h"
 #include "broker/http/http_signature.h"
 #include "broker/http/key_login.h"
@@ -16,7 +17,7 @@
 
 #define TARGET_PREFIX BYTES("AmazonSQS.")
 
-enum { ACCOUNT_DIGITS = 12, DATE_HEADER_BYTES = 64, MS_PER_SECOND = 1000 };
+enum { ACCOUNT_DIGITS = 12, DATE_HEADER_BYTES = 64 };
 
 struct exchange {
     struct sqs_call call;
@@ -28,13 +29,17 @@ struct exchange {
 /* SDKs correct their clock with the Date of a response that refuses their signature. */
 static const char *error_headers(const struct sqs_call *call, enum sqs_error error)
 {
-    time_t now = call->core->wall_ms / MS_PER_SECOND;
+    const struct calendar_time t = calendar_from_ms(call->core->wall_ms);
+    const struct tm parts = {.tm_year = t.year - 1900,
+                             .tm_mon = t.month - 1,
+                             .tm_mday = t.day,
+                             .tm_wday = t.weekday,
+                             .tm_hour = t.hour,
+                             .tm_min = t.minute,
+                             .tm_sec = t.second};
     char date[DATE_HEADER_BYTES] = "";
-    struct tm parts;
 
-    if (gmtime_r(&now, &parts) != NULL) {
-        (void)strftime(date, sizeof(date), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
-    }
+    (void)strftime(date, sizeof(date), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
     return (const char *)arena_format(call->arena,
                                       "x-amzn-RequestId: %s\r\nx-amzn-query-error: %s;%s\r\n%s",
                                       call->request_id, sqs_error_code(call->protocol, error),

@@ -8,6 +8,7 @@
 #include "broker/security/acl_index.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 
 #include <stdlib.h>
 
@@ -96,18 +97,7 @@ int acl_compare(const struct access_control_entry_record *a,
 static int32_t bound(const struct acl_index *index, const struct rule *probe, enum depth depth,
                      int least)
 {
-    int32_t low = 0, high = index->rule_count;
-
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (compare_rules(&index->rules[middle], probe, depth) < least) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, index->rule_count, compare_rules(&index->rules[i], probe, depth) < least);
 }
 
 /* Returns the run of rules that equal `acl` in the fields that `depth` selects. */

@@ -161,7 +161,8 @@ static bool record_queue(struct audit *a, bool urgent)
 {
     const struct batch_builder_record r = {.timestamp_ms = a->core->wall_ms,
                                            .value = buf_view(&a->json.text)};
-    if (a->json.failed || (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2)) {
+    if (a->json.out.err != OK ||
+        (!urgent && batch_builder_size(&a->queue) > AUDIT_QUEUE_BYTES / 2)) {
         return false;
     }
     if (batch_builder_add(&a->queue, &r) != OK &&
@@ -178,7 +179,7 @@ static bool record_queue(struct audit *a, bool urgent)
 
 static bool record_end(struct audit *a, bool urgent)
 {
-    audit_json_add(&a->json, BYTES("}"));
+    json_out_close(&a->json.out, '}');
     return record_queue(a, urgent);
 }
 
@@ -188,8 +189,10 @@ static void report_repeats(struct audit *a, enum audit_kind kind, const struct s
 {
     struct audit_json *j = record_begin(a, kind_names[kind]);
 
-    audit_json_add(j, buf_view(&s->fields));
-    audit_json_number(j, "count", (int64_t)s->repeats);
+    if (s->fields.len > 0) {
+        json_out_raw_member(&j->out, NULL, buf_view(&s->fields));
+    }
+    json_out_int_member(&j->out, "count", (int64_t)s->repeats);
     if (!record_end(a, false)) {
         drop(a, s->repeats);
     }
@@ -203,7 +206,7 @@ static void report_overflow(struct audit *a)
                  "too many distinct events, or the audit topic is not available");
     }
     a->dropped_logged = a->dropped;
-    audit_json_number(record_begin(a, "overflow"), "count", (int64_t)a->dropped);
+    json_out_int_member(&record_begin(a, "overflow")->out, "count", (int64_t)a->dropped);
     if (record_end(a, true)) {
         a->dropped = a->dropped_logged = 0;
     } else {
@@ -253,7 +256,7 @@ static void count_repeat(struct audit *a, struct seen *s, const struct audit_eve
     if (s->repeats == 0) {
         audit_json_reset(&a->json);
         audit_json_event(&a->json, event);
-        if (a->json.failed || buf_add(&s->fields, buf_view(&a->json.text)) != OK) {
+        if (a->json.out.err != OK || buf_add(&s->fields, buf_view(&a->json.text)) != OK) {
             drop(a, 1);
             return;
         }
@@ -287,7 +290,7 @@ void audit_record(struct core *c, const struct audit_event *event)
         return;
     }
     audit_json_event(record_begin(a, kind_names[event->kind]), event);
-    audit_json_number(&a->json, "count", 1);
+    json_out_int_member(&a->json.out, "count", 1);
     if (!record_end(a, false)) {
         drop(a, 1);
     }
@@ -377,7 +380,7 @@ static void report_startup(struct audit *a)
     audit_json_begin(&a->json, "startup", a->started_ms, a->core->node->broker_id);
     audit_json_text(&a->json, "previous_shutdown", bytes_of(shutdowns[last->shutdown]));
     if (last->shutdown == AUDIT_SHUTDOWN_CLEAN) {
-        audit_json_number(&a->json, "count", last->unwritten);
+        json_out_int_member(&a->json.out, "count", last->unwritten);
     }
     a->owes_startup = false;
     if (!record_end(a, true)) {
@@ -448,7 +451,7 @@ static enum err open_if_wanted(struct core *c)
     a->seed = env_random(c->env);
     a->write_timer.fire = write_due;
     a->window_timer.fire = window_ended;
-    buf_init(&a->json.text, AUDIT_RECORD_BYTES_MAX);
+    audit_json_init(&a->json, AUDIT_RECORD_BYTES_MAX);
     buf_init(&a->batch, AUDIT_QUEUE_BYTES + BATCH_HEADER_BYTES);
     buf_init(&a->backlog, AUDIT_BACKLOG_BYTES);
     batch_builder_init(&a->queue, AUDIT_QUEUE_BYTES);

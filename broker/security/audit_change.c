@@ -50,15 +50,15 @@ void audit_change_store(struct metadata *m, const struct request *rq)
     struct audit_record record = {.sequence = image_version(metadata_draft(m)) +
                                               metadata_writer_record_count(&m->writer)};
     struct audit_parts parts = audit_parts_of(m->core, rq);
-    struct audit_json j = {0};
+    struct audit_json j;
 
     if (last != NULL) {
         record.position = last->position + (int64_t)last->text.len;
     }
-    buf_init(&j.text, AUDIT_RECORD_BYTES_MAX);
+    audit_json_init(&j, AUDIT_RECORD_BYTES_MAX);
     while (m->writer.err == OK && audit_json_next_part(&j, &parts)) {
         record.text = buf_view(&j.text);
-        if (j.failed) {
+        if (j.out.err != OK) {
             m->writer.err = fail(ERR_NOMEM, "out of memory for an audit record");
         } else {
             metadata_put_record(m, &audit_record_message, &record);

@@ -5,45 +5,27 @@
  */
 #include "broker/security/audit_json.h"
 
-#include "base/json/json_text.h"
 #include "broker/config/config.h"
 #include "broker/core/node.h"
 #include "protocol/frame.h"
 
 #include <math.h>
 
-static void note(struct audit_json *j, enum err e)
+void audit_json_init(struct audit_json *j, size_t bytes_max)
 {
-    j->failed = j->failed || e != OK;
-}
-
-void audit_json_add(struct audit_json *j, struct bytes raw)
-{
-    note(j, buf_add(&j->text, raw));
+    *j = (struct audit_json){.out = {.buf = &j->text, .style = JSON_TEXT_NUMERIC}};
+    buf_init(&j->text, bytes_max);
 }
 
 static void add_string(struct audit_json *j, struct bytes text, size_t bytes_max)
 {
-    struct json_text_escaper e = {.rest = text, .style = JSON_TEXT_NUMERIC};
-    size_t end = j->text.len + bytes_max;
-
-    audit_json_add(j, BYTES("\""));
-    while (e.rest.len > 0 && j->text.len < end && !j->failed) {
-        audit_json_add(j, json_text_next(&e, end - j->text.len));
-    }
-    j->truncated = j->truncated || e.rest.len > 0;
-    audit_json_add(j, BYTES("\""));
-}
-
-void audit_json_number(struct audit_json *j, const char *name, int64_t number)
-{
-    note(j, buf_add_format(&j->text, ",\"%s\":%" PRId64, name, number));
+    j->truncated = json_out_truncated_string(&j->out, text, bytes_max) || j->truncated;
 }
 
 void audit_json_text(struct audit_json *j, const char *name, struct bytes text)
 {
     if (text.at != NULL) {
-        note(j, buf_add_format(&j->text, ",\"%s\":", name));
+        json_out_key(&j->out, name);
         add_string(j, text, AUDIT_EVENT_TEXT_BYTES_MAX);
     }
 }
@@ -51,15 +33,17 @@ void audit_json_text(struct audit_json *j, const char *name, struct bytes text)
 void audit_json_reset(struct audit_json *j)
 {
     buf_reset(&j->text);
-    j->failed = j->truncated = false;
+    j->out.err = OK;
+    j->truncated = false;
 }
 
 void audit_json_begin(struct audit_json *j, const char *event, int64_t time_ms, int32_t node)
 {
     audit_json_reset(j);
-    note(j, buf_add_format(&j->text, "{\"event\":\"%s\"", event));
-    audit_json_number(j, "time", time_ms);
-    audit_json_number(j, "node", node);
+    json_out_open(&j->out, NULL, '{');
+    json_out_string_member(&j->out, "event", bytes_of(event));
+    json_out_int_member(&j->out, "time", time_ms);
+    json_out_int_member(&j->out, "node", node);
 }
 
 void audit_json_event(struct audit_json *j, const struct audit_event *event)
@@ -179,7 +163,7 @@ static void add_value(struct walk *w, const struct field_info *f, const void *at
     if (f->kind == FIELD_STRUCT) {
         add_struct(w, f->of, at);
     } else if (f->kind == FIELD_BOOL) {
-        audit_json_add(j, *(const bool *)at ? BYTES("true") : BYTES("false"));
+        json_out_bool_member(&j->out, NULL, *(const bool *)at);
     } else if (f->kind == FIELD_ERROR) {
         add_string(j, bytes_of(kafka_error_info(*(const enum kafka_error *)at)->name),
                    AUDIT_EVENT_TEXT_BYTES_MAX);
@@ -189,11 +173,11 @@ static void add_value(struct walk *w, const struct field_info *f, const void *at
     } else if (f->kind == FIELD_STRING && ((const struct bytes *)at)->at != NULL) {
         add_string(j, *(const struct bytes *)at, AUDIT_MESSAGE_TEXT_BYTES_MAX);
     } else if (f->kind == FIELD_FLOAT64 && isfinite(*(const double *)at)) {
-        note(j, buf_add_format(&j->text, "%.15g", *(const double *)at));
+        json_out_format_member(&j->out, NULL, "%.15g", *(const double *)at);
     } else if (f->kind == FIELD_STRING || f->kind == FIELD_FLOAT64) {
-        audit_json_add(j, BYTES("null"));
+        json_out_null_member(&j->out, NULL);
     } else {
-        note(j, buf_add_format(&j->text, "%" PRId64, integer_of(f, at)));
+        json_out_int(&j->out, integer_of(f, at));
     }
 }
 
@@ -216,14 +200,14 @@ static int32_t first_element(struct walk *w, const struct field_info *f, int32_t
 static void add_array(struct walk *w, const struct field_info *f, const struct message_array *array)
 {
     if (array->len < 0) {
-        audit_json_add(w->json, BYTES("null"));
+        json_out_null_member(&w->json->out, NULL);
         return;
     }
     ASSERT(w->depth < AUDIT_NESTING_MAX);
     int32_t first = first_element(w, f, array->len);
 
-    audit_json_add(w->json, BYTES("["));
-    for (int32_t i = first; i < array->len && !w->is_full && !w->json->failed; i++) {
+    json_out_open(&w->json->out, NULL, '[');
+    for (int32_t i = first; i < array->len && !w->is_full && w->json->out.err == OK; i++) {
         w->at.path[w->depth].array = f;
         w->at.path[w->depth].index = i;
         if (!w->seeks && w->json->text.len >= w->end_bytes) {
@@ -231,36 +215,33 @@ static void add_array(struct walk *w, const struct field_info *f, const struct m
             w->at.depth = w->depth + 1;
             break;
         }
-        audit_json_add(w->json, i == first ? BYTES("") : BYTES(","));
+        json_out_next(&w->json->out);
         w->depth++;
         add_value(w, f, (const uint8_t *)array->at + (size_t)i * element_bytes(f));
         w->depth--;
     }
-    audit_json_add(w->json, BYTES("]"));
+    json_out_close(&w->json->out, ']');
 }
 
 static void add_struct(struct walk *w, const struct struct_info *s, const uint8_t *object)
 {
-    const char *comma = "";
-
-    audit_json_add(w->json, BYTES("{"));
+    json_out_open(&w->json->out, NULL, '{');
     for (int i = 0; i < s->field_count; i++) {
         const struct field_info *f = &s->fields[i];
 
         if (!is_shown(w, f)) {
             continue;
         }
-        note(w->json, buf_add_format(&w->json->text, "%s\"%s\":", comma, f->name));
-        comma = ",";
+        json_out_key(&w->json->out, f->name);
         if ((f->flags & FIELD_ARRAY) != 0) {
             add_array(w, f, (const void *)(object + f->offset));
         } else if (is_secret(s, f, object)) {
-            audit_json_add(w->json, BYTES("\"[hidden]\""));
+            json_out_string(&w->json->out, BYTES("[hidden]"));
         } else {
             add_value(w, f, object + f->offset);
         }
     }
-    audit_json_add(w->json, BYTES("}"));
+    json_out_close(&w->json->out, '}');
 }
 
 bool audit_json_exchange(struct audit_json *j, const struct request *rq, const struct api_info *api,
@@ -272,9 +253,9 @@ bool audit_json_exchange(struct audit_json *j, const struct request *rq, const s
                      .at = *at,
                      .seeks = at->depth > 0};
 
-    audit_json_add(j, BYTES(",\"request\":"));
+    json_out_key(&j->out, "request");
     add_struct(&w, api->request->body, rq->in);
-    audit_json_add(j, BYTES(",\"response\":"));
+    json_out_key(&j->out, "response");
     w.is_response = true;
     add_struct(&w, api->response->body, rq->out);
     *at = w.at;
@@ -310,24 +291,24 @@ bool audit_json_next_part(struct audit_json *j, struct audit_parts *parts)
     parts->count++;
     parts->is_complete = !more || parts->count == AUDIT_PARTS_MAX;
     if (more || parts->count > 1) {
-        audit_json_number(j, "part", parts->count);
+        json_out_int_member(&j->out, "part", parts->count);
     }
     if (j->truncated || (more && parts->is_complete)) {
-        audit_json_add(j, BYTES(",\"truncated\":true"));
+        json_out_bool_member(&j->out, "truncated", true);
     }
-    audit_json_add(j, BYTES("}"));
+    json_out_close(&j->out, '}');
     return true;
 }
 
 bool audit_json_fits(const struct request *rq, const struct api_info *api)
 {
-    struct audit_json j = {0};
+    struct audit_json j;
     struct walk w = {.json = &j, .version = rq->version, .end_bytes = SIZE_MAX};
 
-    buf_init(&j.text, AUDIT_REQUEST_BYTES_MAX);
+    audit_json_init(&j, AUDIT_REQUEST_BYTES_MAX);
     add_struct(&w, api->request->body, rq->in);
     buf_deinit(&j.text);
-    return !j.failed && !j.truncated;
+    return j.out.err == OK && !j.truncated;
 }
 
 /* ---- outcomes ---- */

@@ -1,10 +1,11 @@
 /* broker/security/audit_json.h: the JSON text of audit records.
  *
  * The text is valid UTF-8 and valid JSON, whatever a client sent. The caller starts a record with audit_json_begin(). The other
- * functions append JSON members, each with a leading comma. The caller adds the closing brace.
+ * functions append JSON members. The caller closes the object with json_out_close().
  */
 #pragma once
 
+#include "base/json/json_out.h"
 #include "broker/security/audit.h"
 
 enum {
@@ -30,7 +31,7 @@ struct audit_position {
 
 struct audit_json {
     struct buf text;
-    bool failed; /* out of memory: the text is incomplete */
+    struct json_out out; /* writes to `text`; after an error the text is incomplete */
     bool truncated;
 };
 
@@ -44,12 +45,12 @@ struct audit_parts {
     bool is_complete;
 };
 
+/* The struct must not be moved afterwards. Free it with buf_deinit(&j->text). */
+void audit_json_init(struct audit_json *j, size_t bytes_max);
 /* Empties the text. */
 void audit_json_reset(struct audit_json *j);
 /* Replaces the text with the beginning of a record. */
 void audit_json_begin(struct audit_json *j, const char *event, int64_t time_ms, int32_t node);
-void audit_json_add(struct audit_json *j, struct bytes raw);
-void audit_json_number(struct audit_json *j, const char *name, int64_t number);
 /* Adds a string member, unless `text` is null. */
 void audit_json_text(struct audit_json *j, const char *name, struct bytes text);
 /* Adds the fields of the event, except its kind. */

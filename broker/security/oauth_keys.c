@@ -5,6 +5,7 @@
  */
 #include "broker/security/oauth_keys.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "protocol/sasl/resource.h"
 
@@ -19,6 +20,7 @@ enum {
 struct source {
     struct buf text; /* the last valid key set */
     uint64_t read_us, pause_us;
+    int64_t doublings; /* of the pause after the next failed read */
     bool failing;
 };
 
@@ -95,9 +97,10 @@ static enum err source_read(struct oauth_keys *k)
         buf_deinit(&s->text);
         s->text = text;
         s->pause_us = k->pause_min_us;
+        s->doublings = 1;
     } else {
         buf_deinit(&text);
-        s->pause_us = MIN(MAX(2 * s->pause_us, k->pause_min_us), k->pause_max_us);
+        s->pause_us = backoff(k->pause_min_us, k->pause_max_us, s->doublings++);
     }
     return e;
 }

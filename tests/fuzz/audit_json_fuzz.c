@@ -38,18 +38,18 @@ static void add_exchange(struct audit_json *j, const struct api_info *api, uint8
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct audit_json j = {0};
+    struct audit_json j;
 
     if (size < HEAD) {
         return 0;
     }
     const struct bytes body = {data + HEAD, size - HEAD};
-    buf_init(&j.text, AUDIT_RECORD_BYTES_MAX);
-    audit_json_add(&j, BYTES("{\"event\":\"change\""));
+    audit_json_init(&j, AUDIT_RECORD_BYTES_MAX);
+    audit_json_begin(&j, "change", 0, 0);
     audit_json_event(&j, &(struct audit_event){.principal = body, .resource = BYTES("r")});
     add_exchange(&j, dispatch_rows[data[0] % DISPATCH_COUNT].api, data[1], body);
-    audit_json_add(&j, BYTES("}"));
-    ASSERT(!j.failed);
+    json_out_close(&j.out, '}');
+    ASSERT(j.out.err == OK);
     json_t *parsed = json_loadb((const char *)j.text.at, j.text.len,
                                 JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
     ASSERT(json_is_string(json_object_get(parsed, "principal")));

@@ -531,11 +531,11 @@ static struct bytes exchange_text(struct arena *arena, int16_t key, void *in)
     struct request rq = {.version = api->last_stable,
                          .in = in,
                          .out = arena_alloc(arena, api->response->body->bytes)};
-    struct audit_json j = {0};
+    struct audit_json j;
 
-    buf_init(&j.text, AUDIT_RECORD_BYTES_MAX);
+    audit_json_init(&j, AUDIT_RECORD_BYTES_MAX);
     (void)audit_json_exchange(&j, &rq, api, &(struct audit_position){0});
-    CHECK(!j.failed);
+    CHECK(j.out.err == OK);
     struct bytes text = arena_copy(arena, buf_view(&j.text));
     buf_deinit(&j.text);
     return text;
