@@ -11,6 +11,7 @@
  */
 #include "base/env_linux_internal.h"
 #include "base/mem.h"
+#include "base/sort.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -292,11 +293,6 @@ static enum err read_names(DIR *folder, const char *path, struct buf *names, siz
     return errno == 0 ? OK : fail_errno(errno, "list", path);
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static enum err add_sorted(struct bytes names, size_t count, struct buf *out)
 {
     struct bytes *sorted = count == 0 ? NULL : mem_zalloc(count, sizeof(*sorted));
@@ -312,7 +308,7 @@ static enum err add_sorted(struct bytes names, size_t count, struct buf *out)
         sorted[i] = bytes_slice(names, 0, strlen((const char *)names.at) + 1);
         names = bytes_slice(names, sorted[i].len, names.len);
     }
-    qsort(sorted, count, sizeof(*sorted), by_name);
+    qsort(sorted, count, sizeof(*sorted), sort_compare_bytes);
     for (size_t i = 0; i < count && result == OK; i++) {
         result = buf_add(out, sorted[i]);
     }

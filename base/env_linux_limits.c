@@ -46,16 +46,6 @@ static struct bytes read_small(const char *folder, const char *name, char text[L
     return (struct bytes){(const uint8_t *)text, got < 0 ? 0 : (size_t)got};
 }
 
-/* The part before the first `c`, and *rest what follows. */
-static struct bytes part_before(struct bytes b, uint8_t c, struct bytes *rest)
-{
-    ptrdiff_t at = bytes_find(b, c);
-    size_t len = at < 0 ? b.len : (size_t)at;
-
-    *rest = bytes_slice(b, len + 1, b.len);
-    return bytes_slice(b, 0, len);
-}
-
 /* UINT64_MAX unless it is a number above 0. */
 static uint64_t number_or_max(struct bytes b)
 {
@@ -76,8 +66,8 @@ static uint64_t cores_of_quota(uint64_t quota, uint64_t period)
 static uint64_t read_cpu_v2(const char *folder)
 {
     char text[LIMIT_FILE_BYTES];
-    struct bytes rest;
-    struct bytes quota = part_before(read_small(folder, "cpu.max", text), ' ', &rest);
+    struct bytes rest = read_small(folder, "cpu.max", text);
+    struct bytes quota = bytes_take_until(&rest, ' ');
 
     return cores_of_quota(number_or_max(quota), number_or_max(rest));
 }
@@ -108,7 +98,7 @@ static uint64_t read_memory_v1(const char *folder)
 static bool has_controller(struct bytes list, const char *name)
 {
     while (list.len > 0) {
-        if (bytes_equal(part_before(list, ',', &list), bytes_of(name))) {
+        if (bytes_equal(bytes_take_until(&list, ','), bytes_of(name))) {
             return true;
         }
     }
@@ -119,9 +109,9 @@ static bool has_controller(struct bytes list, const char *name)
 static struct bytes path_in(struct bytes groups, const struct limit_file *limit)
 {
     while (groups.len > 0) {
-        struct bytes line = part_before(groups, '\n', &groups);
-        struct bytes number = part_before(line, ':', &line);
-        struct bytes controllers = part_before(line, ':', &line);
+        struct bytes line = bytes_take_until(&groups, '\n');
+        struct bytes number = bytes_take_until(&line, ':');
+        struct bytes controllers = bytes_take_until(&line, ':');
         bool ours = limit->controller == NULL
                         ? bytes_equal(number, BYTES("0")) && controllers.len == 0
                         : has_controller(controllers, limit->controller);

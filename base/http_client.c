@@ -1,8 +1,5 @@
 /* base/http_client.c: single requests with libcurl.
  *
- * Each client looks up its own table of functions, so there is no shared state. The library is never unloaded, and
- * curl_global_init() is thread-safe from version 7.84 on. Older versions reject CURLOPT_PROTOCOLS_STR, which gives a clear error.
- *
  * Redirects are followed here and not by libcurl, because the proxy and the allowed schemes depend on each step's URL.
  */
 #include "base/http_client.h"
@@ -44,9 +41,7 @@ enum err http_send(const struct http_call *call, struct http_client_response *re
 
 #ifdef WITH_CURL
 
-#define CURL_DISABLE_TYPECHECK
-#include <curl/curl.h>
-#include <dlfcn.h>
+#include "base/libcurl.h"
 
 enum { HEADER_LINE_BYTES_MAX = 1 << 20, URL_BYTES_MAX = 64 << 10, HOST_BYTES = 256 };
 enum {
@@ -57,27 +52,8 @@ enum {
     PERMANENT_REDIRECT = 308
 };
 
-#define CURL_FUNCTIONS(X) \
-    X(curl_global_init)   \
-    X(curl_easy_init)     \
-    X(curl_easy_cleanup)  \
-    X(curl_easy_reset)    \
-    X(curl_easy_setopt)   \
-    X(curl_easy_perform)  \
-    X(curl_easy_getinfo)  \
-    X(curl_easy_strerror) \
-    X(curl_url)           \
-    X(curl_url_set)       \
-    X(curl_url_get)       \
-    X(curl_free)          \
-    X(curl_url_cleanup)   \
-    X(curl_slist_append)  \
-    X(curl_slist_free_all)
-
 struct http_client {
-#define X(name) __typeof__(name) *name;
-    CURL_FUNCTIONS(X)
-#undef X
+    struct libcurl curl;
     CURL *handle;
     struct curl_slist *headers; /* of the current request */
     struct buf *body;
@@ -101,32 +77,15 @@ struct step {
     uint32_t elapsed_ms;
 };
 
-static enum err load_library(struct http_client *client)
-{
-    void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-    if (library == NULL) {
-        return fail(ERR_UNSUPPORTED,
-                    "HTTP requests need libcurl; install the package libcurl4 (%s)", dlerror());
-    }
-    bool complete = true;
-#define X(name) complete &= (client->name = (__typeof__(name) *)dlsym(library, #name)) != NULL;
-    CURL_FUNCTIONS(X)
-#undef X
-    (void)dlclose(library);
-    return complete ? OK
-                    : fail(ERR_UNSUPPORTED,
-                           "the installed libcurl lacks functions; install version 7.85 or later");
-}
-
 enum err http_client_open(struct http_client **out)
 {
     struct http_client *client = mem_zalloc(1, sizeof *client);
     if (client == NULL) {
         return fail(ERR_NOMEM, "no memory for an HTTP client");
     }
-    enum err e = load_library(client);
-    if (e == OK && client->curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK) {
-        client->handle = client->curl_easy_init();
+    enum err e = libcurl_load(&client->curl);
+    if (e == OK) {
+        client->handle = client->curl.easy_init();
     }
     if (client->handle == NULL) {
         mem_free(client);
@@ -139,7 +98,7 @@ enum err http_client_open(struct http_client **out)
 void http_client_close(struct http_client *client)
 {
     if (client != NULL) {
-        client->curl_easy_cleanup(client->handle);
+        client->curl.easy_cleanup(client->handle);
         mem_free(client);
     }
 }
@@ -152,16 +111,6 @@ static size_t on_body(char *data, size_t size, size_t count, void *context)
             buf_add(client->body, (struct bytes){(const uint8_t *)data, size * count});
     }
     return client->body_error == OK ? size * count : 0;
-}
-
-static enum err add_header_line(struct http_client *client, const char *line)
-{
-    struct curl_slist *longer = client->curl_slist_append(client->headers, line);
-    if (longer == NULL) {
-        return fail(ERR_NOMEM, "no memory for an HTTP header");
-    }
-    client->headers = longer;
-    return OK;
 }
 
 static enum err add_header(struct http_client *client, struct http_client_header header,
@@ -178,7 +127,7 @@ static enum err add_header(struct http_client *client, struct http_client_header
     TRY(buf_add(line, bytes_of(value.len == 0 ? ";" : ": ")));
     TRY(buf_add(line, value));
     TRY(buf_add_u8(line, 0));
-    return add_header_line(client, (const char *)line->at);
+    return libcurl_add_header(&client->curl, &client->headers, (const char *)line->at);
 }
 
 static enum err add_headers(struct http_client *client, const struct step *step)
@@ -187,7 +136,8 @@ static enum err add_headers(struct http_client *client, const struct step *step)
     struct buf line;
     buf_init(&line, HEADER_LINE_BYTES_MAX);
     bool has_type = false;
-    enum err e = add_header_line(client, "Expect:"); /* do not wait for "100 Continue" */
+    enum err e = libcurl_add_header(&client->curl, &client->headers,
+                                    "Expect:"); /* do not wait for "100 Continue" */
     for (uint32_t i = 0; i < call->header_count && e == OK; i++) {
         struct bytes name = call->headers[i].name;
         has_type |= bytes_equal_ignoring_case(name, BYTES("Content-Type"));
@@ -196,7 +146,9 @@ static enum err add_headers(struct http_client *client, const struct step *step)
         }
     }
     buf_deinit(&line);
-    return e == OK && !has_type ? add_header_line(client, "Content-Type:") : e;
+    return e == OK && !has_type
+               ? libcurl_add_header(&client->curl, &client->headers, "Content-Type:")
+               : e;
 }
 
 static enum err set_options(struct http_client *client, const struct step *step)
@@ -209,7 +161,7 @@ static enum err set_options(struct http_client *client, const struct step *step)
     bool ok = true;
     TRY(chosen == ERR_NOT_FOUND ? OK : chosen);
 #define SET(option, value) \
-    (ok &= client->curl_easy_setopt(client->handle, option, value) == CURLE_OK)
+    (ok &= client->curl.easy_setopt(client->handle, option, value) == CURLE_OK)
     SET(CURLOPT_PROTOCOLS_STR, "http,https");
     SET(CURLOPT_URL, call->url);
     if (chosen == OK) { /* these override the environment */
@@ -248,7 +200,7 @@ static enum err set_options(struct http_client *client, const struct step *step)
 
 static enum err explain(const struct http_client *client, CURLcode code)
 {
-    const char *text = client->error[0] != 0 ? client->error : client->curl_easy_strerror(code);
+    const char *text = client->error[0] != 0 ? client->error : client->curl.easy_strerror(code);
     if (client->body_error == ERR_LIMIT) {
         return fail(ERR_LIMIT, "the HTTP response is larger than %zu bytes", client->body->max);
     }
@@ -267,13 +219,13 @@ static enum err explain(const struct http_client *client, CURLcode code)
 
 static enum err perform(struct http_client *client, struct http_client_response *response)
 {
-    CURLcode code = client->curl_easy_perform(client->handle);
+    CURLcode code = client->curl.easy_perform(client->handle);
     long status = 0;
     long sent_bytes = 0;
     curl_off_t retry_after_s = 0;
-    (void)client->curl_easy_getinfo(client->handle, CURLINFO_RESPONSE_CODE, &status);
-    (void)client->curl_easy_getinfo(client->handle, CURLINFO_REQUEST_SIZE, &sent_bytes);
-    (void)client->curl_easy_getinfo(client->handle, CURLINFO_RETRY_AFTER, &retry_after_s);
+    (void)client->curl.easy_getinfo(client->handle, CURLINFO_RESPONSE_CODE, &status);
+    (void)client->curl.easy_getinfo(client->handle, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    (void)client->curl.easy_getinfo(client->handle, CURLINFO_RETRY_AFTER, &retry_after_s);
     response->status = (int)status;
     response->sent = sent_bytes > 0;
     response->retry_after_s = (uint32_t)MIN(MAX(retry_after_s, 0), INT32_MAX);
@@ -289,9 +241,9 @@ static bool read_url_part(struct http_client *client, CURLU *url, CURLUPart part
                           size_t size)
 {
     char *text = NULL;
-    bool ok = client->curl_url_get(url, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+    bool ok = client->curl.url_get(url, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK &&
               bytes_to_cstr(bytes_of(text), to, size) == OK;
-    client->curl_free(text);
+    client->curl.free(text);
     return ok;
 }
 
@@ -301,14 +253,14 @@ static enum err read_origin(struct http_client *client, const char *url, struct 
     if (!out->is_https && !has_scheme(url, BYTES("http://"))) {
         return fail(ERR_USAGE, "the URL must begin with http:// or https://");
     }
-    CURLU *parsed = client->curl_url();
+    CURLU *parsed = client->curl.url();
     if (parsed == NULL) {
         return fail(ERR_NOMEM, "no memory for a URL");
     }
-    bool ok = client->curl_url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
+    bool ok = client->curl.url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
               read_url_part(client, parsed, CURLUPART_HOST, out->host, sizeof(out->host)) &&
               read_url_part(client, parsed, CURLUPART_PORT, out->port, sizeof(out->port));
-    client->curl_url_cleanup(parsed);
+    client->curl.url_cleanup(parsed);
     return ok ? OK : fail(ERR_USAGE, "the URL is malformed");
 }
 
@@ -330,8 +282,8 @@ static enum err note_redirect(struct http_client *client, struct step *step, int
 {
     const char *location = NULL;
     curl_off_t elapsed_us = 0;
-    (void)client->curl_easy_getinfo(client->handle, CURLINFO_REDIRECT_URL, &location);
-    (void)client->curl_easy_getinfo(client->handle, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+    (void)client->curl.easy_getinfo(client->handle, CURLINFO_REDIRECT_URL, &location);
+    (void)client->curl.easy_getinfo(client->handle, CURLINFO_TOTAL_TIME_T, &elapsed_us);
     step->elapsed_ms = (uint32_t)MIN(elapsed_us / 1000, INT32_MAX);
     buf_reset(&step->location);
     if (location == NULL || !step->call.follows_redirects ||
@@ -375,8 +327,8 @@ static enum err take_step(struct http_client *client, struct step *step,
     e = e == OK ? set_options(client, step) : e;
     e = e == OK ? perform(client, response) : e;
     e = e == OK ? note_redirect(client, step, response->status) : e;
-    client->curl_easy_reset(client->handle); /* keeps the open connection */
-    client->curl_slist_free_all(client->headers);
+    client->curl.easy_reset(client->handle); /* keeps the open connection */
+    client->curl.slist_free_all(client->headers);
     client->headers = NULL;
     return e;
 }

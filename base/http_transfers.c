@@ -1,6 +1,6 @@
 /* base/http_transfers.c: libcurl's multi interface.
  *
- * The library is loaded as in base/http_client.c. A build without libcurl cannot open a set, so nothing else can be called.
+ * A build without libcurl cannot open a set, so nothing else can be called.
  */
 #include "base/http_transfers.h"
 
@@ -8,36 +8,13 @@
 
 #ifdef WITH_CURL
 
-#define CURL_DISABLE_TYPECHECK
-#include <curl/curl.h>
-#include <dlfcn.h>
+#include "base/libcurl.h"
 
 enum { HEADER_LINE_BYTES_MAX = 64 << 10, RECEIVE_BYTES = 128 << 10, STATUS_CLASS = 100 };
 enum { SEND_BYTES = 256 << 10, LARGE_BODY_BYTES = 16 * SEND_BYTES };
 
-#define CURL_FUNCTIONS(X)       \
-    X(curl_easy_init)           \
-    X(curl_easy_cleanup)        \
-    X(curl_easy_setopt)         \
-    X(curl_easy_getinfo)        \
-    X(curl_easy_header)         \
-    X(curl_easy_strerror)       \
-    X(curl_slist_append)        \
-    X(curl_slist_free_all)      \
-    X(curl_multi_init)          \
-    X(curl_multi_cleanup)       \
-    X(curl_multi_setopt)        \
-    X(curl_multi_add_handle)    \
-    X(curl_multi_remove_handle) \
-    X(curl_multi_perform)       \
-    X(curl_multi_info_read)     \
-    X(curl_multi_poll)          \
-    X(curl_multi_wakeup)
-
 struct http_transfers {
-#define X(name) __typeof__(name) *name;
-    CURL_FUNCTIONS(X)
-#undef X
+    struct libcurl curl;
     CURLM *multi;
 };
 
@@ -52,29 +29,21 @@ struct http_transfer_state {
 
 enum err http_transfers_open(uint32_t connections_max, struct http_transfers **out)
 {
-    struct http_client *client = NULL;
-
-    TRY(http_client_open(
-        &client)); /* loads and initializes the library for good, or explains why not */
-    http_client_close(client);
     struct http_transfers *set = mem_zalloc(1, sizeof(*set));
-    void *library = set == NULL ? NULL : dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-    if (library == NULL) {
-        mem_free(set);
+
+    if (set == NULL) {
         return fail(ERR_NOMEM, "no memory for an HTTP client");
     }
-    bool complete = true;
-#define X(name) complete &= (set->name = (__typeof__(name) *)dlsym(library, #name)) != NULL;
-    CURL_FUNCTIONS(X)
-#undef X
-    (void)dlclose(library);
-    set->multi = complete ? set->curl_multi_init() : NULL;
+    enum err e = libcurl_load(&set->curl);
+
+    set->multi = e == OK ? set->curl.multi_init() : NULL;
     if (set->multi == NULL) {
         mem_free(set);
-        return fail(ERR_UNSUPPORTED,
-                    "libcurl could not be initialized; install version 7.85 or later");
+        return e != OK ? e
+                       : fail(ERR_UNSUPPORTED,
+                              "libcurl could not be initialized; install version 7.85 or later");
     }
-    (void)set->curl_multi_setopt(set->multi, CURLMOPT_MAXCONNECTS, (long)connections_max);
+    (void)set->curl.multi_setopt(set->multi, CURLMOPT_MAXCONNECTS, (long)connections_max);
     *out = set;
     return OK;
 }
@@ -82,7 +51,7 @@ enum err http_transfers_open(uint32_t connections_max, struct http_transfers **o
 void http_transfers_close(struct http_transfers *set)
 {
     if (set != NULL) {
-        (void)set->curl_multi_cleanup(set->multi);
+        (void)set->curl.multi_cleanup(set->multi);
         mem_free(set);
     }
 }
@@ -124,7 +93,7 @@ static int status_of(const struct http_transfer_state *s)
 {
     long status = 0;
 
-    (void)s->set->curl_easy_getinfo(s->handle, CURLINFO_RESPONSE_CODE, &status);
+    (void)s->set->curl.easy_getinfo(s->handle, CURLINFO_RESPONSE_CODE, &status);
     return (int)status;
 }
 
@@ -147,18 +116,12 @@ static size_t on_receive(char *data, size_t size, size_t count, void *context)
 
 /* ---- starting ---- */
 
-static enum err add_header_line(struct http_transfer_state *s, const char *line)
-{
-    struct curl_slist *longer = s->set->curl_slist_append(s->headers, line);
-
-    s->headers = longer != NULL ? longer : s->headers;
-    return longer != NULL ? OK : fail(ERR_NOMEM, "no memory for an HTTP header");
-}
-
 static enum err add_headers(struct http_transfer *t)
 {
+    const struct libcurl *curl = &t->state->set->curl;
     struct buf line;
-    enum err e = add_header_line(t->state, "Expect:"); /* do not wait for "100 Continue" */
+    enum err e = libcurl_add_header(curl, &t->state->headers,
+                                    "Expect:"); /* do not wait for "100 Continue" */
 
     buf_init(&line, HEADER_LINE_BYTES_MAX);
     for (uint32_t i = 0; i < t->header_count && e == OK; i++) {
@@ -169,7 +132,7 @@ static enum err add_headers(struct http_transfer *t)
                 : fail(ERR_USAGE, "the HTTP header %.*s has a control character",
                        BYTES_ARG(h.name));
         e = e == OK ? buf_add_u8(&line, 0) : e;
-        e = e == OK ? add_header_line(t->state, (const char *)line.at) : e;
+        e = e == OK ? libcurl_add_header(curl, &t->state->headers, (const char *)line.at) : e;
     }
     buf_deinit(&line);
     return e;
@@ -182,7 +145,7 @@ static enum err set_options(struct http_transfers *set, struct http_transfer *t)
     curl_off_t body_bytes = 0;
     bool ok = true;
 
-#define SET(option, value) (ok &= set->curl_easy_setopt(s->handle, option, value) == CURLE_OK)
+#define SET(option, value) (ok &= set->curl.easy_setopt(s->handle, option, value) == CURLE_OK)
     SET(CURLOPT_PROTOCOLS_STR, "http,https");
     SET(CURLOPT_URL, t->url);
     SET(CURLOPT_CUSTOMREQUEST, t->method);
@@ -198,7 +161,7 @@ static enum err set_options(struct http_transfers *set, struct http_transfer *t)
         SET(CURLOPT_BUFFERSIZE, (long)RECEIVE_BYTES);
     }
     if (ca_file == NULL) {
-        (void)set->curl_easy_getinfo(s->handle, CURLINFO_CAINFO, &ca_file);
+        (void)set->curl.easy_getinfo(s->handle, CURLINFO_CAINFO, &ca_file);
     }
     if (ca_file != NULL) { /* with a folder as well, each connection would parse the file again */
         SET(CURLOPT_CAINFO, ca_file);
@@ -232,11 +195,11 @@ enum err http_transfers_add(struct http_transfers *set, struct http_transfer *t)
         return fail(ERR_NOMEM, "no memory for an HTTP request");
     }
     t->state->set = set;
-    t->state->handle = set->curl_easy_init();
+    t->state->handle = set->curl.easy_init();
     enum err e = t->state->handle == NULL ? fail(ERR_NOMEM, "no memory for an HTTP request")
                                           : add_headers(t);
     e = e == OK ? set_options(set, t) : e;
-    if (e == OK && set->curl_multi_add_handle(set->multi, t->state->handle) != CURLM_OK) {
+    if (e == OK && set->curl.multi_add_handle(set->multi, t->state->handle) != CURLM_OK) {
         e = fail(ERR_NOMEM, "no memory for an HTTP request");
     }
     if (e != OK) {
@@ -251,10 +214,10 @@ void http_transfers_remove(struct http_transfers *set, struct http_transfer *t)
         return;
     }
     if (t->state->handle != NULL) {
-        (void)set->curl_multi_remove_handle(set->multi, t->state->handle);
-        set->curl_easy_cleanup(t->state->handle);
+        (void)set->curl.multi_remove_handle(set->multi, t->state->handle);
+        set->curl.easy_cleanup(t->state->handle);
     }
-    set->curl_slist_free_all(t->state->headers);
+    set->curl.slist_free_all(t->state->headers);
     mem_free(t->state);
     t->state = NULL;
 }
@@ -265,17 +228,17 @@ void http_transfers_work(struct http_transfers *set)
 {
     int running;
 
-    (void)set->curl_multi_perform(set->multi, &running);
+    (void)set->curl.multi_perform(set->multi, &running);
 }
 
 struct http_transfer *http_transfers_ended(struct http_transfers *set)
 {
     int left;
-    const CURLMsg *message = set->curl_multi_info_read(set->multi, &left);
+    const CURLMsg *message = set->curl.multi_info_read(set->multi, &left);
     char *owner = NULL;
 
     if (message == NULL ||
-        set->curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &owner) != CURLE_OK) {
+        set->curl.easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &owner) != CURLE_OK) {
         return NULL;
     }
     struct http_transfer *t = (void *)owner;
@@ -287,7 +250,7 @@ struct http_transfer *http_transfers_ended(struct http_transfers *set)
     t->err = code == CURLE_OK ? OK : is_permanent ? ERR_USAGE : ERR_AGAIN;
     t->why = code == CURLE_PEER_FAILED_VERIFICATION
                  ? "its TLS certificate is not trusted, or is for another name"
-                 : set->curl_easy_strerror(code);
+                 : set->curl.easy_strerror(code);
     /* libcurl's text may quote the proxy's URL, including the password. */
     t->detail = strstr(t->state->error, "roxy") != NULL ? "the proxy failed" : t->state->error;
     return t;
@@ -298,7 +261,7 @@ struct bytes http_transfer_header(struct http_transfers *set, const struct http_
 {
     struct curl_header *header = NULL;
 
-    return set->curl_easy_header(t->state->handle, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK
+    return set->curl.easy_header(t->state->handle, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK
                ? bytes_of(header->value)
                : BYTES_NULL;
 }
@@ -307,13 +270,13 @@ bool http_transfers_wait(struct http_transfers *set, uint32_t timeout_ms)
 {
     int ready = 0;
 
-    (void)set->curl_multi_poll(set->multi, NULL, 0, (int)timeout_ms, &ready);
+    (void)set->curl.multi_poll(set->multi, NULL, 0, (int)timeout_ms, &ready);
     return ready > 0;
 }
 
 void http_transfers_wake(struct http_transfers *set)
 {
-    (void)set->curl_multi_wakeup(set->multi);
+    (void)set->curl.multi_wakeup(set->multi);
 }
 
 #else

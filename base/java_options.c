@@ -55,12 +55,9 @@ static bool host_matches(struct bytes pattern, struct bytes host)
 static bool list_matches(struct bytes list, struct bytes host)
 {
     while (list.len > 0) {
-        struct bytes pattern = bytes_slice(list, 0, (size_t)bytes_find(list, '|'));
-
-        if (host_matches(pattern, host)) {
+        if (host_matches(bytes_take_until(&list, '|'), host)) {
             return true;
         }
-        list = bytes_slice(list, pattern.len + 1, list.len);
     }
     return false;
 }

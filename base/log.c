@@ -17,6 +17,8 @@
  */
 #include "base/log.h"
 
+#include "base/calendar.h"
+
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
@@ -25,7 +27,7 @@
 #include <unistd.h>
 
 enum { LOG_LINE_BYTES = 2048, LOG_TAIL_BYTES = 96, LOG_EVENT_LINES = 50, LOG_EVENT_COUNT = 64 };
-enum { LOG_WINDOW_MS = 10000, MS_PER_DAY = 86400000 };
+enum { LOG_WINDOW_MS = 10000 };
 static_assert((int)LOG_LINE_BYTES <= (int)PIPE_BUF, "a line is written whole or not at all");
 
 /* How often one event came in its current window. */
@@ -114,33 +116,13 @@ static void add_text(struct line *l, size_t end, const char *format, ...)
     va_end(args);
 }
 
-static bool leap(int64_t year)
-{
-    return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-}
-
-/* By hand, because gmtime_r(3) takes a lock and may read a file. The loops run some hundred times at
- * most: the years are few. */
 static void add_time(struct line *l, int64_t wall_ms)
 {
-    static const int month_days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     const int64_t year_9999_ms = INT64_C(253402300799999);
-    int64_t ms = MIN(wall_ms, year_9999_ms);
-    int64_t days = ms / MS_PER_DAY, year = 1970;
-    int month = 0;
+    char text[RFC3339_TEXT_BYTES];
 
-    while (days >= 365 + leap(year)) {
-        days -= 365 + leap(year);
-        year++;
-    }
-    while (days >= month_days[month] + (month == 1 && leap(year))) {
-        days -= month_days[month] + (month == 1 && leap(year));
-        month++;
-    }
-    ms %= MS_PER_DAY;
-    add_text(l, sizeof(l->text), "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ ", (int)year, month + 1,
-             (int)days + 1, (int)(ms / 3600000), (int)(ms / 60000 % 60), (int)(ms / 1000 % 60),
-             (int)(ms % 1000));
+    (void)rfc3339_format_ms(MIN(wall_ms, year_9999_ms), text);
+    add_text(l, sizeof(l->text), "%s ", text);
 }
 
 static void hide_control_characters(struct line *l)

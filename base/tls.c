@@ -32,22 +32,6 @@ const char *tls_library_reason(void)
     return reason != NULL ? reason : "unknown error";
 }
 
-/* The next element of a comma-separated list; false at the end. */
-static bool next_element(struct bytes *list, struct bytes *element)
-{
-    while (list->len > 0) {
-        ptrdiff_t comma = bytes_find(*list, ',');
-        size_t len = comma < 0 ? list->len : (size_t)comma;
-
-        *element = bytes_trim(bytes_slice(*list, 0, len));
-        *list = bytes_slice(*list, len + 1, list->len);
-        if (element->len > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- protocols and cipher suites ---- */
 
 struct versions {
@@ -59,7 +43,7 @@ static enum err parse_protocols(struct bytes list, struct versions *out)
     struct bytes name;
 
     out->v1_2 = out->v1_3 = bytes_trim(list).len == 0;
-    while (next_element(&list, &name)) {
+    while (bytes_take_item(&list, ',', &name)) {
         if (bytes_equal(name, BYTES("TLSv1.2"))) {
             out->v1_2 = true;
         } else if (bytes_equal(name, BYTES("TLSv1.3"))) {
@@ -81,7 +65,7 @@ static enum err translate_suites(struct bytes list, struct buf *v1_2, struct buf
     char standard[SUITE_NAME_BYTES];
     struct bytes name;
 
-    while (next_element(&list, &name)) {
+    while (bytes_take_item(&list, ',', &name)) {
         if (bytes_to_cstr(name, standard, sizeof(standard)) != OK ||
             !(bytes_starts_with(name, BYTES("TLS_")) || bytes_starts_with(name, BYTES("SSL_")))) {
             return fail(ERR_USAGE,

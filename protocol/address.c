@@ -58,10 +58,7 @@ enum err client_check_bootstrap(struct bytes bootstrap)
         return fail(ERR_USAGE, "separate addresses with commas, not line breaks");
     }
     do {
-        ptrdiff_t comma = bytes_find(bootstrap, ',');
-        size_t len = comma < 0 ? bootstrap.len : (size_t)comma;
-        TRY(client_parse_address(bytes_trim(bytes_slice(bootstrap, 0, len)), &unused));
-        bootstrap = bytes_slice(bootstrap, len + 1, bootstrap.len);
+        TRY(client_parse_address(bytes_trim(bytes_take_until(&bootstrap, ',')), &unused));
     } while (bootstrap.len > 0);
     return OK;
 }

@@ -9,22 +9,15 @@
  */
 #include "protocol/frame.h"
 
+#include "base/sort.h"
 #include "schema/apis.h"
 
 #include <strings.h>
 
 const struct api_info *api_find(int16_t key)
 {
-    int low = 0, high = API_COUNT;
+    int low = LOWER_BOUND(i, (int)API_COUNT, apis[i].key < key);
 
-    while (low < high) {
-        int middle = (low + high) / 2;
-        if (apis[middle].key < key) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
     return low < API_COUNT && apis[low].key == key ? &apis[low] : NULL;
 }
 

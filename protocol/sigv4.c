@@ -4,12 +4,16 @@
  */
 #include "protocol/sigv4.h"
 
+#include "base/calendar.h"
+#include "base/hex.h"
+#include "base/percent.h"
+#include "base/sort.h"
+
 #include <stdlib.h>
-#include <time.h>
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
 
-enum { DATE_BYTES = 8, MS_PER_S = 1000, TM_FIRST_YEAR = 1900 };
+enum { DATE_BYTES = 8 };
 
 /* Text whose greatest length is known in advance. Without memory, it stays null and ignores what is added. */
 struct text {
@@ -41,20 +45,11 @@ static struct bytes view(struct text t)
     return (struct bytes){t.at, t.len};
 }
 
-static void add_hex(struct text *t, uint8_t c, const char *digits)
-{
-    add_byte(t, (uint8_t)digits[c >> 4]);
-    add_byte(t, (uint8_t)digits[c & 0xf]);
-}
-
 static struct bytes hex_of(struct arena *a, const struct crypto_digest *digest)
 {
-    struct text t = {arena_alloc(a, 2 * digest->len), 0};
+    char *text = arena_alloc(a, 2 * digest->len);
 
-    for (size_t i = 0; i < digest->len; i++) {
-        add_hex(&t, digest->at[i], "0123456789abcdef");
-    }
-    return view(t);
+    return text == NULL ? BYTES_NULL : hex_encode((struct bytes){digest->at, digest->len}, text);
 }
 
 static enum err checked(const struct arena *a)
@@ -64,20 +59,7 @@ static enum err checked(const struct arena *a)
 
 struct bytes sigv4_encode(struct arena *a, struct bytes text, bool is_path)
 {
-    struct text t = {arena_array(a, text.len, 3), 0};
-
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.at[i];
-        bool is_letter = (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
-        if (is_letter || (c >= '0' && c <= '9') ||
-            (c != 0 && strchr(is_path ? "-._~/" : "-._~", c) != NULL)) {
-            add_byte(&t, c);
-        } else {
-            add_byte(&t, '%');
-            add_hex(&t, c, "0123456789ABCDEF");
-        }
-    }
-    return view(t);
+    return percent_encode(a, text, is_path ? PERCENT_UNRESERVED "/" : PERCENT_UNRESERVED);
 }
 
 static int by_name_and_value(const void *a, const void *b)
@@ -114,12 +96,10 @@ struct bytes sigv4_query(struct arena *a, const struct sigv4_field *parameters, 
 
 struct bytes sigv4_time(struct arena *a, int64_t wall_ms)
 {
-    time_t seconds = wall_ms / MS_PER_S;
-    struct tm t = {0};
+    struct calendar_time t = calendar_from_ms(wall_ms);
 
-    (void)gmtime_r(&seconds, &t);
-    return arena_format(a, "%04d%02d%02dT%02d%02d%02dZ", t.tm_year + TM_FIRST_YEAR, t.tm_mon + 1,
-                        t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec);
+    return arena_format(a, "%04d%02d%02dT%02d%02d%02dZ", t.year, t.month, t.day, t.hour, t.minute,
+                        t.second);
 }
 
 enum err sigv4_hash(struct arena *a, struct bytes data, struct bytes *out)
@@ -163,7 +143,7 @@ static int by_name_and_rank(const void *a, const void *b)
     const struct ranked *x = a, *y = b;
     int order = bytes_compare(x->field.name, y->field.name);
 
-    return order != 0 ? order : (x->rank > y->rank) - (x->rank < y->rank);
+    return order != 0 ? order : COMPARE(x->rank, y->rank);
 }
 
 /* Sets `lines` to the canonical headers without the last newline, and `names` to the signed headers. */

@@ -22,6 +22,7 @@
  */
 #include "storage/index.h"
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
@@ -36,8 +37,7 @@ enum {
     HEADER_BYTES = 32,
     SAMPLE_BYTES = 24,
     SAMPLE_AT_POSITION = 8,
-    SAMPLE_AT_TIME = 16,
-    CAP_FIRST = 16
+    SAMPLE_AT_TIME = 16
 };
 
 static const uint8_t magic[4] = {'W', 'I', 'D', 'X'};
@@ -77,17 +77,8 @@ void index_add_always(struct index *x, const struct index_sample *sample)
     if (x->count == INDEX_SAMPLES_MAX) {
         thin(x);
     }
-    if (x->count == x->cap) {
-        uint32_t cap = MAX(x->cap * 2, (uint32_t)CAP_FIRST);
-        struct index_sample *at = mem_realloc(x->at, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return; /* searches start earlier */
-        }
-        x->at = at;
-        x->cap = cap;
-    }
-    x->at[x->count++] = *sample;
+    /* Without memory the sample is dropped, and searches start earlier. */
+    (void)ARRAY_APPEND(ARRAY_HEAP, x->at, x->count, x->cap, *sample);
 }
 
 void index_halve(struct index *x)

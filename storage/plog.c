@@ -13,6 +13,7 @@
  */
 #include "storage/plog.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "storage/plog_mirror.h"
 #include "storage/storage_internal.h"
@@ -336,17 +337,9 @@ enum err plog_epoch_add(struct plog *l, const struct epoch_run *run)
     if (run->epoch <= plog_epoch(l)) {
         return OK;
     }
-    if (l->epoch_count == l->epoch_cap) {
-        uint32_t cap = MAX(l->epoch_cap * 2, 2U);
-        struct epoch_run *at = mem_realloc(l->epochs, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for epochs of a log");
-        }
-        l->epochs = at;
-        l->epoch_cap = cap;
+    if (!ARRAY_APPEND(ARRAY_HEAP, l->epochs, l->epoch_count, l->epoch_cap, *run)) {
+        return fail(ERR_NOMEM, "out of memory for epochs of a log");
     }
-    l->epochs[l->epoch_count++] = *run;
     return OK;
 }
 

@@ -5,7 +5,7 @@
  */
 #include "storage/plog_mirror.h"
 
-#include "base/mem.h"
+#include "base/array.h"
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
 
@@ -48,17 +48,9 @@ static enum err change_add(struct plog *l, const struct mirror_change *change)
     TRY(raft_get(l));
     struct plog_raft *r = l->raft;
 
-    if (r->mirror_count == r->mirror_cap) {
-        uint32_t cap = MAX(r->mirror_cap * 2, 2U);
-        struct mirror_change *at = mem_realloc(r->mirror, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for the mirror entries of a log");
-        }
-        r->mirror = at;
-        r->mirror_cap = cap;
+    if (!ARRAY_APPEND(ARRAY_HEAP, r->mirror, r->mirror_count, r->mirror_cap, *change)) {
+        return fail(ERR_NOMEM, "out of memory for the mirror entries of a log");
     }
-    r->mirror[r->mirror_count++] = *change;
     return OK;
 }
 

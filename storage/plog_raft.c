@@ -8,6 +8,7 @@
  */
 #include "storage/plog_raft.h"
 
+#include "base/sort.h"
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
 
@@ -35,36 +36,19 @@ static uint64_t ordinal_of(const struct plog *l, uint32_t i)
 /* The number of internal entries up to this index. */
 static int64_t delta_at(const struct plog *l, uint64_t index)
 {
-    uint32_t low = 0, high = l->raft == NULL ? 0 : l->raft->internal_count;
-    uint32_t count = high;
+    uint32_t count = l->raft == NULL ? 0 : l->raft->internal_count;
+    uint32_t low = LOWER_BOUND(i, count, l->raft->internal[i] <= index);
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (l->raft->internal[middle] <= index) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
     return l->end.delta - (count - low);
 }
 
 /* The number of internal entries before the record at `offset`. */
 static int64_t delta_of_record(const struct plog *l, int64_t offset)
 {
-    uint32_t low = 0, high = l->raft == NULL ? 0 : l->raft->internal_count;
-    uint32_t count = high;
+    uint32_t count = l->raft == NULL ? 0 : l->raft->internal_count;
+    uint32_t low =
+        LOWER_BOUND(i, count, (int64_t)(l->raft->internal[i] - ordinal_of(l, i)) <= offset);
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if ((int64_t)(l->raft->internal[middle] - ordinal_of(l, middle)) <= offset) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
     return l->end.delta - (count - low);
 }
 

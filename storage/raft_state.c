@@ -23,6 +23,7 @@
  *          Valid if and only if no bytes are left over, indexes increase, and no payload or note is too long.
  * LIMITS   Corruption that hides more than SKIPPED_MAX internal entries ends the log.
  */
+#include "base/array.h"
 #include "base/mem.h"
 #include "protocol/wire.h"
 #include "storage/storage_internal.h"
@@ -102,17 +103,9 @@ void raft_begin(struct plog *l, int64_t delta, int32_t term)
 
 static enum err internal_add(struct plog_raft *r, uint64_t index)
 {
-    if (r->internal_count == r->internal_cap) {
-        uint32_t cap = MAX(r->internal_cap * 2, 4U);
-        uint64_t *at = mem_realloc(r->internal, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for internal entries of a log");
-        }
-        r->internal = at;
-        r->internal_cap = cap;
+    if (!ARRAY_APPEND(ARRAY_HEAP, r->internal, r->internal_count, r->internal_cap, index)) {
+        return fail(ERR_NOMEM, "out of memory for internal entries of a log");
     }
-    r->internal[r->internal_count++] = index;
     return OK;
 }
 
@@ -161,16 +154,10 @@ static bool may_be_new_again(const struct plog *l, uint32_t i)
 
 static enum err configuration_room(struct plog_raft *r)
 {
-    if (r->configuration_count < r->configuration_cap) {
-        return OK;
-    }
-    uint32_t cap = MAX(r->configuration_cap * 2, 2U);
-    struct raft_entry *at = mem_realloc(r->configurations, cap * sizeof(*at));
-    if (at == NULL) {
+    if (!ARRAY_RESERVE(ARRAY_HEAP, r->configurations, r->configuration_cap,
+                       r->configuration_count + 1, INT32_MAX)) {
         return fail(ERR_NOMEM, "out of memory for configurations of a log");
     }
-    r->configurations = at;
-    r->configuration_cap = cap;
     return OK;
 }
 

@@ -9,6 +9,7 @@
 #include "storage/remote_object.h"
 
 #include "base/crc32c.h"
+#include "base/sort.h"
 #include "protocol/batch_trim.h"
 #include "protocol/wire.h"
 
@@ -273,18 +274,7 @@ bool remote_summary_equal(const struct remote_summary *a, const struct remote_su
 
 uint32_t remote_index_find(const struct remote_index *x, int64_t offset)
 {
-    uint32_t low = 0, high = x->block_count;
-
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (remote_index_block(x, middle).end_offset > offset) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, x->block_count, remote_index_block(x, i).end_offset <= offset);
 }
 
 enum err remote_block_verify(const struct remote_index *x, uint32_t i, struct bytes block)
@@ -315,18 +305,10 @@ enum err remote_block_verify(const struct remote_index *x, uint32_t i, struct by
 enum err remote_index_aborted(const struct remote_index *x, int64_t from, int64_t end,
                               struct buf *out)
 {
-    uint32_t low = 0, high = x->aborted_count;
+    uint32_t first =
+        LOWER_BOUND(i, x->aborted_count, remote_index_aborted_at(x, i).last_offset < from);
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (remote_index_aborted_at(x, middle).last_offset >= from) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    for (uint32_t i = low; i < x->aborted_count; i++) {
+    for (uint32_t i = first; i < x->aborted_count; i++) {
         struct aborted_transaction a = remote_index_aborted_at(x, i);
 
         if (a.first_offset < end) {

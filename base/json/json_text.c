@@ -4,6 +4,7 @@
  */
 #include "base/json/json_text.h"
 
+#include "base/hex.h"
 #include "base/text.h"
 
 #include <float.h>
@@ -40,11 +41,13 @@ static struct bytes escape(struct json_text_escaper *e, uint8_t c)
         e->escape[1] = letters[found - characters];
         return (struct bytes){(const uint8_t *)e->escape, 2};
     }
-    const char *digits = e->style == JSON_TEXT_JACKSON ? "0123456789ABCDEF" : "0123456789abcdef";
-    const char text[] = {'\\', 'u', '0', '0', digits[c / 16], digits[c % 16]};
+    struct bytes byte = {&c, 1}, prefix = BYTES("\\u00");
+    char *digits = e->escape + prefix.len;
 
-    memcpy(e->escape, text, sizeof(text));
-    return (struct bytes){(const uint8_t *)e->escape, sizeof(text)};
+    memcpy(e->escape, prefix.at, prefix.len);
+    (void)(e->style == JSON_TEXT_JACKSON ? hex_encode_upper(byte, digits)
+                                         : hex_encode(byte, digits));
+    return (struct bytes){(const uint8_t *)e->escape, prefix.len + 2};
 }
 
 struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes)

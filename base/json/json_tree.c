@@ -6,6 +6,7 @@
 
 #include "base/json/json_number.h"
 #include "base/json/json_text.h"
+#include "base/sort.h"
 
 /* In UTF-16, U+E000 to U+FFFF sort after the characters that need a surrogate pair. */
 static int utf16_rank(uint8_t c)
@@ -20,7 +21,7 @@ int json_tree_compare_names(struct bytes a, struct bytes b)
             return utf16_rank(a.at[i]) - utf16_rank(b.at[i]);
         }
     }
-    return (a.len > b.len) - (a.len < b.len);
+    return COMPARE(a.len, b.len);
 }
 
 const struct json_node *json_tree_find(const struct json_node *object, struct bytes name)

@@ -11,6 +11,7 @@
 #include "broker/config/config.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/config/config_value.h"
 
 #define BOOLEAN      CONFIG_BOOLEAN
@@ -109,21 +110,9 @@ const struct config_info *group_config_info(enum group_config_key key)
 
 static size_t find(const struct config_info *infos, size_t count, struct bytes name)
 {
-    size_t low = 0, high = count;
+    size_t at = LOWER_BOUND(i, count, bytes_compare(bytes_of(infos[i].name), name) < 0);
 
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        int order = bytes_compare(bytes_of(infos[middle].name), name);
-        if (order == 0) {
-            return middle;
-        }
-        if (order < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return count;
+    return at < count && bytes_equal(bytes_of(infos[at].name), name) ? at : count;
 }
 
 enum config_key config_find(struct bytes name)

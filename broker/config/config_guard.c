@@ -111,11 +111,9 @@ struct listener_check {
 static void check_listener(void *context, struct bytes element)
 {
     struct listener_check *l = context;
-    ptrdiff_t colon = bytes_find(element, ':');
 
     if (l->err == OK) {
-        l->err = check_protocol(l->config, l->key,
-                                colon < 0 ? element : bytes_slice(element, 0, (size_t)colon));
+        l->err = check_protocol(l->config, l->key, bytes_take_until(&element, ':'));
     }
 }
 
@@ -219,9 +217,7 @@ static bool lacks_trust_store(const struct config *c)
 static enum err check_foreign_trust(const struct config *c, const struct config_extra *extra)
 {
     struct bytes name = bytes_of(extra->name), value = bytes_of(extra->value);
-    struct bytes crl = BYTES("ssl.crl.location");
-    bool names_crl = name.len >= crl.len && value.len > 0 &&
-                     bytes_equal(bytes_slice(name, name.len - crl.len, crl.len), crl) &&
+    bool names_crl = value.len > 0 && bytes_ends_with(name, BYTES("ssl.crl.location")) &&
                      config_listener_key(name) != CONFIG_WEIR_SSL_CRL_LOCATION;
 
     if ((names_crl || (bytes_equal(name, BYTES(JAVA_CHECK_REVOCATION)) &&

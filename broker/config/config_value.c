@@ -100,14 +100,10 @@ struct bytes config_without_units(const struct config_info *info, struct bytes t
 void config_list_each(struct bytes list, void (*fn)(void *context, struct bytes element),
                       void *context)
 {
-    while (list.len > 0) {
-        ptrdiff_t comma = bytes_find(list, ',');
-        size_t len = comma < 0 ? list.len : (size_t)comma;
-        struct bytes element = bytes_trim(bytes_slice(list, 0, len));
-        if (element.len > 0) {
-            fn(context, element);
-        }
-        list = bytes_slice(list, len + 1, list.len);
+    struct bytes element;
+
+    while (bytes_take_item(&list, ',', &element)) {
+        fn(context, element);
     }
 }
 
@@ -186,9 +182,7 @@ static enum err check_bounds(struct bytes valid, struct bytes value, struct aren
     }
     TRY(bytes_to_cstr(bytes_trim(value), text, sizeof(text)));
     number = strtod(text, NULL);
-    struct bytes or = BYTES("] or -1");
-    if (valid.len > or.len && bytes_equal(bytes_slice(valid, valid.len - or.len, or.len), or) &&
-                          number >= -1 && number <= -1) {
+    if (bytes_ends_with(valid, BYTES("] or -1")) && number >= -1 && number <= -1) {
         return OK;
     }
     if (number < low) {

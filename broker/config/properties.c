@@ -11,6 +11,7 @@
  */
 #include "broker/config/properties.h"
 
+#include "base/hex.h"
 #include "base/text.h"
 
 enum { SURROGATE_HIGH = 0xd800, SURROGATE_LOW = 0xdc00, SURROGATE_END = 0xe000 };
@@ -99,27 +100,10 @@ static enum err take_logical(struct properties *p)
 
 /* ---- escapes ---- */
 
-static int digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 /* Parses the four hexadecimal digits after "\u". Returns -1 if they are missing. */
 static int32_t code_unit(struct bytes text)
 {
-    int32_t unit = 0;
-
-    for (size_t i = 0; i < 4; i++) {
-        int d = i < text.len ? digit(text.at[i]) : -1;
-        if (d < 0) {
-            return -1;
-        }
-        unit = unit * 16 + d;
-    }
-    return unit;
+    return (int32_t)hex_number(text, 0, 4);
 }
 
 static bool is_between(int32_t unit, int32_t from, int32_t to)

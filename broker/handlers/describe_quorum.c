@@ -6,6 +6,7 @@
 #include "schema/describe_quorum.h"
 #include "broker/handlers/handler.h"
 
+#include "base/sort.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_view.h"
 #include "broker/image/own_endpoints.h"
@@ -147,7 +148,7 @@ static int by_node(const void *a, const void *b)
     int32_t x = replica_node(((const struct replica_progress *)a)->id);
     int32_t y = replica_node(((const struct replica_progress *)b)->id);
 
-    return (x > y) - (x < y);
+    return COMPARE(x, y);
 }
 
 static void quorum_known(struct quorum_query *q)

@@ -8,6 +8,7 @@
 #include "broker/handlers/handler.h"
 #include "broker/image/leaders.h"
 
+#include "base/sort.h"
 #include "broker/controller/names.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/core/node.h"
@@ -89,11 +90,6 @@ static void add_missing(struct page *p, struct bytes name, enum kafka_error erro
             : KAFKA_INVALID_TOPIC_EXCEPTION;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* The names asked for, sorted, each once, from the cursor on. */
 static struct string_array names_asked(struct request *rq,
                                        const struct describe_topic_partitions_request *in)
@@ -105,7 +101,7 @@ static struct string_array names_asked(struct request *rq,
         names.at[i] = in->topics.at[i].name;
     }
     if (names.len > 1) {
-        qsort(names.at, (size_t)names.len, sizeof(*names.at), by_name);
+        qsort(names.at, (size_t)names.len, sizeof(*names.at), sort_compare_bytes);
     }
     for (int32_t i = 0; i < names.len; i++) {
         bool before = in->cursor != NULL && bytes_compare(names.at[i], in->cursor->topic_name) < 0;

@@ -5,14 +5,10 @@
 #include "schema/describe_user_scram_credentials.h"
 #include "broker/handlers/handler.h"
 
+#include "base/sort.h"
 #include "broker/security/scram_users.h"
 
 #include <stdlib.h>
-
-static int compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
 
 static void describe(struct request *rq, struct describe_user_scram_credentials_response_result *r)
 {
@@ -55,7 +51,7 @@ void handle_describe_user_scram_credentials(
     }
     names.len = named;
     if (names.len > 1) {
-        qsort(names.at, (size_t)names.len, sizeof(*names.at), compare_names);
+        qsort(names.at, (size_t)names.len, sizeof(*names.at), sort_compare_bytes);
     }
     out->results = describe_user_scram_credentials_response_results_new(rq->arena, names.len);
     for (int32_t i = 0, next; i < out->results.len; i = next) {

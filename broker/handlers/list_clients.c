@@ -5,11 +5,12 @@
 #include "schema/list_clients.h"
 #include "broker/handlers/handler.h"
 
+#include "base/array.h"
 #include "broker/core/client_view.h"
 #include "broker/core/collect.h"
 #include "broker/core/node.h"
 
-enum { CLIENTS_LISTED_MAX = 10000, CLIENTS_FIRST = 64 };
+enum { CLIENTS_LISTED_MAX = 10000 };
 
 struct listing {
     struct core_collect collect;
@@ -18,34 +19,13 @@ struct listing {
     int32_t room; /* capacity of out->clients */
 };
 
-static bool make_room(struct listing *l)
-{
-    struct list_clients_response_clients *clients = &l->out->clients;
-
-    if (clients->len < l->room) {
-        return true;
-    }
-    int32_t room = MIN(MAX(2 * l->room, (int32_t)CLIENTS_FIRST), (int32_t)CLIENTS_LISTED_MAX);
-    struct list_clients_response_client *larger =
-        room > l->room ? ARENA_ARRAY(l->rq->arena, struct list_clients_response_client, room)
-                       : NULL;
-    if (larger == NULL) {
-        return false;
-    }
-    if (clients->len > 0) {
-        memcpy(larger, clients->at, (size_t)clients->len * sizeof(*larger));
-    }
-    clients->at = larger;
-    l->room = room;
-    return true;
-}
-
 static void add_client(void *context, const struct client_view *one)
 {
     struct listing *l = context;
     struct arena *arena = l->rq->arena;
 
-    if (!make_room(l)) {
+    if (!ARRAY_RESERVE(arena, l->out->clients.at, l->room, l->out->clients.len + 1,
+                       CLIENTS_LISTED_MAX)) {
         l->out->left_out++;
         return;
     }

@@ -6,11 +6,10 @@
  *          all, so that nobody takes a part for the whole.
  */
 #include "schema/list_groups.h"
+#include "base/array.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/core/collect.h"
 #include "broker/handlers/handler.h"
-
-enum { GROUPS_FIRST = 64 };
 
 struct groups_listing {
     struct core_collect collect;
@@ -39,28 +38,6 @@ static bool passes(const struct string_array *filter, struct bytes word, bool is
     return filter->len <= 0;
 }
 
-/* Makes room for one more: twice as much, once and again. */
-static bool has_room(struct arena *a, struct groups_listing *l)
-{
-    struct list_groups_response_groups *groups = &l->out->groups;
-
-    if (groups->len < l->room) {
-        return true;
-    }
-    int32_t room = MAX(GROUPS_FIRST, 2 * l->room), len = groups->len;
-    struct list_groups_response_groups more = list_groups_response_groups_new(a, room);
-    if (more.len < room) {
-        return false;
-    }
-    if (len > 0) {
-        memcpy(more.at, groups->at, (size_t)len * sizeof(more.at[0]));
-    }
-    *groups = more;
-    groups->len = len;
-    l->room = room;
-    return true;
-}
-
 static void each(void *context, const struct group_listing *in)
 {
     struct groups_listing *l = context;
@@ -71,7 +48,8 @@ static void each(void *context, const struct group_listing *in)
         return;
     }
     if (!passes(&l->in->states_filter, in->state, true) ||
-        !passes(&l->in->types_filter, in->type, false) || !has_room(a, l)) {
+        !passes(&l->in->types_filter, in->type, false) ||
+        !ARRAY_RESERVE(a, l->out->groups.at, l->room, l->out->groups.len + 1, INT32_MAX)) {
         return;
     }
     struct list_groups_response_group *out = &l->out->groups.at[l->out->groups.len++];

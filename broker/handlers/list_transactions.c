@@ -8,6 +8,7 @@
 #include "schema/list_transactions.h"
 #include "broker/handlers/handler.h"
 
+#include "base/sort.h"
 #include "broker/controller/names.h"
 #include "broker/coordinators/groups/topic_pattern.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
@@ -32,15 +33,6 @@ struct listing {
     struct int64_array producer_ids; /* sorted in ascending order */
 };
 
-static int by_id(const void *a, const void *b)
-{
-    int64_t x, y;
-
-    memcpy(&x, a, sizeof(x));
-    memcpy(&y, b, sizeof(y));
-    return (x > y) - (x < y);
-}
-
 static bool passes(const struct listing *l, const struct txn_listing *one)
 {
     const struct int64_array *ids = &l->producer_ids;
@@ -49,7 +41,7 @@ static bool passes(const struct listing *l, const struct txn_listing *one)
                           one->transactional_id) &&
            (l->states >> one->state & 1) != 0 &&
            (ids->len <= 0 || bsearch(&one->producer_id, ids->at, (size_t)ids->len, sizeof(*ids->at),
-                                     by_id) != NULL) &&
+                                     sort_compare_i64) != NULL) &&
            (l->in->duration_filter < 0 || l->now_ms - one->start_ms > l->in->duration_filter);
 }
 
@@ -174,7 +166,7 @@ static void read_producers(struct listing *l)
     l->producer_ids = int64_array_new(l->rq->arena, MAX(in->len, 0));
     if (l->producer_ids.len > 0) {
         memcpy(l->producer_ids.at, in->at, (size_t)in->len * sizeof(*in->at));
-        qsort(l->producer_ids.at, (size_t)in->len, sizeof(*in->at), by_id);
+        qsort(l->producer_ids.at, (size_t)in->len, sizeof(*in->at), sort_compare_i64);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "schema/node_stats.h"
 #include "broker/handlers/handler.h"
 
+#include "base/json/json_out.h"
 #include "broker/core/collect.h"
 #include "broker/core/node.h"
 
@@ -37,35 +38,43 @@ static bool add_core(struct core *on, struct core_collect *collect)
     return false;
 }
 
-static enum err add_histogram(struct buf *json, const char *name,
-                              const struct metrics_latency *latency)
+static void add_histogram(struct json_out *o, const char *name,
+                          const struct metrics_latency *latency)
 {
     uint64_t count = 0;
 
-    TRY(buf_add_format(json, ",\"%s\":[", name));
-    for (int i = 0; i < METRICS_LATENCY_BUCKETS - 1; i++) {
+    json_out_open(o, name, '[');
+    for (int i = 0; i < METRICS_LATENCY_BUCKETS; i++) {
         count += latency->buckets[i];
-        TRY(buf_add_format(json, "{\"le_us\":%" PRIu64 ",\"count\":%" PRIu64 "},",
-                           metrics_latency_bound_us(i), count));
+        json_out_open(o, NULL, '{');
+        if (i < METRICS_LATENCY_BUCKETS - 1) {
+            json_out_int_member(o, "le_us", (int64_t)metrics_latency_bound_us(i));
+        } else {
+            json_out_null_member(o, "le_us");
+        }
+        json_out_int_member(o, "count", (int64_t)count);
+        json_out_close(o, '}');
     }
-    return buf_add_format(json, "{\"le_us\":null,\"count\":%" PRIu64 "}]",
-                          count + latency->buckets[METRICS_LATENCY_BUCKETS - 1]);
+    json_out_close(o, ']');
 }
 
 static enum err add_totals(struct buf *json, const struct totals *t)
 {
-    const struct core *c = t->rq->core;
+    struct json_out o = {.buf = json};
 
-    TRY(buf_add_format(json,
-                       "{\"node\":%d,\"time_ms\":%" PRId64 ",\"bytes_in\":%" PRIu64
-                       ",\"bytes_out\":%" PRIu64 ",\"records_in\":%" PRIu64
-                       ",\"records_out\":%" PRIu64 ",\"requests\":%" PRIu64
-                       ",\"connections\":%" PRIu64,
-                       c->node->broker_id, c->wall_ms, t->bytes_in, t->bytes_out, t->records_in,
-                       t->records_out, t->requests, t->connections));
-    TRY(add_histogram(json, "produce_latency", &t->produce));
-    TRY(add_histogram(json, "fetch_latency", &t->fetch));
-    return buf_add_u8(json, '}');
+    json_out_open(&o, NULL, '{');
+    json_out_int_member(&o, "node", t->rq->core->node->broker_id);
+    json_out_int_member(&o, "time_ms", t->rq->core->wall_ms);
+    json_out_int_member(&o, "bytes_in", (int64_t)t->bytes_in);
+    json_out_int_member(&o, "bytes_out", (int64_t)t->bytes_out);
+    json_out_int_member(&o, "records_in", (int64_t)t->records_in);
+    json_out_int_member(&o, "records_out", (int64_t)t->records_out);
+    json_out_int_member(&o, "requests", (int64_t)t->requests);
+    json_out_int_member(&o, "connections", (int64_t)t->connections);
+    add_histogram(&o, "produce_latency", &t->produce);
+    add_histogram(&o, "fetch_latency", &t->fetch);
+    json_out_close(&o, '}');
+    return o.err;
 }
 
 static void collected(struct core_collect *collect)

@@ -5,23 +5,14 @@
 #include "broker/image/broker_loads.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 
 enum { ROOM_FIRST = 4 };
 
 /* Returns the broker's index, or the index at which to insert it. */
 static int32_t place_of(const struct broker_loads *l, int32_t broker)
 {
-    int32_t low = 0, high = l == NULL ? 0 : l->count;
-
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        if (l->at[middle].broker < broker) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return l == NULL ? 0 : LOWER_BOUND(i, l->count, l->at[i].broker < broker);
 }
 
 static bool is_at(const struct broker_loads *l, int32_t place, int32_t broker)

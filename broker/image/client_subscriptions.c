@@ -6,6 +6,7 @@
 #include "broker/image/client_subscriptions.h"
 
 #include "base/crc32c.h"
+#include "base/sort.h"
 #include "base/text.h"
 #include "broker/config/config_value.h"
 #include "protocol/registry/json_schema/pattern.h"
@@ -279,18 +280,13 @@ static void add_metric(void *context, struct bytes prefix)
     d->metric_count++;
 }
 
-static int compare_prefixes(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* Removes duplicates, copies the rest into the arena, and computes the checksum. */
 static void finish_demand(struct client_demand *d, struct arena *arena)
 {
     char interval[sizeof("-2147483648")];
     int32_t kept = 0;
 
-    qsort(d->metrics, (size_t)d->metric_count, sizeof(*d->metrics), compare_prefixes);
+    qsort(d->metrics, (size_t)d->metric_count, sizeof(*d->metrics), sort_compare_bytes);
     for (int32_t i = 0; i < d->metric_count; i++) {
         if (bytes_equal(d->metrics[i], BYTES("*"))) {
             d->metrics[0] = BYTES("*");

@@ -8,6 +8,7 @@
  */
 #include "broker/image/cluster_view.h"
 
+#include "base/sort.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/peers/peer_identity.h"
@@ -140,16 +141,8 @@ struct broker_states *broker_states_of(const struct request *rq)
 
 static struct broker_state state_of(const struct broker_states *s, int32_t broker)
 {
-    int32_t low = 0, high = s->count;
+    int32_t low = LOWER_BOUND(i, s->count, s->at[i].broker < broker);
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        if (s->at[middle].broker < broker) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
     return low < s->count && s->at[low].broker == broker ? s->at[low]
                                                          : (struct broker_state){.broker = broker};
 }

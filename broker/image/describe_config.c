@@ -48,8 +48,7 @@ struct chain {
 static void add_broker_key(void *context, struct bytes element)
 {
     struct chain *c = context;
-    ptrdiff_t star = bytes_find(element, '*');
-    enum config_key key = config_find(star < 0 ? element : bytes_slice(element, 0, (size_t)star));
+    enum config_key key = config_find(bytes_take_until(&element, '*'));
 
     ASSERT(key != CONFIG_KEY_COUNT);
     struct bytes value = config_view_at(c->view, key, c->level);

@@ -33,8 +33,7 @@ struct bytes group_config_default(const struct config_view *v, enum group_config
     ASSERT(broker_key != CONFIG_KEY_COUNT);
     struct bytes value = config_view_text(v, broker_key, from);
     if (config_info(broker_key)->type == CONFIG_LIST && info->type != CONFIG_LIST) {
-        ptrdiff_t comma = bytes_find(value, ','); /* the first of several is the default */
-        value = bytes_trim(comma < 0 ? value : bytes_slice(value, 0, (size_t)comma));
+        return bytes_trim(bytes_take_until(&value, ',')); /* the first of several is the default */
     }
     return value;
 }

@@ -12,6 +12,7 @@
 #include "broker/image/image.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/image/broker_loads.h"
 #include "broker/image/image_edit.h"
 #include "broker/image/image_records.h"
@@ -274,7 +275,7 @@ static int metric_compare(const struct image_block *b, const void *key)
             return p - q;
         }
     }
-    return (x.len > y.len) - (x.len < y.len);
+    return COMPARE(x.len, y.len);
 }
 
 static int metric_and_name_compare(const struct image_block *b, const void *key)
@@ -310,7 +311,7 @@ static int broker_compare(const struct image_block *b, const void *key)
 {
     int32_t x = broker_of(b)->id, y = *(const int32_t *)key;
 
-    return (x > y) - (x < y);
+    return COMPARE(x, y);
 }
 
 static const struct image_order by_name = {name_key, name_compare};
@@ -492,18 +493,7 @@ const struct image_resource *image_resource_at(const struct image *i, int32_t at
 
 int32_t image_resource_lower_bound(const struct image *i, int8_t type)
 {
-    int32_t low = 0, high = image_resource_count(i);
-
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (image_resource_at(i, middle)->type < type) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(at, image_resource_count(i), image_resource_at(i, at)->type < type);
 }
 
 const struct image_resource *image_resource_find(const struct image *i, int8_t type,

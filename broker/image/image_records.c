@@ -7,6 +7,7 @@
 #include "broker/image/image_records.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/image/image_tree.h"
 
 struct record_box {
@@ -96,14 +97,14 @@ static int remote_folder_compare(const struct image_block *b, const void *key)
     const struct remote_folder_record *x = record_of(b), *y = key;
     int order = memcmp(x->topic_id.at, y->topic_id.at, sizeof(x->topic_id.at));
 
-    return order != 0 ? order : (x->generation > y->generation) - (x->generation < y->generation);
+    return order != 0 ? order : COMPARE(x->generation, y->generation);
 }
 
 static int audit_compare(const struct image_block *b, const void *key)
 {
     const struct audit_record *x = record_of(b), *y = key;
 
-    return (x->sequence > y->sequence) - (x->sequence < y->sequence);
+    return COMPARE(x->sequence, y->sequence);
 }
 
 static int link_compare(const struct image_block *b, const void *key)

@@ -87,7 +87,7 @@ bool subscription_of_group(struct bytes group, struct uuid *id)
     const struct bytes prefix = BYTES(SUBSCRIPTION_GROUP_PREFIX);
 
     return bytes_starts_with(group, prefix) &&
-           sqs_uuid_parse(bytes_slice(group, prefix.len, group.len), id);
+           uuid_dashed_parse(bytes_slice(group, prefix.len, group.len), id);
 }
 
 const struct forwarding_record *image_subscription(const struct image *i, struct uuid id)

@@ -11,6 +11,7 @@
  */
 #include "broker/maps/durable_map.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/auto_create.h"
@@ -105,7 +106,7 @@ static void retry_later(struct durable_map *s)
     }
     s->progress = UNSENT;
     core_timer(c, &s->retry, s->retry_us);
-    s->retry_us = MIN(2 * s->retry_us, (uint64_t)RETRY_US_MAX);
+    s->retry_us = backoff(s->retry_us, RETRY_US_MAX, 1);
 }
 
 /* Copies the response. If it is missing or cannot be copied, the buffer stays empty, which causes a retry. */

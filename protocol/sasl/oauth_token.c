@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/crypto.h"
+#include "base/percent.h"
 #include "protocol/sasl/resource.h"
 
 #include <jansson.h>
@@ -19,24 +20,12 @@ static enum err enough_memory(const struct arena *a)
 
 /* ---- the client_credentials grant (RFC 6749, section 4.4) ---- */
 
-static struct bytes percent_encode(struct arena *a, struct bytes text)
+/* Returns an empty text if the arena is exhausted. */
+static struct bytes form_encode(struct arena *a, struct bytes text)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    uint8_t *to = arena_array(a, text.len, 3);
-    size_t len = 0;
+    struct bytes encoded = percent_encode(a, text, "-._");
 
-    for (size_t i = 0; to != NULL && i < text.len; i++) {
-        uint8_t c = text.at[i];
-        if (((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '-' ||
-            c == '.' || c == '_') {
-            to[len++] = c;
-        } else {
-            to[len++] = '%';
-            to[len++] = (uint8_t)digits[c >> 4];
-            to[len++] = (uint8_t)digits[c & 15];
-        }
-    }
-    return to == NULL ? BYTES("") : (struct bytes){to, len};
+    return encoded.at == NULL ? BYTES("") : encoded;
 }
 
 /* NULL if the text is empty or the arena is exhausted. */
@@ -72,9 +61,9 @@ static enum err read_grant(int status, struct bytes body, struct arena *a, struc
 static enum err request_token(const struct sasl_credentials *c, struct arena *a, struct buf *body,
                               struct bytes *out)
 {
-    struct bytes id = c->url_encode ? percent_encode(a, c->client_id) : c->client_id;
-    struct bytes secret = c->url_encode ? percent_encode(a, c->client_secret) : c->client_secret;
-    struct bytes scope = percent_encode(a, bytes_trim(c->scope));
+    struct bytes id = c->url_encode ? form_encode(a, c->client_id) : c->client_id;
+    struct bytes secret = c->url_encode ? form_encode(a, c->client_secret) : c->client_secret;
+    struct bytes scope = form_encode(a, bytes_trim(c->scope));
 
     if (c->client_id.len == 0 || c->client_secret.len == 0) {
         return fail(ERR_USAGE, "a token endpoint needs a client id and a client secret");

@@ -5,6 +5,7 @@
 #include "protocol/sasl/resource.h"
 
 #include "base/crypto.h"
+#include "base/percent.h"
 
 #include <stdlib.h>
 
@@ -51,30 +52,20 @@ enum err sasl_http_send(struct http_call call, struct http_client_response *resp
     return http_send(&call, response);
 }
 
-static int hex_value(uint8_t c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c < '0' ? NULL : strchr(digits, c | 0x20);
-
-    return at == NULL ? -1 : (int)(at - digits);
-}
-
 enum err sasl_url_read_file(struct env *env, struct bytes url, struct buf *out)
 {
-    uint8_t path[ENV_PATH_BYTES];
-    size_t len = 0;
+    struct arena arena;
 
     ASSERT(sasl_url_is_file(url));
     url = bytes_slice(url, strlen("file:"), url.len);
     if (bytes_starts_with(url, BYTES("///"))) {
         url = bytes_slice(url, 2, url.len);
     }
-    for (size_t i = 0; i < url.len && len < sizeof(path); i++) {
-        bool escaped = url.at[i] == '%' && i + 2 < url.len && hex_value(url.at[i + 1]) >= 0 &&
-                       hex_value(url.at[i + 2]) >= 0;
-        path[len++] = escaped ? (uint8_t)(hex_value(url.at[i + 1]) * 16 + hex_value(url.at[i + 2]))
-                              : url.at[i];
-        i += escaped ? 2 : 0;
-    }
-    return sasl_file_read(env, (struct bytes){path, len}, out);
+    arena_init(&arena, url.len + ENV_PATH_BYTES);
+    struct bytes path = percent_decode(&arena, url, PERCENT_PLUS_IS_LITERAL);
+    enum err e = path.at == NULL ? fail(ERR_NOMEM, "out of memory for a path")
+                                 : sasl_file_read(env, bytes_slice(path, 0, ENV_PATH_BYTES), out);
+
+    arena_deinit(&arena);
+    return e;
 }

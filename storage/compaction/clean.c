@@ -20,6 +20,7 @@
 #include "storage/compaction/clean.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "protocol/compression.h"
 #include "protocol/record.h"
 #include "storage/direct.h"
@@ -377,24 +378,12 @@ static enum err emit_whole(struct cleaning *c, const struct batch *b)
 
 static bool is_remembered(const struct cleaning *c, const struct batch_header *h)
 {
-    size_t low = 0, high = c->remembered.len / sizeof(int64_t);
-    int64_t wanted = batch_last_offset(h), found = -1;
+    const int64_t *offsets = (const void *)c->remembered.at;
+    int64_t wanted = batch_last_offset(h);
+    size_t count = c->remembered.len / sizeof(*offsets);
+    size_t at = LOWER_BOUND(i, count, offsets[i] < wanted);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        memcpy(&found, c->remembered.at + middle * sizeof(found), sizeof(found));
-        if (found < wanted) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    if (low == c->remembered.len / sizeof(int64_t)) {
-        return false;
-    }
-    memcpy(&found, c->remembered.at + low * sizeof(found), sizeof(found));
-    return found == wanted && batch_has_producer(h);
+    return at < count && offsets[at] == wanted && batch_has_producer(h);
 }
 
 /* -- which records stay -- */

@@ -69,11 +69,9 @@ struct erasure_job {
     struct buf keys;
 };
 
-static bool ends_with(const char *name, const char *suffix)
+static bool has_extension(const char *name, const char *suffix)
 {
-    size_t len = strlen(name), suffix_len = strlen(suffix);
-
-    return len > suffix_len && strcmp(name + len - suffix_len, suffix) == 0;
+    return strlen(name) > strlen(suffix) && bytes_ends_with(bytes_of(name), bytes_of(suffix));
 }
 
 static enum err erase_file(const struct erasure_job *x, const char *name)
@@ -81,13 +79,13 @@ static enum err erase_file(const struct erasure_job *x, const char *name)
     const char *dir = x->job.store->journal_dir;
     char path[ENV_PATH_BYTES];
 
-    if (ends_with(name, JOURNAL_DAMAGED)) {
+    if (has_extension(name, JOURNAL_DAMAGED)) {
         (void)snprintf(path, sizeof(path), "%.900s/%.100s", dir, name);
         log_info("removing a corrupt journal file because it may hold deleted records", "file=%s",
                  path);
         return journal_remove(x->job.env, dir, path);
     }
-    if (x->keys.len == 0 || !ends_with(name, ".journal") || !quarantine_has_name(name)) {
+    if (x->keys.len == 0 || !has_extension(name, ".journal") || !quarantine_has_name(name)) {
         return OK;
     }
     return quarantine_drop_logs(x->job.env, dir, name,

@@ -11,6 +11,7 @@
  * REREAD   A payload is read again for replay, and may have changed: after a failed fsync the page cache shows bytes that never
  *          reached the disk, until it evicts them. So each payload is compared with its checksum from the scan.
  */
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -19,7 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { NAMES_BYTES_MAX = 256 << 20, ENTRIES_FIRST = 8, LAST_TRIES_MAX = 8 };
+enum { NAMES_BYTES_MAX = 256 << 20, LAST_TRIES_MAX = 8 };
 
 static const char journal_suffix[] = ".journal";
 
@@ -125,17 +126,9 @@ static bool parse_name(const char *name, uint64_t *incarnation)
 
 static enum err file_add(struct store_recovery *r, const struct recovered_file *f)
 {
-    if (r->file_count == r->file_cap) {
-        uint32_t cap = MAX(r->file_cap * 2, 16U);
-        struct recovered_file *at = mem_realloc(r->files, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for journal files");
-        }
-        r->files = at;
-        r->file_cap = cap;
+    if (!ARRAY_APPEND(ARRAY_HEAP, r->files, r->file_count, r->file_cap, *f)) {
+        return fail(ERR_NOMEM, "out of memory for journal files");
     }
-    r->files[r->file_count++] = *f;
     return OK;
 }
 
@@ -148,19 +141,9 @@ static enum err entry_add(struct store_recovery *r, const struct recovered_entry
     if (l == NULL && r->only_wanted_logs) {
         return OK;
     }
-    if (l != NULL && l->count == l->cap) {
-        size_t cap = MAX(l->cap * 2, (size_t)ENTRIES_FIRST);
-        struct recovered_entry *at = mem_realloc(l->entries, cap * sizeof(*at));
-
-        if (at != NULL) {
-            l->entries = at;
-            l->cap = cap;
-        }
-    }
-    if (l == NULL || l->count == l->cap) {
+    if (l == NULL || !ARRAY_APPEND(ARRAY_HEAP, l->entries, l->count, l->cap, *entry)) {
         return fail(ERR_NOMEM, "out of memory for journal entries");
     }
-    l->entries[l->count++] = *entry;
     return OK;
 }
 

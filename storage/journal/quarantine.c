@@ -7,6 +7,7 @@
  */
 #include "storage/journal/quarantine.h"
 
+#include "base/array.h"
 #include "base/durable_file.h"
 #include "base/mem.h"
 #include "storage/storage_internal.h"
@@ -14,7 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { GROUP_BYTES = 1 << 20, NAMES_BYTES_MAX = 1 << 20, KEYS_FIRST = 8 };
+enum { GROUP_BYTES = 1 << 20, NAMES_BYTES_MAX = 1 << 20 };
 
 /* -- describing a copy -- */
 
@@ -35,17 +36,9 @@ void quarantine_order_deinit(struct quarantine_order *o)
 
 enum err quarantine_order_key(struct quarantine_order *o, const struct plog_key *key)
 {
-    if (o->key_count == o->key_cap) {
-        size_t cap = MAX(o->key_cap * 2, (size_t)KEYS_FIRST);
-        struct plog_key *at = mem_realloc(o->keys, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for keys of failed logs");
-        }
-        o->keys = at;
-        o->key_cap = cap;
+    if (!ARRAY_APPEND(ARRAY_HEAP, o->keys, o->key_count, o->key_cap, *key)) {
+        return fail(ERR_NOMEM, "out of memory for keys of failed logs");
     }
-    o->keys[o->key_count++] = *key;
     return OK;
 }
 

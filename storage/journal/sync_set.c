@@ -13,11 +13,12 @@
  */
 #include "storage/journal/sync_set.h"
 
+#include "base/array.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
 
-enum { TOGETHER_MIN = 16, PATHS_BYTES_MAX = 256 << 20, FIRST = 16, LEVELS = 3 };
+enum { TOGETHER_MIN = 16, PATHS_BYTES_MAX = 256 << 20, LEVELS = 3 };
 
 void sync_set_init(struct sync_set *y)
 {
@@ -45,25 +46,11 @@ void sync_set_deinit(struct sync_set *y)
 
 static enum err reserve(struct sync_set *y)
 {
-    if (y->count == y->cap) {
-        uint32_t cap = MAX(y->cap * 2, (uint32_t)FIRST);
-        struct sync_file *at = mem_realloc(y->files, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for files to sync");
-        }
-        y->files = at;
-        y->cap = cap;
+    if (!ARRAY_RESERVE(ARRAY_HEAP, y->files, y->cap, y->count + 1, INT32_MAX)) {
+        return fail(ERR_NOMEM, "out of memory for files to sync");
     }
-    if (y->name_count + LEVELS > y->name_cap) {
-        uint32_t cap = MAX(y->name_cap * 2, (uint32_t)FIRST * LEVELS);
-        struct sync_name *at = mem_realloc(y->names, cap * sizeof(*at));
-
-        if (at == NULL) {
-            return fail(ERR_NOMEM, "out of memory for directories to sync");
-        }
-        y->names = at;
-        y->name_cap = cap;
+    if (!ARRAY_RESERVE(ARRAY_HEAP, y->names, y->name_cap, y->name_count + LEVELS, INT32_MAX)) {
+        return fail(ERR_NOMEM, "out of memory for directories to sync");
     }
     return OK;
 }

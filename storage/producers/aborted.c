@@ -3,6 +3,8 @@
  */
 #include "storage/producers/aborted.h"
 
+#include "base/sort.h"
+
 size_t aborted_count(const struct buf *list)
 {
     return list->len / sizeof(struct aborted_transaction);
@@ -18,16 +20,5 @@ struct aborted_transaction aborted_at(const struct buf *list, size_t i)
 
 size_t aborted_find(const struct buf *list, int64_t offset)
 {
-    size_t low = 0, high = aborted_count(list);
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (aborted_at(list, middle).last_offset < offset) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, aborted_count(list), aborted_at(list, i).last_offset < offset);
 }

@@ -52,6 +52,7 @@
 #include "base/hash_map.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "protocol/batch_copy_range.h"
 #include "protocol/wire.h"
 #include "storage/producers/refused.h"
@@ -587,15 +588,6 @@ static uint8_t *write_producer(uint8_t *to, const struct producer_entry *one)
     return to;
 }
 
-static int by_offset(const void *a, const void *b)
-{
-    int64_t x, y;
-
-    memcpy(&x, a, sizeof(x));
-    memcpy(&y, b, sizeof(y));
-    return x < y ? -1 : x > y;
-}
-
 enum err producers_remembered(const struct producers *p, struct buf *out)
 {
     size_t from = out->len;
@@ -609,7 +601,8 @@ enum err producers_remembered(const struct producers *p, struct buf *out)
         }
     }
     if (out->len > from) {
-        qsort(out->at + from, (out->len - from) / sizeof(int64_t), sizeof(int64_t), by_offset);
+        qsort(out->at + from, (out->len - from) / sizeof(int64_t), sizeof(int64_t),
+              sort_compare_i64);
     }
     return OK;
 }

@@ -4,9 +4,8 @@
  */
 #include "storage/producers/refused.h"
 
+#include "base/array.h"
 #include "base/mem.h"
-
-enum { CAPACITY_FIRST = 4 };
 
 struct refused_batch {
     int64_t producer_id, time_ms;
@@ -47,22 +46,7 @@ static bool make_room(struct refused *r)
     if (r->count == REFUSED_MAX) {
         remove_entry(r, &r->at[0]);
     }
-    if (r->count < r->capacity) {
-        return true;
-    }
-    uint16_t capacity = (uint16_t)MAX(2 * r->capacity, (int)CAPACITY_FIRST);
-    struct refused_batch *at = mem_zalloc(capacity, sizeof(*at));
-
-    if (at == NULL) {
-        return false;
-    }
-    if (r->count > 0) {
-        memcpy(at, r->at, r->count * sizeof(*at));
-    }
-    mem_free(r->at);
-    r->at = at;
-    r->capacity = capacity;
-    return true;
+    return ARRAY_RESERVE(ARRAY_HEAP, r->at, r->capacity, r->count + 1, REFUSED_MAX);
 }
 
 void refused_add(struct refused *r, const struct batch_header *header, int64_t now_ms)

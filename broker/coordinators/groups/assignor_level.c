@@ -18,6 +18,7 @@
  *          goes at the end.
  * LIMITS   ASSIGNOR_STEPS_MAX; after every chain the assignment is whole, so it may end anywhere.
  */
+#include "base/sort.h"
 #include "broker/coordinators/groups/assignor_internal.h"
 
 #include <stdlib.h>
@@ -193,7 +194,7 @@ static int by_subscribers(const void *left, const void *right)
     const struct rank *a = left, *b = right;
 
     return a->subscribers != b->subscribers ? (a->subscribers < b->subscribers ? -1 : 1)
-                                            : (a->topic > b->topic) - (a->topic < b->topic);
+                                            : COMPARE(a->topic, b->topic);
 }
 
 static enum err hand_out(struct level *l)

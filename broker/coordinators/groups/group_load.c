@@ -8,11 +8,12 @@
  *          remaining records are applied in log order. Records other than commits are rare and are all applied.
  * MEMORY   The buffer has one struct loaded_record per record of a chunk, and one hash slot per commit key.
  */
+#include "base/array.h"
 #include "base/mem.h"
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 
-enum { RECORDS_FIRST = 256, SLOTS_FIRST = 1024 };
+enum { SLOTS_FIRST = 1024 };
 
 #define NO_SLOT UINT32_MAX
 
@@ -28,19 +29,6 @@ void group_load_free(struct group_load *l)
     mem_free(l->records);
     mem_free(l->slots);
     *l = (struct group_load){0};
-}
-
-static enum err grow_records(struct group_load *l)
-{
-    uint32_t cap = MAX(l->cap * 2, (uint32_t)RECORDS_FIRST);
-    struct loaded_record *at = mem_realloc(l->records, cap * sizeof(*at));
-
-    if (at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for the records of a coordinator log");
-    }
-    l->records = at;
-    l->cap = cap;
-    return OK;
 }
 
 /* Returns the hash slot that holds the key, or the free slot where it belongs. */
@@ -93,7 +81,9 @@ static enum err wait(struct groups *g, const struct record *r, int64_t written_m
     struct group_load *l = &g->load;
     uint32_t slot = NO_SLOT;
 
-    TRY(l->count == l->cap ? grow_records(l) : OK);
+    if (!ARRAY_RESERVE(ARRAY_HEAP, l->records, l->cap, l->count + 1, INT32_MAX)) {
+        return fail(ERR_NOMEM, "out of memory for the records of a coordinator log");
+    }
     if (group_record_is_commit(r->key)) {
         TRY(l->key_count >= l->slot_count / 2 ? grow_slots(l, g->seed) : OK);
         slot = slot_guessed(l, r->key, g->seed);

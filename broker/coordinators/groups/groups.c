@@ -16,7 +16,6 @@
 #include "broker/coordinators/groups/share/share_queues.h"
 
 enum {
-    MEMBER_ID_RANDOM_BYTES = 16,
     FULL_LOG_US = 60 * 1000 * 1000,
     GROWTH_PART = 4, /* of the memory limit */
 };
@@ -337,15 +336,14 @@ enum err group_text_set(struct groups *g, struct bytes *text, struct bytes to)
 
 struct bytes group_new_member_id(struct groups *g, struct arena *a, struct bytes prefix)
 {
-    uint8_t r[MEMBER_ID_RANDOM_BYTES];
+    struct uuid id;
+    char text[UUID_DASHED_BYTES + 1];
 
-    g->base.host.random(g->base.host.context, r, sizeof(r));
-    r[6] = (uint8_t)((r[6] & 0x0f) | 0x40); /* a version 4 uuid */
-    r[8] = (uint8_t)((r[8] & 0x3f) | 0x80);
-    return arena_format(a,
-                        "%.*s-%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-                        BYTES_ARG(prefix), r[0], r[1], r[2], r[3], r[4], r[5], r[6], r[7], r[8],
-                        r[9], r[10], r[11], r[12], r[13], r[14], r[15]);
+    g->base.host.random(g->base.host.context, id.at, sizeof(id.at));
+    id.at[6] = (uint8_t)((id.at[6] & 0x0f) | 0x40); /* a version 4 uuid */
+    id.at[8] = (uint8_t)((id.at[8] & 0x3f) | 0x80);
+    (void)uuid_dashed_text(id, text);
+    return arena_format(a, "%.*s-%s", BYTES_ARG(prefix), text);
 }
 
 bool group_id_ok(struct bytes id)

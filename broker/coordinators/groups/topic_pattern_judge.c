@@ -8,6 +8,7 @@
  *          Assertions are wrapped in a group: RE2 lets them be repeated, PCRE2 does not. Ranges that run backwards
  *          and scripts nobody has heard of are left for PCRE2 to refuse.
  */
+#include "base/hex.h"
 #include "broker/coordinators/groups/topic_pattern_internal.h"
 
 enum { CODE_POINT_MAX = 0x10ffff, FIRST_BEYOND_ASCII = 0x80, OCTAL_DIGITS_MAX = 3 };
@@ -82,14 +83,6 @@ static bool is_digit(int c)
 static bool is_octal(int c)
 {
     return c >= '0' && c <= '7';
-}
-
-static int hex_value(int c)
-{
-    return is_digit(c)            ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
 }
 
 /* One character that means itself; with all bytes of it, so that a repetition takes them together. */

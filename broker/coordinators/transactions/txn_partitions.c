@@ -14,6 +14,7 @@
  *          the marker changes the producer's fence and coordinator epoch on the partition, which invalidates the early response.
  * UNKNOWN  If any topic or partition does not exist, no partition is added, and the others get OPERATION_NOT_ATTEMPTED.
  */
+#include "base/sort.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/coordinators/transactions/txns_internal.h"
 #include "broker/image/group_partition.h"
@@ -35,13 +36,6 @@ struct adding {
     enum kafka_error error; /* the result for the transaction as a whole */
 };
 
-static int by_number(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-
-    return x < y ? -1 : x > y;
-}
-
 static bool has(const struct txn *one, struct bytes topic, int32_t partition)
 {
     for (int32_t i = 0; i < one->topic_count; i++) {
@@ -49,7 +43,7 @@ static bool has(const struct txn *one, struct bytes topic, int32_t partition)
 
         if (bytes_equal(at->name, topic)) {
             return at->count > 0 && bsearch(&partition, at->partitions, (size_t)at->count,
-                                            sizeof(partition), by_number) != NULL;
+                                            sizeof(partition), sort_compare_i32) != NULL;
         }
     }
     return false;
@@ -83,7 +77,7 @@ static void merge_topic(struct txns *t, const struct add_partitions_to_txn_reque
     for (int32_t i = 0; i < old + more; i++) {
         at[i] = i < old ? to->partition_ids.at[i] : from->partitions.at[i - old];
     }
-    qsort(at, (size_t)old + (size_t)more, sizeof(*at), by_number);
+    qsort(at, (size_t)old + (size_t)more, sizeof(*at), sort_compare_i32);
     for (int32_t i = 0; i < old + more; i++) {
         if (count == 0 || at[count - 1] != at[i]) {
             at[count++] = at[i];

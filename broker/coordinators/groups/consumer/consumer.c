@@ -7,16 +7,12 @@
 #include "broker/coordinators/groups/consumer/consumer.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/coordinators/groups/consumer/consumer_internal.h"
 
 #include <stdlib.h>
 
 /* ---- sets of names ---- */
-
-static int by_text(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
 
 void consumer_names_free(struct consumer_names *n)
 {
@@ -46,7 +42,7 @@ bool consumer_names_copy(struct groups *g, struct consumer_names *old, const str
             copy.at[i] = (struct bytes){text, at[i].len};
             text += at[i].len;
         }
-        qsort(copy.at, (size_t)len, sizeof(copy.at[0]), by_text);
+        qsort(copy.at, (size_t)len, sizeof(copy.at[0]), sort_compare_bytes);
     }
     consumer_names_free(old);
     *old = copy;
@@ -61,7 +57,7 @@ struct consumer_names consumer_names_unique(struct arena *a, const struct bytes 
         return (struct consumer_names){0};
     }
     memcpy(names.at, at, (size_t)len * sizeof(at[0]));
-    qsort(names.at, (size_t)len, sizeof(at[0]), by_text);
+    qsort(names.at, (size_t)len, sizeof(at[0]), sort_compare_bytes);
     for (int32_t i = 0; i < len; i++) {
         if (names.len == 0 || !bytes_equal(names.at[i], names.at[names.len - 1])) {
             names.at[names.len++] = names.at[i];
@@ -72,7 +68,8 @@ struct consumer_names consumer_names_unique(struct arena *a, const struct bytes 
 
 bool consumer_names_has(struct consumer_names n, struct bytes name)
 {
-    return n.len > 0 && bsearch(&name, n.at, (size_t)n.len, sizeof(n.at[0]), by_text) != NULL;
+    return n.len > 0 &&
+           bsearch(&name, n.at, (size_t)n.len, sizeof(n.at[0]), sort_compare_bytes) != NULL;
 }
 
 /* ---- members ---- */

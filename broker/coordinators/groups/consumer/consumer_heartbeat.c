@@ -107,12 +107,10 @@ static struct bytes assignor_list(struct arena *a, struct bytes names)
     struct bytes out = BYTES("");
 
     while (names.len > 0) {
-        ptrdiff_t comma = bytes_find(names, ',');
-        size_t len = comma < 0 ? names.len : (size_t)comma;
+        struct bytes name = bytes_trim(bytes_take_until(&names, ','));
 
         out = arena_format(a, "%.*s%s%.*s", BYTES_ARG(out), out.len == 0 ? "" : ", ",
-                           BYTES_ARG(bytes_trim(bytes_slice(names, 0, len))));
-        names = bytes_slice(names, MIN(len + 1, names.len), SIZE_MAX);
+                           BYTES_ARG(name));
     }
     return out;
 }

@@ -9,6 +9,7 @@
 #include "broker/coordinators/groups/consumer/consumer_internal.h"
 
 #include "base/log.h"
+#include "base/sort.h"
 #include "broker/coordinators/groups/epochs/topics_hash.h"
 
 #include <stdlib.h>
@@ -120,9 +121,7 @@ void consumer_bump_if_changed(struct groups *g, struct group *group, bool change
 static const struct assignor *assignor_default(const struct groups *g)
 {
     struct bytes list = config_text(g->base.host.config, CONFIG_GROUP_CONSUMER_ASSIGNORS);
-    ptrdiff_t comma = bytes_find(list, ',');
-    const struct assignor *a =
-        assignor_find(bytes_trim(bytes_slice(list, 0, comma < 0 ? list.len : (size_t)comma)));
+    const struct assignor *a = assignor_find(bytes_trim(bytes_take_until(&list, ',')));
 
     return a == NULL ? assignor_at(0) : a;
 }
@@ -150,25 +149,9 @@ const struct assignor *consumer_assignor(const struct groups *g, const struct gr
 
 static int32_t topic_index(const struct topic_list *list, struct uuid id)
 {
-    int32_t low = 0, high = list->len;
+    int32_t at = LOWER_BOUND(i, list->len, uuid_compare(list->at[i]->id, id) < 0);
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        int order = uuid_compare(list->at[middle]->id, id);
-
-        if (order == 0) {
-            return middle;
-        }
-        low = order < 0 ? middle + 1 : low;
-        high = order < 0 ? high : middle;
-    }
-    return -1;
-}
-
-static int by_index(const void *a, const void *b)
-{
-    return (*(const int32_t *)a > *(const int32_t *)b) -
-           (*(const int32_t *)a < *(const int32_t *)b);
+    return at < list->len && uuid_equal(list->at[at]->id, id) ? at : -1;
 }
 
 bool consumer_reads(const struct groups *g, const struct consumer_member *m, struct uuid topic_id)
@@ -206,7 +189,7 @@ static void subscribed_set(struct groups *g, struct arena *a, const struct consu
     subscribed_add(groups_image(g), list, m->names, out, to);
     subscribed_add(groups_image(g), list, more, out, to);
     if (out->topic_count > 1) {
-        qsort(to, (size_t)out->topic_count, sizeof(to[0]), by_index);
+        qsort(to, (size_t)out->topic_count, sizeof(to[0]), sort_compare_i32);
     }
     for (int32_t i = 0; i < out->topic_count; i++) {
         if (kept == 0 || to[i] != to[kept - 1]) {

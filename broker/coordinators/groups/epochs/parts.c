@@ -4,13 +4,15 @@
  */
 #include "broker/coordinators/groups/epochs/parts.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 int group_part_compare(const struct group_part *a, const struct group_part *b)
 {
     int by_topic = uuid_compare(a->topic_id, b->topic_id);
 
-    return by_topic != 0 ? by_topic : (a->partition > b->partition) - (a->partition < b->partition);
+    return by_topic != 0 ? by_topic : COMPARE(a->partition, b->partition);
 }
 
 static int compare(const void *a, const void *b)

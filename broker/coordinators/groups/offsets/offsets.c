@@ -10,6 +10,7 @@
 #include "broker/coordinators/groups/offsets/offsets.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 
 #include <stdlib.h>
@@ -82,7 +83,7 @@ static int by_number(const void *a, const void *b)
 {
     const struct committed_offset *const *x = a, *const *y = b;
 
-    return ((*x)->partition > (*y)->partition) - ((*x)->partition < (*y)->partition);
+    return COMPARE((*x)->partition, (*y)->partition);
 }
 
 const struct offsets_topic **offsets_topics_sorted(struct arena *a, const struct group *group)

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "broker/coordinators/groups/share/share_internal.h"
 #include "schema/share_group_describe.h"
 
@@ -55,11 +56,6 @@ void share_member_free(struct groups *g, struct share_group_member *m)
     g->base.host.stats->group_members_share--;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 void share_names_sort(struct string_array *names)
 {
     int32_t kept = 1;
@@ -67,7 +63,7 @@ void share_names_sort(struct string_array *names)
     if (names->len < 2) {
         return;
     }
-    qsort(names->at, (size_t)names->len, sizeof(names->at[0]), compare_names);
+    qsort(names->at, (size_t)names->len, sizeof(names->at[0]), sort_compare_bytes);
     for (int32_t i = 1; i < names->len; i++) {
         if (!bytes_equal(names->at[i], names->at[kept - 1])) {
             names->at[kept++] = names->at[i];
@@ -79,7 +75,7 @@ void share_names_sort(struct string_array *names)
 bool share_member_subscribes(const struct share_group_member *m, struct bytes topic)
 {
     return m->topics.len > 0 && bsearch(&topic, m->topics.at, (size_t)m->topics.len, sizeof(topic),
-                                        compare_names) != NULL;
+                                        sort_compare_bytes) != NULL;
 }
 
 /* ---- the group ---- */

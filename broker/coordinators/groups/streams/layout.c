@@ -7,6 +7,7 @@
 #include "broker/coordinators/groups/streams/layout.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/coordinators/groups/streams/topology_internal.h"
 #include "broker/image/image.h"
 
@@ -96,13 +97,6 @@ static bool size_repartition_topics(struct plan *p)
 
 /* ---- co-partitioning ---- */
 
-static int ascending(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 /* The topics of a co-partition group, sorted. A topology from the log may have indexes out of range, which are skipped. */
 static struct int32_array group_topics(struct plan *p, const subtopology *s,
                                        const copartition_group *c)
@@ -122,7 +116,7 @@ static struct int32_array group_topics(struct plan *p, const subtopology *s,
         }
     }
     if (len > 1) {
-        qsort(topics.at, (size_t)len, sizeof(*topics.at), ascending);
+        qsort(topics.at, (size_t)len, sizeof(*topics.at), sort_compare_i32);
     }
     topics.len = len;
     return topics;

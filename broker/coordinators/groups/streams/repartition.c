@@ -4,6 +4,7 @@
  * largest down, and each passes its count to everything downstream that has none yet. So every subtopology is visited once, even if
  * the topology has loops.
  */
+#include "base/sort.h"
 #include "broker/coordinators/groups/streams/topology_internal.h"
 
 #include <stdlib.h>
@@ -30,7 +31,7 @@ static int largest_first(const void *a, const void *b)
 {
     int32_t x = ((const struct known_count *)a)->count, y = ((const struct known_count *)b)->count;
 
-    return (x < y) - (x > y);
+    return COMPARE(y, x);
 }
 
 /* Lists the readers of every topic and sets the fixed counts. */

@@ -9,6 +9,7 @@
  *   2. The other tasks go to members with room whose process has their state.
  *   3. The rest is dealt to the least loaded members.
  */
+#include "base/sort.h"
 #include "broker/coordinators/groups/streams/sticky_internal.h"
 
 #include <stdlib.h>
@@ -101,7 +102,7 @@ static int by_strength(const void *a, const void *b)
     if (x->task->id.partition != y->task->id.partition) {
         return x->task->id.partition > y->task->id.partition ? -1 : 1;
     }
-    return (x->task > y->task) - (x->task < y->task);
+    return COMPARE(x->task, y->task);
 }
 
 /* The strongest first. The slots' loads are still those of the previous assignment. NULL if the arena is exhausted. */

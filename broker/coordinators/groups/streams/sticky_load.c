@@ -2,6 +2,7 @@
  *
  * The members of a process are adjacent in the tree, so one range query serves a process or the whole group.
  */
+#include "base/sort.h"
 #include "broker/coordinators/groups/streams/sticky_internal.h"
 
 int32_t sticky_lighter(const struct sticky *s, int32_t a, int32_t b)
@@ -65,7 +66,7 @@ static int compare_states(const struct sticky_state *a, const struct sticky_stat
     if (a->kind != b->kind) {
         return a->kind < b->kind ? 1 : -1;
     }
-    return (a->offset > b->offset) - (a->offset < b->offset);
+    return COMPARE(a->offset, b->offset);
 }
 
 int32_t sticky_best_with_state(const struct sticky *s, const struct sticky_task *task,

@@ -5,6 +5,7 @@
 #include "broker/coordinators/groups/streams/topology.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/coordinators/groups/streams/topology_internal.h"
 
 #include <stdlib.h>
@@ -197,15 +198,10 @@ int32_t streams_topology_find(const struct streams_topology *t, struct bytes sub
     return found == NULL ? -1 : (int32_t)(found - all);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 int32_t streams_topology_topic(const struct streams_topology *t, struct bytes topic)
 {
     const struct bytes *found =
-        bsearch(&topic, t->topics.at, (size_t)t->topics.len, sizeof(topic), compare_names);
+        bsearch(&topic, t->topics.at, (size_t)t->topics.len, sizeof(topic), sort_compare_bytes);
 
     return found == NULL ? -1 : (int32_t)(found - t->topics.at);
 }
