@@ -60,5 +60,9 @@ struct config_alterations {
     struct metadata_change change; /* the rest is its own */
 };
 
+/* The caller fills in the `count` items. Returns NULL if the request's arena is exhausted. */
+struct config_alterations *config_alterations_new(struct request *rq, int32_t count,
+                                                  bool validate_only, void *out,
+                                                  void (*done)(struct config_alterations *all));
 /* All but `change` is set, in the request's arena. Things that stand twice are refused. */
 void alter_configs_start(struct config_alterations *all);

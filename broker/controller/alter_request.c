@@ -108,6 +108,19 @@ static void alter_logger(const struct config_alterations *all, struct config_alt
     }
 }
 
+struct config_alterations *config_alterations_new(struct request *rq, int32_t count,
+                                                  bool validate_only, void *out,
+                                                  void (*done)(struct config_alterations *all))
+{
+    struct config_alteration *items = ARENA_ARRAY(rq->arena, struct config_alteration, count);
+    struct config_alterations *all = ARENA_NEW(rq->arena, struct config_alterations);
+
+    if (all != NULL) {
+        *all = (struct config_alterations){rq, items, count, validate_only, out, .done = done};
+    }
+    return all;
+}
+
 void alter_configs_start(struct config_alterations *all)
 {
     bool needs_metadata = false;

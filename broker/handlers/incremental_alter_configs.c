@@ -40,21 +40,14 @@ void handle_incremental_alter_configs(struct request *rq,
                                       const struct incremental_alter_configs_request *in,
                                       struct incremental_alter_configs_response *out)
 {
-    struct config_alterations *all = ARENA_NEW(rq->arena, struct config_alterations);
-    struct config_alteration *items =
-        ARENA_ARRAY(rq->arena, struct config_alteration, in->resources.len);
+    struct config_alterations *all =
+        config_alterations_new(rq, in->resources.len, in->validate_only, out, answer);
 
-    if (rq->arena->exhausted) {
+    if (all == NULL) {
         return;
     }
-    *all = (struct config_alterations){.rq = rq,
-                                       .items = items,
-                                       .count = in->resources.len,
-                                       .validate_only = in->validate_only,
-                                       .out = out,
-                                       .done = answer};
     for (int32_t i = 0; i < all->count; i++) {
-        take(rq, &in->resources.at[i], &items[i]);
+        take(rq, &in->resources.at[i], &all->items[i]);
     }
     schema_review_alterations(all);
 }

@@ -7,6 +7,7 @@
 #include "schema/streams_group_heartbeat.h"
 #include "broker/coordinators/group_machine.h"
 #include "broker/coordinators/streams_topics.h"
+#include "broker/coordinators/topic_visibility.h"
 #include "broker/handlers/handler.h"
 
 static struct bytes group_of(const struct coordinator_request *r)
@@ -23,39 +24,12 @@ static void refuse(struct coordinator_call *c, enum kafka_error error)
     c->missing_topics = NULL;
 }
 
-static bool may_describe_names(const struct request *rq, struct string_array names)
-{
-    for (int32_t i = 0; i < names.len; i++) {
-        if (!access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC, names.at[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool may_describe_topics(const struct request *rq,
-                                struct streams_group_heartbeat_request_topic_infos topics)
-{
-    for (int32_t i = 0; i < topics.len; i++) {
-        if (!access_allowed(rq, ACL_DESCRIBE, ACL_TOPIC, topics.at[i].name)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static enum kafka_error authorize(struct coordinator_request *r)
 {
     const struct streams_group_heartbeat_request *in = r->call.in;
 
     for (int32_t i = 0; in->topology != NULL && i < in->topology->subtopologies.len; i++) {
-        const struct streams_group_heartbeat_request_subtopology *s =
-            &in->topology->subtopologies.at[i];
-
-        if (!may_describe_names(r->rq, s->source_topics) ||
-            !may_describe_names(r->rq, s->repartition_sink_topics) ||
-            !may_describe_topics(r->rq, s->repartition_source_topics) ||
-            !may_describe_topics(r->rq, s->state_changelog_topics)) {
+        if (!SUBTOPOLOGY_IS_VISIBLE(r->rq, in->topology->subtopologies.at[i])) {
             return KAFKA_TOPIC_AUTHORIZATION_FAILED;
         }
     }
