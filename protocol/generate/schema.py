@@ -229,6 +229,8 @@ def check_properties(raw: dict, where: str) -> None:
             raise Mistake(f'{where}: set "{flag}" to true or false; see protocol/schema/README.md')
     if raw["query"] and raw["audited"]:
         raise Mistake(f"{where}: a query changes nothing, so it cannot be audited")
+    if raw["for_controller"] and raw["audited"] and raw["listeners"] and not raw["client_repeats"]:
+        raise Mistake(f'{where}: a client\'s change must survive a controller failover; make it repeatable and set "client_repeats"')
     if "mutation_quota" in raw:
         first = next(iter(raw["response"]), {})
         if first.get("name") != "throttle_time_ms" or "versions" in first:

@@ -199,6 +199,24 @@ def tokens_survive_a_failover(s):
     assert json.loads(s.run("token list -o json")[0]) == []
 
 
+def features_change_across_a_failover(s):
+    def no_controller(*_):
+        return {"error_code": "NOT_CONTROLLER"}
+
+    def unchanged(_, forward):
+        return forward()
+
+    # The command sends a dry run first.
+    for level, steps in (0, [unchanged, applied]), (1, [no_controller, unchanged, no_controller, no_controller]):
+        s.run_with("update_features", steps, f"feature set group.version={level} --yes")
+        assert {row["feature"]: row["level"] for row in rows(s.node.at, "feature", "list")}["group.version"] == level
+
+
+def a_reclaim_is_repeated(s):
+    steps = [lambda *_: {"error_code": "NOT_CONTROLLER"}, lambda *_: {"error_code": "NONE"}]
+    s.run_with("reclaim_remote_topics", steps, "remote reclaim --all")
+
+
 def a_node_that_was_unregistered_is_removed(s):
     def with_fenced_node(_, forward):
         response = forward()
@@ -237,6 +255,8 @@ with setup.node:
     tests.test(an_unknown_outcome_is_reported, setup)
     tests.test(the_test_client_repeats_its_changes, setup)
     tests.test(tokens_survive_a_failover, setup)
+    tests.test(features_change_across_a_failover, setup)
+    tests.test(a_reclaim_is_repeated, setup)
     tests.test(a_node_that_was_unregistered_is_removed, setup)
     weir(setup.node.at, "topic", "create", "read")
     retry(setup.node.at, "group", "seek", "moving", "--topic", "read", "--to", "end", "--yes", folder=setup.node.data)

@@ -14,7 +14,7 @@ SCHEMAS = os.path.join(ROOT, "protocol", "schema")
 with open(os.path.join(SCHEMAS, "errors.json"), encoding="utf-8") as errors_file:
     ERRORS = json.load(errors_file)
 RIGHT = {"api": "Ping", "key": 1, "versions": "0-2", "flexible": "1+", "listeners": ["broker"],
-         "for_controller": False, "audited": False, "query": True, "client_repeats": False,
+         "for_controller": True, "audited": True, "query": False, "client_repeats": True,
          "request": [{"name": "text", "type": "string"},
                      {"name": "parts", "type": "[]part", "fields": [{"name": "size", "type": "int8"}]},
                      {"name": "late", "type": "int32", "versions": "1+", "tag": 0}],
@@ -58,7 +58,8 @@ MISTAKES = [  # what is changed, what must be said
     (["request", 0, "type"], "[]bytes", "no array of bytes"),
     (["request_structs"], {"unused": [{"name": "size", "type": "int8"}]}, "struct unused is used nowhere"),
     *(([flag], None, f'set "{flag}" to true or false') for flag in ("for_controller", "audited", "query", "client_repeats")),
-    (["audited"], True, "cannot be audited"),
+    (["query"], True, "cannot be audited"),
+    (["client_repeats"], False, "must survive a controller failover"),
     (["mutation_quota"], "1+", "must begin with throttle_time_ms"),
     (["listeners"], [], "only Weir's own requests"),
     (["api"], "Pong", "must be called pong.json"),

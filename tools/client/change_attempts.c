@@ -1,7 +1,8 @@
 /* tools/client/change_attempts.c: decides what the attempts of one request for the controller add up to.
  *
- * REPEAT   Settings (also APPEND and SUBTRACT), quotas, ACLs, passwords, reassignments and token renewals give the same result
- *          when they are sent twice. CreateDelegationToken makes a second token; its caller must check client_call.was_repeated.
+ * REPEAT   Settings (also APPEND and SUBTRACT), quotas, ACLs, passwords, reassignments, feature levels, restores of snapshots,
+ *          reclaims and token renewals give the same result when they are sent twice. CreateDelegationToken makes a second token;
+ *          its caller must check client_call.was_repeated.
  * TOPICS   With NOT_CONTROLLER, Weir returns the id of the topic that it tried to create or delete. That id is the evidence.
  *          CreatePartitions has no id, so the number of partitions is read before the first attempt.
  * REMOVAL  The commands look up a credential, token or node before they remove it, so "not found" means that it was removed.
