@@ -227,6 +227,8 @@ def check_properties(raw: dict, where: str) -> None:
     for flag in API_FLAGS:
         if not isinstance(raw.get(flag), bool):
             raise Mistake(f'{where}: set "{flag}" to true or false; see protocol/schema/README.md')
+    if raw["api"].startswith(("Describe", "List")) and not raw["query"]:
+        raise Mistake(f'{where}: an API that describes or lists must set "query"')
     if raw["query"] and raw["audited"]:
         raise Mistake(f"{where}: a query changes nothing, so it cannot be audited")
     if raw["for_controller"] and raw["audited"] and raw["listeners"] and not raw["client_repeats"]:

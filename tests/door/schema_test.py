@@ -58,6 +58,7 @@ MISTAKES = [  # what is changed, what must be said
     (["request", 0, "type"], "[]bytes", "no array of bytes"),
     (["request_structs"], {"unused": [{"name": "size", "type": "int8"}]}, "struct unused is used nowhere"),
     *(([flag], None, f'set "{flag}" to true or false') for flag in ("for_controller", "audited", "query", "client_repeats")),
+    (["api"], "ListPings", 'must set "query"'),
     (["query"], True, "cannot be audited"),
     (["client_repeats"], False, "must survive a controller failover"),
     (["mutation_quota"], "1+", "must begin with throttle_time_ms"),
