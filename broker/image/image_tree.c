@@ -11,7 +11,6 @@
 #include "broker/image/image_tree.h"
 
 #include "base/mem.h"
-#include "base/sort.h"
 
 enum {
     FAN = 30, /* a node is 256 bytes */
@@ -107,11 +106,17 @@ static int compare_entry(const struct image_tree *t, int at, const struct image_
 /* In a leaf, returns the first entry not less than the key. In an inner node, returns the child that would contain the key. */
 static int entry_for(const struct image_tree *t, const struct image_order *order, const void *key)
 {
-    if (t->height == 0) {
-        return LOWER_BOUND(i, (int)t->len, compare_entry(t, i, order, key) < 0);
+    int low = t->height > 0, high = t->len; /* keys below the second child go to the first */
+
+    while (low < high) {
+        int middle = (low + high) / 2, c = compare_entry(t, middle, order, key);
+        if (c < 0 || (c == 0 && t->height > 0)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    /* Keys below the second child go to the first. */
-    return LOWER_BOUND(i, (int)t->len - 1, compare_entry(t, i + 1, order, key) <= 0);
+    return t->height > 0 ? low - 1 : low;
 }
 
 int32_t image_tree_count(const struct image_tree *t)
