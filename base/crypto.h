@@ -25,7 +25,7 @@ size_t crypto_hash_bytes(enum crypto_hash hash);
 enum err crypto_hash(enum crypto_hash hash, struct bytes data, struct crypto_digest *out);
 /* Only for identifiers that others have defined: MD5 is not secure. ERR_UNSUPPORTED if OpenSSL's configuration forbids it. */
 enum err crypto_md5(struct bytes data, uint8_t out[16]);
-/* The same for the slices, one after the other. */
+/* Like crypto_md5(), for the concatenation of the slices. */
 enum err crypto_md5_of_slices(const struct bytes *slices, size_t count, uint8_t out[16]);
 enum err crypto_hmac(enum crypto_hash hash, struct bytes key, struct bytes data,
                      struct crypto_digest *out);

@@ -36,10 +36,10 @@ struct env_thread {
     void *context;
     pthread_t first, second;
     struct env_job *deferred; /* the job to run before the next sleep */
-    struct env_lane *lane;    /* the lane of that job */
+    struct env_lane *lane;    /* the lane of `deferred` */
 
     struct env_poller *poller; /* NULL: there is no second thread, and the rest is unused */
-    int standby;               /* an epoll that watches the poller's while the actor is released */
+    int standby; /* an epoll that watches the poller while no thread holds the actor */
     int alarm;
     uint64_t alarm_us;
     atomic_bool is_released, runs_job, has_ended;

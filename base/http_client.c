@@ -55,7 +55,7 @@ enum {
 struct http_client {
     struct libcurl curl;
     CURL *handle;
-    struct curl_slist *headers; /* of the current request */
+    struct curl_slist *headers; /* the headers of the current request */
     struct buf *body;
     enum err body_error;
     char error[CURL_ERROR_SIZE];

@@ -24,13 +24,13 @@ struct http_call {
     const char *url;
     struct bytes
         body; /* BYTES_NULL sends a GET. Any other body is POSTed, with no default Content-Type. */
-    const char *method; /* overrides that choice, also in redirects; may be NULL */
+    const char *method; /* replaces GET or POST, also in redirects; may be NULL */
     const struct http_client_header *headers;
     uint32_t header_count;
     uint32_t connect_timeout_ms; /* 0: only timeout_ms applies */
     uint32_t timeout_ms;         /* for the whole request with its redirects; above 0 */
     const char *ca_file;  /* PEM file of trusted certificates; NULL uses the system's trust store */
-    struct bytes ca_text; /* if not empty, the content of such a file, which is used instead */
+    struct bytes ca_text; /* if not empty, PEM text that is used instead of ca_file */
 
     /* Follows up to HTTP_REDIRECTS_MAX redirects, but none from https to http. Once the scheme, host or port has changed, the
      * Authorization header is left out. A POST becomes a GET, except after the statuses 307 and 308. */

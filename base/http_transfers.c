@@ -149,7 +149,8 @@ static enum err set_options(struct http_transfers *set, struct http_transfer *t)
     SET(CURLOPT_PROTOCOLS_STR, "http,https");
     SET(CURLOPT_URL, t->url);
     SET(CURLOPT_CUSTOMREQUEST, t->method);
-    SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1); /* one connection each is faster */
+    /* One connection per transfer is faster than HTTP/2. */
+    SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(CURLOPT_NOSIGNAL, 1L);
     SET(CURLOPT_USERAGENT, "weir");
     SET(CURLOPT_PRIVATE, t);
@@ -163,7 +164,8 @@ static enum err set_options(struct http_transfers *set, struct http_transfer *t)
     if (ca_file == NULL) {
         (void)set->curl.easy_getinfo(s->handle, CURLINFO_CAINFO, &ca_file);
     }
-    if (ca_file != NULL) { /* with a folder as well, each connection would parse the file again */
+    /* With CAPATH set too, libcurl would parse the CA file for each connection. */
+    if (ca_file != NULL) {
         SET(CURLOPT_CAINFO, ca_file);
         SET(CURLOPT_CAPATH, (const char *)NULL);
     }

@@ -24,17 +24,17 @@ struct http_transfer {
     struct buf *body;
 
     /* Results. */
-    uint64_t moved_bytes; /* of both bodies, so far */
+    uint64_t moved_bytes; /* bytes of the request and response bodies transferred so far */
     size_t got;           /* bytes in `to` */
     bool
         is_truncated; /* the body did not fit, and the transfer was ended there; that is not an error */
     int status;
     /* OK for a complete response with any status. ERR_AGAIN: the network failed. ERR_USAGE: TLS or the URL is set up wrongly. */
     enum err err;
-    const char *why;    /* a constant text without the URL or host */
+    const char *why;    /* a static error text, without the URL or host */
     const char *detail; /* may name the host; valid until the transfer is removed */
 
-    struct http_transfer_state *state; /* not NULL while it is in a set */
+    struct http_transfer_state *state; /* not NULL while the transfer is in a set */
 };
 
 /* Blocks. Errors as for http_client_open(). */
@@ -42,7 +42,7 @@ enum err http_transfers_open(uint32_t connections_max, struct http_transfers **o
 /* All transfers must have been removed. `set` may be NULL. */
 void http_transfers_close(struct http_transfers *set);
 
-/* ERR_USAGE: a header is invalid. ERR_NOMEM, ERR_UNSUPPORTED. */
+/* Starts the transfer. Fails with ERR_USAGE if a header is invalid, or with ERR_NOMEM or ERR_UNSUPPORTED. */
 enum err http_transfers_add(struct http_transfers *set, struct http_transfer *t);
 /* Aborts the transfer if it has not ended. Does nothing if it is not in the set. May block while a host name is being resolved. */
 void http_transfers_remove(struct http_transfers *set, struct http_transfer *t);

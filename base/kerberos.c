@@ -134,8 +134,9 @@ static enum err import_name(struct kerberos *k, struct bytes name, struct bytes 
     return check(k, major, minor, "parse a principal");
 }
 
-/* Sets the names of the keytab and of the cache for its tickets. The library reads keytabs only from files, so content goes into a
- * file in memory. That file's name is soon reused, so its cache is named after the content: other keys must not find its tickets. */
+/* Sets the names of the keytab and of its ticket cache. The library reads keytabs only from files, so keytab_content is written to a
+ * file in memory. Names of such files are reused. The cache is therefore named after the content, so that a login with other keys
+ * cannot find these tickets. */
 static enum err name_keytab(struct kerberos *k, const struct kerberos_identity *identity,
                             char *keytab, char *cache)
 {

@@ -13,7 +13,7 @@ enum { CHAIN_LENGTH_MAX = 10 }; /* Java rejects longer chains */
 enum validity { TOO_WEAK, EXPIRED, NOT_YET_VALID, VALID };
 
 struct chain {
-    SSL_CTX *ctx; /* has no chain yet */
+    SSL_CTX *ctx; /* the context that will get the chain */
     const struct tls_store *store;
     int64_t now_ms;
     X509 *at[CHAIN_LENGTH_MAX]; /* borrowed from the store */

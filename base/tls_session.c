@@ -75,7 +75,7 @@ static void socket_failed(struct tls_session *s, enum err e)
     set_failed(s, e, e == ERR_CLOSED ? "the peer closed the connection" : err_text(e));
 }
 
-/* Nothing more will be received. */
+/* Returns true if the session will receive no more data. */
 static bool is_over(const struct tls_session *s)
 {
     return s->failed != OK || s->input_ended;

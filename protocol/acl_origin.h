@@ -6,7 +6,7 @@
 #include "protocol/acl.h"
 #include "protocol/wire.h"
 
-/* Stored ids have it, so it must never change. */
+/* Derives the origin mark. The ids of stored ACLs contain the result, so the computation must never change. */
 static inline struct uuid acl_origin_of(struct bytes cluster_id)
 {
     struct uuid origin = {0};
@@ -16,14 +16,15 @@ static inline struct uuid acl_origin_of(struct bytes cluster_id)
     return origin;
 }
 
-/* Could the nodes depend on this ACL? A link never deletes such a one unless it has created it. */
+/* Returns true if the cluster's own nodes may depend on this ACL. A link deletes such an ACL only if the link created it. */
 static inline bool acl_may_serve_nodes(int8_t type, int8_t permission, int8_t operation)
 {
     return type == ACL_CLUSTER && permission == ACL_ALLOW &&
            (operation == ACL_CLUSTER_ACTION || operation == ACL_ALL);
 }
 
-/* The mark that it gets at a reversal, with which the link reports a deletion on the source. Stored too. */
+/* Returns the origin that a reversal gives to an ACL on which nodes may depend. If the source deletes an ACL with this origin, the
+ * link only reports that. The result is stored, so the computation must never change. */
 static inline struct uuid acl_origin_watched(struct uuid origin)
 {
     origin.at[0] ^= 1;

@@ -8,5 +8,5 @@ enum err client_parse_address(struct bytes text, struct env_endpoint *out);
 /* Removes a leading "NAME://" from one address and returns NAME; empty if there is none. Connections ignore that prefix, as in
  * Kafka's clients. */
 struct bytes client_take_scheme(struct bytes *address);
-/* Is this a well-formed value for client_options.bootstrap? ERR_USAGE. */
+/* Fails with ERR_USAGE unless the text is a well-formed value for client_options.bootstrap. */
 enum err client_check_bootstrap(struct bytes bootstrap);

@@ -85,7 +85,7 @@ static enum err visit_compressed(const struct batch *b, struct compression *comp
         visitor->visit(visitor, &r);
     }
     buf_deinit(&spill);
-    /* The record may only have been too large for the visitor. */
+    /* The visit may have failed only because a record was too large for the visitor, so check the batch without it. */
     return e == ERR_NOT_FOUND ? OK : check_compressed(b, compression, bytes);
 }
 
@@ -195,7 +195,7 @@ static enum err to_records(struct bytes messages, struct batch_header *h, struct
 
 struct converting {
     struct legacy_message outer;
-    struct bytes entry; /* all of `outer`, and the messages that share its batch */
+    struct bytes entry; /* the bytes of `outer` and of the later messages that join its batch */
     struct compression *compression;
     struct buf unpacked, records;
 };
@@ -236,8 +236,9 @@ static enum err convert(struct converting *c, struct buf *out)
     return OK;
 }
 
-/* Takes the uncompressed messages that can share a batch with *last, and leaves the last of them there. A gap ends the batch, because no
- * checksum covers the offsets, and callers check only where a batch begins. A batch has only one append time. */
+/* Consumes the uncompressed messages that can share a batch with *last, and sets *last to the last of them. A gap in the offsets
+ * ends the batch, because no checksum covers offsets and callers check only a batch's first offset. A different append time also
+ * ends the batch. */
 static void take_following(struct bytes *rest, size_t room, struct legacy_message *last)
 {
     const size_t before = rest->len;

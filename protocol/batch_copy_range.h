@@ -1,6 +1,6 @@
 /* protocol/batch_copy_range.h: batches that say which range of another log they copy, so that no part of it is stored twice.
  *
- * Sequence numbers recognize a repeat only if it is the same batch. Two runs of a command need not cut their batches alike. So such a
+ * Sequence numbers recognize a repeat only if it is the same batch. Two runs of a command may split records differently. So such a
  * batch has the last position of its range as its producer epoch, and the first one in its base sequence. Its producer id is one that no
  * cluster gives out. The leader compares the range with the producer's newest epoch:
  *
@@ -16,12 +16,13 @@
 #include <stdint.h>
 
 #define COPY_RANGE_PRODUCER_MIN (INT64_C(1) << 62)
-/* A leader keeps such a producer this much longer than others. */
+/* A leader keeps the state of a range-copying producer this much longer than that of other producers. */
 #define COPY_RANGE_KEPT_MS (INT64_C(30) * 24 * 60 * 60 * 1000)
 
 enum {
     COPY_RANGE_FEATURE_LEVEL = 5,
-    COPY_RANGE_POSITIONS = 1 << 14, /* of one producer id; also the most records in a batch */
+    /* Positions per producer id; also the most records in a batch. */
+    COPY_RANGE_POSITIONS = 1 << 14,
     COPY_RANGE_SEQUENCE_MIN = 1 << 30,
 };
 

@@ -8,7 +8,7 @@ struct batch_search {
     int64_t timestamp_min, offset_min;
 
     bool found;
-    int64_t offset, timestamp; /* of the first record that reaches both minimums */
+    int64_t offset, timestamp; /* result: the first record that reaches both minimums */
 };
 
 /* Can fail with ERR_CORRUPT, ERR_LIMIT or ERR_NOMEM. */

@@ -37,7 +37,7 @@ enum { TEMPORALITY_DELTA = 1, FLAG_NO_RECORDED_VALUE = 1 };
 struct walk {
     struct otlp_reader *reader;
     struct otlp_point point;
-    bool has_value, is_usable; /* of the point */
+    bool has_value, is_usable; /* both describe the current data point */
     bool is_delta, is_monotonic;
     struct otlp_attribute attribute;
 };

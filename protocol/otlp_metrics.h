@@ -32,7 +32,8 @@ struct otlp_point {
 
 struct otlp_reader {
     void (*each)(struct otlp_reader *reader, const struct otlp_point *point);
-    /* Counts the points that each() does not get: those of other types, without a value, or with attributes that do not fit above. */
+    /* Counts the points that each() does not get: unsupported types, points without a value, and points whose attributes struct
+     * otlp_point cannot hold. */
     size_t skipped;
 };
 

@@ -23,9 +23,9 @@ enum queue_stop {
 };
 enum { QUEUE_STOP_COUNT = QUEUE_STOP_FORWARDING + 1 };
 
-/* Sent with the names of the stops in DescribeLogDirs, for a queue that runs but loses dead letters. */
+/* DescribeLogDirs sends this name along with the stop reasons, for a queue that runs but loses dead letters to compaction. */
 #define QUEUE_WARNING_COMPACTED "dead_letters_compacted"
-/* Likewise, for a queue whose dead-letter topic has schema validation. */
+/* DescribeLogDirs sends this name for a queue whose dead-letter topic has schema validation. */
 #define QUEUE_WARNING_VALIDATED "dead_letters_validated"
 
 struct queue_stop_info {
@@ -34,5 +34,5 @@ struct queue_stop_info {
     const char *advice; /* what to do about it */
 };
 
-/* Not for QUEUE_RUNNING. */
+/* Describes a stop reason. The argument must not be QUEUE_RUNNING. */
 const struct queue_stop_info *queue_stop_info(enum queue_stop stop);

@@ -15,7 +15,7 @@
 
 enum { DATE_BYTES = 8 };
 
-/* Text whose greatest length is known in advance. Without memory, it stays null and ignores what is added. */
+/* A text buffer that is allocated at its maximum length. If the allocation failed, `at` is NULL and appends do nothing. */
 struct text {
     uint8_t *at;
     size_t len;

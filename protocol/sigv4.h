@@ -38,7 +38,8 @@ enum err sigv4_hash(struct arena *a, struct bytes data, struct bytes *out);
 /* The signature in hexadecimal. */
 enum err sigv4_signature(struct arena *a, const struct sigv4_request *r, struct bytes secret,
                          struct bytes *out);
-/* The same in two steps. The key depends only on the secret, and on the request's day, region and service. */
+/* These two functions split sigv4_signature() so that the key can be cached. The key depends only on the secret and on the request's
+ * day, region and service. */
 enum err sigv4_signing_key(struct arena *a, const struct sigv4_request *r, struct bytes secret,
                            struct crypto_digest *out);
 enum err sigv4_signature_by_key(struct arena *a, const struct sigv4_request *r,

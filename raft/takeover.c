@@ -23,7 +23,7 @@ static bool is_essential_in(const struct raft *r, enum raft_member_role set)
     bool is_member = false;
 
     if (r->last.term < r->first_term) {
-        return false; /* its configuration is outdated */
+        return false; /* this replica's configuration is outdated */
     }
     for (uint32_t i = 0; i < r->peer_count; i++) {
         if ((r->peers[i].roles[LATEST] & set) != 0) {

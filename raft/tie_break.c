@@ -83,7 +83,7 @@ void raft_tie_break_begin(struct raft *r, uint32_t term)
     raft_say(r, "tie-break in term %u", term);
     raft_become_follower(r, term - 1, 0);
     raft_campaign(r, true);   /* without a pre-vote */
-    r->transfer_vote = false; /* voters still protect a leader that works */
+    r->transfer_vote = false; /* voters that hear from a live leader still reject the request */
     r->breaks_tie = true;
     ASSERT(r->role == RAFT_CANDIDATE && r->term == term);
 }

@@ -23,10 +23,10 @@ struct bypass_reporter {
     struct env_lane *lane; /* carries only reports, so that they never wait for the disk */
     struct bypass_sample unsent;
     uint64_t sent_us;
-    bool is_away;        /* this store's report has not returned yet */
+    bool is_away;        /* this store's report has not come back from the first store yet */
     bool prefers_bypass; /* the last answer from the first store */
 
-    /* The journal group in flight. */
+    /* When the journal group in flight was started. */
     uint64_t began_us;
     /* Bytes that the group makes durable, including those that bypass the journal. */
     uint64_t bytes;

@@ -1,4 +1,4 @@
-/* storage/bypass_trial.h: measures whether the disk takes a busy node's writes faster through the journal or past it.
+/* storage/bypass_trial.h: measures whether the disk takes a busy node's writes faster with or without the journal.
  *
  * Internal to storage; no I/O. The result affects only speed. All stores of a data directory share one trial, because they share the
  * disk: a store that measured alone would prefer the journal, which takes bandwidth from the others. It belongs to the first store's

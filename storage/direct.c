@@ -89,7 +89,7 @@ static void begin(struct env *env, struct direct_write *w, bool has_stage)
     write_cached(env, w, w->position, w->next);
 }
 
-/* Submits as many of the remaining blocks as the stage holds. False: none were left. */
+/* Submits as many of the remaining blocks as fit into the staging buffer. Returns false if no blocks were left. */
 static bool write_some(struct env *env, struct env_slice stage, struct direct_write *writes,
                        int count)
 {

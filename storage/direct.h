@@ -1,5 +1,5 @@
 /* storage/direct.h: writes to segment files that bypass the page cache.
- * Storage's own. The calls block, so they are for helpers only.
+ * Internal to storage. The calls block, so only helper threads make them.
  */
 #pragma once
 

@@ -41,7 +41,7 @@ struct flush_job {
     bool witness;   /* create the witness file after the checkpoint (recovery/witness.h) */
     struct err_kept outcome;
 
-    /* For the core, when the job is done. */
+    /* The core reads the remaining fields when the job is done. */
     uint64_t free_bytes; /* free disk space before the preallocation; 0: not measured */
     uint64_t checkpoint_at;
     int64_t checkpoint_end;

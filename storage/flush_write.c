@@ -1,4 +1,4 @@
-/* storage/flush_write.c: a batch of flushes, as the helper carries it out.
+/* storage/flush_write.c: executes a batch of flushes on a helper thread.
  *
  * ORDER    Each step is taken for all logs before the next: prepare the files, write, sync, then indexes and checkpoints. So the
  *          disk gets the writes together, and the first sync does most of the work of the others.

@@ -68,7 +68,8 @@ static void carry_request(struct env_job *job)
     (void)job; /* only the job's completion event matters */
 }
 
-/* Sends the request to the next store. A store that is closing has no lanes and drops it; nothing waits for it then. */
+/* Sends the request to the next store. A store that is closing has no lanes and drops the request, which is safe because no store
+ * waits for the result then. */
 static void pass_on(struct store *s, struct space_request *r)
 {
     if (s->flush_lane != NULL) {

@@ -4,7 +4,8 @@
  *           are sent this copy, never the file, whose pages the kernel may drop and read again.
  * PIECES    A piece is verified right after it was read, while it is in the processor's cache. Pieces also bound the kernel's
  *           read-ahead, which grows with the size of a read.
- * JUMPS     A jump reads small pieces, and only the headers of larger batches between the index's sample and the wanted batch.
+ * JUMPS     A jump (a random-access read) reads small pieces, and only the headers of larger batches between the index's sample and
+ *           the wanted batch.
  * DIRECT    Filling the page cache takes several times the CPU time of a direct read. A direct read goes straight into the chunk,
  *           whose first batch then begins as far into a block of memory as into a block of the file. No block is read twice, so
  *           verified bytes are never overwritten. The kernel writes dirty pages back before a direct read, but that can fail and
@@ -13,8 +14,9 @@
 #include "storage/load_fill.h"
 
 enum {
-    PIECES_MAX = 4096,    /* most reads from an index sample to the wanted batch */
-    JUMP_PIECES_MAX = 48, /* after so many, a jump reads pieces of the usual size */
+    PIECES_MAX = 4096, /* most reads from an index sample to the wanted batch */
+    /* After this many pieces, a random-access read uses the normal piece size. */
+    JUMP_PIECES_MAX = 48,
 };
 
 /* -- reading -- */
@@ -36,7 +38,7 @@ static size_t capacity_of(const struct load *d)
     return c->bytes - rest - start_of(d);
 }
 
-/* How many bytes the chunk can get. */
+/* Returns how many bytes this load may read into the chunk. */
 static size_t room_of(const struct load *d)
 {
     return (size_t)MIN((uint64_t)capacity_of(d), d->limit - d->position);
@@ -119,7 +121,7 @@ static bool is_wanted(const struct load *d, const struct batch_header *h)
     return batch_next_offset(h) > d->target;
 }
 
-/* *found: the position in the chunk of the first wanted batch or, without one, the end of the complete batches. */
+/* Sets *found to the position of the first wanted batch in the chunk, or to the end of the complete batches if none is wanted. */
 static enum err find_target(struct load *d, size_t *found)
 {
     struct bytes rest = {d->chunk->at, d->have};
@@ -139,7 +141,7 @@ static enum err find_target(struct load *d, size_t *found)
                         b.header.base_offset, expect);
         }
         if (is_wanted(d, &b.header)) {
-            /* Keep the internal batches just before it, so that the chunk follows the previous one without a gap. */
+            /* Keep the internal batches just before the wanted batch, so that this chunk follows the previous chunk without a gap. */
             *found = expect == d->expect ? 0 : *found;
             d->expect = expect;
             return OK;
@@ -166,7 +168,7 @@ bool load_has_wanted(const struct load *d)
     return false;
 }
 
-/* The chunk begins with an incomplete batch. ERR_LIMIT: the chunk is too small for it. */
+/* Measures the incomplete batch at the start of the chunk. Returns ERR_LIMIT if the chunk is too small for that batch. */
 static enum err measure_first(struct load *d)
 {
     struct batch_header h;
@@ -180,7 +182,7 @@ static enum err measure_first(struct load *d)
     return d->need > capacity_of(d) ? ERR_LIMIT : OK;
 }
 
-/* The chunk begins with an incomplete batch. True: it comes before the wanted one, and the load now begins after it. */
+/* Skips the incomplete batch at the start of the chunk if it precedes the wanted batch. Returns true if it was skipped. */
 static bool step_over_first(struct load *d)
 {
     struct batch_header h;
@@ -223,14 +225,14 @@ static enum err seek(struct env *env, struct load *d)
     return fail(ERR_CORRUPT, "%s: offset %" PRId64 " was not found", d->path, d->target);
 }
 
-/* May a batch end there in the chunk? */
+/* Returns true if a batch that ends at this position fits into the chunk. */
 static bool fits(const struct load *d, size_t end)
 {
     return end <= room_of(d) && (end <= d->bytes_max || d->next_offset <= d->target);
 }
 
-/* Verifies the complete batches that were read. Returns how many bytes the chunk needs for the next one; SIZE_MAX: it is
- * corrupt. */
+/* Verifies the complete batches that were read. Returns how many bytes the chunk needs for the next batch, or SIZE_MAX if that batch
+ * is corrupt. */
 static size_t verify(struct load *d)
 {
     struct bytes rest = {d->chunk->at + d->used, d->have - d->used};
@@ -258,8 +260,8 @@ static size_t verify(struct load *d)
                : SIZE_MAX;
 }
 
-/* How far to read when the next batch ends at `need`. A batch that does not fit into the chunk is read again by the next load. So this
- * stops at the header of that batch, assuming that all are as large as the next one. */
+/* Returns how far to read if the next batch ends at `need`. A batch that does not fit into the chunk would be read again by the next
+ * load, so reading stops at its header. That position is estimated by assuming that all batches have the same size. */
 static size_t next_goal(const struct load *d, size_t need)
 {
     size_t size = need - d->used;
@@ -268,7 +270,7 @@ static size_t next_goal(const struct load *d, size_t need)
     return MAX(need, MIN(whole, d->have + d->piece_bytes)) + BATCH_HEADER_BYTES;
 }
 
-/* A read error after the wanted batch ends the chunk early. The load that begins there reports it. */
+/* A read error after the wanted batch only ends the chunk early. The next load, which begins at that position, reports the error. */
 static enum err fill(struct env *env, struct load *d)
 {
     d->position = d->from.position;
@@ -290,7 +292,7 @@ static enum err fill(struct env *env, struct load *d)
     return OK;
 }
 
-/* ERR_AGAIN: the page cache has the bytes. */
+/* Fills the chunk with direct I/O. Returns ERR_AGAIN if the page cache has the bytes. */
 static enum err fill_directly(struct env *env, struct load *d)
 {
     size_t len = (size_t)MIN((uint64_t)d->chunk->bytes, d->limit - d->from.position);

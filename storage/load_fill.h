@@ -32,12 +32,12 @@ struct load {
     uint32_t run_bytes;
 
     bool is_only_reader; /* this load continues the log's last load, and no other reader follows */
-    bool is_backlog;     /* it runs in the backlog lane */
+    bool is_backlog;     /* the load runs in the backlog lane */
 
     /* What to load. */
     char path[ENV_PATH_BYTES];
     struct damage_place from; /* where the load begins */
-    uint64_t limit;           /* file position where it ends at the latest */
+    uint64_t limit;           /* the load does not read beyond this file position */
     /* Size limit of the chunk's contents, which only the wanted batch may exceed. */
     size_t bytes_max;
 

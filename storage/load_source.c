@@ -3,7 +3,7 @@
  * DIRECT    Large or sequential reads of records that the page cache lacks bypass it (load_fill.c), and are read ahead
  *           (read_ahead.c). The page cache is asked first, because even a read that fails there starts the kernel's read-ahead.
  * SLOW DISK Where the disk limits the rate, the page cache is worth its CPU time, because it spares later readers the disk. So
- *           direct reads are timed. On a slow disk only a log's single reader beside producers still reads directly, because the
+ *           direct reads are timed. On a slow disk direct I/O is used only for a log's sole reader while producers write, because the
  *           kernel's read-ahead would delay their writes.
  * REPEATS   Direct reads leave nothing in the page cache, so every further consumer group would read the disk again. A segment
  *           counts its direct reads. Once they clearly exceed the range that they cover, it is treated like one on a slow disk.
@@ -18,7 +18,8 @@ enum {
     SLOW_BYTES = 32 << 20,
     SLOW_BYTES_PER_US = 200,
     SLOW_US = 30 * 1000 * 1000,
-    /* A segment counts as read repeatedly after REPEAT_BYTES, or 1/REPEAT_PART of it, were read again. A retried fetch is less. */
+    /* A segment counts as read repeatedly once REPEAT_BYTES, or 1/REPEAT_PART of the segment, were read again. A retried fetch stays
+     * below that threshold. */
     REPEAT_BYTES = 8 << 20,
     REPEAT_PART = 4,
     REPEAT_US = 300 * 1000 * 1000,

@@ -1,4 +1,4 @@
-/* storage/plog_discard.c: a truncation or a reset, plus the state that otherwise never goes back.
+/* storage/plog_discard.c: a truncation or a reset, which also rewinds state that normally only advances.
  *
  * Raft truncates only the last entries, which are in memory. This end may be old, so its place in the file is read first.
  */

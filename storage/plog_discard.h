@@ -18,7 +18,7 @@ struct plog_discard {
 
 /* The end of the segments that compaction or the erasure of trimmed records has rewritten, or 0. They cannot be truncated. */
 int64_t plog_rewritten_end(const struct plog *l);
-/* Does the log start before `offset`? Only then may plog_discard_from() be called. */
+/* Returns true if the log starts before `offset`, which plog_discard_from() requires. */
 bool plog_discard_keeps_records(const struct plog *l, int64_t offset);
 /* Removes all entries after the record before `offset`. ERR_AGAIN: call again later. ERR_USAGE: the offset is inside a batch, cannot be
  * read, or is not above plog_rewritten_end(). Can also fail with ERR_NOMEM and the errors of plog_truncate_index(). */

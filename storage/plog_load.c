@@ -107,8 +107,8 @@ static void cache(struct load *d)
     chunk_cache(c, &l->chunks);
     l->loads.end_at = c->log_at + c->used;
     l->loads.end_offset = c->next_offset;
-    /* Writing through the page cache costs as much CPU time as it saves a lagging reader. So it pays only on a slow disk, and not
-     * for a reader that is far behind and reads from the disk anyway. */
+    /* Writing through the page cache costs as much CPU time as a lagging reader saves. So the cache is used only on a slow disk, and
+     * not for a reader that is so far behind that it reads from the disk anyway. */
     if (load_is_disk_slow(l->store) && (!d->has_missed || is_near_tail(d))) {
         l->files_read_us = l->store->now_us;
     }

@@ -27,7 +27,7 @@ struct plog_read_work {
 /* What a log remembers of its loads. It affects only speed. */
 struct log_loads {
     uint64_t end_at;    /* log position at which the last load ended; 0: there was none */
-    int64_t end_offset; /* the same as an offset */
+    int64_t end_offset; /* offset at which the last load ended */
     /* This many more loads stay cached, because a second reader follows closely. */
     uint32_t keep_count;
 };

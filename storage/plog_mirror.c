@@ -54,7 +54,7 @@ static enum err change_add(struct plog *l, const struct mirror_change *change)
     return OK;
 }
 
-/* A log that was promoted without ever having been copied to has only local producers. */
+/* If a log is promoted before anything was copied to it, all of its producers are local. */
 static enum err apply(struct plog *l, const struct mirror_change *change)
 {
     enum mirror_mode before = plog_mirror(l, NULL).mode;
@@ -75,7 +75,7 @@ enum err mirror_note(struct plog *l, uint64_t index, struct bytes payload)
     return apply(l, &change);
 }
 
-/* The entry is new if it came after the checkpoint, in a segment that has been deleted since. */
+/* The segment header's mirror entry is new if it was written after the checkpoint, in a segment that has since been deleted. */
 enum err mirror_note_header(struct plog *l, const struct mirror_change *change)
 {
     return change->index <= mirror_change_at(l, UINT64_MAX).index ? OK : apply(l, change);

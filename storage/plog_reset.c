@@ -137,7 +137,7 @@ static void forget_all(struct plog *l)
 static void take(struct plog *l, struct beginning *b)
 {
     struct mark begin = {.offset = b->log.end.offset,
-                         .at = l->flushed_at, /* a flush in flight ends there */
+                         .at = l->flushed_at, /* a flush in flight ends at this position */
                          .delta = b->log.end.delta,
                          .max_timestamp = BATCH_NO_TIMESTAMP};
     struct plog_raft *raft = l->raft;

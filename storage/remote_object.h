@@ -18,14 +18,14 @@ enum { REMOTE_BLOCK_BYTES = 64 << 10, REMOTE_OBJECT_BYTES_MAX = INT32_MAX };
 
 /* What a reader must know before its first request. The list of a partition's objects stores all of it. */
 struct remote_summary {
-    int64_t base_offset,
-        end_offset;        /* it holds every batch with records from base_offset up to end_offset */
-    int64_t max_timestamp; /* of its batches, or BATCH_NO_TIMESTAMP */
-    uint32_t data_bytes;   /* of the batches; 0 if the whole range is a gap */
-    uint32_t index_bytes;  /* of everything after the batches */
+    /* The object has every batch with records from base_offset up to end_offset. */
+    int64_t base_offset, end_offset;
+    int64_t max_timestamp; /* the largest timestamp of any batch, or BATCH_NO_TIMESTAMP */
+    uint32_t data_bytes;   /* size of the batches; 0 if the whole range is a gap */
+    uint32_t index_bytes;  /* size of everything after the batches */
     uint32_t
         index_crc; /* identifies the content, so another object under the same key is detected */
-    int32_t leader_epoch; /* of all its batches; -1 if it has none */
+    int32_t leader_epoch; /* the epoch that all batches share; -1 if there are no batches */
 };
 
 static inline size_t remote_object_bytes(const struct remote_summary *s)
@@ -37,9 +37,9 @@ static inline size_t remote_object_bytes(const struct remote_summary *s)
 
 struct remote_writer {
     struct buf bytes; /* the whole object after remote_writer_finish() */
-    struct remote_summary
-        summary;             /* of what was added so far; complete after remote_writer_finish() */
-    int64_t producer_id_max; /* of its batches, or BATCH_NO_PRODUCER_ID */
+    /* Describes the batches so far; complete after remote_writer_finish(). */
+    struct remote_summary summary;
+    int64_t producer_id_max; /* the highest producer id of any batch, or BATCH_NO_PRODUCER_ID */
     bool is_full;            /* a batch was left for the next object */
 
     /* Private. */
@@ -55,8 +55,9 @@ void remote_writer_init(struct remote_writer *w, struct uuid topic_id, int32_t p
 void remote_writer_deinit(struct remote_writer *w);
 
 /* Copies whole batches, such as one range of a struct plog_read, and advances summary.end_offset. The first batch may begin before
- * base_offset, and then loses its records before it. Stops and sets is_full at a batch that does not fit or has another leader epoch; later calls then do nothing.
- * Takes about 0.2 ms per MiB. Can fail with ERR_NOMEM, or ERR_MALFORMED if these are not client batches in offset order. */
+ * base_offset, and then is trimmed to that offset. Stops and sets is_full at a batch that does not fit or has another leader epoch;
+ * later calls then do nothing. Takes about 0.2 ms per MiB. Can fail with ERR_NOMEM, or ERR_MALFORMED if these are not client batches
+ * in offset order. */
 enum err remote_writer_add(struct remote_writer *w, struct bytes batches);
 /* Declares that there are no more records below `offset`. Call it with a read's next_offset after adding its ranges, because a read
  * skips empty batches. Does nothing if the object is full. */
@@ -78,9 +79,9 @@ struct remote_index {
 };
 
 struct remote_block {
-    uint32_t position, end_position; /* in the object */
+    uint32_t position, end_position; /* the block's byte range in the object */
     uint32_t crc;
-    int64_t end_offset; /* after its last batch */
+    int64_t end_offset; /* the offset after the block's last batch */
     int64_t max_timestamp;
 };
 
@@ -88,14 +89,15 @@ struct remote_block {
 enum err remote_index_parse(struct bytes tail, struct remote_index *out);
 bool remote_summary_equal(const struct remote_summary *a, const struct remote_summary *b);
 
-/* i < block_count. */
+/* Returns block `i`, which must be less than block_count. */
 struct remote_block remote_index_block(const struct remote_index *x, uint32_t i);
 /* Returns the first block that ends after `offset`, or block_count if there is none. */
 uint32_t remote_index_find(const struct remote_index *x, int64_t offset);
-/* Checks the bytes of block `i` against the index. Afterwards batch_next() accepts all of them. ERR_CORRUPT. */
+/* Checks the bytes of block `i` against the index. Afterwards batch_next() accepts all of them. Can fail with ERR_CORRUPT. */
 enum err remote_block_verify(const struct remote_index *x, uint32_t i, struct bytes block);
 
-/* i < aborted_count. They are in the order of their markers, which may be in later objects. */
+/* Returns aborted transaction `i`, which must be less than aborted_count. The transactions are sorted by their markers, which may be
+ * in later objects. */
 struct aborted_transaction remote_index_aborted_at(const struct remote_index *x, uint32_t i);
 /* Like transactions_aborted(), for offsets of this object. */
 enum err remote_index_aborted(const struct remote_index *x, int64_t from, int64_t end,

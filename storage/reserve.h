@@ -6,7 +6,7 @@
  * SIZE     The limit on unflushed bytes, plus RESERVE_OWN_BYTES for the node's internal logs. All cores together reserve at most
  *          1/RESERVE_SHARE of the file system; on a small one the limit on unflushed bytes is lowered.
  * LIMITS   On a file system that cannot preallocate, the file reserves nothing.
- * OWNER    The core of the store; the functions marked B block.
+ * OWNER    The core of the store.
  */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* storage/room.c: measures the floor of the disk, and keeps the headroom files.
+/* storage/room.c: computes the space that must stay free (the floor), and keeps the headroom files.
  *
  * SIZE     The floor has room for a small journal file for each core, and one more for the metadata.
  */

@@ -34,8 +34,8 @@ struct scrub_job {
     struct segment *segment;
     char path[ENV_PATH_BYTES];
     bool of_suspect;
-    bool saves;             /* it saves the position first */
-    struct scrub_cursor at; /* in and out */
+    bool saves;             /* the job saves the scrubber's position before it verifies */
+    struct scrub_cursor at; /* the job starts at this cursor and advances it */
     uint64_t from,
         limit; /* file positions: where the step began, and where the flushed data ends */
     struct epoch_run *epochs; /* a copy of the log's leader epochs */

@@ -12,17 +12,17 @@
 
 enum {
     DIVISOR_DIGITS_MAX = 18,   /* ten times a remainder fits in 64 bits */
-    DIVISOR_FACTORS_MAX = 64,  /* such a divisor has fewer factors of 2 or 5 */
-    ROUNDING_DIGITS_MAX = 770, /* of later digits, only whether they are zero affects a double */
+    DIVISOR_FACTORS_MAX = 64,  /* a divisor has fewer than this many factors of 2 or of 5 */
+    ROUNDING_DIGITS_MAX = 770, /* later digits affect a double only by being zero or nonzero */
     DOUBLE_TEXT_BYTES = 32,
 };
 
 /* The value is 0.DIGITS times ten to the power of `magnitude`. */
 struct decimal {
     const uint8_t *first;  /* the first digit that is not zero */
-    int64_t before_point;  /* how many digits from there precede a decimal point in the text */
-    int64_t count;         /* of digits, without trailing zeros; 0 if the value is zero */
-    int64_t written_count; /* with them */
+    int64_t before_point;  /* number of digits between `first` and the decimal point */
+    int64_t count;         /* number of digits without trailing zeros; 0 if the value is zero */
+    int64_t written_count; /* number of digits including trailing zeros */
     int64_t magnitude;
     bool is_negative;
 };
@@ -54,7 +54,7 @@ static struct decimal decimal_of(struct bytes text)
     return d;
 }
 
-/* Zero outside the significant digits. */
+/* Returns 0 for a position outside the significant digits. */
 static uint8_t digit(const struct decimal *d, int64_t i)
 {
     return i >= 0 && i < d->count ? (uint8_t)(d->first[i + (i >= d->before_point)] - '0') : 0;

@@ -67,7 +67,8 @@ struct bytes json_text_next(struct json_text_escaper *e, size_t run_bytes)
     return len > 0 ? (struct bytes){text.at, len} : escape(e, text.at[0]);
 }
 
-/* Are these eight bytes printable ASCII, without a quote or a backslash? Each term sets a high bit if a byte is of one other kind. */
+/* Returns true if all eight bytes are printable ASCII other than a quote or a backslash. Each term of the expression sets a byte's
+ * high bit for one kind of excluded character. */
 static bool is_plain_word(const uint8_t *at)
 {
     const uint64_t ones = UINT64_MAX / UINT8_MAX;

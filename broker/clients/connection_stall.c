@@ -4,7 +4,7 @@
  */
 #include "broker/clients/connection.h"
 
-/* A client can keep its deferred requests waiting for as long as it likes, with a slow fetch. */
+/* A client can delay its deferred requests indefinitely by sending a slow fetch before them. */
 static bool defers_much(const struct connection *c)
 {
     size_t bytes = 0;

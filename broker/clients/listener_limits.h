@@ -7,7 +7,7 @@
 
 #include "broker/image/config_view.h"
 
-/* The value of `key` that is set for this listener alone; INT32_MAX if there is none. */
+/* Returns the value of `key` that is set specifically for this listener, or INT32_MAX if there is none. */
 int64_t listener_limit(const struct config_view *v, struct bytes listener, enum config_key key);
 
 /* Returns the connection limit for this address. `resolved` is the value of max.connections.per.ip.overrides at startup, with its

@@ -68,7 +68,7 @@ static bool names_present_or_future_tls_listener(const struct core *c, struct by
     return listener.at == NULL ? c->node->tls == NULL : applies_to_tls(c->config, name, listener);
 }
 
-/* Registrations have no protocols, so this relies on this node's listener.security.protocol.map. */
+/* A broker's registration does not list its security protocols, so this function uses the local listener.security.protocol.map. */
 static bool names_registered_tls_listener(const struct request *rq, int32_t broker,
                                           struct bytes name)
 {

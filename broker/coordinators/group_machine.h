@@ -15,7 +15,7 @@ struct coordinator_request *group_request_new(struct request *rq, const void *in
 /* Returns the value for coordinator_request.refusal. It is UNSUPPORTED_VERSION if group.coordinator.rebalance.protocols does not list
  * "consumer". */
 enum kafka_error group_consumer_protocol_refusal(const struct request *rq);
-/* The same for "streams". It is also UNSUPPORTED_VERSION while streams.version is 0. */
+/* Like group_consumer_protocol_refusal(), for "streams". Also returns UNSUPPORTED_VERSION while streams.version is 0. */
 enum kafka_error group_streams_protocol_refusal(const struct request *rq);
 
 /* Serves a call, now or later. Rejects it while the coordinator is loading. */

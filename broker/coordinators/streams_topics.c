@@ -36,14 +36,14 @@ static struct bytes group_of(const struct coordinator_request *r)
     return ((const struct streams_creation_failure *)r->call.in)->group_id;
 }
 
-/* The next heartbeat reports the failure again. */
+/* The error can be ignored, because the next heartbeat reports the failure again. */
 static void ignore_refusal(struct coordinator_call *call, enum kafka_error error)
 {
     (void)call;
     (void)error;
 }
 
-/* Tells the member, and also the coordinator, so that operators see the cause. */
+/* Reports the failure to the member, and also to the coordinator, where operators can see the cause. */
 static void report_failure(struct creation *c)
 {
     struct coordinator_request *r =

@@ -21,7 +21,7 @@ struct alteration {
     const struct link_record *link;
     enum action action;
     int64_t now_ms;
-    int32_t accepted; /* topics */
+    int32_t accepted; /* number of topics that the action was accepted for */
 };
 
 static enum action action_named(struct bytes name)
@@ -92,7 +92,7 @@ static enum mirror_state apply(const struct alteration *a, struct mirror_record 
         mirror.message = BYTES("");
     }
     if (a->action == FAIL_OVER && mirror_partition_offsets(&mirror, 0).end_offset >= 0) {
-        mirror.partitions.len = 0; /* these are the other cluster's ends, from a reversal */
+        mirror.partitions.len = 0; /* a reversal stored the other cluster's end offsets here */
     }
     mirror.state = (int8_t)target;
     mirror.state_ms = a->now_ms;
@@ -141,7 +141,7 @@ static const char *why_not_reversed(const struct image_topic *topic,
                       "ended are needed.";
 }
 
-/* An older client does not say which records only this cluster has, so all are kept. */
+/* An older client does not report which records exist only in this cluster, so all records are kept. */
 static struct int64_array kept_ends_of(const struct alteration *a, const struct image_topic *topic,
                                        const struct alter_mirrors_request_topic *in)
 {
@@ -265,7 +265,7 @@ static void alter_named(struct alteration *a, struct alter_mirrors_response *out
     }
 }
 
-/* The topics of a promotion become writable together, so one that cannot be promoted refuses all. */
+/* The topics of a promotion become writable together. If one topic cannot be promoted, all are refused. */
 static void check_all_promotable(const struct alteration *a, struct link_change *c)
 {
     const struct image *draft = metadata_draft(a->metadata);

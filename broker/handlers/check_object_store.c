@@ -22,7 +22,8 @@ struct check {
     enum step step;
     bool is_overdue;
     struct bytes folder, content;
-    struct bytes keys[2]; /* the second is never written: it makes the delete a batch */
+    /* The second key is never written, and only turns the delete into a batch delete. */
+    struct bytes keys[2];
     uint8_t range[RANGE_BYTES];
 };
 
@@ -70,7 +71,7 @@ static void start_step(struct check *k, enum step first)
     object_store_submit(k->rq->core, &k->request);
 }
 
-/* NULL if the step has succeeded. */
+/* Returns what went wrong, or NULL if the step succeeded. */
 static const char *problem_of(const struct check *k)
 {
     const struct object_request *r = &k->request;

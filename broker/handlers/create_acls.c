@@ -18,7 +18,7 @@ struct acl_creation {
     struct create_acls_response *out;
     struct access_control_entry_record *acls; /* the valid ACLs, sorted */
     int32_t count;
-    struct uuid origin; /* zero unless a cluster link copies them */
+    struct uuid origin; /* zero unless a cluster link is copying the ACLs */
     bool adopts;
 };
 
@@ -108,7 +108,8 @@ static void keep_new(struct acl_creation *c, const struct acl_index *index)
     c->count = kept;
 }
 
-/* The origin is part of the id, so each ACL is replaced. The copy comes first, so that the ACL never lapses. */
+/* An ACL's origin is part of its id, so changing the origin replaces the ACL. The new record is written before the old one is
+ * removed, so that the rule is always in force. */
 static void adopt(struct metadata *m, const struct acl_creation *c, const struct acl_index *index)
 {
     struct env *env = metadata_core(m)->env;

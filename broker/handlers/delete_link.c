@@ -1,6 +1,6 @@
 /* broker/handlers/delete_link.c: DeleteLink, one of Weir's own requests.
  *
- * The link's mirror records go with it, and a partition without a mirror record makes itself writable.
+ * The link's mirror records are deleted too, and a partition without a mirror record makes itself writable.
  */
 #include "schema/delete_link.h"
 #include "broker/handlers/handler.h"

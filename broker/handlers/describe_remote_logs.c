@@ -20,9 +20,9 @@ struct describing {
     struct core_collect collect;
     struct request *rq;
     struct describe_remote_logs_response *out;
-    const struct image_topic *
-        *topics;              /* by topic of the response; NULL: it has no tiered partitions */
-    int32_t topic, partition; /* the next one to look at on the current core */
+    /* One per topic of the response; NULL if the topic has no tiered partitions. */
+    const struct image_topic **topics;
+    int32_t topic, partition; /* the next partition to describe on the current core */
     bool shows_deletions;
 };
 
@@ -151,7 +151,7 @@ void handle_describe_remote_logs(struct request *rq, const struct describe_remot
                              .topics = topics,
                              .shows_deletions = access_whole_cluster(rq, ACL_DESCRIBE)};
     out->has_store = object_store_exists(rq->core->node);
-    /* Another node asks this way: see broker/restore/store_claim.h. */
+    /* Other nodes send a request without topics: see broker/restore/store_claim.h. */
     if (in->topics.len == 0 && d->shows_deletions && out->has_store &&
         store_access(rq->core) != STORE_GRANTED) {
         out->backup_failure = BYTES("the cluster's heartbeat is not confirmed yet");

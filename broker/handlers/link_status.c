@@ -21,10 +21,10 @@ struct status_collection {
     struct link_status_response *out;
     const struct image_topic **topics; /* the link's mirrors */
     int32_t topic_count;
-    int32_t topic, partition; /* the next one to visit on the current core */
+    int32_t topic, partition; /* the next partition to visit on the current core */
 };
 
-/* A truncation is finished only when the list of objects has followed it. */
+/* A truncation is finished only when the partition's list of remote objects has been truncated too. */
 static bool has_truncated_objects(const struct partition *p, const struct mirror_record *record)
 {
     struct remote_log remote;

@@ -19,7 +19,8 @@ struct link_plan {
     struct plan_link_response *out;
     struct link_record link;
     struct link_filter filter;
-    struct arena arena; /* for the source's responses, which must not exhaust the request's */
+    /* Holds the source's responses, so that they cannot exhaust the request's arena. */
+    struct arena arena;
     struct source_query query;
     struct link_runner runner;
     struct timer deadline;

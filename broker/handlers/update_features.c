@@ -1,6 +1,6 @@
 /* broker/handlers/update_features.c: UpdateFeatures (KIP-584, KIP-778): changes the cluster's finalized feature levels.
  *
- * An update to the current level does nothing, and metadata.version has no other. One invalid update fails the whole request.
+ * An update to the current level does nothing, and metadata.version supports only one level. One invalid update fails the whole request.
  * A request that changes a level goes to the controller, which validates it again.
  */
 #include "schema/update_features.h"

@@ -20,7 +20,8 @@ struct update {
     int32_t partitions_added;
 };
 
-/* The draft with the mirrors of this change so far, so that their replicas are spread and their names checked. */
+/* Returns the draft image including the mirrors that this change has added so far. Replica placement and name checks must see those
+ * mirrors. */
 static const struct image *current(const struct update *u)
 {
     return image_edit_image(metadata_writer_edit(&u->metadata->writer));
@@ -34,7 +35,7 @@ static void refuse_topic(struct update *u, struct bytes name, struct bytes messa
     refusal->error_message = message;
 }
 
-/* Returns false, and refuses the topic, unless the plan is good and there is memory for its partitions. */
+/* Refuses the topic and returns false if its plan has an error, or if its partitions do not fit into memory. */
 static bool admit(struct update *u, const struct topic_plan *plan, struct bytes name)
 {
     struct topic_plan total = *plan;

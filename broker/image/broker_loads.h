@@ -9,7 +9,7 @@
 struct broker_load {
     int32_t broker;
     int32_t replicas;
-    int32_t first; /* partitions for which it is the preferred leader */
+    int32_t first; /* number of partitions for which the broker is the preferred leader */
 };
 
 /* The table of counts, sorted by broker id. A broker without replicas may be absent. A NULL pointer is the empty table. */

@@ -117,7 +117,7 @@ bool client_subscriptions_equal(const struct image *a, const struct image *b)
 struct match_parser {
     struct arena *arena;
     struct bytes expressions[SELECTOR_COUNT]; /* as in Kafka, the last entry of a selector wins */
-    struct bytes entry;                       /* the last one that was examined */
+    struct bytes entry;                       /* the entry that was parsed last */
     int entry_count;
     enum err err;
 };
@@ -160,7 +160,7 @@ static void take_entry(void *context, struct bytes entry)
     }
 }
 
-/* After an error, p->entry is the text to blame. */
+/* After an error, p->entry is the invalid entry. */
 static enum err parse_match(struct match_parser *p, struct bytes list,
                             struct client_subscription *out)
 {
@@ -269,7 +269,7 @@ static enum err matches(const struct client_subscription *one,
     return OK;
 }
 
-/* Counts the prefix, and stores it once there is an array. */
+/* Counts the metric prefix, and also stores it if the array has been allocated. */
 static void add_metric(void *context, struct bytes prefix)
 {
     struct client_demand *d = context;

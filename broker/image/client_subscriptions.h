@@ -35,7 +35,7 @@ bool client_subscriptions_equal(const struct image *a, const struct image *b);
 enum kafka_error client_subscription_check(struct own_configs settings, struct arena *arena,
                                            struct bytes *why);
 
-/* What `match` can examine. */
+/* The properties of a client that the `match` setting can test. */
 enum client_selector {
     SELECTOR_INSTANCE_ID,
     SELECTOR_CLIENT_ID,
@@ -61,8 +61,8 @@ void client_subscriptions_deinit(struct client_subscriptions *s);
 struct client_demand {
     struct bytes *metrics; /* sorted and distinct; a single "*" for all */
     int32_t metric_count;
-    int32_t interval_ms; /* the shortest, and at most the default, as in Kafka */
-    uint32_t checksum;   /* of the above; the same on every node */
+    int32_t interval_ms; /* the shortest matching interval, capped at the default as in Kafka */
+    uint32_t checksum;   /* checksum of the metrics and the interval; equal on all nodes */
 };
 
 /* `client` has a value for each selector; a null one matches no pattern. The result lives in `arena`. Fails with ERR_NOMEM. */

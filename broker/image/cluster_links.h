@@ -15,20 +15,20 @@
 
 enum { LINK_COUNT_MAX = 64 };
 
-/* The numbers are stored. */
+/* These numbers are stored in metadata records, and must not change. */
 enum mirror_state {
     MIRROR_COPYING = 0,
     MIRROR_PAUSED = 1,
     MIRROR_STOPPED = 2, /* copying cannot go on; see enum mirror_stop */
-    MIRROR_REVERSING =
-        3, /* an existing topic: read-only, but not copied until its ends are checked */
-    MIRROR_PROMOTING = 4, /* still copying; it is promoted once the source is quiet and copied */
+    /* An existing topic that is read-only; copying starts once its end offsets are checked. */
+    MIRROR_REVERSING = 3,
+    MIRROR_PROMOTING = 4, /* copying continues until the source is idle and fully copied */
     MIRROR_PROMOTED = 5,
     MIRROR_FAILED_OVER = 6,
     MIRROR_STATE_COUNT,
 };
 
-/* The numbers are stored. */
+/* These numbers are stored in metadata records, and must not change. */
 enum mirror_stop {
     MIRROR_STOP_NONE = 0,
     MIRROR_STOP_SOURCE_DELETED = 1,
@@ -49,13 +49,14 @@ const struct link_record *image_link_by_name(const struct image *i, struct bytes
 const struct link_record *image_link_by_id(const struct image *i, struct uuid id);
 const struct mirror_record *image_mirror(const struct image *i, struct uuid topic_id);
 
-/* May clients write to the topic, as far as the image knows? True for NULL. */
+/* Returns true if the mirror's state lets clients write to the topic, or if the mirror is NULL. */
 static inline bool mirror_is_writable(const struct mirror_record *m)
 {
     return m == NULL || m->state == MIRROR_PROMOTED || m->state == MIRROR_FAILED_OVER;
 }
 
-/* Should its partitions fetch? The link's owner must also have the rights (broker/links/link_access.h). */
+/* Returns true if the mirror's partitions should fetch from the source. The link's owner also needs the ACLs
+ * (broker/links/link_access.h). */
 static inline bool mirror_is_copying(const struct link_record *link, const struct mirror_record *m)
 {
     return !link->paused && (m->state == MIRROR_COPYING || m->state == MIRROR_PROMOTING);
@@ -65,7 +66,8 @@ static inline bool mirror_is_copying(const struct link_record *link, const struc
 struct mirror_record_partition mirror_partition_offsets(const struct mirror_record *m,
                                                         int32_t partition);
 
-/* Are its partitions being truncated to their stored end offsets (broker/links/link_truncation.h)? False for NULL. */
+/* Returns true while the mirror's partitions are being truncated to their stored end offsets (broker/links/link_truncation.h).
+ * Returns false for NULL. */
 static inline bool mirror_is_truncating(const struct mirror_record *m)
 {
     return m != NULL && m->truncating_replicas.len > 0;

@@ -45,9 +45,9 @@ const void *image_record_find(const struct image *i, enum image_record_set set, 
 int32_t image_record_lower_bound(const struct image *i, enum image_record_set set,
                                  const void *probe);
 
-/* A record that differs between two images. It is NULL for an image that lacks its key. */
+/* Receives the two versions of a record that differs between two images. A version is NULL if its image lacks the key. */
 typedef void image_record_changed(void *context, const void *old, const void *now);
-/* Calls fn for each such record, in key order. `old` may be NULL. If one image was derived from the other, the cost is proportional
+/* Calls fn for each record that differs, in key order. `old` may be NULL. If one image was derived from the other, the cost is proportional
  * to the change. */
 void image_records_changed(const struct image *old, const struct image *now,
                            enum image_record_set set, image_record_changed *fn, void *context);

@@ -47,7 +47,7 @@ struct image_block *image_tree_find(const struct image_tree *t, const struct ima
 /* Inserts `b`, or replaces the block that has the same key. The tree takes a reference to `b`. If out of memory, returns false and
  * leaves the contents unchanged. */
 bool image_tree_put(struct image_tree **t, const struct image_order *order, struct image_block *b);
-/* The same for a block that does not contain its key in the order's form. order->key is not used. */
+/* Like image_tree_put(), with an explicit key. Use it if the key cannot be read from the block; order->key is not called. */
 bool image_tree_put_at(struct image_tree **t, const struct image_order *order, const void *key,
                        struct image_block *b);
 /* Removes the block with this key, if there is one. If out of memory, returns false and leaves the contents unchanged. */

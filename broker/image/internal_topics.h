@@ -18,7 +18,7 @@
 enum internal_writers {
     WRITERS_NONE,
     WRITERS_ADMIN_CLIENT, /* as in Kafka, clients with the id "__admin_client" */
-    WRITERS_AUDIT,        /* CALLER_AUDIT */
+    WRITERS_AUDIT,        /* only the audit writer (CALLER_AUDIT) */
 };
 
 struct internal_topic {

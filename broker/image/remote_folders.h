@@ -29,9 +29,10 @@ static inline const struct remote_folder_record *remote_folder_of(const struct i
 }
 
 enum remote_folder_access {
-    REMOTE_FOLDER_OWNED,     /* unless its owner file names another cluster */
+    REMOTE_FOLDER_OWNED,     /* writable, unless the folder's owner file names another cluster */
     REMOTE_FOLDER_READ_ONLY, /* after a read-only restore or a fork */
-    REMOTE_FOLDER_OF_COPY,   /* read-only too: another running cluster had this one's identity */
+    /* Read-only, because another running cluster had this cluster's identity. */
+    REMOTE_FOLDER_OF_COPY,
 };
 
 /* False if this cluster must neither write nor delete in the folder. */
@@ -41,13 +42,13 @@ static inline bool remote_folder_is_owned(const struct image *image,
     return folder->access == REMOTE_FOLDER_OWNED && !image_is_inherited(image);
 }
 
-/* Of all folders, also the deleted ones, except those that are REMOTE_FOLDER_READ_ONLY. */
+/* A summary of all folders, including deleted ones, except those in the state REMOTE_FOLDER_READ_ONLY. */
 struct remote_folders_summary {
     int32_t owned_count;
-    int32_t reclaim_term; /* the highest */
+    int32_t reclaim_term; /* the highest reclaim term of any folder */
     int64_t store_id;     /* 0: no store is confirmed */
-    bool lacks_store_id;  /* some owned folder does */
-    bool is_copy;         /* none is owned, and some are REMOTE_FOLDER_OF_COPY */
+    bool lacks_store_id;  /* at least one owned folder has no store id */
+    bool is_copy;         /* no folder is owned, and at least one is REMOTE_FOLDER_OF_COPY */
 };
 
 /* Takes time in proportion to the number of folders. */

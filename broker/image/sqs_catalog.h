@@ -18,16 +18,16 @@
 enum {
     SQS_QUEUE_NAME_BYTES_MAX = 80,
     SQS_GROUP_BYTES_MAX = sizeof(SQS_GROUP_PREFIX) - 1 + SQS_QUEUE_NAME_BYTES_MAX,
-    SNS_SHORTENED_BYTES =
-        200, /* that a topic's name keeps of an SNS name that is too long for it */
+    /* A longer SNS name is truncated to this length in its topic's name. */
+    SNS_SHORTENED_BYTES = 200,
 };
 
-/* forwarding_record.kind. The numbers are stored. */
 /* The attribute of a subscription that holds the queue of its RedrivePolicy. */
 #define SUBSCRIPTION_DEAD_LETTER_QUEUE "weir.dead.letter.queue"
 
+/* The values of forwarding_record.kind. They are stored, and must not change. */
 enum forwarding_kind { FORWARDING_SUBSCRIPTION = 0, FORWARDING_MOVE_TASK = 1 };
-/* forwarding_record.state of a move task. The numbers are stored. */
+/* The values of a move task's forwarding_record.state. They are stored, and must not change. */
 enum move_state { MOVE_RUNNING, MOVE_COMPLETED, MOVE_CANCELLED, MOVE_FAILED };
 
 /* These return NULL if there is no such record. */
@@ -44,14 +44,15 @@ const struct sns_topic_record *image_sns_topic_stored_in(const struct image *i,
 
 /* Does the topic store a queue or an SNS topic? */
 bool image_topic_has_messages(const struct image *i, const struct image_topic *topic);
-/* Is the topic older than its queue or SNS topic? It may then have records whose `sqs-sender` was not checked. */
+/* Returns true if the topic existed before its queue or SNS topic. Such a topic may have records whose `sqs-sender` header was not
+ * checked. */
 bool image_topic_is_adopted(const struct image *i, const struct image_topic *topic);
 /* Was the last topic with this name deleted by DeleteQueue or DeleteTopic? */
 bool image_queue_was_deleted(const struct image *i, struct bytes topic);
 
 /* Reads a subscription's id from the name of its share group. Returns false for any other group. */
 bool subscription_of_group(struct bytes group, struct uuid *id);
-/* The subscription with this id, or NULL. It searches all SNS topics. Of several, it returns the oldest. */
+/* Returns the subscription with this id, or NULL. Searches all SNS topics, and returns the oldest match. */
 const struct forwarding_record *image_subscription(const struct image *i, struct uuid id);
 
 /* The forwardings of a topic in order of id: `at` counts from 0. Returns NULL after the last one. */

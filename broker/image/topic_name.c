@@ -42,7 +42,7 @@ bool topic_name_ok(struct bytes name, struct arena *arena, struct bytes *message
 
 bool topic_name_is_valid(struct bytes name)
 {
-    struct arena none; /* has no room, so no message is formatted */
+    struct arena none; /* an arena of size zero, so no message is formatted */
     struct bytes message;
 
     arena_init(&none, 0);

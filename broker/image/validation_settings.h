@@ -3,7 +3,7 @@
 
 #include "broker/image/config_view.h"
 
-/* Is this one of their names? */
+/* Returns true if this is the name of a schema validation setting. */
 bool validation_settings_include(struct bytes name);
 /* Invalid values count as not set. */
 struct validation_settings validation_settings_of(struct own_configs own);

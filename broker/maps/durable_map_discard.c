@@ -17,8 +17,8 @@ enum { MARKS_BYTES_MAX = 32 << 20 };
 
 struct marks {
     struct core *core;
-    const struct durable_map_table
-        *table; /* its existing markers are not written again; NULL if all state is discarded */
+    /* Markers that this table has are not written again; NULL if all state is discarded. */
+    const struct durable_map_table *table;
     struct batch_builder builder;
     struct buf record, batch;
 };

@@ -7,7 +7,7 @@
  * RETRIES  The sequence number is stored with each write, so a delayed duplicate is not applied again, even after a failover.
  * GARBAGE  Tombstones for deleted topics and dropped groups are written in batches of SWEEP_RECORDS, one batch at a time. This node's
  *          metadata image may lag. So a topic that is missing from the image counts as deleted only if the image is newer than the
- *          topic's creation. The search for deleted topics reads the whole table, so the metadata changes of REVIEW_US share one.
+ *          topic's creation. The search for deleted topics reads the whole table, so it runs at most once per REVIEW_US.
  */
 #include "broker/maps/durable_map_store.h"
 

@@ -8,7 +8,7 @@
 #include "broker/partition/machine.h"
 #include "broker/peers/peers.h"
 
-/* For __share_group_state and __remote_log_state. */
+/* The state machines of __share_group_state and __remote_log_state. */
 extern const struct machine_kind share_state_machine, remote_state_machine;
 
 struct durable_map_reply {

@@ -136,7 +136,7 @@ static void finish_summary(const struct draft *d)
 struct label {
     char key[CLIENT_POINT_TEXT_BYTES_MAX + sizeof(RENAMED_PREFIX)];
     char number[NUMBER_BYTES];
-    struct bytes text; /* null: `number` */
+    struct bytes text; /* if null, the label's value is `number` */
 };
 
 static bool is_storable(struct bytes text)
@@ -297,7 +297,7 @@ static enum err pack_points(struct draft *d)
         memcpy(m->points + used + sizeof(p->header), p->text, p->header.text_bytes);
         used += sizeof(p->header) + p->header.text_bytes;
     }
-    /* Without this, a push of duplicates would hold more memory than is counted. */
+    /* Shrink the block. Otherwise a push with duplicates would hold more memory than is counted. */
     uint8_t *smaller = used < m->points_bytes ? mem_realloc(m->points, used) : NULL;
 
     m->points = smaller == NULL ? m->points : smaller;

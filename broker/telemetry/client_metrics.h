@@ -11,7 +11,7 @@
 enum {
     CLIENT_POINTS_MAX = 2000,
     CLIENT_POINTS_BYTES_MAX = 256 << 10,
-    CLIENT_POINT_TEXT_BYTES_MAX = 255, /* of a name, a label key or a label value */
+    CLIENT_POINT_TEXT_BYTES_MAX = 255, /* limit for a metric name, a label key or a label value */
 };
 
 /* The figures that operators look at first. docs/telemetry.md lists the metrics behind them. */
@@ -29,11 +29,11 @@ enum push_problem {
     PUSH_UNSUPPORTED_POINTS,
     PUSH_TOO_MANY_POINTS,
     PUSH_NO_MEMORY,
-    PUSH_TOO_LARGE, /* this and the next reject the whole push */
+    PUSH_TOO_LARGE, /* this problem and the next one reject the whole push */
     PUSH_INVALID,
 };
 
-/* A word for programs, and the cause and remedy for people. Both are empty for PUSH_COMPLETE. */
+/* A problem's name for programs, and its cause and remedy for operators. Both are empty for PUSH_COMPLETE. */
 struct push_problem_text {
     const char *name, *advice;
 };

@@ -14,13 +14,13 @@ enum {
     WARN_US = 60 * 1000 * 1000,
     DEFAULT_MEMORY_DIVISOR = 64,
     DEFAULT_MEMORY_BYTES_MAX = 64 << 20,
-    SUMMARIES_DIVISOR = 4, /* the part of the memory that points may not use */
+    SUMMARIES_DIVISOR = 4, /* points may not use the last 1/SUMMARIES_DIVISOR of the memory */
 };
 
 struct telemetry_core {
     struct map clients;
     struct list reporting; /* clients with metrics, in order of their first push */
-    struct list silent;    /* the others, in order of their last request */
+    struct list silent;    /* clients without metrics, in order of their last request */
     uint64_t seed;
     size_t bytes, points_bytes, bytes_max; /* `bytes` includes `points_bytes` */
     struct client_subscriptions subscriptions;

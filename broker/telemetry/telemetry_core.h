@@ -4,7 +4,7 @@
  * push intervals without a request, but not before a minute has passed.
  *
  * Each core may use its share of weir.telemetry.memory.bytes. Points may fill three quarters of it, so that the summaries of many more
- * clients still fit. When the share is full, the oldest instance without metrics makes room. One with metrics is never evicted.
+ * clients still fit. When the share is full, the oldest instance without metrics is evicted. An instance with metrics is never evicted.
  */
 #pragma once
 
@@ -23,7 +23,8 @@ struct telemetry_identity {
 
 /* What the protocol's checks remember about an instance (telemetry_request.c). */
 struct telemetry_session {
-    uint64_t generation; /* of the subscriptions from which the next three were derived */
+    /* The version of the subscriptions from which the next three fields were derived. */
+    uint64_t generation;
     int32_t subscription_id, interval_ms;
     bool wants_metrics;
     uint64_t next_get_us, next_push_us; /* earlier requests are throttled */
@@ -33,7 +34,7 @@ struct telemetry_session {
 struct telemetry_client {
     struct telemetry_identity identity;
     struct telemetry_session session;
-    bool has_metrics; /* otherwise the next two are not set */
+    bool has_metrics; /* if false, the next two fields are not set */
     struct client_metrics metrics;
     uint64_t pushed_us;
     /* The remaining fields are private to telemetry_core.c. */
@@ -41,7 +42,7 @@ struct telemetry_client {
     struct map_link by_id;
     struct list_link link;
     struct timer expiry;
-    size_t bytes; /* of this struct and its strings */
+    size_t bytes; /* size of this struct and its strings */
 };
 
 /* Returns the index of the core that owns the instance. */

@@ -15,7 +15,7 @@
 
 enum { EARLY_MS_MAX = 2 };
 
-/* A request on its way to the instance's core and back. It lends the request's arena. */
+/* A request on its way to the client instance's core and back. That core may use the request's arena meanwhile. */
 struct visit {
     struct message message;
     struct request *rq;
@@ -217,7 +217,8 @@ static enum kafka_error store_push(struct visit *v)
 {
     struct client_metrics metrics = {0};
 
-    /* The client has none of the requested metrics. Its requests would keep those of an earlier subscription from expiring. */
+    /* The client has none of the requested metrics. Remove the metrics of an earlier subscription, which would otherwise stay as
+     * long as the client sends requests. */
     if (v->push->metrics.len == 0) {
         if (v->client != NULL && !v->push->terminating) {
             telemetry_client_store(v->client, NULL);
@@ -256,7 +257,7 @@ static enum kafka_error serve_push(struct visit *v)
 {
     enum kafka_error error = check_push(v);
 
-    /* A client that no subscription asks for metrics cannot put any on the metrics page. */
+    /* Store only metrics that a subscription requests, so that other clients cannot add series to the metrics page. */
     if (v->session->wants_metrics) {
         error = error == KAFKA_NONE ? store_push(v) : error;
         if (error == KAFKA_TELEMETRY_TOO_LARGE || error == KAFKA_INVALID_RECORD) {
@@ -344,7 +345,8 @@ void telemetry_get_subscriptions(struct request *rq,
 void telemetry_push(struct request *rq, const struct push_telemetry_request *in,
                     struct push_telemetry_response *out)
 {
-    const struct uuid reserved = {.at[sizeof(reserved.at) - 1] = 1}; /* by Kafka, like zero */
+    /* Kafka reserves this id and the zero id. */
+    const struct uuid reserved = {.at[sizeof(reserved.at) - 1] = 1};
 
     if (uuid_is_zero(in->client_instance_id) || uuid_equal(in->client_instance_id, reserved)) {
         out->error_code = KAFKA_INVALID_REQUEST;

@@ -7,7 +7,7 @@ struct telemetry_copy {
     struct telemetry_copy *next;
     struct telemetry_identity identity;
     int64_t figures[FIGURE_COUNT];
-    uint64_t age_us; /* of the push */
+    uint64_t age_us; /* time since the client's last push */
     bool is_closed;
     struct bytes points; /* for client_point_next(); empty unless they were requested */
     int32_t point_count, dropped_count;

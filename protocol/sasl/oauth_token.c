@@ -28,7 +28,7 @@ static struct bytes form_encode(struct arena *a, struct bytes text)
     return encoded.at == NULL ? BYTES("") : encoded;
 }
 
-/* NULL if the text is empty or the arena is exhausted. */
+/* Returns a NUL-terminated copy, or NULL if the text is empty or the arena is exhausted. */
 static const char *terminated(struct arena *a, struct bytes text)
 {
     char *to = text.len == 0 ? NULL : arena_alloc(a, text.len + 1);

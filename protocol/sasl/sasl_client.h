@@ -20,7 +20,7 @@ enum { SASL_RESPONSE_BYTES_MAX = 64 << 10 };
 
 struct sasl_client;
 
-/* `credentials` must outlive the client. `host` is the server's name as it was dialed, which GSSAPI needs. ERR_NOMEM. */
+/* `credentials` must outlive the client. `host` is the server's name as it was dialed, which GSSAPI needs. Can fail with ERR_NOMEM. */
 enum err sasl_client_new(struct env *env, const struct sasl_credentials *credentials,
                          struct bytes host, struct sasl_client **out);
 /* `c` may be NULL. */

@@ -3,7 +3,7 @@
  *     call clean_step() repeatedly: CLEAN_MORE ... CLEAN_REPLACED (a new file replaces some segments) ... CLEAN_DONE
  *
  * It runs on a helper thread and touches only files, in steps of a few milliseconds. compaction.c updates the log in memory.
- * Internal to storage. Functions marked B block.
+ * Internal to storage. Blocking functions say so.
  */
 #pragma once
 

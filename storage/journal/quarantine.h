@@ -1,6 +1,6 @@
 /* storage/journal/quarantine.h: copies the entries of failed logs to a separate journal file, so that the shared files can be reused.
  *
- * Internal to storage. Any thread may call these functions; those marked B block.
+ * Internal to storage. Any thread may call these functions.
  */
 #pragma once
 

@@ -34,10 +34,10 @@ enum { ABORTED_BYTES_MAX = 1 << 30 };
 #define NONE_OPEN INT64_MAX
 
 struct transaction {
-    struct map_link by_id; /* only while it is open */
+    struct map_link by_id; /* used only while the transaction is open */
     struct list_link link; /* in `open` or in `ended` */
     int64_t producer_id, first_offset;
-    int64_t last_offset, open_after; /* only when it has ended */
+    int64_t last_offset, open_after; /* set only after the transaction has ended */
     bool aborted;
 };
 

@@ -1,7 +1,7 @@
 /* storage/recovery/portion.h: a portion is a batch of files that startup has written for several logs. They are synced together,
  * on a helper thread while the next logs are opened.
  *
- * Internal to storage. The owner of every file is a struct recovered_log. Functions marked B block.
+ * Internal to storage. The owner of every file is a struct recovered_log. Blocking functions say so.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* storage/recovery/recovered.h: the result of scanning the journal files: the files, and each log's entries. Internal to storage.
  *
- * Startup owns the state, and after it the jobs that open deferred logs. Calls marked B block.
+ * Startup owns the state, and after it the jobs that open deferred logs. Blocking functions say so.
  */
 #pragma once
 
@@ -24,7 +24,7 @@ enum {
 
 struct recovered_entry {
     enum journal_kind kind;
-    bool done;     /* a later SYNCED entry covers it, so it needs no replay */
+    bool done;     /* a later SYNCED entry covers this entry, so it needs no replay */
     uint32_t file; /* index in recovery.files */
     uint32_t len;
     uint32_t crc; /* checksum of the payload */
@@ -40,10 +40,10 @@ struct recovered_log {
     struct recovered_entry *entries;
     size_t count, cap;
     struct plog *log;   /* NULL unless the log is open */
-    bool failed;        /* its entries must be quarantined before the journals are removed */
-    bool needs_rewrite; /* an fsync of its files failed, so they will be rewritten once */
+    bool failed;        /* the log's entries must be quarantined before the journals are removed */
+    bool needs_rewrite; /* an fsync of the log's files failed, so they will be rewritten once */
     bool rewrite_begun; /* that rewrite has begun; the next failure is final */
-    bool is_deferred;   /* the disk had no room to replay its entries */
+    bool is_deferred;   /* the disk had no room to replay the log's entries */
     struct room
         need; /* disk space for the replay and a checkpoint: measured, or an upper estimate */
 };
@@ -83,9 +83,9 @@ struct store_recovery {
     /* Parts of the name of the quarantine file for failed logs; the number is 0 once it is written. */
     uint32_t quarantine_core, quarantine_number;
 
-    /* For a startup that ended with the journal files still in place (deferred.c). */
+    /* True if startup ended with the old journal files still in place (deferred.c). */
     bool is_late;
-    uint32_t stores_waiting; /* stores that may still need those files */
+    uint32_t stores_waiting; /* number of stores that may still need the old journal files */
     /* Result of removing the old journal files: ERR_NOSPACE if that is still to be done, ERR_IO if it failed for good. */
     enum err removal;
 

@@ -12,7 +12,7 @@
 
 enum {
     NAMES_BYTES_MAX = 256 << 20,
-    DIRECTORIES = 2,   /* the topic's and the log's */
+    DIRECTORIES = 2,   /* the topic's directory and the log's directory */
     FILES_PER_LOG = 4, /* the two directories, a checkpoint and a witness file */
     NODE_FILES = 16,   /* meta.properties, the clock and the like */
 };

@@ -110,7 +110,7 @@ static bool merge(struct txns *t, const struct adding *a,
             return false;
         }
         if (from->partitions.len <= 0) {
-            continue; /* its name was not checked */
+            continue; /* the topic's name was not validated */
         }
         while (at < count && !bytes_equal(all->at[at].topic, from->name)) {
             at++;

@@ -9,7 +9,8 @@
 
 #include "base/log.h"
 
-enum { EXPIRE_AGAIN_MS = 10 }; /* when there are too many tombstones for one batch */
+/* Delay before expiry continues if its tombstones did not fit into one batch. */
+enum { EXPIRE_AGAIN_MS = 10 };
 enum { KIND_TRANSACTION = 0, KIND_BYTES = 2, VALUE_VERSION = 1, VALUE_VERSION_MAX = 1 };
 
 /* This record header stores txn.last_epoch, because Kafka's record has no field for it. Without the header, a producer that retries

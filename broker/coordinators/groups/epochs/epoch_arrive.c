@@ -2,7 +2,7 @@
  *
  * A dynamic member is identified by its member id, and a static member by its instance id. No one else can join with that instance id
  * until the member has left with epoch -2. The next member that joins with it then takes over the assignment under a new member id.
- * Unlike in Kafka 4.4, the member itself may join again, and so may a successor that the type knows to be its restart.
+ * Unlike in Kafka 4.4, the member itself may join again, and so may a restarted instance of it (epoch_arrival.restarted).
  *
  * Epoch 0 joins, even if the member exists. Any other request must carry the member's epoch. The previous epoch is accepted if the
  * member owns only parts of its assignment, because the response with the new epoch may have been lost.
@@ -94,7 +94,7 @@ static struct group_refusal check_epoch(const struct epoch_member *m, const stru
                      m->home->protocol->name, how, a->epoch, m->epoch)};
 }
 
-/* For a request that does not join. `m` is the result of epoch_find_sender(). */
+/* Validates the sender of a request that is not a join. `m` is the result of epoch_find_sender(). */
 static struct group_refusal check_known(const struct epoch_group *eg, const struct epoch_member *m,
                                         const struct epoch_arrival *a, struct arena *arena)
 {

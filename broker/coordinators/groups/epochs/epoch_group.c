@@ -4,9 +4,9 @@
  */
 #include "broker/coordinators/groups/epochs/epoch_group.h"
 
-enum { COMMIT_EPOCHS_FROM = 9 }; /* version of OffsetCommit */
+enum { COMMIT_EPOCHS_FROM = 9 }; /* the first version of OffsetCommit with member epochs */
 
-/* One member that holds one part. A standby task has several. */
+/* Records that a member holds a part. A standby task can have several holders. */
 struct holder {
     struct map_link link;
     struct group_part part;

@@ -3,8 +3,8 @@
  * Such a group has three epochs. The group epoch rises when the members or their topics change. The coordinator then computes a target
  * assignment for that epoch. Each member moves to the target in its own heartbeats, and takes the target's epoch as its member epoch.
  *
- * A member holds a part while the part is in its assignment or while it still has to revoke it. A part that another member holds is
- * not assigned, so it never has two owners.
+ * A part is a partition or a task. A member holds a part while the part is in its assignment or while it still has to revoke it. A
+ * part that another member holds is not assigned, so it never has two owners.
  *
  * A type of group embeds these structs as its `base`, and provides its records and its assignor through struct epoch_protocol.
  * Everything runs on the coordinator's core. Functions that run out of memory call groups_break().
@@ -14,8 +14,8 @@
 #include "broker/coordinators/groups/epochs/parts.h"
 
 enum {
-    EPOCH_MEMBERS_MAX = 100000, /* of one group, in addition to the configured limit */
-    EPOCH_FIRST = 1,            /* of a group that never had a member */
+    EPOCH_MEMBERS_MAX = 100000, /* members per group; the configured limit applies too */
+    EPOCH_FIRST = 1,            /* the epoch of a group that never had a member */
     /* Member epochs with a special meaning in requests. */
     EPOCH_JOIN = 0,
     EPOCH_LEAVE = -1,
@@ -23,20 +23,20 @@ enum {
 };
 
 enum member_state {
-    MEMBER_STABLE,     /* has the target of its epoch */
-    MEMBER_UNREVOKED,  /* keeps its epoch until it reports that it has revoked some parts */
-    MEMBER_UNRELEASED, /* waits for parts that other members hold */
+    MEMBER_STABLE,     /* the member has its whole target assignment */
+    MEMBER_UNREVOKED,  /* the member keeps its epoch until it confirms a revocation */
+    MEMBER_UNRELEASED, /* the member waits for parts that other members hold */
 };
 
-/* The first record that names a member creates it. */
+/* A member of a group. The first record that names the member creates this struct. */
 struct epoch_member {
     struct map_link by_id, by_instance;
     struct list_link link; /* in home->members */
     struct epoch_group *home;
     struct group *group;
-    bool named;    /* its metadata record was applied */
-    bool targeted; /* there is a record of its target */
-    bool classic;  /* it uses the classic protocol, and has its own session_timeout_ms */
+    bool named;    /* the member's metadata record was applied */
+    bool targeted; /* the member has a target assignment record */
+    bool classic;  /* the member uses the classic protocol, with its own session_timeout_ms */
     bool instance_linked;
     struct bytes id;                   /* owned, like the other strings */
     struct bytes instance_id, rack_id; /* null: none */
@@ -48,7 +48,7 @@ struct epoch_member {
     struct group_parts assigned, revoking, target;
 
     struct coordinator_timer session;
-    /* Runs while it must revoke parts, or while a classic member must join again or fetch its assignment. */
+    /* Runs while the member must revoke parts, or while a classic member must rejoin or fetch its assignment. */
     struct coordinator_timer rebalance;
 };
 
@@ -56,10 +56,11 @@ struct epoch_group {
     struct group *group;
     const struct epoch_protocol *protocol;
     int32_t epoch, target_epoch;
-    int64_t metadata_hash; /* of its topics, as stored with the epoch */
+    int64_t metadata_hash; /* hash of the group's topics, as stored with the group epoch */
     int64_t target_ms;     /* when the target was computed, wall clock; 0: not yet */
-    uint64_t target_us;    /* the same on the monotonic clock, since the last load; 0: not yet */
-    bool topics_changed;   /* the metadata has changed since the hash was computed */
+    /* Like target_ms, on the monotonic clock; 0 if not computed since loading. */
+    uint64_t target_us;
+    bool topics_changed; /* the metadata has changed since the hash was computed */
     struct map by_id, by_instance, holders;
     struct list members; /* in the order of joining */
     size_t ids_bytes;    /* see GROUP_IDS_BYTES_MAX */
@@ -74,7 +75,7 @@ struct epoch_current {
 };
 
 struct epoch_protocol {
-    const char *name; /* in error messages */
+    const char *name; /* the group type's name, for error messages */
     enum config_key max_size;
     enum group_config_key session_timeout, assignment_interval;
 
@@ -93,15 +94,15 @@ struct epoch_protocol {
     /* Optional. Returns those of the parts that the member subscribes to, in the scratch arena. */
     struct group_parts (*subscribed)(struct groups *g, const struct epoch_member *m,
                                      struct group_parts parts);
-    /* Optional. If the part is a standby copy, sets *active to the part that it stands by for and returns true. A member changes
-     * between the two without a gap, so that it keeps its local state. */
+    /* Optional. If `part` is a standby task, sets *active to the corresponding active task and returns true. A member switches
+     * between the two roles in one step, so that it keeps its local state. */
     bool (*active_of)(struct group_part part, struct group_part *active);
 };
 
 /* ---- epoch_group.c: groups, members and the parts that they hold ---- */
 
 void epoch_group_init(struct epoch_group *eg, struct group *group, const struct epoch_protocol *p);
-/* The members must be gone. */
+/* The caller must have removed all members. */
 void epoch_group_deinit(struct groups *g, struct epoch_group *eg);
 /* "Empty", "Assigning", "Reconciling" or "Stable". */
 struct bytes epoch_group_state(const struct epoch_group *eg);
@@ -122,12 +123,12 @@ bool epoch_member_add(struct groups *g, struct epoch_group *eg, struct epoch_mem
 /* Takes the member out of the group and frees what it owns, but not `m` itself. Writes nothing. */
 void epoch_member_deinit(struct groups *g, struct epoch_member *m);
 
-/* The fields that the metadata records of both types have. */
+/* The fields that the member metadata records of consumer groups and streams groups share. */
 struct epoch_profile {
     struct bytes instance_id, rack_id, client_id, client_host;
     int32_t rebalance_timeout_ms;
 };
-/* These apply records. They copy their input. ERR_NOMEM. */
+/* These functions apply a record to the member, and copy their input. They can fail with ERR_NOMEM. */
 enum err epoch_member_set_profile(struct groups *g, struct epoch_member *m,
                                   const struct epoch_profile *p);
 enum err epoch_member_set_current(struct groups *g, struct epoch_member *m,
@@ -138,16 +139,17 @@ bool epoch_held_by_other(const struct epoch_member *m, struct group_part part,
                          bool (*counts)(const struct epoch_member *m,
                                         const struct epoch_member *holder));
 
-/* Checks the member of an offset commit. NONE does not cover an epoch older than the member's: the caller must then check each
- * partition with epoch_check_commit_of(). Sets *out to the member if that is needed, else to NULL. */
+/* Validates the member that commits offsets. If the request has an older epoch than the member, sets *out to the member, and the
+ * caller must also check each partition with epoch_check_commit_of(). Otherwise sets *out to NULL. */
 enum kafka_error epoch_check_commit(const struct groups *g, const struct epoch_group *eg,
                                     const struct group_committer *by,
                                     const struct epoch_member **out);
-/* An older epoch is accepted if the member has held the part since then (KIP-1251). `part` NULL: the partition belongs to no part. */
+/* Accepts an older epoch if the member has held the part since that epoch (KIP-1251). `part` is NULL if the partition belongs to no
+ * part. */
 enum kafka_error epoch_check_commit_of(const struct epoch_member *m,
                                        const struct group_committer *by,
                                        const struct group_part *part);
-/* OffsetFetch 9 and later. A null member id with a negative epoch is an admin client. */
+/* Validates the member in OffsetFetch version 9 and later. Admin clients send a null member id and a negative epoch. */
 enum kafka_error epoch_check_fetch(const struct groups *g, const struct epoch_group *eg,
                                    struct bytes member_id, int32_t member_epoch);
 
@@ -158,8 +160,8 @@ struct epoch_owned {
     bool given;
     struct group_parts parts; /* sorted */
 };
-/* Takes one step, and writes the new assignment if there is one. `resubscribed`: the member has just changed its subscription, so it
- * loses the parts of other topics now, whatever the target says. */
+/* Moves the member one step towards its target, and writes the assignment if it changes. Set `resubscribed` if the member has just
+ * changed its subscription. The member then loses the parts of unsubscribed topics at once, even if its target still has them. */
 void epoch_reconcile(struct groups *g, struct epoch_member *m, struct epoch_owned owned,
                      bool resubscribed);
 
@@ -171,15 +173,15 @@ struct group_refusal {
 };
 
 struct epoch_arrival {
-    struct bytes member_id, instance_id; /* instance null: none */
+    struct bytes member_id, instance_id; /* instance_id is null for a dynamic member */
     int32_t epoch;
     struct epoch_owned owned;
-    bool join;      /* epoch 0 */
-    bool classic;   /* by JoinGroup, which has no epoch to check */
+    bool join;      /* the request has member epoch 0 */
+    bool classic;   /* the request is a JoinGroup, which has no epoch to check */
     bool restarted; /* the member that has this instance id no longer runs */
 };
 
-/* Returns the member that has the request's instance id, or its member id if it has none. NULL if there is none. */
+/* Finds the sender by instance id, or by member id if the request has no instance id. Returns NULL if there is no such member. */
 struct epoch_member *epoch_find_sender(const struct groups *g, const struct epoch_group *eg,
                                        const struct epoch_arrival *a);
 /* Returns false if the join would take the group's ids beyond GROUP_IDS_BYTES_MAX. */
@@ -203,10 +205,10 @@ struct group_refusal epoch_leave(struct groups *g, struct epoch_group *eg,
 void epoch_session_start(struct groups *g, struct epoch_member *m);
 /* Starts the rebalance timeout unless it is running. */
 void epoch_rebalance_start(struct groups *g, struct epoch_member *m);
-/* Starts it if the member must revoke parts. Otherwise stops it, except for a classic member. */
+/* Starts the rebalance timeout if the member must revoke parts. Otherwise stops the timeout, except for a classic member. */
 void epoch_rebalance_watch(struct groups *g, struct epoch_member *m);
 /* If the target is older than the group, computes it now, or starts target_timer for the end of the assignment interval. So a thousand
  * members that join at once cost one computation. */
 void epoch_target_update(struct groups *g, struct epoch_group *eg);
-/* The last member has left: the next one gets its target without waiting. */
+/* Call when the last member has left, so that the next member gets its target without waiting. */
 void epoch_target_reset(struct groups *g, struct epoch_group *eg);

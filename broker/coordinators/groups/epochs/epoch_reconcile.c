@@ -14,7 +14,7 @@ struct step {
     struct group_parts kept, revoked, added;
     struct group_parts promoted; /* standby copies that the parts in `added` replace */
     struct group_parts demoted;  /* standby copies that replace parts in `revoked` */
-    bool waits;                  /* for parts that other members hold */
+    bool waits;                  /* the target has parts that other members still hold */
 };
 
 /* The target may be older than the member's subscription. */
@@ -35,8 +35,9 @@ static bool stands_by_for(const struct epoch_member *m, struct group_part part,
     return p->active_of != NULL && p->active_of(part, active) && group_parts_have(set, *active);
 }
 
-/* Returns true if the member may still own one of the parts in `revoked`, which it does if it reports nothing. `kept` is the rest of its
- * assignment. A standby copy outside of that counts as its active part: the member has missed the promotion. */
+/* Returns true if the member may still own a part in `revoked`. A member that reports nothing is assumed to own them. `kept` is the
+ * rest of the assignment. A reported standby task that is not in `kept` counts as the active task, because the member has missed
+ * that task's promotion. */
 static bool owns_any(const struct epoch_member *m, struct epoch_owned owned,
                      struct group_parts revoked, struct group_parts kept)
 {

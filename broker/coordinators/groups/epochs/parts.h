@@ -8,9 +8,9 @@
 #include "broker/coordinators/groups/groups_internal.h"
 
 struct group_part {
-    struct uuid topic_id; /* a streams group packs the role and the subtopology into it */
+    struct uuid topic_id; /* a streams group encodes the role and the subtopology in this field */
     int32_t partition;
-    int32_t epoch; /* the member epoch in which it was assigned (KIP-1251); 0 in a target */
+    int32_t epoch; /* the member epoch at which the part was assigned (KIP-1251); 0 in a target */
 };
 
 struct group_parts {

@@ -16,7 +16,8 @@ enum {
     /* Limits per member. With the largest group.share.max.size, the assignments of all members still fit into one batch. */
     SUBSCRIPTION_TOPICS_MAX = 2000,
     SUBSCRIPTION_BYTES_MAX = 512 << 10,
-    GROUP_SUBSCRIPTIONS_MAX = 500000, /* the sum over all members, for the assignor's memory */
+    /* Limits the subscriptions of all members, to bound the assignor's memory. */
+    GROUP_SUBSCRIPTIONS_MAX = 500000,
 };
 
 struct beat {
@@ -158,7 +159,7 @@ static bool check_member(struct beat *b)
     return check_growth(b);
 }
 
-/* Checks the limits on sums over all members, if the request adds to them. */
+/* Checks the group-wide limits if the request increases one of the group's totals. */
 static bool check_sums(const struct beat *b)
 {
     int32_t topics =

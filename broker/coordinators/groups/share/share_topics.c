@@ -110,7 +110,7 @@ int64_t share_topics_refresh(struct groups *g, struct group *group)
     return hash_of(g, share_topics_assignable(g, group));
 }
 
-/* The range of the ids of the topics that an image has deleted. It spares most groups a lookup. */
+/* The lowest and highest id among the deleted topics. Most groups need no lookup, because their topics are outside this range. */
 struct deleted_topics {
     const struct image *old, *now;
     struct uuid lowest, highest;
@@ -165,7 +165,8 @@ void share_forget_topics(struct groups *g, const struct image *old)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
-        /* Beyond one batch, groups keep the deleted topic, as they do when it is deleted during a failover. */
+        /* Once the batch is full, the remaining groups keep the deleted topic. They also keep a topic that is deleted during a
+         * failover. */
         if (group->share != NULL &&
             !coordinator_step_is_full(&g->base, COORDINATOR_DELETE_STEP_BYTES)) {
             forget_deleted(g, group, &d);

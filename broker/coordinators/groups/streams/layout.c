@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-/* How many topics a status names. */
+/* The maximum number of topic names in a status text. */
 enum { MISSING_NAMES_MAX = 3, COPARTITIONED_NAMES_MAX = 20 };
 
 /* The arrays are indexed like topology->topics. */
@@ -35,7 +35,7 @@ static bool reject(struct plan *p, enum streams_status status, struct bytes deta
     return false;
 }
 
-/* "a, b, c and 2 additional topics" for the first `count` selected topics. */
+/* Formats the first `count` selected topics, as in "a, b, c and 2 additional topics". */
 static struct bytes summarize(struct plan *p, int32_t count)
 {
     struct bytes text = BYTES("");
@@ -143,7 +143,8 @@ static bool reject_unequal(struct plan *p, struct int32_array topics, bool only_
                      BYTES_ARG(list)));
 }
 
-/* Gives the topics the count of the external ones, or else that of a fixed repartition topic, or else the largest. */
+/* Gives all topics of a co-partition group one partition count. The count comes from an external topic, or else from a fixed
+ * repartition topic. Otherwise the largest count is used. */
 static bool align(struct plan *p, struct int32_array topics)
 {
     int32_t external = 0, fixed = 0, largest = 0;
@@ -180,7 +181,8 @@ static bool align(struct plan *p, struct int32_array topics)
     return true;
 }
 
-/* Detects fixed counts that differ, and a later group that changed a topic of this one. */
+/* Checks that a co-partition group's counts are equal. They differ if fixed counts conflict, or if aligning a later group changed a
+ * shared topic. */
 static bool verify_aligned(struct plan *p, struct int32_array topics)
 {
     for (int32_t i = 1; i < topics.len; i++) {
@@ -208,7 +210,7 @@ static bool for_each_copartition_group(struct plan *p,
 
 /* ---- tasks and internal topics ---- */
 
-/* Also sizes the changelog topics. */
+/* Computes the task count of each subtopology, and the partition counts of its changelog topics. */
 static bool count_tasks(struct plan *p, int32_t *task_counts)
 {
     const struct streams_topology *t = p->topology;

@@ -16,7 +16,7 @@ enum { STREAMS_TASKS_MAX = 100000 };
 
 /* The status codes of StreamsGroupHeartbeat. */
 enum streams_status {
-    STREAMS_READY = -1, /* not sent */
+    STREAMS_READY = -1, /* internal; never sent to clients */
     STREAMS_STALE_TOPOLOGY = 0,
     STREAMS_MISSING_SOURCE_TOPICS = 1,
     STREAMS_INCORRECTLY_PARTITIONED_TOPICS = 2,
@@ -32,7 +32,7 @@ struct streams_internal_topic {
     bool is_missing;
 };
 
-/* Immutable, except for `failure`. It points into its topology, so free it first. */
+/* Immutable, except for `failure`. A layout points into its topology, so free the layout before the topology. */
 struct streams_layout {
     /* STREAMS_READY, or one of the three statuses about topics. Tasks are assigned only if it is STREAMS_READY. */
     enum streams_status status;
@@ -61,7 +61,7 @@ struct image;
 /* The topics of a metadata image. Valid as long as the image. */
 struct streams_topic_source streams_topics_of_image(const struct image *image);
 
-/* t->memory includes the layout's size until it is freed. ERR_NOMEM. */
+/* Computes the layout, whose size is counted in t->memory until it is freed. Can fail with ERR_NOMEM. */
 enum err streams_layout_new(const struct streams_topology *t, struct streams_topic_source source,
                             struct streams_layout **out);
 /* NULL is allowed. */

@@ -22,8 +22,8 @@ struct known_count {
 struct flow {
     const struct streams_topology *topology;
     int32_t *counts;
-    const struct reader **readers; /* by topic */
-    bool *visited;                 /* by subtopology */
+    const struct reader **readers; /* indexed by topic */
+    bool *visited;                 /* indexed by subtopology */
     int32_t *stack;                /* topics whose readers are still to be visited */
 };
 

@@ -32,9 +32,9 @@ struct streams_task_offset {
 struct sticky_member {
     struct bytes member_id; /* unique */
     struct bytes process_id;
-    /* Its current target assignment. Tasks that do not exist are ignored, and so is a second claim to an active task. */
+    /* The member's current target assignment. The assignor ignores tasks that do not exist, and a second claim to an active task. */
     struct streams_tasks active, standby;
-    /* For each of `active`, the epoch at which the member got it. The newest tasks are the first to move, so a restarted member gets
+    /* For each task in `active`, the epoch at which the member got the task. The newest tasks move first, so a restarted member gets
      * its own tasks back. May be NULL. */
     const int32_t *active_epochs;
     const struct streams_task_offset *offsets; /* in any order; unknown tasks are ignored */
@@ -45,7 +45,7 @@ struct sticky_member {
 
 struct sticky_group {
     const struct streams_topology *topology; /* a subtopology with a changelog topic is stateful */
-    const int32_t *task_counts;              /* of a ready streams_layout */
+    const int32_t *task_counts; /* from a streams_layout whose status is STREAMS_READY */
     int32_t standby_replicas;
     struct sticky_member *members;
     int32_t member_count;

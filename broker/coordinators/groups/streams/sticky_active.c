@@ -21,7 +21,7 @@ enum { TASK_LOAD = 2 };
 
 struct balance {
     struct sticky *sticky;
-    int32_t *counts[KIND_COUNT]; /* by slot */
+    int32_t *counts[KIND_COUNT]; /* number of tasks of each kind, indexed by slot */
     int32_t quota[KIND_COUNT], extras_left[KIND_COUNT];
     int32_t doubles_left; /* members that may still get both extra tasks */
 };
@@ -29,8 +29,8 @@ struct balance {
 /* A member's claim to a task that it has. */
 struct claim {
     struct sticky_task *task;
-    bool is_wanted; /* a process with too few tasks has its state */
-    int32_t depth;  /* how many earlier tasks of its subtopology the member has */
+    bool is_wanted; /* a process with too few tasks has this task's state */
+    int32_t depth;  /* how many earlier tasks of the same subtopology the member has */
 };
 
 static enum task_kind kind_of(const struct sticky_task *task)
@@ -52,7 +52,7 @@ static int32_t load_of(const struct balance *b, enum task_kind kind, int32_t slo
     return TASK_LOAD * b->counts[kind][slot] + (has_other_extra(b, kind, slot) ? 1 : 0);
 }
 
-/* A member has room if its load is below this. */
+/* Returns the load below which a member can take another task. */
 static int32_t room_limit(const struct balance *b, enum task_kind kind)
 {
     int32_t extra = b->doubles_left > 0 ? TASK_LOAD : 1;
@@ -85,7 +85,8 @@ static void set_quotas(struct balance *b)
 
 /* ---- tasks that stay ---- */
 
-/* The oldest first, and of those the unwanted ones. Then one task of each subtopology in turn. */
+/* Orders claims, strongest first: older assignments, then tasks that no other process wants, then one task of each subtopology in
+ * turn. */
 static int by_strength(const void *a, const void *b)
 {
     const struct claim *x = a, *y = b;
@@ -105,7 +106,7 @@ static int by_strength(const void *a, const void *b)
     return COMPARE(x->task, y->task);
 }
 
-/* The strongest first. The slots' loads are still those of the previous assignment. NULL if the arena is exhausted. */
+/* Returns the claims, strongest first, or NULL if the arena is exhausted. The slots still have the loads of the previous assignment. */
 static struct claim *list_claims(const struct sticky *s, int32_t *count)
 {
     struct claim *list = ARENA_ARRAY(s->arena, struct claim, s->task_count);
@@ -147,7 +148,7 @@ static void keep_or_release(struct balance *b, struct sticky_task *task)
 
 /* ---- tasks that move ---- */
 
-/* Dealing in the order of the tasks spreads each subtopology over the members. */
+/* Assigns the remaining tasks in task order, which spreads each subtopology over the members. */
 static void deal(struct balance *b, enum task_kind kind, bool needs_state)
 {
     struct sticky *s = b->sticky;

@@ -1,7 +1,7 @@
 /* broker/coordinators/groups/streams/sticky_internal.h: the working state of the sticky assignor.
  *
  * Tasks are numbered by subtopology and partition. Members are numbered by process id and member id, so the members of a process
- * are a range. Everything is allocated in the caller's arena.
+ * are a range. A slot is one member's entry. Everything is allocated in the caller's arena.
  */
 #pragma once
 
@@ -12,7 +12,7 @@ enum { STICKY_NONE = -1 };
 struct sticky_slot {
     struct sticky_member *member;
     int32_t process;
-    int32_t thread; /* its position among the members of its process */
+    int32_t thread; /* the member's position within its process */
     int32_t load; /* active tasks and placed standby copies; sticky_active.c has its own measure */
 };
 
@@ -30,7 +30,7 @@ struct sticky_state {
 struct sticky_task {
     struct streams_task id;
     int32_t owner; /* a slot, or STICKY_NONE */
-    int32_t epoch; /* at which the previous owner got it */
+    int32_t epoch; /* the epoch at which the previous owner got the task */
     bool is_stateful;
     const struct sticky_state *states;
 };

@@ -6,7 +6,7 @@
  */
 #include "broker/coordinators/groups/streams/sticky_internal.h"
 
-/* Levelling normally ends after two or three passes. */
+/* Balancing normally ends after two or three passes. */
 enum { LEVELLING_PASSES_MAX = 16 };
 
 struct placement {

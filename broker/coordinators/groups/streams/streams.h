@@ -12,5 +12,5 @@
 
 /* Returns true for the kinds of record that streams_apply() takes. */
 bool streams_is_record(int16_t kind);
-/* ERR_NOMEM. */
+/* Applies one record of a streams group. Can fail with ERR_NOMEM. */
 enum err streams_apply(struct groups *g, const struct group_record *r);

@@ -33,14 +33,15 @@ static enum err group_of_record(struct groups *g, struct bytes id, bool create, 
         }
     }
     if (create && group->streams == NULL) {
-        group_drop_type(g, group); /* offsets that came earlier have made it a classic group */
+        /* Offsets replayed earlier created a classic group with this id. */
+        group_drop_type(g, group);
         TRY(streams_new(g, group));
     }
     *out = group != NULL && group->streams != NULL ? group : NULL;
     return OK;
 }
 
-/* The same for a member. */
+/* Like group_of_record(), for a member of the group. */
 static enum err member_of_record(struct groups *g, struct bytes group_id, struct bytes id,
                                  bool create, struct streams_member **out)
 {
@@ -136,7 +137,7 @@ static enum err apply_member(struct groups *g, const struct streams_group_member
 
 /* ---- a member's tasks ---- */
 
-/* Keeps a record value, or NULL, until the topology comes. */
+/* Stores a record's value, which may be NULL, until the topology record has been loaded. */
 static enum err keep_early(struct groups *g, struct bytes *kept, const struct message_info *info,
                            const void *value)
 {
@@ -273,7 +274,8 @@ static enum err apply_topology(struct groups *g, const struct streams_group_topo
         return OK;
     }
     struct streams_group *sg = group->streams;
-    /* Weir never replaces the topology of a group that has members. If a log does, their tasks mean nothing, and they must rejoin. */
+    /* Weir never replaces the topology of a group that has members. If a log contains such a change, the members' tasks are invalid
+     * and the members must rejoin. */
     list_for_each (&sg->base.members, link) {
         struct streams_member *m = streams_member_of(epoch_member_of(link));
 

@@ -89,7 +89,7 @@ static int by_endpoint(const void *a, const void *b)
     return order != 0 ? order : (*x)->endpoint.port - (*y)->endpoint.port;
 }
 
-/* Returns the sg->endpoint_count members that have an endpoint, sorted by it. NULL if the arena is exhausted. */
+/* Returns the sg->endpoint_count members that have an endpoint, sorted by endpoint. Returns NULL if the arena is exhausted. */
 static const struct streams_member **sorted_members(struct arena *a, const struct streams_group *sg)
 {
     const struct streams_member **members =

@@ -20,8 +20,8 @@ struct beat {
     struct coordinator_call *call;
     const struct streams_group_heartbeat_request *in;
     struct epoch_arrival arrival;
-    struct streams_group_topology_value
-        topology; /* of a joining member, unless it has the group's */
+    /* A joining member's topology, if it differs from the group's. */
+    struct streams_group_topology_value topology;
     bool has_group_topology;
     struct task_lists owned[TASK_ROLE_COUNT];
     struct group_refusal why;
@@ -46,7 +46,7 @@ static const char *join_problem(const struct streams_group_heartbeat_request *in
     if (in->rebalance_timeout_ms == -1) {
         return "RebalanceTimeoutMs must be provided in first request.";
     }
-    if (in->active_tasks.len != 0) { /* null is -1 */
+    if (in->active_tasks.len != 0) { /* a null array has length -1 */
         return "ActiveTasks must be empty when (re-)joining.";
     }
     if (in->standby_tasks.len != 0) {
@@ -58,7 +58,7 @@ static const char *join_problem(const struct streams_group_heartbeat_request *in
     return in->topology == NULL ? "Topology must be non-null when (re-)joining." : NULL;
 }
 
-/* Returns NULL if there is none. */
+/* Returns why the request is invalid, or NULL if it is valid. */
 static const char *request_problem(const struct streams_group_heartbeat_request *in)
 {
     bool has_tasks = in->active_tasks.len >= 0;
@@ -155,7 +155,8 @@ static bool check_type(struct beat *b)
         arena_format(b->call->arena, "Group %.*s is not a streams group.", BYTES_ARG(group->id)));
 }
 
-/* The handler has authorized the member's topology. A member with an older one is told about the topics of the group's. */
+/* The handler has authorized only the topics in the member's topology. A member with an older topology also learns about the topics
+ * of the group's topology, so those are checked here. */
 static bool check_topics_visible(struct beat *b, const struct streams_topology *t)
 {
     for (int32_t i = 0; i < t->topics.len; i++) {
@@ -339,7 +340,7 @@ static bool owns_other_tasks(struct epoch_owned owned, const struct epoch_member
 
 /* Moves the member towards its target. Returns true if the response must have its assignment.
  *
- * A client reports its tasks only when they have changed or a request has failed. If tasks are missing from a report, it is either
+ * A client reports its tasks only when they have changed or a request has failed. If tasks are missing from a report, the client is either
  * still starting them or has missed a response. So the next heartbeat without a report gets the assignment again, before anything else
  * changes: a client would never confirm the revocation of a task that it does not know. */
 static bool reconcile(const struct beat *b, struct streams_member *member)

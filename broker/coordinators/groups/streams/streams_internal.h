@@ -12,7 +12,7 @@
 
 enum {
     STREAMS_NOT_VALIDATED = -1,
-    STREAMS_RECORD_STATE_FIRST = 1, /* MEMBER_STABLE in a record */
+    STREAMS_RECORD_STATE_FIRST = 1, /* the number that stands for MEMBER_STABLE in a record */
 };
 
 /* The key under which the epoch's record stores the number of standby copies. */
@@ -34,12 +34,13 @@ struct streams_member {
     struct streams_group_member_metadata_value_endpoint endpoint;
     struct streams_group_member_metadata_value_client_tags tags; /* one allocation with the text */
     struct streams_offsets offsets, end_offsets;                 /* as last reported; not stored */
-    bool may_lack_tasks; /* it may have missed the response that added tasks to its assignment */
+    /* The member may have missed the response that added tasks to its assignment. */
+    bool may_lack_tasks;
     /* During loading: encoded record values that came before the topology, which is needed to read their tasks. Owned. */
     struct bytes early_target, early_current;
 };
 
-/* What an assignment depends on, apart from the members. It is stored with the group epoch, which rises when it changes. */
+/* The inputs of an assignment, apart from the members. They are stored with the group epoch, and a change increments that epoch. */
 struct streams_inputs {
     int64_t topics_hash;
     int32_t
@@ -60,16 +61,16 @@ struct streams_group {
     struct streams_source *sources;    /* sorted by topic */
     int32_t source_count;
 
-    /* The rest is not stored. */
+    /* The remaining fields exist only in memory. */
     struct streams_layout *layout; /* NULL: not computed yet */
-    int64_t layout_hash;           /* of the topics from which it was computed */
-    int32_t endpoint_count;        /* members that have one */
+    int64_t layout_hash;           /* hash of the topics from which `layout` was computed */
+    int32_t endpoint_count;        /* number of members that have an endpoint */
     int32_t endpoint_epoch;        /* changes with the map of endpoints to partitions */
     struct bytes shutdown_by;      /* owned; the member that asked for a shutdown, or null */
     struct coordinator_timer initial_delay;
 };
 
-/* NULL stays NULL. */
+/* Returns NULL if the argument is NULL. */
 static inline struct streams_member *streams_member_of(const struct epoch_member *m)
 {
     return m == NULL
@@ -79,9 +80,9 @@ static inline struct streams_member *streams_member_of(const struct epoch_member
 
 /* ---- streams.c: groups and members ---- */
 
-/* Makes `group`, which has no type, an empty streams group. ERR_NOMEM. */
+/* Makes `group`, which has no type, an empty streams group. Can fail with ERR_NOMEM. */
 enum err streams_new(struct groups *g, struct group *group);
-/* Replaces the topology; NULL removes it. Members must have no tasks. ERR_NOMEM. */
+/* Replaces the topology; NULL removes it. Members must have no tasks. Can fail with ERR_NOMEM. */
 enum err streams_set_topology(struct groups *g, struct streams_group *sg,
                               const struct streams_group_topology_value *value);
 /* Returns the member, and creates it if necessary. NULL: no memory. */
@@ -105,9 +106,9 @@ void streams_put_member(struct groups *g, struct group *group, struct bytes id,
                         const streams_profile *p);
 void streams_put_target(struct groups *g, const struct epoch_member *m, struct group_parts target);
 void streams_put_current(struct groups *g, struct epoch_member *m, const struct epoch_current *c);
-/* The member is freed. */
+/* Writes the member's tombstones, which frees the member. */
 void streams_put_member_tombstones(struct groups *g, const struct epoch_member *m);
-/* Of an empty group. */
+/* Writes the tombstones of a group that has no members. */
 void streams_put_tombstones(struct groups *g, struct group *group);
 
 /* ---- streams_member.c: what members report, and how they are replaced and removed ---- */
@@ -125,7 +126,7 @@ void streams_remove(struct groups *g, struct epoch_member *m, struct bytes reaso
 bool streams_layout_update(struct groups *g, struct streams_group *sg);
 /* Raises the group epoch if its inputs have changed, or if `reason` is not null. */
 void streams_epoch_update(struct groups *g, struct streams_group *sg, struct bytes reason);
-/* The first member has joined: the assignment waits for others, if the group is configured to. */
+/* Call when the first member has joined. Delays the first assignment by the configured time, so that more members can join. */
 void streams_initial_delay_start(struct groups *g, struct streams_group *sg);
 /* See struct epoch_protocol. */
 void streams_put_targets(struct groups *g, struct group *group);
@@ -140,14 +141,14 @@ void streams_respond(struct groups *g, const struct streams_member *m,
 
 struct streams_group_describe_response_group;
 
-/* Sets out->weir_status, from the layout as it is. */
+/* Sets out->weir_status from the current layout, without recomputing the layout. */
 void streams_describe_status(const struct streams_group *sg, struct arena *a,
                              struct streams_group_describe_response_group *out);
 struct group_streams_numbers streams_numbers(const struct streams_group *sg);
 
 /* ---- streams_endpoints.c: the map for interactive queries ---- */
 
-/* Members will be sent the map again. */
+/* Changes the endpoint epoch, so that all members get the endpoint map again. */
 void streams_endpoints_changed(struct streams_group *sg);
 /* Chooses an endpoint epoch that members cannot have from the previous coordinator. */
 void streams_endpoints_loaded(struct groups *g, struct streams_group *sg);

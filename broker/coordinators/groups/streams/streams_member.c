@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-enum { TASK_OFFSETS_MAX = 100000 }; /* of one member; the rest is ignored */
+enum { TASK_OFFSETS_MAX = 100000 }; /* per member; further offsets are ignored */
 
 typedef struct streams_group_member_metadata_value_client_tag client_tag;
 typedef struct streams_group_member_metadata_value_client_tags client_tags;
@@ -49,7 +49,7 @@ static bool endpoints_differ(const endpoint *a, const endpoint *b)
     return a == NULL || b == NULL ? a != b : !bytes_equal(a->host, b->host) || a->port != b->port;
 }
 
-/* Returns true if the two differ in something that an assignor may depend on. */
+/* Returns true if the two profiles differ in a field that an assignor may use. */
 static bool placements_differ(const streams_profile *a, const streams_profile *b)
 {
     return a->topology_epoch != b->topology_epoch || !bytes_equal(a->process_id, b->process_id) ||
@@ -66,7 +66,7 @@ static bool details_differ(const streams_profile *a, const streams_profile *b)
            endpoints_differ(a->user_endpoint, b->user_endpoint);
 }
 
-/* The result may point to *storage. */
+/* Returns the member's metadata after the request is applied. The result may point to *storage. */
 static streams_profile profile_after(struct groups *g, streams_profile p,
                                      const struct coordinator_call *call, endpoint *storage)
 {

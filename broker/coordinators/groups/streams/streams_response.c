@@ -7,7 +7,7 @@
 #include "broker/coordinators/groups/streams/topic_creation.h"
 
 enum {
-    STATUSES_MAX = 5, /* topology, delay, topics, shutdown, tags */
+    STATUSES_MAX = 5, /* one each for topology, delay, topics, shutdown and tags */
     CLIENT_TAGS_FROM = 1,
 };
 

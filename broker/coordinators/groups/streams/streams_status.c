@@ -6,7 +6,7 @@
 #include "broker/coordinators/groups/streams/topic_creation.h"
 #include "schema/streams_group_describe.h"
 
-enum { STATUSES_MAX = 2 }; /* topics, shutdown */
+enum { STATUSES_MAX = 2 }; /* one each for topics and shutdown */
 
 void group_streams_creation_failed(struct groups *g, struct coordinator_call *c)
 {

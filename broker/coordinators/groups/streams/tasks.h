@@ -20,7 +20,8 @@ struct group_parts tasks_in_role(struct group_parts parts, enum task_role role);
 struct task_list {
     struct bytes subtopology_id;
     struct int32_array partitions;
-    struct int32_array epochs; /* of the assignment; may be shorter than `partitions` */
+    /* The epoch at which each task was assigned; may be shorter than `partitions`. */
+    struct int32_array epochs;
 };
 
 struct task_lists {
@@ -51,7 +52,7 @@ struct group_parts task_lists_parts(struct arena *a, const struct streams_topolo
         return lists;                                                               \
     }
 
-/* Defines the opposite, `name_(arena, lists)`. */
+/* Defines `name_(arena, lists)`, which converts task lists to the task ids of a message. */
 #define DEFINE_TASK_WRITER(name_, message_)                                           \
     static struct message_##_task_ids name_(struct arena *a, struct task_lists lists) \
     {                                                                                 \

@@ -16,8 +16,8 @@
 
 enum {
     STREAMS_SUBTOPOLOGIES_MAX = 10000,
-    STREAMS_SUBTOPOLOGY_ID_BYTES_MAX = 64, /* assignments repeat it; Kafka Streams sends a number */
-    STREAMS_TOPOLOGY_BYTES_MAX = 4 << 20,  /* of its record */
+    STREAMS_SUBTOPOLOGY_ID_BYTES_MAX = 64, /* short, because every assignment repeats the id */
+    STREAMS_TOPOLOGY_BYTES_MAX = 4 << 20,  /* limit on the size of the topology's record */
 };
 
 struct streams_task {
@@ -33,7 +33,7 @@ enum streams_topic_role {
 
 /* Immutable. It owns everything that it points to. */
 struct streams_topology {
-    /* Its subtopologies are sorted by id. Can be written as a record. */
+    /* The topology as a record value, with the subtopologies sorted by id. */
     struct streams_group_topology_value value;
     /* The names of all source, repartition source and changelog topics, sorted, without duplicates. */
     struct string_array topics;
@@ -43,7 +43,7 @@ struct streams_topology {
 };
 
 /* Validates the topology of a joining member and converts it to a record value, sorted by id. `out` points into `a` and `in`.
- * Otherwise returns the error for the response and sets *message: INVALID_REQUEST for a source pattern or an exceeded limit,
+ * On failure, returns the error for the response and sets *message: INVALID_REQUEST for a source pattern or an exceeded limit,
  * STREAMS_INVALID_TOPOLOGY for a topology that no set of topics can satisfy, UNKNOWN_SERVER_ERROR without memory. */
 enum kafka_error
 streams_topology_from_request(struct arena *a,

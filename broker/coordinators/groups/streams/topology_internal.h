@@ -32,7 +32,7 @@ static inline bool streams_topic_is_external(const struct streams_topology *t, i
 
 void streams_sort_subtopologies(struct streams_group_topology_value *value);
 
-/* `counts` has an element for each of t->topics, with the partition counts of the external topics and otherwise 0. Sets those of the
- * repartition topics; one that no count reaches stays 0. ERR_NOMEM if `scratch` is exhausted. */
+/* Computes the partition counts of repartition topics. `counts` has an element for each of t->topics. On entry, only external topics
+ * have a nonzero count. A topic whose count cannot be derived keeps 0. Fails with ERR_NOMEM if `scratch` is exhausted. */
 enum err streams_repartition_counts(const struct streams_topology *t, struct arena *scratch,
                                     int32_t *counts);
