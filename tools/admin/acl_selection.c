@@ -110,8 +110,6 @@ static void read_resource(struct cli *c, const struct cli_value *value, struct a
 
 int acl_selection_read(struct cli *c, struct acl_selection *out)
 {
-    int exit = CLI_OK;
-
     *out = (struct acl_selection){.resources.at =
                                       ARENA_ARRAY(c->arena, struct acl_entry, c->value_count),
                                   .hosts = ARENA_ARRAY(c->arena, struct bytes, c->value_count)};
@@ -121,20 +119,20 @@ int acl_selection_read(struct cli *c, struct acl_selection *out)
     for (int i = 0; i < c->argument_count; i++) {
         out->principals[out->principal_count++] = with_type(c->arena, c->arguments[i]);
     }
-    for (int i = 0; i < c->value_count && exit == CLI_OK; i++) {
+    for (int i = 0; i < c->value_count; i++) {
         const struct cli_value *value = &c->values[i];
 
         if (value->option == CLI_OPT_OPERATION) {
-            exit = read_operations(c, value->value, &out->operations);
+            CLI_TRY(read_operations(c, value->value, &out->operations));
         } else if (value->option == CLI_OPT_ROLE) {
-            exit = read_role(c, value->value, out);
+            CLI_TRY(read_role(c, value->value, out));
         } else if (value->option == CLI_OPT_HOST) {
             out->hosts[out->host_count++] = value->value;
         } else {
             read_resource(c, value, out);
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 uint32_t acl_selection_operations(const struct acl_selection *s, int8_t type)

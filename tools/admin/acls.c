@@ -90,17 +90,9 @@ int acls_load_if_enabled(struct cli *c, struct acl_entries *out)
                                              .operation = ACL_OPERATION_ANY,
                                              .permission_type = ACL_PERMISSION_ANY};
     struct describe_acls_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_DESCRIBE_ACLS, .request = &rq, .response = &rs};
-    int exit = c->client != NULL ? CLI_OK : cli_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "list ACLs");
-    }
+    CLI_TRY(c->client != NULL ? CLI_OK : cli_connect(c));
+    CLI_TRY(cli_call(c, API_DESCRIBE_ACLS, &rq, &rs, "list ACLs"));
     if (rs.error_code == KAFKA_SECURITY_DISABLED) {
         *out = (struct acl_entries){0};
         return CLI_OK;
@@ -112,11 +104,9 @@ int acls_load_if_enabled(struct cli *c, struct acl_entries *out)
 
 int acls_load(struct cli *c, struct acl_entries *out)
 {
-    const int exit = acls_load_if_enabled(c, out);
-
-    return exit == CLI_OK && out->at == NULL
-               ? refused(c, BYTES("list ACLs"), KAFKA_SECURITY_DISABLED, BYTES_NULL)
-               : exit;
+    CLI_TRY(acls_load_if_enabled(c, out));
+    return out->at == NULL ? refused(c, BYTES("list ACLs"), KAFKA_SECURITY_DISABLED, BYTES_NULL)
+                           : CLI_OK;
 }
 
 bool acls_contain(const struct acl_entries *sorted, const struct acl_entry *acl)
@@ -221,7 +211,7 @@ static int change(struct cli *c, struct acl_entries *acls, acl_sender *sender, s
         e = sender(c, some, origin, outcomes + sent);
         sent += e == OK ? some.len : 0;
     }
-    int exit = e == OK ? CLI_OK : cli_fail_err(c, e, doing);
+    int exit = cli_check(c, e, doing);
     for (int32_t i = 0; i < sent; i++) {
         if (outcomes[i].error == KAFKA_NONE) {
             acls->at[kept++] = acls->at[i];

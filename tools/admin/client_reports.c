@@ -95,17 +95,14 @@ static void keep_latest(struct client_reports *reports)
 int client_reports_read(struct cli *c, struct bytes client, struct client_reports *out)
 {
     struct metadata_response m = {0};
-    int exit = cluster_nodes_connect(c);
-    enum err e = exit == CLI_OK ? client_metadata(c->client, c->arena, &BYTES_NULL, 0, &m) : OK;
 
     *out = (struct client_reports){0};
-    if (exit != CLI_OK || e != OK) {
-        return exit != CLI_OK ? exit : cli_fail_err(c, e, "metadata");
-    }
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, &BYTES_NULL, 0, &m), "metadata"));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         bool is_old = false;
+        int exit = read_node(c, m.brokers.at[i].node_id, client, out, &is_old);
 
-        exit = read_node(c, m.brokers.at[i].node_id, client, out, &is_old);
         if (is_old) {
             exit = cli_fail(c, CLI_REFUSED,
                             "node %d closed the connection; it may not be a version of Weir that "

@@ -6,8 +6,6 @@
  */
 #include "tools/admin/cluster.h"
 
-#include "tools/cli/cli_pattern.h"
-
 #include <stdlib.h>
 
 enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
@@ -39,7 +37,7 @@ int cluster_topics(struct cli *c, struct arena *arena, const struct bytes *names
     do {
         e = client_metadata(c->client, arena, names, count, out);
     } while ((e == ERR_CLOSED || (e == OK && is_settling(out))) && client_retry(c->client, &retry));
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "metadata");
+    return cli_check(c, e, "metadata");
 }
 
 static int by_number(const void *a, const void *b)
@@ -53,11 +51,8 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
                   struct metadata_response_topic *out)
 {
     struct metadata_response m;
-    int exit = cluster_topics(c, arena, &name, 1, &m);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topics(c, arena, &name, 1, &m));
     if (m.topics.len != 1) {
         return cli_fail(c, CLI_REFUSED,
                         "%.*s: the metadata response lists %d topics instead of one",
@@ -79,9 +74,7 @@ int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,
             "  list topics with 'weir topic list', or create it with 'weir topic create %.*s'",
             BYTES_ARG(name), BYTES_ARG(name));
     }
-    if (out->error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, name, out->error_code, BYTES_NULL);
-    }
+    CLI_TRY(cli_check_kafka(c, name, out->error_code, BYTES_NULL));
     if (out->partitions.len == 0) {
         return cli_fail(c, CLI_REFUSED, "%.*s: the metadata response lists no partitions",
                         BYTES_ARG(name));
@@ -152,12 +145,12 @@ void cluster_warn_unreplicated(struct cli *c, struct bytes topic, int32_t replic
 
     if (replicas == 1 && client_metadata(c->client, c->arena, &BYTES_NULL, 0, &m) == OK &&
         m.brokers.len > 1) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: topic %.*s has one replica, so it is unavailable while that node "
-                       "is down and is lost with its disk\n"
-                       "  add replicas with 'weir topic alter %.*s -r %d'; the broker setting "
-                       "default.replication.factor applies to new topics",
-                       BYTES_ARG(topic), BYTES_ARG(topic), MIN(m.brokers.len, REPLICAS_ADVISED));
+        cli_note(c,
+                 "warning: topic %.*s has one replica, so it is unavailable while that node "
+                 "is down and is lost with its disk\n"
+                 "  add replicas with 'weir topic alter %.*s -r %d'; the broker setting "
+                 "default.replication.factor applies to new topics",
+                 BYTES_ARG(topic), BYTES_ARG(topic), MIN(m.brokers.len, REPLICAS_ADVISED));
     }
 }
 
@@ -170,11 +163,6 @@ void cluster_await_topic(struct cli *c, struct bytes name)
            client_settle(c->client)) {
     }
     client_settled(c->client);
-}
-
-bool cluster_topic_is_named(struct cli *c, struct bytes topic)
-{
-    return cli_arguments_match(c, topic);
 }
 
 int32_t cluster_replicas(const struct metadata_response_topic *t)
@@ -416,11 +404,11 @@ int cluster_tell_leaderless(const struct cli *c, const struct cluster_offset *an
         }
     }
     if (found > 0) {
-        (void)cli_fail(c, CLI_REFUSED,
-                       "%.*s: no leader for partition%s %.*s%s, so reads and writes fail\n"
-                       "  'weir cluster health' shows which nodes are down",
-                       BYTES_ARG(answers[0].topic), found == 1 ? "" : "s", BYTES_ARG(text),
-                       found > TOLD_MAX ? " ..." : "");
+        cli_note(c,
+                 "%.*s: no leader for partition%s %.*s%s, so reads and writes fail\n"
+                 "  'weir cluster health' shows which nodes are down",
+                 BYTES_ARG(answers[0].topic), found == 1 ? "" : "s", BYTES_ARG(text),
+                 found > TOLD_MAX ? " ..." : "");
     }
     return found;
 }

@@ -21,8 +21,6 @@ void cluster_await_topic(struct cli *c, struct bytes name);
 /* Sets *out to whether a partition has changed its leader since `before`, the metadata of one topic, was loaded. If that is a
  * coordinator's topic, a list that was collected from the brokers in between may lack entries. */
 enum err cluster_leaders_moved(struct cli *c, const struct metadata_response *before, bool *out);
-/* By the command's arguments, which are globs; without any all are. */
-bool cluster_topic_is_named(struct cli *c, struct bytes topic);
 /* "retention.ms=7d" of a command line: what has a unit becomes the number that a broker wants. Prints what is wrong. */
 int topic_setting(struct cli *c, struct bytes text, struct bytes *name, struct bytes *value);
 /* Smallest and largest count of replicas are hardly ever different: that of the first partition. */

@@ -83,9 +83,7 @@ int configs_describe(struct cli *c, const struct configs_target *t,
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, what));
     }
-    if (result.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, what, result.error_code, result.error_message);
-    }
+    CLI_TRY(cli_check_kafka(c, what, result.error_code, result.error_message));
     if (out->len > 0) {
         qsort(out->at, (size_t)out->len, sizeof(*out->at), by_name);
     }
@@ -211,10 +209,8 @@ static int alter(struct cli *c, const struct configs_target *t,
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, what));
     }
-    if (rs.responses.at[0].error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, what, rs.responses.at[0].error_code,
-                              rs.responses.at[0].error_message);
-    }
+    CLI_TRY(
+        cli_check_kafka(c, what, rs.responses.at[0].error_code, rs.responses.at[0].error_message));
     if (!validate_only) {
         await(c, t, &changes);
     }

@@ -38,10 +38,6 @@ int node_cordon(struct cli *c, int32_t node, bool cordoned)
 {
     struct incremental_alter_configs_request rq;
     struct incremental_alter_configs_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_INCREMENTAL_ALTER_CONFIGS,
-                               .request = &rq,
-                               .response = &rs};
     struct incremental_alter_configs_request_configs configs =
         incremental_alter_configs_request_configs_new(c->arena, 1);
 
@@ -56,10 +52,7 @@ int node_cordon(struct cli *c, int32_t node, bool cordoned)
     rq.resources.at[0].resource_type = RESOURCE_BROKER;
     rq.resources.at[0].resource_name = arena_format(c->arena, "%d", node);
     rq.resources.at[0].configs = configs;
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cordon");
-    }
+    CLI_TRY(cli_call(c, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs, "cordon"));
     if (rs.responses.len == 1 && rs.responses.at[0].error_code != KAFKA_NONE) {
         return cli_fail_kafka(c, arena_format(c->arena, "node %d", node),
                               rs.responses.at[0].error_code, rs.responses.at[0].error_message);

@@ -37,17 +37,13 @@ static int choose(struct group_log *l, struct bytes group)
     }
     enum err e = cluster_offsets(c->client, c->arena, starts, all, CLUSTER_READ_ALL);
     e = e == OK ? cluster_offsets(c->client, c->arena, ends, all, CLUSTER_READ_ALL) : e;
-    if (e != OK) {
-        return cli_fail_err(c, e, "__consumer_offsets");
-    }
+    CLI_TRY(cli_check(c, e, "__consumer_offsets"));
     for (int32_t i = 0; i < all; i++) {
         enum kafka_error error = starts[i].error != KAFKA_NONE ? starts[i].error : ends[i].error;
         if (only >= 0 && starts[i].partition != only) {
             continue;
         }
-        if (error != KAFKA_NONE) {
-            return cli_fail_kafka(c, BYTES("__consumer_offsets"), error, BYTES_NULL);
-        }
+        CLI_TRY(cli_check_kafka(c, BYTES("__consumer_offsets"), error, BYTES_NULL));
         if (ends[i].offset > starts[i].offset) {
             l->partitions[l->count++] = (struct consumer_partition){.index = starts[i].partition,
                                                                     .leader = starts[i].leader,
@@ -108,7 +104,7 @@ static int read_partitions(struct group_log *l)
         }
         topic_reader_free(consumer);
     }
-    return e == OK ? CLI_OK : cli_fail_err(l->cli, e, "__consumer_offsets");
+    return cli_check(l->cli, e, "__consumer_offsets");
 }
 
 int group_log_read(struct cli *c, struct bytes group, group_log_fn *fn, void *context)
@@ -116,19 +112,14 @@ int group_log_read(struct cli *c, struct bytes group, group_log_fn *fn, void *co
     struct group_log l = {.cli = c, .fn = fn, .context = context};
     struct bytes name = BYTES("__consumer_offsets");
     struct metadata_response m;
-    int exit = cluster_topics(c, c->arena, &name, 1, &m);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topics(c, c->arena, &name, 1, &m));
     if (m.topics.len != 1 || m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
         m.topics.at[0].partitions.len == 0) {
         return CLI_OK;
     }
-    if (m.topics.at[0].error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, name, m.topics.at[0].error_code, BYTES_NULL);
-    }
+    CLI_TRY(cli_check_kafka(c, name, m.topics.at[0].error_code, BYTES_NULL));
     l.topic = m.topics.at[0];
-    exit = choose(&l, group);
+    int exit = choose(&l, group);
     return exit == CLI_OK && l.count > 0 ? read_partitions(&l) : exit;
 }

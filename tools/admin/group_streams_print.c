@@ -136,11 +136,11 @@ static int print_topology(struct cli *c, struct streams_group_describe_response_
 int group_streams_print_tables(struct cli *c, const struct group_view_group *g)
 {
     const struct streams_group_describe_response_topology *topology = g->streams->topology;
-    int exit = g->member_count > 0 ? print_tasks(c, g) : CLI_OK;
 
-    return exit == CLI_OK && topology != NULL && topology->subtopologies.len > 0
+    CLI_TRY(g->member_count > 0 ? print_tasks(c, g) : CLI_OK);
+    return topology != NULL && topology->subtopologies.len > 0
                ? print_topology(c, topology->subtopologies)
-               : exit;
+               : CLI_OK;
 }
 
 /* ---- JSON ---- */

@@ -47,9 +47,8 @@ static void report_group(struct cli *c, const struct gap *gap, const struct grou
     }
     struct bytes where = group_places_text(c->arena, &named),
                  cause = cause_of(c, &g->offsets[first]);
-    (void)cli_fail(c, CLI_PARTLY, "group %.*s: the %s in %.*s%s is unknown: %.*s",
-                   BYTES_ARG(g->name), gap->measure, BYTES_ARG(where),
-                   i < g->offset_count ? " ..." : "", BYTES_ARG(cause));
+    cli_note(c, "group %.*s: the %s in %.*s%s is unknown: %.*s", BYTES_ARG(g->name), gap->measure,
+             BYTES_ARG(where), i < g->offset_count ? " ..." : "", BYTES_ARG(cause));
 }
 
 static int report(struct cli *c, const struct gap *gap, const struct group_view_group *groups,
@@ -68,8 +67,7 @@ static int report(struct cli *c, const struct gap *gap, const struct group_view_
         }
     }
     if (found > GROUPS_NAMED_MAX) {
-        (void)cli_fail(c, CLI_PARTLY, "the %s is unknown for %d groups in all", gap->measure,
-                       found);
+        cli_note(c, "the %s is unknown for %d groups in all", gap->measure, found);
     }
     return found;
 }

@@ -164,18 +164,17 @@ static void tell_missing(struct cli *c, const struct group_view *v, struct bytes
         return;
     }
     if (may_lack_groups(v)) {
-        (void)cli_fail(
-            c, CLI_REFUSED,
-            "cannot tell whether the group %.*s exists, because a coordinator is unavailable",
-            BYTES_ARG(name));
+        cli_note(c,
+                 "cannot tell whether the group %.*s exists, because a coordinator is unavailable",
+                 BYTES_ARG(name));
     } else {
-        (void)cli_fail(c, CLI_NOT_FOUND,
-                       "there is no group %.*s\n"
-                       "  list groups with 'weir group list'%s",
-                       BYTES_ARG(name),
-                       c->security.tls != NULL || c->security.sasl != NULL
-                           ? "; it leaves out those that this user may not see"
-                           : "");
+        cli_note(c,
+                 "there is no group %.*s\n"
+                 "  list groups with 'weir group list'%s",
+                 BYTES_ARG(name),
+                 c->security.tls != NULL || c->security.sasl != NULL
+                     ? "; it leaves out those that this user may not see"
+                     : "");
     }
 }
 
@@ -463,7 +462,7 @@ static int load_view(const struct loading *l, struct group_view *out)
             e = look(l, &by, out);
         } while ((e == ERR_CLOSED || (e == OK && out->unsettled)) &&
                  client_retry(c->client, &retry));
-        exit = e == OK ? CLI_OK : cli_fail_err(c, e, "groups");
+        exit = cli_check(c, e, "groups");
     }
     if (exit == CLI_OK) {
         out->missing = count_missing(c, &by, out, l->parts);
@@ -485,10 +484,9 @@ int group_view_load_with(struct cli *c, group_view_loader *load, void *context,
 
 int group_view_one(struct cli *c, struct bytes name, uint32_t parts, struct group_view *out)
 {
-    int exit = load_view(&(struct loading){.cli = c, .one = name, .parts = parts}, out);
-
-    if (exit != CLI_OK || out->count > 0) {
-        return exit;
+    CLI_TRY(load_view(&(struct loading){.cli = c, .one = name, .parts = parts}, out));
+    if (out->count > 0) {
+        return CLI_OK;
     }
     return may_lack_groups(out) && (parts & GROUP_VIEW_QUIET) == 0 ? CLI_REFUSED : CLI_NOT_FOUND;
 }

@@ -49,12 +49,12 @@ static int alter(struct cli *c, struct configs_target target, struct bytes value
 static int alter_brokers(struct cli *c, struct bytes rate)
 {
     struct metadata_response m = {0};
-    int exit = cluster_topics(c, c->arena, &BYTES_NULL, 0, &m);
 
-    for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
-        exit = alter(c, configs_of_broker(c, CONFIGS_BROKER, m.brokers.at[i].node_id), rate);
+    CLI_TRY(cluster_topics(c, c->arena, &BYTES_NULL, 0, &m));
+    for (int32_t i = 0; i < m.brokers.len; i++) {
+        CLI_TRY(alter(c, configs_of_broker(c, CONFIGS_BROKER, m.brokers.at[i].node_id), rate));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool is_first_of_topic(const struct move_plan *plan, int32_t i)
@@ -69,19 +69,20 @@ static int alter_topic(struct cli *c, struct bytes topic, struct bytes replicas)
 
 int move_throttle_set(struct cli *c, const struct move_plan *plan, int64_t rate)
 {
-    int exit = alter_brokers(c, arena_format(c->arena, "%" PRId64, rate));
-
-    for (int32_t i = 0; exit == CLI_OK && i < plan->count; i++) {
-        exit = is_first_of_topic(plan, i) ? alter_topic(c, plan->at[i].topic, BYTES("*")) : CLI_OK;
+    CLI_TRY(alter_brokers(c, arena_format(c->arena, "%" PRId64, rate)));
+    for (int32_t i = 0; i < plan->count; i++) {
+        if (is_first_of_topic(plan, i)) {
+            CLI_TRY(alter_topic(c, plan->at[i].topic, BYTES("*")));
+        }
     }
-    return exit;
+    return CLI_OK;
 }
 
 int move_throttle_clear(struct cli *c, const struct move_plan *plan)
 {
     struct list_partition_reassignments_response_topics now;
     enum err e = moves_list(c, &now);
-    int exit = e == OK ? CLI_OK : cli_fail_err(c, e, "cannot remove the throttle");
+    int exit = cli_check(c, e, "cannot remove the throttle");
 
     for (int32_t i = 0; e == OK && i < plan->count; i++) {
         bool finished = is_first_of_topic(plan, i);

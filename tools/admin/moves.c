@@ -136,21 +136,12 @@ static int submit_moves(struct cli *c, struct portion *p)
 {
     struct alter_partition_reassignments_request rq;
     struct alter_partition_reassignments_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_ALTER_PARTITION_REASSIGNMENTS,
-                               .request = &rq,
-                               .response = &rs};
 
     alter_partition_reassignments_request_init(&rq);
     rq.timeout_ms = (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX);
     rq.topics = topics_of(c->arena, p);
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "move");
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("move"), rs.error_code, rs.error_message);
-    }
+    CLI_TRY(cli_call(c, API_ALTER_PARTITION_REASSIGNMENTS, &rq, &rs, "move"));
+    CLI_TRY(cli_check_kafka(c, BYTES("move"), rs.error_code, rs.error_message));
     for (int32_t i = 0; i < rs.responses.len; i++) {
         for (int32_t k = 0; k < rs.responses.at[i].partitions.len; k++) {
             take_answer(p, rs.responses.at[i].name, &rs.responses.at[i].partitions.at[k]);
@@ -247,10 +238,8 @@ static void poll_moves(struct cli *c, const struct portion *p, struct waiting *w
     if (obstacle.len > 0 && bytes_hash(obstacle, 0) != w->reported) {
         w->reported = bytes_hash(obstacle, 0);
         (void)fputs(c->terminal_err ? "\r" : "", stderr);
-        (void)cli_fail(
-            c, CLI_OK,
-            "waiting: %.*s\n  'weir cluster health' says what to do; Ctrl-C stops waiting",
-            BYTES_ARG(obstacle));
+        cli_note(c, "waiting: %.*s\n  'weir cluster health' says what to do; Ctrl-C stops waiting",
+                 BYTES_ARG(obstacle));
     }
 }
 
@@ -389,17 +378,11 @@ static int run(struct cli *c, const struct move_plan *plan, bool cancels)
 int moves_run(struct cli *c, const struct move_plan *plan)
 {
     int64_t rate;
-    int exit = move_throttle_rate(c, &rate);
+    CLI_TRY(move_throttle_rate(c, &rate));
     bool throttles = rate > 0 && plan->count > 0 && !cli_has(c, CLI_OPT_DRY_RUN);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = env_linux_on_stop(c->env, client_poller(c->client));
-    if (e != OK) {
-        return cli_fail_err(c, e, "move");
-    }
-    exit = throttles ? move_throttle_set(c, plan, rate) : CLI_OK;
+    CLI_TRY(cli_check(c, env_linux_on_stop(c->env, client_poller(c->client)), "move"));
+    int exit = throttles ? move_throttle_set(c, plan, rate) : CLI_OK;
     exit = exit == CLI_OK ? run(c, plan, false) : exit;
     if (throttles) {
         client_ignore_stop(c->client);

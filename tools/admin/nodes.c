@@ -94,7 +94,7 @@ int cluster_report_fenced(struct cli *c)
     for (int32_t i = 0; i < n.count; i++) {
         if (n.at[i].state == NODE_AWAY) {
             fenced++;
-            (void)cli_fail(c, CLI_PARTLY, "node %d is down, so it is left out", n.at[i].id);
+            cli_note(c, "node %d is down, so it is left out", n.at[i].id);
         }
     }
     return fenced;
@@ -247,16 +247,10 @@ void leaders_check(struct cli *c, const struct metadata_response *m)
 
 static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
 {
-    int exit = cluster_nodes_connect(c);
-
     *out = (struct cluster_nodes){0};
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = client_metadata(c->client, c->arena, NULL, 0, &out->metadata);
-    if (e != OK) {
-        return cli_fail_err(c, e, "metadata");
-    }
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(
+        cli_check(c, client_metadata(c->client, c->arena, NULL, 0, &out->metadata), "metadata"));
     leaders_check(c, &out->metadata);
     if (!query_cluster(c, out)) {
         take_brokers(c, out);
@@ -289,11 +283,10 @@ static int load(struct cli *c, bool with_sizes, struct cluster_nodes *out)
     out->has_controller =
         out->metadata.controller_id >= 0 && (!has_describe_quorum || answer != QUORUM_NO_LEADER);
     if (out->denied) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "this user may not describe the cluster, so the controller quorum, the disks, the "
-            "nodes' versions and topics without rights are unknown\n"
-            "  an administrator can grant Describe on the cluster with 'weir acl add'");
+        cli_note(c,
+                 "this user may not describe the cluster, so the controller quorum, the disks, the "
+                 "nodes' versions and topics without rights are unknown\n"
+                 "  an administrator can grant Describe on the cluster with 'weir acl add'");
     }
     if (out->has_quorum) {
         take_times(out, &out->quorum.current_voters);

@@ -109,11 +109,10 @@ static int add_topic(struct cli *c, struct queue_parts *q, struct bytes name, bo
     struct bytes mark = has_dead_letters ? SHARE_DLQ_ENABLE : SHARE_QUEUE_TOPIC;
     struct describe_configs_response_config marked;
     struct metadata_response m;
-    int exit = cluster_topics(c, c->arena, &name, 1, &m);
 
-    if (exit != CLI_OK ||
-        (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)) {
-        return exit;
+    CLI_TRY(cluster_topics(c, c->arena, &name, 1, &m));
+    if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        return CLI_OK;
     }
     struct queue_topic *t = &q->topics[q->topic_count++];
 
@@ -132,21 +131,20 @@ static int find_topics(struct cli *c, struct queue_parts *q, struct bytes group,
     struct describe_share_group_offsets_response_topics read = {0};
     /* Request queue depths (records_max 0), because then an empty partition also reports a start offset. */
     enum err e = q->group == NULL ? OK : share_group_describe(c, group, 0, &read);
-    int exit = CLI_OK;
 
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, group));
     }
     q->topics = ARENA_ARRAY(c->arena, struct queue_topic, read.len + 1);
     if (q->topics == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
-    for (int32_t i = 0; i < read.len && exit == CLI_OK; i++) {
+    for (int32_t i = 0; i < read.len; i++) {
         int32_t at = q->topic_count;
         enum kafka_error error;
 
         if (!bytes_equal(read.at[i].topic_name, dead_letters)) {
-            exit = add_topic(c, q, read.at[i].topic_name, false);
+            CLI_TRY(add_topic(c, q, read.at[i].topic_name, false));
         }
         if (at < q->topic_count && !share_group_has_started(&read.at[i], &error)) {
             keep(&q->topics[at], error == KAFKA_NONE
@@ -154,7 +152,7 @@ static int find_topics(struct cli *c, struct queue_parts *q, struct bytes group,
                                      : BYTES("cannot tell whether the group has read it"));
         }
     }
-    return exit == CLI_OK && dead_letters.len > 0 ? add_topic(c, q, dead_letters, true) : exit;
+    return dead_letters.len > 0 ? add_topic(c, q, dead_letters, true) : CLI_OK;
 }
 
 static int find_settings(struct cli *c, struct queue_parts *q, struct bytes group,
@@ -162,14 +160,11 @@ static int find_settings(struct cli *c, struct queue_parts *q, struct bytes grou
 {
     const struct configs_target target = {CONFIGS_GROUP, group, CLIENT_ANY_BROKER};
     struct describe_configs_response_configs now;
-    int exit = configs_describe(c, &target, &now);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(configs_describe(c, &target, &now));
     q->settings.at = incremental_alter_configs_request_configs_new(c->arena, now.len).at;
     if (c->arena->exhausted) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     for (const struct describe_configs_response_config *s = now.at; s < now.at + now.len; s++) {
         if (s->config_source == CONFIGS_FROM_GROUP && !s->read_only) {
@@ -200,14 +195,15 @@ int queue_parts_find(struct cli *c, struct bytes group, bool keeps_topics, struc
 
     c->argument_count = argument_count;
     *out = (struct queue_parts){0};
-    for (int32_t i = 0; exit == CLI_OK && i < all.count; i++) {
+    CLI_TRY(exit);
+    for (int32_t i = 0; i < all.count; i++) {
         const struct group_view_group *g = &all.groups[i];
 
         out->group = bytes_equal(g->name, group) ? g : out->group;
         out->redrive_group =
             bytes_equal(g->name, redrive) && g->type == GROUP_SHARE ? g : out->redrive_group;
     }
-    if (exit == CLI_OK && out->group == NULL && (all.homeless || all.unsettled)) {
+    if (out->group == NULL && (all.homeless || all.unsettled)) {
         return cli_fail(c, CLI_NO_SERVER,
                         "cannot tell whether %.*s exists, because some groups have no coordinator\n"
                         "  see 'weir cluster health'",
@@ -217,12 +213,12 @@ int queue_parts_find(struct cli *c, struct bytes group, bool keeps_topics, struc
         return cli_fail(c, CLI_REFUSED, "%.*s is a %s group; delete it with 'weir group delete'",
                         BYTES_ARG(group), group_type_name(out->group->type));
     }
-    exit = exit == CLI_OK ? find_settings(c, out, group, &dead_letters) : exit;
-    exit = exit == CLI_OK ? find_topics(c, out, group, dead_letters) : exit;
-    if (exit == CLI_OK && keeps_topics) {
+    CLI_TRY(find_settings(c, out, group, &dead_letters));
+    CLI_TRY(find_topics(c, out, group, dead_letters));
+    if (keeps_topics) {
         keep_all(out, BYTES("--keep-topics"));
-    } else if (exit == CLI_OK && out->topic_count > 0) {
+    } else if (out->topic_count > 0) {
         keep_used_topics(c, out, &all);
     }
-    return exit == CLI_OK && c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory") : exit;
+    return c->arena->exhausted ? cli_no_memory(c) : CLI_OK;
 }

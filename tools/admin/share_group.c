@@ -12,13 +12,12 @@
 
 int share_group_connect(struct cli *c)
 {
-    int exit = c->client != NULL ? CLI_OK : cli_connect(c);
-
-    if (exit == CLI_OK && client_version(c->client, CLIENT_ANY_BROKER, API_SHARE_FETCH) < 0) {
+    CLI_TRY(c->client != NULL ? CLI_OK : cli_connect(c));
+    if (client_version(c->client, CLIENT_ANY_BROKER, API_SHARE_FETCH) < 0) {
         return cli_fail(c, CLI_REFUSED,
                         "the broker has no share groups; upgrade it (Kafka has them from 4.2 on)");
     }
-    return exit;
+    return CLI_OK;
 }
 
 int share_group_check_name(struct cli *c, struct bytes group)
@@ -188,10 +187,8 @@ void share_group_warn_inherited(struct cli *c, struct bytes group,
             continue;
         }
         if (!has_warned) {
-            (void)cli_fail(
-                c, CLI_OK,
-                "warning: the new queue %.*s inherits settings that its name already had:",
-                BYTES_ARG(group));
+            cli_note(c, "warning: the new queue %.*s inherits settings that its name already had:",
+                     BYTES_ARG(group));
         }
         has_warned = true;
         (void)fprintf(cli_err(c), "    %.*s=%.*s\n", BYTES_ARG(cli_plain(c->arena, s->name)),
@@ -216,10 +213,7 @@ int share_group_prefer_start(struct cli *c, struct bytes group,
         share_group_has_topic(&known, topic->name)) {
         return CLI_OK; /* any error will recur, and be reported, when the worker joins */
     }
-    int exit = share_group_check_name(c, group);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(share_group_check_name(c, group));
     bool readable = configs_find(c, &target, SHARE_OFFSET_RESET, &reset) == OK;
     if (readable && reset.config_source == CONFIGS_FROM_GROUP) {
         return CLI_OK;
@@ -227,15 +221,16 @@ int share_group_prefer_start(struct cli *c, struct bytes group,
     if (readable && known.len == 0 &&
         configs_alter(c, &target, (struct incremental_alter_configs_request_configs){&change, 1}) ==
             CLI_OK) {
-        return cli_fail(c, CLI_OK, "%.*s is a new share group; it starts at the oldest record",
-                        BYTES_ARG(group));
+        cli_note(c, "%.*s is a new share group; it starts at the oldest record", BYTES_ARG(group));
+        return CLI_OK;
     }
-    return cli_fail(
-        c, CLI_OK,
+    cli_note(
+        c,
         "%.*s has not read %.*s before, so by default it gets only records produced from now on\n"
         "  for older ones, stop its workers and run: weir group seek %.*s --topic %.*s --to start",
         BYTES_ARG(group), BYTES_ARG(topic->name), BYTES_ARG(cli_quoted(c->arena, group)),
         BYTES_ARG(topic->name));
+    return CLI_OK;
 }
 
 bool share_topic_may_be_queue(struct cli *c, struct bytes topic)
@@ -361,9 +356,7 @@ int share_plan_apply(struct cli *c, struct group_plan *p)
         return cli_fail_err(c, e, cli_cstr(c->arena, p->group));
     }
     for (int32_t i = 0; i < p->count; i++) {
-        if (p->moves[i].error != KAFKA_NONE) {
-            return cli_fail_kafka(c, p->group, p->moves[i].error, BYTES_NULL);
-        }
+        CLI_TRY(cli_check_kafka(c, p->group, p->moves[i].error, BYTES_NULL));
     }
     return CLI_OK;
 }

@@ -190,12 +190,9 @@ int txn_places_find(struct cli *c, struct txn_places *out)
 {
     struct metadata_response m;
     int32_t count;
-    int exit = cluster_topics(c, c->arena, NULL, 0, &m);
 
     *out = (struct txn_places){0};
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topics(c, c->arena, NULL, 0, &m));
     struct cluster_offset *stable = end_queries_of(c->arena, &m, &count);
     struct cluster_offset *ends = end_queries_of(c->arena, &m, &count);
     if (stable == NULL || ends == NULL) {

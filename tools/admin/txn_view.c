@@ -10,6 +10,7 @@
 #include "schema/describe_transactions.h"
 #include "schema/list_transactions.h"
 #include "tools/admin/cluster.h"
+#include "tools/cli/cli_pattern.h"
 
 #include <stdlib.h>
 
@@ -110,9 +111,7 @@ static enum err list_all_ids(struct cli *c, struct txn_view *v)
 
 int txn_view_ids(struct cli *c, struct txn_view *v)
 {
-    enum err e = list_all_ids(c, v);
-
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "transactions");
+    return cli_check(c, list_all_ids(c, v), "transactions");
 }
 
 /* ---- DescribeTransactions ---- */
@@ -275,11 +274,9 @@ static int load_forgotten(struct cli *c, struct txn_view *v, const struct txn_pl
     if (!any || v->unknown > 0) {
         return CLI_OK;
     }
-    int exit = txn_places_find(c, &now);
-    if (exit == CLI_OK) {
-        add_forgotten(c, v, before, &now);
-    }
-    return exit;
+    CLI_TRY(txn_places_find(c, &now));
+    add_forgotten(c, v, before, &now);
+    return CLI_OK;
 }
 
 /* ---- loading the view ---- */
@@ -297,46 +294,40 @@ static int by_age(const void *a, const void *b)
 
 static int load_once(struct cli *c, struct txn_view *v, struct txn_places *open)
 {
-    int exit = txn_places_find(c, open);
-
-    exit = exit == CLI_OK ? txn_view_ids(c, v) : exit;
-    if (exit == CLI_OK) {
-        load_states(c, v, open);
-    }
-    return exit;
+    CLI_TRY(txn_places_find(c, open));
+    CLI_TRY(txn_view_ids(c, v));
+    load_states(c, v, open);
+    return CLI_OK;
 }
 
 static void report_unknown(struct cli *c, const struct txn_view *v, const struct txn_places *open)
 {
     if (v->unknown > 0) {
-        (void)cli_fail(c, CLI_PARTLY,
-                       "some transactions are missing because a coordinator does not respond\n"
-                       "  'weir cluster health' shows which nodes are down");
+        cli_note(c,
+                 "some transactions are missing because a coordinator does not respond\n"
+                 "  'weir cluster health' shows which nodes are down");
     }
     if (open->unknown > 0) {
-        (void)cli_fail(c, CLI_PARTLY,
-                       "%d partition%s did not respond, so open transactions may be missing\n"
-                       "  'weir partition list --unhealthy' shows those without a leader",
-                       open->unknown, open->unknown == 1 ? "" : "s");
+        cli_note(c,
+                 "%d partition%s did not respond, so open transactions may be missing\n"
+                 "  'weir partition list --unhealthy' shows those without a leader",
+                 open->unknown, open->unknown == 1 ? "" : "s");
     }
 }
 
 int txn_view_load(struct cli *c, struct txn_view *out)
 {
     struct txn_places open;
-    int exit = load_once(c, out, &open);
 
+    CLI_TRY(load_once(c, out, &open));
     /* Retry while coordinators fail over after the loss of a broker. */
-    for (int i = 0; i < POLLS_MAX && exit == CLI_OK && out->unknown > 0; i++) {
+    for (int i = 0; i < POLLS_MAX && out->unknown > 0; i++) {
         if (!client_wait(c->client, POLL_INTERVAL_MS)) {
             return CLI_INTERRUPTED;
         }
-        exit = load_once(c, out, &open);
+        CLI_TRY(load_once(c, out, &open));
     }
-    exit = exit == CLI_OK ? load_forgotten(c, out, &open) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load_forgotten(c, out, &open));
     report_unknown(c, out, &open);
     out->unknown += open.unknown;
     if (out->count > 0) {
@@ -358,7 +349,7 @@ bool txn_is_named(struct cli *c, const struct txn_view_one *one)
             return true;
         }
     }
-    return c->argument_count == 0 || (one->id.at != NULL && cluster_topic_is_named(c, one->id));
+    return c->argument_count == 0 || (one->id.at != NULL && cli_arguments_match(c, one->id));
 }
 
 struct bytes txn_name(struct cli *c, const struct txn_view_one *one)

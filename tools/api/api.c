@@ -221,7 +221,7 @@ static enum http_status status_of(int exit)
 static enum http_status refuse(const struct api_request *r, enum http_status status,
                                const char *why)
 {
-    (void)cli_fail(&r->cli, CLI_OK, "%s", why);
+    cli_note(&r->cli, "%s", why);
     return status;
 }
 

@@ -21,7 +21,7 @@ static int call_node(struct cli *c, struct client_call *call, const enum kafka_e
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, node));
     }
-    return *error == KAFKA_NONE ? CLI_OK : cli_fail_kafka(c, node, *error, BYTES_NULL);
+    return cli_check_kafka(c, node, *error, BYTES_NULL);
 }
 
 /* ---- traffic ---- */
@@ -38,11 +38,9 @@ static int print_traffic(struct cli *c, const struct describe_traffic_request *r
         {"", "accepted", CLI_NUMBER}, {"", "dead_lettered", CLI_NUMBER}};
     bool is_queue = rq->group_id.at != NULL;
     struct metadata_response m = {0};
-    int exit = api_load_brokers(c, &m), failed = 0;
+    int exit = CLI_OK, failed = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(api_load_brokers(c, &m));
     struct cli_table *t = cli_table_begin(c, is_queue ? of_queue : columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct describe_traffic_response rs = {0};
@@ -71,13 +69,11 @@ int api_topic_traffic(struct api_request *r)
 {
     struct cli *c = &r->cli;
     struct metadata_response_topic topic;
-    int exit = cluster_nodes_connect(c);
 
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
-    return exit != CLI_OK
-               ? exit
-               : print_traffic(c, &(struct describe_traffic_request){.topics = {c->arguments, 1},
-                                                                     .group_id = BYTES_NULL});
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[0], &topic));
+    return print_traffic(
+        c, &(struct describe_traffic_request){.topics = {c->arguments, 1}, .group_id = BYTES_NULL});
 }
 
 int api_queue_traffic(struct api_request *r)
@@ -85,11 +81,8 @@ int api_queue_traffic(struct api_request *r)
     struct cli *c = &r->cli;
     struct describe_share_group_offsets_response_topics topics = {0};
     struct describe_traffic_request rq = {.group_id = c->arguments[0]};
-    int exit = cluster_nodes_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_nodes_connect(c));
     enum err e = share_group_describe(c, rq.group_id, -1, &topics);
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, rq.group_id));
@@ -133,10 +126,10 @@ static int add_clients(struct cli *c, struct cli_table *t, int32_t node)
     struct client_call call = {
         .broker = node, .api = API_LIST_CLIENTS, .request = &rq, .response = &rs};
     struct client_reports reports = {0};
-    int exit = call_node(c, &call, &rs.error_code);
-    bool lacks_reports = exit == CLI_OK && client_reports_of_node(c, node, &reports) != CLI_OK;
+    CLI_TRY(call_node(c, &call, &rs.error_code));
+    bool lacks_reports = client_reports_of_node(c, node, &reports) != CLI_OK;
 
-    for (int32_t i = 0; exit == CLI_OK && i < rs.clients.len; i++) {
+    for (int32_t i = 0; i < rs.clients.len; i++) {
         const struct list_clients_response_client *one = &rs.clients.at[i];
 
         group_cell_text(t, one->client_id);
@@ -149,10 +142,10 @@ static int add_clients(struct cli *c, struct cli_table *t, int32_t node)
         cli_cell_number(t, one->bytes);
         add_report(c, t, client_report_of_connection(&reports, one->host, one->port));
     }
-    if (exit == CLI_OK && rs.left_out > 0) {
+    if (rs.left_out > 0) {
         return cli_fail(c, CLI_PARTLY, "node %d has %d more connections", node, rs.left_out);
     }
-    return lacks_reports ? CLI_PARTLY : exit;
+    return lacks_reports ? CLI_PARTLY : CLI_OK;
 }
 
 int api_clients(struct api_request *r)
@@ -169,14 +162,12 @@ int api_clients(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     int64_t node = -1;
-    int done = 0, failed = 0;
-    int exit = api_parameter_number(&r->parameters, "node", INT32_MAX, &node) == OK
-                   ? api_load_brokers(c, &m)
-                   : cli_fail(c, CLI_USAGE, "%s", err_reason());
+    int exit = CLI_OK, done = 0, failed = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
+    if (api_parameter_number(&r->parameters, "node", INT32_MAX, &node) != OK) {
+        return cli_fail(c, CLI_USAGE, "%s", err_reason());
     }
+    CLI_TRY(api_load_brokers(c, &m));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         if (node < 0 || node == m.brokers.at[i].node_id) {

@@ -13,10 +13,8 @@
 int api_load_brokers(struct cli *c, struct metadata_response *m)
 {
     const struct bytes no_topic = BYTES("");
-    int exit = cluster_nodes_connect(c);
-    enum err e = exit == CLI_OK ? client_metadata(c->client, c->arena, &no_topic, 0, m) : OK;
-
-    return e == OK ? exit : cli_fail_err(c, e, "metadata");
+    CLI_TRY(cluster_nodes_connect(c));
+    return cli_check(c, client_metadata(c->client, c->arena, &no_topic, 0, m), "metadata");
 }
 
 int api_end_node_table(struct cli *c, struct cli_table *t, int done, int failed, int exit)
@@ -39,8 +37,7 @@ static int describe_disks(struct cli *c, int32_t node, bool with_topics,
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, what));
     }
-    return rs->error_code == KAFKA_NONE ? CLI_OK
-                                        : cli_fail_kafka(c, what, rs->error_code, BYTES_NULL);
+    return cli_check_kafka(c, what, rs->error_code, BYTES_NULL);
 }
 
 static void add_disk(struct cli_table *t, int32_t node, bool with_sizes,
@@ -72,11 +69,9 @@ int api_disks(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     bool with_sizes = !r->embedding.skips_sizes;
-    int exit = api_load_brokers(c, &m), failed = 0;
+    int exit = CLI_OK, failed = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(api_load_brokers(c, &m));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.brokers.len; i++) {
         struct describe_log_dirs_response rs = {0};
@@ -116,19 +111,19 @@ int api_stats(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
     struct describe_log_dirs_response unused;
-    int exit = api_load_brokers(c, &m), failed = 0;
+    int failed = 0;
 
+    CLI_TRY(api_load_brokers(c, &m));
     /* Older nodes do not check Describe on the cluster for their counters. DescribeLogDirs needs it, so it serves as the check. */
-    exit = exit == CLI_OK ? describe_disks(c, CLIENT_ANY_BROKER, false, &unused) : exit;
-    for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
+    CLI_TRY(describe_disks(c, CLIENT_ANY_BROKER, false, &unused));
+    for (int32_t i = 0; i < m.brokers.len; i++) {
         if (print_stats(r, m.brokers.at[i].node_id) != OK) {
             failed++;
-            (void)cli_fail(c, CLI_OK, "node %d: no counters: %s", m.brokers.at[i].node_id,
-                           err_reason());
+            cli_note(c, "node %d: no counters: %s", m.brokers.at[i].node_id, err_reason());
         }
     }
-    failed += exit == CLI_OK ? cluster_report_fenced(c) : 0;
-    return failed > 0 ? CLI_PARTLY : exit;
+    failed += cluster_report_fenced(c);
+    return failed > 0 ? CLI_PARTLY : CLI_OK;
 }
 
 static void add_reassignment(struct cli *c, struct cli_table *t, struct bytes topic,
@@ -156,16 +151,11 @@ int api_reassignments(struct api_request *r)
     struct cli *c = &r->cli;
     struct list_partition_reassignments_response_topics now = {0};
     struct metadata_response m = {0};
-    int exit = cluster_nodes_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_nodes_connect(c));
     enum err e = moves_list(c, &now);
     e = e == OK && now.len > 0 ? client_metadata(c->client, c->arena, NULL, 0, &m) : e;
-    if (e != OK) {
-        return cli_fail_err(c, e, "list reassignments");
-    }
+    CLI_TRY(cli_check(c, e, "list reassignments"));
     struct moves_progress progress = moves_progress(c, &m, &now);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < now.len; i++) {

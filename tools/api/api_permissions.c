@@ -50,11 +50,8 @@ int api_permissions(struct api_request *r)
                                .request = &rq,
                                .response = &rs};
     struct cli *c = &r->cli;
-    int exit = cli_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     for (int i = 0; i < r->parameters.count; i++) {
         for (int type = ACL_TOPIC; type <= ACL_TRANSACTIONAL_ID; type++) {
             if (bytes_equal(r->parameters.at[i].name, bytes_of(type_names[type]))) {

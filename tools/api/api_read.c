@@ -96,7 +96,7 @@ static int list_offsets(struct reading *g, int64_t at, int8_t isolation,
     int32_t answered = 0;
 
     if (q == NULL) {
-        return cli_fail(g->cli, CLI_REFUSED, "out of memory");
+        return cli_no_memory(g->cli);
     }
     for (int32_t i = 0; i < g->partition_count; i++) {
         q[i] = (struct cluster_offset){.topic = g->topic.name,
@@ -124,13 +124,12 @@ static int load_bounds(struct reading *g, const struct cli_position *from)
     int8_t isolation = g->is_committed ? CLUSTER_READ_COMMITTED : CLUSTER_READ_ALL;
 
     arena_reset(&g->scratch);
-    int exit = list_offsets(g, CLUSTER_OFFSET_START, isolation, &starts);
-    exit = exit == CLI_OK ? list_offsets(g, CLUSTER_OFFSET_END, isolation, &ends) : exit;
-    if (exit == CLI_OK && from->kind == CLI_POSITION_TIME) {
-        exit = list_offsets(g, from->value, isolation, &times);
+    CLI_TRY(list_offsets(g, CLUSTER_OFFSET_START, isolation, &starts));
+    CLI_TRY(list_offsets(g, CLUSTER_OFFSET_END, isolation, &ends));
+    if (from->kind == CLI_POSITION_TIME) {
+        CLI_TRY(list_offsets(g, from->value, isolation, &times));
     }
-    for (int32_t i = 0; exit == CLI_OK && starts != NULL && ends != NULL && i < g->partition_count;
-         i++) {
+    for (int32_t i = 0; starts != NULL && ends != NULL && i < g->partition_count; i++) {
         struct consumer_partition *p = &g->partitions[i];
 
         p->start = starts[i].offset;
@@ -144,7 +143,7 @@ static int load_bounds(struct reading *g, const struct cli_position *from)
             p->end = MIN(p->end, g->until[p->index]);
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 static void add_partition(struct reading *g, int32_t index, int64_t at)
@@ -185,26 +184,26 @@ static int choose_partitions(struct reading *g)
     struct cli *c = g->cli;
     struct bytes cursor = api_parameter(&g->request->parameters, "cursor");
     struct partition_list chosen;
-    int exit = cli_partitions(c, &chosen);
 
+    CLI_TRY(cli_partitions(c, &chosen));
     g->partitions = ARENA_ARRAY(c->arena, struct consumer_partition, g->topic.partitions.len);
     g->until = ARENA_ARRAY(c->arena, int64_t, g->topic.partitions.len);
     if (g->partitions == NULL || g->until == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     for (int32_t i = 0; i < g->topic.partitions.len; i++) {
         g->until[i] = INT64_MAX;
     }
-    exit = exit == CLI_OK ? take_offsets(g, "cursor", add_partition) : exit;
-    exit = exit == CLI_OK ? take_offsets(g, "until", set_until) : exit;
+    CLI_TRY(take_offsets(g, "cursor", add_partition));
+    CLI_TRY(take_offsets(g, "until", set_until));
     for (int32_t i = 0; cursor.len == 0 && i < g->topic.partitions.len; i++) {
         if (partition_list_has(&chosen, i)) {
             add_partition(g, i, -1);
         }
     }
-    return exit == CLI_OK && g->partition_count == 0
+    return g->partition_count == 0
                ? cli_fail(c, CLI_NOT_FOUND, "%.*s has no such partition", BYTES_ARG(g->topic.name))
-               : exit;
+               : CLI_OK;
 }
 
 static int32_t count_unread(const struct reading *g)
@@ -286,9 +285,7 @@ static int read_round(struct reading *g)
     struct consumer *reader;
     enum err e = topic_reader_new(&options, &reader);
 
-    if (e != OK) {
-        return cli_fail_err(g->cli, e, "read records");
-    }
+    CLI_TRY(cli_check(g->cli, e, "read records"));
     topic_reader_set_wait(reader, 1);
     for (bool keeps_reading = true; keeps_reading;) {
         struct consumed record;
@@ -312,10 +309,9 @@ static int read_round(struct reading *g)
 static int read_to_ends(struct reading *g)
 {
     bool filters = g->key.len > 0 || g->text.len > 0 || cli_has(g->cli, CLI_OPT_HEADER);
-    int exit = CLI_OK;
 
     g->scan_until_us = env_now_us(g->cli->env) + SCAN_US;
-    for (int64_t growth = 1; exit == CLI_OK && !is_full(g) && !is_late(g);
+    for (int64_t growth = 1; !is_full(g) && !is_late(g);
          growth = MIN(growth * 4, (int64_t)INT32_MAX)) {
         int32_t unread = count_unread(g);
 
@@ -328,22 +324,21 @@ static int read_to_ends(struct reading *g)
 
             p->to = p->at < p->end ? p->at + MIN(p->end - p->at, share) : p->at;
         }
-        exit = read_round(g);
+        CLI_TRY(read_round(g));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int read_page(struct reading *g, const struct cli_position *from)
 {
     uint64_t until_us = env_now_us(g->cli->env) + (uint64_t)g->wait_ms * US_PER_MS;
-    int exit;
 
     do {
-        exit = load_bounds(g, from);
-        exit = exit == CLI_OK ? read_to_ends(g) : exit;
-    } while (exit == CLI_OK && g->count == 0 && env_now_us(g->cli->env) < until_us &&
+        CLI_TRY(load_bounds(g, from));
+        CLI_TRY(read_to_ends(g));
+    } while (g->count == 0 && env_now_us(g->cli->env) < until_us &&
              client_wait(g->cli->client, POLL_MS));
-    return exit;
+    return CLI_OK;
 }
 
 /* Builds the response's "held" member: the partitions where an open transaction stops a read_committed reader before the end. */
@@ -394,9 +389,8 @@ static int end_page(struct reading *g)
     }
     struct bytes held = find_held(g);
     if (held.len > 0 && exit == CLI_OK) {
-        (void)cli_fail(
-            g->cli, CLI_OK,
-            "an open transaction hides the newest records; isolation=uncommitted shows them");
+        cli_note(g->cli,
+                 "an open transaction hides the newest records; isolation=uncommitted shows them");
     }
     g->request->more = arena_format(
         g->cli->arena, ",\"cursor\":\"%.*s\",\"scanned\":%" PRId64 ",\"at_end\":%s%.*s",
@@ -432,20 +426,27 @@ static int take_parameters(struct reading *g, struct cli_position *from)
                : CLI_USAGE;
 }
 
+static int read_records(struct reading *g)
+{
+    struct cli *c = g->cli;
+    struct cli_position from = {CLI_POSITION_START, 0};
+
+    CLI_TRY(take_parameters(g, &from));
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[0], &g->topic));
+    CLI_TRY(choose_partitions(g));
+    CLI_TRY(record_decoder_open(c, &g->decoder));
+    CLI_TRY(read_page(g, &from));
+    return end_page(g);
+}
+
 int api_read_records(struct api_request *r)
 {
     struct cli *c = &r->cli;
     struct reading g = {.request = r, .cli = c, .count_max = COUNT_DEFAULT, .value_offset = -1};
-    struct cli_position from = {CLI_POSITION_START, 0};
-    int exit = take_parameters(&g, &from);
 
     arena_init(&g.scratch, SCRATCH_BYTES_MAX);
-    exit = exit == CLI_OK ? cluster_nodes_connect(c) : exit;
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &g.topic) : exit;
-    exit = exit == CLI_OK ? choose_partitions(&g) : exit;
-    exit = exit == CLI_OK ? record_decoder_open(c, &g.decoder) : exit;
-    exit = exit == CLI_OK ? read_page(&g, &from) : exit;
-    exit = exit == CLI_OK ? end_page(&g) : exit;
+    int exit = read_records(&g);
     arena_deinit(&g.scratch);
     return record_decoder_close(g.decoder, exit);
 }

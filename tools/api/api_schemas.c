@@ -58,19 +58,19 @@ static int print_uses(struct schemas *s, int64_t id, struct bytes subject)
     struct arena *arena = s->cli->arena;
     struct bytes escaped = registry_escape(arena, subject.at == NULL ? BYTES("") : subject);
     const struct json_node *uses = NULL;
-    int exit = get(s,
-                   arena_format(arena, "/schemas/ids/%" PRId64 "/versions%s%.*s", id,
-                                subject.len > 0 ? "?subject=" : "", BYTES_ARG(escaped)),
-                   arena_format(arena, "schema %" PRId64, id), &uses);
 
-    for (int32_t i = 0; exit == CLI_OK && i < item_count(uses); i++) {
+    CLI_TRY(get(s,
+                arena_format(arena, "/schemas/ids/%" PRId64 "/versions%s%.*s", id,
+                             subject.len > 0 ? "?subject=" : "", BYTES_ARG(escaped)),
+                arena_format(arena, "schema %" PRId64, id), &uses));
+    for (int32_t i = 0; i < item_count(uses); i++) {
         (void)fputs("{\"subject\":", cli_out(s->cli));
         json_text_print(cli_out(s->cli),
                         json_tree_string(json_tree_get(&uses->items[i], "subject")));
         (void)fprintf(cli_out(s->cli), ",\"version\":%" PRId64 ",\"id\":%" PRId64 "}\n",
                       number_of(json_tree_get(&uses->items[i], "version")), id);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int find_uses(struct schemas *s)
@@ -87,15 +87,15 @@ static int find_uses(struct schemas *s)
     if (id >= 0) {
         return print_uses(s, id, api_parameter(s->parameters, "subject"));
     }
-    int exit =
-        get(s, arena_format(s->cli->arena, "/schemas/guids/%.*s/ids", BYTES_ARG(guid)), guid, &ids);
-    for (int32_t i = 0; exit == CLI_OK && i < item_count(ids); i++) {
+    CLI_TRY(get(s, arena_format(s->cli->arena, "/schemas/guids/%.*s/ids", BYTES_ARG(guid)), guid,
+                &ids));
+    for (int32_t i = 0; i < item_count(ids); i++) {
         struct bytes context = json_tree_string(json_tree_get(&ids->items[i], "context"));
 
-        exit = print_uses(s, number_of(json_tree_get(&ids->items[i], "id")),
-                          arena_format(s->cli->arena, ":%.*s:", BYTES_ARG(context)));
+        CLI_TRY(print_uses(s, number_of(json_tree_get(&ids->items[i], "id")),
+                           arena_format(s->cli->arena, ":%.*s:", BYTES_ARG(context))));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int find_referrers(struct schemas *s)
@@ -107,17 +107,17 @@ static int find_referrers(struct schemas *s)
     if (api_parameter_number(s->parameters, "version", INT32_MAX, &version) != OK) {
         return cli_fail(s->cli, CLI_USAGE, "%s", err_reason());
     }
-    int exit =
-        get(s, registry_version_target(s->cli->arena, subject, (int32_t)version, "/referencedby"),
-            subject, &ids);
-    for (int32_t i = 0; exit == CLI_OK && i < MIN(item_count(ids), REFERRERS_MAX); i++) {
-        exit = print_uses(s, number_of(&ids->items[i]), subject);
+    CLI_TRY(get(s,
+                registry_version_target(s->cli->arena, subject, (int32_t)version, "/referencedby"),
+                subject, &ids));
+    for (int32_t i = 0; i < MIN(item_count(ids), REFERRERS_MAX); i++) {
+        CLI_TRY(print_uses(s, number_of(&ids->items[i]), subject));
     }
-    if (exit == CLI_OK && item_count(ids) > REFERRERS_MAX) {
-        return cli_fail(s->cli, CLI_OK, "%d schemas refer to this one; these are the first %d",
-                        item_count(ids), REFERRERS_MAX);
+    if (item_count(ids) > REFERRERS_MAX) {
+        cli_note(s->cli, "%d schemas refer to this one; these are the first %d", item_count(ids),
+                 REFERRERS_MAX);
     }
-    return exit;
+    return CLI_OK;
 }
 
 int api_schema_uses(struct api_request *r)

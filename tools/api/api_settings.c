@@ -20,8 +20,11 @@ static int find_target(struct cli *c, struct configs_target *out)
                                        CLIENT_ANY_BROKER};
         return cli_connect(c);
     }
-    int exit = cli_number(c, CLI_OPT_BROKER, -1, &broker) ? api_load_brokers(c, &m) : CLI_USAGE;
-    for (int32_t i = 0; exit == CLI_OK && i < m.brokers.len; i++) {
+    if (!cli_number(c, CLI_OPT_BROKER, -1, &broker)) {
+        return CLI_USAGE;
+    }
+    CLI_TRY(api_load_brokers(c, &m));
+    for (int32_t i = 0; i < m.brokers.len; i++) {
         int32_t node = m.brokers.at[i].node_id;
 
         if (cli_has(c, CLI_OPT_BROKER)
@@ -31,7 +34,7 @@ static int find_target(struct cli *c, struct configs_target *out)
             return CLI_OK;
         }
     }
-    return exit != CLI_OK ? exit : cli_fail(c, CLI_NOT_FOUND, "the node does not exist or is down");
+    return cli_fail(c, CLI_NOT_FOUND, "the node does not exist or is down");
 }
 
 int api_setting_descriptions(struct api_request *r)
@@ -40,11 +43,8 @@ int api_setting_descriptions(struct api_request *r)
                                                 {"", "description", CLI_TEXT}};
     struct cli *c = &r->cli;
     struct configs_target target = {.resource = CONFIGS_TOPIC};
-    int exit = find_target(c, &target);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(find_target(c, &target));
     struct describe_configs_request_resource resource = {.resource_type = (int8_t)target.resource,
                                                          .resource_name = target.name,
                                                          .configuration_keys = {NULL, -1}};

@@ -120,17 +120,15 @@ static int describe(struct subjects *s, struct bytes subject, bool may_read_sett
                                              {"/config/", "?defaultToGlobal=true"},
                                              {"/mode/", "?defaultToGlobal=true"}};
     struct registry_call calls[COUNT_OF(targets)] = {0};
-    int exit = CLI_OK;
 
     arena_reset(&s->scratch);
-    for (size_t i = 0; exit == CLI_OK && i < (may_read_settings ? COUNT_OF(targets) : 2); i++) {
-        exit = ask_about(s, subject, targets[i][0], targets[i][1], &calls[i]);
+    for (size_t i = 0; i < (may_read_settings ? COUNT_OF(targets) : 2); i++) {
+        CLI_TRY(ask_about(s, subject, targets[i][0], targets[i][1], &calls[i]));
     }
-    if (exit == CLI_OK && calls[0].json != NULL && calls[0].json->kind == JSON_KIND_ARRAY &&
-        calls[1].json != NULL) {
+    if (calls[0].json != NULL && calls[0].json->kind == JSON_KIND_ARRAY && calls[1].json != NULL) {
         print_row(s, subject, calls);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int describe_all(struct subjects *s)
@@ -182,10 +180,7 @@ static int choose_page(struct subjects *s, struct cli_page *page, struct bytes t
     if (page->sort.len > 0 && !descends && !bytes_equal(page->sort, BYTES("subject"))) {
         return cli_fail(s->cli, CLI_USAGE, "sort: subjects can be sorted only by subject");
     }
-    int exit = registry_ask(s->registry, s->cli->arena, &call, BYTES("list the subjects"));
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(registry_ask(s->registry, s->cli->arena, &call, BYTES("list the subjects")));
     s->names = ARENA_ARRAY(s->cli->arena, struct bytes, call.json->count);
     if (s->names == NULL || call.json->kind != JSON_KIND_ARRAY) {
         return cli_fail(s->cli, CLI_REFUSED, "cannot read the list of subjects");

@@ -169,8 +169,7 @@ static bool report_unmeasured(struct cli *c, const struct metadata_response_topi
     bool is_silent = topics->len > 0 && sizes->has_silent_node;
 
     if (is_silent) {
-        (void)cli_fail(c, CLI_PARTLY, "node %d does not answer, so the sizes are unknown",
-                       sizes->silent_node);
+        cli_note(c, "node %d does not answer, so the sizes are unknown", sizes->silent_node);
     }
     return (has_offline_replicas(topics) && cluster_report_fenced(c) > 0) || is_silent;
 }
@@ -190,17 +189,14 @@ int api_topic_summaries(struct api_request *r)
                                                 {"", "retention_bytes", CLI_NUMBER}};
     struct cli *c = &r->cli;
     struct metadata_response m = {0};
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? cluster_topics(c, c->arena, NULL, 0, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topics(c, c->arena, NULL, 0, &m));
     keep_page(r, &m.topics);
     const struct cluster_offset *starts = list_offsets(c, &m.topics, CLUSTER_OFFSET_START);
     const struct cluster_offset *ends = list_offsets(c, &m.topics, CLUSTER_OFFSET_END);
     if (starts == NULL || ends == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     struct describe_configs_response_results settings = describe_settings(c, &m.topics);
     struct cluster_sizes sizes = cluster_sizes(c, &m);
@@ -215,6 +211,6 @@ int api_topic_summaries(struct api_request *r)
         group_cell(t, offline > 0 ? -1 : cluster_sizes_of(&sizes, topic->name));
         add_settings(t, topic->name, i < settings.len ? &settings.at[i] : NULL);
     }
-    exit = cli_table_end(t);
-    return exit == CLI_OK && report_unmeasured(c, &m.topics, &sizes) ? CLI_PARTLY : exit;
+    CLI_TRY(cli_table_end(t));
+    return report_unmeasured(c, &m.topics, &sizes) ? CLI_PARTLY : CLI_OK;
 }

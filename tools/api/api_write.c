@@ -55,7 +55,7 @@ static int parse_records(struct api_request *r, struct record_encoder *encoder,
                             json.partition);
         }
         if ((*tail = ARENA_NEW(c->arena, struct pending)) == NULL) {
-            return cli_fail(c, CLI_REFUSED, "out of memory");
+            return cli_no_memory(c);
         }
         (*tail)->record =
             (struct producer_record){json.timestamp_ms < 0 ? now_ms : json.timestamp_ms,
@@ -88,9 +88,7 @@ static int send_records(struct cli *c, const struct producer_options *options,
     struct producer *producer;
     enum err e = producer_new(options, &producer);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "write records");
-    }
+    CLI_TRY(cli_check(c, e, "write records"));
     for (int64_t number = 1; e == OK && p != NULL; p = p->next) {
         e = producer_add_numbered(producer, &p->record, number++);
     }
@@ -115,25 +113,26 @@ int api_write_records(struct api_request *r)
     struct cli *c = &r->cli;
     struct metadata_response_topic topic = {0};
     struct pending *records = NULL;
-    int exit = r->parameters.records.at != NULL
-                   ? cli_connect(c)
-                   : cli_fail(c, CLI_USAGE, "records must be a list of one or more records");
     int done = 0;
 
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
-    exit = exit == CLI_OK ? prepare_records(r, topic.partitions.len, &records) : exit;
-    struct written *written = ARENA_ARRAY(c->arena, struct written, topic.partitions.len);
-    if (exit != CLI_OK || written == NULL) {
-        return exit != CLI_OK ? exit : cli_fail(c, CLI_REFUSED, "out of memory");
+    if (r->parameters.records.at == NULL) {
+        return cli_fail(c, CLI_USAGE, "records must be a list of one or more records");
     }
-    exit = send_records(c,
-                        &(struct producer_options){.env = c->env,
-                                                   .client = c->client,
-                                                   .topic = &topic,
-                                                   .acks = PRODUCER_ACKS_ALL,
-                                                   .on_sent = on_sent,
-                                                   .context = written},
-                        records);
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[0], &topic));
+    CLI_TRY(prepare_records(r, topic.partitions.len, &records));
+    struct written *written = ARENA_ARRAY(c->arena, struct written, topic.partitions.len);
+    if (written == NULL) {
+        return cli_no_memory(c);
+    }
+    int exit = send_records(c,
+                            &(struct producer_options){.env = c->env,
+                                                       .client = c->client,
+                                                       .topic = &topic,
+                                                       .acks = PRODUCER_ACKS_ALL,
+                                                       .on_sent = on_sent,
+                                                       .context = written},
+                            records);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < topic.partitions.len; i++) {
         if (written[i].count > 0) {

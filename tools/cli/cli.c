@@ -248,10 +248,7 @@ static int parse_all(struct cli *c, int argc, char **argv)
         /* "-5" and "-" are arguments, not options. */
         if (options && text.len > 1 && text.at[0] == '-' &&
             !(text.at[1] >= '0' && text.at[1] <= '9')) {
-            int exit = parse_option(c, argc, argv, &at);
-            if (exit != CLI_OK) {
-                return exit;
-            }
+            CLI_TRY(parse_option(c, argc, argv, &at));
             continue;
         }
         if (c->argument_count == CLI_ARGUMENTS_MAX) {
@@ -403,8 +400,7 @@ bool cli_number(const struct cli *c, enum cli_option o, int64_t otherwise, int64
     if (value.at == NULL || bytes_to_i64(value, out) == OK) {
         return true;
     }
-    (void)cli_fail(c, CLI_USAGE, "%s %.*s: expected an integer", cli_options[o].names[0],
-                   BYTES_ARG(value));
+    cli_note(c, "%s %.*s: expected an integer", cli_options[o].names[0], BYTES_ARG(value));
     return false;
 }
 
@@ -416,8 +412,8 @@ bool cli_duration(const struct cli *c, enum cli_option o, int64_t otherwise, int
     if (value.at == NULL || duration_parse(value, out) == OK) {
         return true;
     }
-    (void)cli_fail(c, CLI_USAGE, "%s %.*s: expected a duration, such as 500ms, 2s, 5m, 12h or 30d",
-                   cli_options[o].names[0], BYTES_ARG(value));
+    cli_note(c, "%s %.*s: expected a duration, such as 500ms, 2s, 5m, 12h or 30d",
+             cli_options[o].names[0], BYTES_ARG(value));
     return false;
 }
 
@@ -427,7 +423,7 @@ bool cli_count(const struct cli *c, int64_t *out)
         return false;
     }
     if (*out < 1 && cli_has(c, CLI_OPT_COUNT)) {
-        (void)cli_fail(c, CLI_USAGE, "-n: expected 1 or more");
+        cli_note(c, "-n: expected 1 or more");
         return false;
     }
     return true;

@@ -75,8 +75,8 @@ static int check_schemes(const struct cli *c)
 int cli_client_options(struct cli *c, struct client_options *out)
 {
     struct bytes id = client_settings_get(c, "client.id");
-    int exit = client_settings_secure(c);
 
+    CLI_TRY(client_settings_secure(c));
     *out = (struct client_options){.env = c->env,
                                    .bootstrap = cli_bootstrap(c),
                                    .client_id = id.len > 0 ? bytes_slice(id, 0, INT16_MAX)
@@ -84,7 +84,7 @@ int cli_client_options(struct cli *c, struct client_options *out)
                                    .is_stopped = env_linux_stop_asked,
                                    .security = c->security,
                                    .refusal = &c->refusal};
-    return exit == CLI_OK ? check_schemes(c) : exit;
+    return check_schemes(c);
 }
 
 static int connect_embedded(struct cli *c, int64_t timeout_ms)
@@ -96,7 +96,7 @@ static int connect_embedded(struct cli *c, int64_t timeout_ms)
                                                      .relay = c->embedding->relay},
                             &c->client);
 
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "the node does not answer");
+    return cli_check(c, e, "the node does not answer");
 }
 
 int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
@@ -106,20 +106,17 @@ int cli_connect_within(struct cli *c, int64_t timeout_ms, int64_t patience_ms)
     }
     struct bytes bootstrap = cli_bootstrap(c);
     struct client_options options;
-    int exit = cli_client_options(c, &options);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_client_options(c, &options));
     options.timeout_ms = timeout_ms;
     options.patience_ms = patience_ms;
     enum err e = client_new(&options, &c->client);
     if (e == OK) {
         return CLI_OK;
     }
-    exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
-           : client_is_denial(c->refusal) ? CLI_DENIED
-                                          : cli_exit_of(e);
+    int exit = e == ERR_NOT_FOUND             ? CLI_NO_SERVER
+               : client_is_denial(c->refusal) ? CLI_DENIED
+                                              : cli_exit_of(e);
     if (strchr(err_reason(), '\n') != NULL) { /* the reason already includes advice */
         return cli_fail(c, exit, "cannot connect to a broker at %.*s: %s", BYTES_ARG(bootstrap),
                         err_reason());

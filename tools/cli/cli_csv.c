@@ -74,9 +74,9 @@ void cli_print_csv_cell(struct cli *c, struct bytes text)
     }
     if (c->terminal_err && !c->warned_of_formula && is_one_of(text.at[0], "=+-@")) {
         c->warned_of_formula = true;
-        (void)cli_fail(c, CLI_OK,
-                       "warning: a spreadsheet would evaluate some of these cells; -o spreadsheet "
-                       "is safe to open");
+        cli_note(c,
+                 "warning: a spreadsheet would evaluate some of these cells; -o spreadsheet "
+                 "is safe to open");
     }
     print_exact(text);
 }

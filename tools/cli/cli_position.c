@@ -210,11 +210,10 @@ bool cli_position(const struct cli *c, struct bytes text, struct cli_position *o
     if (position_parse(text, env_wall_ms(c->env), out) == OK) {
         return true;
     }
-    (void)cli_fail(
-        c, CLI_USAGE,
-        "'%.*s' is not a position: use start, end, 123, -100 (before the end), +5 (after the "
-        "start), @2026-11-22T08:00Z or @-1h",
-        BYTES_ARG(text));
+    cli_note(c,
+             "'%.*s' is not a position: use start, end, 123, -100 (before the end), +5 (after the "
+             "start), @2026-11-22T08:00Z or @-1h",
+             BYTES_ARG(text));
     return false;
 }
 

@@ -74,9 +74,8 @@ int client_settings_read(struct cli *c, struct bytes path)
                                              MAX(p.line, 1), err_reason());
     properties_close(&p);
     if (exit == CLI_OK && c->settings == before) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s has no connection settings, such as security.protocol=SSL",
-                       BYTES_ARG(path));
+        cli_note(c, "warning: %.*s has no connection settings, such as security.protocol=SSL",
+                 BYTES_ARG(path));
     }
     return exit;
 }
@@ -148,9 +147,8 @@ static void warn_if_unused(const struct cli *c)
     for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
         if (bytes_starts_with(s->name, BYTES("ssl.")) ||
             bytes_starts_with(s->name, BYTES("sasl."))) {
-            (void)cli_fail(c, CLI_OK,
-                           "warning: %.*s has no effect, because security.protocol is not set",
-                           BYTES_ARG(s->name));
+            cli_note(c, "warning: %.*s has no effect, because security.protocol is not set",
+                     BYTES_ARG(s->name));
             return;
         }
     }

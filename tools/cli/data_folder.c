@@ -32,8 +32,7 @@ int make_folders(struct cli *c, struct bytes path)
         return cli_fail(c, CLI_USAGE, "--data: the path is empty or too long (%zu bytes)",
                         path.len);
     }
-    enum err e = create_folders(c, path);
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "cannot create the data directory");
+    return cli_check(c, create_folders(c, path), "cannot create the data directory");
 }
 
 struct bytes home_folder(struct cli *c, const char *name)

@@ -62,7 +62,6 @@ void finding_add(struct findings *f, const struct finding *one)
 
 int findings_end(struct findings *f)
 {
-    int exit = f->table == NULL ? CLI_OK : cli_table_end(f->table);
-
-    return exit == CLI_OK && f->wrong > 0 ? CLI_CHECK : exit;
+    CLI_TRY(f->table == NULL ? CLI_OK : cli_table_end(f->table));
+    return f->wrong > 0 ? CLI_CHECK : CLI_OK;
 }

@@ -34,7 +34,7 @@ int password_read(struct cli *c, const char *what, struct bytes *out)
     struct termios before = {0};
 
     if (line == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     bool hides = c->terminal_in && tcgetattr(STDIN_FILENO, &before) == 0;
     if (hides) {

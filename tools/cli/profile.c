@@ -48,7 +48,7 @@ static int load(struct cli *c, bool optional, struct profile_file *out)
         return CLI_OK;
     }
     e = e == OK ? profile_file_parse(c->arena, text, out) : e;
-    return e == OK ? CLI_OK : cli_fail_err(c, e, path);
+    return cli_check(c, e, path);
 }
 
 int profiles_load(struct cli *c, struct profile_file *out)
@@ -81,7 +81,7 @@ int profiles_save(struct cli *c, const struct profile_file *f)
     e = e == OK ? replace_file(c, folder, buf_view(&text)) : e;
     (void)umask(mask);
     buf_deinit(&text);
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "cannot save profiles");
+    return cli_check(c, e, "cannot save profiles");
 }
 
 int profiles_require(struct cli *c, const struct profile_file *f, struct bytes name)
@@ -116,8 +116,7 @@ static int apply_setting(struct cli *c, const struct profile_line *l)
         return cli_fail(c, CLI_USAGE, "%s: profile %.*s: %.*s is not supported", path_of(c),
                         BYTES_ARG(l->profile), BYTES_ARG(l->key));
     }
-    enum err e = client_settings_add(c, l->key, l->value);
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
+    return cli_check(c, client_settings_add(c, l->key, l->value), "profile");
 }
 
 int profile_read_properties(struct cli *c, const struct profile_file *f, struct bytes name)
@@ -125,29 +124,30 @@ int profile_read_properties(struct cli *c, const struct profile_file *f, struct 
     struct bytes file = profile_file_get(f, name, PROFILE_COMMAND_CONFIG);
     struct bytes directory = profile_file_get(f, name, PROFILE_COMMAND_DIRECTORY);
     const struct client_setting *before = c->settings;
-    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
 
-    for (const struct client_setting *s = c->settings; s != before && exit == CLI_OK; s = s->next) {
+    CLI_TRY(file.len > 0 ? client_settings_read(c, file) : CLI_OK);
+    for (const struct client_setting *s = c->settings; s != before; s = s->next) {
         if (directory.len > 0 && client_setting_is_relative_path(s) &&
             client_setting_is_in_force(c, s)) {
             enum err e = client_settings_add(
                 c, s->name,
                 arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(directory), BYTES_ARG(s->value)));
 
-            exit = e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
+            CLI_TRY(cli_check(c, e, "profile"));
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 int profile_read(struct cli *c, const struct profile_file *f, struct bytes name)
 {
-    int exit = profile_read_properties(c, f, name);
-
-    for (const struct profile_line *l = f->first; exit == CLI_OK && l != NULL; l = l->next) {
-        exit = l->key.len > 0 && bytes_equal(l->profile, name) ? apply_setting(c, l) : CLI_OK;
+    CLI_TRY(profile_read_properties(c, f, name));
+    for (const struct profile_line *l = f->first; l != NULL; l = l->next) {
+        if (l->key.len > 0 && bytes_equal(l->profile, name)) {
+            CLI_TRY(apply_setting(c, l));
+        }
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* BYTES_NULL if the variable is not set or empty. */
@@ -164,15 +164,15 @@ static int read_selected(struct cli *c)
     struct bytes name =
         cli_has(c, CLI_OPT_PROFILE) ? cli_value(c, CLI_OPT_PROFILE) : variable("WEIR_PROFILE");
     struct profile_file f;
-    int exit = load(c, name.at == NULL, &f);
 
+    CLI_TRY(load(c, name.at == NULL, &f));
     name = name.at == NULL ? profile_file_get(&f, BYTES(""), PROFILE_CURRENT) : name;
-    if (exit != CLI_OK || (name.len == 0 && !cli_has(c, CLI_OPT_PROFILE))) {
-        return exit;
+    if (name.len == 0 && !cli_has(c, CLI_OPT_PROFILE)) {
+        return CLI_OK;
     }
     c->profile = name;
-    exit = profiles_require(c, &f, name);
-    return exit == CLI_OK ? profile_read(c, &f, name) : exit;
+    CLI_TRY(profiles_require(c, &f, name));
+    return profile_read(c, &f, name);
 }
 
 /* Uses bootstrap.servers and request.timeout.ms as the defaults of -b and --timeout. */
@@ -180,12 +180,13 @@ static int add_defaults(struct cli *c, bool with_bootstrap)
 {
     struct bytes bootstrap = client_settings_get(c, "bootstrap.servers"),
                  timeout = client_settings_get(c, "request.timeout.ms");
-    int exit = with_bootstrap && bootstrap.at != NULL ? add_default(c, CLI_OPT_BOOTSTRAP, bootstrap)
-                                                      : CLI_OK;
     int64_t ms;
 
-    if (exit != CLI_OK || timeout.at == NULL) {
-        return exit;
+    if (with_bootstrap && bootstrap.at != NULL) {
+        CLI_TRY(add_default(c, CLI_OPT_BOOTSTRAP, bootstrap));
+    }
+    if (timeout.at == NULL) {
+        return CLI_OK;
     }
     if (bytes_to_i64(timeout, &ms) != OK || ms <= 0) {
         return cli_fail(c, CLI_USAGE,
@@ -202,14 +203,14 @@ int profile_apply(struct cli *c)
     struct bytes file = given.at != NULL || named ? given : variable("WEIR_COMMAND_CONFIG");
     bool uses_profile =
         named || (file.at == NULL && !has_variable && !cli_has(c, CLI_OPT_BOOTSTRAP));
-    int exit = uses_profile ? read_selected(c) : CLI_OK;
 
-    exit = exit == CLI_OK && file.at != NULL ? client_settings_read(c, file) : exit;
-    exit = exit == CLI_OK ? add_defaults(c, named || given.at != NULL || !has_variable) : exit;
-    if (exit == CLI_OK && c->profile.at != NULL && !cli_has(c, CLI_OPT_BOOTSTRAP)) {
+    CLI_TRY(uses_profile ? read_selected(c) : CLI_OK);
+    CLI_TRY(file.at != NULL ? client_settings_read(c, file) : CLI_OK);
+    CLI_TRY(add_defaults(c, named || given.at != NULL || !has_variable));
+    if (c->profile.at != NULL && !cli_has(c, CLI_OPT_BOOTSTRAP)) {
         return cli_fail(c, CLI_USAGE,
                         "profile %.*s has no brokers; run 'weir profile set %.*s -b HOST:PORT'",
                         BYTES_ARG(c->profile), BYTES_ARG(c->profile));
     }
-    return exit;
+    return CLI_OK;
 }

@@ -84,10 +84,10 @@ static int load_selected(struct cli *c, const struct acl_selection *s, bool to_d
                          struct acl_entries *out)
 {
     bool deny = cli_has(c, CLI_OPT_DENY);
-    int exit = acls_load(c, out);
     int32_t kept = 0;
 
-    for (int32_t i = 0; exit == CLI_OK && i < out->len; i++) {
+    CLI_TRY(acls_load(c, out));
+    for (int32_t i = 0; i < out->len; i++) {
         const struct acl_entry *acl = &out->at[i];
 
         if ((deny == (acl->permission == ACL_DENY) || (!deny && !to_delete)) &&
@@ -98,17 +98,17 @@ static int load_selected(struct cli *c, const struct acl_selection *s, bool to_d
         }
     }
     out->len = kept;
-    return exit;
+    return CLI_OK;
 }
 
 int command_acl_list(struct cli *c)
 {
     struct acl_selection s;
     struct acl_entries acls = {0};
-    int exit = acl_selection_read(c, &s);
 
-    exit = exit == CLI_OK ? load_selected(c, &s, false, &acls) : exit;
-    return exit == CLI_OK ? cli_table_end(table_of(c, acls)) : exit;
+    CLI_TRY(acl_selection_read(c, &s));
+    CLI_TRY(load_selected(c, &s, false, &acls));
+    return cli_table_end(table_of(c, acls));
 }
 
 /* ---- deleting ---- */
@@ -133,16 +133,13 @@ int command_acl_delete(struct cli *c)
 {
     struct acl_selection s;
     struct acl_entries acls = {0};
-    int exit = acl_selection_read(c, &s);
 
-    if (exit == CLI_OK && s.principal_count == 0 && s.resources.len == 0) {
+    CLI_TRY(acl_selection_read(c, &s));
+    if (s.principal_count == 0 && s.resources.len == 0) {
         return cli_fail(c, CLI_USAGE,
                         "name a principal or a resource: weir acl delete alice --topic orders");
     }
-    exit = exit == CLI_OK ? load_selected(c, &s, true, &acls) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load_selected(c, &s, true, &acls));
     if (acls.len == 0) {
         return cli_fail(c, CLI_NOT_FOUND,
                         "no ACL matches\n  prefixed ACLs need --prefixed, and denials need --deny; "
@@ -151,8 +148,8 @@ int command_acl_delete(struct cli *c)
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         return cli_table_end(table_of(c, acls));
     }
-    exit = confirm_deletion(c, acls);
-    return exit == CLI_OK ? apply(c, acls, acls_delete) : exit;
+    CLI_TRY(confirm_deletion(c, acls));
+    return apply(c, acls, acls_delete);
 }
 
 /* ---- adding ---- */
@@ -253,18 +250,15 @@ static struct acl_entries combine(struct cli *c, const struct acl_selection *s)
 int command_acl_add(struct cli *c)
 {
     struct acl_selection s;
-    int exit = acl_selection_read(c, &s);
 
-    exit = exit == CLI_OK ? check_addition(c, &s) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(acl_selection_read(c, &s));
+    CLI_TRY(check_addition(c, &s));
     for (int32_t i = 0; i < s.principal_count; i++) {
         const char *flaw = acl_principal_flaw(s.principals[i]);
 
         if (flaw != NULL) { /* not an error: a Kafka broker may have its own principal builder */
-            (void)cli_fail(c, CLI_OK, "warning: '%.*s' probably matches no one: %s",
-                           BYTES_ARG(s.principals[i]), flaw);
+            cli_note(c, "warning: '%.*s' probably matches no one: %s", BYTES_ARG(s.principals[i]),
+                     flaw);
         }
     }
     struct acl_entries acls = combine(c, &s);
@@ -274,6 +268,6 @@ int command_acl_add(struct cli *c)
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         return cli_table_end(table_of(c, acls));
     }
-    exit = cli_connect(c);
-    return exit == CLI_OK ? apply(c, acls, acls_create) : exit;
+    CLI_TRY(cli_connect(c));
+    return apply(c, acls, acls_create);
 }

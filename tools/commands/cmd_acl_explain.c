@@ -61,14 +61,14 @@ static bool read_settings(struct cli *c, struct rules *rules)
 static int load_rules(struct cli *c, struct rules *out)
 {
     *out = (struct rules){0};
-    int exit = acls_load(c, &out->acls);
 
-    if (exit == CLI_OK && !read_settings(c, out)) {
+    CLI_TRY(acls_load(c, &out->acls));
+    if (!read_settings(c, out)) {
         (void)fprintf(stderr,
                       "weir: cannot read super.users and allow.everyone.if.no.acl.found, so the "
                       "result shows only ACLs\n");
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Consumes the next principal of a semicolon-separated list. Returns false at the end. */
@@ -248,17 +248,14 @@ int command_acl_can(struct cli *c)
 {
     struct acl_selection s;
     struct rules rules;
-    int exit = acl_selection_read(c, &s);
 
-    if (exit == CLI_OK && (s.host_count > 1 || (s.operations != 0 && s.resources.len == 0))) {
+    CLI_TRY(acl_selection_read(c, &s));
+    if (s.host_count > 1 || (s.operations != 0 && s.resources.len == 0)) {
         return cli_fail(c, CLI_USAGE,
                         s.host_count > 1 ? "give --host only once"
                                          : "--operation needs a resource, such as --topic orders");
     }
-    exit = exit == CLI_OK ? load_rules(c, &rules) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load_rules(c, &rules));
     struct acl_entries rows = rows_new(c, &rules, &s);
     if (rows.at == NULL) {
         return cli_fail_err(c, ERR_NOMEM, "evaluate the ACLs");
@@ -270,8 +267,8 @@ int command_acl_can(struct cli *c)
         add_hosts(&rows, &rules, &s, &s.resources.at[i]);
     }
     bool passes = s.operations == 0 || has_all_operations(&rules, &s, rows);
-    exit = print_rows(c, &rules, rows);
-    return exit == CLI_OK && !passes ? CLI_CHECK : exit;
+    CLI_TRY(print_rows(c, &rules, rows));
+    return passes ? CLI_OK : CLI_CHECK;
 }
 
 /* ---- who may use this resource? ---- */
@@ -299,16 +296,13 @@ int command_acl_who(struct cli *c)
 {
     struct acl_selection s;
     struct rules rules;
-    int exit = acl_selection_read(c, &s);
 
-    if (exit == CLI_OK && s.resources.len == 0) {
+    CLI_TRY(acl_selection_read(c, &s));
+    if (s.resources.len == 0) {
         return cli_fail(c, CLI_USAGE,
                         "name a resource, such as --topic orders, --group billing or --cluster");
     }
-    exit = exit == CLI_OK ? load_rules(c, &rules) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load_rules(c, &rules));
     struct acl_entries rows = rows_new(c, &rules, &s);
     if (rows.at == NULL) {
         return cli_fail_err(c, ERR_NOMEM, "evaluate the ACLs");

@@ -44,10 +44,8 @@ static int take_file(struct cli *c, struct config *config, struct bytes name)
     if (name.at == NULL) {
         return CLI_OK;
     }
-    enum err e = read_whole_file(c, name, SETTINGS_BYTES_MAX, &text);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot read the configuration file");
-    }
+    CLI_TRY(cli_check(c, read_whole_file(c, name, SETTINGS_BYTES_MAX, &text),
+                      "cannot read the configuration file"));
     struct bytes where = arena_format(c->arena, "%.*s%c", BYTES_ARG(name), 0);
     return refused(c, config_parse_properties(config, text), (const char *)where.at);
 }
@@ -55,10 +53,7 @@ static int take_file(struct cli *c, struct config *config, struct bytes name)
 static int take_environment(struct cli *c, struct config *config)
 {
     for (char **at = environ; at != NULL && *at != NULL; at++) {
-        int exit = refused(c, config_parse_environment(config, bytes_of(*at)), "environment");
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(refused(c, config_parse_environment(config, bytes_of(*at)), "environment"));
     }
     return CLI_OK;
 }
@@ -166,13 +161,11 @@ static int take_options(struct cli *c, struct config *config, const char *host)
 
 static int take_all(struct cli *c, struct config *config, struct bytes file, const char *host)
 {
-    int exit = take_file(c, config, file);
-
-    exit = exit == CLI_OK ? take_environment(c, config) : exit;
-    exit = exit == CLI_OK ? take_sets(c, config) : exit;
-    exit = exit == CLI_OK ? take_options(c, config, host) : exit;
-    exit = exit == CLI_OK ? refused(c, config_complete(config), "settings") : exit;
-    return exit;
+    CLI_TRY(take_file(c, config, file));
+    CLI_TRY(take_environment(c, config));
+    CLI_TRY(take_sets(c, config));
+    CLI_TRY(take_options(c, config, host));
+    return refused(c, config_complete(config), "settings");
 }
 
 /* ---- running ---- */
@@ -207,19 +200,16 @@ static int choose_data(struct cli *c, struct config *config, bool dev, struct by
     if (data->at == NULL) {
         return CLI_OK;
     }
-    int exit = make_folders(c, *data);
-    return exit == CLI_OK ? set(c, config, "log.dirs", *data) : exit; /* as it will be shown */
+    CLI_TRY(make_folders(c, *data));
+    return set(c, config, "log.dirs", *data); /* as it will be shown */
 }
 
 static int run(struct cli *c, bool dev)
 {
     struct config *config;
     struct bytes data = BYTES_NULL;
-    enum err e = config_new(&config);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "settings");
-    }
+    CLI_TRY(cli_check(c, config_new(&config), "settings"));
     int exit = take_all(c, config, cli_value(c, CLI_OPT_CONFIG), dev ? "localhost" : "");
     exit = exit == CLI_OK ? choose_data(c, config, dev, &data) : exit;
     if (exit == CLI_OK) {
@@ -261,11 +251,8 @@ int command_dev(struct cli *c)
 int command_config_check(struct cli *c)
 {
     struct config *config;
-    enum err e = config_new(&config);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "settings");
-    }
+    CLI_TRY(cli_check(c, config_new(&config), "settings"));
     int exit = take_all(c, config, c->arguments[0], "");
     if (exit == CLI_OK) {
         exit = refused(c, broker_check_settings(c->env, c->arena, config), "settings");
@@ -273,10 +260,10 @@ int command_config_check(struct cli *c)
     if (exit == CLI_OK) {
         struct bytes ignored = config_ignored(config, c->arena);
         if (ignored.len > 0) {
-            (void)cli_fail(c, CLI_OK, "ignored: %.*s", BYTES_ARG(ignored));
+            cli_note(c, "ignored: %.*s", BYTES_ARG(ignored));
         }
         if (config_warning(config) != NULL) {
-            (void)cli_fail(c, CLI_OK, "warning: %s", config_warning(config));
+            cli_note(c, "warning: %s", config_warning(config));
         }
         (void)printf("%.*s: the configuration is valid\n", BYTES_ARG(c->arguments[0]));
     }

@@ -90,13 +90,10 @@ int command_cluster_status(struct cli *c)
         {"SIZE", "bytes", CLI_SIZE},          {"DISK-FREE", "disk_free", CLI_SIZE},
         {"VERSION", "version", CLI_TEXT}};
     struct cluster_nodes n;
-    int exit = c->embedding != NULL && c->embedding->skips_sizes
-                   ? cluster_nodes_load(c, &n)
-                   : cluster_nodes_load_with_sizes(c, &n);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(c->embedding != NULL && c->embedding->skips_sizes
+                ? cluster_nodes_load(c, &n)
+                : cluster_nodes_load_with_sizes(c, &n));
     if (c->format == CLI_TABLE) {
         struct bytes level = feature_level_text(c);
 
@@ -128,11 +125,8 @@ int command_cluster_health(struct cli *c)
 {
     struct cluster_nodes n;
     struct findings f;
-    int exit = cluster_nodes_load(c, &n);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_nodes_load(c, &n));
     findings_begin(c, &f);
     health_check_nodes(&f, &n);
     health_check_partitions(&f, &n);
@@ -146,6 +140,6 @@ int command_cluster_health(struct cli *c)
         (void)printf("healthy: %d node%s, %d topic%s\n", n.count, n.count == 1 ? "" : "s",
                      n.metadata.topics.len, n.metadata.topics.len == 1 ? "" : "s");
     }
-    exit = findings_end(&f);
-    return exit == CLI_OK && n.denied ? CLI_PARTLY : exit;
+    CLI_TRY(findings_end(&f));
+    return n.denied ? CLI_PARTLY : CLI_OK;
 }

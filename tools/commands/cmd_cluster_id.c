@@ -10,12 +10,9 @@ int command_cluster_id(struct cli *c)
 {
     static const struct cli_column columns[] = {{"CLUSTER-ID", "cluster_id", CLI_TEXT}};
     struct metadata_response m = {0};
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? cluster_topics(c, c->arena, &BYTES_NULL, 0, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topics(c, c->arena, &BYTES_NULL, 0, &m));
     if (m.cluster_id.len == 0) {
         return cli_fail(c, CLI_NOT_FOUND, "the broker has not joined a cluster yet");
     }

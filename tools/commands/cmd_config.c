@@ -41,13 +41,10 @@ static int find_targets(struct cli *c, struct targets *out)
 {
     struct metadata_response m = {0};
     int64_t broker = -1;
-    int exit = check_target_options(c, &broker);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? cluster_topics(c, c->arena, &BYTES_NULL, 0, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(check_target_options(c, &broker));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topics(c, c->arena, &BYTES_NULL, 0, &m));
     *out = (struct targets){ARENA_ARRAY(c->arena, struct configs_target, m.brokers.len + 1), 0,
                             m.brokers};
     if (out->at == NULL || m.brokers.len == 0) {
@@ -155,11 +152,11 @@ static int load(struct cli *c, const struct targets *all, int32_t at,
         }
         t = configs_of_broker(c, CONFIGS_BROKER, all->brokers.at[i].node_id);
     }
-    int exit = configs_describe(c, &t, out);
-    for (int32_t i = 0; exit == CLI_OK && cluster && i < out->len; i++) {
+    CLI_TRY(configs_describe(c, &t, out));
+    for (int32_t i = 0; cluster && i < out->len; i++) {
         drop_broker_override(&out->at[i]);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool is_named(struct cli *c, struct bytes name, bool found[CLI_ARGUMENTS_MAX])
@@ -209,11 +206,9 @@ int command_config_get(struct cli *c)
                                                 {"BROKER", "broker", CLI_NUMBER}};
     struct targets targets = {0};
     bool found[CLI_ARGUMENTS_MAX] = {false};
-    int exit = find_targets(c, &targets), shown = 0, failed = 0;
+    int exit = CLI_OK, shown = 0, failed = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(find_targets(c, &targets));
     struct cli_table *table =
         cli_table_begin(c, columns, (int)COUNT_OF(columns) - !cli_has(c, CLI_OPT_LOGGERS));
     for (int32_t i = 0; i < targets.count; i++) {
@@ -285,13 +280,12 @@ static int prepare(struct cli *c, const struct configs_target *t,
     } else if (info != NULL) {
         change->value = config_without_units(info, change->value, c->arena);
         if (info->use != CONFIG_HONOURED) {
-            (void)cli_fail(c, CLI_OK, "warning: %s has no effect on Weir brokers", info->name);
+            cli_note(c, "warning: %s has no effect on Weir brokers", info->name);
         }
     } else if (advice_for(c, t, change->name).len > 0) {
         return fail_unknown(c, t, change->name);
     } else if (t->resource == CONFIGS_BROKER) {
-        (void)cli_fail(c, CLI_OK, "warning: %.*s is not a known broker setting",
-                       BYTES_ARG(change->name));
+        cli_note(c, "warning: %.*s is not a known broker setting", BYTES_ARG(change->name));
     }
     return CLI_OK;
 }
@@ -304,13 +298,11 @@ static int apply(struct cli *c, struct incremental_alter_configs_request_configs
                                                 {"RESULT", "result", CLI_TEXT}};
     struct targets targets = {0};
     bool sets = c->command->run == command_config_set;
-    int exit = find_targets(c, &targets), failed = 0;
+    int exit = CLI_OK, failed = 0;
 
-    for (int32_t i = 0; exit == CLI_OK && sets && i < changes.len; i++) {
-        exit = prepare(c, &targets.at[0], &changes.at[i]);
-    }
-    if (exit != CLI_OK) {
-        return exit;
+    CLI_TRY(find_targets(c, &targets));
+    for (int32_t i = 0; sets && i < changes.len; i++) {
+        CLI_TRY(prepare(c, &targets.at[0], &changes.at[i]));
     }
     struct cli_table *table = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < targets.count; i++) {

@@ -155,10 +155,10 @@ static int read_all(struct consume *k)
 static int check_patterns(struct consume *k)
 {
     struct metadata_response_topics topics = {0};
-    int exit = consume_topics(k, true, &topics);
 
-    if (exit != CLI_OK || topics.len > 0) {
-        return exit;
+    CLI_TRY(consume_topics(k, true, &topics));
+    if (topics.len > 0) {
+        return CLI_OK;
     }
     return k->has_to
                ? cli_fail(k->cli, CLI_NOT_FOUND,
@@ -258,10 +258,10 @@ static int take_options(struct consume *k)
         (to.at != NULL && !cli_position(c, to, &k->to))) {
         return CLI_USAGE;
     }
-    int exit = check_combinations(c);
-    exit = exit == CLI_OK ? take_isolation(k) : exit;
-    exit = exit == CLI_OK ? consume_filter_init(k) : exit;
-    return exit == CLI_OK ? take_regexes(k) : exit;
+    CLI_TRY(check_combinations(c));
+    CLI_TRY(take_isolation(k));
+    CLI_TRY(consume_filter_init(k));
+    return take_regexes(k);
 }
 
 int command_consume(struct cli *c)

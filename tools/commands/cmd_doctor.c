@@ -244,11 +244,8 @@ static void check_cluster(struct doctor *d)
 int command_doctor(struct cli *c)
 {
     struct doctor d = {.cli = c, .working = BYTES_NULL};
-    int exit = cli_client_options(c, &d.options);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_client_options(c, &d.options));
     findings_begin(c, &d.findings);
     check_all_given(&d);
     if (d.working.at != NULL) {

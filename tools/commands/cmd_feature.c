@@ -29,10 +29,8 @@ static enum err read_features(struct cli *c, int32_t broker, struct api_versions
 
 static int connect_and_read(struct cli *c, struct api_versions_response *out)
 {
-    int exit = cli_connect(c);
-    enum err e = exit == CLI_OK ? read_features(c, CLIENT_ANY_BROKER, out) : OK;
-
-    return e == OK ? exit : cli_fail_err(c, e, "cannot read the features");
+    CLI_TRY(cli_connect(c));
+    return cli_check(c, read_features(c, CLIENT_ANY_BROKER, out), "cannot read the features");
 }
 
 /* A feature at level 0 is not listed among the finalized ones. */
@@ -52,11 +50,8 @@ int command_feature_list(struct cli *c)
                                                 {"LEVEL", "level", CLI_NUMBER},
                                                 {"HIGHEST", "highest", CLI_NUMBER}};
     struct api_versions_response features = {0};
-    int exit = connect_and_read(c, &features);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(connect_and_read(c, &features));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < features.supported_features.len; i++) {
         const struct api_versions_response_supported_feature *f =
@@ -89,8 +84,6 @@ static int parse_update(struct cli *c, struct bytes text,
 static int send_updates(struct cli *c, struct update_features_request *rq, bool validate_only)
 {
     struct update_features_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_UPDATE_FEATURES, .request = rq, .response = &rs};
 
     /* Version 0 has neither the upgrade type nor a dry run. */
     if (client_version(c->client, CLIENT_ANY_BROKER, API_UPDATE_FEATURES) == 0) {
@@ -98,18 +91,11 @@ static int send_updates(struct cli *c, struct update_features_request *rq, bool 
     }
     rq->validate_only = validate_only;
     rq->timeout_ms = (int32_t)MIN(client_timeout_ms(c->client), (int64_t)INT32_MAX);
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot change the features");
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("features"), rs.error_code, rs.error_message);
-    }
+    CLI_TRY(cli_call(c, API_UPDATE_FEATURES, rq, &rs, "cannot change the features"));
+    CLI_TRY(cli_check_kafka(c, BYTES("features"), rs.error_code, rs.error_message));
     for (int32_t i = 0; i < rs.results.len; i++) {
-        if (rs.results.at[i].error_code != KAFKA_NONE) {
-            return cli_fail_kafka(c, rs.results.at[i].feature, rs.results.at[i].error_code,
-                                  rs.results.at[i].error_message);
-        }
+        CLI_TRY(cli_check_kafka(c, rs.results.at[i].feature, rs.results.at[i].error_code,
+                                rs.results.at[i].error_message));
     }
     return CLI_OK;
 }
@@ -167,29 +153,27 @@ int command_feature_set(struct cli *c)
     struct update_features_request rq;
     struct api_versions_response before = {0};
     bool lowers = false;
-    int exit = CLI_OK;
 
     update_features_request_init(&rq);
     rq.feature_updates = update_features_request_feature_updates_new(c->arena, c->argument_count);
-    for (int32_t i = 0; i < rq.feature_updates.len && exit == CLI_OK; i++) {
-        exit = parse_update(c, c->arguments[i], &rq.feature_updates.at[i]);
+    for (int32_t i = 0; i < rq.feature_updates.len; i++) {
+        CLI_TRY(parse_update(c, c->arguments[i], &rq.feature_updates.at[i]));
     }
-    exit = exit == CLI_OK ? connect_and_read(c, &before) : exit;
-    for (int32_t i = 0; i < rq.feature_updates.len && exit == CLI_OK; i++) {
+    CLI_TRY(connect_and_read(c, &before));
+    for (int32_t i = 0; i < rq.feature_updates.len; i++) {
         struct update_features_request_feature_update *u = &rq.feature_updates.at[i];
         bool is_lower = u->max_version_level < level_of(&before, u->feature);
 
         u->upgrade_type = is_lower ? SAFE_DOWNGRADE : UPGRADE;
         lowers = lowers || is_lower;
     }
-    exit = exit == CLI_OK ? send_updates(c, &rq, true) : exit;
-    if (exit == CLI_OK && !cli_has(c, CLI_OPT_DRY_RUN)) {
-        exit = lowers ? cli_confirm(c, "Lower the level, although clients that need it will fail")
-                      : CLI_OK;
-        exit = exit == CLI_OK ? send_updates(c, &rq, false) : exit;
-        if (exit == CLI_OK) {
-            await_levels(c, &rq);
+    CLI_TRY(send_updates(c, &rq, true));
+    if (!cli_has(c, CLI_OPT_DRY_RUN)) {
+        if (lowers) {
+            CLI_TRY(cli_confirm(c, "Lower the level, although clients that need it will fail"));
         }
+        CLI_TRY(send_updates(c, &rq, false));
+        await_levels(c, &rq);
     }
-    return exit == CLI_OK ? print_updates(c, &rq, &before) : exit;
+    return print_updates(c, &rq, &before);
 }

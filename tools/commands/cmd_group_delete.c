@@ -103,11 +103,8 @@ int group_delete_all(struct cli *c, struct group_view *v, int failed, int exit)
 {
     static const struct cli_column columns[] = {{"GROUP", "group", CLI_TEXT},
                                                 {"RESULT", "result", CLI_TEXT}};
-    enum err e = group_batches(c, v, any, ask_delete, 0);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "delete");
-    }
+    CLI_TRY(cli_check(c, group_batches(c, v, any, ask_delete, 0), "delete"));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     int done = 0;
     for (int32_t i = 0; i < v->count; i++) {

@@ -168,17 +168,17 @@ static int report_invisible(struct cli *c, const struct group_view *v)
         saw_offsets = saw_offsets || g->offset_count > 0;
         if (g->offset_count == 0 && g->error == KAFKA_NONE && is_named(c)) {
             found++;
-            (void)cli_fail(c, CLI_PARTLY,
-                           "group %.*s was not checked: it has no offsets, or this user may not "
-                           "describe its topics",
-                           BYTES_ARG(g->name));
+            cli_note(c,
+                     "group %.*s was not checked: it has no offsets, or this user may not "
+                     "describe its topics",
+                     BYTES_ARG(g->name));
         }
     }
     if (!saw_offsets && !is_named(c) && cluster_quorum(c, &unused) == QUORUM_DENIED) {
         found++;
-        (void)cli_fail(c, CLI_PARTLY,
-                       "nothing was checked: no group matches whose offsets this user may see\n"
-                       "  the check needs Describe on the groups and on their topics");
+        cli_note(c,
+                 "nothing was checked: no group matches whose offsets this user may see\n"
+                 "  the check needs Describe on the groups and on their topics");
     }
     return found;
 }
@@ -198,9 +198,8 @@ static bool report_unknown(const struct lag *l, const struct group_view *v)
     }
     if (l->condition.measure == GROUP_MEASURE_RATE && l->unrated > 0) {
         unknown++;
-        (void)cli_fail(c, CLI_PARTLY,
-                       "the rate is unknown in %d partition%s, whose first sample failed",
-                       l->unrated, l->unrated == 1 ? "" : "s");
+        cli_note(c, "the rate is unknown in %d partition%s, whose first sample failed", l->unrated,
+                 l->unrated == 1 ? "" : "s");
     }
     return unknown + report_invisible(c, v) > 0;
 }
@@ -276,10 +275,7 @@ static int watch(struct lag *l)
     int exit = CLI_OK;
 
     do {
-        exit = look(l, parts);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(look(l, parts));
         if (l->cli->terminal_out && l->cli->format == CLI_TABLE) {
             (void)fputs("\033[H\033[J", stdout);
         } else if (l->compared && l->cli->format == CLI_TABLE) {
@@ -347,19 +343,16 @@ int command_group_lag(struct cli *c)
 {
     struct lag l = {.cli = c};
     struct arena *whole = c->arena;
-    int exit = take_options(&l);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    if (exit == CLI_OK && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
-        exit = cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
-    }
-    if (exit != CLI_OK) {
-        return exit;
+    CLI_TRY(take_options(&l));
+    CLI_TRY(cli_connect(c));
+    if (env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
+        return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }
     for (size_t i = 0; i < COUNT_OF(l.looks); i++) {
         arena_init(&l.looks[i], ROUND_BYTES_MAX);
     }
-    exit = show(&l);
+    int exit = show(&l);
     c->arena = whole;
     for (size_t i = 0; i < COUNT_OF(l.looks); i++) {
         arena_deinit(&l.looks[i]);

@@ -104,16 +104,9 @@ static int print_plan(struct prune *p)
 
 static int load(struct prune *p, int64_t older_ms)
 {
-    int exit = cli_connect(p->cli);
-
-    exit = exit == CLI_OK
-               ? group_view_load(p->cli,
-                                 GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TO_DELETE,
-                                 &p->view)
-               : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(p->cli));
+    CLI_TRY(group_view_load(p->cli, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TO_DELETE,
+                            &p->view));
     p->view.missing = 0; /* a name that is absent needs no pruning */
     p->failed = group_view_tell(p->cli, &p->view, &p->exit);
     p->signs = ARENA_ARRAY(p->cli->arena, int64_t, p->view.count);
@@ -123,7 +116,7 @@ static int load(struct prune *p, int64_t older_ms)
     for (int32_t i = 0; i < p->view.count; i++) {
         p->signs[i] = -1;
     }
-    exit = p->view.count == 0 ? CLI_OK : group_log_read(p->cli, BYTES_NULL, take, p);
+    int exit = p->view.count == 0 ? CLI_OK : group_log_read(p->cli, BYTES_NULL, take, p);
     if (exit == CLI_OK) {
         (void)choose(p, older_ms);
     }

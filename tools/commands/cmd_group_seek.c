@@ -86,10 +86,7 @@ static int add_topics(struct seek *s)
     struct bytes name;
 
     for (int n = 0; cli_value_at(s->cli, CLI_OPT_TOPIC, n, &name); n++) {
-        int exit = cluster_topic(s->cli, s->cli->arena, name, &t);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(cluster_topic(s->cli, s->cli->arena, name, &t));
         bool again = is_planned(s, t.name);
         for (int32_t i = 0; i < t.partitions.len && !again; i++) {
             const struct metadata_response_partition *p = &t.partitions.at[i];
@@ -113,8 +110,8 @@ static int add_committed(struct seek *s)
         }
         if (o->leader < 0 || o->commit_error != KAFKA_NONE) {
             s->skipped += o->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-            (void)cli_fail(s->cli, CLI_PARTLY, "%.*s[%d] is skipped: %s", BYTES_ARG(o->topic),
-                           o->partition, kafka_error_info(o->error)->name);
+            cli_note(s->cli, "%.*s[%d] is skipped: %s", BYTES_ARG(o->topic), o->partition,
+                     kafka_error_info(o->error)->name);
         } else if (add_move(s, o->topic, o->partition, o->leader) != OK) {
             return no_memory(s);
         }
@@ -138,10 +135,9 @@ static int ask_offsets(struct seek *s, int64_t at, int64_t *out)
                                        .leader = p->moves[i].leader,
                                        .at = at};
     }
-    enum err e = cluster_offsets(s->cli->client, s->cli->arena, q, p->count, CLUSTER_READ_ALL);
-    if (e != OK) {
-        return cli_fail_err(s->cli, e, "offsets");
-    }
+    CLI_TRY(cli_check(s->cli,
+                      cluster_offsets(s->cli->client, s->cli->arena, q, p->count, CLUSTER_READ_ALL),
+                      "offsets"));
     for (int32_t i = 0; i < p->count; i++) {
         if (q[i].error != KAFKA_NONE) {
             struct bytes what =
@@ -333,10 +329,8 @@ static int save_undo(struct seek *s)
     struct cli *c = s->cli;
     struct bytes name;
 
-    enum err e = group_undo_write(c, &s->plan, &name);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot save the old offsets, so none were changed");
-    }
+    CLI_TRY(cli_check(c, group_undo_write(c, &s->plan, &name),
+                      "cannot save the old offsets, so none were changed"));
     name = cli_quoted(c->arena, name);
     struct bytes group = cli_plain(c->arena, cli_quoted(c->arena, s->group));
     if (bytes_starts_with(group, BYTES("-"))) {
@@ -357,10 +351,7 @@ static int apply(struct seek *s)
     if (exit != CLI_OK) {
         return exit;
     }
-    enum err e = group_plan_apply(c, &s->plan);
-    if (e != OK) {
-        return cli_fail_err(c, e, "seek");
-    }
+    CLI_TRY(cli_check(c, group_plan_apply(c, &s->plan), "seek"));
     for (int32_t i = 0; i < s->plan.count; i++) {
         const struct group_move *m = &s->plan.moves[i];
         if (m->error != KAFKA_NONE) {
@@ -460,8 +451,8 @@ static int find(struct seek *s)
     s->plan.group = s->group;
     s->plan.purges = cli_has(s->cli, CLI_OPT_TO) && s->to.kind == CLI_POSITION_END;
     if (exit == CLI_NOT_FOUND && may_be_new) {
-        enum err e = group_find_coordinator(s->cli, s->group, &s->plan.coordinator);
-        return e == OK ? CLI_OK : cli_fail_err(s->cli, e, "seek");
+        return cli_check(s->cli, group_find_coordinator(s->cli, s->group, &s->plan.coordinator),
+                         "seek");
     }
     if (exit != CLI_OK) {
         return exit;
@@ -477,7 +468,7 @@ int command_group_seek(struct cli *c)
     struct seek *s = ARENA_NEW(c->arena, struct seek);
 
     if (s == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     s->cli = c;
     int exit = take_options(s);

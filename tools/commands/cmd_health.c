@@ -69,10 +69,8 @@ static int infer_readiness(struct cli *c)
         return cli_fail(c, CLI_REFUSED,
                         "this controller does not report its readiness: use 'weir cluster health'");
     }
-    enum err e = client_metadata(c->client, c->arena, NULL, 0, &m);
-    if (e != OK) {
-        return cli_fail_err(c, e, "the broker does not answer");
-    }
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, NULL, 0, &m),
+                      "the broker does not answer"));
     if (m.controller_id < 0 || m.brokers.len == 0) {
         return cli_fail(c, CLI_CHECK, "%s", readiness_text(READINESS_NOT_JOINED));
     }
@@ -97,17 +95,10 @@ static int probe(struct cli *c)
     static const struct cli_column columns[] = {{"STATE", "state", CLI_TEXT}};
     bool readiness = cli_has(c, CLI_OPT_READY);
     int state = 0;
-    enum err e = query_readiness(c, &state);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "the broker does not answer");
-    }
+    CLI_TRY(cli_check(c, query_readiness(c, &state), "the broker does not answer"));
     if (readiness && state == 0) {
-        int exit = infer_readiness(c);
-
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(infer_readiness(c));
     } else if (readiness && state != READINESS_READY) {
         return cli_fail(c, CLI_CHECK, "%s", readiness_text(state));
     }
@@ -122,18 +113,12 @@ int command_health(struct cli *c)
                                                 {"BROKERS", "brokers", CLI_NUMBER},
                                                 {"CONTROLLER", "controller", CLI_NUMBER}};
     int32_t count = 0, controller = -1;
-    int exit = cli_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     if (cli_has(c, CLI_OPT_LIVE) || cli_has(c, CLI_OPT_READY)) {
         return probe(c);
     }
-    enum err e = query_cluster(c, &count, &controller);
-    if (e != OK) {
-        return cli_fail_err(c, e, "the broker does not answer");
-    }
+    CLI_TRY(cli_check(c, query_cluster(c, &count, &controller), "the broker does not answer"));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     cli_cell(t, BYTES("answers"));
     cli_cell_number(t, count);

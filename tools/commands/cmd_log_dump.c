@@ -150,7 +150,7 @@ static enum err add_records(struct dump *d, const struct batch *b)
 static void tell(struct dump *d, uint64_t position, const char *what)
 {
     d->bad = true;
-    (void)cli_fail(d->cli, CLI_CHECK, "position %" PRIu64 ": %s", position, what);
+    cli_note(d->cli, "position %" PRIu64 ": %s", position, what);
 }
 
 static void dump_one(struct dump *d, uint64_t position, const struct batch *b, bool crc_ok)
@@ -281,13 +281,10 @@ int command_log_dump(struct cli *c)
     if (refused != CLI_OK) {
         return refused;
     }
-    enum err e = segment_file_open(c->env, path, &d.file);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot read the file");
-    }
+    CLI_TRY(cli_check(c, segment_file_open(c->env, path, &d.file), "cannot read the file"));
     arena_init(&d.arena, BATCH_ARENA_BYTES_MAX);
     buf_init(&d.unpacked, UNPACKED_BYTES_MAX);
-    e = compression_new(&d.compression);
+    enum err e = compression_new(&d.compression);
     int exit = e == OK ? run(&d) : cli_fail_err(c, e, "dump");
     compression_free(d.compression);
     buf_deinit(&d.unpacked);

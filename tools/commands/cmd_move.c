@@ -19,20 +19,19 @@
 static int run_plan(struct cli *c, const struct move_plan *plan, const char *why,
                     const struct cluster_node *drained)
 {
-    int exit = CLI_OK;
-
     if (plan->count > 0 && !cli_has(c, CLI_OPT_DRY_RUN)) {
         struct bytes question = arena_format(c->arena, "Move replicas of %d partition%s %s%c",
                                              plan->count, plan->count == 1 ? "" : "s", why, 0);
-        exit = question.at == NULL ? CLI_REFUSED : cli_confirm(c, (const char *)question.at);
+        CLI_TRY(question.at == NULL ? CLI_REFUSED : cli_confirm(c, (const char *)question.at));
     }
-    if (exit == CLI_OK && drained != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
-        exit = node_cordon(c, drained->id, true);
+    if (drained != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(node_cordon(c, drained->id, true));
     }
-    if (exit != CLI_OK) {
-        return exit;
+    if (plan->count == 0) {
+        cli_note(c, "no replicas need to move");
+        return CLI_OK;
     }
-    return plan->count == 0 ? cli_fail(c, CLI_OK, "no replicas need to move") : moves_run(c, plan);
+    return moves_run(c, plan);
 }
 
 /* Loads the nodes, and finds the one whose id is the first argument. */
@@ -43,12 +42,10 @@ static int find_node(struct cli *c, struct cluster_nodes *n, struct cluster_node
     if (bytes_to_i64(c->arguments[0], &id) != OK || id < 0 || id > INT32_MAX) {
         return cli_fail(c, CLI_USAGE, "expected a node id; 'weir cluster status' lists them");
     }
-    int exit = cluster_nodes_load(c, n);
-    *out = exit == CLI_OK ? cluster_node_find(n, (int32_t)id) : NULL;
-    *out = exit == CLI_OK && *out == NULL ? controller_node_find(c, n, (int32_t)id) : *out;
-    return exit == CLI_OK && *out == NULL
-               ? cli_fail(c, CLI_NOT_FOUND, "there is no node %" PRId64, id)
-               : exit;
+    CLI_TRY(cluster_nodes_load(c, n));
+    *out = cluster_node_find(n, (int32_t)id);
+    *out = *out == NULL ? controller_node_find(c, n, (int32_t)id) : *out;
+    return *out == NULL ? cli_fail(c, CLI_NOT_FOUND, "there is no node %" PRId64, id) : CLI_OK;
 }
 
 int command_cluster_drain(struct cli *c)
@@ -56,12 +53,10 @@ int command_cluster_drain(struct cli *c)
     struct cluster_nodes n = {0};
     struct plan_world w;
     struct cluster_node *leaving = NULL;
-    int exit = find_node(c, &n, &leaving);
 
-    exit = exit == CLI_OK ? moves_world(c, &n, &w) : exit;
-    if (exit != CLI_OK || leaving == NULL) {
-        return exit;
-    }
+    CLI_TRY(find_node(c, &n, &leaving));
+    CLI_TRY(moves_world(c, &n, &w));
+    ASSERT(leaving != NULL);
     for (int32_t i = 0; i < w.node_count; i++) {
         w.nodes[i].leaves = w.nodes[i].leaves || w.nodes[i].id == leaving->id;
         w.nodes[i].takes = w.nodes[i].takes && !w.nodes[i].leaves;
@@ -82,19 +77,12 @@ static int elect_first(struct cli *c)
 {
     struct elect_leaders_request rq;
     struct elect_leaders_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_ELECT_LEADERS, .request = &rq, .response = &rs};
     int changed = 0;
 
     elect_leaders_request_init(&rq);
     rq.topic_partitions.len = -1; /* null means all partitions */
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "leaders");
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("leaders"), rs.error_code, BYTES_NULL);
-    }
+    CLI_TRY(cli_call(c, API_ELECT_LEADERS, &rq, &rs, "leaders"));
+    CLI_TRY(cli_check_kafka(c, BYTES("leaders"), rs.error_code, BYTES_NULL));
     for (int32_t i = 0; i < rs.replica_election_results.len; i++) {
         const struct elect_leaders_response_replica_election_result *t =
             &rs.replica_election_results.at[i];
@@ -141,11 +129,8 @@ static void show_elections(const struct cli *c, const struct metadata_response_t
 static int balance(struct cli *c, const struct cluster_nodes *n, const struct cluster_node *only)
 {
     struct plan_world w;
-    int exit = moves_world(c, n, &w);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(moves_world(c, n, &w));
     for (int32_t i = 0; i < n->count; i++) {
         if (n->at[i].state != NODE_UP) {
             return cli_fail(
@@ -159,21 +144,21 @@ static int balance(struct cli *c, const struct cluster_nodes *n, const struct cl
         w.only = &w.nodes[only - n->at];
     }
     struct move_plan plan = plan_balance(&w);
-    exit = run_plan(c, &plan,
-                    only == NULL ? "to balance the cluster" : "to give this node its share", NULL);
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
+    CLI_TRY(run_plan(
+        c, &plan, only == NULL ? "to balance the cluster" : "to give this node its share", NULL));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
         show_elections(c, &n->metadata.topics, &plan);
         return CLI_OK;
     }
-    return exit == CLI_OK ? elect_first(c) : exit;
+    return elect_first(c);
 }
 
 int command_cluster_balance(struct cli *c)
 {
     struct cluster_nodes n;
-    int exit = cluster_nodes_load(c, &n);
 
-    return exit == CLI_OK ? balance(c, &n, NULL) : exit;
+    CLI_TRY(cluster_nodes_load(c, &n));
+    return balance(c, &n, NULL);
 }
 
 int command_cluster_add(struct cli *c)
@@ -186,12 +171,12 @@ int command_cluster_add(struct cli *c)
         (void)fprintf(stderr, "  start it first: weir broker --seed %.*s:%d --set node.id=%.*s\n",
                       BYTES_ARG(n.at[0].host), n.at[0].port, BYTES_ARG(c->arguments[0]));
     }
-    if (exit == CLI_OK && coming != NULL && !cli_has(c, CLI_OPT_DRY_RUN)) {
-        exit = node_cordon(c, coming->id, false);
+    CLI_TRY(exit);
+    ASSERT(coming != NULL);
+    if (!cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(node_cordon(c, coming->id, false));
     }
-    return exit == CLI_OK && coming != NULL && cluster_node_find(&n, coming->id) != NULL
-               ? balance(c, &n, coming)
-               : exit;
+    return cluster_node_find(&n, coming->id) != NULL ? balance(c, &n, coming) : CLI_OK;
 }
 
 /* ---- remove ---- */
@@ -200,15 +185,11 @@ int command_cluster_remove(struct cli *c)
 {
     struct unregister_broker_request rq;
     struct unregister_broker_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_UNREGISTER_BROKER, .request = &rq, .response = &rs};
     struct cluster_nodes n = {0};
     struct cluster_node *leaving = NULL;
-    int exit = find_node(c, &n, &leaving);
 
-    if (exit != CLI_OK || leaving == NULL) {
-        return exit;
-    }
+    CLI_TRY(find_node(c, &n, &leaving));
+    ASSERT(leaving != NULL);
     if (leaving->replicas > 0) {
         return cli_fail(c, CLI_REFUSED,
                         "node %d still has %d replica%s\n"
@@ -224,10 +205,7 @@ int command_cluster_remove(struct cli *c)
     }
     unregister_broker_request_init(&rq);
     rq.broker_id = leaving->id;
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "remove");
-    }
+    CLI_TRY(cli_call(c, API_UNREGISTER_BROKER, &rq, &rs, "remove"));
     if (rs.error_code != KAFKA_NONE) {
         return cli_fail_kafka(c, arena_format(c->arena, "node %d", leaving->id), rs.error_code,
                               rs.error_message);

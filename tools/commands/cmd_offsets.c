@@ -36,7 +36,7 @@ static struct cluster_offset *ask(struct cli *c, const struct metadata_response_
         cluster_offsets(c->client, c->arena, q, topic->partitions.len, isolation) != OK &&
         !*has_reported) {
         *has_reported = true;
-        (void)cli_fail(c, CLI_PARTLY, "%.*s: %s", BYTES_ARG(topic->name), err_reason());
+        cli_note(c, "%.*s: %s", BYTES_ARG(topic->name), err_reason());
     }
     return q;
 }
@@ -236,9 +236,6 @@ int command_offsets(struct cli *c)
                         "--at %.*s: expected a time, such as @2026-11-22T08:00Z or @-1h",
                         BYTES_ARG(text));
     }
-    int exit = cli_connect(c);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     return text.at != NULL ? show_moments(c, &at) : show_bounds(c);
 }

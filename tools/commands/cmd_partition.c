@@ -15,6 +15,7 @@
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
 #include "tools/admin/nodes.h"
+#include "tools/cli/cli_pattern.h"
 
 #include <stdlib.h>
 
@@ -103,7 +104,7 @@ static void add_topic(struct cli *c, struct cli_table *t,
 {
     bool unhealthy = cli_has(c, CLI_OPT_UNHEALTHY);
 
-    if (!cluster_topic_is_named(c, topic->name) ||
+    if (!cli_arguments_match(c, topic->name) ||
         (topic->is_internal && !unhealthy && !cli_has(c, CLI_OPT_INTERNAL))) {
         return;
     }
@@ -128,15 +129,9 @@ int command_partition_list(struct cli *c)
         {"STATE", "state", CLI_TEXT},          {"COPIED", "copied_percent", CLI_NUMBER},
         {"ETA", "left_ms", CLI_DURATION}};
     struct metadata_response m;
-    int exit = cluster_nodes_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = client_metadata(c->client, c->arena, NULL, 0, &m);
-    if (e != OK) {
-        return cli_fail_err(c, e, "metadata");
-    }
+    CLI_TRY(cluster_nodes_connect(c));
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, NULL, 0, &m), "metadata"));
     leaders_check(c, &m);
     if (m.topics.len > 0) {
         qsort(m.topics.at, (size_t)m.topics.len, sizeof(*m.topics.at), by_name);

@@ -8,6 +8,7 @@
 #include "schema/elect_leaders.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_text.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/cli/partition_list.h"
 
 struct election {
@@ -33,7 +34,7 @@ static struct elect_leaders_request_topic_partitions candidates(const struct ele
     for (int32_t i = 0; i < topics.len; i++) {
         const struct metadata_response_topic *t = &m->topics.at[i];
         struct int32_array partitions = int32_array_new(
-            e->cli->arena, cluster_topic_is_named(e->cli, t->name) ? t->partitions.len : 0);
+            e->cli->arena, cli_arguments_match(e->cli, t->name) ? t->partitions.len : 0);
         int32_t count = 0;
         for (int32_t k = 0; k < partitions.len; k++) {
             partitions.at[count] = t->partitions.at[k].partition_index;
@@ -93,13 +94,14 @@ static void report(struct election *e, struct bytes topic,
 static int load(struct cli *c, struct metadata_response *m)
 {
     struct metadata_response_topic unused;
-    int exit = cli_connect(c);
 
-    for (int i = 0; exit == CLI_OK && i < c->argument_count; i++) {
-        exit = cli_is_glob(c->arguments[i]) ? CLI_OK
-                                            : cluster_topic(c, c->arena, c->arguments[i], &unused);
+    CLI_TRY(cli_connect(c));
+    for (int i = 0; i < c->argument_count; i++) {
+        CLI_TRY(cli_is_glob(c->arguments[i])
+                    ? CLI_OK
+                    : cluster_topic(c, c->arena, c->arguments[i], &unused));
     }
-    return exit == CLI_OK ? cluster_topics(c, c->arena, NULL, 0, m) : exit;
+    return cluster_topics(c, c->arena, NULL, 0, m);
 }
 
 int command_partition_elect(struct cli *c)
@@ -115,30 +117,25 @@ int command_partition_elect(struct cli *c)
     struct elect_leaders_response rs = {0};
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_ELECT_LEADERS, .request = &rq, .response = &rs};
-    int exit = cli_partitions(c, &e.wanted);
 
-    exit = exit == CLI_OK ? load(c, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_partitions(c, &e.wanted));
+    CLI_TRY(load(c, &m));
     elect_leaders_request_init(&rq);
     rq.timeout_ms = call.wait_ms = (int32_t)MIN(client_timeout_ms(c->client), INT32_MAX);
     rq.topic_partitions = candidates(&e, &m);
     if (rq.topic_partitions.len == 0 && c->format == CLI_TABLE) {
-        return cli_fail(c, CLI_OK, "every partition is already led by its preferred replica");
+        cli_note(c, "every partition is already led by its preferred replica");
+        return CLI_OK;
     }
-    enum err sent = rq.topic_partitions.len == 0 || cli_has(c, CLI_OPT_DRY_RUN)
-                        ? OK
-                        : client_do(c->client, &call, c->arena);
-    if (sent != OK || rs.error_code != KAFKA_NONE) {
-        return sent != OK ? cli_fail_err(c, sent, "leader election")
-                          : cli_fail_kafka(c, BYTES("leader election"), rs.error_code, BYTES_NULL);
+    if (rq.topic_partitions.len > 0 && !cli_has(c, CLI_OPT_DRY_RUN)) {
+        CLI_TRY(cli_send(c, &call, "leader election"));
+        CLI_TRY(cli_check_kafka(c, BYTES("leader election"), rs.error_code, BYTES_NULL));
     }
     e.table = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < m.topics.len; i++) {
         const struct metadata_response_topic *t = &m.topics.at[i];
         for (int32_t k = 0; k < t->partitions.len; k++) {
-            if (needs_election(&e, &t->partitions.at[k]) && cluster_topic_is_named(c, t->name)) {
+            if (needs_election(&e, &t->partitions.at[k]) && cli_arguments_match(c, t->name)) {
                 report(&e, t->name, &t->partitions.at[k], &rs);
             }
         }

@@ -70,10 +70,9 @@ static void warn_of_fewer_replicas(const struct cli *c, const struct move_plan *
     for (int32_t i = 0; i < plan->count; i++) {
         const struct move *m = &plan->at[i];
         if (m->to.len < m->from.len) {
-            (void)cli_fail(c, CLI_OK,
-                           "warning: this reduces the replication factor of %.*s from %d to %d%s",
-                           BYTES_ARG(m->topic), m->from.len, m->to.len,
-                           m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
+            cli_note(c, "warning: this reduces the replication factor of %.*s from %d to %d%s",
+                     BYTES_ARG(m->topic), m->from.len, m->to.len,
+                     m->to.len == 1 ? "; losing that node's disk then loses the data" : "");
             return;
         }
     }
@@ -86,14 +85,11 @@ static int plan_topic(struct cli *c, const struct int32_array *nodes, struct mov
     struct list_partition_reassignments_response_topics now = {0};
     struct partition_list wanted;
     int32_t selected = 0;
-    int exit = cli_partitions(c, &wanted);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[0], &topic) : exit;
-    enum err e = exit == CLI_OK ? moves_list(c, &now) : OK;
-    if (exit != CLI_OK || e != OK) {
-        return e == OK ? exit : cli_fail_err(c, e, "cannot list reassignments");
-    }
+    CLI_TRY(cli_partitions(c, &wanted));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[0], &topic));
+    CLI_TRY(cli_check(c, moves_list(c, &now), "cannot list reassignments"));
     plan->at = ARENA_ARRAY(c->arena, struct move, topic.partitions.len);
     for (int32_t i = 0; plan->at != NULL && i < topic.partitions.len; i++) {
         const struct metadata_response_partition *p = &topic.partitions.at[i];
@@ -129,14 +125,14 @@ static int cancel(struct cli *c)
     if (cli_has(c, CLI_OPT_ONTO) || cli_has(c, CLI_OPT_THROTTLE)) {
         return cli_fail(c, CLI_USAGE, "--cancel cannot be combined with --onto or --throttle");
     }
-    int exit = plan_topic(c, NULL, &plan);
-    if (exit == CLI_OK && plan.count == 0) {
-        (void)cli_fail(c, CLI_OK, "no reassignment of %.*s is in progress",
-                       BYTES_ARG(c->arguments[0]));
+    CLI_TRY(plan_topic(c, NULL, &plan));
+    if (plan.count == 0) {
+        cli_note(c, "no reassignment of %.*s is in progress", BYTES_ARG(c->arguments[0]));
     }
-    exit = exit == CLI_OK && (plan.count > 0 || c->format != CLI_TABLE) ? moves_cancel(c, &plan)
-                                                                        : exit;
-    return exit == CLI_OK && !cli_has(c, CLI_OPT_DRY_RUN) ? move_throttle_clear(c, &topic) : exit;
+    if (plan.count > 0 || c->format != CLI_TABLE) {
+        CLI_TRY(moves_cancel(c, &plan));
+    }
+    return !cli_has(c, CLI_OPT_DRY_RUN) ? move_throttle_clear(c, &topic) : CLI_OK;
 }
 
 int command_partition_move(struct cli *c)
@@ -147,11 +143,8 @@ int command_partition_move(struct cli *c)
     if (cli_has(c, CLI_OPT_CANCEL)) {
         return cancel(c);
     }
-    int exit = take_nodes(c, &nodes);
-    exit = exit == CLI_OK ? plan_topic(c, &nodes, &plan) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(take_nodes(c, &nodes));
+    CLI_TRY(plan_topic(c, &nodes, &plan));
     warn_of_fewer_replicas(c, &plan);
     return moves_run(c, &plan);
 }
@@ -173,21 +166,18 @@ static int plan_factor(struct cli *c, struct plan_world *w, int32_t factor, stru
         for (int k = 0; k < i; k++) {
             repeated = repeated || bytes_equal(c->arguments[k], c->arguments[i]);
         }
-        int exit = cluster_topic(c, c->arena, c->arguments[i], &topic);
-        for (int32_t k = 0; exit == CLI_OK && k < now.len; k++) {
+        CLI_TRY(cluster_topic(c, c->arena, c->arguments[i], &topic));
+        for (int32_t k = 0; k < now.len; k++) {
             if (bytes_equal(now.at[k].name, topic.name)) {
-                exit = cli_fail(
+                return cli_fail(
                     c, CLI_REFUSED,
                     "%.*s is being reassigned; wait, or run 'weir partition move %.*s --cancel'",
                     BYTES_ARG(topic.name), BYTES_ARG(topic.name));
             }
         }
-        if (exit == CLI_OK && !repeated && topic.partitions.len > room - plan->count) {
-            exit =
-                cli_fail(c, CLI_REFUSED, "%.*s has just changed; try again", BYTES_ARG(topic.name));
-        }
-        if (exit != CLI_OK) {
-            return exit;
+        if (!repeated && topic.partitions.len > room - plan->count) {
+            return cli_fail(c, CLI_REFUSED, "%.*s has just changed; try again",
+                            BYTES_ARG(topic.name));
         }
         if (!repeated) {
             plan_replication_factor(w, &topic, factor, plan);
@@ -225,22 +215,23 @@ int topic_alter_replicas(struct cli *c)
                         "-r %" PRId64 ": the replication factor must be between 1 and %d", factor,
                         INT16_MAX);
     }
-    int exit = cluster_nodes_load(c, &n);
-    exit = exit == CLI_OK ? moves_world(c, &n, &w) : exit;
-    for (int32_t i = 0; exit == CLI_OK && i < w.node_count; i++) {
+    CLI_TRY(cluster_nodes_load(c, &n));
+    CLI_TRY(moves_world(c, &n, &w));
+    for (int32_t i = 0; i < w.node_count; i++) {
         w.nodes[i].replicas = n.at[i].replicas;
         usable += w.nodes[i].takes;
     }
-    exit = exit == CLI_OK ? plan_factor(c, &w, (int32_t)factor, &plan) : exit;
-    if (exit == CLI_OK && plan.stuck > 0) {
+    CLI_TRY(plan_factor(c, &w, (int32_t)factor, &plan));
+    if (plan.stuck > 0) {
         return cli_fail(c, CLI_REFUSED,
                         "too few brokers for replication factor %" PRId64
                         ": %d available; see 'weir cluster status'",
                         factor, usable);
     }
-    if (exit == CLI_OK && plan.count == 0 && c->format == CLI_TABLE) {
-        return cli_fail(c, CLI_OK, "the replication factor is already %" PRId64, factor);
+    if (plan.count == 0 && c->format == CLI_TABLE) {
+        cli_note(c, "the replication factor is already %" PRId64, factor);
+        return CLI_OK;
     }
-    exit = exit == CLI_OK ? confirm_removal(c, &plan) : exit;
-    return exit == CLI_OK ? moves_run(c, &plan) : exit;
+    CLI_TRY(confirm_removal(c, &plan));
+    return moves_run(c, &plan);
 }

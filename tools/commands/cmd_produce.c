@@ -378,10 +378,10 @@ static int run(struct produce *p)
     int end = print_end(p);
     exit = exit == CLI_OK ? end : exit;
     if (exit == CLI_OK && p->has_guessed && p->topic.partitions.len > 1) {
-        (void)cli_fail(p->cli, CLI_OK,
-                       "tombstones went to the partition that a Java producer chooses; other "
-                       "clients may have put the key elsewhere\n"
-                       "  -p all reaches the key in every partition");
+        cli_note(p->cli,
+                 "tombstones went to the partition that a Java producer chooses; other "
+                 "clients may have put the key elsewhere\n"
+                 "  -p all reaches the key in every partition");
     }
     return exit == CLI_OK && env_linux_stop_asked() ? CLI_INTERRUPTED : exit;
 }
@@ -390,27 +390,22 @@ static int connect_and_run(struct produce *p)
 {
     struct cli *c = p->cli;
     struct producer_options o = {.env = c->env, .on_sent = on_sent};
-    int exit = produce_take_options(p, &o);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? produce_check_schemas(p) : exit;
-    exit = exit == CLI_OK ? cluster_topic_or_new(c, c->arena, c->arguments[0], &p->topic) : exit;
-    exit = exit == CLI_OK ? produce_check_queue_topic(p) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(produce_take_options(p, &o));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(produce_check_schemas(p));
+    CLI_TRY(cluster_topic_or_new(c, c->arena, c->arguments[0], &p->topic));
+    CLI_TRY(produce_check_queue_topic(p));
     o.client = c->client;
     o.topic = &p->topic;
     o.context = p;
     p->stored = ARENA_ARRAY(c->arena, struct stored, p->topic.partitions.len);
-    enum err e =
-        p->stored == NULL ? fail(ERR_NOMEM, "out of memory") : producer_new(&o, &p->producer);
-    if (e != OK) {
-        return cli_fail_err(c, e, "produce");
-    }
+    CLI_TRY(cli_check(
+        c, p->stored == NULL ? fail(ERR_NOMEM, "out of memory") : producer_new(&o, &p->producer),
+        "produce"));
     p->began_us = env_now_us(c->env);
     arena_init(&p->line, LINE_BYTES_MAX);
-    exit = run(p);
+    int exit = run(p);
     arena_deinit(&p->line);
     producer_free(p->producer);
     return exit;
@@ -421,7 +416,7 @@ int command_produce(struct cli *c)
     struct produce *p = ARENA_NEW(c->arena, struct produce);
 
     if (p == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     p->cli = c;
     schema_lookup_init(&p->schemas, c);

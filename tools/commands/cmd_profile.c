@@ -24,30 +24,31 @@ static struct bytes current_of(const struct profile_file *f)
 static int set(struct cli *c, struct profile_file *f, struct bytes profile, struct bytes key,
                struct bytes value)
 {
-    enum err e = profile_file_set(f, profile, key, value);
-
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "profile");
+    return cli_check(c, profile_file_set(f, profile, key, value), "profile");
 }
 
 static int take_connection(struct cli *c, struct profile_file *f)
 {
     struct bytes bootstrap = cli_value(c, CLI_OPT_BOOTSTRAP);
     int64_t seconds;
-    int exit = cli_number(c, CLI_OPT_TIMEOUT, 1, &seconds) ? CLI_OK : CLI_USAGE;
 
-    if (exit == CLI_OK && (seconds < 1 || seconds > TIMEOUT_SECONDS_MAX)) {
+    if (!cli_number(c, CLI_OPT_TIMEOUT, 1, &seconds)) {
+        return CLI_USAGE;
+    }
+    if (seconds < 1 || seconds > TIMEOUT_SECONDS_MAX) {
         return cli_fail(c, CLI_USAGE, "--timeout: expected 1 to %d seconds", TIMEOUT_SECONDS_MAX);
     }
-    if (exit == CLI_OK && bootstrap.at != NULL) {
-        enum err e = client_check_bootstrap(bootstrap);
-        exit = e == OK ? set(c, f, c->arguments[0], PROFILE_BOOTSTRAP, bootstrap)
-                       : cli_fail(c, CLI_USAGE, "-b: %s", err_reason());
+    if (bootstrap.at != NULL) {
+        if (client_check_bootstrap(bootstrap) != OK) {
+            return cli_fail(c, CLI_USAGE, "-b: %s", err_reason());
+        }
+        CLI_TRY(set(c, f, c->arguments[0], PROFILE_BOOTSTRAP, bootstrap));
     }
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_TIMEOUT)) {
-        exit = set(c, f, c->arguments[0], PROFILE_TIMEOUT,
-                   arena_format(c->arena, "%" PRId64, seconds * MS_PER_SECOND));
+    if (cli_has(c, CLI_OPT_TIMEOUT)) {
+        CLI_TRY(set(c, f, c->arguments[0], PROFILE_TIMEOUT,
+                    arena_format(c->arena, "%" PRId64, seconds * MS_PER_SECOND)));
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Stores a setting in the profile named by the argument, replacing any alias of it. A null value removes it. */
@@ -85,9 +86,9 @@ static int take_directory(struct cli *c, struct profile_file *f, struct bytes fi
 {
     char folder[PATH_MAX];
     struct bytes directory = BYTES_NULL;
-    int exit = file.len > 0 ? client_settings_read(c, file) : CLI_OK;
 
-    for (const struct client_setting *s = c->settings; s != NULL && exit == CLI_OK; s = s->next) {
+    CLI_TRY(file.len > 0 ? client_settings_read(c, file) : CLI_OK);
+    for (const struct client_setting *s = c->settings; s != NULL; s = s->next) {
         if (client_setting_is_relative_path(s) && getcwd(folder, sizeof(folder)) != NULL) {
             directory = arena_copy(c->arena, bytes_of(folder));
         }
@@ -97,7 +98,7 @@ static int take_directory(struct cli *c, struct profile_file *f, struct bytes fi
         (void)fprintf(stderr, "the profile resolves the file's relative paths from %.*s\n",
                       BYTES_ARG(cli_plain(c->arena, directory)));
     }
-    return exit == CLI_OK ? store(c, f, PROFILE_COMMAND_DIRECTORY, directory) : exit;
+    return store(c, f, PROFILE_COMMAND_DIRECTORY, directory);
 }
 
 /* Stores the file options as absolute paths. */
@@ -111,13 +112,13 @@ static int take_files(struct cli *c, struct profile_file *f)
                  {CLI_OPT_CERT_FILE, "ssl.keystore.location"},
                  {CLI_OPT_KEY_FILE, "ssl.key.location"}};
     struct bytes properties = cli_value(c, CLI_OPT_COMMAND_CONFIG);
-    int exit = properties.at != NULL ? take_directory(c, f, properties) : CLI_OK;
 
-    for (size_t i = 0; i < COUNT_OF(files) && exit == CLI_OK; i++) {
+    CLI_TRY(properties.at != NULL ? take_directory(c, f, properties) : CLI_OK);
+    for (size_t i = 0; i < COUNT_OF(files); i++) {
         struct bytes path = absolute(c, cli_value(c, files[i].option));
-        exit = path.at == NULL ? CLI_OK : store(c, f, bytes_of(files[i].key), path);
+        CLI_TRY(path.at == NULL ? CLI_OK : store(c, f, bytes_of(files[i].key), path));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool names_properties(struct bytes key)
@@ -128,9 +129,7 @@ static bool names_properties(struct bytes key)
 /* Applies --set KEY=VALUE, --ask KEY and --unset KEY. */
 static int take_keys(struct cli *c, struct profile_file *f)
 {
-    int exit = CLI_OK;
-
-    for (int i = 0; i < c->value_count && exit == CLI_OK; i++) {
+    for (int i = 0; i < c->value_count; i++) {
         enum cli_option option = c->values[i].option;
         struct bytes key = c->values[i].value, value = BYTES_NULL;
         ptrdiff_t equals = bytes_find(key, '=');
@@ -150,16 +149,18 @@ static int take_keys(struct cli *c, struct profile_file *f)
                 "%.*s is a secret, and other users can see a command line; use --ask %.*s",
                 BYTES_ARG(key), BYTES_ARG(key));
         }
-        exit = option == CLI_OPT_ASK ? password_read(c, cli_cstr(c->arena, key), &value) : CLI_OK;
-        if (exit == CLI_OK && bytes_equal(key, PROFILE_COMMAND_CONFIG)) {
-            exit = take_directory(c, f, value);
+        if (option == CLI_OPT_ASK) {
+            CLI_TRY(password_read(c, cli_cstr(c->arena, key), &value));
+        }
+        if (bytes_equal(key, PROFILE_COMMAND_CONFIG)) {
+            CLI_TRY(take_directory(c, f, value));
         }
         if (client_setting_is_path(key) || names_properties(key)) {
             value = absolute(c, value);
         }
-        exit = exit == CLI_OK ? store(c, f, key, value) : exit;
+        CLI_TRY(store(c, f, key, value));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool uses(const struct cli *c, const char *one, const char *other)
@@ -186,25 +187,26 @@ static int take_security(struct cli *c, struct profile_file *f)
     }
     tls = tls || uses(c, "SSL", "SASL_SSL");
     sasl = sasl || uses(c, "SASL_PLAINTEXT", "SASL_SSL");
-    int exit = store(c, f, BYTES("security.protocol"), bytes_of(protocols[sasl][tls]));
+    CLI_TRY(store(c, f, BYTES("security.protocol"), bytes_of(protocols[sasl][tls])));
     if (user.at != NULL && mechanism.at == NULL &&
         client_settings_get(c, "sasl.mechanism").at == NULL) {
         mechanism = BYTES("SCRAM-SHA-512");
     }
-    exit = exit == CLI_OK && mechanism.at != NULL ? store(c, f, BYTES("sasl.mechanism"), mechanism)
-                                                  : exit;
-    exit = exit == CLI_OK && user.at != NULL ? store(c, f, BYTES("sasl.username"), user) : exit;
-    if (exit != CLI_OK || user.at == NULL) {
-        return exit;
+    if (mechanism.at != NULL) {
+        CLI_TRY(store(c, f, BYTES("sasl.mechanism"), mechanism));
     }
+    if (user.at == NULL) {
+        return CLI_OK;
+    }
+    CLI_TRY(store(c, f, BYTES("sasl.username"), user));
     if (getenv("WEIR_PASSWORD") != NULL) {
         (void)fputs(
             "WEIR_PASSWORD is set, so no password is saved; commands will need that variable\n",
             stderr);
         return store(c, f, BYTES("sasl.password"), BYTES_NULL);
     }
-    exit = password_read(c, "Password", &password);
-    return exit == CLI_OK ? store(c, f, BYTES("sasl.password"), password) : exit;
+    CLI_TRY(password_read(c, "Password", &password));
+    return store(c, f, BYTES("sasl.password"), password);
 }
 
 /* Applies the options to the profile that the argument names. */
@@ -212,22 +214,21 @@ static int take_settings(struct cli *c, struct profile_file *f)
 {
     bool only_connection =
         c->value_count == cli_has(c, CLI_OPT_BOOTSTRAP) + cli_has(c, CLI_OPT_TIMEOUT);
-    int exit = take_connection(c, f);
 
-    if (exit != CLI_OK || only_connection) {
-        return exit;
+    CLI_TRY(take_connection(c, f));
+    if (only_connection) {
+        return CLI_OK;
     }
-    exit = take_files(c, f);
-    exit = exit == CLI_OK ? take_keys(c, f) : exit;
-    exit = exit == CLI_OK ? profile_read(c, f, c->arguments[0]) : exit;
-    exit = exit == CLI_OK ? take_security(c, f) : exit;
+    CLI_TRY(take_files(c, f));
+    CLI_TRY(take_keys(c, f));
+    CLI_TRY(profile_read(c, f, c->arguments[0]));
+    CLI_TRY(take_security(c, f));
     c->settings = NULL;
-    exit = exit == CLI_OK ? profile_read(c, f, c->arguments[0]) : exit;
-    if (exit == CLI_OK && client_settings_get(c, "bootstrap.servers").at == NULL) {
+    CLI_TRY(profile_read(c, f, c->arguments[0]));
+    if (client_settings_get(c, "bootstrap.servers").at == NULL) {
         return cli_fail(c, CLI_USAGE, "name the profile's brokers with -b HOST:PORT");
     }
-    return exit == CLI_OK ? client_settings_secure(c)
-                          : exit; /* detects wrong paths and passwords before saving */
+    return client_settings_secure(c); /* detects wrong paths and passwords before saving */
 }
 
 static int save_as_current(struct cli *c, struct profile_file *f)
@@ -235,16 +236,13 @@ static int save_as_current(struct cli *c, struct profile_file *f)
     static const char *const overrides[] = {"WEIR_BOOTSTRAP", "WEIR_COMMAND_CONFIG",
                                             "WEIR_PROFILE"};
     struct bytes name = c->arguments[0];
-    int exit = set(c, f, BYTES(""), PROFILE_CURRENT, name);
 
-    exit = exit == CLI_OK ? profiles_save(c, f) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(set(c, f, BYTES(""), PROFILE_CURRENT, name));
+    CLI_TRY(profiles_save(c, f));
     (void)fprintf(stderr, "the current profile is now %.*s\n", BYTES_ARG(name));
     for (size_t i = 0; i < COUNT_OF(overrides); i++) {
         if (getenv(overrides[i]) != NULL) {
-            (void)cli_fail(c, CLI_OK, "warning: %s is set and takes precedence", overrides[i]);
+            cli_note(c, "warning: %s is set and takes precedence", overrides[i]);
         }
     }
     return CLI_OK;
@@ -252,9 +250,8 @@ static int save_as_current(struct cli *c, struct profile_file *f)
 
 static int load_named(struct cli *c, struct profile_file *f)
 {
-    int exit = profiles_load(c, f);
-
-    return exit == CLI_OK ? profiles_require(c, f, c->arguments[0]) : exit;
+    CLI_TRY(profiles_load(c, f));
+    return profiles_require(c, f, c->arguments[0]);
 }
 
 int command_profile_create(struct cli *c)
@@ -269,14 +266,14 @@ int command_profile_create(struct cli *c)
     if (!cli_has(c, CLI_OPT_BOOTSTRAP) && !cli_has(c, CLI_OPT_COMMAND_CONFIG)) {
         return cli_fail(c, CLI_USAGE, "name the profile's brokers with -b HOST:PORT");
     }
-    int exit = profiles_load(c, &f);
-    if (exit == CLI_OK && profile_file_has(&f, name)) {
+    CLI_TRY(profiles_load(c, &f));
+    if (profile_file_has(&f, name)) {
         return cli_fail(c, CLI_REFUSED,
                         "profile %.*s already exists; change it with 'weir profile set'",
                         BYTES_ARG(name));
     }
-    exit = exit == CLI_OK ? take_settings(c, &f) : exit;
-    return exit == CLI_OK ? save_as_current(c, &f) : exit;
+    CLI_TRY(take_settings(c, &f));
+    return save_as_current(c, &f);
 }
 
 int command_profile_set(struct cli *c)
@@ -286,26 +283,26 @@ int command_profile_set(struct cli *c)
     if (c->value_count == 0) {
         return cli_fail(c, CLI_USAGE, "nothing to change: see 'weir help profile set'");
     }
-    int exit = load_named(c, &f);
-    exit = exit == CLI_OK ? take_settings(c, &f) : exit;
-    return exit == CLI_OK ? profiles_save(c, &f) : exit;
+    CLI_TRY(load_named(c, &f));
+    CLI_TRY(take_settings(c, &f));
+    return profiles_save(c, &f);
 }
 
 int command_profile_use(struct cli *c)
 {
     struct profile_file f;
-    int exit = load_named(c, &f);
 
-    return exit == CLI_OK ? save_as_current(c, &f) : exit;
+    CLI_TRY(load_named(c, &f));
+    return save_as_current(c, &f);
 }
 
 int command_profile_clear(struct cli *c)
 {
     struct profile_file f;
-    int exit = profiles_load(c, &f);
 
-    if (exit != CLI_OK || current_of(&f).at == NULL) {
-        return exit;
+    CLI_TRY(profiles_load(c, &f));
+    if (current_of(&f).at == NULL) {
+        return CLI_OK;
     }
     profile_file_remove(&f, BYTES(""), PROFILE_CURRENT);
     return profiles_save(c, &f);
@@ -314,21 +311,18 @@ int command_profile_clear(struct cli *c)
 int command_profile_delete(struct cli *c)
 {
     struct profile_file f;
-    int exit = load_named(c, &f);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load_named(c, &f));
     bool was_current = bytes_equal(current_of(&f), c->arguments[0]);
     if (was_current) {
         profile_file_remove(&f, BYTES(""), PROFILE_CURRENT);
     }
     profile_file_remove(&f, c->arguments[0], BYTES_NULL);
-    exit = profiles_save(c, &f);
-    if (exit == CLI_OK && was_current) {
+    CLI_TRY(profiles_save(c, &f));
+    if (was_current) {
         (void)fputs("no profile is current now; commands connect to localhost:9092\n", stderr);
     }
-    return exit;
+    return CLI_OK;
 }
 
 int command_profile_list(struct cli *c)
@@ -338,16 +332,13 @@ int command_profile_list(struct cli *c)
                                                 {"BROKERS", "bootstrap_servers", CLI_TEXT},
                                                 {"TIMEOUT", "request_timeout_ms", CLI_DURATION}};
     struct profile_file f;
-    int exit = profiles_load(c, &f);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(profiles_load(c, &f));
     if (current_of(&f).len > 0 && !profile_file_has(&f, current_of(&f))) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the current profile '%.*s' does not exist; choose one with 'weir "
-                       "profile use'",
-                       BYTES_ARG(current_of(&f)));
+        cli_note(c,
+                 "warning: the current profile '%.*s' does not exist; choose one with 'weir "
+                 "profile use'",
+                 BYTES_ARG(current_of(&f)));
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (const struct profile_line *l = f.first; l != NULL; l = l->next) {
@@ -416,11 +407,8 @@ int command_profile_show(struct cli *c)
 {
     const char *variable = getenv("WEIR_PROFILE");
     struct profile_file f;
-    int exit = profiles_load(c, &f);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(profiles_load(c, &f));
     struct bytes name = c->argument_count > 0                  ? c->arguments[0]
                         : variable != NULL && variable[0] != 0 ? bytes_of(variable)
                                                                : current_of(&f);
@@ -428,6 +416,6 @@ int command_profile_show(struct cli *c)
         return cli_fail(c, CLI_NOT_FOUND,
                         "no profile is current; 'weir profile list' shows the existing ones");
     }
-    exit = profiles_require(c, &f, name);
-    return exit == CLI_OK ? print_profile(c, &f, name) : exit;
+    CLI_TRY(profiles_require(c, &f, name));
+    return print_profile(c, &f, name);
 }

@@ -107,30 +107,18 @@ int command_quota_list(struct cli *c)
     struct describe_client_quotas_request_component components[COUNT_OF(types)];
     struct describe_client_quotas_request rq = {.components.at = components};
     struct describe_client_quotas_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_DESCRIBE_CLIENT_QUOTAS,
-                               .request = &rq,
-                               .response = &rs};
     struct entity entity;
-    int exit = entity_of_options(c, &entity);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(entity_of_options(c, &entity));
+    CLI_TRY(cli_connect(c));
     for (int32_t i = 0; i < entity.count; i++) {
         components[rq.components.len++] = (struct describe_client_quotas_request_component){
             .entity_type = entity.parts[i].entity_type,
             .match_type = entity.parts[i].entity_name.at == NULL ? MATCH_DEFAULT : MATCH_EXACT,
             .match = entity.parts[i].entity_name};
     }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot list the quotas");
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("quotas"), rs.error_code, rs.error_message);
-    }
+    CLI_TRY(cli_call(c, API_DESCRIBE_CLIENT_QUOTAS, &rq, &rs, "cannot list the quotas"));
+    CLI_TRY(cli_check_kafka(c, BYTES("quotas"), rs.error_code, rs.error_message));
     return print_quotas(c, rs.entries);
 }
 
@@ -182,14 +170,9 @@ static int send_change(struct cli *c, struct alter_client_quotas_request_entry *
     if (e == OK && rs.entries.len != 1) {
         e = fail(ERR_MALFORMED, "the response has %d results instead of one", rs.entries.len);
     }
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot change the quota");
-    }
-    if (rs.entries.at[0].error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("quota"), rs.entries.at[0].error_code,
-                              rs.entries.at[0].error_message);
-    }
-    return CLI_OK;
+    CLI_TRY(cli_check(c, e, "cannot change the quota"));
+    return cli_check_kafka(c, BYTES("quota"), rs.entries.at[0].error_code,
+                           rs.entries.at[0].error_message);
 }
 
 /* Rejects unknown keys, because the broker accepts the removal of any key, and a typo would look like success. */
@@ -213,21 +196,20 @@ static int change_quotas(struct cli *c, int (*parse)(struct cli *c, struct bytes
 {
     struct alter_client_quotas_request_op ops[CLI_ARGUMENTS_MAX] = {0};
     struct entity entity;
-    int exit = entity_of_options(c, &entity);
 
-    if (exit == CLI_OK && entity.count == 0) {
-        exit =
-            cli_fail(c, CLI_USAGE,
-                     "say whose quota it is: --user, --client-id, --ip, or one of their defaults");
+    CLI_TRY(entity_of_options(c, &entity));
+    if (entity.count == 0) {
+        return cli_fail(
+            c, CLI_USAGE,
+            "say whose quota it is: --user, --client-id, --ip, or one of their defaults");
     }
-    for (int i = 0; i < c->argument_count && exit == CLI_OK; i++) {
-        exit = parse(c, c->arguments[i], &ops[i]);
+    for (int i = 0; i < c->argument_count; i++) {
+        CLI_TRY(parse(c, c->arguments[i], &ops[i]));
     }
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    return exit != CLI_OK ? exit
-                          : send_change(c, &(struct alter_client_quotas_request_entry){
-                                               .entity = {entity.parts, entity.count},
-                                               .ops = {ops, c->argument_count}});
+    CLI_TRY(cli_connect(c));
+    return send_change(
+        c, &(struct alter_client_quotas_request_entry){.entity = {entity.parts, entity.count},
+                                                       .ops = {ops, c->argument_count}});
 }
 
 int command_quota_set(struct cli *c)

@@ -62,11 +62,8 @@ int command_raft_status(struct cli *c)
                                                 {"LAST-CONTACT", "silent_ms", CLI_DURATION},
                                                 {"BEHIND", "behind_ms", CLI_DURATION}};
     struct describe_quorum_response_partition log;
-    int exit = cluster_nodes_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_nodes_connect(c));
     if (client_version(c->client, CLIENT_ANY_BROKER, API_DESCRIBE_QUORUM) < 0) {
         return cli_fail(c, CLI_REFUSED, "the broker does not support DescribeQuorum");
     }

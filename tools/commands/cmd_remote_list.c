@@ -6,6 +6,7 @@
 
 #include "tools/admin/cluster.h"
 #include "tools/admin/remote_topics.h"
+#include "tools/cli/cli_pattern.h"
 
 static void cell_known(struct cli_table *t, int64_t number)
 {
@@ -35,7 +36,7 @@ int command_remote_list(struct cli *c)
     for (int32_t i = 0; i < list.topics.len; i++) {
         const struct list_remote_topics_response_topic *topic = &list.topics.at[i];
 
-        if (cluster_topic_is_named(c, topic->name)) {
+        if (cli_arguments_match(c, topic->name)) {
             cli_cell(t, topic->name);
             cell_known(t, topic->partition_count);
             cli_cell(t, topic->state);

@@ -187,9 +187,9 @@ static void plan_attempts(struct create *k, const struct describe_configs_respon
     if (!drop_override(k, now, ATTEMPTS_MODE, ATTEMPTS_LIMIT) &&
         bytes_equal(mode, BYTES("unlimited")) &&
         (backoff.at == NULL || bytes_equal(backoff, BYTES("0")))) {
-        (void)cli_fail(k->cli, CLI_OK,
-                       "warning: with unlimited attempts, jobs that always fail can keep the "
-                       "workers from all others; add --backoff");
+        cli_note(k->cli,
+                 "warning: with unlimited attempts, jobs that always fail can keep the "
+                 "workers from all others; add --backoff");
     }
 }
 
@@ -197,11 +197,8 @@ static int plan_settings(struct create *k)
 {
     struct cli *c = k->cli;
     struct describe_configs_response_configs now;
-    int exit = configs_describe(c, &k->group, &now);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(configs_describe(c, &k->group, &now));
     plan_attempts(k, &now);
     plan_lock(k, &now);
     /* Partitions that are added later are read from their start, also after --from end. */
@@ -237,10 +234,10 @@ static enum err send_create(struct cli *c, struct create_topics_request_topic *t
 static void warn_of_other_replicas(const struct create *k, const struct metadata_response_topic *t)
 {
     if (k->replicas > 0 && k->replicas != cluster_replicas(t)) {
-        (void)cli_fail(k->cli, CLI_OK,
-                       "warning: topic %.*s exists and keeps its replication factor of %d\n"
-                       "  change it with: weir topic alter %.*s -r %" PRId64,
-                       BYTES_ARG(t->name), cluster_replicas(t), BYTES_ARG(t->name), k->replicas);
+        cli_note(k->cli,
+                 "warning: topic %.*s exists and keeps its replication factor of %d\n"
+                 "  change it with: weir topic alter %.*s -r %" PRId64,
+                 BYTES_ARG(t->name), cluster_replicas(t), BYTES_ARG(t->name), k->replicas);
     }
 }
 
@@ -250,12 +247,9 @@ static int ensure_topic(struct create *k, struct create_topics_request_topic *to
     struct cli *c = k->cli;
     struct create_topics_response_topic result = {0};
     struct metadata_response m;
-    int exit = cluster_topics(c, c->arena, &topic->name, 1, &m);
 
     *created = false;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topics(c, c->arena, &topic->name, 1, &m));
     if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_NONE) {
         warn_of_other_replicas(k, &m.topics.at[0]);
         return CLI_OK;
@@ -267,9 +261,7 @@ static int ensure_topic(struct create *k, struct create_topics_request_topic *to
         topic->configs.len = 0; /* Kafka does not know the setting */
         e = send_create(c, topic, &result);
     }
-    if (e != OK) {
-        return cli_fail_err(c, e, "create");
-    }
+    CLI_TRY(cli_check(c, e, "create"));
     *created = result.error_code == KAFKA_NONE;
     if (!*created && result.error_code != KAFKA_TOPIC_ALREADY_EXISTS) {
         return cli_fail_kafka(c, topic->name, result.error_code, result.error_message);
@@ -286,12 +278,10 @@ static int ensure_queue_topic(struct create *k)
                                                 .num_partitions = (int32_t)k->partitions,
                                                 .configs = {&queue, 1}};
     bool created = false;
-    int exit = ensure_topic(k, &topic, &created);
 
-    if (exit == CLI_OK) {
-        add_row(k, "topic", topic.name, created ? "created" : "exists");
-    }
-    return exit;
+    CLI_TRY(ensure_topic(k, &topic, &created));
+    add_row(k, "topic", topic.name, created ? "created" : "exists");
+    return CLI_OK;
 }
 
 static int ensure_dead_letter_topic(struct create *k)
@@ -327,10 +317,10 @@ static int ensure_dead_letter_topic(struct create *k)
         return CLI_REFUSED;
     }
     if (created && room.at == NULL) {
-        (void)cli_fail(k->cli, CLI_OK,
-                       "warning: cannot read max.message.bytes of %.*s; set it 64 KiB higher on "
-                       "%.*s, or the largest jobs may get dead letters without a copy",
-                       BYTES_ARG(k->cli->arguments[1]), BYTES_ARG(topic.name));
+        cli_note(k->cli,
+                 "warning: cannot read max.message.bytes of %.*s; set it 64 KiB higher on "
+                 "%.*s, or the largest jobs may get dead letters without a copy",
+                 BYTES_ARG(k->cli->arguments[1]), BYTES_ARG(topic.name));
     }
     add_row(k, "dead-letter topic", topic.name, created ? "created" : "exists");
     return CLI_OK;
@@ -375,13 +365,12 @@ static void report_new_owner(struct create *k)
         owner = owner_in(&now);
     }
     if (owner.len > 0 && !bytes_equal(owner, k->owner)) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: you are now the owner of %.*s (before: %.*s), so its dead letters "
-                       "and expiry use your rights\n"
-                       "  review its settings with: weir config get --group %.*s",
-                       BYTES_ARG(k->group.name),
-                       BYTES_ARG(k->owner.len > 0 ? k->owner : BYTES("none")),
-                       BYTES_ARG(cli_quoted(c->arena, k->group.name)));
+        cli_note(c,
+                 "warning: you are now the owner of %.*s (before: %.*s), so its dead letters "
+                 "and expiry use your rights\n"
+                 "  review its settings with: weir config get --group %.*s",
+                 BYTES_ARG(k->group.name), BYTES_ARG(k->owner.len > 0 ? k->owner : BYTES("none")),
+                 BYTES_ARG(cli_quoted(c->arena, k->group.name)));
     }
 }
 
@@ -393,11 +382,8 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
     struct cli *c = k->cli;
     struct describe_share_group_offsets_response_topics known;
     struct metadata_response_topic topic;
-    int exit = cluster_topic(c, c->arena, c->arguments[1], &topic);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[1], &topic));
     struct cluster_offset *at = cluster_offsets_of(
         c->arena, &topic, k->from_end ? CLUSTER_OFFSET_END : CLUSTER_OFFSET_START);
     enum err e = at == NULL ? fail(ERR_NOMEM, "out of memory")
@@ -410,9 +396,7 @@ static int plan_offsets(struct create *k, struct group_plan *plan)
     e = e == OK ? cluster_offsets(c->client, c->arena, at, topic.partitions.len, CLUSTER_READ_ALL)
                 : e;
     for (int32_t i = 0; e == OK && i < topic.partitions.len; i++) {
-        if (at[i].error != KAFKA_NONE) {
-            return cli_fail_kafka(c, topic.name, at[i].error, BYTES_NULL);
-        }
+        CLI_TRY(cli_check_kafka(c, topic.name, at[i].error, BYTES_NULL));
         e = group_plan_add(
             c->arena, plan,
             &(struct group_move){
@@ -433,12 +417,12 @@ static void report_old_dead_letters(struct create *k)
                         : 0;
 
     if (count > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s is not empty; the new queue inherits any dead letters of an "
-                       "earlier %.*s\n"
-                       "  see them with: weir dlq show %.*s",
-                       BYTES_ARG(k->dead_letters), BYTES_ARG(k->group.name),
-                       BYTES_ARG(cli_quoted(c->arena, k->group.name)));
+        cli_note(c,
+                 "warning: %.*s is not empty; the new queue inherits any dead letters of an "
+                 "earlier %.*s\n"
+                 "  see them with: weir dlq show %.*s",
+                 BYTES_ARG(k->dead_letters), BYTES_ARG(k->group.name),
+                 BYTES_ARG(cli_quoted(c->arena, k->group.name)));
     }
 }
 
@@ -446,38 +430,36 @@ static int ensure_group(struct create *k)
 {
     struct cli *c = k->cli;
     struct group_plan plan = {.group = k->group.name};
-    int exit = plan_offsets(k, &plan);
 
-    if (exit == CLI_OK && k->is_new) {
+    CLI_TRY(plan_offsets(k, &plan));
+    if (k->is_new) {
         share_group_warn_inherited(c, k->group.name, k->settings);
         report_old_dead_letters(k);
     }
-    if (exit == CLI_OK && k->settings.len > 0) {
-        exit = configs_alter(c, &k->group, k->settings);
-        if (exit == CLI_OK && !k->is_new) {
+    if (k->settings.len > 0) {
+        CLI_TRY(configs_alter(c, &k->group, k->settings));
+        if (!k->is_new) {
             report_new_owner(k);
         }
     }
-    if (exit == CLI_OK && plan.count > 0) {
-        exit = share_plan_apply(c, &plan);
+    if (plan.count > 0) {
+        CLI_TRY(share_plan_apply(c, &plan));
     }
-    if (exit == CLI_OK) {
-        add_row(k, "share group", k->group.name,
-                plan.count > 0        ? "created"
-                : k->settings.len > 0 ? "updated"
-                                      : "exists");
-    }
-    return exit;
+    add_row(k, "share group", k->group.name,
+            plan.count > 0        ? "created"
+            : k->settings.len > 0 ? "updated"
+                                  : "exists");
+    return CLI_OK;
 }
 
 /* This command's defaults would replace the queue's redrive policy. */
 static int check_not_sqs(struct cli *c, struct bytes group)
 {
     struct describe_sqs_queue_response queue;
-    int exit = sqs_queue_of_group(c, group, &queue);
 
-    return exit != CLI_OK || queue.name.len == 0
-               ? exit
+    CLI_TRY(sqs_queue_of_group(c, group, &queue));
+    return queue.name.len == 0
+               ? CLI_OK
                : cli_fail(c, CLI_REFUSED,
                           "%.*s belongs to the SQS queue %.*s; change it with SetQueueAttributes",
                           BYTES_ARG(group), BYTES_ARG(queue.name));
@@ -502,7 +484,7 @@ int command_share_create(struct cli *c)
         .settings.at = incremental_alter_configs_request_configs_new(c->arena, SETTINGS_MAX).at};
 
     if (k.settings.at == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     if (!cli_number(c, CLI_OPT_PARTITIONS, -1, &k.partitions) ||
         !cli_number(c, CLI_OPT_REPLICAS, -1, &k.replicas)) {
@@ -514,18 +496,15 @@ int command_share_create(struct cli *c)
     if (cli_has(c, CLI_OPT_REPLICAS) && (k.replicas < 1 || k.replicas > INT16_MAX)) {
         return cli_fail(c, CLI_USAGE, "-r: expected 1 or more replicas");
     }
-    int exit = share_group_from(c, &k.from_end);
-    exit = exit == CLI_OK ? take_settings(&k) : exit;
-    exit = exit == CLI_OK ? share_group_connect(c) : exit;
-    exit = exit == CLI_OK ? share_group_check_name(c, k.group.name) : exit;
-    exit = exit == CLI_OK ? check_not_sqs(c, k.group.name) : exit;
-    exit = exit == CLI_OK ? plan_settings(&k) : exit;
-    exit = exit == CLI_OK ? check_group_readable(c, k.group.name) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(share_group_from(c, &k.from_end));
+    CLI_TRY(take_settings(&k));
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(share_group_check_name(c, k.group.name));
+    CLI_TRY(check_not_sqs(c, k.group.name));
+    CLI_TRY(plan_settings(&k));
+    CLI_TRY(check_group_readable(c, k.group.name));
     k.table = cli_table_begin(c, columns, COUNT_OF(columns));
-    exit = k.dead_letters.len > 0 ? ensure_dead_letter_topic(&k) : CLI_OK;
+    int exit = k.dead_letters.len > 0 ? ensure_dead_letter_topic(&k) : CLI_OK;
     exit = exit == CLI_OK ? ensure_queue_topic(&k) : exit;
     exit = exit == CLI_OK ? ensure_group(&k) : exit;
     if (exit != CLI_OK) {

@@ -121,7 +121,7 @@ static int plan(struct deletion *d)
     }
     d->parts = ARENA_ARRAY(c->arena, struct part, q->topic_count + PARTS_BESIDE_TOPICS);
     if (d->parts == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     plan_group(d, q->group, "share group", "unfinished records");
     for (const struct queue_topic *t = q->topics; t < q->topics + q->topic_count; t++) {
@@ -197,10 +197,8 @@ static int delete_topic(struct cli *c, struct bytes name)
     if (e != OK || rs.responses.len != 1) {
         return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, cli_cstr(c->arena, name));
     }
-    return rs.responses.at[0].error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, name, rs.responses.at[0].error_code,
-                                rs.responses.at[0].error_message);
+    return cli_check_kafka(c, name, rs.responses.at[0].error_code,
+                           rs.responses.at[0].error_message);
 }
 
 static int delete_part(const struct deletion *d, const struct part *p)
@@ -247,27 +245,25 @@ int command_share_delete(struct cli *c)
     struct deletion d = {.cli = c};
     const struct configs_target group = {CONFIGS_GROUP, c->arguments[0], CLIENT_ANY_BROKER};
     bool dry_run = cli_has(c, CLI_OPT_DRY_RUN);
-    int exit = share_group_connect(c);
 
-    exit = exit == CLI_OK
-               ? queue_parts_find(c, group.name, cli_has(c, CLI_OPT_KEEP_TOPICS), &d.queue)
-               : exit;
-    exit = exit == CLI_OK ? sqs_queue_of_group(c, group.name, &d.sqs) : exit;
-    exit = exit == CLI_OK ? plan(&d) : exit;
-    if (exit == CLI_OK && d.count == 0 && !cli_has(c, CLI_OPT_IF_EXISTS)) {
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(queue_parts_find(c, group.name, cli_has(c, CLI_OPT_KEEP_TOPICS), &d.queue));
+    CLI_TRY(sqs_queue_of_group(c, group.name, &d.sqs));
+    CLI_TRY(plan(&d));
+    if (d.count == 0 && !cli_has(c, CLI_OPT_IF_EXISTS)) {
         return cli_fail(c, CLI_NOT_FOUND,
                         "there is no queue %.*s\n  list queues with 'weir share status'",
                         BYTES_ARG(group.name));
     }
     /* Validate first, or a user who may not remove the settings would delete only part of the queue. */
-    if (exit == CLI_OK && d.queue.settings.len > 0 && d.sqs.name.len == 0) {
-        exit = configs_validate(c, &group, d.queue.settings);
+    if (d.queue.settings.len > 0 && d.sqs.name.len == 0) {
+        CLI_TRY(configs_validate(c, &group, d.queue.settings));
     }
-    if (exit == CLI_OK && !dry_run && d.count > 0) {
+    if (!dry_run && d.count > 0) {
         if (c->terminal_in && !cli_has(c, CLI_OPT_YES)) {
             print_plan(&d);
         }
-        exit = cli_confirm(c, "Delete the queue and the records of its own topics");
+        CLI_TRY(cli_confirm(c, "Delete the queue and the records of its own topics"));
     }
-    return exit == CLI_OK ? carry_out(&d, dry_run) : exit;
+    return carry_out(&d, dry_run);
 }

@@ -32,7 +32,7 @@ static void add_place(struct report *r, const struct group_view_group *g, struct
 static void advise(struct report *r, const struct group_view_group *g, struct bytes advice)
 {
     if (advice.len > 0 && !bytes_equal(advice, r->advice)) {
-        (void)cli_fail(r->cli, CLI_OK, "%.*s: %.*s", BYTES_ARG(g->name), BYTES_ARG(advice));
+        cli_note(r->cli, "%.*s: %.*s", BYTES_ARG(g->name), BYTES_ARG(advice));
         r->advice = advice;
     }
 }
@@ -125,9 +125,8 @@ static void add_records(struct report *r, const struct group_view_group *g, stru
         more = more || offset <= range->last_offset;
     }
     if (more) {
-        (void)cli_fail(r->cli, CLI_OK,
-                       "%.*s[%d] has more than %d unfinished records; -n shows up to %d",
-                       BYTES_ARG(topic), p->partition_index, rows, RECORDS_MAX);
+        cli_note(r->cli, "%.*s[%d] has more than %d unfinished records; -n shows up to %d",
+                 BYTES_ARG(topic), p->partition_index, rows, RECORDS_MAX);
     }
     r->done++;
 }
@@ -179,13 +178,9 @@ static int report(struct report *r, const struct cli_column *columns, int column
 {
     struct cli *c = r->cli;
     struct group_view v;
-    int exit = share_group_connect(c);
 
-    exit =
-        exit == CLI_OK ? group_view_load(c, r->records_max > 0 ? GROUP_VIEW_MEMBERS : 0, &v) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(group_view_load(c, r->records_max > 0 ? GROUP_VIEW_MEMBERS : 0, &v));
     r->failed = group_view_tell(c, &v, &r->exit);
     r->table = cli_table_begin(c, columns, column_count);
     for (int32_t i = 0; i < v.count; i++) {

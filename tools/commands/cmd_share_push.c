@@ -98,9 +98,9 @@ static enum err finish(void *context, struct share_job *job, enum share_outcome 
         job->why[0] = 0;
     }
     if (p->endpoint.down != was_down) {
-        (void)cli_fail(p->cli, CLI_OK, "%s",
-                       was_down ? "the endpoint is up again"
-                                : "the endpoint is down; the queue waits until it is up");
+        cli_note(p->cli, "%s",
+                 was_down ? "the endpoint is up again"
+                          : "the endpoint is down; the queue waits until it is up");
     }
     return OK;
 }
@@ -154,16 +154,16 @@ static int take_header(struct push *p, struct bytes text)
 static int take_header_file(struct push *p, struct bytes path)
 {
     struct bytes text = BYTES("");
-    int exit = read_text(p->cli, path, &text);
 
-    while (exit == CLI_OK && text.len > 0) {
+    CLI_TRY(read_text(p->cli, path, &text));
+    while (text.len > 0) {
         ptrdiff_t end = bytes_find(text, '\n');
         size_t len = end < 0 ? text.len : (size_t)end;
         struct bytes line = bytes_trim(bytes_slice(text, 0, len));
-        exit = line.len == 0 || line.at[0] == '#' ? CLI_OK : take_header(p, line);
+        CLI_TRY(line.len == 0 || line.at[0] == '#' ? CLI_OK : take_header(p, line));
         text = bytes_slice(text, len + 1, text.len);
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Standard Webhooks writes a secret as "whsec_" and base64. Any other text is the secret itself. */
@@ -177,17 +177,15 @@ static int take_secret(struct push *p)
         return CLI_OK;
     }
     p->secret = bytes_of(variable == NULL ? "" : variable);
-    int exit = path.at == NULL ? CLI_OK : read_text(c, path, &p->secret);
+    CLI_TRY(path.at == NULL ? CLI_OK : read_text(c, path, &p->secret));
     p->secret = bytes_trim(p->secret);
-    if (exit == CLI_OK && bytes_starts_with(p->secret, prefix) &&
+    if (bytes_starts_with(p->secret, prefix) &&
         base64_decode(c->arena, bytes_slice(p->secret, prefix.len, p->secret.len), &p->secret) !=
             OK) {
         return cli_fail(c, CLI_USAGE,
                         "the signing secret begins with whsec_, but the rest is not base64");
     }
-    return exit == CLI_OK && p->secret.len == 0
-               ? cli_fail(c, CLI_USAGE, "the signing secret is empty")
-               : exit;
+    return p->secret.len == 0 ? cli_fail(c, CLI_USAGE, "the signing secret is empty") : CLI_OK;
 }
 
 static int take_options(struct push *p)
@@ -195,7 +193,6 @@ static int take_options(struct push *p)
     struct cli *c = p->cli;
     struct bytes text, ca_file = cli_value(c, CLI_OPT_CA_FILE);
     int64_t timeout_ms;
-    int exit = CLI_OK;
 
     if (!cli_duration(c, CLI_OPT_JOB_TIMEOUT, TIMEOUT_MS, &timeout_ms)) {
         return CLI_USAGE;
@@ -210,16 +207,14 @@ static int take_options(struct push *p)
                            .ca_file = ca_file.at == NULL ? NULL : cli_cstr(c->arena, ca_file)};
     enum err e = http_client_open(&p->slots[0].client);
     e = e == OK ? http_client_check_url(p->slots[0].client, p->call.url) : e;
-    if (e != OK) {
-        return cli_fail_err(c, e, "push");
+    CLI_TRY(cli_check(c, e, "push"));
+    CLI_TRY(ca_file.at == NULL ? CLI_OK : read_text(c, ca_file, &text));
+    for (int n = 0; cli_value_at(c, CLI_OPT_HEADER, n, &text); n++) {
+        CLI_TRY(bytes_starts_with(text, BYTES("@"))
+                    ? take_header_file(p, bytes_slice(text, 1, text.len))
+                    : take_header(p, text));
     }
-    exit = ca_file.at == NULL ? CLI_OK : read_text(c, ca_file, &text);
-    for (int n = 0; exit == CLI_OK && cli_value_at(c, CLI_OPT_HEADER, n, &text); n++) {
-        exit = bytes_starts_with(text, BYTES("@"))
-                   ? take_header_file(p, bytes_slice(text, 1, text.len))
-                   : take_header(p, text);
-    }
-    return exit == CLI_OK ? take_secret(p) : exit;
+    return take_secret(p);
 }
 
 int command_share_push(struct cli *c)
@@ -233,7 +228,7 @@ int command_share_push(struct cli *c)
                                     .concurrency = CONCURRENCY};
 
     if (p == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     p->cli = c;
     for (int i = 0; i < SHARE_SLOTS_MAX; i++) {

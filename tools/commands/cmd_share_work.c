@@ -251,11 +251,11 @@ int command_share_work(struct cli *c)
                                     .watch = watch,
                                     .context = &w,
                                     .concurrency = 1};
-    int exit = w.arguments == NULL ? cli_fail(c, CLI_REFUSED, "out of memory") : take_options(&w);
 
-    if (exit != CLI_OK || w.arguments == NULL) {
-        return exit;
+    if (w.arguments == NULL) {
+        return cli_no_memory(c);
     }
+    CLI_TRY(take_options(&w));
     for (int i = COMMAND_AT; i < c->argument_count; i++) {
         w.arguments[i - COMMAND_AT] = cli_cstr(c->arena, c->arguments[i]);
     }
@@ -266,7 +266,7 @@ int command_share_work(struct cli *c)
             err_reason());
     }
     arena_init(&w.arena, ARENA_BYTES_MAX);
-    exit = share_worker_run(c, &handler);
+    int exit = share_worker_run(c, &handler);
     arena_deinit(&w.arena);
     return exit;
 }

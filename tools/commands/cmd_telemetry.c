@@ -32,22 +32,15 @@ static int list_subscriptions(struct cli *c, struct list_config_resources_respon
                                .api = API_LIST_CONFIG_RESOURCES,
                                .request = &rq,
                                .response = out};
-    int exit = cli_connect(c);
     int16_t version = -1;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     enum err e = client_negotiate(c->client, call.broker, call.api, &version);
 
     rq.resource_types = (struct int8_array){&type, version > 0}; /* version 0 knows no other type */
     e = e == OK ? client_do(c->client, &call, c->arena) : e;
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot list the subscriptions");
-    }
-    return out->error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("subscriptions"), out->error_code, BYTES_NULL);
+    CLI_TRY(cli_check(c, e, "cannot list the subscriptions"));
+    return cli_check_kafka(c, BYTES("subscriptions"), out->error_code, BYTES_NULL);
 }
 
 /* Sets each value, or removes the setting if its value is null. */
@@ -91,26 +84,24 @@ int command_telemetry_subscribe(struct cli *c)
         [METRICS] = joined_values(c, CLI_OPT_METRICS, BYTES("*")),
         [INTERVAL] = arena_format(c->arena, "%" PRId64, interval_ms),
         [MATCH] = joined_values(c, CLI_OPT_MATCH, BYTES_NULL)};
-    int exit = cli_connect(c);
 
-    return exit == CLI_OK ? alter_subscription(c, values) : exit;
+    CLI_TRY(cli_connect(c));
+    return alter_subscription(c, values);
 }
 
 int command_telemetry_unsubscribe(struct cli *c)
 {
     const struct bytes none[SETTING_COUNT] = {0};
     struct list_config_resources_response all = {0};
-    int exit = list_subscriptions(c, &all);
 
-    for (int32_t i = 0; exit == CLI_OK && i < all.config_resources.len; i++) {
+    CLI_TRY(list_subscriptions(c, &all));
+    for (int32_t i = 0; i < all.config_resources.len; i++) {
         if (bytes_equal(all.config_resources.at[i].resource_name, c->arguments[0])) {
             return alter_subscription(c, none);
         }
     }
-    return exit != CLI_OK ? exit
-                          : cli_fail(c, CLI_NOT_FOUND,
-                                     "there is no subscription %.*s; see 'weir telemetry list'",
-                                     BYTES_ARG(cli_plain(c->arena, c->arguments[0])));
+    return cli_fail(c, CLI_NOT_FOUND, "there is no subscription %.*s; see 'weir telemetry list'",
+                    BYTES_ARG(cli_plain(c->arena, c->arguments[0])));
 }
 
 static struct bytes value_of(const struct describe_configs_response_configs *settings, int which)
@@ -130,19 +121,16 @@ int command_telemetry_list(struct cli *c)
                                                 {"METRICS", "metrics", CLI_TEXT},
                                                 {"MATCH", "match", CLI_TEXT}};
     struct list_config_resources_response all = {0};
-    int exit = list_subscriptions(c, &all);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(list_subscriptions(c, &all));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < all.config_resources.len; i++) {
         const struct configs_target target = {
             CONFIGS_SUBSCRIPTION, all.config_resources.at[i].resource_name, CLIENT_ANY_BROKER};
         struct describe_configs_response_configs settings = {0};
         int64_t interval_ms = -1;
+        int exit = configs_describe(c, &target, &settings);
 
-        exit = configs_describe(c, &target, &settings);
         if (exit != CLI_OK) {
             return cli_table_end_partly(t, i, 1, exit);
         }
@@ -188,8 +176,8 @@ static int end_reports(struct cli *c, struct cli_table *t, const struct client_r
             is_new = !bytes_equal(reports->at[k].client->problem, one->problem);
         }
         if (is_new) {
-            (void)cli_fail(c, CLI_OK, "%.*s: %.*s", BYTES_ARG(cli_plain(c->arena, one->problem)),
-                           BYTES_ARG(cli_plain(c->arena, one->advice)));
+            cli_note(c, "%.*s: %.*s", BYTES_ARG(cli_plain(c->arena, one->problem)),
+                     BYTES_ARG(cli_plain(c->arena, one->advice)));
         }
     }
     return exit;
@@ -206,14 +194,10 @@ int command_telemetry_clients(struct cli *c)
         {"AGE", "age_ms", CLI_DURATION},           {"CLOSED", "closed", CLI_BOOLEAN},
         {"PROBLEM", "problem", CLI_TEXT}};
     struct client_reports reports;
-    int exit = client_reports_read(c, BYTES_NULL, &reports);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(client_reports_read(c, BYTES_NULL, &reports));
     if (reports.count == 0 && reports.failed == 0 && c->format == CLI_TABLE) {
-        (void)cli_fail(c, CLI_OK,
-                       "no client has pushed metrics; see 'weir help telemetry subscribe'");
+        cli_note(c, "no client has pushed metrics; see 'weir help telemetry subscribe'");
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < reports.count; i++) {
@@ -249,8 +233,8 @@ static void add_points(struct cli *c, struct cli_table *t,
         cell_instance(t, c->arena, client->instance_id);
     }
     if (client->points_dropped > 0) {
-        (void)cli_fail(c, CLI_OK, "the broker did not keep %d of the client's data points",
-                       client->points_dropped);
+        cli_note(c, "the broker did not keep %d of the client's data points",
+                 client->points_dropped);
     }
 }
 
@@ -262,11 +246,8 @@ int command_telemetry_metrics(struct cli *c)
                                                 {"TYPE", "type", CLI_TEXT},
                                                 {"INSTANCE", "instance_id", CLI_TEXT}};
     struct client_reports reports;
-    int exit = client_reports_read(c, c->arguments[0], &reports);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(client_reports_read(c, c->arguments[0], &reports));
     if (reports.count == 0) {
         return reports.failed > 0
                    ? reports.exit

@@ -32,15 +32,12 @@ static int send_request(struct cli *c, struct client_call call, const enum kafka
                         const char *doing)
 {
     call.broker = CLIENT_ANY_BROKER;
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, doing);
-    }
+    CLI_TRY(cli_send(c, &call, doing));
     if (call.was_repeated && call.api == API_CREATE_DELEGATION_TOKEN) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the controller changed during the request, so a second token may "
-                       "have been created\n"
-                       "  find it with 'weir token list', and remove it with 'weir token expire'");
+        cli_note(c,
+                 "warning: the controller changed during the request, so a second token may "
+                 "have been created\n"
+                 "  find it with 'weir token list', and remove it with 'weir token expire'");
     }
     const char *advice = *error == KAFKA_DELEGATION_TOKEN_AUTH_DISABLED
                              ? "set delegation.token.secret.key on all nodes"
@@ -77,25 +74,20 @@ static int describe(struct cli *c, struct describe_delegation_token_response *rs
         .principal_type = USER_TYPE, .principal_name = user_name(cli_value(c, CLI_OPT_OWNER))};
     const struct describe_delegation_token_request rq = {
         .owners = {&owner, cli_has(c, CLI_OPT_OWNER) ? 1 : -1}};
-    int exit = cli_connect(c);
 
-    return exit != CLI_OK ? exit
-                          : send_request(c,
-                                         (struct client_call){.api = API_DESCRIBE_DELEGATION_TOKEN,
-                                                              .request = &rq,
-                                                              .response = rs},
-                                         &rs->error_code, "list tokens");
+    CLI_TRY(cli_connect(c));
+    return send_request(
+        c,
+        (struct client_call){.api = API_DESCRIBE_DELEGATION_TOKEN, .request = &rq, .response = rs},
+        &rs->error_code, "list tokens");
 }
 
 int command_token_list(struct cli *c)
 {
     struct describe_delegation_token_response rs = {0};
     struct bytes owner = user_name(cli_value(c, CLI_OPT_OWNER));
-    int exit = describe(c, &rs);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(describe(c, &rs));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns) - 1);
     for (int32_t i = 0; i < rs.tokens.len; i++) {
         if (owner.at == NULL || bytes_equal(owner, rs.tokens.at[i].principal_name)) {
@@ -131,15 +123,12 @@ int command_token_create(struct cli *c)
         rq.renewers.at[i].principal_name = token.renewers.at[i].principal_name = user_name(name);
     }
     struct client_call call = {.api = API_CREATE_DELEGATION_TOKEN, .request = &rq, .response = &rs};
-    int exit = cli_connect(c);
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_OWNER) &&
+    CLI_TRY(cli_connect(c));
+    if (cli_has(c, CLI_OPT_OWNER) &&
         client_version(c->client, CLIENT_ANY_BROKER, call.api) < OWNER_FROM_VERSION) {
         return cli_fail(c, CLI_REFUSED, "this broker cannot create a token for another user");
     }
-    exit = exit == CLI_OK ? send_request(c, call, &rs.error_code, "create a token") : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(send_request(c, call, &rs.error_code, "create a token"));
     token.token_id = rs.token_id;
     token.principal_name = rs.principal_name;
     token.expiry_timestamp = rs.expiry_timestamp_ms;
@@ -180,22 +169,19 @@ static int change_expiry(struct cli *c,
 {
     struct describe_delegation_token_response rs = {0};
     int64_t ms = -1;
-    int exit = cli_duration(c, CLI_OPT_TTL, -1, &ms) ? describe(c, &rs) : CLI_USAGE;
     int32_t i = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
+    if (!cli_duration(c, CLI_OPT_TTL, -1, &ms)) {
+        return CLI_USAGE;
     }
+    CLI_TRY(describe(c, &rs));
     while (i < rs.tokens.len && !bytes_equal(rs.tokens.at[i].token_id, c->arguments[0])) {
         i++;
     }
     if (i >= rs.tokens.len) {
         return cli_fail(c, CLI_NOT_FOUND, "no such token; see 'weir token list'");
     }
-    exit = change(c, &rs.tokens.at[i], ms);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(change(c, &rs.tokens.at[i], ms));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns) - 1);
     add_row(c, t, &rs.tokens.at[i]);
     return cli_table_end(t);

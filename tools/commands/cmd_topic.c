@@ -13,6 +13,7 @@
 #include "tools/admin/configs.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/cli_page.h"
+#include "tools/cli/cli_pattern.h"
 
 #include <stdlib.h>
 
@@ -25,7 +26,7 @@ static int32_t timeout_ms(const struct cli *c)
 
 static bool is_wanted(struct cli *c, const struct metadata_response_topic *t)
 {
-    return cluster_topic_is_named(c, t->name) && (!t->is_internal || cli_has(c, CLI_OPT_INTERNAL));
+    return cli_arguments_match(c, t->name) && (!t->is_internal || cli_has(c, CLI_OPT_INTERNAL));
 }
 
 static int by_name(const void *a, const void *b)
@@ -86,12 +87,9 @@ int command_topic_list(struct cli *c)
                                                 {"DELETE-REASON", "next_deletion_by", CLI_TEXT}};
     struct metadata_response m;
     char id[UUID_TEXT_BYTES + 1];
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? cluster_topics(c, c->arena, NULL, 0, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topics(c, c->arena, NULL, 0, &m));
     keep_listed(c, &m);
     struct cluster_sizes sizes =
         c->format == CLI_NAME ? (struct cluster_sizes){0} : cluster_sizes(c, &m);
@@ -113,12 +111,12 @@ int command_topic_list(struct cli *c)
         }
         cluster_next_deletion_cells(t, cluster_next_deletion(&sizes, topic->name, -1));
     }
-    exit = cli_table_end(t);
+    int exit = cli_table_end(t);
     if (unknown > 0 && c->format != CLI_NAME) {
-        (void)cli_fail(c, CLI_OK,
-                       "the size of %d topic%s is unknown: a broker is down, or this user may not "
-                       "describe the cluster",
-                       unknown, unknown == 1 ? "" : "s");
+        cli_note(c,
+                 "the size of %d topic%s is unknown: a broker is down, or this user may not "
+                 "describe the cluster",
+                 unknown, unknown == 1 ? "" : "s");
     }
     return exit;
 }
@@ -152,10 +150,7 @@ static int take_configs(struct cli *c, struct create_topics_request_configs *out
     *out = create_topics_request_configs_new(c->arena, count);
     for (int32_t i = 0; i < out->len; i++) {
         (void)cli_value_at(c, CLI_OPT_CONFIG, i, &text);
-        int exit = topic_setting(c, text, &out->at[i].name, &out->at[i].value);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(topic_setting(c, text, &out->at[i].name, &out->at[i].value));
     }
     return CLI_OK;
 }
@@ -184,16 +179,13 @@ static int copy_settings(struct cli *c, struct create_topics_request_topic *to)
     struct configs_target target = {CONFIGS_TOPIC, cli_value(c, CLI_OPT_LIKE), CLIENT_ANY_BROKER};
     struct describe_configs_response_configs configs = {0};
     struct metadata_response_topic original = {0};
-    int exit = cluster_topic(c, c->arena, target.name, &original);
 
-    exit = exit == CLI_OK ? configs_describe(c, &target, &configs) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topic(c, c->arena, target.name, &original));
+    CLI_TRY(configs_describe(c, &target, &configs));
     const struct create_topics_request_configs given = to->configs;
     to->configs = create_topics_request_configs_new(c->arena, given.len + configs.len);
     if (c->arena->exhausted) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     for (to->configs.len = 0; to->configs.len < given.len; to->configs.len++) {
         to->configs.at[to->configs.len] = given.at[to->configs.len];
@@ -269,18 +261,13 @@ int command_topic_create(struct cli *c)
                                                 {"ID", "id", CLI_TEXT}};
     struct create_topics_request rq;
     struct create_topics_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_CREATE_TOPICS, .request = &rq, .response = &rs};
     int exit = cli_connect(c), failed = 0;
 
     exit = exit == CLI_OK ? make_create(c, &rq) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "create");
-    }
+    CLI_TRY(cli_call(c, API_CREATE_TOPICS, &rq, &rs, "create"));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.topics.len; i++) {
         const struct create_topics_response_topic *topic = &rs.topics.at[i];
@@ -314,10 +301,7 @@ int command_topic_add_partitions(struct cli *c)
         return cli_fail(c, CLI_USAGE, "'%.*s' is not a valid number of partitions",
                         BYTES_ARG(c->arguments[1]));
     }
-    int exit = cli_connect(c);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     create_partitions_request_init(&rq);
     rq.timeout_ms = timeout_ms(c);
     rq.validate_only = cli_has(c, CLI_OPT_DRY_RUN);
@@ -331,10 +315,8 @@ int command_topic_add_partitions(struct cli *c)
     if (e != OK || rs.results.len != 1) {
         return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, "add-partitions");
     }
-    if (rs.results.at[0].error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, c->arguments[0], rs.results.at[0].error_code,
-                              rs.results.at[0].error_message);
-    }
+    CLI_TRY(cli_check_kafka(c, c->arguments[0], rs.results.at[0].error_code,
+                            rs.results.at[0].error_message));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     cli_cell(t, c->arguments[0]);
     cli_cell(t, rq.validate_only ? BYTES("would grow") : BYTES("grown"));

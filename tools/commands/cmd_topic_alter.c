@@ -40,10 +40,7 @@ static int take_changes(struct cli *c, struct incremental_alter_configs_request_
             continue;
         }
         (void)cli_value_at(c, CLI_OPT_CONFIG, i, &text);
-        int exit = topic_setting(c, text, &out->at[i].name, &out->at[i].value);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(topic_setting(c, text, &out->at[i].name, &out->at[i].value));
         out->at[i].config_operation = CONFIGS_SET;
     }
     return CLI_OK;
@@ -52,11 +49,8 @@ static int take_changes(struct cli *c, struct incremental_alter_configs_request_
 static int make_request(struct cli *c, struct incremental_alter_configs_request *rq)
 {
     struct incremental_alter_configs_request_configs changes;
-    int exit = take_changes(c, &changes);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(take_changes(c, &changes));
     incremental_alter_configs_request_init(rq);
     rq->validate_only = cli_has(c, CLI_OPT_DRY_RUN);
     rq->resources = incremental_alter_configs_request_resources_new(c->arena, c->argument_count);
@@ -74,10 +68,6 @@ int command_topic_alter(struct cli *c)
                                                 {"RESULT", "result", CLI_TEXT}};
     struct incremental_alter_configs_request rq;
     struct incremental_alter_configs_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_INCREMENTAL_ALTER_CONFIGS,
-                               .request = &rq,
-                               .response = &rs};
     if (cli_has(c, CLI_OPT_REPLICAS)) {
         return cli_has(c, CLI_OPT_CONFIG) || cli_has(c, CLI_OPT_UNSET)
                    ? cli_fail(c, CLI_USAGE,
@@ -87,16 +77,11 @@ int command_topic_alter(struct cli *c)
     if (cli_has(c, CLI_OPT_THROTTLE)) {
         return cli_fail(c, CLI_USAGE, "--throttle applies only together with -r");
     }
-    int exit = make_request(c, &rq), failed = 0;
+    int exit = CLI_OK, failed = 0;
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "alter");
-    }
+    CLI_TRY(make_request(c, &rq));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cli_call(c, API_INCREMENTAL_ALTER_CONFIGS, &rq, &rs, "alter"));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.responses.len; i++) {
         const struct incremental_alter_configs_response_resource *r = &rs.responses.at[i];

@@ -77,26 +77,23 @@ static int match_patterns(struct deletion *d)
     struct cli *c = d->cli;
     struct metadata_response m;
     struct bytes text;
-    int exit = cluster_topics(c, c->arena, NULL, 0, &m);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topics(c, c->arena, NULL, 0, &m));
     d->matched = ARENA_ARRAY(c->arena, bool, m.topics.len);
     if (d->matched == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     d->existing = m.topics;
     if (m.topics.len > 0) {
         qsort(m.topics.at, (size_t)m.topics.len, sizeof(*m.topics.at), by_name);
     }
-    for (int i = 0; i < c->argument_count && exit == CLI_OK; i++) {
-        exit = is_pattern(c, i) ? match(d, c->arguments[i], NULL) : CLI_OK;
+    for (int i = 0; i < c->argument_count; i++) {
+        CLI_TRY(is_pattern(c, i) ? match(d, c->arguments[i], NULL) : CLI_OK);
     }
-    for (int i = 0; exit == CLI_OK && cli_value_at(c, CLI_OPT_REGEX, i, &text); i++) {
-        exit = match_regex(d, text);
+    for (int i = 0; cli_value_at(c, CLI_OPT_REGEX, i, &text); i++) {
+        CLI_TRY(match_regex(d, text));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool is_argument(const struct cli *c, struct bytes name)
@@ -117,13 +114,10 @@ static int choose(struct deletion *d)
     for (int i = 0; i < c->argument_count; i++) {
         d->has_patterns = d->has_patterns || is_pattern(c, i);
     }
-    int exit = d->has_patterns ? match_patterns(d) : CLI_OK;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(d->has_patterns ? match_patterns(d) : CLI_OK);
     d->names.at = ARENA_ARRAY(c->arena, struct bytes, c->argument_count + d->existing.len);
     if (d->names.at == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     for (int i = 0; i < c->argument_count; i++) {
         if (!is_pattern(c, i)) {
@@ -159,10 +153,7 @@ static int print_plan(const struct deletion *d, FILE *to)
             (void)fprintf(to, "%.*s: not found\n", BYTES_ARG(d->names.at[i]));
             continue;
         }
-        int exit = cluster_topic(c, c->arena, d->names.at[i], &t);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(cluster_topic(c, c->arena, d->names.at[i], &t));
         int64_t records = cluster_record_count(c, &t);
         (void)fprintf(to, "%.*s: %d partition%s, ", BYTES_ARG(t.name), t.partitions.len,
                       t.partitions.len == 1 ? "" : "s");
@@ -182,10 +173,7 @@ static int confirm(const struct deletion *d)
     if (cli_has(c, CLI_OPT_YES) || d->names.len == 0) {
         return CLI_OK;
     }
-    int exit = c->terminal_in || d->has_patterns ? print_plan(d, stderr) : CLI_OK;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(c->terminal_in || d->has_patterns ? print_plan(d, stderr) : CLI_OK);
     return c->terminal_in
                ? cli_confirm(c, "Delete these topics and all their records")
                : cli_fail(c, CLI_USAGE,
@@ -224,11 +212,8 @@ static int delete_all(const struct deletion *d)
     struct cli *c = d->cli;
     struct delete_topics_response rs = {0};
     int exit = CLI_OK, failed = 0;
-    enum err e = d->names.len == 0 ? OK : send_request(d, &rs);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "delete");
-    }
+    CLI_TRY(cli_check(c, d->names.len == 0 ? OK : send_request(d, &rs), "delete"));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.responses.len; i++) {
         const struct delete_topics_response_topic *topic = &rs.responses.at[i];
@@ -255,11 +240,11 @@ int command_topic_delete(struct cli *c)
             "usage: weir topic delete TOPIC..., or weir topic delete -r REGEX\n  for example: %s",
             c->command->examples[0]);
     }
-    int exit = cli_connect(c);
-    exit = exit == CLI_OK ? choose(&d) : exit;
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(choose(&d));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
         return print_plan(&d, stdout);
     }
-    exit = exit == CLI_OK ? confirm(&d) : exit;
-    return exit == CLI_OK ? delete_all(&d) : exit;
+    CLI_TRY(confirm(&d));
+    return delete_all(&d);
 }

@@ -67,10 +67,9 @@ static void ask_configs(struct cli *c, struct description *d)
     }
     d->configs.len = 0;
     d->is_incomplete = true;
-    (void)cli_fail(
-        c, CLI_PARTLY, "the settings of %.*s are unknown: %s%s", BYTES_ARG(d->topic.name),
-        err_reason(),
-        client_is_denial(c->refusal) ? "\n  reading them needs DescribeConfigs on the topic" : "");
+    cli_note(c, "the settings of %.*s are unknown: %s%s", BYTES_ARG(d->topic.name), err_reason(),
+             client_is_denial(c->refusal) ? "\n  reading them needs DescribeConfigs on the topic"
+                                          : "");
 }
 
 /* A request to a node that hangs can outlast a failover. The partitions are then loaded again, so that the leaders and in-sync
@@ -87,10 +86,10 @@ static void follow_failover(struct cli *c, struct description *d,
             continue;
         }
         if (before >= 0) {
-            (void)cli_fail(c, CLI_OK,
-                           "warning: node %d lost the leadership of %.*s[%d] while this command "
-                           "ran" CLI_SEE_HEALTH,
-                           before, BYTES_ARG(d->topic.name), answers[i].partition);
+            cli_note(c,
+                     "warning: node %d lost the leadership of %.*s[%d] while this command "
+                     "ran" CLI_SEE_HEALTH,
+                     before, BYTES_ARG(d->topic.name), answers[i].partition);
         }
         if (cluster_topic(c, c->arena, d->topic.name, &now) == CLI_OK &&
             now.partitions.len == d->topic.partitions.len) {
@@ -130,11 +129,7 @@ static bool is_tiered(const struct description *d)
 
 static int ask_all(struct cli *c, struct bytes name, struct description *d)
 {
-    int exit = cluster_topic(c, c->arena, name, &d->topic);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topic(c, c->arena, name, &d->topic));
     int32_t count = d->topic.partitions.len;
     const struct cluster_offset *starts = query_offsets(c, d, CLUSTER_OFFSET_START);
     const struct cluster_offset *ends = query_offsets(c, d, CLUSTER_OFFSET_END);

@@ -39,7 +39,7 @@ static int query_offsets(struct cli *c, const struct metadata_response_topic *to
                               : cluster_offsets(c->client, c->arena, *out, topic->partitions.len,
                                                 CLUSTER_READ_ALL);
 
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "offsets");
+    return cli_check(c, e, "offsets");
 }
 
 static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
@@ -65,15 +65,15 @@ static int fail_partition(struct cli *c, struct bytes topic, int32_t partition,
 static int plan_topic(struct trimming *t, const struct metadata_response_topic *topic)
 {
     struct cluster_offset *starts = NULL, *ends = NULL, *times = NULL;
-    int exit = query_offsets(t->cli, topic, CLUSTER_OFFSET_START, &starts);
 
-    exit = exit == CLI_OK ? query_offsets(t->cli, topic, CLUSTER_OFFSET_END, &ends) : exit;
-    if (exit == CLI_OK && t->to.kind == CLI_POSITION_TIME) {
-        exit = query_offsets(t->cli, topic, t->to.value, &times);
-    } else if (exit == CLI_OK) {
+    CLI_TRY(query_offsets(t->cli, topic, CLUSTER_OFFSET_START, &starts));
+    CLI_TRY(query_offsets(t->cli, topic, CLUSTER_OFFSET_END, &ends));
+    if (t->to.kind == CLI_POSITION_TIME) {
+        CLI_TRY(query_offsets(t->cli, topic, t->to.value, &times));
+    } else {
         times = ends;
     }
-    for (int32_t i = 0; exit == CLI_OK && i < topic->partitions.len; i++) {
+    for (int32_t i = 0; i < topic->partitions.len; i++) {
         if (!partition_list_has(&t->partitions, starts[i].partition)) {
             continue;
         }
@@ -90,7 +90,7 @@ static int plan_topic(struct trimming *t, const struct metadata_response_topic *
             .to = position_resolve(&t->to, starts[i].offset, ends[i].offset, times[i].offset),
             .error = KAFKA_UNKNOWN_SERVER_ERROR}; /* kept if no response mentions the partition */
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int plan(struct trimming *t)
@@ -101,10 +101,7 @@ static int plan(struct trimming *t)
     int32_t count = 0;
 
     for (int i = 0; topics != NULL && i < c->argument_count; i++) {
-        int exit = cluster_topic(c, c->arena, c->arguments[i], &topics[i]);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(cluster_topic(c, c->arena, c->arguments[i], &topics[i]));
         count += topics[i].partitions.len;
     }
     t->cuts = ARENA_ARRAY(c->arena, struct cut, count);
@@ -112,10 +109,7 @@ static int plan(struct trimming *t)
         return cli_fail(c, CLI_REFUSED, "out of memory for the plan");
     }
     for (int i = 0; i < c->argument_count; i++) {
-        int exit = plan_topic(t, &topics[i]);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(plan_topic(t, &topics[i]));
     }
     return t->count > 0 ? CLI_OK : cli_fail(c, CLI_NOT_FOUND, "none of these partitions exist");
 }
@@ -260,17 +254,17 @@ static int take_options(struct trimming *t)
 int command_topic_trim(struct cli *c)
 {
     struct trimming t = {.cli = c};
-    int exit = take_options(&t);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? plan(&t) : exit;
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_DRY_RUN)) {
+    CLI_TRY(take_options(&t));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(plan(&t));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
         return print(&t, false);
     }
-    exit = exit == CLI_OK ? confirm(&t) : exit;
-    for (int32_t i = 0; exit == CLI_OK && i < t.count; i++) {
+    CLI_TRY(confirm(&t));
+    for (int32_t i = 0; i < t.count; i++) {
         enum err e = is_leader_done(&t, i) ? OK : send_delete_records(&t, t.cuts[i].leader);
-        exit = e == OK ? CLI_OK : cli_fail_err(c, e, "trim");
+        CLI_TRY(cli_check(c, e, "trim"));
     }
-    return exit == CLI_OK ? print(&t, true) : exit;
+    return print(&t, true);
 }

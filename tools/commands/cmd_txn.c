@@ -24,20 +24,17 @@ static bool is_hanging(struct cli *c, const struct txn_view_one *one, int64_t li
 /* Connects, and loads the transactions that match the command line. Returns an exit code. */
 static int load(struct cli *c, struct txn_view *v)
 {
-    int exit = cli_connect(c);
+    int32_t kept = 0;
 
-    exit = exit == CLI_OK ? txn_view_load(c, v) : exit;
-    if (exit == CLI_OK) {
-        int32_t kept = 0;
-
-        for (int32_t i = 0; i < v->count; i++) {
-            if (txn_is_named(c, &v->at[i])) {
-                v->at[kept++] = v->at[i];
-            }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(txn_view_load(c, v));
+    for (int32_t i = 0; i < v->count; i++) {
+        if (txn_is_named(c, &v->at[i])) {
+            v->at[kept++] = v->at[i];
         }
-        v->count = kept;
     }
-    return exit;
+    v->count = kept;
+    return CLI_OK;
 }
 
 /* Returns the number of records that a transaction blocks in these partitions. Returns -1 if the number is unknown, because one of the
@@ -70,10 +67,7 @@ int command_txn_list(struct cli *c)
     if (!cli_duration(c, CLI_OPT_HANGING, 0, &hanging_ms)) {
         return CLI_USAGE;
     }
-    int exit = load(c, &v);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load(c, &v));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     int shown = 0;
     for (int32_t i = 0; i < v.count; i++) {
@@ -180,20 +174,17 @@ static int print_for_people(struct cli *c, const struct txn_view *v, const struc
 int command_txn_describe(struct cli *c)
 {
     struct txn_view v;
-    int exit = load(c, &v);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(load(c, &v));
     if (v.count == 0 && (c->argument_count > 0 || cli_has(c, CLI_OPT_PRODUCER))) {
         return v.unknown > 0 ? CLI_PARTLY : txn_not_found(c); /* txn_view_load() has said why */
     }
     if (c->format != CLI_TABLE) {
         return print_for_programs(c, &v);
     }
-    for (int32_t i = 0; i < v.count && exit == CLI_OK; i++) {
+    for (int32_t i = 0; i < v.count; i++) {
         (void)fputs(i == 0 ? "" : "\n", stdout);
-        exit = print_for_people(c, &v, &v.at[i]);
+        CLI_TRY(print_for_people(c, &v, &v.at[i]));
     }
-    return exit == CLI_OK && v.unknown > 0 ? CLI_PARTLY : exit;
+    return v.unknown > 0 ? CLI_PARTLY : CLI_OK;
 }

@@ -78,9 +78,7 @@ static int abort_known(struct cli *c, const struct txn_view_one *one)
         is_gone = coordinator_is_gone(e, &rs);
     } while ((is_gone || (e == OK && is_retriable(rs.error_code))) &&
              client_retry(c->client, &retry));
-    if (e != OK) {
-        return cli_fail_err(c, e, "abort");
-    }
+    CLI_TRY(cli_check(c, e, "abort"));
     return rs.error_code == KAFKA_NONE
                ? CLI_OK
                : cli_fail_kafka(c, txn_name(c, one), rs.error_code, BYTES_NULL);
@@ -122,10 +120,7 @@ static int write_end(struct cli *c, const struct txn_place *p)
         return CLI_REFUSED;
     }
     marker->topics.at[0].partition_indexes.at[0] = p->partition;
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "abort");
-    }
+    CLI_TRY(cli_send(c, &call, "abort"));
     return error_in(&rs) == KAFKA_NONE
                ? CLI_OK
                : cli_fail_kafka(
@@ -174,11 +169,11 @@ static int keep_open(struct cli *c, struct txn_view *v)
         if (is_ongoing(one)) {
             v->at[kept++] = *one;
         } else {
-            (void)cli_fail(c, CLI_REFUSED,
-                           one->since_ms >= 0 ? "%.*s: it is already being committed or aborted, "
-                                                "and ends when all its markers are written"
-                                              : "%.*s: it has no open transaction",
-                           BYTES_ARG(txn_name(c, one)));
+            cli_note(c,
+                     one->since_ms >= 0 ? "%.*s: it is already being committed or aborted, "
+                                          "and ends when all its markers are written"
+                                        : "%.*s: it has no open transaction",
+                     BYTES_ARG(txn_name(c, one)));
             refused++;
         }
     }
@@ -220,11 +215,8 @@ int command_txn_abort(struct cli *c)
                         "name the transaction: weir txn abort TXN-ID, or --producer ID\n"
                         "  list transactions with 'weir txn list'");
     }
-    int exit = cli_connect(c);
-    exit = exit == CLI_OK ? txn_view_load(c, &v) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(txn_view_load(c, &v));
     int refused = keep_open(c, &v);
     if (v.count == 0) {
         return refused > 0 ? CLI_REFUSED : txn_not_found(c);
@@ -236,6 +228,6 @@ int command_txn_abort(struct cli *c)
     if (!cli_has(c, CLI_OPT_YES) && c->terminal_in) {
         print_plan(c, &v, stderr);
     }
-    exit = cli_confirm(c, "Abort the open transactions and fence their producers");
-    return exit == CLI_OK ? abort_all(c, &v, refused) : exit;
+    CLI_TRY(cli_confirm(c, "Abort the open transactions and fence their producers"));
+    return abort_all(c, &v, refused);
 }

@@ -52,29 +52,20 @@ static int describe(struct cli *c, struct bytes name,
     struct describe_user_scram_credentials_request_user one = {.name = name};
     const struct describe_user_scram_credentials_request rq = {
         .users = {&one, name.at == NULL ? -1 : 1}};
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
-                               .request = &rq,
-                               .response = rs};
-    enum err e = client_do(c->client, &call, c->arena);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "list users");
-    }
-    return rs->error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("list users"), rs->error_code, rs->error_message);
+    CLI_TRY(cli_call(c, API_DESCRIBE_USER_SCRAM_CREDENTIALS, &rq, rs, "list users"));
+    return cli_check_kafka(c, BYTES("list users"), rs->error_code, rs->error_message);
 }
 
 /* Loads the user's credentials. A user that does not exist is returned without credentials, and is not an error. */
 static int load(struct cli *c, struct bytes name, struct user *out)
 {
     struct describe_user_scram_credentials_response rs = {0};
-    int exit = describe(c, name, &rs);
 
-    *out = exit == CLI_OK && rs.results.len == 1 ? user_of(&rs.results.at[0]) : (struct user){0};
+    CLI_TRY(describe(c, name, &rs));
+    *out = rs.results.len == 1 ? user_of(&rs.results.at[0]) : (struct user){0};
     out->name = name;
-    return exit;
+    return CLI_OK;
 }
 
 static int alter(struct cli *c, struct bytes name,
@@ -90,13 +81,8 @@ static int alter(struct cli *c, struct bytes name,
     if (e == OK && rs.results.len != 1) {
         e = fail(ERR_MALFORMED, "the response has no result for the user");
     }
-    if (e != OK) {
-        return cli_fail_err(c, e, "change a user");
-    }
-    return rs.results.at[0].error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, name, rs.results.at[0].error_code,
-                                rs.results.at[0].error_message);
+    CLI_TRY(cli_check(c, e, "change a user"));
+    return cli_check_kafka(c, name, rs.results.at[0].error_code, rs.results.at[0].error_message);
 }
 
 static int store(struct cli *c, const struct user *u, int k, struct bytes password)
@@ -107,12 +93,11 @@ static int store(struct cli *c, const struct user *u, int k, struct bytes passwo
         .iterations = u->iterations[k],
         .salt = scram_random(c->env, c->arena)};
     struct crypto_digest salted;
-    enum err e = crypto_pbkdf2(scram_hash(mechanisms[k]), password, upsertion.salt,
-                               upsertion.iterations, &salted);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "hash the password");
-    }
+    CLI_TRY(cli_check(c,
+                      crypto_pbkdf2(scram_hash(mechanisms[k]), password, upsertion.salt,
+                                    upsertion.iterations, &salted),
+                      "hash the password"));
     upsertion.salted_password = crypto_digest_view(&salted);
     return alter(c, u->name,
                  &(struct alter_user_scram_credentials_request){.upsertions = {&upsertion, 1}});
@@ -174,12 +159,9 @@ static int fail_missing(struct cli *c, struct bytes name)
 int command_user_list(struct cli *c)
 {
     struct describe_user_scram_credentials_response rs = {0};
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? describe(c, BYTES_NULL, &rs) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(describe(c, BYTES_NULL, &rs));
     struct cli_table *t = table_begin(c);
     for (int32_t i = 0; i < rs.results.len; i++) {
         struct user u = user_of(&rs.results.at[i]);
@@ -194,14 +176,14 @@ int command_user_list(struct cli *c)
 static int read_new_password(struct cli *c, struct bytes *out)
 {
     struct bytes again = BYTES_NULL;
-    int exit = password_read(c, "New password", out);
 
-    if (exit != CLI_OK || !c->terminal_in) {
-        return exit;
+    CLI_TRY(password_read(c, "New password", out));
+    if (!c->terminal_in) {
+        return CLI_OK;
     }
-    exit = password_read(c, "New password again", &again);
-    return exit != CLI_OK || bytes_equal(*out, again)
-               ? exit
+    CLI_TRY(password_read(c, "New password again", &again));
+    return bytes_equal(*out, again)
+               ? CLI_OK
                : cli_fail(c, CLI_USAGE, "the passwords differ; nothing was changed");
 }
 
@@ -211,13 +193,10 @@ static int set_password(struct cli *c, bool creates)
     struct bytes password = BYTES_NULL;
     struct user u = {0};
     int64_t iterations = 0;
-    int exit = read_options(c, selected, &iterations);
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit = exit == CLI_OK ? load(c, c->arguments[0], &u) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(read_options(c, selected, &iterations));
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(load(c, c->arguments[0], &u));
     if (!creates && !has_any(&u)) {
         return fail_missing(c, u.name);
     }
@@ -226,17 +205,14 @@ static int set_password(struct cli *c, bool creates)
         return cli_fail(c, CLI_REFUSED, "%.*s exists already; change it with 'weir user password'",
                         BYTES_ARG(cli_plain(c->arena, u.name)));
     }
-    exit = exists ? CLI_OK : read_new_password(c, &password);
+    CLI_TRY(exists ? CLI_OK : read_new_password(c, &password));
     /* Every credential that the user has is replaced, so that the old password stops working. */
-    for (int k = 0; k < SCRAM_COUNT && exit == CLI_OK && !exists; k++) {
+    for (int k = 0; k < SCRAM_COUNT && !exists; k++) {
         if (selected[k] || u.iterations[k] > 0 || (creates && !cli_has(c, CLI_OPT_MECHANISM))) {
             u.iterations[k] =
                 iterations > 0 ? (int32_t)iterations : MAX(u.iterations[k], SCRAM_ITERATIONS_MIN);
-            exit = store(c, &u, k, password);
+            CLI_TRY(store(c, &u, k, password));
         }
-    }
-    if (exit != CLI_OK) {
-        return exit;
     }
     struct cli_table *t = table_begin(c);
     add_row(c, t, &u);
@@ -270,8 +246,7 @@ static int find_keys(struct cli *c, struct bytes name, bool *has_some)
     for (int32_t i = 0; i < rs.keys.len; i++) {
         *has_some = *has_some || bytes_equal(rs.keys.at[i].user, name);
     }
-    return rs.error_code == KAFKA_NONE ? CLI_OK
-                                       : cli_fail_kafka(c, name, rs.error_code, BYTES_NULL);
+    return cli_check_kafka(c, name, rs.error_code, BYTES_NULL);
 }
 
 /* For a user without SCRAM credentials. Otherwise the controller revokes the keys with the last credential. */
@@ -279,70 +254,58 @@ static int revoke_keys(struct cli *c, struct bytes name, bool *had_some)
 {
     const struct delete_access_keys_request rq = {.user = name};
     struct delete_access_keys_response rs = {0};
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_DELETE_ACCESS_KEYS,
-                               .request = &rq,
-                               .response = &rs};
-    int exit = find_keys(c, name, had_some);
 
-    if (exit != CLI_OK || !*had_some) {
-        return exit;
+    CLI_TRY(find_keys(c, name, had_some));
+    if (!*had_some) {
+        return CLI_OK;
     }
-    enum err e = client_do(c->client, &call, c->arena);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "revoke access keys");
-    }
+    CLI_TRY(cli_call(c, API_DELETE_ACCESS_KEYS, &rq, &rs, "revoke access keys"));
     if (rs.error_code != KAFKA_NONE && rs.error_code != KAFKA_RESOURCE_NOT_FOUND) {
         return cli_fail_kafka(c, name, rs.error_code, rs.error_message);
     }
-    return cli_fail(c, CLI_OK, "%.*s has no SCRAM credential; its access keys are revoked",
-                    BYTES_ARG(name));
+    cli_note(c, "%.*s has no SCRAM credential; its access keys are revoked", BYTES_ARG(name));
+    return CLI_OK;
 }
 
 /* Deletes the selected credentials of one user. On return, `u` lists those that were deleted. */
 static int delete_one(struct cli *c, const bool selected[SCRAM_COUNT], struct user *u)
 {
-    int exit = load(c, u->name, u);
     bool had_keys = false;
 
-    if (exit == CLI_OK && !has_any(u) && !cli_has(c, CLI_OPT_MECHANISM)) {
-        exit = revoke_keys(c, u->name, &had_keys);
+    CLI_TRY(load(c, u->name, u));
+    if (!has_any(u) && !cli_has(c, CLI_OPT_MECHANISM)) {
+        CLI_TRY(revoke_keys(c, u->name, &had_keys));
     }
-    for (int k = 0; k < SCRAM_COUNT && exit == CLI_OK; k++) {
+    for (int k = 0; k < SCRAM_COUNT; k++) {
         struct alter_user_scram_credentials_request_deletion deletion = {
             .name = u->name, .mechanism = scram_type(mechanisms[k])};
 
         u->iterations[k] = selected[k] || !cli_has(c, CLI_OPT_MECHANISM) ? u->iterations[k] : 0;
         if (u->iterations[k] > 0) {
-            exit =
+            CLI_TRY(
                 alter(c, u->name,
-                      &(struct alter_user_scram_credentials_request){.deletions = {&deletion, 1}});
+                      &(struct alter_user_scram_credentials_request){.deletions = {&deletion, 1}}));
         }
     }
-    return exit != CLI_OK || has_any(u) || had_keys || cli_has(c, CLI_OPT_IF_EXISTS)
-               ? exit
-               : fail_missing(c, u->name);
+    return has_any(u) || had_keys || cli_has(c, CLI_OPT_IF_EXISTS) ? CLI_OK
+                                                                   : fail_missing(c, u->name);
 }
 
 int command_user_delete(struct cli *c)
 {
     bool selected[SCRAM_COUNT] = {false};
     int64_t unused = 0;
-    int exit = read_options(c, selected, &unused), failed = 0;
+    int exit = CLI_OK, failed = 0;
 
-    exit = exit == CLI_OK ? cli_connect(c) : exit;
-    if (exit == CLI_OK) {
-        struct bytes who = c->argument_count == 1
-                               ? cli_plain(c->arena, c->arguments[0])
-                               : arena_format(c->arena, "%d users", c->argument_count);
-        exit = cli_confirm(
-            c, cli_cstr(c->arena,
-                        arena_format(c->arena, "Delete the credentials of %.*s", BYTES_ARG(who))));
-    }
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(read_options(c, selected, &unused));
+    CLI_TRY(cli_connect(c));
+    struct bytes who = c->argument_count == 1
+                           ? cli_plain(c->arena, c->arguments[0])
+                           : arena_format(c->arena, "%d users", c->argument_count);
+    CLI_TRY(
+        cli_confirm(c, cli_cstr(c->arena, arena_format(c->arena, "Delete the credentials of %.*s",
+                                                       BYTES_ARG(who)))));
     struct cli_table *t = table_begin(c);
     for (int i = 0; i < c->argument_count; i++) {
         struct user u = {.name = c->arguments[i]};

@@ -26,7 +26,7 @@ static int send_request(struct cli *c, struct client_call *call, const char *doi
                         "%s: the broker closed the connection; it may not support access keys",
                         doing);
     }
-    return e == OK ? CLI_OK : cli_fail_err(c, e, doing);
+    return cli_check(c, e, doing);
 }
 
 static struct bytes user_name(struct bytes argument)
@@ -65,23 +65,18 @@ static int create_key(struct cli *c)
     struct create_access_key_response rs = {0};
     struct client_call call = {
         .broker = CLIENT_ANY_BROKER, .api = API_CREATE_ACCESS_KEY, .request = &rq, .response = &rs};
-    int exit = c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory")
-                                   : send_request(c, &call, "create an access key");
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, rq.user, rs.error_code, rs.error_message);
-    }
+    CLI_TRY(c->arena->exhausted ? cli_no_memory(c)
+                                : send_request(c, &call, "create an access key"));
+    CLI_TRY(cli_check_kafka(c, rq.user, rs.error_code, rs.error_message));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     cli_cell(t, rq.key_id);
     cli_cell(t, rq.user);
     cli_cell(t, rq.secret);
-    exit = cli_table_end(t);
+    int exit = cli_table_end(t);
     if (c->format == CLI_TABLE) {
-        (void)cli_fail(c, CLI_OK, "store the secret now; it cannot be shown again");
+        cli_note(c, "store the secret now; it cannot be shown again");
     }
     return exit;
 }
@@ -109,14 +104,9 @@ static int list_keys(struct cli *c)
                                .api = API_DESCRIBE_ACCESS_KEYS,
                                .request = &rq,
                                .response = &rs};
-    int exit = send_request(c, &call, "list access keys");
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("list access keys"), rs.error_code, BYTES_NULL);
-    }
+    CLI_TRY(send_request(c, &call, "list access keys"));
+    CLI_TRY(cli_check_kafka(c, BYTES("list access keys"), rs.error_code, BYTES_NULL));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     for (int32_t i = 0; i < rs.keys.len; i++) {
@@ -139,20 +129,15 @@ static int delete_key(struct cli *c, struct cli_table *t, struct bytes key_id)
                                .api = API_DELETE_ACCESS_KEYS,
                                .request = &rq,
                                .response = &rs};
-    int exit = send_request(c, &call, "delete an access key");
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(send_request(c, &call, "delete an access key"));
     if (rs.error_code == KAFKA_RESOURCE_NOT_FOUND) {
         return cli_has(c, CLI_OPT_IF_EXISTS)
                    ? CLI_OK
                    : cli_fail(c, CLI_NOT_FOUND, "%.*s: %.*s\n  see 'weir user key list'",
                               BYTES_ARG(key_id), BYTES_ARG(rs.error_message));
     }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, key_id, rs.error_code, rs.error_message);
-    }
+    CLI_TRY(cli_check_kafka(c, key_id, rs.error_code, rs.error_message));
     cli_cell(t, key_id);
     cli_cell(t, rs.user);
     return CLI_OK;
@@ -162,13 +147,10 @@ static int delete_keys(struct cli *c)
 {
     static const struct cli_column columns[] = {{"KEY-ID", "key_id", CLI_TEXT},
                                                 {"USER", "user", CLI_TEXT}};
-    int exit =
-        cli_confirm(c, c->argument_count == 2 ? "Revoke the access key" : "Revoke the access keys");
-    int failed = 0;
+    CLI_TRY(cli_confirm(c, c->argument_count == 2 ? "Revoke the access key"
+                                                  : "Revoke the access keys"));
+    int exit = CLI_OK, failed = 0;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     for (int i = 1; i < c->argument_count; i++) {
@@ -194,9 +176,8 @@ int command_user_key(struct cli *c)
         if ((bytes_equal(c->arguments[0], bytes_of(actions[i].name)) ||
              bytes_equal(c->arguments[0], bytes_of(actions[i].alias))) &&
             c->argument_count >= actions[i].least && c->argument_count <= actions[i].most) {
-            int exit = cli_connect(c);
-
-            return exit == CLI_OK ? actions[i].run(c) : exit;
+            CLI_TRY(cli_connect(c));
+            return actions[i].run(c);
         }
     }
     return cli_fail(c, CLI_USAGE, "usage: weir user key %s\n  for example: %s",

@@ -137,10 +137,9 @@ int consume_count_records(struct consume *k, const struct consume_source *s,
                          .searches = ARENA_ARRAY(&k->scratch, struct search, s->count),
                          .ranges = ARENA_ARRAY(&k->scratch, struct consumer_partition, s->count)};
     bool is_done = false;
-    int exit = CLI_OK;
 
     if (n.searches == NULL || n.ranges == NULL) {
-        return cli_fail(k->cli, CLI_REFUSED, "out of memory");
+        return cli_no_memory(k->cli);
     }
     n.offsets = offsets;
     for (int32_t i = 0; i < s->count; i++) {
@@ -149,8 +148,8 @@ int consume_count_records(struct consume *k, const struct consume_source *s,
             begin(&n, i, position);
         }
     }
-    while (exit == CLI_OK && !is_done) {
-        exit = run_pass(&n, &is_done);
+    while (!is_done) {
+        CLI_TRY(run_pass(&n, &is_done));
     }
-    return exit;
+    return CLI_OK;
 }

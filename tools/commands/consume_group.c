@@ -51,13 +51,13 @@ static int open_assigned(struct consume *k,
     int64_t *committed = ARENA_ARRAY(&k->scratch, int64_t, assigned->partitions.len);
 
     if (committed == NULL) {
-        return cli_fail(k->cli, CLI_REFUSED, "out of memory");
+        return cli_no_memory(k->cli);
     }
     for (int32_t i = 0; i < assigned->partitions.len; i++) {
         committed[i] = committed_of(offsets, assigned->topic, assigned->partitions.at[i]);
     }
-    int exit = cluster_topic(k->cli, &k->scratch, assigned->topic, &topic);
-    return exit == CLI_OK ? consume_open_source(k, &topic, assigned->partitions, committed) : exit;
+    CLI_TRY(cluster_topic(k->cli, &k->scratch, assigned->topic, &topic));
+    return consume_open_source(k, &topic, assigned->partitions, committed);
 }
 
 static void show_assignment(const struct consume *k)
@@ -81,10 +81,7 @@ int consume_group_join(struct consume *k)
     struct offset_fetch_response_topics offsets = {0};
 
     consume_close_sources(k);
-    int exit = consume_topics(k, true, &topics);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(consume_topics(k, true, &topics));
     struct string_array names = string_array_new(&k->scratch, topics.len);
     for (int32_t i = 0; i < names.len; i++) {
         names.at[i] = topics.at[i].name;
@@ -95,14 +92,15 @@ int consume_group_join(struct consume *k)
     if (e != OK) {
         return env_linux_stop_asked() ? CLI_INTERRUPTED : fail_group(k, e);
     }
-    for (int32_t i = 0; exit == CLI_OK && i < assigned->len; i++) {
-        exit = assigned->at[i].partitions.len > 0 ? open_assigned(k, &assigned->at[i], &offsets)
-                                                  : CLI_OK;
+    for (int32_t i = 0; i < assigned->len; i++) {
+        if (assigned->at[i].partitions.len > 0) {
+            CLI_TRY(open_assigned(k, &assigned->at[i], &offsets));
+        }
     }
-    if (exit == CLI_OK && k->cli->terminal_err) {
+    if (k->cli->terminal_err) {
         show_assignment(k);
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* ---- committing ---- */
@@ -166,20 +164,18 @@ static int check_layout(struct consume *k, bool *changed)
     const struct string_array *led = &k->session->led_topics;
     struct metadata_response_topics topics = {0};
     struct metadata_response m;
-    int exit = consume_topics(k, false, &topics);
 
-    *changed = exit == CLI_OK && topics_layout(&topics) != k->layout;
-    if (exit == CLI_OK && led->len > 0 &&
-        client_metadata(k->cli->client, &k->scratch, led->at, led->len, &m) == OK) {
+    CLI_TRY(consume_topics(k, false, &topics));
+    *changed = topics_layout(&topics) != k->layout;
+    if (led->len > 0 && client_metadata(k->cli->client, &k->scratch, led->at, led->len, &m) == OK) {
         *changed = *changed || topics_layout(&m.topics) != k->session->led_layout;
     }
-    return exit;
+    return CLI_OK;
 }
 
 int consume_group_maintain(struct consume *k, bool check_topics, bool *rejoined)
 {
     enum err e = commit(k);
-    int exit = CLI_OK;
 
     if (e == ERR_AGAIN) {
         (void)report_lost_commit(k, CLI_OK);
@@ -187,11 +183,11 @@ int consume_group_maintain(struct consume *k, bool check_topics, bool *rejoined)
     e = e == OK ? group_session_heartbeat(k->session) : e;
     *rejoined = e == ERR_AGAIN;
     if (e == OK && check_topics) {
-        exit = check_layout(k, rejoined);
+        CLI_TRY(check_layout(k, rejoined));
     } else if (e != OK && e != ERR_AGAIN) {
-        exit = env_linux_stop_asked() ? CLI_INTERRUPTED : fail_group(k, e);
+        return env_linux_stop_asked() ? CLI_INTERRUPTED : fail_group(k, e);
     }
-    return exit == CLI_OK && *rejoined ? consume_group_join(k) : exit;
+    return *rejoined ? consume_group_join(k) : CLI_OK;
 }
 
 int consume_group_leave(struct consume *k)

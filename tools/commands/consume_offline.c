@@ -43,7 +43,7 @@ int consume_start_waiting(struct consume *k, struct consume_source *s)
         .committed = ARENA_ARRAY(&k->scratch, int64_t, s->waiting_count)};
 
     if (q == NULL || places == NULL || ready.partitions == NULL || ready.committed == NULL) {
-        return cli_fail(k->cli, CLI_REFUSED, "out of memory");
+        return cli_no_memory(k->cli);
     }
     enum err e =
         cluster_offsets_once(k->cli->client, &k->scratch, q, s->waiting_count, CLUSTER_READ_ALL);
@@ -57,10 +57,10 @@ int consume_start_waiting(struct consume *k, struct consume_source *s)
             ready.committed[ready.count++] = s->committed[i];
         }
     }
-    int exit = ready.count == 0 ? CLI_OK : consume_choose_offsets(k, &ready);
-    if (exit != CLI_OK || ready.count == 0) {
-        return exit;
+    if (ready.count == 0) {
+        return CLI_OK;
     }
+    CLI_TRY(consume_choose_offsets(k, &ready));
     for (int32_t i = 0; i < ready.count; i++) {
         s->partitions[places[i]] = ready.partitions[i];
         s->waits[places[i]] = false;
@@ -94,27 +94,23 @@ static void report_waiting(struct consume *k, const struct consume_source *s)
 
 static int retry_all(struct consume *k)
 {
-    int exit = CLI_OK;
-
-    for (struct consume_source *s = k->sources; s != NULL && exit == CLI_OK; s = s->next) {
-        exit = s->waiting_count > 0 ? retry_source(k, s) : CLI_OK;
+    for (struct consume_source *s = k->sources; s != NULL; s = s->next) {
+        CLI_TRY(s->waiting_count > 0 ? retry_source(k, s) : CLI_OK);
     }
-    return exit;
+    return CLI_OK;
 }
 
 int consume_retry_waiting(struct consume *k)
 {
-    int exit = retry_all(k);
-
-    for (struct consume_source *s = k->sources; s != NULL && exit == CLI_OK && !k->has_to;
-         s = s->next) {
+    CLI_TRY(retry_all(k));
+    for (struct consume_source *s = k->sources; s != NULL && !k->has_to; s = s->next) {
         if (s->waiting_count > 0 && !s->reported_waiting &&
             env_now_us(k->cli->env) - s->opened_us >= REPORT_AFTER_US) {
             s->reported_waiting = true;
             report_waiting(k, s);
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 int32_t consume_waiting_count(const struct consume *k)
@@ -130,16 +126,16 @@ int32_t consume_waiting_count(const struct consume *k)
 int consume_finish_waiting(struct consume *k, bool *found)
 {
     int32_t before = consume_waiting_count(k);
-    int exit = fflush(stdout) == 0 ? CLI_OK : CLI_REFUSED;
 
     *found = false;
+    CLI_TRY(fflush(stdout) == 0 ? CLI_OK : CLI_REFUSED);
     client_settled(k->cli->client);
-    while (exit == CLI_OK && before > 0 && !*found && client_settle(k->cli->client)) {
-        exit = retry_all(k);
+    while (before > 0 && !*found && client_settle(k->cli->client)) {
+        CLI_TRY(retry_all(k));
         *found = consume_waiting_count(k) < before;
     }
-    if (exit != CLI_OK || before == 0 || *found) {
-        return exit;
+    if (before == 0 || *found) {
+        return CLI_OK;
     }
     for (const struct consume_source *s = k->sources; s != NULL; s = s->next) {
         if (s->waiting_count > 0) {

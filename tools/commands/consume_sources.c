@@ -13,11 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static int out_of_memory(const struct consume *k)
-{
-    return cli_fail(k->cli, CLI_REFUSED, "out of memory");
-}
-
 /* ---- topics ---- */
 
 bool consume_has_patterns(const struct consume *k)
@@ -65,17 +60,14 @@ int consume_topics(struct consume *k, bool strict, struct metadata_response_topi
 {
     struct cli *c = k->cli;
     struct metadata_response m = {0};
-    int exit = consume_has_patterns(k) ? cluster_topics(c, &k->scratch, NULL, 0, &m)
-               : strict                ? CLI_OK
-                        : cluster_topics(c, &k->scratch, c->arguments, c->argument_count, &m);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(consume_has_patterns(k) ? cluster_topics(c, &k->scratch, NULL, 0, &m)
+            : strict                ? CLI_OK
+                     : cluster_topics(c, &k->scratch, c->arguments, c->argument_count, &m));
     *out = metadata_response_topics_new(&k->scratch, m.topics.len + c->argument_count);
     out->len = 0;
     if (k->scratch.exhausted) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
     if (m.topics.len > 0) {
         qsort(m.topics.at, (size_t)m.topics.len, sizeof(*m.topics.at), by_name);
@@ -85,12 +77,12 @@ int consume_topics(struct consume *k, bool strict, struct metadata_response_topi
             out->at[out->len++] = m.topics.at[i];
         }
     }
-    for (int i = 0; strict && i < c->argument_count && exit == CLI_OK; i++) {
+    for (int i = 0; strict && i < c->argument_count; i++) {
         if (!cli_is_glob(c->arguments[i]) && !has_topic(out, c->arguments[i])) {
-            exit = cluster_topic(c, &k->scratch, c->arguments[i], &out->at[out->len++]);
+            CLI_TRY(cluster_topic(c, &k->scratch, c->arguments[i], &out->at[out->len++]));
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* ---- offsets ---- */
@@ -114,7 +106,7 @@ static int list_offsets(struct consume *k, struct consume_source *s, int64_t at,
 
     *out = q;
     if (q == NULL) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
     for (int32_t i = 0; i < s->count; i++) {
         q[i] = (struct cluster_offset){.topic = s->topic,
@@ -131,9 +123,7 @@ static int list_offsets(struct consume *k, struct consume_source *s, int64_t at,
     if (cluster_tell_leaderless(k->cli, q, s->count) > 0) {
         return CLI_REFUSED;
     }
-    if (e != OK) {
-        return cli_fail_err(k->cli, e, "cannot list offsets");
-    }
+    CLI_TRY(cli_check(k->cli, e, "cannot list offsets"));
     for (int32_t i = 0; i < s->count; i++) {
         if (q[i].error != KAFKA_NONE) {
             return cli_fail_kafka(
@@ -148,14 +138,14 @@ static int list_offsets(struct consume *k, struct consume_source *s, int64_t at,
 static int load_bounds(struct consume *k, struct consume_source *s)
 {
     struct cluster_offset *starts = NULL, *ends = NULL;
-    int exit = list_offsets(k, s, CLUSTER_OFFSET_START, false, &starts);
 
-    exit = exit == CLI_OK ? list_offsets(k, s, CLUSTER_OFFSET_END, k->read_committed, &ends) : exit;
-    for (int32_t i = 0; exit == CLI_OK && starts != NULL && ends != NULL && i < s->count; i++) {
+    CLI_TRY(list_offsets(k, s, CLUSTER_OFFSET_START, false, &starts));
+    CLI_TRY(list_offsets(k, s, CLUSTER_OFFSET_END, k->read_committed, &ends));
+    for (int32_t i = 0; starts != NULL && ends != NULL && i < s->count; i++) {
         s->partitions[i].start = starts[i].offset;
         s->partitions[i].end = ends[i].offset;
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Converts a position to an offset for each partition. `wanted` is as for consume_count_records(). An explicit offset
@@ -168,37 +158,37 @@ static int resolve(struct consume *k, struct consume_source *s, const struct cli
     if (at->kind == CLI_POSITION_FROM_END || at->kind == CLI_POSITION_FROM_START) {
         return consume_count_records(k, s, at, wanted, out);
     }
-    int exit = at->kind == CLI_POSITION_TIME
-                   ? list_offsets(k, s, at->value, k->read_committed, &times)
-                   : CLI_OK;
-    for (int32_t i = 0; exit == CLI_OK && i < s->count; i++) {
+    if (at->kind == CLI_POSITION_TIME) {
+        CLI_TRY(list_offsets(k, s, at->value, k->read_committed, &times));
+    }
+    for (int32_t i = 0; i < s->count; i++) {
         const struct consumer_partition *p = &s->partitions[i];
         out[i] = at->kind == CLI_POSITION_OFFSET
                      ? at->value
                      : position_resolve(at, p->start, p->end, times == NULL ? -1 : times[i].offset);
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Warns if an open transaction makes -e stop early, since a user who copies a topic would otherwise miss records. */
 static int warn_of_open_transactions(struct consume *k, struct consume_source *s)
 {
     struct cluster_offset *stable = NULL, *ends = NULL;
-    int exit = list_offsets(k, s, CLUSTER_OFFSET_END, false, &ends);
 
+    CLI_TRY(list_offsets(k, s, CLUSTER_OFFSET_END, false, &ends));
     /* Query the stable offset second, so that records arriving between the requests cannot look like an open transaction. */
-    exit = exit == CLI_OK ? list_offsets(k, s, CLUSTER_OFFSET_END, true, &stable) : exit;
-    for (int32_t i = 0; exit == CLI_OK && stable != NULL && ends != NULL && i < s->count; i++) {
+    CLI_TRY(list_offsets(k, s, CLUSTER_OFFSET_END, true, &stable));
+    for (int32_t i = 0; stable != NULL && ends != NULL && i < s->count; i++) {
         if (stable[i].offset < ends[i].offset) {
-            (void)cli_fail(k->cli, CLI_OK,
-                           "%.*s[%d]: stopping at offset %" PRId64 " of %" PRId64
-                           " because a transaction is still open\n"
-                           "  'weir txn list' shows it; --isolation uncommitted reads past it",
-                           BYTES_ARG(s->topic), s->partitions[i].index, s->partitions[i].end,
-                           ends[i].offset);
+            cli_note(k->cli,
+                     "%.*s[%d]: stopping at offset %" PRId64 " of %" PRId64
+                     " because a transaction is still open\n"
+                     "  'weir txn list' shows it; --isolation uncommitted reads past it",
+                     BYTES_ARG(s->topic), s->partitions[i].index, s->partitions[i].end,
+                     ends[i].offset);
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 int consume_choose_offsets(struct consume *k, struct consume_source *s)
@@ -207,20 +197,20 @@ int consume_choose_offsets(struct consume *k, struct consume_source *s)
     int64_t *to = ARENA_ARRAY(&k->scratch, int64_t, s->count);
 
     if (from == NULL || to == NULL) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
-    int exit = load_bounds(k, s);
-    exit = exit == CLI_OK ? resolve(k, s, &k->from, s->committed, from) : exit;
-    exit = exit == CLI_OK && k->has_to ? resolve(k, s, &k->to, NULL, to) : exit;
-    if (exit == CLI_OK && k->has_to && k->to.kind == CLI_POSITION_END && k->read_committed) {
-        exit = warn_of_open_transactions(k, s);
+    CLI_TRY(load_bounds(k, s));
+    CLI_TRY(resolve(k, s, &k->from, s->committed, from));
+    CLI_TRY(k->has_to ? resolve(k, s, &k->to, NULL, to) : CLI_OK);
+    if (k->has_to && k->to.kind == CLI_POSITION_END && k->read_committed) {
+        CLI_TRY(warn_of_open_transactions(k, s));
     }
-    for (int32_t i = 0; exit == CLI_OK && i < s->count; i++) {
+    for (int32_t i = 0; i < s->count; i++) {
         struct consumer_partition *p = &s->partitions[i];
         p->at = s->committed[i] >= 0 ? s->committed[i] : from[i];
         p->to = k->has_to ? to[i] : INT64_MAX;
     }
-    return exit;
+    return CLI_OK;
 }
 
 int consume_refused(struct consume *k, struct consume_source *s)
@@ -233,25 +223,23 @@ int consume_refused(struct consume *k, struct consume_source *s)
     if (r->error != KAFKA_OFFSET_OUT_OF_RANGE) {
         return cli_fail_kafka(k->cli, what, r->error, BYTES_NULL);
     }
-    int exit =
-        load_bounds(k, &(struct consume_source){.topic = s->topic, .partitions = p, .count = 1});
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(
+        load_bounds(k, &(struct consume_source){.topic = s->topic, .partitions = p, .count = 1}));
     if (requested < p->start &&
         (k->read_count > 0 || k->session != NULL || k->from.kind != CLI_POSITION_OFFSET)) {
         p->at = p->start;
-        return cli_fail(k->cli, CLI_OK,
-                        "%.*s: offsets %" PRId64 " to %" PRId64
-                        " have been deleted; continuing after them",
-                        BYTES_ARG(what), requested, p->start - 1);
+        cli_note(k->cli,
+                 "%.*s: offsets %" PRId64 " to %" PRId64
+                 " have been deleted; continuing after them",
+                 BYTES_ARG(what), requested, p->start - 1);
+        return CLI_OK;
     }
     if (k->session != NULL) {
         p->at = position_resolve(&k->from, p->start, p->end, -1);
-        return cli_fail(k->cli, CLI_OK,
-                        "%.*s: offset %" PRId64
-                        " is past the end of the log; continuing at %" PRId64,
-                        BYTES_ARG(what), requested, p->at);
+        cli_note(k->cli,
+                 "%.*s: offset %" PRId64 " is past the end of the log; continuing at %" PRId64,
+                 BYTES_ARG(what), requested, p->at);
+        return CLI_OK;
     }
     return cli_fail(k->cli, CLI_REFUSED,
                     "%.*s: offset %" PRId64 " is out of range: the log goes from %" PRId64
@@ -271,9 +259,8 @@ int consume_new_reader(struct consume *k, const struct consume_source *s,
                                  .partitions = partitions,
                                  .partition_count = s->count,
                                  .read_committed = k->read_committed};
-    enum err e = topic_reader_new(&o, out);
 
-    return e == OK ? CLI_OK : cli_fail_err(k->cli, e, "consume");
+    return cli_check(k->cli, topic_reader_new(&o, out), "consume");
 }
 
 int consume_open_source(struct consume *k, const struct metadata_response_topic *topic,
@@ -283,7 +270,7 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
 
     ASSERT(partitions.len > 0);
     if (s == NULL) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
     *s = (struct consume_source){
         .topic = arena_copy(&k->source_arena, topic->name),
@@ -296,7 +283,7 @@ int consume_open_source(struct consume *k, const struct metadata_response_topic 
         .waiting_count = partitions.len,
         .opened_us = env_now_us(k->cli->env)};
     if (s->partitions == NULL || s->committed == NULL || s->waits == NULL) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
     for (int32_t i = 0; i < s->count; i++) {
         s->partitions[i] =
@@ -355,7 +342,7 @@ static int open_missing(struct consume *k, const struct metadata_response_topic 
     int32_t known = 0;
 
     if (starts == NULL) {
-        return out_of_memory(k);
+        return cli_no_memory(k->cli);
     }
     for (int i = 0; first && !consume_has_patterns(k) && i < wanted->count; i++) {
         if (wanted->ranges[i].last >= t->partitions.len) {
@@ -381,19 +368,19 @@ int consume_update_sources(struct consume *k, bool first)
 {
     struct metadata_response_topics topics = {0};
     struct partition_list wanted;
-    int exit = cli_partitions(k->cli, &wanted);
 
-    exit = exit == CLI_OK ? consume_topics(k, first, &topics) : exit;
-    for (struct consume_source *s = k->sources; exit == CLI_OK && s != NULL; s = s->next) {
+    CLI_TRY(cli_partitions(k->cli, &wanted));
+    CLI_TRY(consume_topics(k, first, &topics));
+    for (struct consume_source *s = k->sources; s != NULL; s = s->next) {
         if ((s->reader != NULL || s->waiting_count > 0) && consume_has_patterns(k) &&
             was_deleted(s, &topics)) {
-            (void)cli_fail(k->cli, CLI_OK, "topic %.*s was deleted", BYTES_ARG(s->topic));
+            cli_note(k->cli, "topic %.*s was deleted", BYTES_ARG(s->topic));
             consume_finish_source(s);
             s->waiting_count = 0;
         }
     }
-    for (int32_t i = 0; exit == CLI_OK && i < topics.len; i++) {
-        exit = open_missing(k, &topics.at[i], &wanted, first);
+    for (int32_t i = 0; i < topics.len; i++) {
+        CLI_TRY(open_missing(k, &topics.at[i], &wanted, first));
     }
-    return exit;
+    return CLI_OK;
 }

@@ -254,9 +254,7 @@ static int start(struct dev_nodes *d, int at)
     e = e == OK ? env_linux_child_read(&n->child, line, sizeof(line), &got) : e;
     e = e == OK && got > 0 ? env_watch(d->cli->env, d->poller, n->child.output, ENV_READABLE, n)
                            : e;
-    if (e != OK) {
-        return cli_fail_err(d->cli, e, "cannot start a node");
-    }
+    CLI_TRY(cli_check(d->cli, e, "cannot start a node"));
     if (got > 0) {
         return CLI_OK;
     }
@@ -405,23 +403,21 @@ static void print_ready(const struct dev_nodes *d, uint64_t took_us)
 static int run(struct dev_nodes *d)
 {
     uint64_t began_us = env_now_us(d->cli->env);
-    int exit = CLI_OK;
 
-    for (int i = 0; i < d->count && exit == CLI_OK; i++) {
+    for (int i = 0; i < d->count; i++) {
         build_arguments(d, &d->at[i], i + 1);
-        exit = start(d, i);
+        CLI_TRY(start(d, i));
     }
-    if (exit == CLI_OK && !wait_formed(d) && !env_linux_stop_asked()) {
+    if (!wait_formed(d) && !env_linux_stop_asked()) {
         show_log(d, &d->at[0]);
-        exit =
-            cli_fail(d->cli, CLI_REFUSED, "the nodes did not form a cluster: see %s", d->at[0].log);
+        return cli_fail(d->cli, CLI_REFUSED, "the nodes did not form a cluster: see %s",
+                        d->at[0].log);
     }
-    if (exit == CLI_OK && !env_linux_stop_asked()) {
+    if (!env_linux_stop_asked()) {
         print_ready(d, env_now_us(d->cli->env) - began_us);
         watch(d);
     }
-    stop_all(d);
-    return exit;
+    return CLI_OK;
 }
 
 int dev_cluster(struct cli *c, int nodes)
@@ -432,14 +428,15 @@ int dev_cluster(struct cli *c, int nodes)
         return cli_fail_err(c, ERR_NOMEM, "a cluster");
     }
     *d = (struct dev_nodes){.cli = c, .count = nodes};
-    int exit = choose_ports(d);
-    exit = exit == CLI_OK ? choose_data(d) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(choose_ports(d));
+    CLI_TRY(choose_data(d));
     enum err e = env_poller_new(c->env, &d->poller);
     e = e == OK ? env_linux_on_stop(c->env, d->poller) : e;
-    exit = e == OK ? run(d) : cli_fail_err(c, e, "a cluster");
+    int exit = cli_check(c, e, "a cluster");
+    if (exit == CLI_OK) {
+        exit = run(d);
+        stop_all(d);
+    }
     if (d->poller != NULL) {
         env_poller_free(c->env, d->poller);
     }

@@ -171,7 +171,7 @@ static int check_schema(struct produce *p, bool is_key)
     if (p->encoder.is_denied) {
         return cli_fail(p->cli, CLI_DENIED, "%s: %s", option, err_reason());
     }
-    return e == OK ? CLI_OK : cli_fail_err(p->cli, e, option);
+    return cli_check(p->cli, e, option);
 }
 
 int produce_check_schemas(struct produce *p)
@@ -179,9 +179,9 @@ int produce_check_schemas(struct produce *p)
     if (!cli_has(p->cli, CLI_OPT_KEY_SCHEMA) && !cli_has(p->cli, CLI_OPT_VALUE_SCHEMA)) {
         return CLI_OK;
     }
-    int exit = schema_lookup_open(&p->schemas);
-    exit = exit == CLI_OK ? check_schema(p, true) : exit;
-    return exit == CLI_OK ? check_schema(p, false) : exit;
+    CLI_TRY(schema_lookup_open(&p->schemas));
+    CLI_TRY(check_schema(p, true));
+    return check_schema(p, false);
 }
 
 static int take_acks(struct cli *c, int16_t *out)
@@ -227,11 +227,11 @@ int produce_take_options(struct produce *p, struct producer_options *o)
                             "a tombstone has no value: name its key with -k KEY");
         }
     }
-    int exit = take_acks(p->cli, &o->acks);
-    exit = exit == CLI_OK ? take_partition(p, o) : exit;
-    exit = exit == CLI_OK ? take_files(p) : exit;
-    exit = exit == CLI_OK ? take_schema(p, true) : exit;
-    exit = exit == CLI_OK ? take_schema(p, false) : exit;
-    exit = exit == CLI_OK ? take_queue_options(p) : exit;
-    return exit == CLI_OK ? take_headers(p) : exit;
+    CLI_TRY(take_acks(p->cli, &o->acks));
+    CLI_TRY(take_partition(p, o));
+    CLI_TRY(take_files(p));
+    CLI_TRY(take_schema(p, true));
+    CLI_TRY(take_schema(p, false));
+    CLI_TRY(take_queue_options(p));
+    return take_headers(p);
 }

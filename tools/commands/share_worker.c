@@ -82,14 +82,13 @@ static void check(struct worker *w, enum err e)
         w->trouble_last_us = now;
         if (!w->trouble_reported && now - w->trouble_first_us > TROUBLE_US) {
             w->trouble_reported = true;
-            (void)cli_fail(w->cli, CLI_OK, "a broker is unavailable (%s); still trying",
-                           err_reason());
+            cli_note(w->cli, "a broker is unavailable (%s); still trying", err_reason());
         }
     } else if (e != OK) {
         stop_with(w, e);
     } else if (now - w->trouble_last_us > TROUBLE_US) {
         if (w->trouble_reported) {
-            (void)cli_fail(w->cli, CLI_OK, "the cluster is available again");
+            cli_note(w->cli, "the cluster is available again");
         }
         w->trouble_first_us = 0;
         w->trouble_reported = false;
@@ -129,11 +128,11 @@ static void on_acknowledged(void *context, const struct consumed *record, enum s
         w->confirmed[ack]++;
     } else if (ack != SHARE_ACK_RELEASE) {
         w->unconfirmed++;
-        (void)cli_fail(w->cli, CLI_OK,
-                       "%.*s[%d] @ %" PRId64
-                       ": the outcome was not confirmed (%s), so the record may be delivered again",
-                       BYTES_ARG(w->cli->arguments[1]), record->partition, record->offset,
-                       kafka_error_info(error)->name);
+        cli_note(w->cli,
+                 "%.*s[%d] @ %" PRId64
+                 ": the outcome was not confirmed (%s), so the record may be delivered again",
+                 BYTES_ARG(w->cli->arguments[1]), record->partition, record->offset,
+                 kafka_error_info(error)->name);
     }
 }
 
@@ -179,10 +178,9 @@ static void finish_task(struct worker *w, struct task *t)
         stop_with(w, e);
     }
     if (t->job.why[0] != 0) {
-        (void)cli_fail(w->cli, CLI_OK, "%.*s[%d] @ %" PRId64 ", attempt %d: %s; %s",
-                       BYTES_ARG(w->cli->arguments[1]), t->record->data.partition,
-                       t->record->data.offset, t->record->delivery_count, t->job.why,
-                       words[outcome]);
+        cli_note(w->cli, "%.*s[%d] @ %" PRId64 ", attempt %d: %s; %s",
+                 BYTES_ARG(w->cli->arguments[1]), t->record->data.partition, t->record->data.offset,
+                 t->record->delivery_count, t->job.why, words[outcome]);
     }
     if (outcome == SHARE_POSTPONE) {
         list_add_last(&w->postponed, &t->link);
@@ -229,9 +227,8 @@ static void check_signals(struct worker *w)
     (void)env_linux_on_stop(w->cli->env, w->poller); /* clears the stop flag */
     w->signalled = w->stopping = true;
     if (w->running_count > 0) {
-        (void)cli_fail(w->cli, CLI_OK,
-                       "stopping after %d running job%s; a second signal stops at once",
-                       w->running_count, w->running_count == 1 ? "" : "s");
+        cli_note(w->cli, "stopping after %d running job%s; a second signal stops at once",
+                 w->running_count, w->running_count == 1 ? "" : "s");
     }
 }
 
@@ -363,19 +360,15 @@ int share_worker_run(struct cli *c, const struct share_handler *handler)
     struct worker w = {.cli = c, .handler = handler};
     struct metadata_response_topic topic;
     bool from_end = false;
-    int exit = take_options(&w);
 
-    exit = exit == CLI_OK ? share_group_from(c, &from_end) : exit;
-    exit = exit == CLI_OK ? share_group_connect(c) : exit;
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, c->arguments[1], &topic) : exit;
-    if (exit == CLI_OK) {
-        share_group_warn_inherited(c, c->arguments[0],
-                                   (struct incremental_alter_configs_request_configs){0});
-    }
-    exit =
-        exit == CLI_OK && !from_end ? share_group_prefer_start(c, c->arguments[0], &topic) : exit;
-    if (exit != CLI_OK) {
-        return exit;
+    CLI_TRY(take_options(&w));
+    CLI_TRY(share_group_from(c, &from_end));
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(cluster_topic(c, c->arena, c->arguments[1], &topic));
+    share_group_warn_inherited(c, c->arguments[0],
+                               (struct incremental_alter_configs_request_configs){0});
+    if (!from_end) {
+        CLI_TRY(share_group_prefer_start(c, c->arguments[0], &topic));
     }
     enum err e = open_worker(&w);
     if (e != OK) {
