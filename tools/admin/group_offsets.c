@@ -45,22 +45,17 @@ static bool begin_offsets(struct cli *c, struct group_view_group *g, int32_t com
     return g->offsets != NULL;
 }
 
-static struct group_offset *add_offset(struct group_view_group *g, struct bytes topic,
-                                       int32_t partition)
+/* Adds a partition of a response, unless the group has no offset there. A partition with an error stays in the view, so that its lag
+ * is unknown and not zero. */
+static void add_fetched(struct group_view_group *g, struct group_offset o, enum kafka_error error)
 {
-    struct group_offset *o = &g->offsets[g->offset_count++];
-
-    *o = group_offset_of(topic, partition);
-    return o;
-}
-
-/* The partition stays in the view, so that its lag is unknown and not zero. */
-static void add_unreadable(struct group_view_group *g, struct bytes topic, int32_t partition,
-                           enum kafka_error error)
-{
-    struct group_offset *o = add_offset(g, topic, partition);
-
-    o->error = o->commit_error = error;
+    if (error != KAFKA_NONE) {
+        o = group_offset_of(o.topic, o.partition);
+        o.error = o.commit_error = error;
+    }
+    if (error != KAFKA_NONE || o.committed >= 0) {
+        g->offsets[g->offset_count++] = o;
+    }
 }
 
 static int by_place(const void *a, const void *b)
@@ -90,7 +85,8 @@ static void end_offsets(struct group_view_group *g)
     for (int32_t i = 0; i < g->member_count; i++) {
         for (int32_t j = 0; j < g->members[i].assigned.len; j++) {
             const struct group_place *p = &g->members[i].assigned.at[j];
-            add_offset(g, p->topic, p->partition)->member = &g->members[i];
+            g->offsets[g->offset_count] = group_offset_of(p->topic, p->partition);
+            g->offsets[g->offset_count++].member = &g->members[i];
         }
     }
     if (is_sorted(g)) {
@@ -129,13 +125,11 @@ static void take_commits(struct cli *c, struct group_view_group *g,
         const struct offset_fetch_response_group_topic *t = &from->topics.at[i];
         for (int32_t j = 0; j < t->partitions.len; j++) {
             const struct offset_fetch_response_group_partition *p = &t->partitions.at[j];
-            if (p->error_code != KAFKA_NONE) {
-                add_unreadable(g, t->name, p->partition_index, p->error_code);
-            } else if (p->committed_offset >= 0) {
-                struct group_offset *o = add_offset(g, t->name, p->partition_index);
-                o->committed = p->committed_offset;
-                o->metadata = p->metadata;
-            }
+            struct group_offset o = group_offset_of(t->name, p->partition_index);
+
+            o.committed = p->committed_offset;
+            o.metadata = p->metadata;
+            add_fetched(g, o, p->error_code);
         }
     }
     end_offsets(g);
@@ -190,13 +184,11 @@ static void take_share_offsets(struct cli *c, struct group_view_group *g,
         const struct describe_share_group_offsets_response_topic *t = &from->topics.at[i];
         for (int32_t j = 0; j < t->partitions.len; j++) {
             const struct describe_share_group_offsets_response_partition *p = &t->partitions.at[j];
-            if (p->error_code != KAFKA_NONE) {
-                add_unreadable(g, t->topic_name, p->partition_index, p->error_code);
-            } else if (p->start_offset >= 0) {
-                struct group_offset *o = add_offset(g, t->topic_name, p->partition_index);
-                o->committed = p->start_offset;
-                o->lag = p->lag;
-            }
+            struct group_offset o = group_offset_of(t->topic_name, p->partition_index);
+
+            o.committed = p->start_offset;
+            o.lag = p->lag;
+            add_fetched(g, o, p->error_code);
         }
     }
     end_offsets(g);
