@@ -37,6 +37,7 @@ struct json_node {
 struct json_member {
     struct bytes name;
     struct json_node value;
+    struct bytes source; /* the value exactly as it was written; set by json_tree_parse() */
 };
 
 struct json_tree_options {

@@ -308,7 +308,7 @@ static enum err finish_object(struct parser *p, struct json_member *members, str
                         sorted[i]->value.line,
                         BYTES_ARG(bytes_slice(name, 0, QUOTED_NAME_BYTES_MAX)));
         }
-        members[sorted[i - 1] - members].value = sorted[i]->value;
+        members[sorted[i - 1] - members] = *sorted[i];
         members[sorted[i] - members].name = BYTES_NULL;
     }
     for (int32_t i = 0; i < out->count; i++) {
@@ -342,8 +342,11 @@ static enum err read_element(struct parser *p, bool is_member)
         if (!take(p, ':')) {
             return refuse(p, ERR_MALFORMED, "expected ':'");
         }
+        TRY(skip_blanks(p));
     }
+    m.source.at = p->at;
     TRY(read_value(p, &m.value));
+    m.source.len = (size_t)(p->at - m.source.at);
     struct bytes element = is_member ? (struct bytes){(const uint8_t *)&m, sizeof(m)}
                                      : (struct bytes){(const uint8_t *)&m.value, sizeof(m.value)};
     return buf_add(&p->open, element) == OK ? skip_blanks(p) : out_of_memory();

@@ -115,6 +115,30 @@ TEST(numbers_in_a_value_stay_as_they_were_written)
     CHECK_BYTES_EQ(out.headers[1].value, BYTES("{\"c\":0.2}"));
 }
 
+TEST(every_decoded_value_that_is_printed_reads_back)
+{
+    static const char *const values[] = {"{\"n\":1e400}", "{\"a\\u0000b\":1}", "\"\\u00e9\"",
+                                         "null"};
+
+    for (size_t i = 0; i < COUNT_OF(values); i++) {
+        struct record_json out,
+            r = {.topic = BYTES("t"),
+                 .value_decoded = {.json = bytes_of(values[i]), .schema.id = 7, .format = "JSON"}};
+
+        CHECK_OK(record_json_parse(arena, printed(arena, &r), &out));
+        CHECK_BYTES_EQ(out.value_decoded.json, r.value_decoded.json);
+    }
+}
+
+TEST(a_nested_value_loses_only_the_whitespace_between_its_tokens)
+{
+    struct record_json out;
+
+    CHECK_OK(record_json_parse(
+        arena, BYTES("{\"value\" : { \"a b\\\\\" :\t[1 , \"\\\" \\u00e9\\/\"] } }"), &out));
+    CHECK_BYTES_EQ(out.value, BYTES("{\"a b\\\\\":[1,\"\\\" \\u00e9\\/\"]}"));
+}
+
 TEST(what_does_not_fit_is_malformed)
 {
     static const char *const wrong[] = {
@@ -122,6 +146,9 @@ TEST(what_does_not_fit_is_malformed)
         "[]",
         "{",
         "{\"vlaue\":1}",
+        "{\"value\\u0000\":1}",
+        "{\"\":1}",
+        "{\"value_schema\":[1]}",
         "{\"value_base64\":\"*\"}",
         "{\"value_base64\":1}",
         "{\"partition\":\"2\"}",

@@ -4,9 +4,7 @@
  */
 #include "tools/api/api_parameters.h"
 
-#include "tools/records/json_source.h"
-
-#include <jansson.h>
+#include "tools/records/record_json.h"
 
 struct bytes api_take_field(struct bytes *rest, uint8_t separator)
 {
@@ -55,8 +53,8 @@ enum err api_percent_decode(struct arena *a, struct bytes text, bool plus_is_spa
 
 static enum err add(struct api_parameters *p, struct bytes name, struct bytes value)
 {
-    if (name.at == NULL || value.at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a parameter");
+    if (bytes_find(name, 0) >= 0) {
+        return fail(ERR_MALFORMED, "the name of a parameter has a zero byte");
     }
     if (bytes_find(value, 0) >= 0) {
         return fail(ERR_MALFORMED, "%.*s has a zero byte", BYTES_ARG(name));
@@ -80,7 +78,7 @@ enum err api_parameters_from_query(struct arena *a, struct bytes query, struct a
     return OK;
 }
 
-/* Limits memory use: for a small value, the JSON library allocates about a hundred times the size of its text. */
+/* Limits memory use: in the parsed tree, a small value takes many times the size of its text. */
 static bool has_too_many_values(struct bytes json)
 {
     bool in_string = false;
@@ -96,45 +94,43 @@ static bool has_too_many_values(struct bytes json)
     return count > API_JSON_VALUES_MAX;
 }
 
-static enum err add_scalar(struct arena *a, struct api_parameters *p, struct bytes name,
-                           const json_t *value, struct bytes text)
+static enum err add_scalar(struct api_parameters *p, struct bytes name,
+                           const struct json_node *value)
 {
-    if (json_is_array(value) || json_is_object(value)) {
+    if (value->kind == JSON_KIND_ARRAY || value->kind == JSON_KIND_OBJECT) {
         return fail(ERR_MALFORMED, "%.*s must be a string, a number, a boolean or a list of them",
                     BYTES_ARG(name));
     }
-    if (json_is_string(value)) {
-        text = (struct bytes){(const uint8_t *)json_string_value(value), json_string_length(value)};
+    if (value->kind == JSON_KIND_BOOLEAN) {
+        return add(p, name, value->is_true ? BYTES("true") : BYTES("false"));
     }
-    return json_is_null(value) ? OK : add(p, name, arena_copy(a, text));
+    return value->kind == JSON_KIND_NULL ? OK : add(p, name, value->text);
 }
 
-static enum err add_member(struct arena *a, struct api_parameters *p, struct bytes name,
-                           const json_t *value, struct bytes text)
+static enum err add_member(struct api_parameters *p, struct bytes name,
+                           const struct json_node *value)
 {
-    if (!json_is_array(value)) {
-        return add_scalar(a, p, name, value, text);
+    if (value->kind != JSON_KIND_ARRAY) {
+        return add_scalar(p, name, value);
     }
     if (bytes_equal(name, BYTES("records"))) {
-        p->records = json_array_size(value) == 0 ? BYTES_NULL : text;
+        p->records = value->count == 0 ? NULL : value;
         return add(p, name, BYTES(""));
     }
-    if (bytes_equal(name, BYTES("only")) && json_array_size(value) == 0) {
+    if (bytes_equal(name, BYTES("only")) && value->count == 0) {
         return fail(ERR_MALFORMED, "only is an empty list; leave it out to select everything");
     }
-    struct json_source texts = json_source_of(text);
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        TRY(add_scalar(a, p, name, json_array_get(value, i), json_source_next(&texts)));
+    for (int32_t i = 0; i < value->count; i++) {
+        TRY(add_scalar(p, name, &value->items[i]));
     }
     return OK;
 }
 
 enum err api_parameters_from_json(struct arena *a, struct bytes body, struct api_parameters *p)
 {
-    size_t flags = JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
-    json_error_t error;
-    const char *name;
-    json_t *value;
+    const struct json_tree_options options = {
+        .bytes_max = SIZE_MAX, .depth_max = RECORD_JSON_DEPTH_MAX, .rejects_duplicates = true};
+    const struct json_node *tree = NULL;
 
     if (body.len == 0) {
         return OK;
@@ -142,20 +138,17 @@ enum err api_parameters_from_json(struct arena *a, struct bytes body, struct api
     if (has_too_many_values(body)) {
         return fail(ERR_MALFORMED, "the body has more than %d values", API_JSON_VALUES_MAX);
     }
-    json_t *tree = json_loadb((const char *)body.at, body.len, flags, &error);
-    if (tree == NULL) { /* the library's text would quote the body, which may hold a password */
-        return fail(ERR_MALFORMED, "the body is not valid JSON (at byte %d)", error.position);
+    enum err e = json_tree_parse(a, body, &options, &tree);
+    if (e != OK) { /* the parser's reason quotes no value, so it cannot reveal a password */
+        return e == ERR_NOMEM ? e : fail(ERR_MALFORMED, "cannot parse the body: %s", err_reason());
     }
-    struct json_source texts = json_source_of(body);
-    enum err e = json_is_object(tree) ? OK : fail(ERR_MALFORMED, "the body must be a JSON object");
-    json_object_foreach(tree, name, value)
-    {
-        e = e == OK
-                ? add_member(a, p, arena_copy(a, bytes_of(name)), value, json_source_next(&texts))
-                : e;
+    if (tree->kind != JSON_KIND_OBJECT) {
+        return fail(ERR_MALFORMED, "the body must be a JSON object");
     }
-    json_decref(tree);
-    return e;
+    for (int32_t i = 0; i < tree->count; i++) {
+        TRY(add_member(p, tree->members[i].name, &tree->members[i].value));
+    }
+    return OK;
 }
 
 struct bytes api_parameter(const struct api_parameters *p, const char *name)

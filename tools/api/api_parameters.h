@@ -1,7 +1,7 @@
 /* tools/api/api_parameters.h: the parameters of an API request, from its query or from its JSON body. */
 #pragma once
 
-#include "base/arena.h"
+#include "base/json/json_tree.h"
 
 enum { API_PARAMETERS_MAX = 200, API_JSON_VALUES_MAX = 50000 };
 
@@ -13,7 +13,7 @@ struct api_parameter {
 struct api_parameters {
     struct api_parameter at[API_PARAMETERS_MAX];
     int count;
-    struct bytes records; /* the JSON text of the body's "records" array; null: none */
+    const struct json_node *records; /* the body's "records" array; NULL if it is absent or empty */
 };
 
 /* These three allocate in the arena. They fail with ERR_NOMEM, or with ERR_MALFORMED and a reason that the client may see. */

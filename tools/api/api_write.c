@@ -7,7 +7,6 @@
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_text.h"
 #include "tools/client/producer.h"
-#include "tools/records/json_source.h"
 #include "tools/records/record_json.h"
 #include "tools/registry/record_encoder.h"
 
@@ -35,12 +34,12 @@ static int parse_records(struct api_request *r, struct record_encoder *encoder,
                          int32_t partition_count, struct pending **tail)
 {
     struct cli *c = &r->cli;
-    struct json_source texts = json_source_of(r->parameters.records);
+    const struct json_node *records = r->parameters.records;
     int64_t now_ms = env_wall_ms(c->env);
 
-    for (int number = 1; texts.rest.len > 0; number++) {
+    for (int number = 1; number <= records->count; number++) {
         struct record_json json;
-        enum err e = record_json_parse(c->arena, json_source_next(&texts), &json);
+        enum err e = record_json_from_tree(c->arena, &records->items[number - 1], &json);
 
         e = e == OK ? record_encoder_run(encoder, c->arena, &json) : e;
         if (e != OK) {
@@ -115,7 +114,7 @@ int api_write_records(struct api_request *r)
     struct pending *records = NULL;
     int done = 0;
 
-    if (r->parameters.records.at == NULL) {
+    if (r->parameters.records == NULL) {
         return cli_fail(c, CLI_USAGE, "records must be a list of one or more records");
     }
     CLI_TRY(cli_connect(c));

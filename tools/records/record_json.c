@@ -2,16 +2,13 @@
  *
  * WHY      What one command prints another can take, so that a pipe copies a topic, whatever bytes are in it.
  * FORMAT   tools/records/record_json.h. Names that are not known are refused: a mistyped "vlaue" must not lose data.
- * OWNER    The arena; a tree of the JSON library lives only within record_json_parse().
+ * OWNER    The arena.
  */
 #include "tools/records/record_json.h"
 
 #include "base/text.h"
 #include "protocol/message_json.h"
-#include "tools/records/json_source.h"
 #include "tools/records/json_text.h"
-
-#include <jansson.h>
 
 /* ---- printing ---- */
 
@@ -127,160 +124,140 @@ enum err record_json_print(FILE *to, struct arena *arena, const struct record_js
 
 /* ---- parsing ---- */
 
-/* A value as the library has read it, and as it was written. */
-struct part {
-    json_t *tree;
-    struct bytes text;
-};
-
-/* A string as it is, anything else as JSON text, null as null. */
-static enum err take_plain(struct arena *arena, struct part from, struct bytes *out)
+static bool is_named(const struct json_member *m, const char *name)
 {
-    if (json_is_null(from.tree)) {
-        *out = BYTES_NULL;
-        return OK;
-    }
-    *out = json_is_string(from.tree)
-               ? arena_copy(arena, (struct bytes){(const uint8_t *)json_string_value(from.tree),
-                                                  json_string_length(from.tree)})
-               : json_source_compact(arena, from.text);
-    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a record") : OK;
+    return bytes_equal(m->name, bytes_of(name));
 }
 
-static enum err take_base64(struct arena *arena, const char *name, json_t *from, struct bytes *out)
+/* Copies valid JSON without the whitespace between its tokens. Unlike json_tree_print(), this keeps each escape as it was written. */
+static enum err compact(struct arena *arena, struct bytes json, struct bytes *out)
 {
-    if (!json_is_string(from)) {
-        return fail(ERR_MALFORMED, "\"%s\" must be a string", name);
+    uint8_t *to = arena_alloc(arena, json.len);
+    bool in_string = false, is_escaped = false;
+
+    if (to == NULL) {
+        return fail(ERR_NOMEM, "out of memory for a record");
     }
-    struct bytes text = {(const uint8_t *)json_string_value(from), json_string_length(from)};
-    enum err e = base64_decode(arena, text, out);
-    return e == ERR_MALFORMED ? fail(e, "\"%s\" is not base64", name) : e;
+    *out = (struct bytes){to, 0};
+    for (size_t i = 0; i < json.len; i++) {
+        in_string = in_string != (json.at[i] == '"' && !is_escaped);
+        is_escaped = json.at[i] == '\\' && !is_escaped;
+        if (in_string || json.at[i] > ' ') {
+            to[out->len++] = json.at[i];
+        }
+    }
+    return OK;
+}
+
+/* A string as it is, anything else as JSON text, null as null. */
+static enum err take_plain(struct arena *arena, const struct json_member *m, struct bytes *out)
+{
+    *out = json_tree_string(&m->value);
+    return out->at != NULL || m->value.kind == JSON_KIND_NULL ? OK : compact(arena, m->source, out);
+}
+
+static enum err take_base64(struct arena *arena, const struct json_member *m, struct bytes *out)
+{
+    if (m->value.kind != JSON_KIND_STRING) {
+        return fail(ERR_MALFORMED, "\"%.*s\" must be a string", BYTES_ARG(m->name));
+    }
+    enum err e = base64_decode(arena, m->value.text, out);
+    return e == ERR_MALFORMED ? fail(e, "\"%.*s\" is not base64", BYTES_ARG(m->name)) : e;
 }
 
 /* `wanted` says what the number is. */
-static enum err take_integer(struct part from, int64_t max, const char *wanted, int64_t *out)
+static enum err take_integer(struct bytes text, int64_t max, const char *wanted, int64_t *out)
 {
-    return bytes_to_i64(from.text, out) == OK && *out >= -1 && *out <= max
+    return bytes_to_i64(text, out) == OK && *out >= -1 && *out <= max
                ? OK
-               : fail(ERR_MALFORMED, "%s, not %.*s", wanted, BYTES_ARG(from.text));
+               : fail(ERR_MALFORMED, "%s, not %.*s", wanted, BYTES_ARG(text));
 }
 
 /* {"key": ..., "value": ...} */
-static enum err take_header(struct arena *arena, struct part from, struct record_header *out)
+static enum err take_header(struct arena *arena, const struct json_node *from,
+                            struct record_header *out)
 {
-    struct json_source texts = json_source_of(from.text);
-    const char *name;
-    json_t *value;
+    if (from->kind != JSON_KIND_OBJECT) {
+        return fail(ERR_MALFORMED, "a header must be an object with \"key\" and \"value\"");
+    }
+    for (int32_t i = 0; i < from->count; i++) {
+        const struct json_member *m = &from->members[i];
+        struct bytes *to = bytes_starts_with(m->name, BYTES("key")) ? &out->key : &out->value;
 
-    *out = (struct record_header){BYTES_NULL, BYTES_NULL};
-    json_object_foreach(from.tree, name, value)
-    {
-        struct part part = {value, json_source_next(&texts)};
-        enum err e;
-        if (strcmp(name, "key") == 0) {
-            e = take_plain(arena, part, &out->key);
-        } else if (strcmp(name, "value") == 0) {
-            e = take_plain(arena, part, &out->value);
-        } else if (strcmp(name, "key_base64") == 0) {
-            e = take_base64(arena, name, value, &out->key);
-        } else if (strcmp(name, "value_base64") == 0) {
-            e = take_base64(arena, name, value, &out->value);
+        if (is_named(m, "key") || is_named(m, "value")) {
+            TRY(take_plain(arena, m, to));
+        } else if (is_named(m, "key_base64") || is_named(m, "value_base64")) {
+            TRY(take_base64(arena, m, to));
         } else {
-            e = fail(ERR_MALFORMED, "a header has no \"%s\"", name);
+            return fail(ERR_MALFORMED, "a header has no \"%.*s\"", BYTES_ARG(m->name));
         }
-        TRY(e);
     }
     return out->key.at != NULL ? OK : fail(ERR_MALFORMED, "a header needs a \"key\"");
 }
 
-/* {"trace": "abc", ...} */
-static enum err take_header_object(struct arena *arena, struct part from,
-                                   struct record_header *headers)
+/* An array of headers, or {"trace": "abc", ...} */
+static enum err take_headers(struct arena *arena, const struct json_node *from,
+                             struct record_json *out)
 {
-    struct json_source texts = json_source_of(from.text);
-    const char *name;
-    json_t *value;
-    int32_t i = 0;
-
-    json_object_foreach(from.tree, name, value)
-    {
-        struct part part = {value, json_source_next(&texts)};
-        headers[i].key = arena_copy(arena, bytes_of(name));
-        TRY(take_plain(arena, part, &headers[i].value));
-        i++;
-    }
-    return OK;
-}
-
-static enum err take_headers(struct arena *arena, struct part from, struct record_json *out)
-{
-    size_t count =
-        json_is_object(from.tree) ? json_object_size(from.tree) : json_array_size(from.tree);
-    struct record_header *headers = ARENA_ARRAY(arena, struct record_header, count);
-    struct json_source texts = json_source_of(from.text);
+    struct record_header *headers = ARENA_ARRAY(arena, struct record_header, from->count);
 
     if (headers == NULL) {
-        return fail(ERR_NOMEM, "out of memory for %zu headers", count);
+        return fail(ERR_NOMEM, "out of memory for %d headers", from->count);
     }
-    out->headers = headers;
-    out->header_count = (int32_t)count;
-    if (json_is_object(from.tree)) {
-        return take_header_object(arena, from, headers);
-    }
-    if (!json_is_array(from.tree)) {
+    if (from->kind != JSON_KIND_ARRAY && from->kind != JSON_KIND_OBJECT) {
         return fail(ERR_MALFORMED, "\"headers\" is neither an array nor an object");
     }
-    for (size_t i = 0; i < count; i++) {
-        struct part header = {json_array_get(from.tree, i), json_source_next(&texts)};
-        if (!json_is_object(header.tree)) {
-            return fail(ERR_MALFORMED, "a header must be an object with \"key\" and \"value\"");
+    out->headers = headers;
+    out->header_count = from->count;
+    for (int32_t i = 0; i < from->count; i++) {
+        if (from->kind == JSON_KIND_ARRAY) {
+            TRY(take_header(arena, &from->items[i], &headers[i]));
+        } else {
+            headers[i].key = from->members[i].name;
+            TRY(take_plain(arena, &from->members[i], &headers[i].value));
         }
-        TRY(take_header(arena, header, &headers[i]));
     }
     return OK;
 }
 
-static enum err take_schema_member(struct arena *arena, const char *name, struct part from,
+static enum err take_schema_member(struct arena *arena, const struct json_member *m,
                                    struct schema_name *out)
 {
     struct bytes text = BYTES_NULL;
     int64_t number = 0;
 
-    if (strcmp(name, "id") == 0 || strcmp(name, "version") == 0) {
-        if (bytes_to_i64(from.text, &number) != OK || number < 1 || number > INT32_MAX) {
-            return fail(ERR_MALFORMED, "a schema's \"%s\" must be a positive integer", name);
+    if (is_named(m, "id") || is_named(m, "version")) {
+        if (bytes_to_i64(m->source, &number) != OK || number < 1 || number > INT32_MAX) {
+            return fail(ERR_MALFORMED, "a schema's \"%.*s\" must be a positive integer",
+                        BYTES_ARG(m->name));
         }
-        *(name[0] == 'i' ? &out->id : &out->version) = (int32_t)number;
+        *(is_named(m, "id") ? &out->id : &out->version) = (int32_t)number;
         return OK;
     }
-    TRY(take_plain(arena, from, &text));
-    if (strcmp(name, "guid") == 0) {
+    TRY(take_plain(arena, m, &text));
+    if (is_named(m, "guid")) {
         return schema_guid_parse(text, &out->guid)
                    ? OK
                    : fail(ERR_MALFORMED, "a schema's \"guid\" must be a UUID");
     }
-    if (strcmp(name, "subject") == 0) {
+    if (is_named(m, "subject")) {
         out->subject = text;
-    } else if (strcmp(name, "context") == 0) {
+    } else if (is_named(m, "context")) {
         out->context = text;
-    } else if (strcmp(name, "message") == 0) {
+    } else if (is_named(m, "message")) {
         out->message = text;
-    } else if (strcmp(name, "format") != 0 && strcmp(name, "or_message") != 0) {
-        return fail(ERR_MALFORMED, "a schema has no \"%s\"", name);
+    } else if (!is_named(m, "format") && !is_named(m, "or_message")) {
+        return fail(ERR_MALFORMED, "a schema has no \"%.*s\"", BYTES_ARG(m->name));
     }
     return OK;
 }
 
-static enum err take_schema(struct arena *arena, struct part from, struct schema_name *out)
+static enum err take_schema(struct arena *arena, const struct json_node *from,
+                            struct schema_name *out)
 {
-    struct json_source texts = json_source_of(from.text);
-    const char *name;
-    json_t *value;
-
     out->version = SCHEMA_NAME_LATEST;
-    json_object_foreach(from.tree, name, value)
-    {
-        TRY(take_schema_member(arena, name, (struct part){value, json_source_next(&texts)}, out));
+    for (int32_t i = 0; from->kind == JSON_KIND_OBJECT && i < from->count; i++) {
+        TRY(take_schema_member(arena, &from->members[i], out));
     }
     if ((out->id != 0) + !uuid_is_zero(out->guid) + (out->subject.at != NULL) != 1) {
         return fail(ERR_MALFORMED,
@@ -298,73 +275,91 @@ struct side {
 };
 
 /* ERR_NOT_FOUND if the member is not one of this side. */
-static enum err take_side(struct arena *arena, const char *name, struct part value, struct side *s)
+static enum err take_side(struct arena *arena, const struct json_member *m, struct side *s)
 {
-    if (strncmp(name, s->name, strlen(s->name)) != 0) {
+    if (!bytes_starts_with(m->name, bytes_of(s->name))) {
         return ERR_NOT_FOUND;
     }
-    const char *suffix = name + strlen(s->name);
-    if (suffix[0] == 0) {
-        s->source = value.text;
-        return take_plain(arena, value, s->bytes);
+    struct bytes suffix = bytes_slice(m->name, strlen(s->name), m->name.len);
+    if (suffix.len == 0) {
+        s->source = m->source;
+        return take_plain(arena, m, s->bytes);
     }
-    if (strcmp(suffix, "_base64") == 0) {
+    if (bytes_equal(suffix, BYTES("_base64"))) {
         s->decoded->is_raw = true;
-        return take_base64(arena, name, value.tree, s->bytes);
+        return take_base64(arena, m, s->bytes);
     }
-    if (strcmp(suffix, "_error") == 0) {
+    if (bytes_equal(suffix, BYTES("_error"))) {
         s->decoded->is_raw = true;
         return OK;
     }
-    if (strcmp(suffix, "_json") == 0) {
-        return take_plain(arena, value, &s->decoded->json);
+    if (bytes_equal(suffix, BYTES("_json"))) {
+        return take_plain(arena, m, &s->decoded->json);
     }
-    return strcmp(suffix, "_schema") == 0 ? take_schema(arena, value, &s->decoded->schema)
-                                          : ERR_NOT_FOUND;
+    return bytes_equal(suffix, BYTES("_schema"))
+               ? take_schema(arena, &m->value, &s->decoded->schema)
+               : ERR_NOT_FOUND;
 }
 
 /* With a schema, a string or a null is JSON too. */
-static enum err finish_side(struct arena *arena, const struct side *s)
+static void finish_side(const struct side *s)
 {
     struct record_decoded *d = s->decoded;
 
-    if (!schema_name_is_set(&d->schema) || d->json.at != NULL || d->is_raw ||
-        s->source.at == NULL) {
-        return OK;
+    if (schema_name_is_set(&d->schema) && d->json.at == NULL && !d->is_raw) {
+        d->json = s->source;
     }
-    d->json = arena_copy(arena, s->source);
-    return d->json.at == NULL ? fail(ERR_NOMEM, "out of memory for a record") : OK;
 }
 
-static enum err take_field(struct arena *arena, const char *name, struct part value,
-                           struct side sides[2], struct record_json *out)
+static enum err take_field(struct arena *arena, const struct json_member *m, struct side sides[2],
+                           struct record_json *out)
 {
-    enum err e = take_side(arena, name, value, &sides[name[0] == 'v']);
+    enum err e = take_side(arena, m, &sides[bytes_starts_with(m->name, BYTES("value"))]);
     int64_t number;
 
     if (e != ERR_NOT_FOUND) {
         return e;
     }
-    if (strcmp(name, "headers") == 0) {
-        return take_headers(arena, value, out);
+    if (is_named(m, "headers")) {
+        return take_headers(arena, &m->value, out);
     }
-    if (strcmp(name, "partition") == 0) {
-        TRY(take_integer(value, INT32_MAX, "\"partition\" must be an integer", &number));
+    if (is_named(m, "partition")) {
+        TRY(take_integer(m->source, INT32_MAX, "\"partition\" must be an integer", &number));
         out->partition = (int32_t)number;
         return OK;
     }
-    if (strcmp(name, "timestamp") == 0) {
-        return take_integer(value, INT64_MAX,
+    if (is_named(m, "timestamp")) {
+        return take_integer(m->source, INT64_MAX,
                             "\"timestamp\" must be an integer (milliseconds since 1970)",
                             &out->timestamp_ms);
     }
-    if (strcmp(name, "topic") == 0 || strcmp(name, "offset") == 0) {
+    if (is_named(m, "topic") || is_named(m, "offset")) {
         return OK;
     }
-    return fail(ERR_MALFORMED,
-                "unknown field \"%s\": a record has \"key\", \"value\", \"headers\", \"partition\" "
-                "and \"timestamp\"; to send whole lines, leave out --input",
-                name);
+    return fail(
+        ERR_MALFORMED,
+        "unknown field \"%.*s\": a record has \"key\", \"value\", \"headers\", \"partition\" "
+        "and \"timestamp\"; to send whole lines, leave out --input",
+        BYTES_ARG(m->name));
+}
+
+enum err record_json_from_tree(struct arena *arena, const struct json_node *object,
+                               struct record_json *out)
+{
+    struct side sides[] = {{"key", &out->key, &out->key_decoded, BYTES_NULL},
+                           {"value", &out->value, &out->value_decoded, BYTES_NULL}};
+
+    *out = (struct record_json){.partition = -1, .offset = -1, .timestamp_ms = -1};
+    if (object->kind != JSON_KIND_OBJECT) {
+        return fail(ERR_MALFORMED,
+                    "not a JSON object: expected one per line, such as {\"value\":1}");
+    }
+    for (int32_t i = 0; i < object->count; i++) {
+        TRY(take_field(arena, &object->members[i], sides, out));
+    }
+    finish_side(&sides[0]);
+    finish_side(&sides[1]);
+    return OK;
 }
 
 /* Why the line is not JSON. */
@@ -372,41 +367,27 @@ static enum err refuse(struct bytes line, const char *why)
 {
     struct bytes text = bytes_trim(line);
     bool begun = text.len > 0 && (text.at[0] == '{' || text.at[0] == '[');
+    struct bytes reason = bytes_of(why), prefix = BYTES("invalid JSON at line 1");
 
     if (!text_is_utf8(line)) {
         return fail(ERR_MALFORMED, "it is not UTF-8: save it as UTF-8");
     }
-    return fail(ERR_MALFORMED, "not JSON: %s%s", why,
+    if (bytes_starts_with(reason, prefix)) { /* the caller knows the real line number */
+        reason = bytes_slice(reason, prefix.len + strlen(", "), reason.len);
+    }
+    return fail(ERR_MALFORMED, "not JSON: %.*s%s", BYTES_ARG(reason),
                 begun ? "; a record is one whole object on one line, as `jq -c` writes it" : "");
 }
 
 enum err record_json_parse(struct arena *arena, struct bytes line, struct record_json *out)
 {
-    /* As reals, since no integer is too large for these; what a number is its text says. */
-    size_t flags = JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
-    json_error_t error;
-    json_t *tree = json_loadb((const char *)line.at, line.len, flags, &error);
-    struct json_source texts = json_source_of(line);
-    struct side sides[] = {{"key", &out->key, &out->key_decoded, BYTES_NULL},
-                           {"value", &out->value, &out->value_decoded, BYTES_NULL}};
-    const char *name;
-    json_t *value;
-    enum err e = OK;
+    const struct json_tree_options options = {
+        .bytes_max = SIZE_MAX, .depth_max = RECORD_JSON_DEPTH_MAX, .rejects_duplicates = true};
+    const struct json_node *tree = NULL;
+    enum err e = json_tree_parse(arena, line, &options, &tree);
 
-    if (tree == NULL) {
-        return refuse(line, error.text);
+    if (e != OK) {
+        return e == ERR_NOMEM ? e : refuse(line, err_reason());
     }
-    *out = (struct record_json){.partition = -1, .offset = -1, .timestamp_ms = -1};
-    if (!json_is_object(tree)) {
-        e = fail(ERR_MALFORMED, "not a JSON object: expected one per line, such as {\"value\":1}");
-    }
-    json_object_foreach(tree, name, value)
-    {
-        struct part part = {value, e == OK ? json_source_next(&texts) : BYTES_NULL};
-        e = e == OK ? take_field(arena, name, part, sides, out) : e;
-    }
-    json_decref(tree);
-    TRY(e);
-    TRY(finish_side(arena, &sides[0]));
-    return finish_side(arena, &sides[1]);
+    return record_json_from_tree(arena, tree, out);
 }

@@ -14,10 +14,13 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/json/json_tree.h"
 #include "protocol/record.h"
 #include "tools/records/schema_name.h"
 
 #include <stdio.h>
+
+enum { RECORD_JSON_DEPTH_MAX = 2048 };
 
 /* A key or value as JSON with its schema. All zero if it has none. */
 struct record_decoded {
@@ -49,3 +52,6 @@ struct bytes record_json_shown_value(const struct record_json *r);
 enum err record_json_print(FILE *to, struct arena *arena, const struct record_json *r);
 /* Everything lives in the arena. ERR_MALFORMED: the crumb says what is wrong. */
 enum err record_json_parse(struct arena *arena, struct bytes line, struct record_json *out);
+/* The same for an object that is already parsed. *out also points into the tree. */
+enum err record_json_from_tree(struct arena *arena, const struct json_node *object,
+                               struct record_json *out);

@@ -290,8 +290,9 @@ bool queue_policy_add(struct queue_draft *d, struct bytes label, struct bytes st
                       struct bytes policy_id)
 {
     const struct json_member members[] = {
-        {BYTES("Version"), {.kind = JSON_KIND_STRING, .text = BYTES("2012-10-17")}},
-        {BYTES("Id"), {.kind = JSON_KIND_STRING, .text = policy_id}}};
+        {.name = BYTES("Version"),
+         .value = {.kind = JSON_KIND_STRING, .text = BYTES("2012-10-17")}},
+        {.name = BYTES("Id"), .value = {.kind = JSON_KIND_STRING, .text = policy_id}}};
     const struct json_member *const sorted[] = {&members[1], &members[0]};
     const struct json_node fresh = {
         .kind = JSON_KIND_OBJECT, .count = COUNT_OF(members), .members = members, .sorted = sorted};

@@ -200,7 +200,8 @@ static enum err read_attributes(struct arena *arena, const struct sqs_message *m
         }
         struct json_member *m = &members[out->count++];
 
-        *m = (struct json_member){a->name, {.kind = JSON_KIND_STRING, .text = a->value}};
+        *m = (struct json_member){.name = a->name,
+                                  .value = {.kind = JSON_KIND_STRING, .text = a->value}};
         if (bytes_starts_with(a->type, BYTES("Number"))) {
             TRY(parse_number(arena, a->value, &m->value));
         } else if (bytes_equal(a->type, BYTES("String.Array"))) {
