@@ -6,7 +6,6 @@
 
 #include "tools/admin/group_text.h"
 #include "tools/cli/cli_internal.h"
-#include "tools/records/json_text.h"
 
 #include <stdlib.h>
 
@@ -145,101 +144,101 @@ int group_streams_print_tables(struct cli *c, const struct group_view_group *g)
 
 /* ---- JSON ---- */
 
-static void print_names(FILE *out, const char *key, struct string_array names)
+static void print_names(struct json_out *o, const char *key, struct string_array names)
 {
-    (void)fprintf(out, ",\"%s\":[", key);
+    json_out_open(o, key, '[');
     for (int32_t i = 0; i < names.len; i++) {
-        (void)fputs(i == 0 ? "" : ",", out);
-        json_text_print(out, names.at[i]);
+        json_out_string_member(o, NULL, names.at[i]);
     }
-    (void)fputc(']', out);
+    json_out_close(o, ']');
 }
 
-static void print_topic_infos(FILE *out, const char *key, topic_infos topics)
+static void print_topic_infos(struct json_out *o, const char *key, topic_infos topics)
 {
-    (void)fprintf(out, ",\"%s\":[", key);
+    json_out_open(o, key, '[');
     for (int32_t i = 0; i < topics.len; i++) {
-        (void)fputs(i == 0 ? "" : ",", out);
-        json_text_print(out, topics.at[i].name);
+        json_out_string_member(o, NULL, topics.at[i].name);
     }
-    (void)fputc(']', out);
+    json_out_close(o, ']');
 }
 
-static void print_subtopologies(FILE *out, struct streams_group_describe_response_subtopologies all)
+static void print_subtopologies(struct json_out *o,
+                                struct streams_group_describe_response_subtopologies all)
 {
-    (void)fputc('[', out);
+    json_out_open(o, "subtopologies", '[');
     for (int32_t i = 0; i < all.len; i++) {
-        (void)fputs(i == 0 ? "{\"subtopology\":" : ",{\"subtopology\":", out);
-        json_text_print(out, all.at[i].subtopology_id);
-        print_names(out, "sources", all.at[i].source_topics);
-        print_topic_infos(out, "repartition_sources", all.at[i].repartition_source_topics);
-        print_names(out, "repartition_sinks", all.at[i].repartition_sink_topics);
-        print_topic_infos(out, "changelogs", all.at[i].state_changelog_topics);
-        (void)fputc('}', out);
+        json_out_open(o, NULL, '{');
+        json_out_string_member(o, "subtopology", all.at[i].subtopology_id);
+        print_names(o, "sources", all.at[i].source_topics);
+        print_topic_infos(o, "repartition_sources", all.at[i].repartition_source_topics);
+        print_names(o, "repartition_sinks", all.at[i].repartition_sink_topics);
+        print_topic_infos(o, "changelogs", all.at[i].state_changelog_topics);
+        json_out_close(o, '}');
     }
-    (void)fputc(']', out);
+    json_out_close(o, ']');
 }
 
-void group_streams_print_json(FILE *out, const struct group_view_group *g)
+void group_streams_print_json(struct json_out *o, const struct group_view_group *g)
 {
     const struct streams_group_describe_response_topology *topology = g->streams->topology;
 
-    (void)fputs(",\"streams\":{\"status\":[", out);
+    json_out_open(o, "streams", '{');
+    json_out_open(o, "status", '[');
     for (int32_t i = 0; i < g->streams->weir_status.len; i++) {
         const struct streams_group_describe_response_status *s = &g->streams->weir_status.at[i];
         struct status_kind kind = status_kind_of(s->status_code);
 
-        (void)fprintf(out, "%s{\"status\":\"%s\",\"advice\":\"%s\",\"detail\":", i == 0 ? "" : ",",
-                      kind.name, kind.advice);
-        json_text_print(out, s->status_detail);
-        (void)fputc('}', out);
+        json_out_open(o, NULL, '{');
+        json_out_string_member(o, "status", bytes_of(kind.name));
+        json_out_string_member(o, "advice", bytes_of(kind.advice));
+        json_out_string_member(o, "detail", s->status_detail);
+        json_out_close(o, '}');
     }
+    json_out_close(o, ']');
     if (topology == NULL) {
-        (void)fputs("],\"topology_epoch\":null", out);
+        json_out_null_member(o, "topology_epoch");
     } else {
-        (void)fprintf(out, "],\"topology_epoch\":%d", topology->epoch);
+        json_out_int_member(o, "topology_epoch", topology->epoch);
     }
-    (void)fputs(",\"subtopologies\":", out);
     if (topology == NULL || topology->subtopologies.len < 0) {
-        (void)fputs("null", out);
+        json_out_null_member(o, "subtopologies");
     } else {
-        print_subtopologies(out, topology->subtopologies);
+        print_subtopologies(o, topology->subtopologies);
     }
-    (void)fputc('}', out);
+    json_out_close(o, '}');
 }
 
-static void print_task_ids(FILE *out, const char *key, task_ids tasks)
+static void print_task_ids(struct json_out *o, const char *key, task_ids tasks)
 {
-    const char *separator = "";
-
-    (void)fprintf(out, ",\"%s\":[", key);
+    json_out_open(o, key, '[');
     for (int32_t i = 0; i < tasks.len; i++) {
         for (int32_t k = 0; k < tasks.at[i].partitions.len; k++) {
-            (void)fprintf(out, "%s{\"subtopology\":", separator);
-            json_text_print(out, tasks.at[i].subtopology_id);
-            (void)fprintf(out, ",\"partition\":%d}", tasks.at[i].partitions.at[k]);
-            separator = ",";
+            json_out_open(o, NULL, '{');
+            json_out_string_member(o, "subtopology", tasks.at[i].subtopology_id);
+            json_out_int_member(o, "partition", tasks.at[i].partitions.at[k]);
+            json_out_close(o, '}');
         }
     }
-    (void)fputc(']', out);
+    json_out_close(o, ']');
 }
 
-void group_streams_print_member_json(FILE *out, const struct group_view_group *g, int32_t member)
+void group_streams_print_member_json(struct json_out *o, const struct group_view_group *g,
+                                     int32_t member)
 {
     const struct streams_group_describe_response_member *m = &g->streams->members.at[member];
 
-    (void)fputs(",\"streams\":{\"process\":", out);
-    json_text_print(out, m->process_id);
-    (void)fputs(",\"endpoint_host\":", out);
+    json_out_open(o, "streams", '{');
+    json_out_string_member(o, "process", m->process_id);
     if (m->user_endpoint == NULL) {
-        (void)fputs("null,\"endpoint_port\":null", out);
+        json_out_null_member(o, "endpoint_host");
+        json_out_null_member(o, "endpoint_port");
     } else {
-        json_text_print(out, m->user_endpoint->host);
-        (void)fprintf(out, ",\"endpoint_port\":%d", m->user_endpoint->port);
+        json_out_string_member(o, "endpoint_host", m->user_endpoint->host);
+        json_out_int_member(o, "endpoint_port", m->user_endpoint->port);
     }
-    print_task_ids(out, "active", m->assignment.active_tasks);
-    print_task_ids(out, "standby", m->assignment.standby_tasks);
-    print_task_ids(out, "target_active", m->target_assignment.active_tasks);
-    print_task_ids(out, "target_standby", m->target_assignment.standby_tasks);
-    (void)fputc('}', out);
+    print_task_ids(o, "active", m->assignment.active_tasks);
+    print_task_ids(o, "standby", m->assignment.standby_tasks);
+    print_task_ids(o, "target_active", m->target_assignment.active_tasks);
+    print_task_ids(o, "target_standby", m->target_assignment.standby_tasks);
+    json_out_close(o, '}');
 }

@@ -9,44 +9,36 @@
  */
 #include "tools/admin/group_plan.h"
 
+#include "base/json/json_out.h"
+#include "base/json/json_tree.h"
 #include "base/text.h"
 #include "protocol/message_json.h"
 #include "tools/cli/cli_position.h"
 #include "tools/cli/data_folder.h"
 
-#include <jansson.h>
-
-enum { UNDO_BYTES_MAX = 256 << 20, NAME_BYTES = 100 };
+enum { UNDO_BYTES_MAX = 256 << 20, NAME_BYTES = 100, DEPTH_MAX = 16 };
 
 /* ---- writing ---- */
-
-static int add_piece(const char *at, size_t len, void *context)
-{
-    return buf_add(context, (struct bytes){(const uint8_t *)at, len}) == OK ? 0 : -1;
-}
-
-static json_t *json_of(struct bytes text)
-{
-    return json_stringn(text.at == NULL ? "" : (const char *)text.at, text.len);
-}
 
 static enum err add_line(struct arena *arena, struct buf *out, struct bytes group,
                          const struct group_move *m)
 {
-    json_t *o = json_object();
+    struct json_out o = {.buf = out, .style = JSON_TEXT_JACKSON};
     bool is_text = text_is_utf8(m->old_metadata);
-    bool good =
-        o != NULL && json_object_set_new(o, "group", json_of(group)) == 0 &&
-        json_object_set_new(o, "topic", json_of(m->topic)) == 0 &&
-        json_object_set_new(o, "partition", json_integer(m->partition)) == 0 &&
-        json_object_set_new(o, "offset", m->old < 0 ? json_null() : json_integer(m->old)) == 0 &&
-        json_object_set_new(
-            o, is_text ? "metadata" : "metadata_base64",
-            json_of(is_text ? m->old_metadata : base64_encode(arena, m->old_metadata))) == 0 &&
-        json_dump_callback(o, add_piece, out, JSON_COMPACT | JSON_PRESERVE_ORDER) == 0;
 
-    json_decref(o);
-    if (!good) {
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "group", group);
+    json_out_string_member(&o, "topic", m->topic);
+    json_out_int_member(&o, "partition", m->partition);
+    if (m->old < 0) {
+        json_out_null_member(&o, "offset");
+    } else {
+        json_out_int_member(&o, "offset", m->old);
+    }
+    json_out_string_member(&o, is_text ? "metadata" : "metadata_base64",
+                           is_text ? m->old_metadata : base64_encode(arena, m->old_metadata));
+    json_out_close(&o, '}');
+    if (o.err != OK || !text_is_utf8(group) || !text_is_utf8(m->topic)) {
         return fail(ERR_NOMEM, "the commit of %.*s[%d] cannot be written as JSON",
                     BYTES_ARG(m->topic), m->partition);
     }
@@ -109,42 +101,38 @@ enum err group_undo_write(struct cli *c, const struct group_plan *p, struct byte
 
 /* ---- reading ---- */
 
-static enum err take_text(struct arena *arena, const char *name, json_t *from, struct bytes *out)
+static enum err take_text(const char *name, const struct json_node *from, struct bytes *out)
 {
-    if (!json_is_string(from)) {
-        return fail(ERR_MALFORMED, "\"%s\" must be a string", name);
-    }
-    *out = arena_copy(
-        arena, (struct bytes){(const uint8_t *)json_string_value(from), json_string_length(from)});
-    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a line") : OK;
+    *out = json_tree_string(from);
+    return out->at == NULL ? fail(ERR_MALFORMED, "\"%s\" must be a string", name) : OK;
 }
 
-static enum err take_field(struct arena *arena, const char *name, json_t *from, struct bytes *group,
-                           struct group_move *m)
+static enum err take_field(struct arena *arena, const char *name, const struct json_node *from,
+                           struct bytes *group, struct group_move *m)
 {
     if (strcmp(name, "group") == 0) {
-        return take_text(arena, name, from, group);
+        return take_text(name, from, group);
     }
     if (strcmp(name, "topic") == 0) {
-        return take_text(arena, name, from, &m->topic);
+        return take_text(name, from, &m->topic);
     }
     if (strcmp(name, "metadata") == 0) {
-        return take_text(arena, name, from, &m->to_metadata);
+        return take_text(name, from, &m->to_metadata);
     }
     if (strcmp(name, "metadata_base64") == 0) {
-        TRY(take_text(arena, name, from, &m->to_metadata));
+        TRY(take_text(name, from, &m->to_metadata));
         return base64_decode(arena, m->to_metadata, &m->to_metadata);
     }
     bool partition = strcmp(name, "partition") == 0;
     if (!partition && strcmp(name, "offset") != 0) {
         return fail(ERR_MALFORMED, "unknown field \"%s\"", name);
     }
-    if (!partition && json_is_null(from)) {
+    if (!partition && from->kind == JSON_KIND_NULL) {
         m->to = -1;
         return OK;
     }
-    json_int_t n = json_integer_value(from);
-    if (!json_is_integer(from) || n < 0 || (partition && n > INT32_MAX)) {
+    int64_t n = 0;
+    if (!from->is_integer || !json_tree_to_i64(from, &n) || n < 0 || (partition && n > INT32_MAX)) {
         return fail(ERR_MALFORMED, "\"%s\" is not a valid number", name);
     }
     m->partition = partition ? (int32_t)n : m->partition;
@@ -162,22 +150,20 @@ static enum err take_line(struct arena *arena, struct bytes line, struct group_p
                            .end = -1,
                            .to_metadata = BYTES("")};
     struct bytes group = BYTES_NULL;
-    json_error_t error;
-    json_t *tree = json_loadb((const char *)line.at, line.len,
-                              JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error),
-           *value;
-    const char *name;
-    enum err e = OK;
+    const struct json_tree_options options = {.bytes_max = UNDO_BYTES_MAX,
+                                              .depth_max = DEPTH_MAX,
+                                              .rejects_duplicates = true,
+                                              .borrows_text = true};
+    const struct json_node *tree = NULL;
+    enum err e = json_tree_parse(arena, line, &options, &tree);
 
-    if (tree == NULL || !json_is_object(tree)) {
-        e = fail(ERR_MALFORMED, "not a JSON object");
+    if (e != OK || tree->kind != JSON_KIND_OBJECT) {
+        return e == ERR_NOMEM ? e : fail(ERR_MALFORMED, "not a JSON object");
     }
-    json_object_foreach(tree, name, value)
-    {
-        e = e == OK ? take_field(arena, name, value, &group, &m) : e;
+    for (int32_t i = 0; i < tree->count; i++) {
+        TRY(take_field(arena, cli_cstr(arena, tree->members[i].name), &tree->members[i].value,
+                       &group, &m));
     }
-    json_decref(tree);
-    TRY(e);
     if (group.at == NULL || m.topic.at == NULL || m.partition < 0) {
         return fail(ERR_MALFORMED, "group, topic and partition are required");
     }

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "tools/api/api_internal.h"
 #include "tools/api/api_page.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 enum { ARENA_BYTES_MAX = 96 << 20, MESSAGES_BYTES_MAX = 64 << 10 };
 
@@ -250,7 +250,11 @@ static enum http_status run(struct api_request *r)
     }
     r->relay.is_hurried = x->has_node_down && r->route->access != API_CHANGE;
     int exit = r->route->own != NULL ? r->route->own(r) : r->route->command(&r->cli);
-    if (fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 || r->cli.arena->exhausted) {
+    if (exit == CLI_PARTLY) {
+        json_out_bool_member(&r->more, "partial", true);
+    }
+    if (r->more.err != OK || fflush(r->embedding.out) != 0 || ferror(r->embedding.out) != 0 ||
+        r->cli.arena->exhausted) {
         return refuse(r, HTTP_UNAVAILABLE, "the result is too large; ask for less");
     }
     bool was_stopped = x->is_over || (x->must_stop && r->relay.may_finish && exit != CLI_OK);
@@ -259,9 +263,6 @@ static enum http_status run(struct api_request *r)
         return refuse(r, x->throttle_ms > 0 ? HTTP_TOO_MANY_REQUESTS : HTTP_UNAVAILABLE,
                       x->throttle_ms > 0 ? "a quota is exceeded; try again later"
                                          : "the request took too long");
-    }
-    if (exit == CLI_PARTLY) {
-        r->more = arena_format(r->cli.arena, "%.*s,\"partial\":true", BYTES_ARG(r->more));
     }
     return status_of(exit);
 }
@@ -284,31 +285,41 @@ static struct bytes take_message(struct bytes *rest)
 
 static void print_page(struct api_request *r, const struct api_page *page, FILE *to)
 {
-    const char *separator = "";
+    struct json_out o = json_file(to);
 
-    (void)fputs("{\"items\":[", to);
+    json_out_open(&o, NULL, '{');
+    json_out_open(&o, "items", '[');
     for (size_t i = 0; i < page->count; i++) {
-        (void)fprintf(to, "%s%.*s", i == 0 ? "" : ",\n", BYTES_ARG(page->rows[i]));
+        json_out_text(&o, i == 0 ? "" : ",\n");
+        json_out_raw(&o, page->rows[i]);
     }
-    (void)fprintf(to, "],\"total\":%zu%.*s,\"messages\":[", page->total, BYTES_ARG(r->more));
-    for (struct bytes rest = buf_view(&r->err); rest.len > 0; separator = ",") {
-        (void)fputs(separator, to);
-        json_text_print(to, take_message(&rest));
+    json_out_close(&o, ']');
+    json_out_int_member(&o, "total", (int64_t)page->total);
+    if (r->more.buf->len > 0) {
+        json_out_raw_member(&o, NULL, buf_view(r->more.buf));
     }
-    (void)fputs("]}\n", to);
+    json_out_open(&o, "messages", '[');
+    for (struct bytes rest = buf_view(&r->err); rest.len > 0;) {
+        json_out_string_member(&o, NULL, take_message(&rest));
+    }
+    json_out_close(&o, ']');
+    json_out_close(&o, '}');
+    json_out_text(&o, "\n");
 }
 
 /* Prints the last message as the error, since that is the one that ended the command. */
 static void print_error(const struct api_request *r, FILE *to)
 {
+    struct json_out o = json_file(to);
     struct bytes last = BYTES("the operation failed");
 
     for (struct bytes rest = buf_view(&r->err); rest.len > 0;) {
         last = take_message(&rest);
     }
-    (void)fputs("{\"error\":", to);
-    json_text_print(to, last);
-    (void)fputs("}\n", to);
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "error", last);
+    json_out_close(&o, '}');
+    json_out_text(&o, "\n");
 }
 
 static enum http_status respond(struct api_request *r, FILE *to)
@@ -342,6 +353,7 @@ void api_serve(struct api_exchange *x)
 {
     struct api_request *r = mem_zalloc(1, sizeof(*r));
     struct arena arena, tables;
+    struct buf more;
 
     x->status = HTTP_UNAVAILABLE;
     if (r == NULL) {
@@ -351,8 +363,9 @@ void api_serve(struct api_exchange *x)
     arena_init(&tables, ARENA_BYTES_MAX);
     buf_init(&r->out, API_RESPONSE_BYTES_MAX / 2);
     buf_init(&r->err, MESSAGES_BYTES_MAX);
+    buf_init(&more, API_RESPONSE_BYTES_MAX / 2);
     r->exchange = x;
-    r->more = BYTES("");
+    r->more.buf = &more;
     r->relay.call = relay_call;
     r->embedding = (struct cli_embedding){.out = stream_into(&r->out),
                                           .err = stream_into(&r->err),
@@ -377,6 +390,7 @@ void api_serve(struct api_exchange *x)
     client_free(r->cli.client);
     buf_deinit(&r->out);
     buf_deinit(&r->err);
+    buf_deinit(&more);
     arena_deinit(&arena);
     arena_deinit(&tables);
     mem_free(r);

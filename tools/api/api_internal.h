@@ -1,6 +1,7 @@
 /* tools/api/api_internal.h: types and functions shared by the files of the HTTP API. */
 #pragma once
 
+#include "base/json/json_out.h"
 #include "broker/http/api_exchange.h"
 #include "tools/api/api_parameters.h"
 #include "tools/cli/cli_internal.h"
@@ -44,8 +45,8 @@ struct api_request {
     struct cli_embedding embedding;
     struct cli_page page;
     struct client_relay relay;
-    struct buf out, err; /* the buffers that embedding.out and embedding.err write to */
-    struct bytes more;   /* extra JSON members for the response, each preceded by a comma */
+    struct buf out, err;  /* the buffers that embedding.out and embedding.err write to */
+    struct json_out more; /* extra members of the response object */
 };
 
 extern const struct api_route api_routes[];

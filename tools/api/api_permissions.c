@@ -7,7 +7,7 @@
 
 #include "protocol/acl.h"
 #include "schema/describe_permissions.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 /* The names are those of the route's parameters. */
 static const char *const type_names[ACL_RESOURCE_END] = {[ACL_TOPIC] = "topic",
@@ -19,23 +19,21 @@ static const char *const type_names[ACL_RESOURCE_END] = {[ACL_TOPIC] = "topic",
 static void print_resource(FILE *out, const struct describe_permissions_request_resource *r,
                            uint32_t operations)
 {
-    const char *separator = "";
+    struct json_out o = json_file(out);
 
-    (void)fprintf(out,
-                  "{\"resource_type\":\"%s\",\"resource_name\":", type_names[r->resource_type]);
-    if (r->name.at == NULL || r->resource_type == ACL_CLUSTER) {
-        (void)fputs("null", out);
-    } else {
-        json_text_print(out, r->name);
-    }
-    (void)fputs(",\"operations\":[", out);
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "resource_type", bytes_of(type_names[r->resource_type]));
+    json_out_nullable_member(&o, "resource_name",
+                             r->resource_type == ACL_CLUSTER ? BYTES_NULL : r->name);
+    json_out_open(&o, "operations", '[');
     for (enum acl_operation operation = ACL_READ; operation < ACL_OPERATION_END; operation++) {
         if ((operations & acl_bit(operation)) != 0) {
-            (void)fprintf(out, "%s\"%s\"", separator, acl_operation_name((int)operation));
-            separator = ",";
+            json_out_string_member(&o, NULL, bytes_of(acl_operation_name((int)operation)));
         }
     }
-    (void)fputs("]}\n", out);
+    json_out_close(&o, ']');
+    json_out_close(&o, '}');
+    json_out_text(&o, "\n");
 }
 
 int api_permissions(struct api_request *r)

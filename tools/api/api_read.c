@@ -247,6 +247,7 @@ static enum err print_if_matching(struct reading *g, const struct consumed *reco
                                .timestamp_ms = record->timestamp_ms,
                                .key = record->key,
                                .value = record->value,
+                               .value_bytes = record->value.len,
                                .header_count = record->header_count};
 
     record_decoder_run(g->decoder, g->topic.name, record, &json);
@@ -258,10 +259,6 @@ static enum err print_if_matching(struct reading *g, const struct consumed *reco
     json.headers = consumed_headers(&g->scratch, record);
     TRY(json.headers == NULL ? fail(ERR_NOMEM, "out of memory for a record")
                              : record_json_print(out, &g->scratch, &json));
-    if (json.value.len < record->value.len && fflush(out) == 0) {
-        g->request->out.len--; /* remove the closing brace */
-        (void)fprintf(out, ",\"value_bytes\":%zu}", record->value.len);
-    }
     (void)fputc('\n', out);
     g->count++;
     return OK;
@@ -342,33 +339,37 @@ static int read_page(struct reading *g, const struct cli_position *from)
 }
 
 /* Builds the response's "held" member: the partitions where an open transaction stops a read_committed reader before the end. */
-static struct bytes find_held(struct reading *g)
+static bool add_held(struct reading *g)
 {
     struct cluster_offset *stable = NULL, *ends = NULL;
-    struct buf json;
-    enum err e = OK;
+    struct json_out *o = &g->request->more;
+    bool found = false;
 
     arena_reset(&g->scratch);
     if (!g->is_committed || api_parameter(&g->request->parameters, "until").len > 0 ||
         list_offsets(g, CLUSTER_OFFSET_END, CLUSTER_READ_ALL, &ends) != CLI_OK ||
         list_offsets(g, CLUSTER_OFFSET_END, CLUSTER_READ_COMMITTED, &stable) != CLI_OK) {
-        return BYTES("");
+        return false;
     }
-    buf_init(&json, API_BODY_BYTES_MAX);
-    for (int32_t i = 0; e == OK && stable != NULL && ends != NULL && i < g->partition_count; i++) {
+    for (int32_t i = 0; stable != NULL && ends != NULL && i < g->partition_count; i++) {
         int64_t count = ends[i].offset - stable[i].offset;
 
         if (stable[i].error == KAFKA_NONE && ends[i].error == KAFKA_NONE && count > 0) {
-            e = buf_add_format(
-                &json, "%s{\"partition\":%d,\"offset\":%" PRId64 ",\"count\":%" PRId64 "}",
-                json.len == 0 ? "" : ",", stable[i].partition, stable[i].offset, count);
+            if (!found) {
+                json_out_open(o, "held", '[');
+            }
+            found = true;
+            json_out_open(o, NULL, '{');
+            json_out_int_member(o, "partition", stable[i].partition);
+            json_out_int_member(o, "offset", stable[i].offset);
+            json_out_int_member(o, "count", count);
+            json_out_close(o, '}');
         }
     }
-    struct bytes held =
-        json.len == 0 ? BYTES("")
-                      : arena_format(g->cli->arena, ",\"held\":[%.*s]", BYTES_ARG(buf_view(&json)));
-    buf_deinit(&json);
-    return held;
+    if (found) {
+        json_out_close(o, ']');
+    }
+    return found;
 }
 
 static int end_page(struct reading *g)
@@ -387,15 +388,13 @@ static int end_page(struct reading *g)
                 cli_fail(g->cli, CLI_PARTLY, "partition %d has no leader that answers", p->index);
         }
     }
-    struct bytes held = find_held(g);
-    if (held.len > 0 && exit == CLI_OK) {
+    json_out_string_member(&g->request->more, "cursor", buf_view(&cursor));
+    json_out_int_member(&g->request->more, "scanned", g->scanned);
+    json_out_bool_member(&g->request->more, "at_end", count_unread(g) == 0);
+    if (add_held(g) && exit == CLI_OK) {
         cli_note(g->cli,
                  "an open transaction hides the newest records; isolation=uncommitted shows them");
     }
-    g->request->more = arena_format(
-        g->cli->arena, ",\"cursor\":\"%.*s\",\"scanned\":%" PRId64 ",\"at_end\":%s%.*s",
-        BYTES_ARG(buf_view(&cursor)), g->scanned, count_unread(g) == 0 ? "true" : "false",
-        BYTES_ARG(held));
     buf_deinit(&cursor);
     return e == OK ? exit : cli_fail_err(g->cli, e, "the cursor");
 }

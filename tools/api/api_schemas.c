@@ -4,8 +4,7 @@
  */
 #include "tools/api/api_internal.h"
 
-#include "base/json/json_text.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 #include "tools/records/schema_name.h"
 #include "tools/registry/registry_client.h"
 
@@ -58,17 +57,20 @@ static int print_uses(struct schemas *s, int64_t id, struct bytes subject)
     struct arena *arena = s->cli->arena;
     struct bytes escaped = registry_escape(arena, subject.at == NULL ? BYTES("") : subject);
     const struct json_node *uses = NULL;
+    struct json_out o = json_file(cli_out(s->cli));
 
     CLI_TRY(get(s,
                 arena_format(arena, "/schemas/ids/%" PRId64 "/versions%s%.*s", id,
                              subject.len > 0 ? "?subject=" : "", BYTES_ARG(escaped)),
                 arena_format(arena, "schema %" PRId64, id), &uses));
     for (int32_t i = 0; i < item_count(uses); i++) {
-        (void)fputs("{\"subject\":", cli_out(s->cli));
-        json_text_print(cli_out(s->cli),
-                        json_tree_string(json_tree_get(&uses->items[i], "subject")));
-        (void)fprintf(cli_out(s->cli), ",\"version\":%" PRId64 ",\"id\":%" PRId64 "}\n",
-                      number_of(json_tree_get(&uses->items[i], "version")), id);
+        json_out_open(&o, NULL, '{');
+        json_out_string_member(&o, "subject",
+                               json_tree_string(json_tree_get(&uses->items[i], "subject")));
+        json_out_int_member(&o, "version", number_of(json_tree_get(&uses->items[i], "version")));
+        json_out_int_member(&o, "id", id);
+        json_out_close(&o, '}');
+        json_out_text(&o, "\n");
     }
     return CLI_OK;
 }
@@ -133,7 +135,7 @@ int api_schema_referrers(struct api_request *r)
 /* ---- a new version ---- */
 
 /* `text` is NAME=SUBJECT[:VERSION]. */
-static enum err add_reference(struct buf *body, struct bytes text)
+static enum err add_reference(struct json_out *o, struct bytes text)
 {
     struct bytes rest = text, name = bytes_trim(api_take_field(&rest, '='));
     struct schema_name target;
@@ -141,57 +143,57 @@ static enum err add_reference(struct buf *body, struct bytes text)
     if (name.len == 0 || schema_name_parse(bytes_trim(rest), &target) != OK || target.id != 0) {
         return fail(ERR_USAGE, "the reference '%.*s' is not NAME=SUBJECT:VERSION", BYTES_ARG(text));
     }
-    TRY(buf_add(body, BYTES("{\"name\":")));
-    TRY(json_text_add_string(body, name));
-    TRY(buf_add(body, BYTES(",\"subject\":")));
-    TRY(json_text_add_string(body, target.subject));
-    return buf_add_format(body, ",\"version\":%d}", target.version);
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, "name", name);
+    json_out_string_member(o, "subject", target.subject);
+    json_out_int_member(o, "version", target.version);
+    json_out_close(o, '}');
+    return o->err;
 }
 
 static enum err make_body(const struct api_parameters *p, struct buf *body)
 {
     struct bytes format = api_parameter(p, "format"), schema = api_parameter(p, "schema");
-    struct bytes separator = BYTES("");
+    struct json_out o = {.buf = body};
 
     if (bytes_trim(schema).len == 0) {
         return fail(ERR_USAGE, "the schema is missing");
     }
-    TRY(buf_add(body, BYTES("{\"schemaType\":")));
-    TRY(json_text_add_string(body, format.at == NULL ? BYTES("AVRO") : format));
-    TRY(buf_add(body, BYTES(",\"schema\":")));
-    TRY(json_text_add_string(body, schema));
-    TRY(buf_add(body, BYTES(",\"references\":[")));
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "schemaType", format.at == NULL ? BYTES("AVRO") : format);
+    json_out_string_member(&o, "schema", schema);
+    json_out_open(&o, "references", '[');
     for (int i = 0; i < p->count; i++) {
         if (bytes_equal(p->at[i].name, BYTES("references"))) {
-            TRY(buf_add(body, separator));
-            TRY(add_reference(body, p->at[i].value));
-            separator = BYTES(",");
+            TRY(add_reference(&o, p->at[i].value));
         }
     }
-    return buf_add(body, BYTES("]}"));
+    json_out_close(&o, ']');
+    json_out_close(&o, '}');
+    return o.err;
 }
 
 static void print_result(const struct schemas *s, const struct json_node *reply, bool is_check)
 {
     const struct json_node *verdict = json_tree_get(reply, "is_compatible");
     const struct json_node *problems = json_tree_get(reply, "messages");
-    FILE *out = cli_out(s->cli);
+    struct json_out o = json_file(cli_out(s->cli));
 
-    (void)fputs("{\"subject\":", out);
-    json_text_print(out, s->cli->arguments[0]);
-    if (!is_check) {
-        (void)fprintf(out, ",\"id\":%" PRId64 ",\"version\":%" PRId64 "}\n",
-                      number_of(json_tree_get(reply, "id")),
-                      number_of(json_tree_get(reply, "version")));
-        return;
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "subject", s->cli->arguments[0]);
+    if (is_check) {
+        json_out_bool_member(&o, "compatible", verdict != NULL && verdict->is_true);
+        json_out_open(&o, "problems", '[');
+        for (int32_t i = 0; i < item_count(problems); i++) {
+            json_out_string_member(&o, NULL, json_tree_string(&problems->items[i]));
+        }
+        json_out_close(&o, ']');
+    } else {
+        json_out_int_member(&o, "id", number_of(json_tree_get(reply, "id")));
+        json_out_int_member(&o, "version", number_of(json_tree_get(reply, "version")));
     }
-    (void)fprintf(out, ",\"compatible\":%s,\"problems\":[",
-                  verdict != NULL && verdict->is_true ? "true" : "false");
-    for (int32_t i = 0; i < item_count(problems); i++) {
-        (void)fputs(i == 0 ? "" : ",", out);
-        json_text_print(out, json_tree_string(&problems->items[i]));
-    }
-    (void)fputs("]}\n", out);
+    json_out_close(&o, '}');
+    json_out_text(&o, "\n");
 }
 
 static int add_version(struct schemas *s)

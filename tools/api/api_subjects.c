@@ -8,7 +8,7 @@
 #include "protocol/acl.h"
 #include "protocol/registry/client/registry_version.h"
 #include "schema/describe_permissions.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 #include "tools/registry/registry_client.h"
 
 #include <stdlib.h>
@@ -77,40 +77,35 @@ static int ask_about(struct subjects *s, struct bytes subject, const char *befor
     return call->status == REGISTRY_OK ? CLI_OK : registry_fail_reply(s->registry, call, subject);
 }
 
-static void print_text(FILE *out, const char *name, struct bytes text)
-{
-    (void)fprintf(out, ",\"%s\":", name);
-    if (text.at == NULL) {
-        (void)fputs("null", out);
-    } else {
-        json_text_print(out, text);
-    }
-}
-
 static void print_row(const struct subjects *s, struct bytes subject,
                       const struct registry_call calls[4])
 {
     const struct json_node *versions = calls[0].json, *latest = calls[1].json;
     struct bytes format = json_tree_string(json_tree_get(latest, "schemaType"));
-    FILE *out = cli_out(s->cli);
+    struct json_out o = json_file(cli_out(s->cli));
     int64_t number = 0;
 
-    (void)fputs("{\"subject\":", out);
-    json_text_print(out, subject);
-    print_text(out, "topic", topic_of(subject));
-    print_text(out, "resource", resource_of(subject));
-    print_text(out, "format", format.at == NULL ? BYTES("AVRO") : format);
-    print_text(out, "compatibility",
-               json_tree_string(json_tree_get(calls[2].json, "compatibilityLevel")));
-    print_text(out, "mode", json_tree_string(json_tree_get(calls[3].json, "mode")));
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "subject", subject);
+    json_out_nullable_member(&o, "topic", topic_of(subject));
+    json_out_nullable_member(&o, "resource", resource_of(subject));
+    json_out_nullable_member(&o, "format", format.at == NULL ? BYTES("AVRO") : format);
+    json_out_nullable_member(&o, "compatibility",
+                             json_tree_string(json_tree_get(calls[2].json, "compatibilityLevel")));
+    json_out_nullable_member(&o, "mode", json_tree_string(json_tree_get(calls[3].json, "mode")));
     (void)json_tree_to_i64(json_tree_get(latest, "id"), &number);
-    (void)fprintf(out, ",\"id\":%" PRId64 ",\"version_count\":%d", number, versions->count);
-    for (int32_t i = 0; !s->is_list && i < versions->count; i++) {
-        (void)json_tree_to_i64(&versions->items[i], &number);
-        (void)fprintf(out, "%s%" PRId64 "%s", i == 0 ? ",\"versions\":[" : ",", number,
-                      i + 1 == versions->count ? "]" : "");
+    json_out_int_member(&o, "id", number);
+    json_out_int_member(&o, "version_count", versions->count);
+    if (!s->is_list && versions->count > 0) {
+        json_out_open(&o, "versions", '[');
+        for (int32_t i = 0; i < versions->count; i++) {
+            (void)json_tree_to_i64(&versions->items[i], &number);
+            json_out_int_member(&o, NULL, number);
+        }
+        json_out_close(&o, ']');
     }
-    (void)fputs("}\n", out);
+    json_out_close(&o, '}');
+    json_out_text(&o, "\n");
 }
 
 static int describe(struct subjects *s, struct bytes subject, bool may_read_settings)

@@ -13,7 +13,7 @@
 
 #include "base/text.h"
 #include "tools/cli/cli_position.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 #include <stdio.h>
 
@@ -254,23 +254,24 @@ static void print_line(const struct cli_table *t, const struct row *r)
 
 static void print_object(const struct cli_table *t, const struct row *r)
 {
-    FILE *out = cli_out(t->cli);
+    struct json_out o = json_file(cli_out(t->cli));
 
-    (void)fputc('{', out);
+    json_out_open(&o, NULL, '{');
     for (int i = 0; i < t->column_count; i++) {
         struct bytes text = r->cells[i].text;
-        (void)fprintf(out, "%s\"%s\":", i == 0 ? "" : ",", t->columns[i].key);
-        if (text.at == NULL) {
-            (void)fputs("null", out);
+        const char *key = t->columns[i].key;
+
+        if (text.at == NULL || t->columns[i].kind == CLI_TEXT) {
+            json_out_nullable_member(&o, key, text);
         } else if (t->columns[i].kind == CLI_NUMBERS) {
-            (void)fprintf(out, "[%.*s]", BYTES_ARG(text));
-        } else if (t->columns[i].kind != CLI_TEXT) {
-            put(out, text);
+            json_out_open(&o, key, '[');
+            json_out_raw(&o, text);
+            json_out_close(&o, ']');
         } else {
-            json_text_print(out, text);
+            json_out_raw_member(&o, key, text);
         }
     }
-    (void)fputc('}', out);
+    json_out_close(&o, '}');
 }
 
 struct bytes cli_quoted(struct arena *arena, struct bytes text)

@@ -9,7 +9,7 @@
 #include "tools/admin/group_streams.h"
 #include "tools/admin/group_text.h"
 #include "tools/admin/group_unknown.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 #include <stdio.h>
 
@@ -98,58 +98,47 @@ static int print_text(struct cli *c, const struct group_view_group *g)
 
 /* ---- for programs ---- */
 
-static void print_name(FILE *out, const char *name)
+static void print_text_or_null(struct json_out *out, const char *name, struct bytes text)
 {
-    (void)fprintf(out, ",\"%s\":", name);
+    json_out_nullable_member(out, name, text.len == 0 ? BYTES_NULL : text);
 }
 
-static void print_text_or_null(FILE *out, const char *name, struct bytes text)
+static void print_number_or_null(struct json_out *out, const char *name, int64_t n)
 {
-    print_name(out, name);
-    if (text.len == 0) {
-        (void)fputs("null", out);
-    } else {
-        json_text_print(out, text);
-    }
-}
-
-static void print_number_or_null(FILE *out, const char *name, int64_t n)
-{
-    print_name(out, name);
     if (n < 0) {
-        (void)fputs("null", out);
+        json_out_null_member(out, name);
     } else {
-        (void)fprintf(out, "%" PRId64, n);
+        json_out_int_member(out, name, n);
     }
 }
 
-static void print_places(FILE *out, const char *name, const struct group_places *p)
+static void print_places(struct json_out *out, const char *name, const struct group_places *p)
 {
-    print_name(out, name);
+    json_out_open(out, name, '[');
     for (int32_t i = 0; i < p->len; i++) {
-        (void)fputs(i == 0 ? "[{\"topic\":" : ",{\"topic\":", out);
-        json_text_print(out, p->at[i].topic);
-        (void)fprintf(out, ",\"partition\":%d}", p->at[i].partition);
+        json_out_open(out, NULL, '{');
+        json_out_string_member(out, "topic", p->at[i].topic);
+        json_out_int_member(out, "partition", p->at[i].partition);
+        json_out_close(out, '}');
     }
-    (void)fputs(p->len == 0 ? "[]" : "]", out);
+    json_out_close(out, ']');
 }
 
-static void print_topics(FILE *out, const struct string_array *topics)
+static void print_topics(struct json_out *out, const struct string_array *topics)
 {
-    print_name(out, "topics");
+    json_out_open(out, "topics", '[');
     for (int32_t i = 0; i < topics->len; i++) {
-        (void)fputc(i == 0 ? '[' : ',', out);
-        json_text_print(out, topics->at[i]);
+        json_out_string_member(out, NULL, topics->at[i]);
     }
-    (void)fputs(topics->len <= 0 ? "[]" : "]", out);
+    json_out_close(out, ']');
 }
 
-static void print_member(FILE *out, const struct group_view_group *g, int32_t at)
+static void print_member(struct json_out *out, const struct group_view_group *g, int32_t at)
 {
     const struct group_member *m = &g->members[at];
 
-    (void)fputs("{\"member\":", out);
-    json_text_print(out, m->id);
+    json_out_open(out, NULL, '{');
+    json_out_string_member(out, "member", m->id);
     print_text_or_null(out, "instance", m->instance);
     print_text_or_null(out, "client", m->client_id);
     print_text_or_null(out, "host", m->host);
@@ -160,33 +149,33 @@ static void print_member(FILE *out, const struct group_view_group *g, int32_t at
     if (m->has_target) {
         print_places(out, "target", &m->target);
     } else {
-        (void)fputs(",\"target\":null", out);
+        json_out_null_member(out, "target");
     }
     if (g->streams != NULL) {
         group_streams_print_member_json(out, g, at);
     }
-    (void)fputc('}', out);
+    json_out_close(out, '}');
 }
 
-static void print_offset(FILE *out, const struct group_offset *o)
+static void print_offset(struct json_out *out, const struct group_offset *o)
 {
-    (void)fputs("{\"topic\":", out);
-    json_text_print(out, o->topic);
-    (void)fprintf(out, ",\"partition\":%d", o->partition);
+    json_out_open(out, NULL, '{');
+    json_out_string_member(out, "topic", o->topic);
+    json_out_int_member(out, "partition", o->partition);
     print_number_or_null(out, "committed", o->committed);
     print_number_or_null(out, "end", o->end);
     print_number_or_null(out, "lag", o->lag);
     print_number_or_null(out, "lag_ms", o->lag_time_ms);
     print_text_or_null(out, "metadata", o->metadata);
     print_text_or_null(out, "member", o->member == NULL ? BYTES_NULL : o->member->id);
-    (void)fputc('}', out);
+    json_out_close(out, '}');
 }
 
-static void print_object(FILE *out, const struct group_view_group *g)
+static void print_object(struct json_out *out, const struct group_view_group *g)
 {
-    (void)fputs("{\"group\":", out);
-    json_text_print(out, g->name);
-    (void)fprintf(out, ",\"type\":\"%s\"", group_type_name(g->type));
+    json_out_open(out, NULL, '{');
+    json_out_string_member(out, "group", g->name);
+    json_out_string_member(out, "type", bytes_of(group_type_name(g->type)));
     print_text_or_null(out, "state", g->state);
     print_text_or_null(out, "protocol", g->protocol_type);
     print_text_or_null(out, "assignor", g->assignor);
@@ -198,17 +187,17 @@ static void print_object(FILE *out, const struct group_view_group *g)
     if (g->streams != NULL) {
         group_streams_print_json(out, g);
     }
-    (void)fputs(",\"members\":[", out);
+    json_out_open(out, "members", '[');
     for (int32_t i = 0; i < g->member_count; i++) {
-        (void)fputs(i == 0 ? "" : ",", out);
         print_member(out, g, i);
     }
-    (void)fputs("],\"offsets\":[", out);
+    json_out_close(out, ']');
+    json_out_open(out, "offsets", '[');
     for (int32_t i = 0; i < g->offset_count; i++) {
-        (void)fputs(i == 0 ? "" : ",", out);
         print_offset(out, &g->offsets[i]);
     }
-    (void)fputs("]}", out);
+    json_out_close(out, ']');
+    json_out_close(out, '}');
 }
 
 /* ---- the commands ---- */
@@ -220,7 +209,8 @@ static int print_all(struct cli *c, const struct group_view *v)
     for (int32_t i = 0; i < v->count && exit == CLI_OK; i++) {
         if (c->format == CLI_JSON || c->format == CLI_JSONL) {
             (void)fputs(c->format == CLI_JSONL ? "" : i == 0 ? "[" : ",\n ", cli_out(c));
-            print_object(cli_out(c), &v->groups[i]);
+            struct json_out out = json_file(cli_out(c));
+            print_object(&out, &v->groups[i]);
             (void)fputs(c->format == CLI_JSONL ? "\n" : "", cli_out(c));
         } else {
             (void)fputs(i == 0 ? "" : "\n", stdout);

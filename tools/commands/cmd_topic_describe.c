@@ -13,7 +13,7 @@
 #include "tools/admin/remote_logs.h"
 #include "tools/cli/cli_advice.h"
 #include "tools/links/link_health.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 #include <stdio.h>
 
@@ -217,35 +217,36 @@ static void print_summary(const struct description *d)
 
 /* ---- for programs ---- */
 
-static void print_list(FILE *out, const char *name, const struct int32_array *list)
+static void print_list(struct json_out *out, const char *name, const struct int32_array *list)
 {
-    (void)fprintf(out, ",\"%s\":[", name);
+    json_out_open(out, name, '[');
     for (int32_t i = 0; i < list->len; i++) {
-        (void)fprintf(out, "%s%d", i == 0 ? "" : ",", list->at[i]);
+        json_out_int_member(out, NULL, list->at[i]);
     }
-    (void)fputc(']', out);
+    json_out_close(out, ']');
 }
 
-static void print_offset(FILE *out, const char *name, const struct cluster_offset *o)
+static void print_offset(struct json_out *out, const char *name, const struct cluster_offset *o)
 {
     if (o->error == KAFKA_NONE) {
-        (void)fprintf(out, ",\"%s\":%" PRId64, name, o->offset);
+        json_out_int_member(out, name, o->offset);
     } else {
-        (void)fprintf(out, ",\"%s\":null", name);
+        json_out_null_member(out, name);
     }
 }
 
-static void print_partition(FILE *out, const struct description *d, int32_t i)
+static void print_partition(struct json_out *out, const struct description *d, int32_t i)
 {
     const struct metadata_response_partition *p = &d->topic.partitions.at[i];
 
-    (void)fprintf(out, "%s{\"partition\":%d", i == 0 ? "" : ",", p->partition_index);
+    json_out_open(out, NULL, '{');
+    json_out_int_member(out, "partition", p->partition_index);
     if (p->leader_id >= 0) {
-        (void)fprintf(out, ",\"leader\":%d", p->leader_id);
+        json_out_int_member(out, "leader", p->leader_id);
     } else {
-        (void)fputs(",\"leader\":null", out);
+        json_out_null_member(out, "leader");
     }
-    (void)fprintf(out, ",\"leader_epoch\":%d", p->leader_epoch);
+    json_out_int_member(out, "leader_epoch", p->leader_epoch);
     print_list(out, "replicas", &p->replica_nodes);
     print_list(out, "isr", &p->isr_nodes);
     print_list(out, "offline", &p->offline_replicas);
@@ -253,49 +254,51 @@ static void print_partition(FILE *out, const struct description *d, int32_t i)
     print_offset(out, "end", &d->ends[i]);
     const struct cluster_size *next = next_deletion(d, p->partition_index);
     if (next == NULL) {
-        (void)fputs(",\"next_deletion_ms\":null,\"next_deletion_by\":null", out);
+        json_out_null_member(out, "next_deletion_ms");
+        json_out_null_member(out, "next_deletion_by");
     } else {
-        (void)fprintf(
-            out, ",\"next_deletion_ms\":%" PRId64 ",\"next_deletion_by\":", next->next_deletion_ms);
-        json_text_print(out, next->next_deletion_by);
+        json_out_int_member(out, "next_deletion_ms", next->next_deletion_ms);
+        json_out_string_member(out, "next_deletion_by", next->next_deletion_by);
     }
     if (d->remote != NULL) {
-        (void)fputs(",\"remote\":", out);
-        remote_log_print_json(out, &d->remote[i]);
+        json_out_key(out, "remote");
+        remote_log_print_json(out->stream, &d->remote[i]);
     }
-    (void)fputc('}', out);
+    json_out_close(out, '}');
 }
 
-static void print_object(FILE *out, const struct description *d)
+static void print_object(struct json_out *out, const struct description *d)
 {
     char id[UUID_TEXT_BYTES + 1];
 
     uuid_text(d->topic.topic_id, id);
-    (void)fputs("{\"topic\":", out);
-    json_text_print(out, d->topic.name);
-    (void)fprintf(out, ",\"id\":\"%s\",\"internal\":%s,\"configs\":[", id,
-                  d->topic.is_internal ? "true" : "false");
+    json_out_open(out, NULL, '{');
+    json_out_string_member(out, "topic", d->topic.name);
+    json_out_string_member(out, "id", bytes_of(id));
+    json_out_bool_member(out, "internal", d->topic.is_internal);
+    json_out_open(out, "configs", '[');
     for (int32_t i = 0; i < d->configs.len; i++) {
         const struct describe_configs_response_config *k = &d->configs.at[i];
-        (void)fputs(i == 0 ? "{\"name\":" : ",{\"name\":", out);
-        json_text_print(out, k->name);
-        (void)fputs(",\"value\":", out);
-        json_text_print(out, k->value);
-        (void)fprintf(out, ",\"source\":\"%s\"}", source_name(k->config_source));
+        json_out_open(out, NULL, '{');
+        json_out_string_member(out, "name", k->name);
+        json_out_string_member(out, "value", k->value);
+        json_out_string_member(out, "source", bytes_of(source_name(k->config_source)));
+        json_out_close(out, '}');
     }
-    (void)fputs("],\"partitions\":[", out);
+    json_out_close(out, ']');
+    json_out_open(out, "partitions", '[');
     for (int32_t i = 0; i < d->topic.partitions.len; i++) {
         print_partition(out, d, i);
     }
-    (void)fputc(']', out);
+    json_out_close(out, ']');
     if (d->mirror.link.at != NULL) {
-        (void)fputs(",\"mirror\":{\"link\":", out);
-        json_text_print(out, d->mirror.link);
-        (void)fputs(",\"state\":", out);
-        json_text_print(out, d->mirror.state);
-        (void)fprintf(out, ",\"read_only\":%s}", d->mirror.is_read_only ? "true" : "false");
+        json_out_open(out, "mirror", '{');
+        json_out_string_member(out, "link", d->mirror.link);
+        json_out_string_member(out, "state", d->mirror.state);
+        json_out_bool_member(out, "read_only", d->mirror.is_read_only);
+        json_out_close(out, '}');
     }
-    (void)fputc('}', out);
+    json_out_close(out, '}');
 }
 
 /* ---- the command ---- */
@@ -322,7 +325,8 @@ static int print_one(struct cli *c, const struct description *d, int at)
 {
     if (c->format == CLI_JSON || c->format == CLI_JSONL) {
         (void)fputs(c->format == CLI_JSONL ? "" : at == 0 ? "[" : ",\n ", cli_out(c));
-        print_object(cli_out(c), d);
+        struct json_out out = json_file(cli_out(c));
+        print_object(&out, d);
         (void)fputs(c->format == CLI_JSONL ? "\n" : "", cli_out(c));
         return CLI_OK;
     }

@@ -7,11 +7,11 @@
 
 static inline enum err json_file_write(void *file, struct bytes text)
 {
-    (void)fwrite(text.at, 1, text.len, file);
+    (void)fwrite_unlocked(text.at, 1, text.len, file);
     return OK;
 }
 
-/* The writer needs no cleanup. As for other output, ferror() reports a failed write. */
+/* Only one thread may use the stream. The writer needs no cleanup. As for other output, ferror() reports a failed write. */
 static inline struct json_out json_file(FILE *file)
 {
     return (struct json_out){.write = json_file_write, .stream = file};

@@ -8,86 +8,91 @@
 
 #include "base/text.h"
 #include "protocol/message_json.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 /* ---- printing ---- */
 
-static enum err print_bytes(FILE *to, struct arena *arena, const char *name, struct bytes b)
+/* The names of the members that describe a key, or a value. */
+struct names {
+    const char *plain, *base64, *json, *json_bytes, *schema, *error;
+};
+
+static const struct names key_names = {"key",        "key_base64", "key_json", "key_json_bytes",
+                                       "key_schema", "key_error"};
+static const struct names value_names = {
+    "value", "value_base64", "value_json", "value_json_bytes", "value_schema", "value_error"};
+
+static enum err print_bytes(struct json_out *o, struct arena *arena, const struct names *names,
+                            struct bytes b)
 {
     if (b.at == NULL || text_is_utf8(b)) {
-        (void)fprintf(to, "\"%s\":", name);
-        if (b.at == NULL) {
-            (void)fputs("null", to);
-        } else {
-            json_text_print(to, b);
-        }
+        json_out_nullable_member(o, names->plain, b);
         return OK;
     }
     struct bytes text = base64_encode(arena, b);
     if (text.at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a %s of %zu bytes", name, b.len);
+        return fail(ERR_NOMEM, "out of memory for a %s of %zu bytes", names->plain, b.len);
     }
-    (void)fprintf(to, "\"%s_base64\":\"%.*s\"", name, BYTES_ARG(text));
+    json_out_string_member(o, names->base64, text);
     return OK;
 }
 
-static void print_member(FILE *to, const char *name, struct bytes text)
+static void print_member(struct json_out *o, const char *name, struct bytes text)
 {
     if (text.at != NULL) {
-        (void)fprintf(to, ",\"%s\":", name);
-        json_text_print(to, text);
+        json_out_string_member(o, name, text);
     }
 }
 
-static void print_schema(FILE *to, const char *name, const struct record_decoded *d)
+static void print_schema(struct json_out *o, const char *name, const struct record_decoded *d)
 {
-    char guid[SCHEMA_GUID_TEXT_BYTES + 1];
+    char guid[UUID_DASHED_BYTES + 1];
 
+    json_out_open(o, name, '{');
     if (d->schema.id != 0) {
-        (void)fprintf(to, ",\"%s_schema\":{\"id\":%d", name, d->schema.id);
+        json_out_int_member(o, "id", d->schema.id);
     } else {
-        schema_guid_text(d->schema.guid, guid);
-        (void)fprintf(to, ",\"%s_schema\":{\"guid\":\"%s\"", name, guid);
+        json_out_string_member(o, "guid", uuid_dashed_text(d->schema.guid, guid));
     }
-    print_member(to, "context", d->schema.context);
-    print_member(to, "format", bytes_of(d->format));
-    print_member(to, "message", d->schema.message);
-    print_member(to, "or_message", d->other_message);
-    (void)fputc('}', to);
+    print_member(o, "context", d->schema.context);
+    print_member(o, "format", bytes_of(d->format));
+    print_member(o, "message", d->schema.message);
+    print_member(o, "or_message", d->other_message);
+    json_out_close(o, '}');
 }
 
-static void print_json_text(FILE *to, const char *name, struct bytes json, size_t bytes_max)
+static void print_json_text(struct json_out *o, const struct names *names, struct bytes json,
+                            size_t bytes_max)
 {
     size_t len = MIN(json.len, bytes_max);
 
     while (len > 0 && len < json.len && text_character(bytes_slice(json, len, json.len)) == 0) {
         len--;
     }
-    (void)fprintf(to, ",\"%s_json\":", name);
-    json_text_print(to, (struct bytes){json.at, len});
+    json_out_string_member(o, names->json, (struct bytes){json.at, len});
     if (len < json.len) {
-        (void)fprintf(to, ",\"%s_json_bytes\":%zu", name, json.len);
+        json_out_int_member(o, names->json_bytes, (int64_t)json.len);
     }
 }
 
-static enum err print_key_or_value(FILE *to, struct arena *arena, const struct record_json *r,
-                                   bool is_key)
+static enum err print_key_or_value(struct json_out *o, struct arena *arena,
+                                   const struct record_json *r, bool is_key)
 {
-    const char *name = is_key ? "key" : "value";
+    const struct names *names = is_key ? &key_names : &value_names;
     const struct record_decoded *d = is_key ? &r->key_decoded : &r->value_decoded;
 
     if (d->json.at != NULL && r->json_text_bytes == 0) {
-        (void)fprintf(to, "\"%s\":%.*s", name, BYTES_ARG(d->json));
+        json_out_raw_member(o, names->plain, d->json);
     } else {
-        TRY(print_bytes(to, arena, name, is_key ? r->key : r->value));
+        TRY(print_bytes(o, arena, names, is_key ? r->key : r->value));
     }
     if (d->json.at != NULL && r->json_text_bytes > 0) {
-        print_json_text(to, name, d->json, r->json_text_bytes);
+        print_json_text(o, names, d->json, r->json_text_bytes);
     }
     if (d->json.at != NULL) {
-        print_schema(to, name, d);
+        print_schema(o, names->schema, d);
     }
-    print_member(to, is_key ? "key_error" : "value_error", d->error);
+    print_member(o, names->error, d->error);
     return OK;
 }
 
@@ -103,22 +108,27 @@ struct bytes record_json_shown_value(const struct record_json *r)
 
 enum err record_json_print(FILE *to, struct arena *arena, const struct record_json *r)
 {
-    (void)fputs("{\"topic\":", to);
-    json_text_print(to, r->topic);
-    (void)fprintf(to, ",\"partition\":%d,\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",",
-                  r->partition, r->offset, r->timestamp_ms);
-    TRY(print_key_or_value(to, arena, r, true));
-    (void)fputc(',', to);
-    TRY(print_key_or_value(to, arena, r, false));
-    (void)fputs(",\"headers\":[", to);
+    struct json_out o = json_file(to);
+
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "topic", r->topic);
+    json_out_int_member(&o, "partition", r->partition);
+    json_out_int_member(&o, "offset", r->offset);
+    json_out_int_member(&o, "timestamp", r->timestamp_ms);
+    TRY(print_key_or_value(&o, arena, r, true));
+    TRY(print_key_or_value(&o, arena, r, false));
+    json_out_open(&o, "headers", '[');
     for (int32_t i = 0; i < r->header_count; i++) {
-        (void)fputs(i == 0 ? "{" : ",{", to);
-        TRY(print_bytes(to, arena, "key", r->headers[i].key));
-        (void)fputc(',', to);
-        TRY(print_bytes(to, arena, "value", r->headers[i].value));
-        (void)fputc('}', to);
+        json_out_open(&o, NULL, '{');
+        TRY(print_bytes(&o, arena, &key_names, r->headers[i].key));
+        TRY(print_bytes(&o, arena, &value_names, r->headers[i].value));
+        json_out_close(&o, '}');
     }
-    (void)fputs("]}", to);
+    json_out_close(&o, ']');
+    if (r->value.len < r->value_bytes) {
+        json_out_int_member(&o, "value_bytes", (int64_t)r->value_bytes);
+    }
+    json_out_close(&o, '}');
     return OK;
 }
 

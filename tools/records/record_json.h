@@ -41,6 +41,7 @@ struct record_json {
     const struct record_header *headers;
     int32_t header_count;
     struct record_decoded key_decoded, value_decoded;
+    size_t value_bytes; /* only printed: the size of the whole value, if `value` is just a part */
     size_t json_text_bytes; /* not 0: print the HTTP API's form, with JSON cut to this size */
 };
 
