@@ -53,8 +53,7 @@ static int find_operation(struct bytes text)
 static int read_operations(struct cli *c, struct bytes list, uint32_t *out)
 {
     do {
-        ptrdiff_t comma = bytes_find(list, ',');
-        struct bytes word = bytes_slice(list, 0, comma < 0 ? list.len : (size_t)comma);
+        struct bytes word = bytes_take_until(&list, ',');
         int operation = find_operation(bytes_trim(word));
 
         if (operation == 0) {
@@ -62,7 +61,6 @@ static int read_operations(struct cli *c, struct bytes list, uint32_t *out)
                             BYTES_ARG(word), BYTES_ARG(acl_operations_text(c->arena, UINT32_MAX)));
         }
         *out |= acl_bit((enum acl_operation)operation);
-        list = bytes_slice(list, word.len + 1, list.len);
     } while (list.len > 0);
     return CLI_OK;
 }

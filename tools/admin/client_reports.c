@@ -4,6 +4,7 @@
  */
 #include "tools/admin/client_reports.h"
 
+#include "base/sort.h"
 #include "tools/admin/nodes.h"
 
 #include <stdlib.h>
@@ -75,7 +76,7 @@ static int compare_instances(const void *a, const void *b)
     int order = bytes_compare(x->client_id, y->client_id);
 
     order = order != 0 ? order : uuid_compare(x->instance_id, y->instance_id);
-    return order != 0 ? order : (x->age_ms > y->age_ms) - (x->age_ms < y->age_ms);
+    return order != 0 ? order : COMPARE(x->age_ms, y->age_ms);
 }
 
 static void keep_latest(struct client_reports *reports)
@@ -120,8 +121,7 @@ static int compare_connections(const void *a, const void *b)
 {
     const struct describe_client_metrics_response_client *x = client_of(a), *y = client_of(b);
 
-    return x->port != y->port ? (x->port > y->port) - (x->port < y->port)
-                              : bytes_compare(x->host, y->host);
+    return x->port != y->port ? COMPARE(x->port, y->port) : bytes_compare(x->host, y->host);
 }
 
 int client_reports_of_node(struct cli *c, int32_t node, struct client_reports *out)

@@ -6,6 +6,8 @@
  */
 #include "tools/admin/cluster.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 enum { CREATE_LOOKS_MAX = 4, TOLD_MAX = 10, REPLICAS_ADVISED = 3 };
@@ -44,7 +46,7 @@ static int by_number(const void *a, const void *b)
 {
     const struct metadata_response_partition *x = a, *y = b;
 
-    return (x->partition_index > y->partition_index) - (x->partition_index < y->partition_index);
+    return COMPARE(x->partition_index, y->partition_index);
 }
 
 int cluster_topic(struct cli *c, struct arena *arena, struct bytes name,

@@ -5,6 +5,7 @@
  */
 #include "tools/admin/cluster_sizes.h"
 
+#include "base/sort.h"
 #include "schema/describe_log_dirs.h"
 
 #include <stdlib.h>
@@ -141,18 +142,7 @@ struct cluster_sizes cluster_sizes_of_topic(struct cli *c, const struct metadata
 /* Binary search for the index of the topic's first entry. */
 static int32_t first_of(const struct cluster_sizes *s, struct bytes topic)
 {
-    int32_t low = 0, high = s->count;
-
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (bytes_compare(s->at[middle].topic, topic) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, s->count, bytes_compare(s->at[i].topic, topic) < 0);
 }
 
 int64_t cluster_sizes_of(const struct cluster_sizes *s, struct bytes topic)

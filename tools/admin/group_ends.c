@@ -5,6 +5,7 @@
  */
 #include "tools/admin/group_view_internal.h"
 
+#include "base/sort.h"
 #include "tools/admin/cluster.h"
 
 #include <stdlib.h>
@@ -21,11 +22,6 @@ struct ends {
 };
 
 /* ---- topics ---- */
-
-static int by_text(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
 
 /* Returns the distinct topic names of all groups, sorted. NULL if out of memory. */
 static struct bytes *topic_names(struct cli *c, const struct group_view *v, int32_t *count)
@@ -46,7 +42,7 @@ static struct bytes *topic_names(struct cli *c, const struct group_view *v, int3
             }
         }
     }
-    qsort(names, (size_t)len, sizeof(*names), by_text);
+    qsort(names, (size_t)len, sizeof(*names), sort_compare_bytes);
     *count = 0;
     for (int32_t i = 0; i < len; i++) {
         if (*count == 0 || !bytes_equal(names[*count - 1], names[i])) {

@@ -10,7 +10,7 @@
  */
 #include "tools/admin/group_history.h"
 
-enum { ROOM_FIRST = 16 };
+#include "base/array.h"
 
 static const char *const names[] = {"member", "joined",  "left",     "rebalanced",
                                     "empty",  "deleted", "converted"};
@@ -29,20 +29,9 @@ void group_history_init(struct group_history *h, struct bytes group)
 
 static enum err add_event(struct group_history *h, struct arena *arena, const struct group_event *e)
 {
-    if (h->count == h->room) {
-        int32_t room = MAX(2 * h->room, ROOM_FIRST);
-        struct group_event *events = ARENA_ARRAY(arena, struct group_event, room);
-        if (events == NULL) {
-            return fail(ERR_NOMEM, "out of memory for %d events", room);
-        }
-        if (h->count > 0) {
-            memcpy(events, h->events, (size_t)h->count * sizeof(*events));
-        }
-        h->events = events;
-        h->room = room;
-    }
-    h->events[h->count++] = *e;
-    return OK;
+    return ARRAY_APPEND(arena, h->events, h->count, h->room, *e)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for %d events", h->count + 1);
 }
 
 static struct group_event event_of(const struct group_history *h, const struct group_record *r,
@@ -85,20 +74,9 @@ static struct group_record_member copy(struct arena *arena, const struct group_r
 static enum err add_member(struct group_history *h, struct arena *arena,
                            const struct group_record_member *m)
 {
-    if (h->member_count == h->member_room) {
-        int32_t room = MAX(2 * h->member_room, ROOM_FIRST);
-        struct group_record_member *members = ARENA_ARRAY(arena, struct group_record_member, room);
-        if (members == NULL) {
-            return fail(ERR_NOMEM, "out of memory for %d members", room);
-        }
-        if (h->member_count > 0) {
-            memcpy(members, h->members, (size_t)h->member_count * sizeof(*members));
-        }
-        h->members = members;
-        h->member_room = room;
-    }
-    h->members[h->member_count++] = *m;
-    return OK;
+    return ARRAY_APPEND(arena, h->members, h->member_count, h->member_room, *m)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for %d members", h->member_count + 1);
 }
 
 static void remove_member(struct group_history *h, struct group_record_member *m)

@@ -6,6 +6,7 @@
  */
 #include "tools/admin/group_view_internal.h"
 
+#include "base/sort.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/offset_fetch.h"
 
@@ -64,7 +65,7 @@ static int by_place(const void *a, const void *b)
     bool is_same = x->topic.at == y->topic.at && x->topic.len == y->topic.len;
     int order = is_same ? 0 : bytes_compare(x->topic, y->topic);
 
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
 static bool is_sorted(const struct group_view_group *g)

@@ -6,6 +6,7 @@
  */
 #include "tools/admin/group_page.h"
 
+#include "base/sort.h"
 #include "tools/admin/group_view_internal.h"
 #include "tools/cli/cli_page.h"
 
@@ -67,8 +68,7 @@ static int by_rank(const void *a, const void *b)
 {
     const struct group_view_group *x = a, *y = b;
 
-    return x->rank != y->rank ? (x->rank > y->rank) - (x->rank < y->rank)
-                              : bytes_compare(x->name, y->name);
+    return x->rank != y->rank ? COMPARE(x->rank, y->rank) : bytes_compare(x->name, y->name);
 }
 
 static void sort_by(const struct order *order, struct group_view_group *groups, int32_t count)

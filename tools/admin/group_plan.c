@@ -7,29 +7,19 @@
  */
 #include "tools/admin/group_plan.h"
 
+#include "base/array.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_delete.h"
 #include "tools/admin/share_group.h"
 #include "tools/client/group_session.h"
 
-enum { OFFSET_COMMIT_LAST = 9, ROOM_FIRST = 64 };
+enum { OFFSET_COMMIT_LAST = 9 };
 
 enum err group_plan_add(struct arena *arena, struct group_plan *p, const struct group_move *m)
 {
-    if (p->count == p->room) {
-        int32_t room = MAX(2 * p->room, ROOM_FIRST);
-        struct group_move *moves = ARENA_ARRAY(arena, struct group_move, room);
-        if (moves == NULL) {
-            return fail(ERR_NOMEM, "out of memory for %d partitions", room);
-        }
-        if (p->count > 0) {
-            memcpy(moves, p->moves, (size_t)p->count * sizeof(*moves));
-        }
-        p->moves = moves;
-        p->room = room;
-    }
-    p->moves[p->count++] = *m;
-    return OK;
+    return ARRAY_APPEND(arena, p->moves, p->count, p->room, *m)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory for %d partitions", p->count + 1);
 }
 
 /* ---- whom to ask ---- */

@@ -5,6 +5,8 @@
  */
 #include "tools/admin/group_streams.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 typedef struct streams_group_describe_response_subtopology subtopology;
@@ -35,11 +37,6 @@ static struct bytes input_at(const subtopology *s, int32_t at)
                : s->repartition_source_topics.at[at - s->source_topics.len].name;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* The input topics of these groups, sorted and without duplicates. */
 static struct string_array inputs_of(struct arena *a, const struct group_view_group *groups,
                                      int32_t group_count)
@@ -64,7 +61,7 @@ static struct string_array inputs_of(struct arena *a, const struct group_view_gr
             }
         }
     }
-    qsort(names.at, (size_t)len, sizeof(*names.at), compare_names);
+    qsort(names.at, (size_t)len, sizeof(*names.at), sort_compare_bytes);
     names.len = 1;
     for (int32_t i = 1; i < len; i++) {
         if (!bytes_equal(names.at[i], names.at[names.len - 1])) {

@@ -18,6 +18,7 @@
  */
 #include "tools/admin/group_view_internal.h"
 
+#include "base/sort.h"
 #include "protocol/compression.h"
 #include "protocol/record.h"
 #include "protocol/record_batch.h"
@@ -81,7 +82,7 @@ static int by_leader(const void *a, const void *b)
     if (x->place != y->place) {
         return x->place < y->place ? -1 : 1;
     }
-    return (x->at > y->at) - (x->at < y->at);
+    return COMPARE(x->at, y->at);
 }
 
 static void settle(struct times *t, struct want *w, int64_t age_ms)

@@ -185,15 +185,12 @@ enum err group_undo_read(struct cli *c, struct bytes name, struct group_plan *ou
     }
     text = text_without_mark(text);
     for (int number = 1; text.len > 0; number++) {
-        ptrdiff_t newline = bytes_find(text, '\n');
-        size_t len = newline < 0 ? text.len : (size_t)newline;
-        struct bytes line = bytes_trim(bytes_slice(text, 0, len));
+        struct bytes line = bytes_trim(bytes_take_until(&text, '\n'));
         enum err e = line.len == 0 ? OK : take_line(c->arena, line, out);
         if (e != OK) {
             struct bytes why = arena_format(c->arena, "%s", err_reason());
             return fail(e, "line %d: %.*s", number, BYTES_ARG(why));
         }
-        text = bytes_slice(text, len + 1, text.len);
     }
     return out->count > 0 ? OK : fail(ERR_MALFORMED, "the file is empty");
 }

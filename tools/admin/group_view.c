@@ -8,6 +8,7 @@
  */
 #include "tools/admin/group_view.h"
 
+#include "base/sort.h"
 #include "schema/list_groups.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/group_view_internal.h"
@@ -110,7 +111,7 @@ int group_place_compare(const void *a, const void *b)
     const struct group_place *x = a, *y = b;
     int order = bytes_compare(x->topic, y->topic);
 
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
 /* ---- which groups ---- */

@@ -6,6 +6,7 @@
  */
 #include "tools/admin/nodes.h"
 
+#include "base/sort.h"
 #include "schema/describe_cluster.h"
 #include "schema/describe_log_dirs.h"
 
@@ -113,7 +114,7 @@ static int by_id(const void *a, const void *b)
 {
     const struct cluster_node *x = a, *y = b;
 
-    return (x->id > y->id) - (x->id < y->id);
+    return COMPARE(x->id, y->id);
 }
 
 static int by_topic(const void *a, const void *b)

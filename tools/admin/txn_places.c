@@ -5,6 +5,7 @@
  */
 #include "tools/admin/txn_view.h"
 
+#include "base/sort.h"
 #include "schema/describe_producers.h"
 #include "tools/admin/cluster.h"
 
@@ -17,7 +18,7 @@ static int by_place(const void *a, const void *b)
     const struct cluster_offset *x = a, *y = b;
     int order = bytes_compare(x->topic, y->topic);
 
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
 /* Builds an end-offset query for every partition. Returns NULL if out of memory. */
@@ -173,10 +174,10 @@ static enum err ask_leader(struct cli *c, const struct held *h, int32_t leader,
 static int by_producer(const void *a, const void *b)
 {
     const struct txn_place *x = a, *y = b;
-    int order = (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id);
+    int order = COMPARE(x->producer_id, y->producer_id);
 
     order = order != 0 ? order : bytes_compare(x->topic, y->topic);
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
 struct txn_place *txn_places_get(const struct txn_places *places, const struct txn_place *which)

@@ -7,6 +7,7 @@
  */
 #include "tools/admin/txn_view.h"
 
+#include "base/sort.h"
 #include "schema/describe_transactions.h"
 #include "schema/list_transactions.h"
 #include "tools/admin/cluster.h"
@@ -285,11 +286,10 @@ static int by_age(const void *a, const void *b)
 {
     const struct txn_view_one *x = a, *y = b;
     uint64_t x_since = (uint64_t)x->since_ms, y_since = (uint64_t)y->since_ms; /* -1 sorts last */
-    int order = (x_since > y_since) - (x_since < y_since);
+    int order = COMPARE(x_since, y_since);
 
     order = order != 0 ? order : bytes_compare(x->id, y->id);
-    return order != 0 ? order
-                      : (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id);
+    return order != 0 ? order : COMPARE(x->producer_id, y->producer_id);
 }
 
 static int load_once(struct cli *c, struct txn_view *v, struct txn_places *open)

@@ -50,7 +50,7 @@ static bool path_matches(struct bytes pattern, struct bytes path, struct bytes *
 {
     *name = BYTES_NULL;
     while (pattern.len > 0 && path.len > 0) {
-        struct bytes wanted = api_take_field(&pattern, '/'), given = api_take_field(&path, '/');
+        struct bytes wanted = bytes_take_until(&pattern, '/'), given = bytes_take_until(&path, '/');
 
         if (bytes_equal(wanted, BYTES("*")) && given.len > 0) {
             *name = given;
@@ -176,7 +176,7 @@ static enum err check_values(const struct api_request *r)
 {
     for (int i = 0; i < r->parameters.count; i++) {
         const struct api_parameter *p = &r->parameters.at[i];
-        struct bytes rest = p->value, key = api_take_field(&rest, '=');
+        struct bytes rest = p->value, key = bytes_take_until(&rest, '=');
         bool is_setting =
             r->route->command == command_config_set || r->route->command == command_config_unset;
 
@@ -278,7 +278,7 @@ static struct bytes take_message(struct bytes *rest)
 
     *rest = all;
     do {
-        (void)api_take_field(rest, '\n');
+        (void)bytes_take_until(rest, '\n');
     } while (bytes_starts_with(*rest, BYTES(" ")));
     return bytes_trim(bytes_slice(all, 0, all.len - rest->len));
 }

@@ -5,6 +5,8 @@
  */
 #include "tools/api/api_page.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 struct row {
@@ -55,11 +57,11 @@ static int by_key(const void *a, const void *b)
 
     if (order == 0 && x->key.at != NULL) {
         order = x->is_number != y->is_number ? y->is_number - x->is_number
-                : x->is_number               ? (x->number > y->number) - (x->number < y->number)
+                : x->is_number               ? COMPARE(x->number, y->number)
                                              : bytes_compare(x->key, y->key);
         order = x->descends ? (order < 0) - (order > 0) : order;
     }
-    return order != 0 ? order : (x->text.at > y->text.at) - (x->text.at < y->text.at);
+    return order != 0 ? order : COMPARE(x->text.at, y->text.at);
 }
 
 static enum err sort_rows(struct arena *a, struct bytes field, struct api_page *page)
@@ -111,11 +113,11 @@ enum err api_page_make(struct arena *a, struct bytes lines, const struct cli_pag
     size_t count = 0;
 
     for (struct bytes rest = lines; rest.len > 0; count++) {
-        (void)api_take_field(&rest, '\n');
+        (void)bytes_take_until(&rest, '\n');
     }
     *out = (struct api_page){.rows = ARENA_ARRAY(a, struct bytes, count)};
     while (out->rows != NULL && lines.len > 0) {
-        struct bytes row = api_take_field(&lines, '\n');
+        struct bytes row = bytes_take_until(&lines, '\n');
 
         if (search.len == 0 ||
             cli_text_contains(value_at(a, text_after(row, BYTES("\":"))), search)) {

@@ -4,51 +4,19 @@
  */
 #include "tools/api/api_parameters.h"
 
+#include "base/percent.h"
 #include "tools/records/record_json.h"
-
-struct bytes api_take_field(struct bytes *rest, uint8_t separator)
-{
-    ptrdiff_t at = bytes_find(*rest, separator);
-    struct bytes field = at < 0 ? *rest : bytes_slice(*rest, 0, (size_t)at);
-
-    *rest = bytes_slice(*rest, field.len + 1, rest->len);
-    return field;
-}
-
-static int hex_digit(struct bytes text, size_t at)
-{
-    uint8_t c = at < text.len ? text.at[at] : 0, lower = c | 0x20;
-
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
 
 enum err api_percent_decode(struct arena *a, struct bytes text, bool plus_is_space,
                             struct bytes *out)
 {
-    uint8_t *to = arena_alloc(a, text.len);
-    size_t len = 0;
-
-    if (to == NULL) {
+    *out = percent_decode(a, text, plus_is_space ? PERCENT_PLUS_IS_SPACE : PERCENT_PLUS_IS_LITERAL);
+    if (out->at == NULL) {
         return fail(ERR_NOMEM, "out of memory for a parameter");
     }
-    for (size_t i = 0; i < text.len; i++) {
-        int c = text.at[i] == '+' && plus_is_space ? ' ' : text.at[i];
-
-        if (c == '%') {
-            int high = hex_digit(text, ++i), low = hex_digit(text, ++i);
-
-            c = high < 0 || low < 0 ? 0 : high * 16 + low;
-        }
-        if (c == 0) {
-            return fail(ERR_MALFORMED, "the URL has a malformed %%-escape or a zero byte");
-        }
-        to[len++] = (uint8_t)c;
-    }
-    *out = (struct bytes){to, len};
-    return OK;
+    return percent_is_valid(text) && bytes_find(*out, 0) < 0
+               ? OK
+               : fail(ERR_MALFORMED, "the URL has a malformed %%-escape or a zero byte");
 }
 
 static enum err add(struct api_parameters *p, struct bytes name, struct bytes value)
@@ -69,7 +37,7 @@ static enum err add(struct api_parameters *p, struct bytes name, struct bytes va
 enum err api_parameters_from_query(struct arena *a, struct bytes query, struct api_parameters *p)
 {
     while (query.len > 0) {
-        struct bytes value = api_take_field(&query, '&'), name = api_take_field(&value, '=');
+        struct bytes value = bytes_take_until(&query, '&'), name = bytes_take_until(&value, '=');
 
         TRY(api_percent_decode(a, name, true, &name));
         TRY(api_percent_decode(a, value, true, &value));

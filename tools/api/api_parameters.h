@@ -27,6 +27,3 @@ struct bytes api_parameter(const struct api_parameters *p, const char *name);
 /* Leaves *value unchanged if the parameter is absent. Fails with ERR_MALFORMED unless it is an integer from 0 to `max`. */
 enum err api_parameter_number(const struct api_parameters *p, const char *name, int64_t max,
                               int64_t *value);
-
-/* Removes the text up to the first separator, and the separator, from the front of *rest. */
-struct bytes api_take_field(struct bytes *rest, uint8_t separator);

@@ -52,7 +52,7 @@ struct reading {
 /* `wanted` is a header NAME, or NAME=TEXT to require that the value contains TEXT. */
 static bool has_header(const struct consumed *record, struct bytes wanted)
 {
-    struct bytes name = api_take_field(&wanted, '='), rest = record->headers;
+    struct bytes name = bytes_take_until(&wanted, '='), rest = record->headers;
     struct record_header h;
 
     while (record_header_next(&rest, &h)) {
@@ -164,7 +164,8 @@ static int take_offsets(struct reading *g, const char *name,
     struct bytes rest = api_parameter(&g->request->parameters, name);
 
     for (int64_t before = -1; rest.len > 0;) {
-        struct bytes offset = api_take_field(&rest, ','), partition = api_take_field(&offset, ':');
+        struct bytes offset = bytes_take_until(&rest, ','),
+                     partition = bytes_take_until(&offset, ':');
         int64_t index, at;
 
         if (bytes_to_i64(partition, &index) != OK || bytes_to_i64(offset, &at) != OK ||

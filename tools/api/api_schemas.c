@@ -83,7 +83,7 @@ static int find_uses(struct schemas *s)
     int64_t id = -1;
 
     if (api_parameter_number(s->parameters, "id", INT32_MAX, &id) != OK ||
-        (id < 0 ? !schema_guid_parse(guid, &parsed) : guid.at != NULL)) {
+        (id < 0 ? !uuid_dashed_parse(guid, &parsed) : guid.at != NULL)) {
         return cli_fail(s->cli, CLI_USAGE, "give either the id of a schema or its guid");
     }
     if (id >= 0) {
@@ -137,7 +137,7 @@ int api_schema_referrers(struct api_request *r)
 /* `text` is NAME=SUBJECT[:VERSION]. */
 static enum err add_reference(struct json_out *o, struct bytes text)
 {
-    struct bytes rest = text, name = bytes_trim(api_take_field(&rest, '='));
+    struct bytes rest = text, name = bytes_trim(bytes_take_until(&rest, '='));
     struct schema_name target;
 
     if (name.len == 0 || schema_name_parse(bytes_trim(rest), &target) != OK || target.id != 0) {

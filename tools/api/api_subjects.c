@@ -5,6 +5,7 @@
  */
 #include "tools/api/api_internal.h"
 
+#include "base/sort.h"
 #include "protocol/acl.h"
 #include "protocol/registry/client/registry_version.h"
 #include "schema/describe_permissions.h"
@@ -156,11 +157,6 @@ static int describe_all(struct subjects *s)
 
 /* ---- routes ---- */
 
-static int ascending(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static int descending(const void *a, const void *b)
 {
     return bytes_compare(*(const struct bytes *)b, *(const struct bytes *)a);
@@ -188,7 +184,7 @@ static int choose_page(struct subjects *s, struct cli_page *page, struct bytes t
             s->names[total++] = name;
         }
     }
-    qsort(s->names, (size_t)total, sizeof(*s->names), descends ? descending : ascending);
+    qsort(s->names, (size_t)total, sizeof(*s->names), descends ? descending : sort_compare_bytes);
     page->limit = MIN(page->limit, PAGE_SUBJECTS_MAX);
     struct cli_page_range range = cli_page_cut(page, total);
     s->names += range.first;

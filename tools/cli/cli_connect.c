@@ -48,9 +48,7 @@ static bool is_scheme(struct bytes scheme, const char *one, const char *other)
 static int check_schemes(const struct cli *c)
 {
     for (struct bytes rest = cli_bootstrap(c); rest.len > 0;) {
-        ptrdiff_t comma = bytes_find(rest, ',');
-        size_t len = comma < 0 ? rest.len : (size_t)comma;
-        struct bytes given = bytes_trim(bytes_slice(rest, 0, len)), address = given;
+        struct bytes given = bytes_trim(bytes_take_until(&rest, ',')), address = given;
         struct bytes scheme = client_take_scheme(&address);
         bool tls = is_scheme(scheme, "SSL", "SASL_SSL") || is_scheme(scheme, "TLS", "kafka+ssl");
         bool sasl = is_scheme(scheme, "SASL_PLAINTEXT", "SASL_SSL");
@@ -67,7 +65,6 @@ static int check_schemes(const struct cli *c)
                 BYTES_ARG(given), BYTES_ARG(address), tls ? " --tls" : "",
                 sasl ? " --user USER" : "");
         }
-        rest = bytes_slice(rest, len + 1, rest.len);
     }
     return CLI_OK;
 }

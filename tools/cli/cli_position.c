@@ -10,33 +10,6 @@
 
 enum { SECOND_MS = 1000, MINUTE_MS = 60000, HOUR_MS = 3600000, DAY_MS = 86400000 };
 
-/* Days since 1970-01-01. Months are counted from March, so that leap days come last. */
-static int64_t days_of(int64_t year, int64_t month, int64_t day)
-{
-    int64_t y = month <= 2 ? year - 1 : year;
-    int64_t era = (y >= 0 ? y : y - 399) / 400;
-    int64_t year_of_era = y - era * 400;
-    int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-
-    return era * 146097 + day_of_era - 719468;
-}
-
-static void date_of(int64_t days, int64_t *year, int64_t *month, int64_t *day)
-{
-    int64_t z = days + 719468;
-    int64_t era = (z >= 0 ? z : z - 146096) / 146097;
-    int64_t day_of_era = z - era * 146097;
-    int64_t year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36524 - day_of_era / 146096) / 365;
-    int64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    int64_t shifted = (5 * day_of_year + 2) / 153;
-
-    *day = day_of_year - (153 * shifted + 2) / 5 + 1;
-    *month = shifted < 10 ? shifted + 3 : shifted - 9;
-    *year = year_of_era + era * 400 + (*month <= 2 ? 1 : 0);
-}
-
 /* Takes `count` digits off the front. */
 static bool take_number(struct bytes *text, size_t count, int64_t *out)
 {
@@ -100,7 +73,9 @@ static bool parse_iso(struct bytes text, int64_t *out)
     if (text.len > 0 || hour > 23 || minute > 59 || second > 60) {
         return false;
     }
-    *out = days_of(year, month, day) * DAY_MS + ((hour * 60 + minute) * 60 + second) * 1000 + ms;
+    *out = calendar_to_ms(
+               (struct calendar_time){.year = (int)year, .month = (int)month, .day = (int)day}) +
+           ((hour * 60 + minute) * 60 + second) * 1000 + ms;
     return true;
 }
 
@@ -219,13 +194,7 @@ bool cli_position(const struct cli *c, struct bytes text, struct cli_position *o
 
 void moment_text(int64_t ms, char out[MOMENT_TEXT_BYTES])
 {
-    int64_t days = ms / DAY_MS - (ms % DAY_MS < 0 ? 1 : 0), left = (ms % DAY_MS + DAY_MS) % DAY_MS;
-    int64_t year, month, day;
-
-    date_of(days, &year, &month, &day);
-    (void)snprintf(out, MOMENT_TEXT_BYTES, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", (int)year,
-                   (int)month, (int)day, (int)(left / 3600000), (int)(left / 60000 % 60),
-                   (int)(left / 1000 % 60), (int)(left % 1000));
+    (void)rfc3339_format_ms(ms, out);
 }
 
 void duration_text(int64_t ms, char out[DURATION_TEXT_BYTES])

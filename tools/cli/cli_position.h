@@ -1,6 +1,7 @@
 /* tools/cli/cli_position.h: moments and positions as people write them. */
 #pragma once
 
+#include "base/calendar.h"
 #include "tools/cli/cli.h"
 
 /* "2026-11-22", "2026-11-22T08:00", "...T08:00:01.5Z" (always UTC), "-1h", "-30m", or milliseconds since
@@ -13,8 +14,8 @@ int64_t position_resolve(const struct cli_position *p, int64_t start, int64_t en
 /* "500ms", "2s", "5m", "12h", "30d", "4w"; a plain number is seconds. ERR_MALFORMED: also when negative. */
 enum err duration_parse(struct bytes text, int64_t *out_ms);
 
-enum { MOMENT_TEXT_BYTES = 80 }; /* any int64_t fits */
-enum { MOMENT_TEXT_LEN = 24 };   /* of a year with four digits */
+enum { MOMENT_TEXT_BYTES = RFC3339_TEXT_BYTES }; /* any int64_t fits */
+enum { MOMENT_TEXT_LEN = 24 };                   /* of a year with four digits */
 /* "2026-11-22T08:00:01.500Z" with a NUL. */
 void moment_text(int64_t ms, char out[MOMENT_TEXT_BYTES]);
 

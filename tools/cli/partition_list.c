@@ -28,10 +28,7 @@ static enum err add_range(struct partition_list *l, struct bytes text)
 enum err partition_list_add(struct partition_list *l, struct bytes text)
 {
     do {
-        ptrdiff_t comma = bytes_find(text, ',');
-        size_t len = comma < 0 ? text.len : (size_t)comma;
-        TRY(add_range(l, bytes_slice(text, 0, len)));
-        text = bytes_slice(text, len + 1, text.len);
+        TRY(add_range(l, bytes_take_until(&text, ',')));
     } while (text.len > 0);
     return OK;
 }

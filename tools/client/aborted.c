@@ -4,13 +4,15 @@
  */
 #include "tools/client/aborted.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 static int by_first_offset(const void *a, const void *b)
 {
     const struct fetch_response_aborted_transaction *x = a, *y = b;
 
-    return (x->first_offset > y->first_offset) - (x->first_offset < y->first_offset);
+    return COMPARE(x->first_offset, y->first_offset);
 }
 
 void aborted_filter_init(struct aborted_filter *f, struct fetch_response_aborted_transactions list)

@@ -7,6 +7,8 @@
  */
 #include "tools/client/assignor.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 enum { VERSION_BYTES = 2, UNASSIGNED = -1 };
@@ -90,11 +92,6 @@ struct join_group_request_protocols assignor_protocols(struct arena *arena,
 
 /* ---- subscriptions ---- */
 
-static int by_name(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* Static members sort by instance id, so that a restart does not change their place. */
 static int by_member(const void *a, const void *b)
 {
@@ -139,7 +136,7 @@ struct string_array assignor_topics(struct arena *arena, const struct join_group
             all.at[count++] = members[i].subscription.topics.at[k];
         }
     }
-    qsort(all.at, (size_t)count, sizeof(*all.at), by_name);
+    qsort(all.at, (size_t)count, sizeof(*all.at), sort_compare_bytes);
     all.len = 1;
     for (int32_t i = 1; i < count; i++) {
         if (!bytes_equal(all.at[i], all.at[all.len - 1])) {

@@ -188,11 +188,9 @@ static enum err try_bootstrap(struct client *c)
     enum err e = fail(ERR_USAGE, "no bootstrap address is given");
 
     while (rest.len > 0) {
-        ptrdiff_t comma = bytes_find(rest, ',');
-        size_t len = comma < 0 ? rest.len : (size_t)comma;
         struct client_connection *conn = &c->connections[0];
         *conn = (struct client_connection){.broker = CLIENT_ANY_BROKER, .channel.setup = &c->setup};
-        e = client_parse_address(bytes_trim(bytes_slice(rest, 0, len)), &conn->channel.address);
+        e = client_parse_address(bytes_trim(bytes_take_until(&rest, ',')), &conn->channel.address);
         if (e == OK) {
             e = client_connect(c, conn);
         }
@@ -200,7 +198,6 @@ static enum err try_bootstrap(struct client *c)
             c->connection_count = 1;
             return OK;
         }
-        rest = bytes_slice(rest, len + 1, rest.len);
     }
     return e;
 }

@@ -4,8 +4,10 @@
  */
 #include "tools/client/client_internal.h"
 
+#include "base/backoff.h"
+
 enum {
-    RETRY_DOUBLINGS = 5,
+    RETRY_MAX_MS = 640,
     SETTLE_ATTEMPTS_MAX = 9,  /* 3 s in all */
     HURRIED_ATTEMPTS_MAX = 3, /* 140 ms in all */
 };
@@ -29,8 +31,7 @@ bool client_retry(struct client *c, struct client_retry *r)
     if (r->count == 0) {
         r->deadline_us = now + (uint64_t)c->options.timeout_ms * US_PER_MS;
     }
-    uint64_t until =
-        now + ((uint64_t)CLIENT_RETRY_FIRST_MS * US_PER_MS << MIN(r->count, RETRY_DOUBLINGS));
+    uint64_t until = now + backoff(CLIENT_RETRY_FIRST_MS, RETRY_MAX_MS, r->count) * US_PER_MS;
     r->count++;
     while (now < until) {
         if (now >= r->deadline_us || client_is_stopped(c)) {

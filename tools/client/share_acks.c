@@ -5,6 +5,7 @@
  * in a separate request, so that the others succeed.
  */
 #include "base/mem.h"
+#include "base/sort.h"
 #include "schema/share_acknowledge.h"
 #include "tools/client/share_consumer_internal.h"
 
@@ -117,9 +118,8 @@ static int by_position(const void *a, const void *b)
     const struct consumed *x = &(*(struct share_record *const *)a)->data,
                           *y = &(*(struct share_record *const *)b)->data;
 
-    return x->partition != y->partition
-               ? (x->partition > y->partition) - (x->partition < y->partition)
-               : (x->offset > y->offset) - (x->offset < y->offset);
+    return x->partition != y->partition ? COMPARE(x->partition, y->partition)
+                                        : COMPARE(x->offset, y->offset);
 }
 
 struct selection {

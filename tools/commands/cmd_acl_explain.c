@@ -71,27 +71,11 @@ static int load_rules(struct cli *c, struct rules *out)
     return CLI_OK;
 }
 
-/* Consumes the next principal of a semicolon-separated list. Returns false at the end. */
-static bool next_super_user(struct bytes *list, struct bytes *out)
-{
-    while (list->len > 0) {
-        ptrdiff_t end = bytes_find(*list, ';');
-        size_t len = end < 0 ? list->len : (size_t)end;
-
-        *out = bytes_trim(bytes_slice(*list, 0, len));
-        *list = bytes_slice(*list, len + 1, list->len);
-        if (out->len > 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_super_user(const struct rules *rules, struct bytes principal)
 {
     struct bytes list = rules->super_users, user;
 
-    while (next_super_user(&list, &user)) {
+    while (bytes_take_item(&list, ';', &user)) {
         if (bytes_equal(user, principal)) {
             return true;
         }
@@ -287,7 +271,7 @@ static void add_principals(struct acl_entries *rows, const struct rules *rules,
     if (rows->len == before && rules->allows_by_default) {
         add_row(rows, resource, ACL_WILDCARD_PRINCIPAL, ACL_WILDCARD);
     }
-    while (next_super_user(&list, &user)) {
+    while (bytes_take_item(&list, ';', &user)) {
         add_row(rows, resource, user, ACL_WILDCARD);
     }
 }

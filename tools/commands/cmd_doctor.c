@@ -62,11 +62,7 @@ static void check_all_given(struct doctor *d)
     struct bytes rest = cli_bootstrap(d->cli);
 
     while (rest.len > 0) {
-        ptrdiff_t comma = bytes_find(rest, ',');
-        size_t len = comma < 0 ? rest.len : (size_t)comma;
-
-        check_given(d, bytes_trim(bytes_slice(rest, 0, len)));
-        rest = bytes_slice(rest, len + 1, rest.len);
+        check_given(d, bytes_trim(bytes_take_until(&rest, ',')));
     }
 }
 

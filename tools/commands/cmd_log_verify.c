@@ -256,9 +256,7 @@ static void check_file(struct verify *v, const char *path, bool named)
 
 static bool ends_in(const char *path, struct bytes end)
 {
-    struct bytes p = bytes_of(path);
-
-    return p.len > end.len && bytes_equal(bytes_slice(p, p.len - end.len, end.len), end);
+    return strlen(path) > end.len && bytes_ends_with(bytes_of(path), end);
 }
 
 /* DEPTH_MAX bounds it. */

@@ -11,6 +11,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "base/sort.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/move_progress.h"
 #include "tools/admin/moves.h"
@@ -95,7 +96,7 @@ static int by_number(const void *a, const void *b)
 {
     const struct metadata_response_partition *x = a, *y = b;
 
-    return (x->partition_index > y->partition_index) - (x->partition_index < y->partition_index);
+    return COMPARE(x->partition_index, y->partition_index);
 }
 
 static void add_topic(struct cli *c, struct cli_table *t,

@@ -25,16 +25,13 @@ static int take_nodes(struct cli *c, struct int32_array *out)
     *out = int32_array_new(c->arena, (int32_t)rest.len);
     out->len = 0;
     while (rest.len > 0) {
-        ptrdiff_t comma = bytes_find(rest, ',');
-        size_t len = comma < 0 ? rest.len : (size_t)comma;
         int64_t id;
 
-        if (bytes_to_i64(bytes_trim(bytes_slice(rest, 0, len)), &id) != OK || id < 0 ||
+        if (bytes_to_i64(bytes_trim(bytes_take_until(&rest, ',')), &id) != OK || id < 0 ||
             id > INT32_MAX) {
             return cli_fail(c, CLI_USAGE, "--onto: expected node ids, such as 2,3,1");
         }
         out->at[out->len++] = (int32_t)id;
-        rest = bytes_slice(rest, len + 1, rest.len);
     }
     return CLI_OK;
 }

@@ -124,9 +124,9 @@ int command_quota_list(struct cli *c)
 
 /* ---- set and unset ---- */
 
-static bool ends_with(struct bytes text, struct bytes end)
+static bool has_suffix(struct bytes text, struct bytes end)
 {
-    return text.len > end.len && bytes_equal(bytes_slice(text, text.len - end.len, end.len), end);
+    return text.len > end.len && bytes_ends_with(text, end);
 }
 
 static int parse_setting(struct cli *c, struct bytes text,
@@ -141,8 +141,8 @@ static int parse_setting(struct cli *c, struct bytes text,
     }
     struct bytes value = bytes_slice(text, (size_t)equals + 1, text.len);
     op->key = bytes_slice(text, 0, (size_t)equals);
-    value.len -= ends_with(value, BYTES("/s")) ? strlen("/s") : 0;
-    if (ends_with(op->key, BYTES("_byte_rate"))) {
+    value.len -= has_suffix(value, BYTES("/s")) ? strlen("/s") : 0;
+    if (has_suffix(op->key, BYTES("_byte_rate"))) {
         value = config_without_units(config_info(CONFIG_LEADER_REPLICATION_THROTTLED_RATE), value,
                                      c->arena);
     }

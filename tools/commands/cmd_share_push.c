@@ -157,11 +157,8 @@ static int take_header_file(struct push *p, struct bytes path)
 
     CLI_TRY(read_text(p->cli, path, &text));
     while (text.len > 0) {
-        ptrdiff_t end = bytes_find(text, '\n');
-        size_t len = end < 0 ? text.len : (size_t)end;
-        struct bytes line = bytes_trim(bytes_slice(text, 0, len));
+        struct bytes line = bytes_trim(bytes_take_until(&text, '\n'));
         CLI_TRY(line.len == 0 || line.at[0] == '#' ? CLI_OK : take_header(p, line));
-        text = bytes_slice(text, len + 1, text.len);
     }
     return CLI_OK;
 }

@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/crypto.h"
+#include "base/hex.h"
 
 #include <ctype.h>
 
@@ -41,7 +42,6 @@ static bool is_plain(struct bytes text, size_t i, bool is_name)
 
 static struct bytes percent_encoded(struct arena *arena, struct bytes text, bool is_name)
 {
-    static const char digits[] = "0123456789ABCDEF";
     uint8_t *at = arena_array(arena, text.len, 3);
     size_t len = 0;
 
@@ -50,8 +50,7 @@ static struct bytes percent_encoded(struct arena *arena, struct bytes text, bool
             at[len++] = text.at[i];
         } else {
             at[len++] = '%';
-            at[len++] = (uint8_t)digits[text.at[i] >> 4];
-            at[len++] = (uint8_t)digits[text.at[i] & 0xf];
+            len += hex_encode_upper(bytes_slice(text, i, 1), (char *)at + len).len;
         }
     }
     return (struct bytes){at, len};

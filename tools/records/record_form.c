@@ -163,15 +163,13 @@ static enum err take_headers(struct arena *arena, struct bytes text, struct reco
         return fail(ERR_NOMEM, "out of memory for %zu headers", count);
     }
     for (size_t i = 0; i < count; i++) {
-        ptrdiff_t comma = bytes_find(text, ',');
-        struct bytes one = comma < 0 ? text : bytes_slice(text, 0, (size_t)comma);
+        struct bytes one = bytes_take_until(&text, ',');
         ptrdiff_t equals = bytes_find(one, '=');
         if (equals < 0) {
             return fail(ERR_MALFORMED, "the header '%.*s' is not name=value", BYTES_ARG(one));
         }
         headers[i] = (struct record_header){bytes_slice(one, 0, (size_t)equals),
                                             bytes_slice(one, (size_t)equals + 1, one.len)};
-        text = bytes_slice(text, one.len + 1, text.len);
     }
     out->headers = headers;
     out->header_count = (int32_t)count;

@@ -246,7 +246,7 @@ static enum err take_schema_member(struct arena *arena, const struct json_member
     }
     TRY(take_plain(arena, m, &text));
     if (is_named(m, "guid")) {
-        return schema_guid_parse(text, &out->guid)
+        return uuid_dashed_parse(text, &out->guid)
                    ? OK
                    : fail(ERR_MALFORMED, "a schema's \"guid\" must be a UUID");
     }

@@ -6,16 +6,9 @@
  */
 #include "tools/records/record_pattern.h"
 
+#include "base/hex.h"
 #include "protocol/message_json.h"
 #include "tools/cli/cli_position.h"
-
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
 
 static void drop(struct bytes *rest, size_t count)
 {
@@ -32,9 +25,9 @@ static enum err take_escape(struct bytes *rest, struct record_piece *out)
     if (at != NULL) {
         out->escaped[0] = meanings[at - letters];
         drop(rest, 2);
-    } else if (c == 'x' && rest->len > 3 && hex_digit(rest->at[2]) >= 0 &&
-               hex_digit(rest->at[3]) >= 0) {
-        out->escaped[0] = (char)(hex_digit(rest->at[2]) * 16 + hex_digit(rest->at[3]));
+    } else if (c == 'x' && rest->len > 3 && hex_value(rest->at[2]) >= 0 &&
+               hex_value(rest->at[3]) >= 0) {
+        out->escaped[0] = (char)(hex_value(rest->at[2]) * 16 + hex_value(rest->at[3]));
         drop(rest, 4);
     } else {
         return fail(ERR_USAGE, "after a backslash, expected n, t, r, 0, xHH or another backslash");

@@ -5,8 +5,6 @@
  */
 #include "tools/records/schema_name.h"
 
-#include <stdio.h>
-
 bool schema_name_is_set(const struct schema_name *name)
 {
     return name->id != 0 || !uuid_is_zero(name->guid) || name->subject.at != NULL;
@@ -61,40 +59,4 @@ enum err schema_name_parse(struct bytes text, struct schema_name *out)
         out->subject.len -= version.len + 1;
     }
     return is_digits(version) ? take_number(version, "a version", &out->version) : OK;
-}
-
-static bool follows_hyphen(size_t byte)
-{
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
-}
-
-void schema_guid_text(struct uuid guid, char out[SCHEMA_GUID_TEXT_BYTES + 1])
-{
-    size_t len = 0;
-
-    for (size_t i = 0; i < sizeof(guid.at); i++) {
-        len += (size_t)snprintf(out + len, SCHEMA_GUID_TEXT_BYTES + 1 - len, "%s%02x",
-                                follows_hyphen(i) ? "-" : "", guid.at[i]);
-    }
-}
-
-bool schema_guid_parse(struct bytes text, struct uuid *out)
-{
-    char again[SCHEMA_GUID_TEXT_BYTES + 1];
-    size_t at = 0;
-
-    if (text.len != SCHEMA_GUID_TEXT_BYTES) {
-        return false;
-    }
-    for (size_t i = 0; i < sizeof(out->at); i++) {
-        at += follows_hyphen(i);
-        out->at[i] = 0;
-        for (int digit = 0; digit < 2; digit++) {
-            int c = text.at[at++] | ' ';
-
-            out->at[i] = (uint8_t)(out->at[i] << 4 | ((c > '9' ? c - 'a' + 10 : c) & 0xf));
-        }
-    }
-    schema_guid_text(*out, again); /* any invalid character makes the texts differ */
-    return bytes_equal_ignoring_case(text, bytes_of(again));
 }

@@ -3,7 +3,7 @@
 
 #include "base/uuid.h"
 
-enum { SCHEMA_NAME_LATEST = -1, SCHEMA_GUID_TEXT_BYTES = 36 };
+enum { SCHEMA_NAME_LATEST = -1 };
 
 /* An id, a GUID, or a subject with a version. All zero: no schema. The texts are borrowed. */
 struct schema_name {
@@ -18,7 +18,3 @@ struct schema_name {
 bool schema_name_is_set(const struct schema_name *name);
 /* Parses SUBJECT, SUBJECT:VERSION, SUBJECT:latest or an id. Each may begin with a context, as in ":.staging:17". ERR_USAGE. */
 enum err schema_name_parse(struct bytes text, struct schema_name *out);
-
-/* Writes the usual form of a UUID, with hyphens, and a NUL. */
-void schema_guid_text(struct uuid guid, char out[SCHEMA_GUID_TEXT_BYTES + 1]);
-bool schema_guid_parse(struct bytes text, struct uuid *out);
