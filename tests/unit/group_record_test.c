@@ -1,6 +1,7 @@
 /* tests/unit/group_record_test.c: records of __consumer_offsets, and the partition that has a group. */
 #include "tools/admin/group_record.h"
 
+#include "protocol/java_string.h"
 #include "protocol/record.h"
 #include "schema/consumer_group_records.h"
 #include "schema/group_records.h"
@@ -24,12 +25,12 @@ static struct bytes joined(struct arena *arena, int number, struct bytes rest)
 
 TEST(hashes_are_those_of_java)
 {
-    CHECK_EQ(java_hash(BYTES("")), 0);
-    CHECK_EQ(java_hash(BYTES("a")), 97);
-    CHECK_EQ(java_hash(BYTES("hello")), 99162322);
-    CHECK_EQ(java_hash(BYTES("polygenelubricants")), INT32_MIN);
-    CHECK_EQ(java_hash(BYTES("gr\xc3\xbc\xc3\x9f")), 3186062); /* gr\u00fc\u00df */
-    CHECK_EQ(java_hash(BYTES("\xf0\x9f\x98\x80")), 1772899);   /* U+1F600: two UTF-16 units */
+    CHECK_EQ(java_string_hash(BYTES("")), 0);
+    CHECK_EQ(java_string_hash(BYTES("a")), 97);
+    CHECK_EQ(java_string_hash(BYTES("hello")), 99162322);
+    CHECK_EQ(java_string_hash(BYTES("polygenelubricants")), INT32_MIN);
+    CHECK_EQ(java_string_hash(BYTES("gr\xc3\xbc\xc3\x9f")), 3186062); /* gr\u00fc\u00df */
+    CHECK_EQ(java_string_hash(BYTES("\xf0\x9f\x98\x80")), 1772899); /* U+1F600: two UTF-16 units */
 }
 
 TEST(the_smallest_hash_lands_in_the_first_partition)

@@ -7,13 +7,13 @@
  */
 #include "tools/admin/group_record.h"
 
-#include "base/text.h"
+#include "protocol/java_string.h"
 #include "protocol/record.h"
 #include "schema/consumer_group_records.h"
 #include "schema/group_records.h"
 #include "schema/streams_group_records.h"
 
-enum { VERSION_BYTES = 2, JAVA_FACTOR = 31, SUPPLEMENTARY = 0x10000 };
+enum { VERSION_BYTES = 2 };
 
 /* The number in front. ERR_MALFORMED. */
 static enum err take_number(struct bytes *b, int16_t *out)
@@ -232,36 +232,9 @@ enum err group_record_value(struct arena *arena, struct bytes value, struct byte
 
 /* ---- which partition ---- */
 
-static uint32_t code_point(struct bytes text, size_t len)
-{
-    uint32_t c = len == 1 ? text.at[0] : text.at[0] & (0x7fu >> len);
-
-    for (size_t i = 1; i < len; i++) {
-        c = c << 6 | (text.at[i] & 0x3fu);
-    }
-    return c;
-}
-
-int32_t java_hash(struct bytes text)
-{
-    uint32_t hash = 0;
-
-    while (text.len > 0) {
-        size_t len = MAX(text_character(text), 1u);
-        uint32_t c = code_point(text, len);
-        if (c >= SUPPLEMENTARY) {
-            hash = hash * JAVA_FACTOR + (0xd800 + ((c - SUPPLEMENTARY) >> 10));
-            c = 0xdc00 + ((c - SUPPLEMENTARY) & 0x3ff);
-        }
-        hash = hash * JAVA_FACTOR + c;
-        text = bytes_slice(text, len, text.len);
-    }
-    return (int32_t)hash;
-}
-
 int32_t group_record_partition(struct bytes group, int32_t partition_count)
 {
-    int32_t hash = java_hash(group);
+    int32_t hash = java_string_hash(group);
 
     ASSERT(partition_count > 0);
     /* Kafka's absolute value: the sign is taken off the smallest number, too, and 0 stays. */

@@ -51,5 +51,3 @@ enum err group_record_value(struct arena *arena, struct bytes value, struct byte
 
 /* The partition of __consumer_offsets that has a group: Java's String.hashCode() of the name. */
 int32_t group_record_partition(struct bytes group, int32_t partition_count);
-/* Over the UTF-16 form of UTF-8 text. */
-int32_t java_hash(struct bytes text);

@@ -5,6 +5,8 @@
  */
 #include "tools/commands/push_endpoint.h"
 
+#include "base/backoff.h"
+
 enum {
     HTTP_OK = 200,
     HTTP_REDIRECT = 300,
@@ -48,7 +50,8 @@ static void pause_requests(struct push_endpoint *p, const struct http_client_res
         (uint64_t)MIN(response->retry_after_s, (uint32_t)PUSH_RETRY_AFTER_MAX_S) * US_PER_S;
 
     if (now_us >= p->resume_us) {
-        p->pause_ms = MIN(MAX(2 * p->pause_ms, PUSH_PAUSE_FIRST_MS), PUSH_PAUSE_MAX_MS);
+        p->pause_ms =
+            MAX((int32_t)backoff((uint64_t)p->pause_ms, PUSH_PAUSE_MAX_MS, 1), PUSH_PAUSE_FIRST_MS);
         p->probes = MAX(MIN(p->probes + response->sent, PUSH_PROBES_MAX), 1);
         p->resume_us = now_us + (uint64_t)p->pause_ms * US_PER_MS;
     }
