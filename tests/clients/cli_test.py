@@ -61,6 +61,13 @@ def every_command_has_help_and_an_example(_):
         assert text == out(None, "help", *words)
 
 
+def help_is_grouped_by_task(_):
+    sections = [part.split("\n") for part in out(None, "--help").split("\n\n")[1:-1]]
+    nouns = {lines[0]: {line.split()[0] for line in lines[1:]} for lines in sections}
+    assert nouns["Run work queues:"] == {"share", "dlq"}, nouns
+    assert nouns["Set up the command line:"] == {"profile", "completion", "help", "version"}, "a noun lacks a section"
+
+
 def plurals_and_short_verbs_are_understood(node):
     assert out(node, "topics", "ls") == out(node, "topic", "list")
     assert out(None, "topic", "consume", "--help") == out(None, "consume", "--help")
@@ -650,7 +657,7 @@ def a_segment_that_goes_during_the_check_is_no_fault(node):
 
 def main():
     tests = Tests()
-    for test in (every_command_has_help_and_an_example, without_a_broker_it_says_how_to_start_one,
+    for test in (every_command_has_help_and_an_example, help_is_grouped_by_task, without_a_broker_it_says_how_to_start_one,
                  a_mistyped_setting_is_not_taken, file_environment_and_command_line_win_in_this_order,
                  what_kafka_wants_of_a_node_starts_or_is_refused_with_advice,
                  data_has_one_place_whatever_folder_a_broker_starts_in, dev_keeps_its_data_below_the_home_folder):

@@ -19,6 +19,39 @@ const char *const cli_position_forms[] = {
     NULL,
 };
 
+enum { SECTION_NOUNS_MAX = 6 };
+
+/* The sections of the list of commands. The last section takes every noun that no other section names. */
+static const struct {
+    const char *title, *nouns[SECTION_NOUNS_MAX + 1];
+} sections[] = {
+    {"Run a server", {"dev", "broker"}},
+    {"Write and read records", {"produce", "consume", "offsets"}},
+    {"Manage topics", {"topic"}},
+    {"Manage consumer groups and transactions", {"group", "txn"}},
+    {"Run work queues", {"share", "dlq"}},
+    {"Manage schemas", {"schema"}},
+    {"Control access", {"user", "token", "acl", "quota"}},
+    {"Change settings", {"config", "feature"}},
+    {"Operate a cluster", {"cluster", "partition", "raft"}},
+    {"Use tiered storage", {"remote"}},
+    {"Migrate or mirror a cluster", {"link"}},
+    {"Diagnose problems", {"doctor", "health", "log", "telemetry"}},
+    {"Set up the command line", {NULL}},
+};
+
+static size_t section_of(const struct cli_command *command)
+{
+    for (size_t i = 0; i < COUNT_OF(sections); i++) {
+        for (const char *const *noun = sections[i].nouns; *noun != NULL; noun++) {
+            if (strcmp(*noun, command->noun) == 0) {
+                return i;
+            }
+        }
+    }
+    return COUNT_OF(sections) - 1;
+}
+
 /* Prints text from column `indent` on, where the cursor already is, and breaks lines between words. */
 static void print_wrapped(const char *text, int indent)
 {
@@ -47,11 +80,14 @@ static void print_usage_name(const struct cli_command *command)
 void cli_help_all(const struct cli *c)
 {
     (void)c;
-    (void)printf("usage: weir NOUN [VERB] [ARGUMENTS] [OPTIONS]\n\n");
-    for (int i = 0; i < cli_command_count; i++) {
-        const struct cli_command *command = &cli_commands[i];
-        if (cli_is_listed(command)) {
-            (void)printf("  %-10s %-15s %s\n", command->noun, command->verb, command->text);
+    (void)printf("usage: weir NOUN [VERB] [ARGUMENTS] [OPTIONS]\n");
+    for (size_t section = 0; section < COUNT_OF(sections); section++) {
+        (void)printf("\n%s:\n", sections[section].title);
+        for (int i = 0; i < cli_command_count; i++) {
+            const struct cli_command *command = &cli_commands[i];
+            if (cli_is_listed(command) && section_of(command) == section) {
+                (void)printf("  %-10s %-15s %s\n", command->noun, command->verb, command->text);
+            }
         }
     }
     (void)printf("\nRun 'weir help NOUN VERB', or add --help, for options and examples.\n");
