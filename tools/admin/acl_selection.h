@@ -4,13 +4,13 @@
 #include "tools/admin/acls.h"
 
 struct acl_selection {
-    struct bytes principals[CLI_ARGUMENTS_MAX]; /* with their type: "User:alice" */
+    struct bytes principals[CLI_ARGUMENTS_MAX]; /* each includes its type, as in "User:alice" */
     int32_t principal_count;
     struct acl_entries resources; /* only type, name and pattern are set in each entry */
     struct bytes *hosts;
     int32_t host_count;
     uint32_t operations;     /* --operation as a set of acl_bit(); ACL_ALL is not expanded */
-    bool producer, consumer; /* --role */
+    bool producer, consumer; /* the roles that --role selects */
 };
 
 /* Parses the command's arguments and options. Prints any error and returns an exit code. */

@@ -20,7 +20,7 @@ struct acl_entries {
 
 /* Connects, and reads all ACLs in the order of acls_sort(). */
 int acls_load(struct cli *c, struct acl_entries *out);
-/* The same, but a cluster without an authorizer is no error: out->at is then NULL. */
+/* Like acls_load(), but if the cluster has no authorizer, succeeds and sets out->at to NULL. */
 int acls_load_if_enabled(struct cli *c, struct acl_entries *out);
 bool acls_contain(const struct acl_entries *sorted, const struct acl_entry *acl);
 /* Sorts by principal, resource, host, permission and operation, and removes duplicates. */

@@ -69,7 +69,7 @@ static const struct describe_client_metrics_response_client *client_of(const voi
     return ((const struct client_report *)report)->client;
 }
 
-/* By client id and instance, and then the latest push first. */
+/* Orders reports by client id, then by instance id, then newest first. */
 static int compare_instances(const void *a, const void *b)
 {
     const struct describe_client_metrics_response_client *x = client_of(a), *y = client_of(b);
@@ -132,7 +132,7 @@ int client_reports_of_node(struct cli *c, int32_t node, struct client_reports *o
     *out = (struct client_reports){0};
     int exit = read_node(c, node, BYTES_NULL, out, &is_old);
 
-    /* Another client may have the port of a closed one by now. */
+    /* A new connection may have reused the port of a closed connection. */
     for (int32_t i = 0; i < out->count; i++) {
         if (!out->at[i].client->closed) {
             out->at[kept++] = out->at[i];

@@ -13,8 +13,8 @@ struct client_report {
 struct client_reports {
     struct client_report *at;
     int32_t count;
-    int answered, failed; /* brokers; one that left clients out counts as both */
-    int exit;             /* of the last failure */
+    int answered, failed; /* counts of brokers; an incomplete response counts in both */
+    int exit;             /* exit status of the last failure */
 };
 
 /* Asks every broker, and reports those that fail. A client that has changed its broker appears once, with its latest push. The reports

@@ -64,7 +64,7 @@ static bool is_asked(const struct metadata_response_partition *p, int32_t leader
     return leader == CLIENT_ANY_BROKER || p->leader_id == leader;
 }
 
-/* The partitions of these topics that `leader` leads; all of them if it is CLIENT_ANY_BROKER. */
+/* Lists the partitions of these topics that `leader` leads, or all partitions if `leader` is CLIENT_ANY_BROKER. */
 static struct describe_log_dirs_request_topics
 request_for(struct cli *c, const struct metadata_response_topic *topics, int32_t count,
             int32_t leader)

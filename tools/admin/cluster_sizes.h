@@ -17,7 +17,7 @@ struct cluster_sizes {
     struct cluster_size *at; /* sorted by topic */
     int32_t count;
     bool known;           /* false if a request to any broker failed */
-    bool has_silent_node; /* it failed because `silent_node` did not answer */
+    bool has_silent_node; /* true if `silent_node` did not respond */
     int32_t silent_node;
 };
 

@@ -167,7 +167,7 @@ static void await(struct cli *c, const struct configs_target *t,
     }
 }
 
-/* After OK, `rs` has one result. */
+/* Sends IncrementalAlterConfigs. On success, `rs` has exactly one result. */
 static enum err send_alter(struct cli *c, const struct configs_target *t,
                            struct incremental_alter_configs_request_configs changes,
                            bool validate_only, struct incremental_alter_configs_response *rs)

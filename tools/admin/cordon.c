@@ -66,7 +66,7 @@ struct cluster_node *controller_node_find(struct cli *c, const struct cluster_no
                                                                      &n->quorum.observers};
     const struct describe_quorum_response_replica_state *found = NULL;
     struct cluster_node *node = ARENA_NEW(c->arena, struct cluster_node);
-    int64_t now_ms = 0; /* by the leader's clock */
+    int64_t now_ms = 0; /* the current time on the quorum leader's clock */
 
     for (size_t l = 0; n->has_quorum && l < COUNT_OF(lists); l++) {
         for (int32_t i = 0; i < lists[l]->len; i++) {

@@ -12,12 +12,13 @@
 
 #include <stdlib.h>
 
-/* What has been loaded. Each stage includes the earlier ones. */
+/* How much of a group has been loaded. Each stage includes the earlier stages. */
 enum stage { STAGE_LISTED, STAGE_MEMBERS, STAGE_OFFSETS, STAGE_BOUNDS, STAGE_EXACT };
 
 struct order {
     const char *sort;
-    int64_t (*value)(const struct group_view_group *g); /* negative: unknown; NULL: by name */
+    int64_t (*value)(
+        const struct group_view_group *g); /* sort key, negative if unknown; NULL sorts by name */
     enum stage needs;
 };
 

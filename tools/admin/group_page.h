@@ -1,4 +1,4 @@
-/* tools/admin/group_page.h: one page of the list of groups, with members and lag, without loading these for all groups. */
+/* tools/admin/group_page.h: loads one page of the list of groups. Members and lag are loaded only for the groups that need them. */
 #pragma once
 
 #include "tools/admin/group_view.h"

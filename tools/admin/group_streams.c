@@ -92,7 +92,7 @@ static int32_t partition_count(const struct resolver *r, struct bytes name)
     return found == NULL ? 0 : found->partitions.len;
 }
 
-/* Stores the partitions of `topic` that the tasks of one subtopology read in `out`, unless that is NULL. Returns their number. */
+/* Counts the partitions of `topic` that one subtopology's tasks read. Also stores them in `out` if `out` is not NULL. */
 static int32_t list_input_places(const struct resolver *r, struct bytes topic,
                                  const struct streams_group_describe_response_task_id *tasks,
                                  struct group_place *out)
@@ -111,7 +111,7 @@ static int32_t list_input_places(const struct resolver *r, struct bytes topic,
     return count;
 }
 
-/* Stores the partitions of the tasks in `out`, unless that is NULL. Returns their number. */
+/* Counts the partitions that the tasks read. Also stores them in `out` if `out` is not NULL. */
 static int32_t list_places(const struct resolver *r,
                            struct streams_group_describe_response_task_ids tasks,
                            struct group_place *out)

@@ -1,4 +1,4 @@
-/* tools/admin/group_streams_print.c: what `weir group describe` adds for a streams group.
+/* tools/admin/group_streams_print.c: prints a streams group's status, tasks and topology for `weir group describe`.
  *
  * Tables write tasks like partitions, as subtopology[partitions].
  */

@@ -31,7 +31,7 @@ static struct bytes cause_of(struct cli *c, const struct group_offset *o)
                                                                : kafka_error_info(o->error)->name);
 }
 
-/* `first` is the index of the first partition concerned. */
+/* Prints one group's message. `first` is the index of its first affected partition. */
 static void report_group(struct cli *c, const struct gap *gap, const struct group_view_group *g,
                          int32_t first)
 {

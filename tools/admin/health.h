@@ -3,7 +3,7 @@
  * Programs rely on the names of the checks:
  *
  *     controller  the metadata quorum has no leader
- *     node        a node is away, unreachable from here, has not joined yet, or does not follow the metadata
+ *     node        a node is down, unreachable from here, has not joined yet, or does not follow the metadata
  *     disk        a disk is almost full
  *     voter       a voter of the metadata quorum does not replicate
  *     storage     replicas on a node are corrupt, inconsistent, or cannot be written

@@ -196,7 +196,7 @@ static bool has_name(struct string_array names, const char *name)
     return false;
 }
 
-/* Reports the partitions whose queues have the stop or the warning `name`. */
+/* Reports the partitions whose queues are stopped, or have a warning, for the reason `name`. */
 static void report_queues(struct findings *f, const struct describe_log_dirs_response_result *dir,
                           const char *name, struct bytes what, const char *advice)
 {

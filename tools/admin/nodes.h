@@ -30,7 +30,7 @@ struct cluster_node {
     int64_t bytes;           /* total size of its replicas; -1: unknown */
     int64_t disk, disk_free; /* bytes; -1: unknown */
     int64_t last_fetch_ms;   /* time of its last fetch of the metadata log; -1: unknown */
-    /* Its replicas, if health_check_nodes() has found an inconsistent one among them; else NULL. */
+    /* The node's replicas if health_check_nodes() has found an inconsistent replica there, otherwise NULL. */
     const struct describe_log_dirs_response_result *with_inconsistent;
 };
 
@@ -48,9 +48,9 @@ struct cluster_nodes {
 int cluster_nodes_load(struct cli *c, struct cluster_nodes *out);
 /* Also sets each node's `bytes`. That is slower, because brokers must measure every partition. */
 int cluster_nodes_load_with_sizes(struct cli *c, struct cluster_nodes *out);
-/* Metadata omits fenced nodes, so a result from all of its brokers lacks them. Names each one, and returns their number. */
+/* Prints a warning for each fenced node, and returns their number. Metadata omits fenced nodes, so per-broker results lack them. */
 int cluster_report_fenced(struct cli *c);
-/* Only connects, with the short timeout. */
+/* Connects with NODES_TIMEOUT_MS as the default timeout, and loads nothing. */
 int cluster_nodes_connect(struct cli *c);
 /* Sets leader_id to -1 where the leader is unreachable. Without a controller, metadata keeps listing dead leaders. */
 void leaders_check(struct cli *c, const struct metadata_response *m);

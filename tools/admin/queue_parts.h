@@ -16,8 +16,9 @@ struct queue_topic {
 struct queue_parts {
     /* Each is NULL if that group does not exist. The settings and the redrive group can exist after the queue's group is deleted. */
     const struct group_view_group *group, *redrive_group;
-    struct incremental_alter_configs_request_configs settings; /* as delete operations */
-    struct queue_topic *topics;                                /* only those that exist */
+    struct incremental_alter_configs_request_configs
+        settings;               /* operations that delete the group's settings */
+    struct queue_topic *topics; /* the queue's topics that exist */
     int32_t topic_count;
 };
 

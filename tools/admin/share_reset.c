@@ -1,7 +1,7 @@
-/* tools/admin/share_reset.c: derives the effect of a reset from the number of unfinished jobs, and from those that the broker lists.
+/* tools/admin/share_reset.c: counts the jobs that a reset repeats or skips.
  *
- * The broker lists the jobs that were delivered. With priorities, delays or keys, the other unfinished ones can be on either side of the
- * new start offset, so there are only bounds unless one side has no room for them.
+ * The broker counts all unfinished jobs, but gives offsets only for delivered jobs. With priorities, delays or keys, an undelivered job
+ * can be before or after the new start offset. The result is then an upper bound, unless all such jobs must be on one side.
  */
 #include "tools/admin/share_reset.h"
 

@@ -1,6 +1,6 @@
 /* tools/admin/share_reset.h: what a reset of a share group does to its jobs.
  *
- * The difference of the start offsets does not say that, because the group has also finished jobs after its start offset.
+ * Subtracting the start offsets is not enough, because some jobs after the old start offset are already finished.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 struct share_reset_effect {
     int64_t again;   /* finished jobs that will run again; -1: unknown */
     int64_t skipped; /* unfinished jobs that will not run; -1: unknown */
-    bool is_exact;   /* otherwise both are upper bounds */
+    bool is_exact;   /* if false, both counts are upper bounds */
 };
 
 /* The effect of restarting at `to`. `end` is the end of the log, read after `state`. With `purges`, scheduled jobs are dropped too. */

@@ -81,7 +81,8 @@ static int32_t led_by(const struct metadata_response *m, int32_t broker)
 }
 
 /* Lists the ids on every broker. An unreachable broker makes the list incomplete only if it is still a coordinator.
- * So does a coordinator that moves meanwhile, because neither its old nor its new broker may list its ids. */
+ * The list is also incomplete if a coordinator moves meanwhile, because neither its old nor
+ * its new broker may list its ids. */
 static enum err list_all_ids(struct cli *c, struct txn_view *v)
 {
     struct metadata_response m;

@@ -1,4 +1,4 @@
-/* tools/api/api.c: from a request to a command, and from the command's output to a response.
+/* tools/api/api.c: runs the command for an HTTP request, and turns its output into the response.
  *
  * No command line is built or parsed. Parameters go straight into the arguments and option values of struct cli, so a user's text
  * is never taken for an option. The command prints JSON lines into memory; its messages become the error or the notes.

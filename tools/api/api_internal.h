@@ -15,7 +15,7 @@ enum {
     API_OPTIONAL_ARGUMENT,
     API_PASSWORD,
     API_SIZES, /* "false" sets the embedding's skips_sizes */
-    API_OWN,   /* the route's own function reads it */
+    API_OWN,   /* the route's handler reads this parameter itself */
 };
 
 struct api_route_parameter {
@@ -69,9 +69,10 @@ int api_subject(struct api_request *r);
 int api_schema_uses(struct api_request *r);
 int api_schema_referrers(struct api_request *r);
 int api_schema_add(struct api_request *r);
-/* api_cluster.c. The first connects and gets the brokers that are up, without topics. */
+/* api_cluster.c */
+/* Connects, and loads metadata with the running brokers and no topics. */
 int api_load_brokers(struct cli *c, struct metadata_response *m);
-/* Like cli_table_end_partly(), for a table with rows from each of those brokers. The other brokers make it partial. */
+/* Like cli_table_end_partly(), for a table with rows from each running broker. The result is partial if any broker is down. */
 int api_end_node_table(struct cli *c, struct cli_table *t, int done, int failed, int exit);
 int api_disks(struct api_request *r);
 int api_stats(struct api_request *r);

@@ -16,7 +16,8 @@ struct api_parameters {
     const struct json_node *records; /* the body's "records" array; NULL if it is absent or empty */
 };
 
-/* These three allocate in the arena. They fail with ERR_NOMEM, or with ERR_MALFORMED and a reason that the client may see. */
+/* The next three functions return views of their input or of the arena.
+ * They fail with ERR_NOMEM, or with ERR_MALFORMED and a reason that the client may see. */
 enum err api_percent_decode(struct arena *a, struct bytes text, bool plus_is_space,
                             struct bytes *out);
 enum err api_parameters_from_query(struct arena *a, struct bytes query, struct api_parameters *p);

@@ -9,7 +9,7 @@
 #include "schema/describe_permissions.h"
 #include "tools/records/json_file.h"
 
-/* The names are those of the route's parameters. */
+/* The names of the resource types, which are also the route's parameter names. */
 static const char *const type_names[ACL_RESOURCE_END] = {[ACL_TOPIC] = "topic",
                                                          [ACL_GROUP] = "group",
                                                          [ACL_CLUSTER] = "cluster",

@@ -37,13 +37,13 @@ struct reading {
     struct metadata_response_topic topic;
     struct consumer_partition *partitions; /* `end` is -1 while the leader does not respond */
     int32_t partition_count;
-    int64_t *until;       /* by partition number */
+    int64_t *until;       /* exclusive end offsets, indexed by partition */
     int64_t value_offset; /* -1: not given */
     struct bytes key, text;
     bool is_committed;
     int64_t count_max, wait_ms, count, scanned;
     uint64_t scan_until_us;
-    struct record_decoder *decoder; /* NULL: not asked for */
+    struct record_decoder *decoder; /* NULL unless the request asks for decoding */
     struct arena scratch;
 };
 
@@ -339,7 +339,7 @@ static int read_page(struct reading *g, const struct cli_position *from)
     return CLI_OK;
 }
 
-/* Builds the response's "held" member: the partitions where an open transaction stops a read_committed reader before the end. */
+/* Adds "held" to the response: the partitions where an open transaction hides records. Returns false if there are none. */
 static bool add_held(struct reading *g)
 {
     struct cluster_offset *stable = NULL, *ends = NULL;

@@ -41,7 +41,7 @@ static int32_t item_count(const struct json_node *list)
     return list != NULL && list->kind == JSON_KIND_ARRAY ? list->count : 0;
 }
 
-/* 0 if it is not a number. */
+/* Returns the node's integer value, or 0 if the node is not a number. */
 static int64_t number_of(const struct json_node *node)
 {
     int64_t number = 0;
@@ -51,7 +51,7 @@ static int64_t number_of(const struct json_node *node)
 
 /* ---- uses ---- */
 
-/* `subject` selects the context of the id. */
+/* Prints each subject version that has this schema id. The id is looked up in the context of `subject`. */
 static int print_uses(struct schemas *s, int64_t id, struct bytes subject)
 {
     struct arena *arena = s->cli->arena;

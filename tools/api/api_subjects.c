@@ -19,7 +19,7 @@ enum { PAGE_SUBJECTS_MAX = 200, SCRATCH_BYTES_MAX = 64 << 20 };
 struct subjects {
     struct cli *cli;
     struct registry_client *registry;
-    struct arena scratch; /* for one subject */
+    struct arena scratch; /* reset for each subject */
     struct bytes *names;
     int32_t count;
     bool is_list;
@@ -32,7 +32,7 @@ static struct bytes without_context(struct bytes subject)
     return bytes_slice(subject, registry_context_of(subject).len, subject.len);
 }
 
-/* TOPIC for TOPIC-key and TOPIC-value in the default context; otherwise null. */
+/* Returns TOPIC for a subject named TOPIC-key or TOPIC-value in the default context, and null for other subjects. */
 static struct bytes topic_of(struct bytes subject)
 {
     const uint8_t *dash = memrchr(subject.at, '-', subject.len);
@@ -45,13 +45,13 @@ static struct bytes topic_of(struct bytes subject)
                : BYTES_NULL;
 }
 
-/* The name of the Topic resource whose ACLs apply. */
+/* Returns the topic name whose ACLs apply to the subject. */
 static struct bytes resource_of(struct bytes subject)
 {
     return topic_of(subject).at != NULL ? topic_of(subject) : subject;
 }
 
-/* TOPIC-key, TOPIC-value or TOPIC-RECORD, in any context. The name of a record has no hyphen. */
+/* Whether the subject is TOPIC-key, TOPIC-value or TOPIC-RECORD, in any context. RECORD is a type name without a hyphen. */
 static bool belongs_to(struct bytes subject, struct bytes topic)
 {
     struct bytes name = without_context(subject), rest = bytes_slice(name, topic.len, name.len);
@@ -71,7 +71,8 @@ static int ask_about(struct subjects *s, struct bytes subject, const char *befor
     if (e != OK) {
         return registry_fail_err(s->registry, e);
     }
-    if (call->status == REGISTRY_NOT_FOUND && s->is_list) { /* deleted since it was listed */
+    if (call->status == REGISTRY_NOT_FOUND &&
+        s->is_list) { /* the subject was deleted after the listing */
         call->json = NULL;
         return CLI_OK;
     }

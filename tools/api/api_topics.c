@@ -1,7 +1,7 @@
 /* tools/api/api_topics.c: the list of topics with the health, record count and cleanup policy of each.
  *
  * Offsets, sizes and settings are requested only for the topics of the page, unless the list is sorted by another field than the
- * name. What a leader does not answer, or the user may not read, is null.
+ * name. A field is null if its leader does not respond, or if the user may not read it.
  */
 #include "tools/api/api_internal.h"
 
@@ -43,7 +43,7 @@ static void keep_page(struct api_request *r, struct metadata_response_topics *to
     topics->len = range.count;
 }
 
-/* One entry for each partition, in the order of the topics. NULL without memory. */
+/* Returns one offset for each partition, in the order of the topics, or NULL if out of memory. */
 static struct cluster_offset *
 list_offsets(struct cli *c, const struct metadata_response_topics *topics, int64_t at)
 {
@@ -99,7 +99,7 @@ describe_settings(struct cli *c, const struct metadata_response_topics *topics)
                : (struct describe_configs_response_results){0};
 }
 
-/* `result` may be NULL. */
+/* Adds the cells for the cleanup policy and retention. `result` is NULL if the settings are unknown. */
 static void add_settings(struct cli_table *t, struct bytes topic,
                          const struct describe_configs_response_result *result)
 {

@@ -1,4 +1,4 @@
-/* tools/cli/cli_advice.c: the right that a denied request needs, and the errors that a node that is down causes.
+/* tools/cli/cli_advice.c: advice for errors that a missing permission or a failed node causes.
  *
  * The table lists only APIs whose errors are reported right after the request. Other denials get general advice.
  */

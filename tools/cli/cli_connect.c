@@ -44,7 +44,7 @@ static bool is_scheme(struct bytes scheme, const char *one, const char *other)
            bytes_equal_ignoring_case(scheme, bytes_of(other));
 }
 
-/* The prefix of "SSL://host:port" selects nothing. If the settings give less security than it names, nothing is sent. */
+/* An address prefix such as "SSL://" does not turn on security. Fails if the settings lack the TLS or SASL that a prefix names. */
 static int check_schemes(const struct cli *c)
 {
     for (struct bytes rest = cli_bootstrap(c); rest.len > 0;) {

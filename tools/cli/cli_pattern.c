@@ -18,7 +18,7 @@ enum { GROWTH_MAX = 5 }; /* output bytes per input byte */
 
 static const struct {
     char letter;
-    const char *outside, *in_brackets; /* NULL: not supported there */
+    const char *outside, *in_brackets; /* the POSIX form; NULL if unsupported in that position */
 } escapes[] = {
     {'d', "[0-9]", "0-9"}, {'D', "[^0-9]", NULL},     {'w', "\\w", "_[:alnum:]"},
     {'W', "\\W", NULL},    {'s', "\\s", "[:space:]"}, {'S', "\\S", NULL},

@@ -27,5 +27,5 @@ int cli_pattern_add_options(const struct cli *c, struct cli_pattern *pattern);
 /* Whether any expression matches a part of `text`, which may contain zero bytes. A null text never matches. */
 bool cli_pattern_matches(const struct cli_pattern *pattern, struct arena *scratch,
                          struct bytes text);
-/* Call it before the command's arena is reset. */
+/* Frees the expressions. Must be called before the command's arena is reset. */
 void cli_pattern_deinit(struct cli_pattern *pattern);

@@ -1,4 +1,4 @@
-/* tools/cli/client_settings.c: from Kafka's client settings to a TLS context and SASL credentials.
+/* tools/cli/client_settings.c: builds a TLS context and SASL credentials from Kafka's client settings.
  *
  * Credentials come from sasl.jaas.config, or from the KafkaClient section of the JAAS file that $KAFKA_OPTS names, or from
  * sasl.username and sasl.password. $WEIR_PASSWORD stands in for a missing sasl.password.

@@ -17,7 +17,7 @@ struct client_setting {
 
 bool client_setting_is_relative_path(const struct client_setting *s);
 
-/* Adds to c->settings. ERR_NOMEM. */
+/* Adds a setting to c->settings. Fails with ERR_NOMEM. */
 enum err client_settings_add(struct cli *c, struct bytes name, struct bytes value);
 /* Adds the settings of a Java properties file, but not those for producers, consumers and the like. Prints its errors and returns
  * an exit code. */

@@ -350,7 +350,7 @@ int command_complete(struct cli *c)
     }
     memcpy(l->words, c->arguments, sizeof(l->words));
     l->count = c->argument_count;
-    c->argument_count = 0; /* or group_view_load() would use the words as a group filter */
+    c->argument_count = 0; /* keeps group_view_load() from using the words as a group filter */
     read_line(c, l);
     const struct cli_command *command =
         l->noun.at == NULL ? NULL

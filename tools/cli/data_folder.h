@@ -16,7 +16,7 @@ enum err read_whole_file(struct cli *c, struct bytes path, size_t bytes_max, str
 enum err read_named_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
 /* Like read_named_file(), but "-" is standard input. */
 enum err read_input_file(struct cli *c, struct bytes path, size_t bytes_max, struct bytes *out);
-/* The same, appending to a buffer up to its limit. */
+/* Like read_input_file(), but appends to a buffer, up to the buffer's limit. */
 enum err read_input_stream(struct cli *c, struct bytes path, struct buf *out);
 /* Creates, writes and syncs a file, and removes it again if that fails. Fails with ERR_EXISTS or another file error. */
 enum err write_new_file(struct cli *c, struct bytes path, struct bytes content);

@@ -1,4 +1,4 @@
-/* tools/cli/password.c: a line of standard input, without echo on a terminal.
+/* tools/cli/password.c: reads a line of standard input, without echo on a terminal.
  *
  * The line end and a byte-order mark are not part of the secret. Spaces are.
  */

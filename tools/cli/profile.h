@@ -4,8 +4,8 @@
  *
  *     -b,  --command-config,  --profile,  $WEIR_BOOTSTRAP,  $WEIR_COMMAND_CONFIG,  $WEIR_PROFILE,  the current profile,  localhost:9092
  *
- * A profile that --profile does not name is used only if nothing before it is given. So its credentials are never sent to an
- * address from somewhere else.
+ * $WEIR_PROFILE and the current profile apply only if no earlier source in this list is given. A profile's credentials are therefore
+ * sent to another address only if the user passes --profile.
  *
  * Functions print their errors and return an exit code.
  */
@@ -18,11 +18,11 @@
 #define PROFILE_BOOTSTRAP BYTES("bootstrap.servers")
 #define PROFILE_COMMAND_CONFIG \
     BYTES("command.config") /* a properties file; the profile's own keys win */
-/* The directory that relative paths in that file start from. Without it, they start from the working directory. */
+/* The base directory for relative paths in the properties file. The default is the working directory. */
 #define PROFILE_COMMAND_DIRECTORY BYTES("command.config.directory")
 #define PROFILE_TIMEOUT           BYTES("request.timeout.ms")
 
-/* A missing file is an empty one. */
+/* Reads the file of profiles. A missing file counts as empty. */
 int profiles_load(struct cli *c, struct profile_file *out);
 /* Replaces the file atomically. Only its owner can read it. */
 int profiles_save(struct cli *c, const struct profile_file *f);

@@ -16,7 +16,7 @@
 struct profile_line {
     struct profile_line *next;
     struct bytes text;       /* without its line end */
-    struct bytes profile;    /* the section that it is in; empty before the first */
+    struct bytes profile;    /* the line's section; empty before the first heading */
     struct bytes key, value; /* key is empty for headings, comments and blank lines */
     bool is_heading;
 };
@@ -35,7 +35,7 @@ enum err profile_file_write(const struct profile_file *f, struct buf *out);
 bool profile_file_has(const struct profile_file *f, struct bytes profile);
 /* Returns the key's value, or BYTES_NULL if it is not set. An empty `profile` selects the lines before the first section. */
 struct bytes profile_file_get(const struct profile_file *f, struct bytes profile, struct bytes key);
-/* Creates the profile if necessary. The value must not contain a line break. ERR_NOMEM. */
+/* Sets a key, and creates the profile if necessary. The value must not contain a line break. Fails with ERR_NOMEM. */
 enum err profile_file_set(struct profile_file *f, struct bytes profile, struct bytes key,
                           struct bytes value);
 /* Removes one key. If `key` is BYTES_NULL, removes the whole profile. */

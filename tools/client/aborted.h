@@ -14,7 +14,7 @@ struct aborted_filter {
     int32_t next; /* list[next, len) have not begun */
 };
 
-/* For one partition of one response. Borrows the list and reorders it. */
+/* Starts a filter for one partition of a response. The filter borrows the list and reorders it. */
 void aborted_filter_init(struct aborted_filter *f, struct fetch_response_aborted_transactions list);
 /* Returns true if the batch belongs to an aborted transaction. Call it for every batch in offset order, including control batches. */
 bool aborted_filter_drops(struct aborted_filter *f, const struct batch_header *h);

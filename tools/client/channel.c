@@ -1,4 +1,4 @@
-/* tools/client/channel.c: frames over a transport, and the reasons why a secured connection fails.
+/* tools/client/channel.c: sends and receives frames, and explains why a secured connection fails.
  *
  * If the client uses the wrong security protocol, the broker just closes the connection or sends a few unexpected bytes. The error
  * messages here name the setting that is probably wrong.

@@ -14,7 +14,7 @@ struct client_security {
     const struct sasl_credentials *sasl;
 };
 
-/* What the channels of one client share. */
+/* The state that all channels of one client share. */
 struct channel_setup {
     struct env *env;
     struct env_poller *poller;

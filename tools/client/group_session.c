@@ -303,7 +303,7 @@ enum err group_session_offsets(struct group_session *s, struct arena *arena,
                                .response = &rs};
     int16_t version;
 
-    /* Any broker, because the coordinator may have just failed. */
+    /* Negotiate with any broker, because the coordinator may have just failed. */
     TRY(client_negotiate(s->client, CLIENT_ANY_BROKER, API_OFFSET_FETCH, &version));
     offset_fetch_request_init(&rq);
     rq.group_id = s->group;

@@ -5,7 +5,7 @@
  *
  * Every call follows the coordinator when it moves, until the client's timeout. Errors of all calls:
  *   ERR_AGAIN   the group is rebalancing or has dropped this member: join again
- *   ERR_USAGE   the coordinator refused for good; `error` has its code
+ *   ERR_USAGE   the coordinator returned a permanent error; `error` has its code
  *   others      as client_do()
  */
 #pragma once

@@ -93,7 +93,7 @@ static void settle(struct share_consumer *c, struct share_record *r, enum kafka_
     if (error != KAFKA_NONE && (is_lost || error == KAFKA_REQUEST_TIMED_OUT) &&
         share_lock_may_be_stored(c, r)) {
         c->refresh_us = r->broker < 0 ? c->refresh_us : 0;
-        r->broker = -1; /* follow_leaders() finds the next one */
+        r->broker = -1; /* follow_leaders() will find the new leader */
         r->due_us = now_us(c) + RETRY_US;
         return;
     }
@@ -268,8 +268,9 @@ void share_acks_close(struct share_consumer *c)
     list_for_each (&c->records, link) {
         struct share_record *r = record_of(link);
 
-        r->due_us = r->ack == SHARE_ACK_RENEW ? r->due_us
-                                              : 0; /* a last try for those that wait for a leader */
+        r->due_us = r->ack == SHARE_ACK_RENEW
+                        ? r->due_us
+                        : 0; /* records that wait for a leader get a last attempt */
     }
     for (int32_t i = 0; i <= c->session_count && share_acks_send_due(c) != OK; i++) {
         /* Ignore a failure: it resets only one session, and the other sessions still have acknowledgements to send. */

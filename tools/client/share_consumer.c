@@ -292,7 +292,8 @@ static struct share_session *session_for(struct share_consumer *c, int32_t parti
     return NULL;
 }
 
-/* Moves the lost locks that may be stored to their partitions' leaders. A fetch of no records opens the session that they need. */
+/* A stored lock survives a failover, so this function assigns records that may have one to their new leaders. It opens the
+ * session on a new leader with a fetch of zero records. */
 static enum err follow_leaders(struct share_consumer *c)
 {
     list_for_each (&c->records, link) {

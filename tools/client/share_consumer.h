@@ -10,7 +10,7 @@
  * the lock duration. A lock is lost with its connection or its leader; the broker then delivers the record again. If this
  * consumer receives a record that it still holds, it keeps the one copy under the new lock.
  *
- * A lock longer than SHARE_SHORT_LOCK_MS_MAX may be stored, and then outlasts its leader. Its renewals and its acknowledgement go to the
+ * A lock longer than SHARE_SHORT_LOCK_MS_MAX may be stored durably, and then survives a failover. Its renewals and its acknowledgement go to the
  * partition's next leader, and are retried until the lock would have expired.
  *
  * One thread. ERR_AGAIN from any call means that a broker is unavailable: err_reason() says why, and a later call tries again.
@@ -21,7 +21,7 @@
 #include "base/list.h"
 #include "tools/client/consumer.h"
 
-/* The longest lock that brokers allow by default without storing it. */
+/* The longest lock duration that brokers allow by default for locks that exist only in memory. */
 enum { SHARE_SHORT_LOCK_MS_MAX = 60 * 1000 };
 
 /* The protocol's acknowledge types. */
@@ -42,8 +42,8 @@ struct share_record {
     int64_t last_offset; /* equals data.offset, except for a range of offsets without records */
     int32_t broker;      /* the broker that holds the lock; -1: the lock is lost */
     enum share_ack ack;  /* the next acknowledgement to send */
-    uint64_t due_us;     /* when to send it */
-    uint64_t stored_until_us; /* when a lock that may be stored expires; 0: it is not stored */
+    uint64_t due_us;     /* when to send `ack` */
+    uint64_t stored_until_us; /* expiry of a lock that may be durable; 0 for an in-memory lock */
     bool was_lost;            /* `broker` is a later leader, which has not confirmed the lock yet */
     bool alone;               /* send the acknowledgement in a request of its own */
     uint8_t bytes[];
@@ -77,5 +77,5 @@ enum err share_consumer_fetch(struct share_consumer *c, int32_t records_max, int
 /* Accepts, releases or rejects the record. The next share_consumer_maintain() sends the acknowledgement. */
 void share_consumer_acknowledge(struct share_record *r, enum share_ack ack);
 
-/* False if the lock is lost, or may be. */
+/* Returns true only if the record's lock is known to be held. */
 bool share_record_is_locked(const struct share_record *r);

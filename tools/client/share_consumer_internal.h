@@ -57,9 +57,9 @@ void share_consumer_session_advance(struct share_session *s);
 void share_consumer_session_reset(struct share_consumer *c, struct share_session *s);
 
 uint64_t share_next_renewal_us(const struct share_consumer *c);
-/* Call it when a broker has granted or renewed the record's lock. */
+/* Updates the record after a broker has granted or renewed its lock. */
 void share_lock_granted(const struct share_consumer *c, struct share_record *r);
-/* May the record's lock still exist, although its session is gone? */
+/* Returns true if the lock may be durable and unexpired, so that it can survive the loss of its session. */
 bool share_lock_may_be_stored(const struct share_consumer *c, const struct share_record *r);
 
 /* Sends the acknowledgements and renewals that are due. Returns the errors of client_do(). */

@@ -6,7 +6,7 @@
 
 #include "tools/client/client.h"
 
-/* Explains UNSUPPORTED_VERSION in the responses that have no message for it. */
+/* The message for UNSUPPORTED_VERSION in responses that have no error message. */
 #define SHARE_GROUPS_OFF \
     BYTES("Share groups are turned off. Turn them on with 'weir feature set share.version=2'.")
 

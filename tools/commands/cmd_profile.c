@@ -81,7 +81,7 @@ static struct bytes absolute(struct cli *c, struct bytes path)
                : path;
 }
 
-/* The properties file is read at each use, from any directory. So if it has relative paths, the profile stores where they start. */
+/* The properties file is read at each use, from any directory. If it has relative paths, this stores the working directory as their base. */
 static int take_directory(struct cli *c, struct profile_file *f, struct bytes file)
 {
     char folder[PATH_MAX];

@@ -1,6 +1,6 @@
 /* tools/commands/cmd_share_create.c: `weir share create`: sets up a queue before its first worker starts.
  *
- * It is the counterpart of declaring a queue in RabbitMQ, and can be repeated: what exists stays, and only the settings named
+ * It is the counterpart of declaring a queue in RabbitMQ, and can be repeated: existing parts are kept, and only the settings named
  * by options change. The group's settings are validated first, so that a mistake in them creates nothing.
  */
 #include "tools/cli/cli_internal.h"
@@ -67,7 +67,7 @@ static void set(struct create *k, struct bytes name, struct bytes value)
                    : config_without_units(group_config_info(key), value, k->cli->arena);
 }
 
-/* Kafka's setting cannot express one attempt or unlimited ones. */
+/* Converts --attempts to settings. Kafka's own setting cannot express one attempt, or unlimited attempts. */
 static void take_attempts(struct create *k)
 {
     struct bytes value = cli_value(k->cli, CLI_OPT_ATTEMPTS);
@@ -121,7 +121,7 @@ static int take_settings(struct create *k)
     return CLI_OK;
 }
 
-/* The value that an option gives, or else the group's own; null if there is neither. */
+/* Returns a setting's value from the options, or else from the group's existing settings. Returns null if neither has it. */
 static struct bytes own_value(struct create *k, const struct describe_configs_response_configs *now,
                               struct bytes name)
 {
@@ -151,7 +151,7 @@ static struct bytes set_default(struct create *k,
     return own.at == NULL ? value : own;
 }
 
-/* Removes a setting that the group has and that would override `given`, if an option sets only the latter. */
+/* If the options set `given`, removes the group's existing setting that would override it, unless the options set both. */
 static bool drop_override(struct create *k, const struct describe_configs_response_configs *now,
                           struct bytes name, struct bytes given)
 {
@@ -164,7 +164,7 @@ static bool drop_override(struct create *k, const struct describe_configs_respon
     return true;
 }
 
-/* A long --lock is stored, unless the cluster cannot do that but allows the time for Kafka's setting. */
+/* A long --lock uses durable locks. If the cluster lacks them but accepts the duration in Kafka's lock setting, that setting is used. */
 static void plan_lock(struct create *k, const struct describe_configs_response_configs *now)
 {
     struct incremental_alter_configs_request_config *lock = find_setting(k, LOCK);
@@ -452,7 +452,7 @@ static int ensure_group(struct create *k)
     return CLI_OK;
 }
 
-/* This command's defaults would replace the queue's redrive policy. */
+/* Refuses the group of an SQS queue, because this command's defaults would replace its redrive policy. */
 static int check_not_sqs(struct cli *c, struct bytes group)
 {
     struct describe_sqs_queue_response queue;

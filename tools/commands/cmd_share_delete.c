@@ -3,8 +3,8 @@
  * The group is deleted first: if a worker is running, the coordinator refuses, and nothing has changed yet. After a later
  * failure the other parts are still tried, so that the next queue of that name inherits no settings.
  *
- * An SQS queue is deleted in one request, which takes its settings, topic and group along. Only if the topic stays is the group left to
- * delete. The dead-letter queue is a queue of its own, and stays.
+ * One request deletes an SQS queue with its settings, topic and group. If the topic is kept, the group is deleted separately.
+ * An SQS dead-letter queue is independent, and is never deleted.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -26,7 +26,7 @@ struct part {
     const char *label;
     struct bytes detail;
     bool is_kept;
-    bool is_implied;     /* deleting the SQS queue deletes it */
+    bool is_implied;     /* this part is deleted together with the SQS queue */
     int32_t coordinator; /* only for PART_GROUP */
 };
 
@@ -88,7 +88,7 @@ static void plan_group(struct deletion *d, const struct group_view_group *g, con
     }
 }
 
-/* Adapts the plan of an ordinary queue. */
+/* Changes a plan that was made for an ordinary queue into the plan for an SQS queue. */
 static void plan_sqs_queue(struct deletion *d)
 {
     d->keeps_sqs_topic = true;
@@ -160,7 +160,7 @@ static void print_plan(const struct deletion *d)
 
 /* ---- deleting ---- */
 
-/* The coordinator of an SQS queue's group refuses until it has heard of the queue's deletion, and may then remove the group itself. */
+/* Retries for an SQS queue: its coordinator refuses until it learns that the queue is deleted, and may then delete the group itself. */
 static int delete_group(struct cli *c, const struct part *p, bool was_sqs)
 {
     struct bytes name = p->name;

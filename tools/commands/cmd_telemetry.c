@@ -1,6 +1,6 @@
 /* tools/commands/cmd_telemetry.c: `weir telemetry`: subscriptions to the metrics of clients (KIP-714), and what the clients push.
  *
- * Subscriptions are ordinary config resources, so those commands also work with Kafka. The other two need Weir.
+ * Subscriptions are ordinary config resources, so those commands also work with Kafka. `clients` and `metrics` need Weir.
  */
 #include "tools/cli/cli_internal.h"
 
@@ -14,7 +14,7 @@
 enum {
     INTERVAL_MS_DEFAULT = 30 * 1000,
     INTERVAL_MS_MIN = 100,
-    INTERVAL_MS_MAX = 300 * 1000, /* brokers accept an hour, but never ask for more than this */
+    INTERVAL_MS_MAX = 300 * 1000, /* brokers accept up to an hour, but use at most this interval */
 };
 
 enum { METRICS, INTERVAL, MATCH, SETTING_COUNT };
@@ -153,7 +153,7 @@ static void cell_instance(struct cli_table *t, struct arena *arena, struct uuid 
     cli_cell(t, arena_copy(arena, bytes_of(text)));
 }
 
-/* Microseconds for programs, milliseconds for people. */
+/* Adds a latency cell: milliseconds in a table, and microseconds in the other formats. */
 static void cell_latency(struct cli *c, struct cli_table *t, int64_t us)
 {
     if (us >= 0 && c->format == CLI_TABLE) {

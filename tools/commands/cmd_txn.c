@@ -177,7 +177,8 @@ int command_txn_describe(struct cli *c)
 
     CLI_TRY(load(c, &v));
     if (v.count == 0 && (c->argument_count > 0 || cli_has(c, CLI_OPT_PRODUCER))) {
-        return v.unknown > 0 ? CLI_PARTLY : txn_not_found(c); /* txn_view_load() has said why */
+        return v.unknown > 0 ? CLI_PARTLY
+                             : txn_not_found(c); /* txn_view_load() printed the cause */
     }
     if (c->format != CLI_TABLE) {
         return print_for_programs(c, &v);

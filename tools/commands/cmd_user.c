@@ -229,7 +229,7 @@ int command_user_password(struct cli *c)
     return set_password(c, false);
 }
 
-/* A broker without access keys closes the connection. */
+/* Checks whether the user has access keys. A broker that does not support them closes the connection, which counts as no keys. */
 static int find_keys(struct cli *c, struct bytes name, bool *has_some)
 {
     const struct describe_access_keys_request rq = {0};
@@ -249,7 +249,7 @@ static int find_keys(struct cli *c, struct bytes name, bool *has_some)
     return cli_check_kafka(c, name, rs.error_code, BYTES_NULL);
 }
 
-/* For a user without SCRAM credentials. Otherwise the controller revokes the keys with the last credential. */
+/* Revokes the access keys of a user without SCRAM credentials. For other users, deleting the last credential revokes the keys. */
 static int revoke_keys(struct cli *c, struct bytes name, bool *had_some)
 {
     const struct delete_access_keys_request rq = {.user = name};

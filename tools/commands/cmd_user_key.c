@@ -166,7 +166,7 @@ int command_user_key(struct cli *c)
 {
     static const struct {
         const char *name, *alias;
-        int least, most; /* arguments, including the action */
+        int least, most; /* the allowed number of arguments, including the action */
         int (*run)(struct cli *c);
     } actions[] = {{"create", "create", 2, 2, create_key},
                    {"list", "ls", 1, CLI_ARGUMENTS_MAX, list_keys},

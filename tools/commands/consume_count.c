@@ -20,7 +20,7 @@ struct search {
 struct counting {
     struct consume *consume;
     const struct consume_source *source;
-    /* These are parallel to the source's partitions. */
+    /* These arrays have one entry for each partition of the source. */
     struct search *searches;
     struct consumer_partition *ranges;
     int64_t *offsets;

@@ -24,7 +24,7 @@ int consume_filter_init(struct consume *k)
     return regex.at == NULL ? CLI_OK : cli_pattern_add(c, "--grep", regex, &k->grep);
 }
 
-/* `wanted` is the same JSON value in any notation, or the content of a string. */
+/* Returns true if `wanted` is the same JSON value as `json` in any notation, or if `json` is a string with the content `wanted`. */
 static bool is_same_json(struct arena *arena, struct bytes json, struct bytes wanted)
 {
     const struct json_tree_options options = {

@@ -46,12 +46,12 @@ struct consume {
     struct bytes null_text;     /* printed for a null key or value */
     struct cli_pattern regexes, grep;
     bool has_filter;
-    /* What is read. */
+    /* The partitions being read. */
     struct consume_source *sources, *last_source;
     struct arena source_arena; /* reset by consume_close_sources() */
     struct arena scratch;      /* reset at each turn of the read loop */
     bool has_started;          /* some partition has had a leader */
-    /* --group. */
+    /* State for --group. */
     struct group_session *session; /* NULL: no group */
     uint64_t layout;               /* topics_layout() of the subscription at the last join */
     /* Output. */

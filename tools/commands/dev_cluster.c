@@ -54,7 +54,7 @@ struct bytes dev_remote_url(const struct cli *c)
         return arena_format(c->arena, "file://%.*s", BYTES_ARG(path));
     }
     return strstr(cli_cstr(c->arena, path), "://") != NULL
-               ? path /* a URL already */
+               ? path /* the path is already a URL */
                : arena_format(c->arena, "file://%s/%.*s", current, BYTES_ARG(path));
 }
 

@@ -19,27 +19,27 @@ struct produce {
     struct cli *cli;
     struct metadata_response_topic topic;
     struct producer *producer;
-    struct arena line; /* of the record at hand */
+    struct arena line; /* memory for the current record */
     struct schema_lookup schemas;
     struct record_encoder encoder;
     bool json;
     bool tombstones;          /* --tombstone: an empty value is null */
     struct record_form *form; /* --input '%k %v'; NULL: none */
-    int32_t partition;        /* -1: not said */
-    int file_count;           /* of --file */
+    int32_t partition;        /* -1 if -p is not given */
+    int file_count;           /* number of --file options */
     struct bytes key;
     struct record_header headers[HEADERS_MAX];
     int32_t header_count;
-    struct record_header queue_headers[QUEUE_HEADERS_MAX]; /* from --delay and the like */
+    struct record_header queue_headers[QUEUE_HEADERS_MAX]; /* from queue options such as --delay */
     int32_t queue_header_count;
-    int64_t ttl_ms; /* -1: none */
-    int64_t due_ms; /* of --at; 0: none */
+    int64_t ttl_ms; /* --ttl; -1 if not given */
+    int64_t due_ms; /* --at, as Unix time; 0 if not given */
     int64_t delay_ms;
     int64_t line_count;
     bool told_seconds;
     bool has_guessed; /* a tombstone's partition came from the default partitioner */
     uint64_t began_us, shown_us;
-    /* by partition, of what was stored */
+    /* The acknowledged records of each partition. */
     struct stored {
         int64_t count, first, last;
     } * stored;

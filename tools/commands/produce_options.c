@@ -1,6 +1,6 @@
 /* tools/commands/produce_options.c: validates the options of `weir produce`.
  *
- * The queue options become record headers. Only --ttl is left to each record, because its expiry depends on when it is produced.
+ * The queue options become record headers. The header for --ttl is computed for each record, because expiry depends on the send time.
  */
 #include "tools/commands/produce_internal.h"
 
@@ -122,7 +122,7 @@ static int take_queue_options(struct produce *p)
     return CLI_OK;
 }
 
-/* Other topics store the headers and ignore them, so a delayed job would run at once. */
+/* A topic that is not a queue ignores the queue headers, so a delayed job would run at once. */
 int produce_check_queue_topic(struct produce *p)
 {
     struct cli *c = p->cli;

@@ -11,7 +11,7 @@
 #include "base/http_client.h"
 #include "tools/client/consumer.h"
 
-/* Servers refuse requests with many or long headers. What exceeds these limits is left out and counted in Weir-Omitted. */
+/* Servers refuse requests with many or long headers. Headers beyond these limits are left out and counted in Weir-Omitted. */
 enum { PUSH_RECORD_HEADERS_MAX = 50, PUSH_RECORD_HEADER_BYTES_MAX = 6 << 10 };
 
 struct push_headers {
@@ -30,6 +30,6 @@ struct push_message {
     int64_t now_ms;
 };
 
-/* The result lives in the arena or borrows from the message. ERR_NOMEM. */
+/* Builds the headers. The result lives in the arena or borrows from the message. Fails with ERR_NOMEM. */
 enum err push_headers_make(struct arena *arena, const struct push_message *m,
                            struct push_headers *out);

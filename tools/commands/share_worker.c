@@ -35,7 +35,7 @@ struct worker {
     struct share_consumer *consumer;
     struct env_poller *poller;
     struct env_lane *lane;
-    struct list fresh, postponed; /* struct task */
+    struct list fresh, postponed; /* lists of struct task that wait to run */
     struct task *running[SHARE_SLOTS_MAX];
     int32_t running_count;
     int64_t finished;
@@ -147,7 +147,7 @@ static void settle(struct task *t, enum share_ack ack)
 static void start_task(struct worker *w, struct task *t)
 {
     if (!share_record_is_locked(t->record)) {
-        settle(t, SHARE_ACK_RELEASE); /* another member may have it by now */
+        settle(t, SHARE_ACK_RELEASE); /* another member may hold the record by now */
         return;
     }
     for (t->job.slot = 0; w->running[t->job.slot] != NULL; t->job.slot++) {

@@ -46,6 +46,6 @@ struct share_handler {
 /* Connects and runs until a signal or a limit stops it. Prints its errors and a summary, and returns the exit code. */
 int share_worker_run(struct cli *c, const struct share_handler *handler);
 
-/* The record's value, or with --whole-record the record as a line of JSON. It may be borrowed from the record. ERR_NOMEM. */
+/* Sets *out to the record's value (borrowed), or with --whole-record to the record as a line of JSON. Fails with ERR_NOMEM. */
 enum err share_job_payload(const struct cli *c, struct arena *arena, const struct share_job *job,
                            struct bytes *out);
