@@ -59,9 +59,18 @@ void json_out_string(struct json_out *o, struct bytes text)
 void json_out_int(struct json_out *o, int64_t value)
 {
     char text[sizeof("-9223372036854775808")];
+    size_t start = sizeof(text);
+    uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
 
-    (void)snprintf(text, sizeof(text), "%" PRId64, value);
-    json_out_text(o, text);
+    /* snprintf() would take a third of the time that printing a small record needs. */
+    do {
+        text[--start] = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (value < 0) {
+        text[--start] = '-';
+    }
+    json_out_raw(o, (struct bytes){(const uint8_t *)text + start, sizeof(text) - start});
 }
 
 void json_out_next(struct json_out *o)

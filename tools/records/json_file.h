@@ -7,7 +7,17 @@
 
 static inline enum err json_file_write(void *file, struct bytes text)
 {
-    (void)fwrite_unlocked(text.at, 1, text.len, file);
+    enum {
+        SHORT_BYTES = 16
+    }; /* most pieces are shorter, and cost less to copy than a call of fwrite() */
+
+    if (text.len > SHORT_BYTES) {
+        (void)fwrite_unlocked(text.at, 1, text.len, file);
+        return OK;
+    }
+    for (size_t i = 0; i < text.len; i++) {
+        (void)putc_unlocked(text.at[i], file);
+    }
     return OK;
 }
 
