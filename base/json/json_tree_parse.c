@@ -5,6 +5,7 @@
  */
 #include "base/json/json_tree.h"
 
+#include "base/hex.h"
 #include "base/json/json_number.h"
 #include "base/json/json_text.h"
 #include "base/text.h"
@@ -115,12 +116,12 @@ static int32_t take_code_unit(struct bytes *rest)
         return -1;
     }
     for (size_t i = 2; i < CODE_UNIT_BYTES; i++) {
-        int c = rest->at[i], letter = c | 0x20;
+        int digit = hex_value(rest->at[i]);
 
-        if ((c < '0' || c > '9') && (letter < 'a' || letter > 'f')) {
+        if (digit < 0) {
             return -1;
         }
-        unit = unit * 16 + (c <= '9' ? c - '0' : letter - 'a' + 10);
+        unit = unit * 16 + digit;
     }
     *rest = bytes_slice(*rest, CODE_UNIT_BYTES, rest->len);
     return unit;

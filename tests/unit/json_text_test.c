@@ -1,5 +1,5 @@
 /* tests/unit/json_text_test.c: any bytes as a JSON string. */
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 #include "base/json/json_text.h"
 #include "tests/harness/test.h"
@@ -12,7 +12,8 @@ static struct bytes printed(struct arena *arena, struct bytes text)
     char *at = arena_alloc(arena, 1024);
 
     CHECK(to != NULL && at != NULL);
-    json_text_print(to, text);
+    struct json_out o = json_file(to);
+    json_out_string(&o, text);
     rewind(to);
     size_t len = fread(at, 1, 1024, to);
     (void)fclose(to);
