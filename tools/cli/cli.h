@@ -169,7 +169,10 @@ int cli_fail_kafka(const struct cli *c, struct bytes what, enum kafka_error erro
 /* CLI_OK if `e` is OK, otherwise cli_fail_err(). */
 static inline int cli_check(const struct cli *c, enum err e, const char *doing)
 {
-    return e == OK ? CLI_OK : cli_fail_err(c, e, doing);
+    int exit = e == OK ? CLI_OK : cli_fail_err(c, e, doing);
+
+    ASSERT((exit == CLI_OK) == (e == OK));
+    return exit;
 }
 
 /* CLI_OK if `error` is KAFKA_NONE, otherwise cli_fail_kafka(). */
