@@ -4,6 +4,7 @@
  */
 #include "broker/image/schema_missing.h"
 
+#include "base/sort.h"
 #include "protocol/registry/schema_id_range.h"
 
 static struct bytes topic_of(struct bytes subject)
@@ -19,13 +20,12 @@ static struct bytes topic_of(struct bytes subject)
 
 struct schema_missing schema_missing_parse(struct bytes scope)
 {
-    const struct bytes name = bytes_slice(scope, strlen(SCHEMA_MISSING_PREFIX), SIZE_MAX);
     struct schema_missing entry = {0};
     int64_t id = 0;
 
     if (bytes_starts_with(scope, BYTES(SCHEMA_MISSING_PREFIX))) {
-        entry.subject = bytes_slice(name, 0, (size_t)MAX(bytes_find(name, '/'), (ptrdiff_t)0));
-        entry.id_text = bytes_slice(name, entry.subject.len + 1, SIZE_MAX);
+        entry.id_text = bytes_slice(scope, strlen(SCHEMA_MISSING_PREFIX), SIZE_MAX);
+        entry.subject = bytes_take_until(&entry.id_text, '/');
         entry.topic = topic_of(entry.subject);
         entry.id =
             bytes_to_i64(entry.id_text, &id) == OK && id > 0 && id <= INT32_MAX ? (int32_t)id : 0;
@@ -33,28 +33,22 @@ struct schema_missing schema_missing_parse(struct bytes scope)
     return entry;
 }
 
-/* The position of the first configuration with the prefix, or with `is_end` the position after the last. */
-static int32_t bound_of(const struct schema_store *s, struct bytes prefix, bool is_end)
+/* Orders the setting at a position before (negative), among (0) or after the configurations with the prefix. */
+static int compare_at(const struct schema_store *s, int32_t at, struct bytes prefix)
 {
-    int32_t low = 0, high = schema_store_setting_count(s);
+    const struct stored_setting x = schema_store_setting_at(s, at);
 
-    while (low < high) {
-        const int32_t middle = low + (high - low) / 2;
-        const struct stored_setting x = schema_store_setting_at(s, middle);
-
-        if (x.kind == SCHEMA_SETTING_CONFIG && (bytes_compare(x.scope, prefix) < 0 ||
-                                                (is_end && bytes_starts_with(x.scope, prefix)))) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return x.kind == SCHEMA_SETTING_CONFIG
+               ? bytes_compare(bytes_slice(x.scope, 0, prefix.len), prefix)
+               : 1;
 }
 
 struct schema_range schema_missing_entries(const struct schema_store *s, struct bytes prefix)
 {
-    return (struct schema_range){bound_of(s, prefix, false), bound_of(s, prefix, true)};
+    const int32_t count = schema_store_setting_count(s);
+
+    return (struct schema_range){LOWER_BOUND(i, count, compare_at(s, i, prefix) < 0),
+                                 LOWER_BOUND(i, count, compare_at(s, i, prefix) <= 0)};
 }
 
 struct schema_missing schema_missing_at(const struct schema_store *s, int32_t at)

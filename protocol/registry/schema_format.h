@@ -19,9 +19,13 @@ enum {
 
 struct schema_format;
 
+/* Linking and comparing can take much longer than the size of a schema suggests, so both count their work in steps. One step takes
+ * about as long as parsing one byte. Each operation has its own limit; a caller that runs many operations also limits their sum. */
+
 /* A parsed schema. It is the first member of each format's own struct. */
 struct schema {
     const struct schema_format *format;
+    int64_t link_steps; /* spent on resolving this schema's own names; only Protobuf counts them */
 };
 
 /* Another schema of the same format, already parsed with its own references. It must outlive the schema that uses it. */
@@ -58,6 +62,7 @@ struct schema_comparison {
     const struct schema *reader, *writer; /* of one format */
     bool reader_is_newer;                 /* affects only the descriptions: "added" or "removed" */
     bool is_lenient;                      /* JSON Schema's LENIENT policy */
+    int64_t steps;                        /* result, also after an error */
     int32_t finding_count;                /* result; 0 means compatible */
     struct schema_finding findings[SCHEMA_FINDINGS_MAX];
 };
@@ -75,6 +80,9 @@ struct schema_format {
     enum err (*compare)(struct schema_comparison *c, struct arena *scratch);
     /* The record's full name, for subject name strategies; null if it has none. Only Protobuf reads `payload`. */
     struct bytes (*record_name)(const struct schema *s, struct bytes payload);
+
+    /* Is `name` a field of the Avro record, a property of the JSON object, or a field of a top-level Protobuf message? */
+    bool (*has_field)(const struct schema *s, struct bytes name);
 
     /* ERR_UNSUPPORTED if the schema has a constraint that validate() cannot check. */
     enum err (*can_validate)(const struct schema *s);

@@ -7,7 +7,6 @@
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/json_schema/json_schema.h"
 #include "protocol/registry/protobuf/protobuf.h"
-#include "protocol/registry/schema_work.h"
 
 enum { BUCKET_COUNT = 128, LINK_STEPS_MAX = 32 << 20 };
 
@@ -135,7 +134,7 @@ static enum err parse(struct walk *w, struct visit *v)
     }
     enum err e = v->text.format->parse(w->arena, &source, &v->schema);
 
-    w->steps += e == OK ? schema_link_steps(v->schema) : 0;
+    w->steps += e == OK ? v->schema->link_steps : 0;
     return e == OK || v->parent == NULL ? e : fail_at(e, v->link, reason_for(e));
 }
 

@@ -47,7 +47,7 @@ struct schema_finder {
  * ERR_NOMEM. err_reason() names the reference that is at fault. */
 enum err schema_resolve(struct arena *arena, const struct schema_text *root,
                         const struct schema_finder *finder, const struct schema **out);
-/* The same, and adds the steps of linking (see schema_work.h) to `*steps`, also after an error. */
+/* Like schema_resolve(), and adds the link_steps of all parsed schemas to `*steps`, also after an error. */
 enum err schema_resolve_counted(struct arena *arena, const struct schema_text *root,
                                 const struct schema_finder *finder, int64_t *steps,
                                 const struct schema **out);

@@ -292,7 +292,7 @@ TEST(the_first_avro_reference_with_a_name_replaces_later_versions)
                                  parse_with(arena, RECORD("B", FIELD("e", "'E'")), SOURCE(v2))};
     struct schema_reference renamed = {BYTES("Other"), v2.schema};
     struct schema_format other_format = {.name = "OTHER"};
-    struct schema_reference other = {BYTES("x"), &(struct schema){&other_format}};
+    struct schema_reference other = {BYTES("x"), &(struct schema){.format = &other_format}};
 
     CHECK_STR_EQ(print(arena, parse_with(arena, "'A'", SOURCE(v1, a)), SCHEMA_FORM_RESOLVED),
                  json_of(arena, RECORD("A", FIELD("id", FIXED("Id", 1)))));

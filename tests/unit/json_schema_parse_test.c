@@ -1,4 +1,5 @@
 /* tests/unit/json_schema_parse_test.c: parsing and printing JSON Schemas, and resolving their references. */
+#include "base/percent.h"
 #include "protocol/registry/json_schema/uri.h"
 #include "tests/unit/json_schema_cases.h"
 
@@ -141,7 +142,8 @@ TEST(a_uri_is_resolved_against_its_base)
         CHECK_BYTES_EQ(uri_resolve(arena, bytes_of(cases[i][0]), bytes_of(cases[i][1])),
                        bytes_of(cases[i][2]));
     }
-    CHECK_BYTES_EQ(uri_decode(arena, BYTES("%2f%2F%g1%4")), BYTES("//%g1%4"));
+    CHECK_BYTES_EQ(percent_decode(arena, BYTES("%2f%2F%g1%4"), PERCENT_PLUS_IS_LITERAL),
+                   BYTES("//%g1%4"));
 }
 
 static void check_allows_only_numbers(struct arena *arena, const struct schema *s)
@@ -212,7 +214,7 @@ TEST(a_json_schema_uses_its_references_by_name)
 TEST(a_reference_of_a_json_schema_needs_a_name_and_the_same_format)
 {
     const struct schema_format other_format = {.name = "AVRO"};
-    const struct schema other = {&other_format}, *s;
+    const struct schema other = {.format = &other_format}, *s;
     const struct schema_reference references[] = {{BYTES("a"), &other},
                                                   {BYTES_NULL, schema_of(arena, "{}")}};
 

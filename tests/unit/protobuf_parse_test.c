@@ -285,7 +285,7 @@ TEST(protobuf_counts_each_file_of_a_diamond_once)
 
 TEST(protobuf_limits_references)
 {
-    const struct schema foreign = {&(struct schema_format){.name = "AVRO"}};
+    const struct schema foreign = {.format = &(struct schema_format){.name = "AVRO"}};
     const struct schema *s = NULL;
 
     struct schema_reference *references =

@@ -10,8 +10,8 @@
 static void print_problems(const struct cli *c, const struct schema_file *file,
                            const struct schema_problems *problems)
 {
-    (void)cli_fail(c, CLI_OK, "%.*s is not compatible with %.*s:", BYTES_ARG(file->path),
-                   BYTES_ARG(file->v.subject));
+    cli_note(c, "%.*s is not compatible with %.*s:", BYTES_ARG(file->path),
+             BYTES_ARG(file->v.subject));
     for (int32_t i = 0; i < problems->count; i++) {
         (void)fprintf(cli_err(c), "  %.*s\n", BYTES_ARG(cli_plain(c->arena, problems->texts[i])));
     }
@@ -26,15 +26,13 @@ static int check(struct cli *c, struct registry_client *r)
                                                 {"PROBLEMS", "problems", CLI_DOCUMENT}};
     struct schema_files files = {.cli = c, .registry = r};
     struct schema_problems problems;
-    int exit = schema_files_load(&files, c->arguments[0], c->arguments[1]), verdict = CLI_OK;
+    int verdict = CLI_OK;
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(schema_files_load(&files, c->arguments[0], c->arguments[1]));
     struct cli_table *t =
         cli_table_begin(c, columns, (int)COUNT_OF(columns) - schema_prints_text(c));
     for (struct schema_file *file = files.first; file != NULL; file = file->next) {
-        exit = schema_verdict_of_file(&files, file, &problems);
+        const int exit = schema_verdict_of_file(&files, file, &problems);
         if (exit != CLI_OK) {
             (void)cli_table_drop(t);
             return exit;
@@ -52,8 +50,8 @@ static int check(struct cli *c, struct registry_client *r)
             verdict = CLI_CHECK;
         }
     }
-    exit = cli_table_end(t);
-    return exit == CLI_OK ? verdict : exit;
+    CLI_TRY(cli_table_end(t));
+    return verdict;
 }
 
 int command_schema_check(struct cli *c)
@@ -67,12 +65,10 @@ int command_schema_check(struct cli *c)
 static int check_all(const struct schema_files *files)
 {
     struct schema_problems problems;
-    int exit = CLI_OK;
 
-    for (struct schema_file *file = files->first; exit == CLI_OK && file != NULL;
-         file = file->next) {
-        exit = schema_verdict_of_file(files, file, &problems);
-        if (exit == CLI_OK && problems.count > 0) {
+    for (struct schema_file *file = files->first; file != NULL; file = file->next) {
+        CLI_TRY(schema_verdict_of_file(files, file, &problems));
+        if (problems.count > 0) {
             print_problems(files->cli, file, &problems);
             return cli_fail(
                 files->cli, CLI_REFUSED,
@@ -80,7 +76,7 @@ static int check_all(const struct schema_files *files)
                 BYTES_ARG(cli_quoted(files->cli->arena, file->v.subject)));
         }
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* Older registries answer with only the id; then the version is looked up. */
@@ -89,22 +85,22 @@ static int register_file(const struct schema_files *files, struct schema_file *f
     struct registry_call call;
 
     (void)schema_file_link(file);
-    int exit = schema_file_post(
+    CLI_TRY(schema_file_post(
         files, file, registry_target(files->cli->arena, "/subjects/", file->v.subject, "/versions"),
-        &call);
-    if (exit != CLI_OK || call.status != REGISTRY_OK) {
-        return exit != CLI_OK ? exit : registry_fail_reply(files->registry, &call, file->v.subject);
+        &call));
+    if (call.status != REGISTRY_OK) {
+        return registry_fail_reply(files->registry, &call, file->v.subject);
     }
     if (!registry_json_number(json_tree_get(call.json, "id"), 0, &file->v.id) ||
         !registry_json_number(json_tree_get(call.json, "version"), 1, &file->v.version)) {
-        exit = schema_file_look_up(files, file);
+        CLI_TRY(schema_file_look_up(files, file));
     }
-    if (exit == CLI_OK && file->v.version == 0) {
+    if (file->v.version == 0) {
         return cli_fail(files->cli, CLI_REFUSED,
                         "%.*s: the registry accepted the schema, but does not find it",
                         BYTES_ARG(file->v.subject));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int add(struct cli *c, struct registry_client *r)

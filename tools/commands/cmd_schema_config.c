@@ -73,14 +73,11 @@ static int apply(struct cli *c, struct registry_client *r, struct bytes subject,
         .target = registry_target(c->arena, s->route, subject, change.is_unset ? "" : s->query)};
 
     if (change.value.at != NULL) {
-        call.body = arena_format(c->arena, "{\"%s\":\"%.*s\"}", s->name, BYTES_ARG(change.value));
+        call.body = registry_json_object(c->arena, s->name, change.value);
     } else if (!change.is_unset) {
         return CLI_OK;
     }
-    enum err e = registry_send(r, c->arena, &call);
-    if (e != OK) {
-        return registry_fail_err(r, e);
-    }
+    CLI_TRY(registry_check(r, registry_send(r, c->arena, &call)));
     return call.status == REGISTRY_OK || (change.is_unset && schema_fetch_is_absent(&call))
                ? CLI_OK
                : registry_fail_reply(r, &call,
@@ -97,10 +94,7 @@ static int show(struct cli *c, struct registry_client *r, struct bytes subject)
     struct schema_setting found[COUNT_OF(settings)];
 
     for (size_t i = 0; i < COUNT_OF(settings); i++) {
-        int exit = schema_setting_fetch(c, r, settings[i].route, subject, &found[i]);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(schema_setting_fetch(c, r, settings[i].route, subject, &found[i]));
     }
     if (found[LEVEL].json == NULL) {
         return cli_fail(c, CLI_NOT_FOUND, "%s has no such settings; check its URL and the subject",
@@ -124,14 +118,14 @@ static int configure(struct cli *c, struct registry_client *r)
 {
     struct bytes subject = c->argument_count > 0 ? c->arguments[0] : BYTES("");
     struct change changes[COUNT_OF(settings)] = {0};
-    int exit = read_change(c, &settings[LEVEL], &changes[LEVEL]);
 
-    exit = exit == CLI_OK ? read_change(c, &settings[MODE], &changes[MODE]) : exit;
+    CLI_TRY(read_change(c, &settings[LEVEL], &changes[LEVEL]));
+    CLI_TRY(read_change(c, &settings[MODE], &changes[MODE]));
     /* The level cannot change in a read-only mode. So such a mode is entered last, and left first. */
     size_t first = bytes_starts_with(changes[MODE].value, BYTES("READONLY")) ? LEVEL : MODE;
-    exit = exit == CLI_OK ? apply(c, r, subject, &settings[first], changes[first]) : exit;
-    exit = exit == CLI_OK ? apply(c, r, subject, &settings[1 - first], changes[1 - first]) : exit;
-    return exit == CLI_OK ? show(c, r, subject) : exit;
+    CLI_TRY(apply(c, r, subject, &settings[first], changes[first]));
+    CLI_TRY(apply(c, r, subject, &settings[1 - first], changes[1 - first]));
+    return show(c, r, subject);
 }
 
 int command_schema_config(struct cli *c)

@@ -64,12 +64,10 @@ static int read_registry(struct cli *c, struct registry_client *r, struct regist
 
     end_progress(&line);
     if (e == OK && reader.skipped > 0) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "warning: %zu listed versions are left out, because %s no longer returns them",
-            reader.skipped, registry_name(r));
+        cli_note(c, "warning: %zu listed versions are left out, because %s no longer returns them",
+                 reader.skipped, registry_name(r));
     }
-    return e == OK ? CLI_OK : registry_fail_err(r, e);
+    return registry_check(r, e);
 }
 
 /* Runs `run` with empty contents. */
@@ -105,16 +103,15 @@ static int read_url(struct cli *c, const struct registry_client *destination,
 {
     struct registry_address address;
     struct registry_client *source = NULL;
-    int exit =
-        registry_address_of_urls(c, c->arguments[0], cli_value(c, CLI_OPT_SOURCE_CONFIG), &address);
 
-    exit = exit == CLI_OK ? registry_connect_at(c, &address, &source) : exit;
-    if (exit == CLI_OK && strcmp(registry_name(source), registry_name(destination)) == 0) {
-        exit = cli_fail(c, CLI_USAGE,
-                        "the source is also the destination; to import into the cluster, add "
-                        "--registry cluster");
-    }
-    exit = exit == CLI_OK ? read_registry(c, source, out) : exit;
+    CLI_TRY(registry_address_of_urls(c, c->arguments[0], cli_value(c, CLI_OPT_SOURCE_CONFIG),
+                                     &address));
+    CLI_TRY(registry_connect_at(c, &address, &source));
+    const int exit = strcmp(registry_name(source), registry_name(destination)) != 0
+                         ? read_registry(c, source, out)
+                         : cli_fail(c, CLI_USAGE,
+                                    "the source is also the destination; to import into the "
+                                    "cluster, add --registry cluster");
     registry_close(source);
     return exit;
 }
@@ -143,24 +140,24 @@ static int read_file(struct cli *c, struct registry_contents *out)
 static void print_problems(const struct cli *c, const struct copy_problems *problems)
 {
     for (size_t i = 0; i < MIN(problems->count, (size_t)COPY_PROBLEMS_KEPT); i++) {
-        (void)cli_fail(c, CLI_OK, "%.*s", BYTES_ARG(cli_plain(c->arena, problems->texts[i])));
+        cli_note(c, "%.*s", BYTES_ARG(cli_plain(c->arena, problems->texts[i])));
     }
     if (problems->count > COPY_PROBLEMS_KEPT) {
-        (void)cli_fail(c, CLI_OK, "and %zu more", problems->count - COPY_PROBLEMS_KEPT);
+        cli_note(c, "and %zu more", problems->count - COPY_PROBLEMS_KEPT);
     }
 }
 
 static void print_warnings(const struct cli *c, const struct registry_copy *copy)
 {
     if (copy->changed_guids > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %zu versions got another GUID; records that carry the old one in "
-                       "a header cannot be decoded",
-                       copy->changed_guids);
+        cli_note(c,
+                 "warning: %zu versions got another GUID; records that carry the old one in "
+                 "a header cannot be decoded",
+                 copy->changed_guids);
     }
     if (copy->importing_count > 0) {
-        (void)cli_fail(
-            c, CLI_OK,
+        cli_note(
+            c,
             "warning: the destination is still in IMPORT mode, so clients cannot register schemas\n"
             "  to end that, run each of these with the same connection options:");
     }
@@ -226,9 +223,8 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
             "--permanent'; records that were written with them can then no longer be decoded");
     } else if (e != OK) {
         exit = env_linux_stop_asked() ? CLI_INTERRUPTED : registry_fail_err(r, e);
-        (void)cli_fail(c, CLI_OK,
-                       "stopped after copying %zu versions; run the command again to continue",
-                       copy.added);
+        cli_note(c, "stopped after copying %zu versions; run the command again to continue",
+                 copy.added);
     }
     print_warnings(c, &copy);
     return e == OK ? print_summary(c, &copy) : exit;
@@ -236,13 +232,12 @@ static int copy_into(struct cli *c, struct registry_client *r, const struct regi
 
 static int import_contents(struct cli *c, struct registry_client *r, struct registry_contents *from)
 {
-    int exit = looks_like_url(c->arguments[0]) ? read_url(c, r, from) : read_file(c, from);
-
-    if (exit == CLI_OK && registry_has_url(r)) {
+    CLI_TRY(looks_like_url(c->arguments[0]) ? read_url(c, r, from) : read_file(c, from));
+    if (registry_has_url(r)) {
         (void)fprintf(stderr, "importing into %.*s\n",
                       BYTES_ARG(cli_plain(c->arena, bytes_of(registry_name(r)))));
     }
-    return exit == CLI_OK ? copy_into(c, r, from) : exit;
+    return copy_into(c, r, from);
 }
 
 static int import(struct cli *c, struct registry_client *r)
@@ -317,10 +312,7 @@ static int export_contents(struct cli *c, struct registry_client *r,
                         "%.*s is not a file that can be replaced; use - and redirect the output",
                         BYTES_ARG(path));
     }
-    int exit = read_registry(c, r, contents);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(read_registry(c, r, contents));
     enum err e = is_stream ? export_file_write(contents, write_to_stream, stdout)
                            : replace_file(c, path, contents);
     if (e != OK || is_stream) {

@@ -34,11 +34,8 @@ static int send_delete(struct cli *c, struct registry_client *r, const struct sc
         .target = wanted->version > 0
                       ? registry_version_target(c->arena, wanted->subject, wanted->version, query)
                       : registry_target(c->arena, "/subjects/", wanted->subject, query)};
-    enum err e = registry_send(r, c->arena, &call);
 
-    if (e != OK) {
-        return registry_fail_err(r, e);
-    }
+    CLI_TRY(registry_check(r, registry_send(r, c->arena, &call)));
     bool is_gone = schema_fetch_is_absent(&call) && call.error_code != SUBJECT_NOT_SOFT_DELETED &&
                    call.error_code != VERSION_NOT_SOFT_DELETED;
     return call.status == REGISTRY_OK || is_gone ? CLI_OK
@@ -55,15 +52,13 @@ static int confirm_and_delete(struct cli *c, struct registry_client *r,
             ? arena_format(c->arena, "version %d of %.*s", wanted->version, BYTES_ARG(subject))
             : arena_format(c->arena, "%.*s with its %d version%s", BYTES_ARG(subject), count,
                            count == 1 ? "" : "s");
-    int exit = cli_confirm(
-        c, cli_cstr(c->arena,
-                    arena_format(c->arena, "Delete %.*s%s", BYTES_ARG(what),
-                                 is_permanent
-                                     ? " permanently, so that its records can no longer be decoded"
-                                     : "")));
+    const char *how =
+        is_permanent ? " permanently, so that its records can no longer be decoded" : "";
+    struct bytes question = arena_format(c->arena, "Delete %.*s%s", BYTES_ARG(what), how);
 
-    exit = exit == CLI_OK ? send_delete(c, r, wanted, "") : exit;
-    return exit == CLI_OK && is_permanent ? send_delete(c, r, wanted, "?permanent=true") : exit;
+    CLI_TRY(cli_confirm(c, cli_cstr(c->arena, question)));
+    CLI_TRY(send_delete(c, r, wanted, ""));
+    return is_permanent ? send_delete(c, r, wanted, "?permanent=true") : CLI_OK;
 }
 
 static int delete_versions(struct cli *c, struct registry_client *r)
@@ -73,12 +68,9 @@ static int delete_versions(struct cli *c, struct registry_client *r)
                                                 {"DELETED", "deleted", CLI_TEXT}};
     struct schema_link wanted;
     struct version_list versions = {0};
-    int exit = schema_arguments(c, &wanted);
-    enum err e = exit == CLI_OK ? find_versions(c, r, &wanted, &versions) : OK;
 
-    if (exit != CLI_OK || e != OK) {
-        return e != OK ? registry_fail_err(r, e) : exit;
-    }
+    CLI_TRY(schema_arguments(c, &wanted));
+    CLI_TRY(registry_check(r, find_versions(c, r, &wanted, &versions)));
     if (versions.count == 0 && !cli_has(c, CLI_OPT_IF_EXISTS)) {
         return cli_fail(c, CLI_NOT_FOUND, "%s %.*s does not exist%s",
                         wanted.version > 0 ? "this version of" : "subject",
@@ -88,10 +80,7 @@ static int delete_versions(struct cli *c, struct registry_client *r)
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
         (void)fputs("dry run: nothing was deleted\n", cli_err(c));
     } else if (versions.count > 0) {
-        exit = confirm_and_delete(c, r, &wanted, versions.count);
-    }
-    if (exit != CLI_OK) {
-        return exit;
+        CLI_TRY(confirm_and_delete(c, r, &wanted, versions.count));
     }
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < versions.count; i++) {

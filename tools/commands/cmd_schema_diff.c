@@ -4,12 +4,11 @@
  */
 #include "tools/cli/cli_internal.h"
 
-#include "base/json/json_text.h"
 #include "tools/commands/schema_command.h"
 #include "tools/registry/line_diff.h"
 #include "tools/registry/schema_verdict.h"
 
-enum { CONTEXT_LINES = 3, LINES_JSON_BYTES_MAX = 256 << 20 };
+enum { CONTEXT_LINES = 3 };
 
 struct side {
     int32_t version;   /* 0 for a file */
@@ -45,10 +44,8 @@ static int choose_sides(struct cli *c, struct registry_client *r, struct compari
         m->to = c->argument_count > 2 ? side_of(c->arguments[2]) : is_one_file ? first : latest;
         return CLI_OK;
     }
-    enum err e = schema_fetch_numbers(r, c->arena, c->arguments[0], false, &versions);
-    if (e != OK) {
-        return registry_fail_err(r, e);
-    }
+    CLI_TRY(
+        registry_check(r, schema_fetch_numbers(r, c->arena, c->arguments[0], false, &versions)));
     if (versions.count < 2) {
         return cli_fail(c, CLI_NOT_FOUND, "subject %.*s %s", BYTES_ARG(c->arguments[0]),
                         versions.count == 0
@@ -73,12 +70,10 @@ static int load_side(struct cli *c, struct registry_client *r, struct side *side
     } else {
         const struct schema_link wanted = {.subject = c->arguments[0], .version = side->version};
         struct registry_version v;
-        enum err e = schema_fetch_version(r, c->arena, &wanted, side->version > 0, &v);
 
-        e = e == OK ? schema_fetch_parse(r, c->arena, &v, &side->schema) : e;
-        if (e != OK) {
-            return registry_fail_err(r, e);
-        }
+        CLI_TRY(
+            registry_check(r, schema_fetch_version(r, c->arena, &wanted, side->version > 0, &v)));
+        CLI_TRY(registry_check(r, schema_fetch_parse(r, c->arena, &v, &side->schema)));
         side->version = v.version;
     }
     side->text = schema_indented(c->arena, side->schema);
@@ -143,16 +138,20 @@ static void print_text(const struct cli *c, const struct comparison *m)
 
 /* ---- for programs ---- */
 
-static enum err add_lines(struct buf *out, const struct line_diff *diff)
+static struct bytes lines_json(struct arena *arena, const struct line_diff *diff)
 {
-    TRY(buf_add_u8(out, '['));
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
+
+    json_out_open(o, NULL, '[');
     for (int32_t i = 0; i < diff->count; i++) {
-        TRY(buf_add_format(out, "%s{\"change\":\"%c\",\"text\":", i == 0 ? "" : ",",
-                           diff->lines[i].change));
-        TRY(json_text_add_string(out, diff->lines[i].text));
-        TRY(buf_add_u8(out, '}'));
+        json_out_open(o, NULL, '{');
+        json_out_string_member(o, "change", bytes_of((char[]){diff->lines[i].change, 0}));
+        json_out_string_member(o, "text", diff->lines[i].text);
+        json_out_close(o, '}');
     }
-    return buf_add_u8(out, ']');
+    json_out_close(o, ']');
+    return registry_json_end(&json, arena);
 }
 
 static int print_row(struct cli *c, const struct comparison *m)
@@ -167,9 +166,7 @@ static int print_row(struct cli *c, const struct comparison *m)
         {"FORWARD-PROBLEMS", "forward_problems", CLI_DOCUMENT},
         {"LINES", "lines", CLI_DOCUMENT}};
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
-    struct buf lines;
 
-    buf_init(&lines, LINES_JSON_BYTES_MAX);
     schema_subject_cell(c, t, c->arguments[0]);
     cli_cell(t, m->from.version > 0 ? arena_format(c->arena, "%d", m->from.version) : BYTES_NULL);
     cli_cell(t, m->to.version > 0 ? arena_format(c->arena, "%d", m->to.version) : BYTES_NULL);
@@ -177,7 +174,7 @@ static int print_row(struct cli *c, const struct comparison *m)
     cli_cell(t, m->forward.count == 0 ? BYTES("true") : BYTES("false"));
     cli_cell(t, schema_problems_json(c->arena, &m->backward));
     cli_cell(t, schema_problems_json(c->arena, &m->forward));
-    cli_cell(t, registry_keep(c->arena, &lines, add_lines(&lines, &m->diff)));
+    cli_cell(t, lines_json(c->arena, &m->diff));
     return cli_table_end(t);
 }
 
@@ -185,26 +182,26 @@ static int compare(struct cli *c, struct comparison *m)
 {
     struct schema_comparison direction = {
         .reader = m->to.schema, .writer = m->from.schema, .reader_is_newer = true};
-    int exit = schema_verdict_compare(c, &direction, BYTES(""), &m->backward);
 
+    CLI_TRY(schema_verdict_compare(c, &direction, BYTES(""), &m->backward));
     direction = (struct schema_comparison){.reader = m->from.schema, .writer = m->to.schema};
-    exit = exit == CLI_OK ? schema_verdict_compare(c, &direction, BYTES(""), &m->forward) : exit;
-    if (exit == CLI_OK && line_diff_make(c->arena, m->from.text, m->to.text, &m->diff) != OK) {
+    CLI_TRY(schema_verdict_compare(c, &direction, BYTES(""), &m->forward));
+    if (line_diff_make(c->arena, m->from.text, m->to.text, &m->diff) != OK) {
         return cli_fail(c, CLI_REFUSED, "%s", err_reason());
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int diff(struct cli *c, struct registry_client *r)
 {
     struct comparison m = {0};
-    int exit = choose_sides(c, r, &m);
 
-    exit = exit == CLI_OK ? load_side(c, r, &m.from) : exit;
-    exit = exit == CLI_OK ? load_side(c, r, &m.to) : exit;
-    exit = exit == CLI_OK ? compare(c, &m) : exit;
-    if (exit != CLI_OK || !schema_prints_text(c)) {
-        return exit == CLI_OK ? print_row(c, &m) : exit;
+    CLI_TRY(choose_sides(c, r, &m));
+    CLI_TRY(load_side(c, r, &m.from));
+    CLI_TRY(load_side(c, r, &m.to));
+    CLI_TRY(compare(c, &m));
+    if (!schema_prints_text(c)) {
+        return print_row(c, &m);
     }
     print_text(c, &m);
     return CLI_OK;

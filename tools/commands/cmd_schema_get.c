@@ -6,8 +6,6 @@
 
 #include "tools/commands/schema_command.h"
 
-enum { GUID_TEXT_BYTES = 36 };
-
 static int fetch_by_id(struct cli *c, struct registry_client *r, struct registry_version *out)
 {
     struct bytes text = cli_value(c, CLI_OPT_ID),
@@ -19,7 +17,7 @@ static int fetch_by_id(struct cli *c, struct registry_client *r, struct registry
     if (c->argument_count > 1) {
         return cli_fail(c, CLI_USAGE, "give either --id or a version");
     }
-    if (text.len == GUID_TEXT_BYTES) {
+    if (text.len == UUID_DASHED_BYTES) {
         call.target = registry_target(c->arena, "/schemas/guids/", text, "");
     } else if (bytes_to_i64(text, &id) == OK && id >= 0 && id <= INT32_MAX) {
         call.target = arena_format(c->arena, "/schemas/ids/%d%s%.*s", (int)id,
@@ -27,25 +25,23 @@ static int fetch_by_id(struct cli *c, struct registry_client *r, struct registry
     } else {
         return cli_fail(c, CLI_USAGE, "--id %.*s: expected a schema id or a GUID", BYTES_ARG(text));
     }
-    int exit =
-        registry_ask(r, c->arena, &call, arena_format(c->arena, "schema %.*s", BYTES_ARG(text)));
-    enum err e = exit == CLI_OK ? registry_version_read(c->arena, call.json, out) : OK;
+    CLI_TRY(
+        registry_ask(r, c->arena, &call, arena_format(c->arena, "schema %.*s", BYTES_ARG(text))));
+    CLI_TRY(registry_check(r, registry_version_read(c->arena, call.json, out)));
 
     out->id = id >= 0 ? (int32_t)id : out->id;
     out->subject = out->subject.len > 0 || subject.len == 0 ? out->subject : subject;
-    return e == OK ? exit : registry_fail_err(r, e);
+    return CLI_OK;
 }
 
 static int fetch_by_subject(struct cli *c, struct registry_client *r, struct registry_version *out)
 {
     struct schema_link wanted;
-    int exit = schema_arguments(c, &wanted);
 
+    CLI_TRY(schema_arguments(c, &wanted));
     wanted.version = wanted.version == 0 ? -1 : wanted.version;
-    enum err e = exit == CLI_OK
-                     ? schema_fetch_version(r, c->arena, &wanted, cli_has(c, CLI_OPT_DELETED), out)
-                     : OK;
-    return e == OK ? exit : registry_fail_err(r, e);
+    return registry_check(
+        r, schema_fetch_version(r, c->arena, &wanted, cli_has(c, CLI_OPT_DELETED), out));
 }
 
 static void number_cell(struct cli_table *t, int32_t number, bool is_known)
@@ -88,16 +84,13 @@ static int get(struct cli *c, struct registry_client *r)
 {
     struct registry_version v = {.id = -1};
     const struct schema *schema = NULL;
-    int exit = cli_has(c, CLI_OPT_ID) ? fetch_by_id(c, r, &v) : fetch_by_subject(c, r, &v);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_has(c, CLI_OPT_ID) ? fetch_by_id(c, r, &v) : fetch_by_subject(c, r, &v));
     struct bytes text = schema_fetch_parse(r, c->arena, &v, &schema) == OK
                             ? schema_indented(c->arena, schema)
                             : BYTES_NULL;
     if (text.at == NULL) {
-        (void)cli_fail(c, CLI_OK, "warning: the schema is shown as it is stored: %s", err_reason());
+        cli_note(c, "warning: the schema is shown as it is stored: %s", err_reason());
         text = v.text;
     }
     if (!schema_prints_text(c)) {

@@ -5,10 +5,11 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "base/array.h"
+#include "base/mem.h"
 #include "tools/cli/cli_page.h"
+#include "tools/cli/cli_pattern.h"
 #include "tools/commands/schema_command.h"
-
-#include <fnmatch.h>
 
 enum { ROWS_MAX = 20 * 1000 * 1000 };
 
@@ -24,16 +25,15 @@ struct listing {
     struct subject_list subjects;
     struct version_list *live, *all; /* for each subject */
     bool reads_deleted;              /* which of those the current batch reads */
-    struct buf rows;
+    ARRAY_OF(struct row) rows;
     size_t first_row;
     struct cli_table *table;
 };
 
 static bool matches(const struct cli *c, struct bytes subject, struct bytes pattern)
 {
-    return bytes_equal(subject, pattern) ||
-           (c->embedding == NULL && cli_is_glob(pattern) &&
-            fnmatch(cli_cstr(c->arena, pattern), cli_cstr(c->arena, subject), 0) == 0);
+    return bytes_equal(subject, pattern) || (c->embedding == NULL && cli_is_glob(pattern) &&
+                                             cli_glob_matches(c->arena, pattern, subject));
 }
 
 /* A name without wildcards must exist. */
@@ -85,7 +85,13 @@ static enum err take_numbers(void *context, size_t index, const struct registry_
 
 static enum err add_row(struct listing *l, struct row row)
 {
-    return buf_add(&l->rows, (struct bytes){(const uint8_t *)&row, sizeof(row)});
+    struct row *added = ARRAY_ADD(ARRAY_HEAP, &l->rows);
+
+    if (added == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the list");
+    }
+    *added = row;
+    return OK;
 }
 
 static enum err choose_rows(struct listing *l)
@@ -121,10 +127,7 @@ static enum err choose_rows(struct listing *l)
 
 static struct row row_at(const struct listing *l, size_t index)
 {
-    struct row row;
-
-    memcpy(&row, l->rows.at + (l->first_row + index) * sizeof(row), sizeof(row));
-    return row;
+    return l->rows.at[l->first_row + index];
 }
 
 static enum err prepare_row(void *context, size_t index, struct arena *arena,
@@ -175,8 +178,7 @@ static int print_rows(struct listing *l)
     struct cli_page *page = cli_page_of(c);
     bool is_in_order =
         page != NULL && (page->sort.len == 0 || bytes_equal(page->sort, BYTES("subject")));
-    struct cli_page_range range =
-        cli_page_cut(is_in_order ? page : NULL, (int32_t)(l->rows.len / sizeof(struct row)));
+    struct cli_page_range range = cli_page_cut(is_in_order ? page : NULL, l->rows.len);
 
     l->first_row = (size_t)range.first;
     l->table = cli_table_begin(c, columns,
@@ -195,20 +197,17 @@ static int print_rows(struct listing *l)
 
 static int list(struct cli *c, struct registry_client *r)
 {
-    struct listing l = {.cli = c, .registry = r};
+    struct listing l = {.cli = c, .registry = r, .rows.max = ROWS_MAX};
     bool is_one_name =
         c->argument_count == 1 && (c->embedding != NULL || !cli_is_glob(c->arguments[0]));
     enum err e = schema_fetch_subjects(r, c->arena, is_one_name ? c->arguments[0] : BYTES(""),
                                        cli_has(c, CLI_OPT_DELETED), &l.subjects);
-    int exit = e == OK ? select_subjects(&l) : registry_fail_err(r, e);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    buf_init(&l.rows, ROWS_MAX * sizeof(struct row));
+    CLI_TRY(registry_check(r, e));
+    CLI_TRY(select_subjects(&l));
     e = choose_rows(&l);
-    exit = e == OK ? print_rows(&l) : registry_fail_err(r, e);
-    buf_deinit(&l.rows);
+    const int exit = e == OK ? print_rows(&l) : registry_fail_err(r, e);
+    mem_free(l.rows.at);
     return exit;
 }
 

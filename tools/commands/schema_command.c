@@ -16,10 +16,10 @@ int schema_command_run(struct cli *c, int (*run)(struct cli *c, struct registry_
     if (takes_subject && c->argument_count > 0 && c->arguments[0].len == 0) {
         return cli_fail(c, CLI_USAGE, "the subject is empty");
     }
-    int exit = registry_connect(c, &r);
-    exit = exit == CLI_OK ? run(c, r) : exit;
+    CLI_TRY(registry_connect(c, &r));
+    const int exit = run(c, r);
     registry_close(r);
-    return exit == CLI_OK && c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory") : exit;
+    return exit == CLI_OK && c->arena->exhausted ? cli_no_memory(c) : exit;
 }
 
 bool schema_version_parse(struct bytes text, int32_t *out)

@@ -22,16 +22,18 @@ static struct bytes scope_line(struct arena *arena, const struct registry_scope 
     if (scope->config.at == NULL && scope->mode.at == NULL && scope->highest_id == 0) {
         return BYTES("");
     }
-    struct bytes name = registry_json_string(arena, scope->name);
-    struct bytes config = scope->config.at != NULL ? scope->config : BYTES("null");
-    struct bytes mode =
-        scope->mode.at != NULL ? registry_json_string(arena, scope->mode) : BYTES("null");
-    struct bytes highest = scope->highest_id > 0
-                               ? arena_format(arena, ",\"highestId\":%d", scope->highest_id)
-                               : BYTES("");
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
 
-    return arena_format(arena, "{\"scope\":%.*s,\"config\":%.*s,\"mode\":%.*s%.*s}",
-                        BYTES_ARG(name), BYTES_ARG(config), BYTES_ARG(mode), BYTES_ARG(highest));
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, "scope", scope->name);
+    json_out_raw_member(o, "config", scope->config.at != NULL ? scope->config : BYTES("null"));
+    json_out_nullable_member(o, "mode", scope->mode);
+    if (scope->highest_id > 0) {
+        json_out_int_member(o, "highestId", scope->highest_id);
+    }
+    json_out_close(o, '}');
+    return registry_json_end(&json, arena);
 }
 
 static enum err add_line(const struct registry_contents *c, size_t index, struct arena *scratch,
@@ -163,13 +165,10 @@ enum err export_file_read(struct bytes text, struct registry_contents *contents)
     }
     arena_init(&scratch, SCRATCH_BYTES_MAX);
     for (struct bytes rest = text_without_mark(text); e == OK && rest.len > 0; number++) {
-        ptrdiff_t newline = bytes_find(rest, '\n');
-        size_t len = newline < 0 ? rest.len : (size_t)newline;
-        struct bytes line = bytes_trim(bytes_slice(rest, 0, len));
+        struct bytes line = bytes_trim(bytes_take_until(&rest, '\n'));
 
         arena_reset(&scratch);
         e = line.len == 0 ? OK : read_line(&scratch, line, &place, contents);
-        rest = bytes_slice(rest, len + 1, rest.len);
     }
     arena_deinit(&scratch);
     if (e != OK) {

@@ -18,11 +18,7 @@ static struct lines split(struct arena *arena, struct bytes text)
     }
     struct lines out = {ARENA_ARRAY(arena, struct bytes, most), 0};
     while (out.at != NULL && text.len > 0) {
-        ptrdiff_t newline = bytes_find(text, '\n');
-        size_t len = newline < 0 ? text.len : (size_t)newline;
-
-        out.at[out.count++] = bytes_slice(text, 0, len);
-        text = bytes_slice(text, len + 1, text.len);
+        out.at[out.count++] = bytes_take_until(&text, '\n');
     }
     return out;
 }

@@ -115,12 +115,11 @@ static void name_message(struct record_decoder *d, const struct part *p,
     p->out->other_message = arena_copy(&d->scratch, count > 1 ? names[1] : BYTES_NULL);
     if (count > 1 && !p->side->has_warned && d->cli->embedding == NULL) {
         p->side->has_warned = true;
-        (void)cli_fail(d->cli, CLI_OK,
-                       "warning: %.*s: a %s is shown as %.*s, but may be %.*s\n  clients number "
-                       "nested messages differently next to a map; -o jsonl marks each such record "
-                       "with \"or_message\"",
-                       BYTES_ARG(p->topic), p->side->name, BYTES_ARG(names[0]),
-                       BYTES_ARG(names[1]));
+        cli_note(d->cli,
+                 "warning: %.*s: a %s is shown as %.*s, but may be %.*s\n  clients number "
+                 "nested messages differently next to a map; -o jsonl marks each such record "
+                 "with \"or_message\"",
+                 BYTES_ARG(p->topic), p->side->name, BYTES_ARG(names[0]), BYTES_ARG(names[1]));
     }
 }
 
@@ -190,9 +189,9 @@ static void run_side(struct record_decoder *d, const struct consumed *record, st
         (struct record_decoded){.error = is_kept ? buf_view(&p.side->json) : bytes_of(err_text(e))};
     if (!p.side->has_reported[failure] && d->cli->embedding == NULL) {
         p.side->has_reported[failure] = true;
-        (void)cli_fail(d->cli, CLI_OK, "%.*s[%d] @ %" PRId64 ": the %s is shown as it is: %.*s",
-                       BYTES_ARG(p.topic), record->partition, record->offset, p.side->name,
-                       BYTES_ARG(p.out->error));
+        cli_note(d->cli, "%.*s[%d] @ %" PRId64 ": the %s is shown as it is: %.*s",
+                 BYTES_ARG(p.topic), record->partition, record->offset, p.side->name,
+                 BYTES_ARG(p.out->error));
     }
 }
 
@@ -237,15 +236,15 @@ int record_decoder_open_with(struct cli *c, struct schema_lookup *lookup,
     struct bytes context = cli_value(c, CLI_OPT_SCHEMA_CONTEXT);
     size_t bytes_max = c->embedding == NULL ? BYTES_MAX : EMBEDDED_BYTES_MAX;
     bool keys = false, values = false;
-    int exit = choose_sides(c, &keys, &values);
 
     *out = NULL;
-    if (exit != CLI_OK || (!keys && !values)) {
-        return exit;
+    CLI_TRY(choose_sides(c, &keys, &values));
+    if (!keys && !values) {
+        return CLI_OK;
     }
     struct record_decoder *d = *out = mem_zalloc(1, sizeof(*d));
     if (d == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     d->cli = c;
     schema_lookup_init(&d->own_lookup, c);

@@ -4,10 +4,10 @@
  */
 #include "tools/registry/registry_address.h"
 
+#include "base/percent.h"
 #include "protocol/registry/client/registry_call.h"
 #include "tools/cli/client_settings.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 static bool begins_with(struct bytes text, struct bytes prefix)
@@ -21,24 +21,6 @@ static size_t scheme_len(struct bytes text)
     const struct bytes plain = BYTES("http://"), secure = BYTES("https://");
 
     return begins_with(text, plain) ? plain.len : begins_with(text, secure) ? secure.len : 0;
-}
-
-static struct bytes percent_decoded(struct arena *arena, struct bytes text)
-{
-    enum { HEXADECIMAL = 16 };
-    uint8_t *out = arena_alloc(arena, text.len);
-    size_t len = 0;
-
-    for (size_t i = 0; out != NULL && i < text.len; i++) {
-        out[len++] = text.at[i];
-        if (text.at[i] == '%' && i + 2 < text.len && isxdigit(text.at[i + 1]) &&
-            isxdigit(text.at[i + 2])) {
-            const char digits[] = {(char)text.at[i + 1], (char)text.at[i + 2], 0};
-            out[len - 1] = (uint8_t)strtol(digits, NULL, HEXADECIMAL);
-            i += 2;
-        }
-    }
-    return (struct bytes){out, len};
 }
 
 static enum err add_url(struct arena *arena, struct bytes url, struct registry_address *out)
@@ -56,7 +38,8 @@ static enum err add_url(struct arena *arena, struct bytes url, struct registry_a
             return fail(ERR_USAGE,
                         "write a / in the password as %%2F, and an @ in the path as %%40");
         }
-        out->authorization = registry_basic_login(arena, percent_decoded(arena, login));
+        out->authorization =
+            registry_basic_login(arena, percent_decode(arena, login, PERCENT_PLUS_IS_LITERAL));
         rest = bytes_slice(rest, login.len + 1, rest.len);
     }
     while (rest.len > 0 && rest.at[rest.len - 1] == '/') {
@@ -116,7 +99,7 @@ static int read_address(struct cli *c, struct bytes urls, bool with_settings,
     if (with_settings && add_settings(c, out) != OK) {
         return cli_fail(c, CLI_USAGE, "client settings: %s", err_reason());
     }
-    return c->arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory") : CLI_OK;
+    return c->arena->exhausted ? cli_no_memory(c) : CLI_OK;
 }
 
 int registry_address_of_command(struct cli *c, struct registry_address *out)
@@ -142,12 +125,12 @@ int registry_address_of_command(struct cli *c, struct registry_address *out)
     }
     bool is_paired =
         setting.len > 0 ? bytes_equal(urls, setting) : is_named || c->profile.at == NULL;
-    int exit = read_address(c, urls, is_paired, out);
+    CLI_TRY(read_address(c, urls, is_paired, out));
 
     if (cli_has(c, CLI_OPT_REGISTRY_CA_FILE)) {
         out->ca_file = cli_cstr(c->arena, cli_value(c, CLI_OPT_REGISTRY_CA_FILE));
     }
-    return exit;
+    return CLI_OK;
 }
 
 int registry_address_of_urls(struct cli *c, struct bytes urls, struct bytes properties_path,

@@ -127,16 +127,12 @@ enum err registry_cache_by_id(struct registry_cache *cache, int32_t id, struct b
     return OK;
 }
 
-enum err registry_cache_by_guid(struct registry_cache *cache, const uint8_t guid[16],
+enum err registry_cache_by_guid(struct registry_cache *cache, struct uuid guid,
                                 struct cached_schema *out)
 {
-    static const char digits[] = "0123456789abcdef";
-    char target[] = "/schemas/guids/xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-    size_t at = 0;
+    char target[sizeof("/schemas/guids/") + UUID_DASHED_BYTES] = "/schemas/guids/";
 
-    for (char *c = strchr(target, 'x'); c != NULL; c = strchr(c, 'x'), at++) {
-        *c = digits[at % 2 == 0 ? guid[at / 2] >> 4 : guid[at / 2] & 0xf];
-    }
+    (void)uuid_dashed_text(guid, target + strlen(target));
     TRY(look_up(cache, bytes_of(target), BYTES_NULL, out));
     out->id = out->version = 0;
     return OK;

@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include "base/uuid.h"
 #include "protocol/registry/schema_format.h"
 #include "tools/registry/registry_client.h"
 
@@ -30,7 +31,7 @@ void registry_cache_free(struct registry_cache *cache);
 /* `subject` selects the context, as in GET /schemas/ids/N?subject=S. It may be null. */
 enum err registry_cache_by_id(struct registry_cache *cache, int32_t id, struct bytes subject,
                               struct cached_schema *out);
-enum err registry_cache_by_guid(struct registry_cache *cache, const uint8_t guid[16],
+enum err registry_cache_by_guid(struct registry_cache *cache, struct uuid guid,
                                 struct cached_schema *out);
 /* `version` -1 is the latest one at the time of the first look-up. */
 enum err registry_cache_by_subject(struct registry_cache *cache, struct bytes subject,

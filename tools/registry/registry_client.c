@@ -1,4 +1,4 @@
-/* tools/registry/registry_client.c: spreads requests over links, parses replies, and reports failures.
+/* tools/registry/registry_client.c: spreads requests over connections, parses replies, and reports failures.
  *
  * A broker runs one request of a connection at a time, and a write waits for its commit. So a batch uses many connections, each
  * on a helper thread, and the controller commits their writes together.
@@ -7,14 +7,14 @@
 
 #include "base/mem.h"
 #include "tools/cli/cli_internal.h"
-#include "tools/registry/registry_link.h"
+#include "tools/registry/registry_connection.h"
 
 #include <stdio.h>
 
 enum {
-    CLUSTER_LINKS_MAX = 32,
-    HTTP_LINKS_MAX = 16,
-    CALLS_PER_LINK_MIN = 8, /* fewer do not pay for a connection and its login */
+    CLUSTER_CONNECTIONS_MAX = 32,
+    HTTP_CONNECTIONS_MAX = 16,
+    CALLS_PER_CONNECTION_MIN = 8, /* fewer do not pay for a connection and its login */
     ROUND_CALLS = 512,
     ROUND_BYTES_MAX = 1 << 30,
     EMBEDDED_ROUND_CALLS = 8,
@@ -25,7 +25,7 @@ enum {
 /* Sends every `step`th call of a round. */
 struct worker {
     struct env_job job;
-    struct registry_link *link;
+    struct registry_connection *conn;
     struct arena replies;
     struct registry_call *calls;
     size_t first, step, count;
@@ -38,7 +38,7 @@ struct command_registry {
     struct cli *cli;
     struct registry_address address;
     const char *name;
-    struct worker workers[CLUSTER_LINKS_MAX];
+    struct worker workers[CLUSTER_CONNECTIONS_MAX];
     size_t worker_count, worker_max;
     struct env_lane *lane;
     struct env_poller *poller;
@@ -52,7 +52,7 @@ static struct command_registry *command_of(const struct registry_client *client)
 static enum err send_one(struct registry_client *client, struct arena *arena,
                          struct registry_call *call)
 {
-    return registry_link_send(command_of(client)->workers[0].link, arena, call);
+    return registry_connection_send(command_of(client)->workers[0].conn, arena, call);
 }
 
 static enum err send_batch(struct registry_client *client, const struct registry_batch *batch);
@@ -61,7 +61,7 @@ static enum err add_worker(struct command_registry *r)
 {
     struct worker *w = &r->workers[r->worker_count];
 
-    TRY(registry_link_open(r->cli, &r->address, r->worker_count > 0, &w->link));
+    TRY(registry_connection_open(r->cli, &r->address, r->worker_count > 0, &w->conn));
     arena_init(&w->replies, r->cli->embedding == NULL ? ROUND_BYTES_MAX : EMBEDDED_ROUND_BYTES_MAX);
     r->worker_count++;
     return OK;
@@ -70,9 +70,9 @@ static enum err add_worker(struct command_registry *r)
 int registry_connect(struct cli *c, struct registry_client **out)
 {
     struct registry_address address;
-    int exit = registry_address_of_command(c, &address);
 
-    return exit == CLI_OK ? registry_connect_at(c, &address, out) : exit;
+    CLI_TRY(registry_address_of_command(c, &address));
+    return registry_connect_at(c, &address, out);
 }
 
 int registry_connect_at(struct cli *c, const struct registry_address *address,
@@ -83,13 +83,10 @@ int registry_connect_at(struct cli *c, const struct registry_address *address,
     if (has_url && c->embedding != NULL) {
         return cli_fail(c, CLI_USAGE, "only the command line can use another schema registry");
     }
-    int exit = has_url || c->client != NULL ? CLI_OK : cli_connect(c);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(has_url || c->client != NULL ? CLI_OK : cli_connect(c));
     struct command_registry *r = mem_zalloc(1, sizeof(*r));
     if (r == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     r->client =
         (struct registry_client){.send = send_one, .send_batch = send_batch, .has_url = has_url};
@@ -98,10 +95,11 @@ int registry_connect_at(struct cli *c, const struct registry_address *address,
     r->name = has_url ? cli_cstr(c->arena, arena_format(c->arena, "the schema registry at %.*s",
                                                         BYTES_ARG(address->urls[0])))
                       : "the cluster's schema registry";
-    r->worker_max = c->embedding != NULL ? 1 : has_url ? HTTP_LINKS_MAX : CLUSTER_LINKS_MAX;
-    enum err e = add_worker(r);
-    if (e != OK) {
-        exit = registry_fail_err(&r->client, e);
+    r->worker_max = c->embedding != NULL ? 1
+                    : has_url            ? HTTP_CONNECTIONS_MAX
+                                         : CLUSTER_CONNECTIONS_MAX;
+    const int exit = registry_check(&r->client, add_worker(r));
+    if (exit != CLI_OK) {
         registry_close(&r->client);
         return exit;
     }
@@ -122,7 +120,7 @@ void registry_close(struct registry_client *client)
         env_poller_free(r->cli->env, r->poller);
     }
     for (size_t i = 0; i < r->worker_count; i++) {
-        registry_link_close(r->workers[i].link);
+        registry_connection_close(r->workers[i].conn);
         arena_deinit(&r->workers[i].replies);
     }
     mem_free(r);
@@ -141,7 +139,7 @@ static void work(struct env_job *job)
 
     w->err = OK;
     for (size_t i = w->first; i < w->count && w->err == OK; i += w->step) {
-        w->err = registry_link_send(w->link, &w->replies, &w->calls[i]);
+        w->err = registry_connection_send(w->conn, &w->replies, &w->calls[i]);
     }
     (void)snprintf(w->reason, sizeof(w->reason), "%s", w->err == OK ? "" : err_reason());
 }
@@ -150,7 +148,7 @@ static void work(struct env_job *job)
 static size_t grow(struct command_registry *r, size_t calls)
 {
     struct env *env = r->cli->env;
-    size_t wanted = MAX(calls / CALLS_PER_LINK_MIN, 1u);
+    size_t wanted = MAX(calls / CALLS_PER_CONNECTION_MIN, 1u);
 
     while (r->worker_count < MIN(wanted, r->worker_max)) {
         enum err e = r->poller == NULL ? env_poller_new(env, &r->poller) : OK;
@@ -166,7 +164,7 @@ static size_t grow(struct command_registry *r, size_t calls)
 
 static enum err send_round(struct command_registry *r, struct registry_call *calls, size_t count)
 {
-    struct env_event events[CLUSTER_LINKS_MAX];
+    struct env_event events[CLUSTER_CONNECTIONS_MAX];
     size_t used = grow(r, count);
 
     for (size_t i = 0; i < used; i++) {
@@ -184,7 +182,7 @@ static enum err send_round(struct command_registry *r, struct registry_call *cal
     }
     work(&r->workers[0].job);
     for (size_t done = 1; done < used;) {
-        int finished = env_poll(r->cli->env, r->poller, events, CLUSTER_LINKS_MAX, -1);
+        int finished = env_poll(r->cli->env, r->poller, events, CLUSTER_CONNECTIONS_MAX, -1);
         done += (size_t)MAX(finished, 0);
     }
     for (size_t i = 0; i < used; i++) {
@@ -267,6 +265,11 @@ int registry_fail_err(const struct registry_client *r, enum err e)
                     advice_for(r, e == ERR_UNSUPPORTED ? r->denial : 0));
 }
 
+int registry_check(const struct registry_client *r, enum err e)
+{
+    return e != OK ? registry_fail_err(r, e) : CLI_OK;
+}
+
 int registry_fail_reply(const struct registry_client *r, const struct registry_call *call,
                         struct bytes what)
 {
@@ -282,10 +285,6 @@ int registry_fail_reply(const struct registry_client *r, const struct registry_c
 int registry_ask(struct registry_client *r, struct arena *arena, struct registry_call *call,
                  struct bytes what)
 {
-    enum err e = registry_send(r, arena, call);
-
-    if (e != OK) {
-        return registry_fail_err(r, e);
-    }
+    CLI_TRY(registry_check(r, registry_send(r, arena, call)));
     return call->status == REGISTRY_OK ? CLI_OK : registry_fail_reply(r, call, what);
 }

@@ -30,6 +30,8 @@ int registry_ask(struct registry_client *r, struct arena *arena, struct registry
                  struct bytes what);
 /* Prints a failure of registry_send() and returns the exit code. */
 int registry_fail_err(const struct registry_client *r, enum err e);
+/* CLI_OK for OK, and otherwise registry_fail_err(). */
+int registry_check(const struct registry_client *r, enum err e);
 /* Prints a reply whose status is not 200 and returns the exit code. */
 int registry_fail_reply(const struct registry_client *r, const struct registry_call *call,
                         struct bytes what);

@@ -52,7 +52,7 @@ static enum err note_refusal(struct run *run, const struct registry_call *call,
 }
 
 /* Marks a write as part of an import, if the destination takes that instead of IMPORT mode. */
-static void mark(const struct run *run, struct arena *arena, struct registry_call *call)
+static void mark_as_import(const struct run *run, struct arena *arena, struct registry_call *call)
 {
     if (run->plan.keeps_modes && call->target.at != NULL) {
         call->target =
@@ -76,7 +76,7 @@ static enum err prepare_addition(void *context, size_t index, struct arena *aren
     v.subject = BYTES_NULL;
     v.is_deleted = false;
     call->body = registry_version_json(arena, &v);
-    mark(run, arena, call);
+    mark_as_import(run, arena, call);
     return OK;
 }
 
@@ -112,7 +112,7 @@ static enum err prepare_deletion(void *context, size_t index, struct arena *aren
     call->method = "DELETE";
     call->target = registry_version_target(arena, run->steps[index].v->subject,
                                            run->steps[index].v->version, "");
-    mark(run, arena, call);
+    mark_as_import(run, arena, call);
     return OK;
 }
 
@@ -159,7 +159,7 @@ static enum err remove_placeholder(struct run *run, struct bytes subject)
                                      .target =
                                          registry_target(arena, "/subjects/", subject, queries[i])};
 
-        mark(run, arena, &call);
+        mark_as_import(run, arena, &call);
         TRY(registry_send(run->copy->to, arena, &call));
         TRY(call.status == REGISTRY_OK || call.status == REGISTRY_NOT_FOUND
                 ? OK
@@ -209,8 +209,7 @@ static void set_mode(struct arena *arena, struct bytes scope, struct bytes mode,
     call->method = mode.at == NULL ? "DELETE" : "PUT";
     call->target = registry_target(arena, "/mode/", scope, mode.at == NULL ? "" : "?force=true");
     if (mode.at != NULL) {
-        struct bytes quoted = registry_json_string(arena, mode);
-        call->body = arena_format(arena, "{\"mode\":%.*s}", BYTES_ARG(quoted));
+        call->body = registry_json_object(arena, "mode", mode);
     }
 }
 
@@ -244,7 +243,7 @@ static enum err prepare_config(void *context, size_t index, struct arena *arena,
         *call = (struct registry_call){.method = "PUT",
                                        .target = registry_target(arena, "/config/", s->name, ""),
                                        .body = s->config};
-        mark(run, arena, call);
+        mark_as_import(run, arena, call);
     }
     return OK;
 }
@@ -289,7 +288,7 @@ static enum err take_mode(void *context, size_t index, const struct registry_cal
     return OK;
 }
 
-/* ---- the whole ---- */
+/* ---- planning and running ---- */
 
 /* Weir can import without IMPORT mode, which a killed command would leave on. Other registries do not have this route. */
 static enum err ask_about_modes(struct run *run)

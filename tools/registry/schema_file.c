@@ -66,9 +66,12 @@ static int take_reference(struct loader *l, struct bytes text, struct schema_lin
     }
     const struct schema_link wanted = {name, registry_qualify(l->cli->arena, l->context, subject),
                                        (int32_t)version};
-    enum err e = schema_fetch_version(l->files->registry, l->cli->arena, &wanted, false, &v);
-    *out = (struct schema_link){name, subject, e == OK ? v.version : 0};
-    return e == OK ? CLI_OK : registry_fail_err(l->files->registry, e);
+
+    CLI_TRY(
+        registry_check(l->files->registry, schema_fetch_version(l->files->registry, l->cli->arena,
+                                                                &wanted, false, &v)));
+    *out = (struct schema_link){name, subject, v.version};
+    return CLI_OK;
 }
 
 static const struct schema_link *given_reference(const struct loader *l, struct bytes name)
@@ -177,10 +180,7 @@ static int take_import(struct loader *l, struct schema_file *file, struct bytes 
         if (e != OK) {
             return e == ERR_NOT_FOUND ? link_to_latest(l, file, import) : fail_file(l, import, e);
         }
-        int exit = load(l, import, depth + 1);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(load(l, import, depth + 1));
     }
     add_link(file, (struct schema_link){name, name, NOT_REGISTERED}, import);
     return CLI_OK;
@@ -234,7 +234,6 @@ static int parse(struct loader *l, struct schema_file *file)
 static int load(struct loader *l, struct schema_file *file, int32_t depth)
 {
     struct protobuf_list imports = imports_of(l->cli->arena, file);
-    int exit = CLI_OK;
 
     if (depth > SCHEMA_REFERENCE_DEPTH_MAX) {
         return fail_file(l, file,
@@ -252,18 +251,18 @@ static int load(struct loader *l, struct schema_file *file, int32_t depth)
     if (file->links == NULL || file->imports == NULL) {
         return fail_file(l, file, fail(ERR_NOMEM, "out of memory"));
     }
-    for (int32_t i = 0; exit == CLI_OK && i < imports.count; i++) {
+    for (int32_t i = 0; i < imports.count; i++) {
         const struct protobuf_import *import = imports.at[i];
 
         if (import->path.len > 0 &&
             (!is_builtin(import->path) || given_reference(l, import->path) != NULL)) {
-            exit = take_import(l, file, import->path, depth);
+            CLI_TRY(take_import(l, file, import->path, depth));
         }
     }
     for (int32_t i = 0; depth == 0 && imports.count == 0 && i < l->given_count; i++) {
         add_link(file, l->given[i], NULL);
     }
-    return exit == CLI_OK ? parse(l, file) : exit;
+    return parse(l, file);
 }
 
 static enum err choose_type(struct cli *c, struct schema_file *file)
@@ -304,18 +303,19 @@ int schema_files_load(struct schema_files *files, struct bytes subject, struct b
     }
     files->root = ARENA_NEW(c->arena, struct schema_file);
     if (files->root == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     files->root->path = bytes_equal(path, BYTES("-")) ? BYTES("standard input") : path;
     files->root->v = (struct registry_version){.subject = subject, .id = -1};
     enum err e = read_text(c, path, &files->root->v.text);
     e = e == OK ? choose_type(c, files->root) : e;
-    int exit = e == OK ? CLI_OK : fail_file(&l, files->root, e);
-    for (; exit == CLI_OK && cli_value_at(c, CLI_OPT_REFERENCE, l.given_count, &reference);
-         l.given_count++) {
-        exit = take_reference(&l, reference, &l.given[l.given_count]);
+    if (e != OK) {
+        return fail_file(&l, files->root, e);
     }
-    return exit == CLI_OK ? load(&l, files->root, 0) : exit;
+    while (cli_value_at(c, CLI_OPT_REFERENCE, l.given_count, &reference)) {
+        CLI_TRY(take_reference(&l, reference, &l.given[l.given_count++]));
+    }
+    return load(&l, files->root, 0);
 }
 
 /* ---- requests ---- */
@@ -349,25 +349,21 @@ int schema_file_post(const struct schema_files *files, const struct schema_file 
     }
     *call = (struct registry_call){
         .method = "POST", .target = target, .body = registry_version_json(arena, &v)};
-    enum err e = registry_send(files->registry, arena, call);
-    return e == OK ? CLI_OK : registry_fail_err(files->registry, e);
+    return registry_check(files->registry, registry_send(files->registry, arena, call));
 }
 
 int schema_file_look_up(const struct schema_files *files, struct schema_file *file)
 {
     struct registry_version found;
     struct registry_call call;
-    int exit = schema_file_post(
-        files, file, registry_target(files->cli->arena, "/subjects/", file->v.subject, ""), &call);
 
-    if (exit != CLI_OK || schema_fetch_is_absent(&call)) {
-        return exit;
+    CLI_TRY(schema_file_post(
+        files, file, registry_target(files->cli->arena, "/subjects/", file->v.subject, ""), &call));
+    if (schema_fetch_is_absent(&call)) {
+        return CLI_OK;
     }
-    enum err e =
-        schema_fetch_take(files->registry, files->cli->arena, &call, file->v.subject, &found);
-    if (e != OK) {
-        return registry_fail_err(files->registry, e);
-    }
+    CLI_TRY(registry_check(files->registry, schema_fetch_take(files->registry, files->cli->arena,
+                                                              &call, file->v.subject, &found)));
     file->v.version = found.version;
     file->v.id = found.id;
     return CLI_OK;

@@ -8,12 +8,12 @@ enum { SUBJECT_BYTES_MAX = 1024 };
 
 int schema_lookup_open(struct schema_lookup *lookup)
 {
-    int exit = registry_connect(lookup->cli, &lookup->registry);
-    enum err e = exit == CLI_OK ? registry_cache_new(lookup->registry, &lookup->cache) : OK;
-
-    exit = e == OK ? exit : cli_fail_err(lookup->cli, e, "open the schema registry");
-    lookup->has_failed = exit != CLI_OK;
-    return exit;
+    lookup->has_failed = true;
+    CLI_TRY(registry_connect(lookup->cli, &lookup->registry));
+    CLI_TRY(cli_check(lookup->cli, registry_cache_new(lookup->registry, &lookup->cache),
+                      "open the schema registry"));
+    lookup->has_failed = false;
+    return CLI_OK;
 }
 
 static enum err find(struct schema_lookup *lookup, const struct schema_name *name,
@@ -28,7 +28,7 @@ static enum err find(struct schema_lookup *lookup, const struct schema_name *nam
         return registry_cache_by_subject(lookup->cache, name->subject, name->version, out);
     }
     if (name->id == 0) {
-        return registry_cache_by_guid(lookup->cache, name->guid.at, out);
+        return registry_cache_by_guid(lookup->cache, name->guid, out);
     }
     if (name->context.at == NULL) {
         return registry_cache_by_id(lookup->cache, name->id, usual_subject, out);

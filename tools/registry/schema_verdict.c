@@ -52,11 +52,8 @@ int schema_setting_fetch(struct cli *c, struct registry_client *r, const char *r
             .method = "GET",
             .target =
                 registry_target(c->arena, route, subject, inherits ? "?defaultToGlobal=true" : "")};
-        enum err e = registry_send(r, c->arena, &call);
 
-        if (e != OK) {
-            return registry_fail_err(r, e);
-        }
+        CLI_TRY(registry_check(r, registry_send(r, c->arena, &call)));
         if (call.status == REGISTRY_OK) {
             *out = (struct schema_setting){call.json, !inherits};
             return CLI_OK;
@@ -68,7 +65,7 @@ int schema_setting_fetch(struct cli *c, struct registry_client *r, const char *r
     return CLI_OK;
 }
 
-/* ---- comparing here ---- */
+/* ---- comparing without the registry ---- */
 
 struct rules {
     bool is_backward, is_forward, is_transitive, is_lenient;
@@ -97,44 +94,40 @@ static int compare_with(const struct schema_files *files, const struct schema_fi
     struct bytes prefix = arena_format(c->arena, "compared with version %d: ", version);
     const struct schema *old = NULL;
     struct registry_version v;
-    enum err e = schema_fetch_version(
-        files->registry, c->arena,
-        &(struct schema_link){.subject = file->v.subject, .version = version}, false, &v);
+    const struct schema_link wanted = {.subject = file->v.subject, .version = version};
+    struct registry_client *r = files->registry;
 
-    e = e == OK ? schema_fetch_parse(files->registry, c->arena, &v, &old) : e;
-    if (e != OK) {
-        return registry_fail_err(files->registry, e);
-    }
+    CLI_TRY(registry_check(r, schema_fetch_version(r, c->arena, &wanted, false, &v)));
+    CLI_TRY(registry_check(r, schema_fetch_parse(r, c->arena, &v, &old)));
     struct schema_comparison comparison = {.reader = file->schema,
                                            .writer = old,
                                            .reader_is_newer = true,
                                            .is_lenient = rules.is_lenient};
-    int exit = rules.is_backward ? schema_verdict_compare(c, &comparison, prefix, out) : CLI_OK;
+    CLI_TRY(rules.is_backward ? schema_verdict_compare(c, &comparison, prefix, out) : CLI_OK);
     comparison = (struct schema_comparison){
         .reader = old, .writer = file->schema, .is_lenient = rules.is_lenient};
-    return exit == CLI_OK && rules.is_forward ? schema_verdict_compare(c, &comparison, prefix, out)
-                                              : exit;
+    return rules.is_forward ? schema_verdict_compare(c, &comparison, prefix, out) : CLI_OK;
 }
 
-static int compare_here(const struct schema_files *files, const struct schema_file *file,
-                        struct schema_problems *out)
+static int compare_locally(const struct schema_files *files, const struct schema_file *file,
+                           struct schema_problems *out)
 {
     struct version_list versions;
     struct rules rules = {0};
-    enum err e =
-        schema_fetch_numbers(files->registry, files->cli->arena, file->v.subject, false, &versions);
 
-    if (e != OK) {
-        return registry_fail_err(files->registry, e);
+    CLI_TRY(
+        registry_check(files->registry, schema_fetch_numbers(files->registry, files->cli->arena,
+                                                             file->v.subject, false, &versions)));
+    if (versions.count == 0) {
+        return CLI_OK;
     }
-    int exit = versions.count > 0 ? fetch_rules(files, file->v.subject, &rules) : CLI_OK;
-    for (int32_t i = versions.count - 1;
-         exit == CLI_OK && out->count == 0 &&
-         i >= (rules.is_transitive ? 0 : MAX(versions.count - 1, 0));
-         i--) {
-        exit = compare_with(files, file, versions.at[i], rules, out);
+    CLI_TRY(fetch_rules(files, file->v.subject, &rules));
+    const int32_t oldest = rules.is_transitive ? 0 : versions.count - 1;
+
+    for (int32_t i = versions.count - 1; i >= oldest && out->count == 0; i--) {
+        CLI_TRY(compare_with(files, file, versions.at[i], rules, out));
     }
-    return exit;
+    return CLI_OK;
 }
 
 /* ---- asking the registry ---- */
@@ -194,21 +187,19 @@ int schema_verdict_of_file(const struct schema_files *files, struct schema_file 
 
     out->count = 0;
     if (!schema_file_link(file)) {
-        return compare_here(files, file, out);
+        return compare_locally(files, file, out);
     }
-    int exit = schema_file_look_up(files, file);
-    if (exit != CLI_OK || file->v.version > 0) {
-        return exit;
+    CLI_TRY(schema_file_look_up(files, file));
+    if (file->v.version > 0) {
+        return CLI_OK;
     }
-    exit = schema_file_post(files, file,
-                            registry_target(files->cli->arena, "/compatibility/subjects/",
-                                            file->v.subject, "/versions?verbose=true"),
-                            &call);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(schema_file_post(files, file,
+                             registry_target(files->cli->arena, "/compatibility/subjects/",
+                                             file->v.subject, "/versions?verbose=true"),
+                             &call));
     if (call.status == REGISTRY_NOT_FOUND || call.status == REGISTRY_NO_SUCH_METHOD) {
-        return compare_here(files, file, out); /* a new subject, or a registry without this route */
+        return compare_locally(files, file,
+                               out); /* a new subject, or a registry without this route */
     }
     if (call.status == UNPROCESSABLE) {
         add_problem(out, call.message);

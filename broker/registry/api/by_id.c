@@ -63,7 +63,7 @@ bool rest_get_id(struct rest_call *x)
     if (!find(x, &v, &s) || !rest_apply_format(x, &s)) {
         return false;
     }
-    json_out_text(&x->out, "{");
+    json_out_open(&x->out, NULL, '{');
     json_out_string_member(&x->out, "subject", v.subject);
     json_out_int_member(&x->out, "version", v.version);
     if (!rest_put_schema(x, &s)) {
@@ -72,7 +72,7 @@ bool rest_get_id(struct rest_call *x)
     if (rest_target_flag(&x->target, "fetchMaxId")) {
         json_out_int_member(&x->out, "maxId", schema_store_highest_id(x->store, s.context));
     }
-    json_out_text(&x->out, "}");
+    json_out_close(&x->out, '}');
     return true;
 }
 
@@ -109,16 +109,15 @@ static bool list_uses(struct rest_call *x, bool with_versions)
             continue;
         }
         if (with_versions) {
-            json_out_text(&x->out, "{");
+            json_out_open(&x->out, NULL, '{');
             json_out_string_member(&x->out, "subject", v.subject);
             json_out_int_member(&x->out, "version", v.version);
-            json_out_text(&x->out, "}");
+            json_out_close(&x->out, '}');
         } else {
             json_out_string(&x->out, v.subject);
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 bool rest_get_id_subjects(struct rest_call *x)
@@ -151,11 +150,11 @@ bool rest_get_guid(struct rest_call *x)
     for (int32_t at = all.first; at < all.end && rest_spend(x, 1); at++) {
         s = schema_store_guid_at(x->store, at);
         if (rest_may_read_schema(x, &s, &v)) {
-            json_out_text(&x->out, "{");
+            json_out_open(&x->out, NULL, '{');
             if (!rest_apply_format(x, &s) || !rest_put_schema(x, &s)) {
                 return false;
             }
-            json_out_text(&x->out, "}");
+            json_out_close(&x->out, '}');
             return true;
         }
     }
@@ -176,12 +175,11 @@ bool rest_get_guid_ids(struct rest_call *x)
         struct stored_schema s = schema_store_guid_at(x->store, at);
 
         if (rest_may_read_schema(x, &s, &v) && rest_page_takes(x, &page)) {
-            json_out_text(&x->out, "{");
+            json_out_open(&x->out, NULL, '{');
             json_out_string_member(&x->out, "context", s.context);
             json_out_int_member(&x->out, "id", s.id);
-            json_out_text(&x->out, "}");
+            json_out_close(&x->out, '}');
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }

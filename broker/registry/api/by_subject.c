@@ -33,8 +33,7 @@ bool rest_get_versions(struct rest_call *x)
             json_out_int(&x->out, negates && v.is_deleted ? -v.version : v.version);
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 /* True if the version exists and the caller may read it. */
@@ -120,8 +119,7 @@ bool rest_get_referrers(struct rest_call *x)
             json_out_int(&x->out, s.id);
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 /* True if the metadata has every pair of the parameters `key` and `value`. */
@@ -145,8 +143,7 @@ static bool has_properties(struct rest_call *x, struct bytes metadata)
 
         has_all = found.at != NULL && bytes_equal(found, value);
     }
-    x->scratch->exhausted |= arena.exhausted;
-    arena_deinit(&arena);
+    rest_arena_deinit(x, &arena);
     return has_all;
 }
 

@@ -4,6 +4,8 @@
  */
 #include "broker/registry/api/call.h"
 
+#include "base/array.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -11,7 +13,6 @@ enum {
     EVENT_LOOP_STEPS_MAX = 512,
     BYTES_PER_STEP = 256,
     BODY_DEPTH_MAX = 64,
-    FIRST_CHANGES = 4,
 };
 
 bool rest_needs(struct rest_call *x, enum registry_place place)
@@ -91,6 +92,12 @@ bool rest_out_of_memory(struct rest_call *x)
 void rest_arena_init(const struct rest_call *x, struct arena *arena)
 {
     arena_init(arena, x->scratch->bytes_max - MIN(x->scratch->bytes, x->scratch->bytes_max));
+}
+
+void rest_arena_deinit(const struct rest_call *x, struct arena *arena)
+{
+    x->scratch->exhausted |= arena->exhausted;
+    arena_deinit(arena);
 }
 
 bool rest_check(struct rest_call *x, enum err e, enum rest_error code)
@@ -176,8 +183,14 @@ bool rest_page_begin(struct rest_call *x, struct rest_page *page)
         return false;
     }
     *page = (struct rest_page){MAX(offset, 0), limit > 0 ? limit : INT64_MAX};
-    json_out_text(&x->out, "[");
+    json_out_open(&x->out, NULL, '[');
     return true;
+}
+
+bool rest_page_end(struct rest_call *x)
+{
+    json_out_close(&x->out, ']');
+    return !x->has_ended;
 }
 
 bool rest_page_takes(struct rest_call *x, struct rest_page *page)
@@ -202,21 +215,8 @@ bool rest_change(struct rest_call *x, struct schema_change change)
     if (!rest_needs(x, REGISTRY_ON_CONTROLLER)) {
         return false;
     }
-    if (r->change_count == x->change_capacity) {
-        int32_t capacity = MAX(2 * x->change_capacity, FIRST_CHANGES);
-        struct schema_change *more = ARENA_ARRAY(&r->arena, struct schema_change, capacity);
-
-        if (more == NULL) {
-            return rest_out_of_memory(x);
-        }
-        for (int32_t i = 0; i < r->change_count; i++) {
-            more[i] = x->changes[i];
-        }
-        r->changes = x->changes = more;
-        x->change_capacity = capacity;
-    }
-    x->changes[r->change_count++] = change;
-    return true;
+    return ARRAY_APPEND(&r->arena, r->changes, r->change_count, x->change_capacity, change) ||
+           rest_out_of_memory(x);
 }
 
 struct bytes rest_keep(struct rest_call *x, struct bytes text)

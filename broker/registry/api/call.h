@@ -61,11 +61,10 @@ struct rest_call {
     struct bytes alias;    /* the path's own subject, if that is an alias of `subject` */
     struct bytes argument; /* the version, id or GUID of the path; null if there is none */
 
-    int64_t steps;       /* see rest_spend() */
-    int64_t schema_work; /* bytes parsed, plus the steps of linking and comparing */
-    struct schema_change *changes;
-    int32_t change_capacity;
-    bool is_copied; /* it runs as in IMPORT mode, whatever the mode is */
+    int64_t steps;           /* see rest_spend() */
+    int64_t schema_work;     /* bytes parsed, plus the steps of linking and comparing */
+    int32_t change_capacity; /* of response->changes */
+    bool is_copied;          /* it runs as in IMPORT mode, whatever the mode is */
     bool has_ended;
 };
 
@@ -84,6 +83,8 @@ bool rest_refuse(struct rest_call *x, enum rest_error code, const char *format, 
 bool rest_out_of_memory(struct rest_call *x);
 /* Initializes a short-lived arena that may take the memory that x->scratch has left. */
 void rest_arena_init(const struct rest_call *x, struct arena *arena);
+/* Frees such an arena. If it was exhausted, the call fails for lack of memory. */
+void rest_arena_deinit(const struct rest_call *x, struct arena *arena);
 /* True for OK. Otherwise rejects the call with err_reason(): with `code` for invalid input, or as too large or out of memory. */
 bool rest_check(struct rest_call *x, enum err e, enum rest_error code);
 
@@ -102,6 +103,8 @@ struct rest_page {
 
 /* Reads them and opens the array. */
 bool rest_page_begin(struct rest_call *x, struct rest_page *page);
+/* Closes the array. */
+bool rest_page_end(struct rest_call *x);
 /* Counts an item. True if it is on the page; the caller then prints it. */
 bool rest_page_takes(struct rest_call *x, struct rest_page *page);
 /* True if more items are wanted. Spends one step. */

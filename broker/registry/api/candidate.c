@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "broker/registry/api/data_contract.h"
 #include "broker/registry/api/mode.h"
 #include "broker/registry/api/rights.h"
@@ -141,8 +142,8 @@ static int by_subject_and_version(const void *a, const void *b)
     const struct stored_reference *y = *(const struct stored_reference *const *)b;
     int order = json_tree_compare_names(x->subject, y->subject);
 
-    order = order != 0 ? order : (x->version > y->version) - (x->version < y->version);
-    return order != 0 ? order : (x > y) - (x < y);
+    order = order != 0 ? order : COMPARE(x->version, y->version);
+    return order != 0 ? order : COMPARE(x, y);
 }
 
 static bool normalize_references(struct rest_call *x, struct stored_schema *s)

@@ -11,8 +11,6 @@
 #include "broker/registry/api/schema_text.h"
 #include "broker/registry/api/subject.h"
 #include "broker/registry/api/topics.h"
-#include "protocol/registry/schema_fields.h"
-#include "protocol/registry/schema_work.h"
 
 enum {
     COMPARED_VERSIONS_MAX = 1000, /* by a transitive level */
@@ -29,37 +27,21 @@ struct check {
     struct bytes messages[MESSAGES_MAX]; /* none means compatible */
 };
 
-static void say(struct check *k, struct bytes message)
+static void add_message(struct check *k, struct bytes message)
 {
     if (k->message_count < MESSAGES_MAX) {
         k->messages[k->message_count++] = message.at != NULL ? message : BYTES("");
     }
 }
 
-/* Removes and returns the next name of a list with commas. Null at the end. */
-static struct bytes next_name(struct bytes *list)
-{
-    while (list->len > 0) {
-        ptrdiff_t comma = bytes_find(*list, ',');
-        size_t len = comma < 0 ? list->len : (size_t)comma;
-        struct bytes name = bytes_trim(bytes_slice(*list, 0, len));
-
-        *list = bytes_slice(*list, len + 1, list->len);
-        if (name.len > 0) {
-            return name;
-        }
-    }
-    return BYTES_NULL;
-}
-
 static bool has_name(struct bytes list, struct bytes wanted)
 {
-    struct bytes name = next_name(&list);
-
-    while (name.at != NULL && !bytes_equal(name, wanted)) {
-        name = next_name(&list);
+    for (struct bytes name; bytes_take_item(&list, ',', &name);) {
+        if (bytes_equal(name, wanted)) {
+            return true;
+        }
     }
-    return name.at != NULL;
+    return false;
 }
 
 static bool check_reserved_fields(struct check *k, struct bytes previous_metadata)
@@ -68,25 +50,26 @@ static bool check_reserved_fields(struct check *k, struct bytes previous_metadat
     struct bytes property = BYTES("confluent:reserved");
     struct bytes reserved = data_contract_property(scratch, k->c->schema.metadata, property);
     struct bytes old = data_contract_property(scratch, previous_metadata, property), own = reserved;
+    struct bytes name;
     int32_t count = 0;
 
-    for (struct bytes name = next_name(&own); name.at != NULL; name = next_name(&own)) {
+    while (bytes_take_item(&own, ',', &name)) {
         if (++count > RESERVED_FIELDS_MAX) {
             return rest_reject(k->x, REST_TOO_LARGE, "At most %d fields can be reserved",
                                RESERVED_FIELDS_MAX);
         }
-        if (schema_has_top_level_field(k->c->parsed, name)) {
-            say(k, arena_format(scratch,
+        if (k->c->parsed->format->has_field(k->c->parsed, name)) {
+            add_message(
+                k, arena_format(scratch,
                                 "The new schema has field that conflicts with the reserved field "
                                 "%.*s.",
                                 BYTES_ARG(name)));
         }
     }
-    for (count = 0; count <= RESERVED_FIELDS_MAX; count++) {
-        struct bytes name = next_name(&old);
-
-        if (name.at != NULL && !has_name(reserved, name)) {
-            say(k, arena_format(scratch,
+    for (count = 0; count <= RESERVED_FIELDS_MAX && bytes_take_item(&old, ',', &name); count++) {
+        if (!has_name(reserved, name)) {
+            add_message(
+                k, arena_format(scratch,
                                 "The new schema has reserved field %.*s removed from its metadata.",
                                 BYTES_ARG(name)));
         }
@@ -106,14 +89,16 @@ static enum err compare_one_way(struct check *k, struct arena *arena, const stru
     c->writer = reader_is_newer ? old : k->c->parsed;
     c->reader_is_newer = reader_is_newer;
     c->is_lenient = rest_config_is(&k->c->config, REST_POLICY, "LENIENT");
-    k->x->schema_work += (int64_t)k->c->schema.text.len;
-    TRY(schema_compare_counted(c, arena, &k->x->schema_work));
+    const enum err e = old->format->compare(c, arena);
+
+    k->x->schema_work += (int64_t)k->c->schema.text.len + c->steps;
+    TRY(e);
     for (int32_t i = 0; i < c->finding_count; i++) {
         const struct schema_finding *f = &c->findings[i];
 
-        say(k, arena_format(k->x->scratch,
-                            "{errorType:'%s', description:'%.*s', additionalInfo:'%.*s'}", f->kind,
-                            BYTES_ARG(f->description), BYTES_ARG(f->path)));
+        add_message(k, arena_format(k->x->scratch,
+                                    "{errorType:'%s', description:'%.*s', additionalInfo:'%.*s'}",
+                                    f->kind, BYTES_ARG(f->description), BYTES_ARG(f->path)));
     }
     return OK;
 }
@@ -135,7 +120,7 @@ static bool compare_with(struct check *k, struct stored_version v, const struct 
     int32_t before = k->message_count;
 
     if (s->type != k->c->schema.type) {
-        say(k, BYTES("Incompatible because of different schema type"));
+        add_message(k, BYTES("Incompatible because of different schema type"));
         return true;
     }
     rest_arena_init(k->x, &arena);
@@ -152,10 +137,10 @@ static bool compare_with(struct check *k, struct stored_version v, const struct 
                            err_reason());
     }
     if (k->message_count > before) {
-        say(k, arena_format(scratch, "{oldSchemaVersion: %d}", v.version));
-        say(k, arena_format(scratch, "{oldSchema: '%.*s%s'}",
-                            BYTES_ARG(bytes_slice(s->text, 0, QUOTED_SCHEMA_BYTES_MAX)),
-                            s->text.len > QUOTED_SCHEMA_BYTES_MAX ? "..." : ""));
+        add_message(k, arena_format(scratch, "{oldSchemaVersion: %d}", v.version));
+        add_message(k, arena_format(scratch, "{oldSchema: '%.*s%s'}",
+                                    BYTES_ARG(bytes_slice(s->text, 0, QUOTED_SCHEMA_BYTES_MAX)),
+                                    s->text.len > QUOTED_SCHEMA_BYTES_MAX ? "..." : ""));
     }
     return true;
 }
@@ -174,8 +159,7 @@ static bool is_in_group(const struct check *k, struct bytes ours, const struct s
     struct bytes theirs = data_contract_property(&arena, s->metadata, group);
     bool is_same = (ours.at == NULL) == (theirs.at == NULL) && bytes_equal(ours, theirs);
 
-    k->x->scratch->exhausted |= arena.exhausted;
-    arena_deinit(&arena);
+    rest_arena_deinit(k->x, &arena);
     return is_same;
 }
 
@@ -233,8 +217,8 @@ static bool run(struct check *k, int32_t only)
         return false;
     }
     if (k->message_count > 0) {
-        say(k, arena_format(k->x->scratch, "{validateFields: '%s', compatibility: '%.*s'}",
-                            validates_fields ? "true" : "false", BYTES_ARG(level)));
+        add_message(k, arena_format(k->x->scratch, "{validateFields: '%s', compatibility: '%.*s'}",
+                                    validates_fields ? "true" : "false", BYTES_ARG(level)));
     }
     return true;
 }
@@ -263,19 +247,16 @@ bool rest_require_compatible(struct rest_call *x, const struct rest_candidate *c
 
 static bool answer(struct rest_call *x, const struct check *k, bool is_verbose)
 {
-    json_out_text(&x->out, "{");
-    json_out_raw_member(&x->out, "is_compatible",
-                        k->message_count == 0 ? BYTES("true") : BYTES("false"));
+    json_out_open(&x->out, NULL, '{');
+    json_out_bool_member(&x->out, "is_compatible", k->message_count == 0);
     if (is_verbose) {
-        json_out_key(&x->out, "messages");
-        json_out_text(&x->out, "[");
+        json_out_open(&x->out, "messages", '[');
         for (int32_t i = 0; i < k->message_count; i++) {
-            json_out_next(&x->out);
-            json_out_string(&x->out, k->messages[i]);
+            json_out_string_member(&x->out, NULL, k->messages[i]);
         }
-        json_out_text(&x->out, "]");
+        json_out_close(&x->out, ']');
     }
-    json_out_text(&x->out, "}");
+    json_out_close(&x->out, '}');
     return true;
 }
 
@@ -307,14 +288,14 @@ bool rest_test_compatibility(struct rest_call *x)
         if (!is_verbose) {
             return rest_candidate_refuse(x, &c);
         }
-        say(&k, c.defect);
+        add_message(&k, c.defect);
         return (c.schema.reference_count == 0 || rest_needs(x, REGISTRY_ON_CONTROLLER)) &&
                answer(x, &k, true);
     }
     const struct bytes obstacle = rest_validation_obstacle(x, &c);
 
     if (obstacle.at != NULL) {
-        say(&k, obstacle);
+        add_message(&k, obstacle);
     }
     return run(&k, x->argument.at != NULL ? v.version : 0) && answer(x, &k, is_verbose);
 }

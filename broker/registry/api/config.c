@@ -108,7 +108,7 @@ static bool read_fields(struct rest_call *x, const struct json_node *object, boo
 
 static void print(struct json_out *o, const struct rest_config *c, bool is_update)
 {
-    json_out_text(o, "{");
+    json_out_open(o, NULL, '{');
     for (int i = 0; i < REST_CONFIG_FIELD_COUNT; i++) {
         if (fields[i].kind == TEXT || fields[i].kind == CHOICE) {
             json_out_string_member(o, name_of(i, is_update), c->values[i]);
@@ -116,7 +116,7 @@ static void print(struct json_out *o, const struct rest_config *c, bool is_updat
             json_out_raw_member(o, name_of(i, is_update), c->values[i]);
         }
     }
-    json_out_text(o, "}");
+    json_out_close(o, '}');
 }
 
 static struct bytes stored(const struct rest_call *x, struct bytes scope)

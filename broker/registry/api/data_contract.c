@@ -152,14 +152,13 @@ static enum err collect_field(struct printer *p, const struct json_node *const o
 
 static void print_names(struct printer *p, struct entries set)
 {
-    json_out_text(&p->out, "[");
+    json_out_open(&p->out, NULL, '[');
     for (int32_t i = 0; i < set.count; i++) {
         if (!is_missing(set.at[i].value)) {
-            json_out_next(&p->out);
-            json_out_string(&p->out, set.at[i].name);
+            json_out_string_member(&p->out, NULL, set.at[i].name);
         }
     }
-    json_out_text(&p->out, "]");
+    json_out_close(&p->out, ']');
 }
 
 static enum err print_set(struct printer *p, const struct json_node *lower,
@@ -185,16 +184,13 @@ static enum err print_map(struct printer *p, const struct json_node *lower,
     if (map.count == 0) {
         return OK;
     }
-    json_out_key(&p->out, field);
-    json_out_text(&p->out, "{");
+    json_out_open(&p->out, field, '{');
     for (int32_t i = 0; i < map.count; i++) {
         const struct json_node *layers[] = {NULL, map.at[i].value};
         struct entries set;
         struct bytes text;
 
-        json_out_next(&p->out);
-        json_out_string(&p->out, map.at[i].name);
-        json_out_text(&p->out, ":");
+        json_out_escaped_key(&p->out, map.at[i].name);
         if (has_sets) {
             TRY(collect(p, layers, SET, field, &set));
             keep_distinct(&set);
@@ -204,7 +200,7 @@ static enum err print_map(struct printer *p, const struct json_node *lower,
             json_out_string(&p->out, text);
         }
     }
-    json_out_text(&p->out, "}");
+    json_out_close(&p->out, '}');
     return OK;
 }
 
@@ -252,7 +248,7 @@ static enum err print_rule(struct printer *p, const struct json_node *rule, cons
     const struct json_node *disabled = json_tree_get(rule, "disabled");
     struct bytes name, kind, mode, type, on_success, on_failure, unchecked;
 
-    json_out_text(&p->out, "{");
+    json_out_open(&p->out, NULL, '{');
     TRY(print_text(p, rule, "name", "", &name));
     TRY(print_text(p, rule, "doc", "", &unchecked));
     TRY(print_text(p, rule, "kind", "TRANSFORM", &kind));
@@ -264,8 +260,8 @@ static enum err print_rule(struct printer *p, const struct json_node *rule, cons
     TRY(print_text(p, rule, "onSuccess", "", &on_success));
     TRY(print_text(p, rule, "onFailure", "", &on_failure));
     TRY(expect(disabled, JSON_KIND_BOOLEAN, "disabled"));
-    json_out_key(&p->out, "disabled");
-    json_out_text(&p->out, !is_missing(disabled) && disabled->is_true ? "true}" : "false}");
+    json_out_bool_member(&p->out, "disabled", !is_missing(disabled) && disabled->is_true);
+    json_out_close(&p->out, '}');
 
     TRY(check_rule_name(name));
     if (!is_one_of(kind, kinds)) {
@@ -334,13 +330,11 @@ static enum err print_rules(struct printer *p, const struct json_node *lower,
         }
         keep_distinct(&rules);
         qsort(rules.at, (size_t)rules.count, sizeof(*rules.at), by_rank);
-        json_out_key(&p->out, list);
-        json_out_text(&p->out, "[");
+        json_out_open(&p->out, list, '[');
         for (int32_t k = 0; k < rules.count; k++) {
-            json_out_next(&p->out);
             TRY(print_rule(p, rules.at[k].value, list));
         }
-        json_out_text(&p->out, "]");
+        json_out_close(&p->out, ']');
     }
     TRY(print_text(p, is_missing(enable_at) ? lower : upper, "enableAt", "", &environment));
     if (environment.len > 0 && !is_one_of(environment, environments)) {
@@ -357,12 +351,12 @@ static enum err print(struct arena *arena, enum data_contract_part part,
     struct printer p = {arena, json_out_jackson(&text)};
 
     buf_init(&text, DATA_CONTRACT_BYTES_MAX);
-    json_out_text(&p.out, "{");
+    json_out_open(&p.out, NULL, '{');
 
     enum err e = part == DATA_CONTRACT_METADATA ? print_metadata(&p, lower, upper)
                                                 : print_rules(&p, lower, upper);
 
-    json_out_text(&p.out, "}");
+    json_out_close(&p.out, '}');
     *out = arena_copy(arena, buf_view(&text));
     buf_deinit(&text);
     if (e == OK && p.out.err == ERR_LIMIT) {

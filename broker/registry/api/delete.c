@@ -5,6 +5,7 @@
  */
 #include "broker/registry/api/delete.h"
 
+#include "base/sort.h"
 #include "broker/registry/api/mode.h"
 #include "broker/registry/api/rights.h"
 #include "broker/registry/api/routes.h"
@@ -15,7 +16,7 @@ static int compare(struct stored_version a, struct stored_version b)
 {
     int order = bytes_compare(a.subject, b.subject);
 
-    return order != 0 ? order : (a.version > b.version) - (a.version < b.version);
+    return order != 0 ? order : COMPARE(a.version, b.version);
 }
 
 static bool is_among(const struct rest_call *x, struct stored_version v, struct schema_range range)
@@ -173,16 +174,15 @@ bool rest_delete_subject(struct rest_call *x)
                            "Subject '%.*s' was not deleted first before being permanently deleted",
                            BYTES_ARG(x->subject));
     }
-    json_out_text(&x->out, "[");
+    json_out_open(&x->out, NULL, '[');
     for (int32_t at = all.first; at < all.end; at++) {
         struct stored_version v = schema_store_version_at(x->store, at);
 
         if (v.is_deleted == is_permanent) {
-            json_out_next(&x->out);
-            json_out_int(&x->out, v.version);
+            json_out_int_member(&x->out, NULL, v.version);
         }
     }
-    json_out_text(&x->out, "]");
+    json_out_close(&x->out, ']');
     x->response->summary =
         is_permanent ? BYTES("permanently delete the subject") : BYTES("delete the subject");
     return true;

@@ -97,14 +97,13 @@ bool rest_get_missing(struct rest_call *x)
 
         if (schema_missing_is_at_risk(x->request->image, entry) && !has_schema(x, entry) &&
             rest_may(x, REGISTRY_MAY_DESCRIBE, entry.subject) && rest_page_takes(x, &page)) {
-            json_out_text(&x->out, "{");
+            json_out_open(&x->out, NULL, '{');
             json_out_string_member(&x->out, "subject", entry.subject);
             json_out_int_member(&x->out, "id", entry.id);
-            json_out_text(&x->out, "}");
+            json_out_close(&x->out, '}');
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 /* Success tells the caller that every node knows the parameter weirImport. */

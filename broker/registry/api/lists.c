@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "broker/registry/api/config.h"
 #include "broker/registry/api/data_contract.h"
 #include "broker/registry/api/rights.h"
@@ -94,8 +95,7 @@ bool rest_get_subjects(struct rest_call *x)
             json_out_string(&x->out, w.subject);
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 struct alias {
@@ -146,27 +146,16 @@ static bool collect_aliases(struct rest_call *x, struct bytes prefix, struct sch
 
 static void put_aliases(struct rest_call *x, const struct schema_list *l, struct bytes subject)
 {
-    int32_t at = 0;
+    int32_t at = LOWER_BOUND(i, l->alias_count, bytes_compare(l->aliases[i].target, subject) < 0);
 
-    for (int32_t end = l->alias_count; at < end;) {
-        int32_t middle = at + (end - at) / 2;
-
-        if (bytes_compare(l->aliases[middle].target, subject) < 0) {
-            at = middle + 1;
-        } else {
-            end = middle;
-        }
-    }
     if (at == l->alias_count || !bytes_equal(l->aliases[at].target, subject)) {
         return;
     }
-    json_out_key(&x->out, "aliases");
-    json_out_text(&x->out, "[");
+    json_out_open(&x->out, "aliases", '[');
     for (; at < l->alias_count && bytes_equal(l->aliases[at].target, subject); at++) {
-        json_out_next(&x->out);
-        json_out_string(&x->out, l->aliases[at].name);
+        json_out_string_member(&x->out, NULL, l->aliases[at].name);
     }
-    json_out_text(&x->out, "]");
+    json_out_close(&x->out, ']');
 }
 
 static bool has_rule_type(struct rest_call *x, struct stored_version v, struct bytes type)
@@ -177,8 +166,7 @@ static bool has_rule_type(struct rest_call *x, struct stored_version v, struct b
 
     bool has = data_contract_has_rule_type(&arena, rest_schema_of(x, v).rule_set, type);
 
-    x->scratch->exhausted |= arena.exhausted;
-    arena_deinit(&arena);
+    rest_arena_deinit(x, &arena);
     return has;
 }
 
@@ -237,10 +225,10 @@ static void list_versions(struct rest_call *x, struct schema_list *l, struct byt
         }
         struct stored_schema s = rest_schema_of(x, v);
 
-        json_out_text(&x->out, "{");
+        json_out_open(&x->out, NULL, '{');
         rest_put_version(x, v, &s);
         put_aliases(x, l, subject);
-        json_out_text(&x->out, "}");
+        json_out_close(&x->out, '}');
     }
 }
 
@@ -268,8 +256,7 @@ bool rest_get_schemas(struct rest_call *x)
             list_versions(x, &l, target, schema_store_versions(x->store, target));
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }
 
 bool rest_get_contexts(struct rest_call *x)
@@ -294,6 +281,5 @@ bool rest_get_contexts(struct rest_call *x)
             json_out_string(&x->out, c.name);
         }
     }
-    json_out_text(&x->out, "]");
-    return !x->has_ended;
+    return rest_page_end(x);
 }

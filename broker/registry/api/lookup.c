@@ -129,8 +129,7 @@ static bool has_same_metadata(struct rest_call *x, struct bytes ours, struct byt
                    data_contract_set_version(&arena, theirs, 0, &theirs) == OK &&
                    bytes_equal(ours, theirs);
 
-    x->scratch->exhausted |= arena.exhausted;
-    arena_deinit(&arena);
+    rest_arena_deinit(x, &arena);
     return is_same;
 }
 

@@ -70,9 +70,9 @@ bool rest_require_writable(struct rest_call *x, struct bytes scope)
 
 static bool answer(struct rest_call *x, struct bytes name)
 {
-    json_out_text(&x->out, "{");
+    json_out_open(&x->out, NULL, '{');
     json_out_string_member(&x->out, "mode", name);
-    json_out_text(&x->out, "}");
+    json_out_close(&x->out, '}');
     return true;
 }
 

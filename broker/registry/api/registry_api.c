@@ -48,7 +48,7 @@ static bool get_cluster_id(struct rest_call *x)
 {
     json_out_text(&x->out, "{\"scope\":{\"path\":[],\"clusters\":{");
     json_out_string_member(&x->out, "kafka-cluster", x->request->cluster_id);
-    json_out_text(&x->out, x->request->cluster_id.len > 0 ? "," : "");
+    json_out_next(&x->out);
     json_out_text(&x->out, "\"schema-registry-cluster\":\"schema-registry\"}},\"id\":\"\"}");
     return true;
 }
@@ -58,12 +58,12 @@ static bool get_server_version(struct rest_call *x)
     struct bytes version = bytes_of(weir_version);
     ptrdiff_t plus = bytes_find(version, '+');
 
-    json_out_text(&x->out, "{");
+    json_out_open(&x->out, NULL, '{');
     json_out_string_member(&x->out, "version", version);
     json_out_string_member(&x->out, "commitId",
                            plus < 0 ? BYTES("unknown")
                                     : bytes_slice(version, (size_t)plus + 1, version.len));
-    json_out_text(&x->out, "}");
+    json_out_close(&x->out, '}');
     return true;
 }
 
@@ -266,11 +266,11 @@ void registry_api_refuse(struct registry_api_response *response, int32_t error_c
     }
     clear(response, response->place, status);
     response->error_code = error_code;
-    json_out_text(&o, "{");
+    json_out_open(&o, NULL, '{');
     json_out_int_member(&o, "error_code", error_code);
     json_out_key(&o, "message");
     json_out_string(&o, message);
-    json_out_text(&o, "}");
+    json_out_close(&o, '}');
     if (o.err != OK) {
         clear(response, response->place, STATUS_INTERNAL);
         response->error_code = REST_INTERNAL;

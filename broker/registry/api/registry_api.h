@@ -75,7 +75,7 @@ struct registry_api_response {
 
     /* To be committed together and in this order. Only on the controller, and only on success. They may point into the
      * store that was passed, so keep it until they are encoded. */
-    const struct schema_change *changes;
+    struct schema_change *changes;
     int32_t change_count;
 
     /* For the audit trail. Both are null unless there are changes or the status is 403. */

@@ -20,10 +20,8 @@ struct bytes rest_topic_of(struct bytes scope)
         return BYTES_NULL;
     }
     for (size_t i = 0; i < COUNT_OF(suffixes) && rest_subject_prefix(scope).len == 0; i++) {
-        size_t len = scope.len - MIN(scope.len, suffixes[i].len);
-
-        if (len > 0 && bytes_equal(bytes_slice(scope, len, scope.len), suffixes[i])) {
-            return bytes_slice(scope, 0, len);
+        if (scope.len > suffixes[i].len && bytes_ends_with(scope, suffixes[i])) {
+            return bytes_slice(scope, 0, scope.len - suffixes[i].len);
         }
     }
     return scope;
@@ -37,7 +35,7 @@ bool rest_may(struct rest_call *x, enum registry_right right, struct bytes scope
            (rest_spend(x, CHECK_STEPS) && rights->allows(rights->arg, right, rest_topic_of(scope)));
 }
 
-static bool may_go_on(struct rest_call *x)
+static bool may_keep_searching(struct rest_call *x)
 {
     return rest_spend(x, 1) && x->steps < REFERRER_STEPS_MAX;
 }
@@ -47,11 +45,11 @@ static bool is_referenced_with(struct rest_call *x, enum registry_right right, s
 {
     struct schema_range referrers = schema_store_referrers(x->store, subject, version);
 
-    for (int32_t i = referrers.first; i < referrers.end && may_go_on(x); i++) {
+    for (int32_t i = referrers.first; i < referrers.end && may_keep_searching(x); i++) {
         struct stored_schema s = schema_store_referrer_at(x->store, i);
         struct schema_range uses = schema_store_uses(x->store, s.context, s.id);
 
-        for (int32_t k = uses.first; k < uses.end && may_go_on(x); k++) {
+        for (int32_t k = uses.first; k < uses.end && may_keep_searching(x); k++) {
             struct stored_version v = schema_store_use_at(x->store, k);
 
             if (rest_may(x, right, v.subject) ||
@@ -124,7 +122,7 @@ bool rest_require_some_version(struct rest_call *x, enum registry_right right, s
     }
     struct schema_range all = schema_store_versions(x->store, subject);
 
-    for (int32_t at = all.end - 1; at >= all.first && may_go_on(x); at--) {
+    for (int32_t at = all.end - 1; at >= all.first && may_keep_searching(x); at--) {
         if (is_referenced_with(x, right, subject, schema_store_version_at(x->store, at).version,
                                1)) {
             return true;

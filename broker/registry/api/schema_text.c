@@ -5,6 +5,7 @@
 #include "broker/registry/api/schema_text.h"
 
 #include "base/crypto.h"
+#include "base/hex.h"
 #include "broker/registry/api/data_contract.h"
 #include "broker/registry/api/subject.h"
 #include "protocol/registry/schema_resolve.h"
@@ -144,47 +145,20 @@ bool rest_compute_guid(struct rest_call *x, struct stored_schema *s)
     return rest_check(x, e, REST_INTERNAL);
 }
 
-static bool has_hyphen_before(size_t byte)
-{
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
-}
-
 bool rest_parse_guid(struct bytes text, struct uuid *out)
 {
-    bool has_hyphens = text.len == REST_GUID_TEXT_BYTES;
-    size_t at = 0;
-
-    if (!has_hyphens && text.len != 2 * sizeof(out->at)) {
-        return false;
+    if (text.len != 2 * sizeof(out->at)) {
+        return uuid_dashed_parse(text, out);
     }
-    for (size_t i = 0; i < sizeof(out->at); i++, at += 2) {
-        if (has_hyphens && has_hyphen_before(i) && text.at[at++] != '-') {
-            return false;
-        }
-        int high = rest_hex_digit(text.at[at]), low = rest_hex_digit(text.at[at + 1]);
+    for (size_t i = 0; i < sizeof(out->at); i++) {
+        const int64_t byte = hex_number(text, 2 * i, 2);
 
-        if (high < 0 || low < 0) {
+        if (byte < 0) {
             return false;
         }
-        out->at[i] = (uint8_t)(high * 16 + low);
+        out->at[i] = (uint8_t)byte;
     }
     return true;
-}
-
-static void put_guid(struct json_out *o, struct uuid guid)
-{
-    static const uint8_t digits[] = "0123456789abcdef";
-    uint8_t text[REST_GUID_TEXT_BYTES];
-    size_t at = 0;
-
-    for (size_t i = 0; i < sizeof(guid.at); i++) {
-        if (has_hyphen_before(i)) {
-            text[at++] = '-';
-        }
-        text[at++] = digits[guid.at[i] / 16];
-        text[at++] = digits[guid.at[i] % 16];
-    }
-    json_out_string_member(o, "guid", (struct bytes){text, at});
 }
 
 static void put_references(struct rest_call *x, const struct stored_schema *s)
@@ -192,24 +166,23 @@ static void put_references(struct rest_call *x, const struct stored_schema *s)
     bool qualifies =
         bytes_equal(rest_target_parameter(&x->target, "referenceFormat"), BYTES("qualified"));
 
-    json_out_key(&x->out, "references");
-    json_out_text(&x->out, "[");
+    json_out_open(&x->out, "references", '[');
     for (int32_t i = 0; i < s->reference_count; i++) {
         const struct stored_reference *r = &s->references[i];
 
-        json_out_next(&x->out);
-        json_out_text(&x->out, "{");
+        json_out_open(&x->out, NULL, '{');
         json_out_string_member(&x->out, "name", r->name);
         json_out_string_member(&x->out, "subject", qualifies ? r->target : r->subject);
         json_out_int_member(&x->out, "version", r->version);
-        json_out_text(&x->out, "}");
+        json_out_close(&x->out, '}');
     }
-    json_out_text(&x->out, "]");
+    json_out_close(&x->out, ']');
 }
 
 bool rest_put_schema(struct rest_call *x, const struct stored_schema *s)
 {
     size_t bytes = s->text.len + s->metadata.len + s->rule_set.len;
+    char guid[UUID_DASHED_BYTES + 1];
 
     for (int32_t i = 0; i < s->reference_count; i++) {
         bytes += REFERENCE_BYTES + s->references[i].name.len + s->references[i].target.len;
@@ -217,7 +190,7 @@ bool rest_put_schema(struct rest_call *x, const struct stored_schema *s)
     if (!rest_spend_bytes(x, bytes)) {
         return false;
     }
-    put_guid(&x->out, s->guid);
+    json_out_string_member(&x->out, "guid", uuid_dashed_text(s->guid, guid));
     json_out_string_member(&x->out, "schemaType", bytes_of(schema_type_name(s->type)));
     if (s->reference_count > 0) {
         put_references(x, s);
@@ -242,11 +215,11 @@ bool rest_put_version(struct rest_call *x, struct stored_version v, const struct
 
 bool rest_answer_version(struct rest_call *x, struct stored_version v, struct stored_schema s)
 {
-    json_out_text(&x->out, "{");
+    json_out_open(&x->out, NULL, '{');
     if (!rest_apply_format(x, &s) || !rest_put_version(x, v, &s)) {
         return false;
     }
-    json_out_text(&x->out, "}");
+    json_out_close(&x->out, '}');
     return true;
 }
 

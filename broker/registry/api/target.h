@@ -23,6 +23,3 @@ struct bytes rest_target_next(const struct rest_target *t, struct bytes *query, 
 struct bytes rest_target_parameter(const struct rest_target *t, const char *name);
 /* Is the value "true", in any case? */
 bool rest_target_flag(const struct rest_target *t, const char *name);
-
-/* The value of a hexadecimal digit, or -1. */
-int rest_hex_digit(uint8_t c);

@@ -20,18 +20,19 @@ static enum err can_validate(const struct schema *s)
     return OK;
 }
 
-static enum err compare(struct schema_comparison *c, struct arena *scratch)
+static bool has_field(const struct schema *s, struct bytes name)
 {
-    int64_t steps = 0;
+    const struct avro_type *root = avro_schema_of(s)->root;
 
-    return avro_compare(c, scratch, &steps);
+    return root->kind == AVRO_RECORD && avro_names_find(&root->names, name) >= 0;
 }
 
 const struct schema_format avro_format = {
     .name = "AVRO",
     .parse = avro_parse,
     .print = avro_print,
-    .compare = compare,
+    .compare = avro_compare,
+    .has_field = has_field,
     .record_name = record_name,
     .can_validate = can_validate,
     .validate = avro_validate,

@@ -392,7 +392,7 @@ static bool can_read(struct comparer *c, const struct avro_type *r, const struct
     return is_ok;
 }
 
-enum err avro_compare(struct schema_comparison *result, struct arena *scratch, int64_t *steps)
+enum err avro_compare(struct schema_comparison *result, struct arena *scratch)
 {
     struct comparer c = {.result = result,
                          .scratch = scratch,
@@ -406,7 +406,7 @@ enum err avro_compare(struct schema_comparison *result, struct arena *scratch, i
 
     map_deinit(&c.pairs);
     (void)spend(&c, 0);
-    *steps += c.steps;
+    result->steps = c.steps;
     ASSERT(c.err != OK || is_ok == (result->finding_count == 0));
     return c.err;
 }

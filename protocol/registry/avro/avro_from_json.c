@@ -7,6 +7,7 @@
  */
 #include "base/json/json_number.h"
 #include "base/json/json_text.h"
+#include "base/uuid.h"
 #include "protocol/registry/avro/avro_logical.h"
 #include "protocol/registry/avro/avro_path.h"
 #include "protocol/varint.h"
@@ -206,7 +207,7 @@ static enum err encode_latin1(struct encoder *e, const struct avro_type *t, stru
 static enum err encode_binary(struct encoder *e, const struct avro_type *t,
                               const struct json_node *json)
 {
-    uint8_t uuid[AVRO_UUID_BYTES];
+    struct uuid uuid;
 
     if (json->kind == JSON_KIND_NUMBER && t->logical == AVRO_LOGICAL_DECIMAL && !e->is_default) {
         return encode_decimal(e, t, json);
@@ -214,8 +215,8 @@ static enum err encode_binary(struct encoder *e, const struct avro_type *t,
     if (json->kind != JSON_KIND_STRING) {
         return wrong_kind(e, t, json);
     }
-    if (t->logical == AVRO_LOGICAL_FIXED_UUID && avro_uuid_parse(json->text, uuid)) {
-        return buf_add(e->out, (struct bytes){uuid, sizeof(uuid)});
+    if (t->logical == AVRO_LOGICAL_FIXED_UUID && uuid_dashed_parse(json->text, &uuid)) {
+        return buf_add(e->out, (struct bytes){uuid.at, sizeof(uuid.at)});
     }
     return encode_latin1(e, t, json->text);
 }

@@ -1,12 +1,15 @@
-/* protocol/registry/avro/avro_logical.c: recognizes logical types, and converts UUIDs.
+/* protocol/registry/avro/avro_logical.c: recognizes logical types, and converts dates and times.
  *
  * Validity follows Apache Avro's Java library, because it decides the order of the properties in the normalized form.
  */
 #include "protocol/registry/avro/avro_logical.h"
 
+#include "base/calendar.h"
+#include "base/uuid.h"
+
 #include <math.h>
 
-enum { ANY_SIZE = -1, DURATION_BYTES = 12, UUID_CHARACTERS = 36 };
+enum { ANY_SIZE = -1, DURATION_BYTES = 12, S_PER_DAY = 86400, NANOS_PER_S = 1000 * 1000 * 1000 };
 
 static const struct rule {
     const char *name;
@@ -20,7 +23,7 @@ static const struct rule {
     {"big-decimal", AVRO_BYTES, ANY_SIZE, AVRO_LOGICAL_OTHER, 0},
     {"duration", AVRO_FIXED, DURATION_BYTES, AVRO_LOGICAL_OTHER, 0},
     {"uuid", AVRO_STRING, ANY_SIZE, AVRO_LOGICAL_OTHER, 0},
-    {"uuid", AVRO_FIXED, AVRO_UUID_BYTES, AVRO_LOGICAL_FIXED_UUID, 0},
+    {"uuid", AVRO_FIXED, sizeof(struct uuid), AVRO_LOGICAL_FIXED_UUID, 0},
     {"date", AVRO_INT, ANY_SIZE, AVRO_LOGICAL_DATE, 0},
     {"time-millis", AVRO_INT, ANY_SIZE, AVRO_LOGICAL_TIME, 3},
     {"time-micros", AVRO_LONG, ANY_SIZE, AVRO_LOGICAL_TIME, 6},
@@ -85,51 +88,62 @@ void avro_logical_recognize(struct avro_type *t)
     }
 }
 
-static bool follows_hyphen(size_t byte)
+/* ---- dates and times ---- */
+
+static int64_t units_per_second(const struct avro_type *t)
 {
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
+    return t->scale == 3 ? 1000 : t->scale == 6 ? 1000000 : NANOS_PER_S;
 }
 
-struct bytes avro_uuid_format(struct bytes value, struct avro_logical_text *out)
+static int form_of(const struct avro_type *t)
 {
-    static const char digits[] = "0123456789abcdef";
-    size_t len = 0;
+    return (t->logical != AVRO_LOGICAL_TIME ? RFC3339_DATE : 0) |
+           (t->logical != AVRO_LOGICAL_DATE ? RFC3339_TIME : 0) |
+           (t->logical == AVRO_LOGICAL_TIMESTAMP ? RFC3339_ZONE : 0);
+}
 
-    ASSERT(value.len == AVRO_UUID_BYTES);
-    for (size_t i = 0; i < value.len; i++) {
-        if (follows_hyphen(i)) {
-            out->text[len++] = '-';
-        }
-        out->text[len++] = digits[value.at[i] >> 4];
-        out->text[len++] = digits[value.at[i] & 0xf];
+struct bytes avro_time_format(const struct avro_type *t, int64_t value,
+                              struct avro_logical_text *out)
+{
+    const int64_t units = units_per_second(t), fraction = (value % units + units) % units;
+    struct rfc3339_time time = {value / units - (value % units < 0),
+                                (int32_t)(fraction * (NANOS_PER_S / units))};
+
+    if (t->logical == AVRO_LOGICAL_DATE) { /* a 32-bit number of days */
+        time = (struct rfc3339_time){.seconds = value * S_PER_DAY};
+    } else if (t->logical == AVRO_LOGICAL_TIME && (value < 0 || time.seconds >= S_PER_DAY)) {
+        return BYTES_NULL;
     }
-    return (struct bytes){(const uint8_t *)out->text, len};
+    return rfc3339_format(time, form_of(t), t->scale, out->text);
 }
 
-static int hex_value(uint8_t c)
+bool avro_time_parse(const struct avro_type *t, struct bytes text, int64_t *out)
 {
-    int letter = c | 0x20;
+    const int64_t units = units_per_second(t), nanos_per_unit = NANOS_PER_S / units;
+    struct rfc3339_time time;
 
-    return c >= '0' && c <= '9' ? c - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
-}
-
-bool avro_uuid_parse(struct bytes text, uint8_t out[AVRO_UUID_BYTES])
-{
-    size_t at = 0;
-
-    if (text.len != UUID_CHARACTERS) {
+    if (!rfc3339_parse(text, form_of(t) | RFC3339_ALLOW_SPACE | RFC3339_ALLOW_EXTRA_ZEROS, &time) ||
+        time.nanos % nanos_per_unit != 0) {
         return false;
     }
-    for (size_t i = 0; i < AVRO_UUID_BYTES; i++, at += 2) {
-        if (follows_hyphen(i) && text.at[at++] != '-') {
-            return false;
-        }
-        int high = hex_value(text.at[at]), low = hex_value(text.at[at + 1]);
-
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        out[i] = (uint8_t)(high << 4 | low);
+    if (t->logical == AVRO_LOGICAL_DATE) {
+        *out = time.seconds / S_PER_DAY;
+        return true;
     }
-    return true;
+    int64_t fraction = time.nanos / nanos_per_unit;
+
+    if (time.seconds < 0) { /* the start of the earliest second does not fit in 64 bits */
+        time.seconds++;
+        fraction -= units;
+    }
+    return !__builtin_mul_overflow(time.seconds, units, out) &&
+           !__builtin_add_overflow(*out, fraction, out);
+}
+
+const char *avro_time_example(const struct avro_type *t)
+{
+    return t->logical == AVRO_LOGICAL_DATE        ? "2024-12-31"
+           : t->logical == AVRO_LOGICAL_TIME      ? "23:59:00.500"
+           : t->logical == AVRO_LOGICAL_TIMESTAMP ? "2024-12-31T23:59:00.500Z"
+                                                  : "2024-12-31T23:59:00.500";
 }

@@ -7,7 +7,6 @@ enum {
     AVRO_DECIMAL_DIGITS_MAX =
         150, /* of a decimal that is shown as a number; also its largest scale */
     AVRO_DECIMAL_BYTES_MAX = 64, /* enough for those digits and a sign */
-    AVRO_UUID_BYTES = 16,
 };
 
 struct avro_logical_text {
@@ -17,11 +16,7 @@ struct avro_logical_text {
 /* Sets `logical`, `precision` and `scale` from the type's properties. An invalid logical type is ignored, as Avro specifies. */
 void avro_logical_recognize(struct avro_type *t);
 
-/* Formats a UUID of AVRO_UUID_BYTES as 8-4-4-4-12 hexadecimal digits. */
-struct bytes avro_uuid_format(struct bytes value, struct avro_logical_text *out);
-bool avro_uuid_parse(struct bytes text, uint8_t out[AVRO_UUID_BYTES]);
-
-/* avro_time.c: formats a date, time or timestamp as in RFC 3339. Null if it is outside of a day, or of the years 0 to 9999. */
+/* Formats a date, time or timestamp as in RFC 3339. Null if it is outside of a day, or of the years 0 to 9999. */
 struct bytes avro_time_format(const struct avro_type *t, int64_t value,
                               struct avro_logical_text *out);
 /* False if the text is invalid, is out of range, or has more precision than the type. */

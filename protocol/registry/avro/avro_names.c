@@ -5,6 +5,7 @@
 #include "protocol/registry/avro/avro_names.h"
 
 #include "base/json/json_tree.h"
+#include "base/sort.h"
 
 #include <stdlib.h>
 
@@ -25,7 +26,7 @@ static int compare_entries(const void *left, const void *right)
     const struct bytes *b = *(const struct bytes *const *)right;
     int order = json_tree_compare_names(*a, *b);
 
-    return order != 0 ? order : (a > b) - (a < b);
+    return order != 0 ? order : COMPARE(a, b);
 }
 
 void avro_names_sort(struct avro_names *n)
@@ -38,18 +39,7 @@ void avro_names_sort(struct avro_names *n)
 
 int32_t avro_names_lower_bound(const struct avro_names *n, struct bytes name)
 {
-    int32_t low = 0, high = n->count;
-
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (json_tree_compare_names(*n->sorted[middle], name) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, n->count, json_tree_compare_names(*n->sorted[i], name) < 0);
 }
 
 int32_t avro_names_find(const struct avro_names *n, struct bytes name)

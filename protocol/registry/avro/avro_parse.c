@@ -4,6 +4,8 @@
  * at any depth. Two references may have been registered with different versions of a third, so their types are declared again
  * from their JSON trees instead of being shared.
  */
+#include "base/array.h"
+#include "base/sort.h"
 #include "protocol/registry/avro/avro.h"
 #include "protocol/registry/avro/avro_parser.h"
 #include "protocol/registry/avro/avro_path.h"
@@ -60,40 +62,25 @@ void avro_parser_explain(const struct avro_parser *p, enum err e, const struct j
 static enum err add_reference(struct arena *arena, struct closure *c, struct bytes name,
                               struct included **out)
 {
-    int32_t low = 0, high = c->count;
+    const int32_t at = LOWER_BOUND(i, c->count, bytes_compare(c->entries[i]->name, name) < 0);
 
     *out = NULL;
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-        int order = bytes_compare(name, c->entries[middle]->name);
-
-        if (order == 0) {
-            return OK;
-        }
-        low = order > 0 ? middle + 1 : low;
-        high = order < 0 ? middle : high;
+    if (at < c->count && bytes_equal(c->entries[at]->name, name)) {
+        return OK;
     }
     if (c->count == REFERENCES_MAX) {
         return fail(ERR_LIMIT, "the schema has more than %d direct and indirect references",
                     REFERENCES_MAX);
     }
-    struct included **entries = c->entries;
     struct included *entry = ARENA_NEW(arena, struct included);
 
-    if (c->count == c->capacity) {
-        c->capacity = 2 * c->capacity + 2;
-        entries = ARENA_ARRAY(arena, struct included *, c->capacity);
-    }
-    if (entry == NULL || entries == NULL) {
+    if (entry == NULL ||
+        !ARRAY_RESERVE(arena, c->entries, c->capacity, c->count + 1, REFERENCES_MAX)) {
         return AVRO_PARSER_NOMEM();
     }
-    if (c->count > 0) {
-        memmove(entries, c->entries, (size_t)low * sizeof(entries[0]));
-        memmove(entries + low + 1, c->entries + low, (size_t)(c->count - low) * sizeof(entries[0]));
-    }
+    memmove(c->entries + at + 1, c->entries + at, (size_t)(c->count - at) * sizeof(c->entries[0]));
     entry->name = name;
-    entries[low] = entry;
-    c->entries = entries;
+    c->entries[at] = entry;
     c->count++;
     *out = entry;
     return OK;

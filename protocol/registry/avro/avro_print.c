@@ -4,81 +4,48 @@
  * attributes is fixed, and a named type is defined at its first use. The other forms are variations of it.
  */
 #include "base/json/json_number.h"
-#include "base/json/json_text.h"
+#include "base/json/json_out.h"
 #include "protocol/registry/avro/avro_schema.h"
 
 #include <math.h>
 
 enum { FLOAT_TEXT_BYTES_MAX = 64 };
 
-/* The first error stops all output. */
 struct printer {
     const struct avro_schema *schema;
-    struct buf *out;
-    enum err err;
+    struct json_out *out;
     bool is_normalized, is_resolved, is_indented;
     bool *is_printed; /* by first_id */
     int32_t depth, indent;
 };
-
-static void add(struct printer *p, const char *text)
-{
-    if (p->err == OK) {
-        p->err = buf_add(p->out, bytes_of(text));
-    }
-}
-
-static void add_string(struct printer *p, struct bytes text)
-{
-    if (p->err == OK) {
-        p->err = json_text_add_styled(p->out, text, JSON_TEXT_JACKSON);
-    }
-}
 
 static void add_json(struct printer *p, const struct json_node *json)
 {
     struct json_tree_style style = {.numbers = JSON_NUMBERS_JAVA_DOUBLE,
                                     .sorts_names = p->is_normalized};
 
-    if (p->err == OK) {
-        p->err = json_tree_print(json, style, p->out);
+    if (p->out->err == OK) {
+        p->out->err = json_tree_print(json, style, p->out->buf);
     }
-}
-
-static void add_comma(struct printer *p)
-{
-    add(p, p->is_indented ? ", " : ",");
-}
-
-static void add_key(struct printer *p, struct bytes name)
-{
-    add_string(p, name);
-    add(p, p->is_indented ? ": " : ":");
-}
-
-static void add_next_key(struct printer *p, struct bytes name)
-{
-    add_comma(p);
-    add_key(p, name);
 }
 
 static void begin_line(struct printer *p)
 {
-    if (p->is_indented && p->err == OK) {
-        p->err = buf_add_format(p->out, "\n%*s", 2 * p->indent, "");
+    if (p->is_indented && p->out->err == OK) {
+        p->out->err = buf_add_format(p->out->buf, "\n%*s", 2 * p->indent, "");
     }
 }
 
-/* These three print an array that has one item per line in the indented form. */
+/* begin_list(), begin_item() and end_list() print an array that has one item per line in the indented form. */
 static void begin_list(struct printer *p)
 {
-    add(p, "[");
+    json_out_text(p->out, "[");
     p->indent++;
 }
 
 static void begin_item(struct printer *p, int32_t position)
 {
-    add(p, position > 0 ? "," : "");
+    json_out_text(p->out, position > 0 ? "," : "");
     begin_line(p);
 }
 
@@ -88,7 +55,7 @@ static void end_list(struct printer *p, int32_t count)
     if (count > 0) {
         begin_line(p);
     }
-    add(p, "]");
+    json_out_text(p->out, "]");
 }
 
 /* A name as it is written inside the namespace `space`. */
@@ -110,23 +77,21 @@ static void add_aliases(struct printer *p, const struct avro_type *t,
     if (aliases->count == 0) {
         return;
     }
-    add_next_key(p, BYTES("aliases"));
-    add(p, "[");
+    json_out_open(p->out, "aliases", '[');
     for (int32_t i = 0; i < aliases->count; i++) {
         const struct bytes *alias = p->is_normalized ? aliases->sorted[i] : &aliases->list[i];
 
         if (avro_names_find(aliases, *alias) != alias - aliases->list) {
             continue;
         }
-        if (i > 0) {
-            add_comma(p);
-        }
-        add_string(p, t == NULL ? *alias : relative_name(*alias, avro_namespace(t->full_name)));
+        json_out_next(p->out);
+        json_out_string(p->out,
+                        t == NULL ? *alias : relative_name(*alias, avro_namespace(t->full_name)));
     }
-    add(p, "]");
+    json_out_text(p->out, "]");
 }
 
-/* The normalized form puts the attributes of a valid logical type first. Returns how many of `leading` it has. */
+/* The normalized form puts the attributes of a valid logical type first. Returns how many of logicalType, precision and scale come first. */
 static size_t count_leading(const struct printer *p, const struct avro_type *t)
 {
     if (!p->is_normalized || t == NULL || t->logical == AVRO_LOGICAL_NONE) {
@@ -143,7 +108,7 @@ static void add_properties(struct printer *p, const struct avro_type *t,
     size_t leading_count = count_leading(p, t);
 
     for (size_t i = 0; i < leading_count; i++) {
-        add_next_key(p, bytes_of(leading[i]));
+        json_out_key(p->out, leading[i]);
         add_json(p, json_tree_get(json, leading[i]));
     }
     for (int32_t i = 0; i < json->count; i++) {
@@ -154,7 +119,7 @@ static void add_properties(struct printer *p, const struct avro_type *t,
             is_wanted = is_wanted && !bytes_equal(m->name, bytes_of(leading[k]));
         }
         if (is_wanted) {
-            add_next_key(p, m->name);
+            json_out_escaped_key(p->out, m->name);
             add_json(p, &m->value);
         }
     }
@@ -184,13 +149,12 @@ static void add_normalized_default(struct printer *p, const struct avro_type *t,
 static void add_normalized_members(struct printer *p, const struct avro_type *t,
                                    const struct json_node *json)
 {
-    add(p, "{");
+    json_out_text(p->out, "{");
     for (int32_t i = 0; i < json->count; i++) {
         const struct json_member *m = json->sorted[i];
         int32_t position = t->kind == AVRO_RECORD ? avro_names_find(&t->names, m->name) : -1;
 
-        add(p, i > 0 ? "," : "");
-        add_key(p, m->name);
+        json_out_escaped_key(p->out, m->name);
         if (t->kind == AVRO_MAP || position >= 0) {
             add_normalized_default(p, position >= 0 ? t->fields[position].type : t->element,
                                    &m->value);
@@ -198,7 +162,7 @@ static void add_normalized_members(struct printer *p, const struct avro_type *t,
             add_json(p, &m->value);
         }
     }
-    add(p, "}");
+    json_out_text(p->out, "}");
 }
 
 /* Numbers get the notation of their type. Confluent takes a union's first branch for that. */
@@ -206,22 +170,22 @@ static void add_normalized_default(struct printer *p, const struct avro_type *t,
                                    const struct json_node *json)
 {
     t = t->kind == AVRO_UNION && t->names.count > 0 ? t->branches[0] : t;
-    if (p->err != OK) {
+    if (p->out->err != OK) {
         return;
     }
     if (json->kind == JSON_KIND_NUMBER && t->kind == AVRO_FLOAT) {
-        p->err = add_as_float(p->out, json);
+        p->out->err = add_as_float(p->out->buf, json);
     } else if (json->kind == JSON_KIND_NUMBER && t->kind == AVRO_DOUBLE) {
-        p->err = json_number_add_java_double(p->out, json->text);
+        p->out->err = json_number_add_java_double(p->out->buf, json->text);
     } else if (json->kind == JSON_KIND_OBJECT && (t->kind == AVRO_RECORD || t->kind == AVRO_MAP)) {
         add_normalized_members(p, t, json);
     } else if (json->kind == JSON_KIND_ARRAY && t->kind == AVRO_ARRAY) {
-        add(p, "[");
+        json_out_text(p->out, "[");
         for (int32_t i = 0; i < json->count; i++) {
-            add(p, i > 0 ? "," : "");
+            json_out_next(p->out);
             add_normalized_default(p, t->element, &json->items[i]);
         }
-        add(p, "]");
+        json_out_text(p->out, "]");
     } else {
         add_json(p, json);
     }
@@ -234,17 +198,15 @@ static void add_field(struct printer *p, const struct avro_type *t, int32_t posi
     const struct avro_field *f = &t->fields[position];
     struct bytes doc = json_tree_string(json_tree_get(f->json, "doc"));
 
-    add(p, "{");
-    add_key(p, BYTES("name"));
-    add_string(p, t->names.list[position]);
-    add_next_key(p, BYTES("type"));
+    json_out_text(p->out, "{");
+    json_out_string_member(p->out, "name", t->names.list[position]);
+    json_out_key(p->out, "type");
     add_type(p, f->type, avro_namespace(t->full_name));
     if (doc.at != NULL) {
-        add_next_key(p, BYTES("doc"));
-        add_string(p, doc);
+        json_out_string_member(p->out, "doc", doc);
     }
     if (f->default_value != NULL) {
-        add_next_key(p, BYTES("default"));
+        json_out_key(p->out, "default");
         if (p->is_normalized) {
             add_normalized_default(p, f->type, f->default_value);
         } else {
@@ -252,12 +214,11 @@ static void add_field(struct printer *p, const struct avro_type *t, int32_t posi
         }
     }
     if (f->order != AVRO_ASCENDING) {
-        add_next_key(p, BYTES("order"));
-        add_string(p, avro_order_name(f->order));
+        json_out_string_member(p->out, "order", avro_order_name(f->order));
     }
     add_aliases(p, NULL, &f->aliases);
     add_properties(p, NULL, f->json);
-    add(p, "}");
+    json_out_text(p->out, "}");
 }
 
 static void add_named_attributes(struct printer *p, const struct avro_type *t, struct bytes space)
@@ -265,35 +226,31 @@ static void add_named_attributes(struct printer *p, const struct avro_type *t, s
     struct bytes own_space = avro_namespace(t->full_name);
     struct bytes doc = json_tree_string(json_tree_get(t->json, "doc"));
 
-    add_next_key(p, BYTES("name"));
-    add_string(p, avro_short_name(t->full_name));
+    json_out_string_member(p->out, "name", avro_short_name(t->full_name));
     if (!bytes_equal(own_space, space)) {
-        add_next_key(p, BYTES("namespace"));
-        add_string(p, own_space);
+        json_out_string_member(p->out, "namespace", own_space);
     }
     if (doc.at != NULL && (doc.len > 0 || !p->is_normalized)) {
-        add_next_key(p, BYTES("doc"));
-        add_string(p, doc);
+        json_out_string_member(p->out, "doc", doc);
     }
     if (t->kind == AVRO_FIXED) {
-        add_next_key(p, BYTES("size"));
+        json_out_key(p->out, "size");
         add_json(p, json_tree_get(t->json, "size"));
         return;
     }
-    add_next_key(p, t->kind == AVRO_RECORD ? BYTES("fields") : BYTES("symbols"));
+    json_out_key(p->out, t->kind == AVRO_RECORD ? "fields" : "symbols");
     begin_list(p);
-    for (int32_t i = 0; i < t->names.count && p->err == OK; i++) {
+    for (int32_t i = 0; i < t->names.count && p->out->err == OK; i++) {
         begin_item(p, i);
         if (t->kind == AVRO_RECORD) {
             add_field(p, t, i);
         } else {
-            add_string(p, t->names.list[i]);
+            json_out_string(p->out, t->names.list[i]);
         }
     }
     end_list(p, t->names.count);
     if (t->kind == AVRO_ENUM && t->default_symbol.at != NULL) {
-        add_next_key(p, BYTES("default"));
-        add_string(p, t->default_symbol);
+        json_out_string_member(p->out, "default", t->default_symbol);
     }
 }
 
@@ -308,31 +265,30 @@ static void add_union(struct printer *p, const struct avro_type *t, struct bytes
         end_list(p, t->names.count);
         return;
     }
-    add(p, "[");
+    json_out_text(p->out, "[");
     for (int32_t i = 0; i < t->names.count; i++) {
-        if (i > 0) {
-            add_comma(p);
-        }
+        json_out_next(p->out);
         add_type(p, t->branches[i], space);
     }
-    add(p, "]");
+    json_out_text(p->out, "]");
 }
 
 static void add_definition(struct printer *p, const struct avro_type *t, struct bytes space)
 {
-    add(p, "{");
-    add_key(p, BYTES("type"));
-    add_string(p, t->is_error && !p->is_normalized ? BYTES("error") : avro_kind_name(t->kind));
+    json_out_text(p->out, "{");
+    json_out_string_member(p->out, "type",
+                           t->is_error && !p->is_normalized ? BYTES("error")
+                                                            : avro_kind_name(t->kind));
     if (avro_is_named(t)) {
         p->is_printed[t->first_id] = true;
         add_named_attributes(p, t, space);
     } else if (t->kind == AVRO_ARRAY || t->kind == AVRO_MAP) {
-        add_next_key(p, t->kind == AVRO_ARRAY ? BYTES("items") : BYTES("values"));
+        json_out_key(p->out, t->kind == AVRO_ARRAY ? "items" : "values");
         add_type(p, t->element, space);
     }
     add_properties(p, t, t->json);
     add_aliases(p, t, &t->aliases);
-    add(p, "}");
+    json_out_text(p->out, "}");
 }
 
 static bool is_known(const struct printer *p, const struct avro_type *t)
@@ -344,18 +300,18 @@ static bool is_known(const struct printer *p, const struct avro_type *t)
 
 static void add_type(struct printer *p, const struct avro_type *t, struct bytes space)
 {
-    if (p->err != OK) {
+    if (p->out->err != OK) {
         return;
     }
     if (t->json == NULL) {
-        add_string(p, t->full_name);
+        json_out_string(p->out, t->full_name);
     } else if (is_known(p, t)) {
-        add_string(p, relative_name(t->full_name, space));
+        json_out_string(p->out, relative_name(t->full_name, space));
     } else if (t->kind == AVRO_UNION) {
         add_union(p, t, space);
     } else if (p->depth == AVRO_DEPTH_MAX) {
-        p->err = fail(ERR_LIMIT, "with its references, the schema is nested more than %d deep",
-                      AVRO_DEPTH_MAX);
+        p->out->err = fail(ERR_LIMIT, "with its references, the schema is nested more than %d deep",
+                           AVRO_DEPTH_MAX);
     } else {
         p->depth++;
         add_definition(p, t, space);
@@ -367,8 +323,10 @@ enum err avro_print(const struct schema *s, enum schema_form form, struct arena 
                     struct buf *out)
 {
     const struct avro_schema *schema = avro_schema_of(s);
+    struct json_out json = {
+        .buf = out, .style = JSON_TEXT_JACKSON, .is_spaced = form == SCHEMA_FORM_INDENTED};
     struct printer p = {.schema = schema,
-                        .out = out,
+                        .out = &json,
                         .is_normalized = form == SCHEMA_FORM_NORMALIZED,
                         .is_resolved = form == SCHEMA_FORM_RESOLVED,
                         .is_indented = form == SCHEMA_FORM_INDENTED,
@@ -378,5 +336,5 @@ enum err avro_print(const struct schema *s, enum schema_form form, struct arena 
         return fail(ERR_NOMEM, "no memory to print the schema");
     }
     add_type(&p, schema->root, BYTES(""));
-    return p.err;
+    return json.err;
 }

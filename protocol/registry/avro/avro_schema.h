@@ -140,7 +140,7 @@ enum err avro_parse(struct arena *arena, const struct schema_source *source,
                     const struct schema **out);
 enum err avro_print(const struct schema *s, enum schema_form form, struct arena *scratch,
                     struct buf *out);
-enum err avro_compare(struct schema_comparison *result, struct arena *scratch, int64_t *steps);
+enum err avro_compare(struct schema_comparison *result, struct arena *scratch);
 enum err avro_validate(const struct schema *s, struct bytes payload, struct arena *scratch);
 enum err avro_to_json(const struct schema *s, struct bytes payload, struct arena *scratch,
                       struct buf *out);

@@ -3,7 +3,9 @@
  * The payload is validated first, so reading cannot fail here. Values of zero size make the text larger without using up the
  * payload, so the text has its own limit. That also bounds the time, because every value adds text.
  */
-#include "base/json/json_text.h"
+#include "base/hex.h"
+#include "base/json/json_out.h"
+#include "base/uuid.h"
 #include "protocol/registry/avro/avro_logical.h"
 #include "protocol/varint.h"
 
@@ -11,7 +13,7 @@ enum { TEXT_BYTES_MIN = 8 << 20, TEXT_BYTES_PER_BYTE = 256, ESCAPE_BYTES = sizeo
 
 struct decoder {
     struct varint_reader in;
-    struct buf *out;
+    struct json_out *out;
     size_t out_len_max;
     int32_t depth;
 };
@@ -55,25 +57,21 @@ static enum err add_quoted(struct buf *out, struct bytes text)
     return buf_add_u8(out, '"');
 }
 
-static enum err add_key(struct buf *out, struct bytes name)
-{
-    TRY(json_text_add_string(out, name));
-    return buf_add_u8(out, ':');
-}
-
 /* Each byte becomes the character with that number. */
 static enum err add_latin1(struct buf *out, struct bytes value)
 {
-    static const uint8_t digits[] = "0123456789abcdef";
-
     TRY(buf_add_u8(out, '"'));
     for (size_t i = 0; i < value.len; i++) {
         uint8_t c = value.at[i];
-        uint8_t escape[ESCAPE_BYTES] = {'\\', 'u', '0', '0', digits[c >> 4], digits[c & 0xf]};
+        char escape[] = "\\u00xx";
 
         TRY(c == '"' || c == '\\' ? buf_add_u8(out, '\\') : OK);
-        TRY(c >= ' ' && c < 0x7f ? buf_add_u8(out, c)
-                                 : buf_add(out, (struct bytes){escape, sizeof(escape)}));
+        if (c >= ' ' && c < 0x7f) {
+            TRY(buf_add_u8(out, c));
+        } else {
+            (void)hex_encode((struct bytes){&c, 1}, escape + strlen("\\u00"));
+            TRY(buf_add(out, (struct bytes){(const uint8_t *)escape, ESCAPE_BYTES}));
+        }
     }
     return buf_add_u8(out, '"');
 }
@@ -85,12 +83,15 @@ static enum err add_binary(struct decoder *d, const struct avro_type *t)
     struct avro_logical_text text;
 
     if (t->logical == AVRO_LOGICAL_FIXED_UUID) {
-        return add_quoted(d->out, avro_uuid_format(value, &text));
+        struct uuid uuid;
+
+        memcpy(uuid.at, value.at, sizeof(uuid.at));
+        return add_quoted(d->out->buf, uuid_dashed_text(uuid, text.text));
     }
     struct bytes number =
         t->logical == AVRO_LOGICAL_DECIMAL ? avro_decimal_format(t, value, &text) : BYTES_NULL;
 
-    return number.at != NULL ? buf_add(d->out, number) : add_latin1(d->out, value);
+    return number.at != NULL ? buf_add(d->out->buf, number) : add_latin1(d->out->buf, value);
 }
 
 static enum err add_integer(struct decoder *d, const struct avro_type *t)
@@ -100,7 +101,8 @@ static enum err add_integer(struct decoder *d, const struct avro_type *t)
     struct bytes time =
         t->logical >= AVRO_LOGICAL_DATE ? avro_time_format(t, value, &text) : BYTES_NULL;
 
-    return time.at != NULL ? add_quoted(d->out, time) : buf_add_format(d->out, "%" PRId64, value);
+    return time.at != NULL ? add_quoted(d->out->buf, time)
+                           : buf_add_format(d->out->buf, "%" PRId64, value);
 }
 
 /* Avro's floating-point numbers are little-endian, like the machines that Weir runs on. */
@@ -111,38 +113,39 @@ static enum err add_real(struct decoder *d, const struct avro_type *t)
 
     if (t->kind == AVRO_FLOAT) {
         memcpy(&single, take_fixed(&d->in, sizeof(single)).at, sizeof(single));
-        return json_text_add_float(d->out, single);
+        return json_text_add_float(d->out->buf, single);
     }
     memcpy(&value, take_fixed(&d->in, sizeof(value)).at, sizeof(value));
-    return json_text_add_double(d->out, value);
+    return json_text_add_double(d->out->buf, value);
 }
 
 static enum err add_value(struct decoder *d, const struct avro_type *t);
 
 static enum err add_record(struct decoder *d, const struct avro_type *t)
 {
-    TRY(buf_add_u8(d->out, '{'));
+    TRY(buf_add_u8(d->out->buf, '{'));
     for (int32_t i = 0; i < t->names.count; i++) {
-        TRY(i > 0 ? buf_add_u8(d->out, ',') : OK);
-        TRY(add_key(d->out, t->names.list[i]));
+        json_out_escaped_key(d->out, t->names.list[i]);
         TRY(add_value(d, t->fields[i].type));
     }
-    return buf_add_u8(d->out, '}');
+    return buf_add_u8(d->out->buf, '}');
 }
 
 static enum err add_blocks(struct decoder *d, const struct avro_type *t)
 {
-    bool is_map = t->kind == AVRO_MAP, is_first = true;
+    bool is_map = t->kind == AVRO_MAP;
 
-    TRY(buf_add_u8(d->out, is_map ? '{' : '['));
+    TRY(buf_add_u8(d->out->buf, is_map ? '{' : '['));
     for (int64_t left = take_block_count(&d->in); left > 0;
          left = left > 1 ? left - 1 : take_block_count(&d->in)) {
-        TRY(is_first ? OK : buf_add_u8(d->out, ','));
-        TRY(is_map ? add_key(d->out, take_bytes(&d->in)) : OK);
+        if (is_map) {
+            json_out_escaped_key(d->out, take_bytes(&d->in));
+        } else {
+            json_out_next(d->out);
+        }
         TRY(add_value(d, t->element));
-        is_first = false;
     }
-    return buf_add_u8(d->out, is_map ? '}' : ']');
+    return buf_add_u8(d->out->buf, is_map ? '}' : ']');
 }
 
 static enum err add_container(struct decoder *d, const struct avro_type *t)
@@ -159,9 +162,10 @@ static enum err add_bare(struct decoder *d, const struct avro_type *t)
 {
     switch (t->kind) {
     case AVRO_NULL:
-        return buf_add(d->out, BYTES("null"));
+        return buf_add(d->out->buf, BYTES("null"));
     case AVRO_BOOLEAN:
-        return buf_add(d->out, take_fixed(&d->in, 1).at[0] != 0 ? BYTES("true") : BYTES("false"));
+        return buf_add(d->out->buf,
+                       take_fixed(&d->in, 1).at[0] != 0 ? BYTES("true") : BYTES("false"));
     case AVRO_INT:
     case AVRO_LONG:
         return add_integer(d, t);
@@ -172,9 +176,9 @@ static enum err add_bare(struct decoder *d, const struct avro_type *t)
     case AVRO_FIXED:
         return add_binary(d, t);
     case AVRO_STRING:
-        return json_text_add_string(d->out, take_bytes(&d->in));
+        return json_text_add_string(d->out->buf, take_bytes(&d->in));
     case AVRO_ENUM:
-        return json_text_add_string(d->out, t->names.list[take_long(&d->in)]);
+        return json_text_add_string(d->out->buf, t->names.list[take_long(&d->in)]);
     case AVRO_ARRAY:
     case AVRO_MAP:
     case AVRO_RECORD:
@@ -187,24 +191,25 @@ static enum err add_bare(struct decoder *d, const struct avro_type *t)
 
 static enum err add_wrapped(struct decoder *d, const struct avro_type *t)
 {
-    TRY(buf_add_u8(d->out, '{'));
-    TRY(add_key(d->out, t->full_name));
+    TRY(buf_add_u8(d->out->buf, '{'));
+    json_out_escaped_key(d->out, t->full_name);
+    TRY(d->out->err);
     TRY(add_bare(d, t));
-    return buf_add_u8(d->out, '}');
+    return buf_add_u8(d->out->buf, '}');
 }
 
 /* Wraps a value that had to change between number and string, such as NaN, because it could pass for another type. */
 static enum err add_wrapped_if_unusual(struct decoder *d, const struct avro_type *t)
 {
     struct decoder before = *d;
-    size_t start = d->out->len;
+    size_t start = d->out->buf->len;
 
     TRY(add_bare(d, t));
-    if ((d->out->at[start] == '"') == (avro_json_kind(t) == JSON_KIND_STRING)) {
+    if ((d->out->buf->at[start] == '"') == (avro_json_kind(t) == JSON_KIND_STRING)) {
         return OK;
     }
     *d = before;
-    d->out->len = start;
+    d->out->buf->len = start;
     return add_wrapped(d, t);
 }
 
@@ -223,7 +228,8 @@ static bool resembles_wrapper(const struct decoder *d, const struct avro_type *u
 
 static enum err add_value(struct decoder *d, const struct avro_type *t)
 {
-    if (d->out->len > d->out_len_max) {
+    TRY(d->out->err);
+    if (d->out->buf->len > d->out_len_max) {
         return fail(ERR_LIMIT, "the JSON text would be more than %d times as large as the data",
                     TEXT_BYTES_PER_BYTE);
     }
@@ -245,7 +251,7 @@ enum err avro_to_json(const struct schema *s, struct bytes payload, struct arena
     const uint8_t *at = payload.at != NULL ? payload.at : BYTES("").at;
     size_t start = out->len;
     struct decoder d = {.in = {at, at + payload.len},
-                        .out = out,
+                        .out = &(struct json_out){.buf = out},
                         .out_len_max = start + TEXT_BYTES_MIN + TEXT_BYTES_PER_BYTE * payload.len};
 
     TRY(avro_validate(s, payload, scratch));

@@ -4,6 +4,7 @@
  */
 #include "protocol/registry/client/copy_plan.h"
 
+#include "base/sort.h"
 #include "protocol/registry/schema_id_range.h"
 
 #include <stdarg.h>
@@ -43,10 +44,14 @@ struct registry_version copy_placeholder(struct arena *arena, const struct copy_
 
 struct bytes copy_reservation(struct arena *arena, const struct copy_scope *s)
 {
-    const struct bytes context = registry_json_string(arena, s->name);
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
 
-    return arena_format(arena, "{\"context\":%.*s,\"highestId\":%d}", BYTES_ARG(context),
-                        s->reserved_id);
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, "context", s->name);
+    json_out_int_member(o, "highestId", s->reserved_id);
+    json_out_close(o, '}');
+    return registry_json_end(&json, arena);
 }
 
 /* ---- is it the same schema? ---- */
@@ -246,14 +251,10 @@ static size_t drop_referrers(const struct copy_plan *plan, bool *is_left_out,
 static int by_rising_depth(const void *a, const void *b)
 {
     const struct copy_step *x = a, *y = b;
+    const int order =
+        x->depth != y->depth ? COMPARE(x->depth, y->depth) : COMPARE(x->v->version, y->v->version);
 
-    if (x->depth != y->depth) {
-        return x->depth < y->depth ? -1 : 1;
-    }
-    if (x->v->version != y->v->version) {
-        return x->v->version < y->v->version ? -1 : 1;
-    }
-    return bytes_compare(x->v->subject, y->v->subject);
+    return order != 0 ? order : bytes_compare(x->v->subject, y->v->subject);
 }
 
 static int by_falling_depth(const void *a, const void *b)
@@ -353,25 +354,25 @@ static struct bytes config_change(struct arena *scratch, struct bytes wanted, st
 {
     const struct json_node *from = parse_config(scratch, wanted),
                            *to = parse_config(scratch, existing);
-    enum err e = OK;
-    struct buf body;
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
 
-    buf_init(&body, TEXT_BYTES_MAX);
-    for (int32_t i = 0; e == OK && from != NULL && i < from->count; i++) {
+    json_out_open(o, NULL, '{');
+    for (int32_t i = 0; from != NULL && i < from->count; i++) {
         const struct json_member *m = &from->members[i];
         const struct json_node *old = json_tree_find(to, m->name);
 
         if (m->value.kind != JSON_KIND_NULL && (old == NULL || !json_tree_equal(old, &m->value))) {
-            struct bytes name = registry_json_string(
-                scratch, bytes_equal(m->name, BYTES("compatibilityLevel")) ? BYTES("compatibility")
-                                                                           : m->name);
-            e = buf_add_format(&body, "%c%.*s:", body.len == 0 ? '{' : ',', BYTES_ARG(name));
-            e = e == OK ? json_tree_print(&m->value, (struct json_tree_style){0}, &body) : e;
+            const bool is_level = bytes_equal(m->name, BYTES("compatibilityLevel"));
+
+            json_out_escaped_key(o, is_level ? BYTES("compatibility") : m->name);
+            json_out_check(o, json_tree_print(&m->value, (struct json_tree_style){0}, o->buf));
         }
     }
-    struct bytes change =
-        registry_keep(scratch, &body, e == OK && body.len > 0 ? buf_add_u8(&body, '}') : e);
-    return change.len > 0 ? change : BYTES_NULL;
+    json_out_close(o, '}');
+    const struct bytes change = registry_json_end(&json, scratch);
+
+    return change.len > strlen("{}") ? change : BYTES_NULL;
 }
 
 enum err copy_plan_settings(struct copy_plan *plan)

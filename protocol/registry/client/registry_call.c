@@ -5,9 +5,8 @@
 #include "protocol/registry/client/registry_call.h"
 
 #include "base/base64.h"
+#include "base/percent.h"
 #include "protocol/sasl/client_properties.h"
-
-#include <stdio.h>
 
 enum {
     REPLY_DEPTH_MAX = 300,
@@ -97,23 +96,10 @@ enum err registry_expect_ok(struct registry_client *r, const struct registry_cal
 
 struct bytes registry_escape(struct arena *arena, struct bytes text)
 {
-    enum { ESCAPE_BYTES = 3 };
     /* As a path segment, "." or ".." would name another route. */
     bool is_dots = bytes_equal(text, BYTES(".")) || bytes_equal(text, BYTES(".."));
-    char *out = ARENA_ARRAY(arena, char, text.len *ESCAPE_BYTES + 1);
-    size_t len = 0;
 
-    for (size_t i = 0; out != NULL && i < text.len; i++) {
-        uint8_t c = text.at[i], lower = c | 0x20;
-
-        if ((lower >= 'a' && lower <= 'z') ||
-            (bytes_find(BYTES("0123456789-_.~"), c) >= 0 && !is_dots)) {
-            out[len++] = (char)c;
-        } else {
-            len += (size_t)snprintf(out + len, ESCAPE_BYTES + 1, "%%%02X", c);
-        }
-    }
-    return (struct bytes){(const uint8_t *)out, len};
+    return percent_encode(arena, text, is_dots ? "" : PERCENT_UNRESERVED);
 }
 
 struct bytes registry_target(struct arena *arena, const char *before, struct bytes subject,

@@ -4,6 +4,9 @@
  */
 #include "protocol/registry/client/registry_contents.h"
 
+#include "base/array.h"
+#include "base/mem.h"
+
 enum { ITEMS_MAX = 20 * 1000 * 1000 };
 #define ARENA_BYTES_MAX ((size_t)16 << 30)
 
@@ -16,8 +19,6 @@ void registry_contents_init(struct registry_contents *c, uint64_t seed)
 {
     *c = (struct registry_contents){.seed = seed};
     arena_init(&c->arena, ARENA_BYTES_MAX);
-    buf_init(&c->entries, ITEMS_MAX * sizeof(void *));
-    buf_init(&c->scopes, ITEMS_MAX * sizeof(void *));
 }
 
 void registry_contents_deinit(struct registry_contents *c)
@@ -25,33 +26,21 @@ void registry_contents_deinit(struct registry_contents *c)
     map_deinit(&c->by_version);
     map_deinit(&c->by_id);
     map_deinit(&c->by_name);
-    buf_deinit(&c->entries);
-    buf_deinit(&c->scopes);
+    mem_free((void *)c->entries);
+    mem_free((void *)c->scopes);
     arena_deinit(&c->arena);
-}
-
-static enum err add_pointer(struct buf *array, const void *item)
-{
-    return buf_add(array, (struct bytes){(const uint8_t *)&item, sizeof(item)});
-}
-
-static void *pointer_at(const struct buf *array, size_t index)
-{
-    void *item;
-
-    ASSERT(index < array->len / sizeof(item));
-    memcpy((void *)&item, array->at + index * sizeof(item), sizeof(item));
-    return item;
 }
 
 struct registry_entry *registry_contents_at(const struct registry_contents *c, size_t index)
 {
-    return pointer_at(&c->entries, index);
+    ASSERT(index < c->count);
+    return c->entries[index];
 }
 
 struct registry_scope *registry_contents_scope_at(const struct registry_contents *c, size_t index)
 {
-    return pointer_at(&c->scopes, index);
+    ASSERT(index < c->scope_count);
+    return c->scopes[index];
 }
 
 static uint64_t hash_of(const struct registry_contents *c, struct key key)
@@ -124,10 +113,11 @@ static enum err find_or_add(struct registry_contents *c, struct bytes name,
     }
     struct bytes copy = name.len == 0 ? BYTES("") : arena_copy(&c->arena, name);
     struct registry_scope *scope = ARENA_NEW(&c->arena, struct registry_scope);
-    if (scope == NULL) {
+    if (scope == NULL ||
+        !ARRAY_RESERVE(ARRAY_HEAP, c->scopes, c->scope_capacity, c->scope_count + 1, ITEMS_MAX)) {
         return fail(ERR_NOMEM, "out of memory for a subject");
     }
-    TRY(add_pointer(&c->scopes, scope));
+    c->scopes[c->scope_count] = scope;
     *scope = (struct registry_scope){.name = copy, .any_id = -1, .index = c->scope_count++};
     map_add(&c->by_name, bytes_hash(name, c->seed), &scope->link);
     *out = scope;
@@ -155,10 +145,11 @@ enum err registry_contents_add(struct registry_contents *c, const struct registr
     TRY(find_or_add(c, registry_context_of(v->subject), &context));
     TRY(find_or_add(c, v->subject, &subject));
     struct registry_entry *entry = ARENA_NEW(&c->arena, struct registry_entry);
-    if (entry == NULL) {
+    if (entry == NULL ||
+        !ARRAY_RESERVE(ARRAY_HEAP, c->entries, c->capacity, c->count + 1, ITEMS_MAX)) {
         return fail(ERR_NOMEM, "out of memory for a schema");
     }
-    TRY(add_pointer(&c->entries, entry));
+    c->entries[c->count] = entry;
     *entry = (struct registry_entry){.v = *v, .index = c->count++};
     map_add(&c->by_version, hash_of(c, (struct key){v->subject, v->version}), &entry->by_version);
     if (registry_contents_find_id(c, context->name, v->id) == NULL) {

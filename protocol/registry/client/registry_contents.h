@@ -28,8 +28,9 @@ struct registry_entry {
 
 struct registry_contents {
     struct arena arena; /* holds entries, scopes and their texts */
-    size_t count, scope_count;
-    struct buf entries, scopes; /* arrays of pointers */
+    struct registry_entry **entries;
+    struct registry_scope **scopes;
+    size_t count, capacity, scope_count, scope_capacity;
     struct map by_version, by_id, by_name;
     uint64_t seed;
 };
@@ -39,9 +40,9 @@ void registry_contents_init(struct registry_contents *c, uint64_t seed);
 void registry_contents_deinit(struct registry_contents *c);
 
 /* Adds a version whose texts are in c->arena, and the scopes of its subject and context.
- * ERR_MALFORMED without a subject, version or id; ERR_EXISTS; ERR_LIMIT; ERR_NOMEM. */
+ * ERR_MALFORMED without a subject, version or id; ERR_EXISTS; ERR_NOMEM. */
 enum err registry_contents_add(struct registry_contents *c, const struct registry_version *v);
-/* Finds or adds a scope and that of its context. ERR_LIMIT, ERR_NOMEM. */
+/* Finds or adds a scope and that of its context. ERR_NOMEM. */
 enum err registry_contents_add_scope(struct registry_contents *c, struct bytes name,
                                      struct registry_scope **out);
 

@@ -7,6 +7,8 @@
  */
 #include "protocol/registry/client/registry_read.h"
 
+#include "base/array.h"
+#include "base/mem.h"
 #include "protocol/registry/client/schema_fetch.h"
 
 /* A registry walks past `offset` versions for each page, so pages are large. Confluent cuts them to its own limit. */
@@ -16,9 +18,9 @@ struct reading {
     struct registry_reader *reader;
     struct registry_contents *contents;
     struct arena scratch;
-    bool with_deleted;         /* which list the current batch reads */
-    struct version_list *live; /* by the scope's index */
-    struct buf missing;        /* struct schema_link */
+    bool with_deleted;                    /* which list the current batch reads */
+    struct version_list *live;            /* by the scope's index */
+    ARRAY_OF(struct schema_link) missing; /* versions that GET /schemas did not return */
 };
 
 /* An optional route that this registry does not have. They differ in how they say so. */
@@ -153,27 +155,23 @@ static enum err take_list(void *context, size_t index, const struct registry_cal
     TRY(schema_fetch_numbers_take(g->reader->registry, &g->scratch, call, &list));
     g->live[index] = list;
     for (int32_t i = 0; g->with_deleted && i < list.count; i++) {
-        const struct schema_link wanted = {.subject = scope->name, .version = list.at[i]};
-
-        if (registry_contents_find(g->contents, scope->name, list.at[i]) == NULL) {
-            TRY(buf_add(&g->missing, (struct bytes){(const uint8_t *)&wanted, sizeof(wanted)}));
+        if (registry_contents_find(g->contents, scope->name, list.at[i]) != NULL) {
+            continue;
         }
+        struct schema_link *wanted = ARRAY_ADD(ARRAY_HEAP, &g->missing);
+
+        if (wanted == NULL) {
+            return fail(ERR_NOMEM, "out of memory for the lists of versions");
+        }
+        *wanted = (struct schema_link){.subject = scope->name, .version = list.at[i]};
     }
     return OK;
-}
-
-static struct schema_link missing_at(const struct reading *g, size_t index)
-{
-    struct schema_link wanted;
-
-    memcpy(&wanted, g->missing.at + index * sizeof(wanted), sizeof(wanted));
-    return wanted;
 }
 
 static enum err prepare_version(void *context, size_t index, struct arena *arena,
                                 struct registry_call *call)
 {
-    const struct schema_link wanted = missing_at(context, index);
+    const struct schema_link wanted = ((const struct reading *)context)->missing.at[index];
 
     call->method = "GET";
     call->target = registry_version_target(arena, wanted.subject, wanted.version, "?deleted=true");
@@ -183,7 +181,7 @@ static enum err prepare_version(void *context, size_t index, struct arena *arena
 static enum err take_version(void *context, size_t index, const struct registry_call *call)
 {
     struct reading *g = context;
-    const struct schema_link wanted = missing_at(g, index);
+    const struct schema_link wanted = g->missing.at[index];
     struct registry_version v;
 
     if (schema_fetch_is_absent(call)) {
@@ -208,7 +206,7 @@ static enum err read_versions(struct reading *g)
     }
     g->with_deleted = true;
     TRY(run_batch(g, lists));
-    TRY(run_batch(g, (struct registry_batch){.count = g->missing.len / sizeof(struct schema_link),
+    TRY(run_batch(g, (struct registry_batch){.count = (size_t)g->missing.len,
                                              .prepare = prepare_version,
                                              .take = take_version}));
     g->with_deleted = false;
@@ -268,10 +266,9 @@ enum err registry_read_versions(struct registry_reader *reader)
     struct reading g = {.reader = reader, .contents = reader->contents};
 
     arena_init(&g.scratch, reader->bytes_max > 0 ? reader->bytes_max : SCRATCH_BYTES_MAX);
-    buf_init(&g.missing,
-             reader->bytes_max > 0 ? reader->bytes_max : MISSING_MAX * sizeof(struct schema_link));
+    g.missing.max = (int32_t)MIN(g.scratch.bytes_max / sizeof(*g.missing.at), (size_t)MISSING_MAX);
     enum err e = read_everything(&g);
-    buf_deinit(&g.missing);
+    mem_free(g.missing.at);
     arena_deinit(&g.scratch);
     return e;
 }

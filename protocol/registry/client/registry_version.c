@@ -4,8 +4,6 @@
  */
 #include "protocol/registry/client/registry_version.h"
 
-#include "base/json/json_text.h"
-
 enum { JSON_BYTES_MAX = 256 << 20 };
 
 struct bytes registry_keep(struct arena *arena, struct buf *text, enum err e)
@@ -19,12 +17,27 @@ struct bytes registry_keep(struct arena *arena, struct buf *text, enum err e)
     return kept;
 }
 
-struct bytes registry_json_string(struct arena *arena, struct bytes text)
+struct json_out *registry_json_begin(struct registry_json *json)
 {
-    struct buf out;
+    buf_init(&json->text, JSON_BYTES_MAX);
+    json->out = (struct json_out){.buf = &json->text};
+    return &json->out;
+}
 
-    buf_init(&out, JSON_BYTES_MAX);
-    return registry_keep(arena, &out, json_text_add_string(&out, text));
+struct bytes registry_json_end(struct registry_json *json, struct arena *arena)
+{
+    return registry_keep(arena, &json->text, json->out.err);
+}
+
+struct bytes registry_json_object(struct arena *arena, const char *name, struct bytes value)
+{
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
+
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, name, value);
+    json_out_close(o, '}');
+    return registry_json_end(&json, arena);
 }
 
 struct bytes registry_json_print(struct arena *arena, const struct json_node *node)
@@ -143,64 +156,64 @@ enum err registry_version_text(const struct registry_version *v, struct schema_t
 
 /* ---- writing ---- */
 
-/* Appends "name":value and a comma, unless the value is null. */
-static enum err add_member(struct buf *out, const char *name, struct bytes value, bool is_string)
+static void add_unless_null(struct json_out *o, const char *name, struct bytes text)
 {
-    if (value.at == NULL) {
-        return OK;
+    if (text.at != NULL) {
+        json_out_string_member(o, name, text);
     }
-    TRY(buf_add_format(out, "\"%s\":", name));
-    TRY(is_string ? json_text_add_string(out, value) : buf_add(out, value));
-    return buf_add_u8(out, ',');
 }
 
-static enum err add_links(struct buf *out, const struct registry_version *v)
+static void add_links(struct json_out *o, const char *name, const struct registry_version *v)
 {
-    TRY(buf_add_u8(out, '['));
+    json_out_open(o, name, '[');
     for (int32_t i = 0; i < v->link_count; i++) {
-        TRY(buf_add(out, i == 0 ? BYTES("{") : BYTES(",{")));
-        TRY(add_member(out, "name", v->links[i].name, true));
-        TRY(add_member(out, "subject", v->links[i].subject, true));
-        TRY(buf_add_format(out, "\"version\":%d}", v->links[i].version));
+        json_out_open(o, NULL, '{');
+        add_unless_null(o, "name", v->links[i].name);
+        add_unless_null(o, "subject", v->links[i].subject);
+        json_out_int_member(o, "version", v->links[i].version);
+        json_out_close(o, '}');
     }
-    return buf_add_u8(out, ']');
-}
-
-static enum err add_version(struct buf *out, const struct registry_version *v)
-{
-    TRY(buf_add_u8(out, '{'));
-    TRY(add_member(out, "subject", v->subject, true));
-    TRY(v->version > 0 ? buf_add_format(out, "\"version\":%d,", v->version) : OK);
-    TRY(v->id >= 0 ? buf_add_format(out, "\"id\":%d,", v->id) : OK);
-    TRY(add_member(out, "guid", v->guid, true));
-    TRY(v->is_deleted ? buf_add(out, BYTES("\"deleted\":true,")) : OK);
-    TRY(add_member(out, "schemaType", v->type, true));
-    if (v->link_count > 0) {
-        TRY(buf_add(out, BYTES("\"references\":")));
-        TRY(add_links(out, v));
-        TRY(buf_add_u8(out, ','));
-    }
-    TRY(add_member(out, "metadata", v->metadata, false));
-    TRY(add_member(out, "ruleSet", v->rule_set, false));
-    TRY(buf_add(out, BYTES("\"schema\":")));
-    TRY(json_text_add_string(out, v->text));
-    return buf_add_u8(out, '}');
+    json_out_close(o, ']');
 }
 
 struct bytes registry_version_json(struct arena *arena, const struct registry_version *v)
 {
-    struct buf out;
+    struct registry_json json;
+    struct json_out *o = registry_json_begin(&json);
 
-    buf_init(&out, JSON_BYTES_MAX);
-    return registry_keep(arena, &out, add_version(&out, v));
+    json_out_open(o, NULL, '{');
+    add_unless_null(o, "subject", v->subject);
+    if (v->version > 0) {
+        json_out_int_member(o, "version", v->version);
+    }
+    if (v->id >= 0) {
+        json_out_int_member(o, "id", v->id);
+    }
+    add_unless_null(o, "guid", v->guid);
+    if (v->is_deleted) {
+        json_out_bool_member(o, "deleted", true);
+    }
+    add_unless_null(o, "schemaType", v->type);
+    if (v->link_count > 0) {
+        add_links(o, "references", v);
+    }
+    if (v->metadata.at != NULL) {
+        json_out_raw_member(o, "metadata", v->metadata);
+    }
+    if (v->rule_set.at != NULL) {
+        json_out_raw_member(o, "ruleSet", v->rule_set);
+    }
+    json_out_string_member(o, "schema", v->text);
+    json_out_close(o, '}');
+    return registry_json_end(&json, arena);
 }
 
 struct bytes registry_links_json(struct arena *arena, const struct registry_version *v)
 {
-    struct buf out;
+    struct registry_json json;
 
-    buf_init(&out, JSON_BYTES_MAX);
-    return registry_keep(arena, &out, add_links(&out, v));
+    add_links(registry_json_begin(&json), NULL, v);
+    return registry_json_end(&json, arena);
 }
 
 /* ---- contexts ---- */

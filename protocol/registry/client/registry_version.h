@@ -1,6 +1,7 @@
 /* protocol/registry/client/registry_version.h: one schema version in the JSON form of the REST API, and the names of contexts. No I/O. */
 #pragma once
 
+#include "base/json/json_out.h"
 #include "base/json/json_tree.h"
 #include "protocol/registry/schema_resolve.h"
 
@@ -31,8 +32,17 @@ struct bytes registry_context_of(struct bytes subject);
 /* The full name of a subject that a schema in `context` references. */
 struct bytes registry_qualify(struct arena *arena, struct bytes context, struct bytes subject);
 
-/* Helpers for JSON. The texts are null if the arena is exhausted. */
-struct bytes registry_json_string(struct arena *arena, struct bytes text);
+/* Builds a JSON text: write to the result of registry_json_begin(), then call registry_json_end(). */
+struct registry_json {
+    struct buf text;
+    struct json_out out;
+};
+
+struct json_out *registry_json_begin(struct registry_json *json);
+/* Moves the text into the arena. After any error, the result is null and the arena is exhausted. */
+struct bytes registry_json_end(struct registry_json *json, struct arena *arena);
+/* The texts of an object with one string member, and of a tree. Null if the arena is exhausted. */
+struct bytes registry_json_object(struct arena *arena, const char *name, struct bytes value);
 struct bytes registry_json_print(struct arena *arena, const struct json_node *node);
 /* A number from `least` to INT32_MAX. `node` may be NULL. */
 bool registry_json_number(const struct json_node *node, int32_t least, int32_t *out);

@@ -4,6 +4,9 @@
  */
 #include "protocol/registry/client/schema_fetch.h"
 
+#include "base/array.h"
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 enum { SUBJECTS_MAX = 10 * 1000 * 1000, PAGE_BYTES_MAX = 1 << 30 };
@@ -68,27 +71,17 @@ enum err schema_fetch_parse(struct registry_client *r, struct arena *arena,
 
 /* ---- subjects ---- */
 
-static int by_name(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
-/* Appends a page to `names`, an array of struct bytes. Sets *is_last if the page is empty, or if it repeats the first one, as in
+/* Appends a page to `names`. Sets *is_last if the page is empty, or if it repeats the first one, as in
  * registries that ignore `offset`. */
-static enum err take_names(struct arena *arena, const struct json_node *page, struct buf *names,
-                           bool *is_last)
+static enum err take_names(struct arena *arena, const struct json_node *page,
+                           struct subject_list *names, bool *is_last)
 {
-    struct bytes first = BYTES_NULL;
-
     if (page->kind != JSON_KIND_ARRAY) {
         return fail(ERR_MALFORMED,
                     "the list of subjects is not an array; check that this is a schema registry");
     }
-    if (names->len > 0) {
-        memcpy(&first, names->at, sizeof(first));
-    }
     *is_last = page->count == 0 ||
-               (first.at != NULL && bytes_equal(json_tree_string(&page->items[0]), first));
+               (names->count > 0 && bytes_equal(json_tree_string(&page->items[0]), names->at[0]));
     for (int32_t i = 0; !*is_last && i < page->count; i++) {
         struct bytes name = arena_copy(arena, json_tree_string(&page->items[i]));
 
@@ -97,24 +90,26 @@ static enum err take_names(struct arena *arena, const struct json_node *page, st
                                     : fail(ERR_MALFORMED,
                                            "the list of subjects has an entry that is not a name");
         }
-        TRY(buf_add(names, (struct bytes){(const uint8_t *)&name, sizeof(name)}));
+        if (!ARRAY_RESERVE(arena, names->at, names->capacity, names->count + 1, SUBJECTS_MAX)) {
+            return fail(ERR_LIMIT, "there are more than %d subjects", SUBJECTS_MAX);
+        }
+        names->at[names->count++] = name;
     }
     return OK;
 }
 
 /* Confluent cuts a list at a limit of its own, so every list is read until a page is empty. */
 static enum err read_names(struct registry_client *r, struct arena *arena, struct bytes target,
-                           struct buf *names)
+                           struct subject_list *names)
 {
     struct arena page;
     enum err e = OK;
 
     arena_init(&page, PAGE_BYTES_MAX);
     for (bool is_last = false; e == OK && !is_last; arena_reset(&page)) {
-        struct registry_call call = {.method = "GET",
-                                     .target =
-                                         arena_format(&page, "%.*s&offset=%zu", BYTES_ARG(target),
-                                                      names->len / sizeof(struct bytes))};
+        struct registry_call call = {
+            .method = "GET",
+            .target = arena_format(&page, "%.*s&offset=%zu", BYTES_ARG(target), names->count)};
 
         e = registry_send(r, &page, &call);
         e = e == OK ? registry_expect_ok(r, &call, BYTES("cannot list the subjects")) : e;
@@ -131,34 +126,23 @@ enum err schema_fetch_subjects(struct registry_client *r, struct arena *arena, s
     struct bytes target =
         arena_format(arena, "/subjects?deleted=%s%s%.*s", with_deleted ? "true" : "false",
                      prefix.len > 0 ? "&subjectPrefix=" : "", BYTES_ARG(encoded));
-    struct buf names;
+    struct subject_list all = {0};
+    const enum err e = read_names(r, arena, target, &all);
 
-    buf_init(&names, SUBJECTS_MAX * sizeof(struct bytes));
-    enum err e = read_names(r, arena, target, &names);
-    size_t count = names.len / sizeof(struct bytes);
-    *out = (struct subject_list){ARENA_ARRAY(arena, struct bytes, count), 0};
-    if (e == OK && out->at != NULL && count > 0) {
-        memcpy(out->at, names.at, names.len);
-        qsort(out->at, count, sizeof(*out->at), by_name);
-        for (size_t i = 0; i < count; i++) {
-            if (bytes_starts_with(out->at[i], prefix) &&
-                (out->count == 0 || !bytes_equal(out->at[i], out->at[out->count - 1]))) {
-                out->at[out->count++] = out->at[i];
+    *out = (struct subject_list){.at = all.at, .capacity = all.capacity};
+    if (e == OK && all.count > 0) {
+        qsort(all.at, all.count, sizeof(*all.at), sort_compare_bytes);
+        for (size_t i = 0; i < all.count; i++) {
+            if (bytes_starts_with(all.at[i], prefix) &&
+                (out->count == 0 || !bytes_equal(all.at[i], out->at[out->count - 1]))) {
+                out->at[out->count++] = all.at[i];
             }
         }
     }
-    buf_deinit(&names);
     return arena->exhausted ? fail(ERR_NOMEM, "out of memory for the subjects") : e;
 }
 
 /* ---- version numbers ---- */
-
-static int by_number(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-
-    return (x > y) - (x < y);
-}
 
 void schema_fetch_numbers_call(struct arena *arena, struct bytes subject, bool with_deleted,
                                struct registry_call *call)
@@ -191,7 +175,7 @@ enum err schema_fetch_numbers_take(struct registry_client *r, struct arena *aren
         return fail(ERR_MALFORMED, "%.*s: the reply is not a list of versions",
                     BYTES_ARG(call->target));
     }
-    qsort(out->at, (size_t)count, sizeof(*out->at), by_number);
+    qsort(out->at, (size_t)count, sizeof(*out->at), sort_compare_i32);
     for (int32_t i = 0; i < count; i++) {
         if (i == 0 || out->at[i] != out->at[out->count - 1]) {
             out->at[out->count++] = out->at[i];
@@ -212,6 +196,6 @@ enum err schema_fetch_numbers(struct registry_client *r, struct arena *arena, st
 
 bool version_list_has(const struct version_list *list, int32_t version)
 {
-    return list->count > 0 &&
-           bsearch(&version, list->at, (size_t)list->count, sizeof(version), by_number) != NULL;
+    return list->count > 0 && bsearch(&version, list->at, (size_t)list->count, sizeof(version),
+                                      sort_compare_i32) != NULL;
 }

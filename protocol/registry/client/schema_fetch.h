@@ -32,7 +32,7 @@ enum err schema_fetch_parse(struct registry_client *r, struct arena *arena,
 
 struct subject_list {
     struct bytes *at; /* sorted, each once */
-    size_t count;
+    size_t count, capacity;
 };
 
 /* The subjects that begin with `prefix`. With an empty one, most registries list all contexts. */

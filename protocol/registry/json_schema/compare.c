@@ -210,7 +210,7 @@ static bool run_pass(struct comparer *k, const struct subschema *writer,
     return ok;
 }
 
-enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps)
+enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch)
 {
     const struct json_schema *writer = CONTAINER_OF(c->writer, const struct json_schema, schema);
     const struct json_schema *reader = CONTAINER_OF(c->reader, const struct json_schema, schema);
@@ -228,7 +228,7 @@ enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch,
     do {
         ok = run_pass(&k, writer->root, reader->root);
     } while (comparer_continues(&k, true, 0) && k.needs_another_pass);
-    *steps += budget - k.search.steps;
+    c->steps = budget - k.search.steps;
     map_deinit(&k.pairs);
     map_deinit(&k.shapes.by_source);
     schema_search_deinit(&k.search);

@@ -3,5 +3,5 @@
 
 #include "protocol/registry/json_schema/subschema.h"
 
-/* Sets the findings of `c`, and adds to `*steps`. ERR_LIMIT if the schemas are too costly to compare; ERR_NOMEM. */
-enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps);
+/* Sets the findings and the steps of `c`. ERR_LIMIT if the schemas are too costly to compare; ERR_NOMEM. */
+enum err json_schema_compare(struct schema_comparison *c, struct arena *scratch);

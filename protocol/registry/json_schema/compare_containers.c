@@ -162,39 +162,28 @@ static bool report_remainder(struct comparer *k, const struct sides *at,
                            is_closed ? "forbids" : "restricts", k->reader);
 }
 
-static bool compare_additional(struct comparer *k, const struct sides *at)
+/* Compares the `additional` or the `unevaluated` keyword of both sides. */
+static bool compare_remainder(struct comparer *k, const struct sides *at, bool is_additional)
 {
     const struct container *c = container_of(at);
-    const struct schema_path path = {at->path, c->additional, BYTES_NULL};
-    const struct subschema *writer = remainder_of(at->writer).additional;
-    const struct subschema *reader = remainder_of(at->reader).additional;
+    const struct schema_path path = {at->path, is_additional ? c->additional : c->unevaluated,
+                                     BYTES_NULL};
+    const struct remainder w = remainder_of(at->writer), r = remainder_of(at->reader);
+    const struct subschema *writer = is_additional ? w.additional : w.unevaluated;
+    const struct subschema *reader = is_additional ? r.additional : r.unevaluated;
 
     if (reader == NULL || (writer != NULL && json_schema_is_false(writer))) {
         return true;
     }
     if (json_schema_is_false(reader)) {
-        return report_remainder(k, at, &path, c->additional_removed, true);
+        return report_remainder(
+            k, at, &path, is_additional ? c->additional_removed : c->unevaluated_removed, true);
     }
-    return writer == NULL ? report_remainder(k, at, &path, c->additional_narrowed, false)
-                          : compare_subschemas(k, writer, reader, &path);
-}
-
-static bool compare_unevaluated(struct comparer *k, const struct sides *at)
-{
-    const struct container *c = container_of(at);
-    const struct schema_path path = {at->path, c->unevaluated, BYTES_NULL};
-    const struct subschema *writer = remainder_of(at->writer).unevaluated;
-    const struct subschema *reader = remainder_of(at->reader).unevaluated;
-
-    if (reader == NULL || (writer != NULL && json_schema_is_false(writer))) {
-        return true;
+    if (writer == NULL || (!is_additional && is_anything(k, writer) && !is_anything(k, reader))) {
+        return report_remainder(
+            k, at, &path, is_additional ? c->additional_narrowed : c->unevaluated_narrowed, false);
     }
-    if (json_schema_is_false(reader)) {
-        return report_remainder(k, at, &path, c->unevaluated_removed, true);
-    }
-    return writer == NULL || (is_anything(k, writer) && !is_anything(k, reader))
-               ? report_remainder(k, at, &path, c->unevaluated_narrowed, false)
-               : compare_subschemas(k, writer, reader, &path);
+    return compare_subschemas(k, writer, reader, &path);
 }
 
 /* ---- objects ---- */
@@ -386,9 +375,9 @@ static bool compare_dependencies(struct comparer *k, const struct sides *at, boo
 
 static bool compare_remainders(struct comparer *k, const struct sides *at)
 {
-    bool ok = compare_additional(k, at);
+    bool ok = compare_remainder(k, at, true);
 
-    ok &= compare_unevaluated(k, at);
+    ok &= compare_remainder(k, at, false);
     return compare_bounds(k, at) && ok;
 }
 

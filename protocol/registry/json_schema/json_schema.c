@@ -71,11 +71,9 @@ static enum err print(const struct schema *s, enum schema_form form, struct aren
                     out);
 }
 
-static enum err compare(struct schema_comparison *c, struct arena *scratch)
+static bool has_field(const struct schema *s, struct bytes name)
 {
-    int64_t steps = 0;
-
-    return json_schema_compare(c, scratch, &steps);
+    return json_tree_find(json_tree_get(schema_of(s)->json, "properties"), name) != NULL;
 }
 
 static struct bytes record_name(const struct schema *s, struct bytes payload)
@@ -141,7 +139,8 @@ static enum err from_json(const struct schema *s, struct bytes message, struct b
 const struct schema_format json_schema_format = {.name = "JSON",
                                                  .parse = parse,
                                                  .print = print,
-                                                 .compare = compare,
+                                                 .compare = json_schema_compare,
+                                                 .has_field = has_field,
                                                  .record_name = record_name,
                                                  .can_validate = can_validate,
                                                  .validate = validate,

@@ -5,18 +5,14 @@
  */
 #include "protocol/registry/json_schema/resolver.h"
 
+#include "base/mem.h"
+#include "base/percent.h"
+#include "base/sort.h"
 #include "protocol/registry/json_schema/uri.h"
 
 #include <stdlib.h>
 
 enum { URI_BYTES_MAX = 2048, ALL_DOCUMENTS = 0 };
-
-struct name {
-    int32_t scope; /* a resource's number for its anchors; a document's, negated, for URIs */
-    size_t order;
-    struct bytes text;
-    struct schema_place *place;
-};
 
 /* A document whose references are still to be indexed. */
 struct document {
@@ -59,12 +55,12 @@ struct schema_place *resolver_place(struct resolver *r, const struct json_node *
 static enum err add_name(struct resolver *r, int32_t scope, struct bytes text,
                          struct schema_place *place)
 {
-    struct name name = {.scope = scope, .order = r->names.len, .text = text, .place = place};
+    struct resolver_name *name = place == NULL ? NULL : ARRAY_ADD(ARRAY_HEAP, &r->names);
 
-    if (place == NULL ||
-        buf_add(&r->names, (struct bytes){(const uint8_t *)&name, sizeof(name)}) != OK) {
+    if (name == NULL) {
         return out_of_memory();
     }
+    *name = (struct resolver_name){scope, r->names.len, text, place};
     return OK;
 }
 
@@ -77,28 +73,19 @@ static enum err add_uri(struct resolver *r, const struct schema_resource *docume
 
 static int by_name(const void *a, const void *b)
 {
-    const struct name *x = a, *y = b;
+    const struct resolver_name *x = a, *y = b;
     int order = x->scope != y->scope ? x->scope - y->scope : bytes_compare(x->text, y->text);
 
-    return order != 0 ? order : (x->order > y->order) - (x->order < y->order);
+    return order != 0 ? order : COMPARE(x->order, y->order);
 }
 
 static struct schema_place *find_name(const struct resolver *r, int32_t scope, struct bytes text)
 {
-    const struct name *names = (const void *)r->names.at, key = {.scope = scope, .text = text};
-    size_t count = r->names.len / sizeof(key), low = 0, high = count;
+    const struct resolver_name *names = r->names.at, key = {.scope = scope, .text = text};
+    const int32_t at = LOWER_BOUND(i, r->names.len, by_name(&names[i], &key) < 0);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (by_name(&names[middle], &key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < count && names[low].scope == scope && bytes_equal(names[low].text, text)
-               ? names[low].place
+    return at < r->names.len && names[at].scope == scope && bytes_equal(names[at].text, text)
+               ? names[at].place
                : NULL;
 }
 
@@ -302,7 +289,7 @@ enum err resolver_init(struct resolver *r, struct arena *arena, const struct jso
 
     *r = (struct resolver){.arena = arena};
     arena_init(&r->temporary, arena->bytes_max);
-    buf_init(&r->names, arena->bytes_max);
+    r->names.max = (int32_t)MIN(arena->bytes_max / sizeof(*r->names.at), (size_t)INT32_MAX);
     TRY(add_document(r, schema, BYTES(""), &head));
     for (struct document *d = head.next; d != NULL; d = d->next) {
         for (int32_t i = 0; i < d->schema->reference_count; i++) {
@@ -310,7 +297,7 @@ enum err resolver_init(struct resolver *r, struct arena *arena, const struct jso
         }
     }
     if (r->names.len > 0) {
-        qsort(r->names.at, r->names.len / sizeof(struct name), sizeof(struct name), by_name);
+        qsort(r->names.at, (size_t)r->names.len, sizeof(*r->names.at), by_name);
     }
     return OK;
 }
@@ -318,7 +305,7 @@ enum err resolver_init(struct resolver *r, struct arena *arena, const struct jso
 void resolver_deinit(struct resolver *r)
 {
     map_deinit(&r->places);
-    buf_deinit(&r->names);
+    mem_free(r->names.at);
     arena_deinit(&r->temporary);
 }
 
@@ -402,7 +389,8 @@ enum err resolver_find(struct resolver *r, const struct schema_resource *from,
                        struct bytes reference, struct schema_place **out)
 {
     struct bytes name = uri_without_fragment(reference);
-    struct bytes fragment = uri_decode(&r->temporary, uri_fragment(reference));
+    struct bytes fragment =
+        percent_decode(&r->temporary, uri_fragment(reference), PERCENT_PLUS_IS_LITERAL);
     struct schema_place *start = find_place(r, from->json);
 
     if (name.len > 0) {

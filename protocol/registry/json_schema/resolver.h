@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/array.h"
 #include "base/hash_map.h"
 #include "protocol/registry/json_schema/subschema.h"
 
@@ -16,11 +17,19 @@ struct schema_place {
     struct schema_place *next;        /* in the compiler's queue */
 };
 
+/* A URI or an anchor by which a place can be reached. */
+struct resolver_name {
+    int32_t scope; /* a resource's number for its anchors; a document's, negated, for URIs */
+    int32_t order; /* in which the names were added */
+    struct bytes text;
+    struct schema_place *place;
+};
+
 struct resolver {
     struct arena *arena;
     struct arena temporary;
-    struct map places; /* by the address of the value */
-    struct buf names;  /* URIs and anchors, sorted */
+    struct map places;                    /* by the address of the value */
+    ARRAY_OF(struct resolver_name) names; /* URIs and anchors, sorted */
     int32_t resource_count;
 };
 

@@ -1,4 +1,4 @@
-/* protocol/registry/json_schema/uri.c: splits, merges and decodes URIs.
+/* protocol/registry/json_schema/uri.c: splits and merges URIs.
  *
  * Any text is accepted, because real schemas have ids with spaces and other characters that the RFC forbids.
  */
@@ -109,26 +109,4 @@ struct bytes uri_resolve(struct arena *arena, struct bytes base, struct bytes re
     }
     memcpy(at + len, reference.at, reference.len);
     return (struct bytes){at, remove_dot_segments(at, len + reference.len)};
-}
-
-static int hex_value(uint8_t c)
-{
-    return isdigit(c) ? c - '0' : tolower(c) - 'a' + 10;
-}
-
-struct bytes uri_decode(struct arena *arena, struct bytes text)
-{
-    uint8_t *at = arena_alloc(arena, text.len);
-    size_t len = 0;
-
-    for (size_t i = 0; at != NULL && i < text.len; i++) {
-        if (text.at[i] == '%' && i + 2 < text.len && isxdigit(text.at[i + 1]) &&
-            isxdigit(text.at[i + 2])) {
-            at[len++] = (uint8_t)(hex_value(text.at[i + 1]) * 16 + hex_value(text.at[i + 2]));
-            i += 2;
-        } else {
-            at[len++] = text.at[i];
-        }
-    }
-    return (struct bytes){at, len};
 }

@@ -13,5 +13,3 @@ size_t uri_scheme_bytes(struct bytes uri);
 /* Resolves `reference` against `base`. Neither has a fragment. The base may itself be relative or empty, and leading ".." segments
  * are then kept. Returns null if the arena is exhausted. */
 struct bytes uri_resolve(struct arena *arena, struct bytes base, struct bytes reference);
-/* Replaces %XX by its byte, and keeps any other '%'. Returns null if the arena is exhausted. */
-struct bytes uri_decode(struct arena *arena, struct bytes text);

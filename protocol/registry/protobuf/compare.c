@@ -334,7 +334,7 @@ static int64_t steps_of(const struct protobuf_type *message)
                                message->explicit_messages.count);
 }
 
-enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps)
+enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch)
 {
     const struct protobuf_file *writer = protobuf_file_of(c->writer);
     const struct protobuf_file *reader = protobuf_file_of(c->reader);
@@ -355,7 +355,7 @@ enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch, in
         compare_pair(&k);
     }
     map_deinit(&k.queued);
-    *steps += spent;
+    c->steps = spent;
     if (spent > STEPS_MAX) {
         return fail(ERR_LIMIT, "the schemas are too complex to compare");
     }

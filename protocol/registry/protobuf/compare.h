@@ -3,5 +3,5 @@
 
 #include "protocol/registry/protobuf/tree.h"
 
-/* Fills in the findings. Adds to `*steps`. ERR_LIMIT if the files are too costly to compare; ERR_NOMEM. */
-enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch, int64_t *steps);
+/* Sets the findings and the steps of `c`. ERR_LIMIT if the files are too costly to compare; ERR_NOMEM. */
+enum err protobuf_compare(struct schema_comparison *c, struct arena *scratch);

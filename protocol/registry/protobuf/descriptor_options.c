@@ -167,8 +167,7 @@ static bool next_value(struct enum_walk *w)
     while (w->rest.len > 0) {
         uint64_t number = 0;
 
-        w->name = bytes_slice(w->rest, 0, (size_t)bytes_find(w->rest, ' '));
-        w->rest = bytes_slice(w->rest, w->name.len + 1, SIZE_MAX);
+        w->name = bytes_take_until(&w->rest, ' ');
         if (!protobuf_parse_integer(w->name, &number)) {
             w->number++;
             return true;

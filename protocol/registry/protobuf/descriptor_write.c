@@ -192,7 +192,7 @@ static void write_message(struct serializer *s, int32_t number, const struct pro
     write_extensions(s, MESSAGE_EXTENSION, message);
     write_options(s, OPTIONS_OF_MESSAGE,
                   message->is_map_entry && message->is_implicit
-                      ? (struct protobuf_list){entry_options, 1, 0}
+                      ? (struct protobuf_list){entry_options, 1, 1}
                       : message->options,
                   MESSAGE_OPTIONS);
     write_oneofs(s, message);

@@ -4,6 +4,7 @@
  */
 #include "protocol/registry/protobuf/lexer.h"
 
+#include "base/hex.h"
 #include "base/text.h"
 
 #include <stdarg.h>
@@ -30,15 +31,10 @@ static bool is_word_character(uint8_t c)
     return is_identifier_character(c) || c == '.' || c == '-' || c == '+';
 }
 
-/* 16 for anything but a hexadecimal digit. */
+/* UINT32_MAX, which exceeds every base, for anything but a hexadecimal digit. */
 static uint32_t digit_value(uint8_t c)
 {
-    uint32_t lower = c | 0x20U;
-
-    if (is_digit(c)) {
-        return c - (uint32_t)'0';
-    }
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : 16;
+    return (uint32_t)hex_value(c);
 }
 
 static void stop(struct protobuf_lexer *l, enum err e)

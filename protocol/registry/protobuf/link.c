@@ -478,6 +478,6 @@ enum err protobuf_link(struct arena *arena, struct protobuf_file *file,
                     PROTOBUF_DEPENDENCIES_MAX);
     }
     e = e != OK ? e : link_file(&k);
-    file->link_steps = (int64_t)k.steps;
+    file->schema.link_steps = (int64_t)k.steps;
     return e;
 }

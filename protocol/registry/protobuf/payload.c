@@ -1,4 +1,4 @@
-/* protocol/registry/protobuf/payload.c: message indexes, paths in errors, and the decoding of one level of a message.
+/* protocol/registry/protobuf/payload.c: decodes one level of a message, and names a value in errors.
  *
  * Decoding sorts the occurrences of fields, so its cost depends on the payload and not on the number of fields in the schema.
  */
@@ -42,77 +42,6 @@ enum err protobuf_check_depth(const struct protobuf_path *path)
     if (path->depth > SCHEMA_DATA_NESTING_MAX) {
         return protobuf_fail_in(ERR_LIMIT, path, "nested more than %d levels deep",
                                 SCHEMA_DATA_NESTING_MAX);
-    }
-    return OK;
-}
-
-const struct protobuf_type *protobuf_indexed_scope(const struct protobuf_file *file)
-{
-    const struct protobuf_import *only = file->imports.count == 1 ? file->imports.at[0] : NULL;
-
-    if (file->top.types.count == 0 && only != NULL && only->is_public && only->file != NULL) {
-        return &only->file->top;
-    }
-    return &file->top;
-}
-
-/* Is `inner` the name of `type` or of something in it? `skipped` bytes of the type's name are left out. */
-static bool contains(const struct protobuf_type *type, size_t skipped, struct bytes inner)
-{
-    struct bytes name = bytes_slice(type->full_name, skipped, SIZE_MAX);
-
-    return bytes_starts_with(inner, name) && (inner.len == name.len || inner.at[name.len] == '.');
-}
-
-/* Returns the number of indexes, or 0 if there is no such message. */
-static int32_t find_indexes(const struct protobuf_type **scope, struct bytes name, size_t skipped,
-                            int32_t indexes[SCHEMA_NESTING_MAX])
-{
-    const struct protobuf_type *type = *scope;
-
-    for (int32_t count = 0; count < SCHEMA_NESTING_MAX; count++) {
-        struct protobuf_list messages = type->explicit_messages;
-        int32_t i = 0;
-
-        while (i < messages.count && name.at != NULL && !contains(messages.at[i], skipped, name)) {
-            i++;
-        }
-        if (i == messages.count) {
-            break;
-        }
-        type = messages.at[i];
-        indexes[count] = i;
-        if (name.at == NULL || type->full_name.len - skipped == name.len) {
-            *scope = type;
-            return count + 1;
-        }
-    }
-    return 0;
-}
-
-enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,
-                                struct protobuf_writer *w, const struct protobuf_type **out)
-{
-    int32_t indexes[SCHEMA_NESTING_MAX];
-
-    *out = protobuf_indexed_scope(file);
-    name = bytes_slice(name, bytes_starts_with(name, BYTES(".")), SIZE_MAX);
-
-    size_t package_bytes = (*out)->full_name.len;
-    int32_t count = find_indexes(out, name, 0, indexes);
-
-    if (count == 0 && package_bytes > 0) {
-        count = find_indexes(out, name, package_bytes + 1, indexes);
-    }
-    if (count == 0) {
-        return name.at == NULL
-                   ? fail(ERR_MALFORMED, "the schema declares no message")
-                   : fail(ERR_MALFORMED, "the schema declares no message `%.*s`", BYTES_ARG(name));
-    }
-    count = count == 1 && indexes[0] == 0 ? 0 : count;
-    protobuf_put_varint(w, zigzag_encode64(count));
-    for (int32_t i = 0; i < count; i++) {
-        protobuf_put_varint(w, zigzag_encode64(indexes[i]));
     }
     return OK;
 }

@@ -28,10 +28,7 @@ enum err protobuf_fail_in(enum err code, const struct protobuf_path *path, const
 /* ERR_LIMIT if a message at `path` is nested too deeply. */
 enum err protobuf_check_depth(const struct protobuf_path *path);
 
-/* The top level that message indexes refer to. It is that of the imported file if `file` only forwards one public import. */
-const struct protobuf_type *protobuf_indexed_scope(const struct protobuf_file *file);
-
-/* The messages that a payload's indexes can mean, the likeliest first. */
+/* A reading is a message type that a payload's indexes can mean. These are all of them, the likeliest first. */
 struct protobuf_readings {
     int32_t count;
     const struct protobuf_type *types[PROTOBUF_READINGS_MAX];

@@ -6,6 +6,7 @@
  */
 #include "protocol/registry/protobuf/print.h"
 
+#include "base/sort.h"
 #include "protocol/registry/protobuf/lexer.h"
 #include "protocol/registry/protobuf/normalize.h"
 
@@ -340,8 +341,7 @@ static int by_range(const void *a, const void *b)
     if ((x->name.at == NULL) != (y->name.at == NULL)) {
         return x->name.at == NULL ? -1 : 1;
     }
-    return x->name.at != NULL ? protobuf_by_name(a, b)
-                              : (x->first > y->first) - (x->first < y->first);
+    return x->name.at != NULL ? protobuf_by_name(a, b) : COMPARE(x->first, y->first);
 }
 
 static void print_range(struct printer *p, const struct protobuf_range *range)

@@ -144,11 +144,18 @@ static enum err print(const struct schema *s, enum schema_form form, struct aren
                      : protobuf_print(file, form == SCHEMA_FORM_NORMALIZED, scratch, out));
 }
 
-static enum err compare(struct schema_comparison *c, struct arena *scratch)
+static bool has_field(const struct schema *s, struct bytes name)
 {
-    int64_t steps = 0;
+    const struct protobuf_list messages = protobuf_file_of(s)->top.messages;
 
-    return protobuf_compare(c, scratch, &steps);
+    for (int32_t i = 0; i < messages.count; i++) {
+        const struct protobuf_type *message = messages.at[i];
+
+        if (protobuf_search(message->by_name, &name, protobuf_by_name) != NULL) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Without a payload, the name is that of the first message. */
@@ -210,7 +217,8 @@ const struct schema_format protobuf_format = {
     .name = "PROTOBUF",
     .parse = parse,
     .print = print,
-    .compare = compare,
+    .compare = protobuf_compare,
+    .has_field = has_field,
     .record_name = record_name,
     .can_validate = can_validate,
     .validate = validate,

@@ -6,13 +6,13 @@
 #include "protocol/registry/protobuf/payload.h"
 
 #include "base/base64.h"
-#include "base/json/json_text.h"
+#include "base/json/json_out.h"
 #include "protocol/registry/protobuf/time_text.h"
 
 struct converter {
     const struct protobuf_file *file;
     struct arena *scratch;
-    struct buf *out;
+    struct json_out out;
 };
 
 struct map_entry {
@@ -23,24 +23,11 @@ struct map_entry {
 static enum err add_message(struct converter *c, const struct protobuf_type *type,
                             struct protobuf_list parts, const struct protobuf_path *path);
 
+/* Also returns an error that an earlier key or comma has left in the writer. */
 static enum err add(struct converter *c, const char *text)
 {
-    return buf_add(c->out, bytes_of(text));
-}
-
-/* Adds a comma unless an object or array has just begun. */
-static enum err separate(struct converter *c)
-{
-    uint8_t last = c->out->at[c->out->len - 1];
-
-    return last == '{' || last == '[' ? OK : add(c, ",");
-}
-
-static enum err add_key(struct converter *c, struct bytes key)
-{
-    TRY(separate(c));
-    TRY(json_text_add_string(c->out, key));
-    return add(c, ":");
+    json_out_text(&c->out, text);
+    return c->out.err;
 }
 
 /* The occurrences of one field among the sorted values of a message. */
@@ -84,10 +71,11 @@ static enum err add_integer(struct converter *c, enum protobuf_kind kind, uint64
     const char *quote = is_wide || is_key ? "\"" : "";
 
     if (kind == PROTOBUF_BOOL) {
-        return buf_add_format(c->out, "%s%s%s", quote, value != 0 ? "true" : "false", quote);
+        return buf_add_format(c->out.buf, "%s%s%s", quote, value != 0 ? "true" : "false", quote);
     }
-    return is_unsigned ? buf_add_format(c->out, "%s%" PRIu64 "%s", quote, value, quote)
-                       : buf_add_format(c->out, "%s%" PRId64 "%s", quote, (int64_t)value, quote);
+    return is_unsigned
+               ? buf_add_format(c->out.buf, "%s%" PRIu64 "%s", quote, value, quote)
+               : buf_add_format(c->out.buf, "%s%" PRId64 "%s", quote, (int64_t)value, quote);
 }
 
 static enum err add_scalar(struct converter *c, const struct protobuf_field *field,
@@ -96,22 +84,22 @@ static enum err add_scalar(struct converter *c, const struct protobuf_field *fie
     uint64_t integer = integer_of(field->kind, item.bits);
 
     if (field->kind == PROTOBUF_STRING || field->kind == PROTOBUF_BYTES) {
-        return json_text_add_string(c->out, field->kind == PROTOBUF_STRING
-                                                ? item.bytes
-                                                : base64_encode(c->scratch, item.bytes));
+        return json_text_add_string(c->out.buf, field->kind == PROTOBUF_STRING
+                                                    ? item.bytes
+                                                    : base64_encode(c->scratch, item.bytes));
     }
     if (field->kind == PROTOBUF_DOUBLE) {
         double value = 0;
 
         memcpy(&value, &item.bits, sizeof(value));
-        return json_text_add_double(c->out, value);
+        return json_text_add_double(c->out.buf, value);
     }
     if (field->kind == PROTOBUF_FLOAT) {
         uint32_t bits = (uint32_t)item.bits;
         float value = 0;
 
         memcpy(&value, &bits, sizeof(value));
-        return json_text_add_float(c->out, value);
+        return json_text_add_float(c->out.buf, value);
     }
     if (field->kind == PROTOBUF_ENUM && field->type->well_known == PROTOBUF_NULL_VALUE) {
         return add(c, "null");
@@ -119,7 +107,7 @@ static enum err add_scalar(struct converter *c, const struct protobuf_field *fie
     const struct protobuf_field *named =
         field->kind == PROTOBUF_ENUM ? protobuf_field_of(field->type, (int32_t)integer) : NULL;
 
-    return named != NULL ? json_text_add_string(c->out, named->name)
+    return named != NULL ? json_text_add_string(c->out.buf, named->name)
                          : add_integer(c, field->kind, integer, false);
 }
 
@@ -169,8 +157,8 @@ static enum err add_map(struct converter *c, const struct protobuf_type *type,
 
         const struct map_entry *last = entries.at[end - 1];
 
-        TRY(separate(c));
-        TRY(key->kind == PROTOBUF_STRING ? json_text_add_string(c->out, last->key.bytes)
+        json_out_next(&c->out);
+        TRY(key->kind == PROTOBUF_STRING ? json_text_add_string(c->out.buf, last->key.bytes)
                                          : add_integer(c, key->kind, last->key.bits, true));
         TRY(add(c, ":"));
         TRY(add_single(c, value, last->value, &inner));
@@ -191,7 +179,7 @@ static enum err add_packed(struct converter *c, const struct protobuf_value *val
 
     while (r.at < r.end) {
         TRY(protobuf_read_value(&r, &element, 0));
-        TRY(separate(c));
+        json_out_next(&c->out);
         TRY(add_scalar(c, value->field, element));
     }
     return OK;
@@ -213,7 +201,7 @@ static enum err add_field_value(struct converter *c, const struct protobuf_field
         if (is_packed(same.at[path.index])) {
             TRY(add_packed(c, same.at[path.index]));
         } else {
-            TRY(separate(c));
+            json_out_next(&c->out);
             TRY(add_single(c, field, protobuf_slice(same, path.index, path.index + 1), &path));
         }
     }
@@ -248,7 +236,7 @@ static enum err add_members(struct converter *c, struct protobuf_list values,
 
         end = protobuf_run_end(values, first, protobuf_by_field);
         if (!is_default(field, protobuf_slice(values, first, end))) {
-            TRY(add_key(c, field->json_key));
+            json_out_escaped_key(&c->out, field->json_key);
             TRY(add_field_value(c, field, protobuf_slice(values, first, end), path));
         }
     }
@@ -266,11 +254,10 @@ static enum err add_any(struct converter *c, struct protobuf_list values,
     if (url.len + body.len == 0) {
         return add(c, "{}");
     }
-    TRY(add(c, "{\"@type\":"));
-    TRY(json_text_add_string(c->out, url));
+    TRY(add(c, "{"));
+    json_out_string_member(&c->out, "@type", url);
     if (type == NULL) {
-        TRY(add_key(c, BYTES("@value")));
-        TRY(json_text_add_string(c->out, base64_encode(c->scratch, body)));
+        json_out_string_member(&c->out, "@value", base64_encode(c->scratch, body));
         return add(c, "}");
     }
     struct protobuf_list parts = protobuf_whole(c->scratch, body);
@@ -279,7 +266,7 @@ static enum err add_any(struct converter *c, struct protobuf_list values,
     if (type->well_known == PROTOBUF_ORDINARY) {
         TRY(add_members(c, protobuf_decode(c->scratch, type, parts), &path));
     } else {
-        TRY(add_key(c, BYTES("value")));
+        json_out_key(&c->out, "value");
         TRY(add_message(c, type, parts, &path));
     }
     return add(c, "}");
@@ -298,7 +285,7 @@ static enum err add_time(struct converter *c, const struct protobuf_type *type,
                                 "%" PRId64 " seconds and %d nanoseconds are not a valid %.*s",
                                 value.seconds, value.nanos, BYTES_ARG(type->name));
     }
-    return json_text_add_string(c->out, bytes_of(text));
+    return json_text_add_string(c->out.buf, bytes_of(text));
 }
 
 static enum err add_field_mask(struct converter *c, struct protobuf_list paths)
@@ -306,7 +293,7 @@ static enum err add_field_mask(struct converter *c, struct protobuf_list paths)
     struct buf joined;
     enum err e = OK;
 
-    buf_init(&joined, c->out->max);
+    buf_init(&joined, c->out.buf->max);
     for (int32_t i = 0; e == OK && i < paths.count; i++) {
         const struct protobuf_value *value = paths.at[i];
 
@@ -314,7 +301,7 @@ static enum err add_field_mask(struct converter *c, struct protobuf_list paths)
         e = e != OK ? e
                     : buf_add(&joined, protobuf_camel_case(c->scratch, value->item.bytes, false));
     }
-    e = e != OK ? e : json_text_add_string(c->out, buf_view(&joined));
+    e = e != OK ? e : json_text_add_string(c->out.buf, buf_view(&joined));
     buf_deinit(&joined);
     return e;
 }
@@ -352,7 +339,7 @@ static enum err add_message(struct converter *c, const struct protobuf_type *typ
 enum err protobuf_to_json(const struct protobuf_file *file, struct bytes payload,
                           struct arena *scratch, struct buf *out)
 {
-    struct converter c = {file, scratch, out};
+    struct converter c = {file, scratch, {.buf = out}};
     struct protobuf_readings readings;
 
     TRY(protobuf_read_indexes(file, &payload, &readings));

@@ -4,32 +4,20 @@
  */
 #include "protocol/registry/protobuf/tree.h"
 
+#include "base/array.h"
 #include "base/mem.h"
+#include "base/sort.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { LIST_FIRST_CAPACITY = 2, REASON_BYTES = 256 };
+enum { REASON_BYTES = 256 };
 
 void protobuf_list_add(struct arena *arena, struct protobuf_list *list, void *item)
 {
-    if (item == NULL) {
-        return;
+    if (item != NULL) {
+        (void)ARRAY_APPEND(arena, list->at, list->count, list->capacity, item);
     }
-    if (list->count >= list->capacity) {
-        int32_t capacity = MAX(2 * list->count, LIST_FIRST_CAPACITY);
-        void **at = ARENA_ARRAY(arena, void *, capacity);
-
-        if (at == NULL) {
-            return;
-        }
-        if (list->count > 0) {
-            memcpy(at, list->at, (size_t)list->count * sizeof(*at));
-        }
-        list->at = at;
-        list->capacity = capacity;
-    }
-    list->at[list->count++] = item;
 }
 
 void *protobuf_list_new(struct arena *arena, struct protobuf_list *list, size_t item_bytes)
@@ -95,7 +83,7 @@ int32_t protobuf_run_end(struct protobuf_list sorted, int32_t first, protobuf_or
 
 struct protobuf_list protobuf_slice(struct protobuf_list list, int32_t first, int32_t end)
 {
-    return (struct protobuf_list){first < end ? list.at + first : NULL, end - first, 0};
+    return (struct protobuf_list){first < end ? list.at + first : NULL, end - first, end - first};
 }
 
 int protobuf_by_name(const void *a, const void *b)
@@ -107,7 +95,7 @@ int protobuf_by_number(const void *a, const void *b)
 {
     const struct protobuf_field *x = a, *y = b;
 
-    return (x->number > y->number) - (x->number < y->number);
+    return COMPARE(x->number, y->number);
 }
 
 int protobuf_by_json_key(const void *a, const void *b)
@@ -119,25 +107,14 @@ int protobuf_by_json_key(const void *a, const void *b)
 
 void *protobuf_search(struct protobuf_list sorted, const void *key, protobuf_order *order)
 {
-    int32_t low = 0, high = sorted.count;
+    const int32_t at = LOWER_BOUND(i, sorted.count, order(sorted.at[i], key) < 0);
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (order(sorted.at[middle], key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < sorted.count && order(sorted.at[low], key) == 0 ? sorted.at[low] : NULL;
+    return at < sorted.count && order(sorted.at[at], key) == 0 ? sorted.at[at] : NULL;
 }
 
 static int number_order(const void *field, const void *number)
 {
-    int32_t a = ((const struct protobuf_field *)field)->number, b = *(const int32_t *)number;
-
-    return (a > b) - (a < b);
+    return COMPARE(((const struct protobuf_field *)field)->number, *(const int32_t *)number);
 }
 
 const struct protobuf_field *protobuf_field_of(const struct protobuf_type *type, int32_t number)

@@ -189,7 +189,6 @@ struct protobuf_file {
     struct protobuf_list symbols;      /* sorted by full name */
     struct protobuf_list dependencies; /* a protobuf_import for each direct and indirect one */
     struct bytes unresolved; /* a field type that was not found, here or in a dependency */
-    int64_t link_steps;      /* see schema_work.h */
 };
 
 typedef int protobuf_order(const void *a, const void *b);

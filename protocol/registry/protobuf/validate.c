@@ -9,7 +9,7 @@
 
 enum { TRACKED_REQUIRED_MAX = 63 }; /* per message, as bits of a word */
 
-struct doubts {
+struct observations {
     bool may_lack_required, has_unknown_fields;
 };
 
@@ -18,12 +18,12 @@ struct body {
     const struct protobuf_type *type;
     const struct protobuf_path *path;
     int32_t group_number; /* of the tag that ends it; 0 if it ends with its bytes */
-    struct doubts *doubts;
+    struct observations *observations;
 };
 
 static enum err check_body(struct varint_reader *r, const struct body *body);
 
-static enum err in_place(enum err e, const struct protobuf_path *path)
+static enum err with_path(enum err e, const struct protobuf_path *path)
 {
     return e == OK ? OK : protobuf_fail_in(e, path, "%s", err_reason());
 }
@@ -70,20 +70,20 @@ static enum err check_field(struct varint_reader *r, const struct body *body,
                                 BYTES_ARG(field->type_name));
     }
     if (item->wire == PROTOBUF_WIRE_GROUP && accepts_group(body->type, field)) {
-        return check_body(r, &(struct body){field->type, &path, item->number, body->doubts});
+        return check_body(r, &(struct body){field->type, &path, item->number, body->observations});
     }
     if (item->wire != wire && (item->wire != PROTOBUF_WIRE_BYTES || wire == PROTOBUF_WIRE_GROUP ||
                                field->label != PROTOBUF_REPEATED)) {
         return fail_wire_type(field, item->wire, &path);
     }
-    TRY(in_place(protobuf_read_value(r, item, 0), &path));
+    TRY(with_path(protobuf_read_value(r, item, 0), &path));
     if (item->wire != wire) {
-        return in_place(check_packed(field, item->bytes), &path);
+        return with_path(check_packed(field, item->bytes), &path);
     }
     if (field->kind == PROTOBUF_MESSAGE) {
         struct varint_reader inner = protobuf_reader_of(item->bytes);
 
-        return check_body(&inner, &(struct body){field->type, &path, 0, body->doubts});
+        return check_body(&inner, &(struct body){field->type, &path, 0, body->observations});
     }
     /* The libraries do not check the strings of proto2. */
     if (field->kind == PROTOBUF_STRING && body->type->file->syntax == PROTOBUF_PROTO3 &&
@@ -103,15 +103,15 @@ static enum err check_body(struct varint_reader *r, const struct body *body)
     while (r->at < r->end && !is_closed) {
         struct protobuf_item item;
 
-        TRY(in_place(protobuf_read_tag(r, &item), body->path));
+        TRY(with_path(protobuf_read_tag(r, &item), body->path));
 
         const struct protobuf_field *field = protobuf_field_of(body->type, item.number);
 
         if (item.wire == PROTOBUF_WIRE_GROUP_END && item.number == body->group_number) {
             is_closed = true;
         } else if (field == NULL) {
-            body->doubts->has_unknown_fields = true;
-            TRY(in_place(protobuf_read_value(r, &item, body->path->depth), body->path));
+            body->observations->has_unknown_fields = true;
+            TRY(with_path(protobuf_read_value(r, &item, body->path->depth), body->path));
         } else {
             TRY(check_field(r, body, field, &item));
             if (field->label == PROTOBUF_REQUIRED && required_count <= TRACKED_REQUIRED_MAX) {
@@ -123,7 +123,7 @@ static enum err check_body(struct varint_reader *r, const struct body *body)
         return protobuf_fail_in(ERR_MALFORMED, body->path, "the group is not closed");
     }
     if (required_count > TRACKED_REQUIRED_MAX || seen != (UINT64_C(1) << required_count) - 1) {
-        body->doubts->may_lack_required = true;
+        body->observations->may_lack_required = true;
     }
     return OK;
 }
@@ -132,22 +132,23 @@ enum protobuf_fit protobuf_fit_of(const struct protobuf_type *type, struct bytes
 {
     const struct protobuf_path path = protobuf_path_to(NULL, type->name);
     struct varint_reader r = protobuf_reader_of(body);
-    struct doubts doubts = {0};
+    struct observations observations = {0};
 
-    if (check_body(&r, &(struct body){type, &path, 0, &doubts}) != OK) {
+    if (check_body(&r, &(struct body){type, &path, 0, &observations}) != OK) {
         return PROTOBUF_FITS_NOT;
     }
-    if (doubts.may_lack_required) {
+    if (observations.may_lack_required) {
         return PROTOBUF_FITS_WITHOUT_REQUIRED;
     }
-    return doubts.has_unknown_fields ? PROTOBUF_FITS_WITH_UNKNOWN_FIELDS : PROTOBUF_FITS_EXACTLY;
+    return observations.has_unknown_fields ? PROTOBUF_FITS_WITH_UNKNOWN_FIELDS
+                                           : PROTOBUF_FITS_EXACTLY;
 }
 
 enum err protobuf_check_encoding(const struct protobuf_type *type, struct bytes body,
                                  const struct protobuf_path *path)
 {
     struct varint_reader r = protobuf_reader_of(body);
-    struct doubts ignored = {0};
+    struct observations ignored = {0};
 
     return check_body(&r, &(struct body){type, path, 0, &ignored});
 }
@@ -199,7 +200,7 @@ enum err protobuf_validate(const struct protobuf_file *file, struct bytes payloa
                            struct arena *scratch)
 {
     struct protobuf_readings readings;
-    struct doubts doubts = {0};
+    struct observations observations = {0};
 
     TRY(protobuf_read_indexes(file, &payload, &readings));
     protobuf_keep_best(&readings, payload);
@@ -208,8 +209,8 @@ enum err protobuf_validate(const struct protobuf_file *file, struct bytes payloa
     struct protobuf_path path = protobuf_path_to(NULL, type->name);
     struct varint_reader r = protobuf_reader_of(payload);
 
-    TRY(check_body(&r, &(struct body){type, &path, 0, &doubts}));
-    return doubts.may_lack_required
+    TRY(check_body(&r, &(struct body){type, &path, 0, &observations}));
+    return observations.may_lack_required
                ? check_merged(scratch, type, protobuf_whole(scratch, payload), &path)
                : OK;
 }

@@ -1,9 +1,9 @@
-/* tools/registry/registry_link.c: the two transports, and when a request is repeated.
+/* tools/registry/registry_connection.c: the two transports, and when a request is repeated.
  *
  * Every request may be repeated: registering is idempotent, and callers accept "already deleted".
  * Weir's own APIs are not listed in ApiVersions. A broker that lacks one closes the connection, which is all there is to go by.
  */
-#include "tools/registry/registry_link.h"
+#include "tools/registry/registry_connection.h"
 
 #include "base/env_linux.h"
 #include "base/http_client.h"
@@ -18,7 +18,7 @@ enum {
         3, /* attempts that a live broker drops before it counts as having no registry */
 };
 
-struct registry_link {
+struct registry_connection {
     struct env *env;
     const struct registry_address *address;
     int64_t timeout_ms;
@@ -33,19 +33,19 @@ struct registry_link {
     int url_index;
 };
 
-static enum err open_http(struct cli *c, struct registry_link *link)
+static enum err open_http(struct cli *c, struct registry_connection *conn)
 {
     int64_t seconds;
 
     if (!cli_number(c, CLI_OPT_TIMEOUT, DEFAULT_TIMEOUT_SECONDS, &seconds)) {
         return fail(ERR_USAGE, "the timeout is invalid");
     }
-    link->timeout_ms = MIN(MAX(seconds, 1), TIMEOUT_SECONDS_MAX) * 1000;
-    TRY(env_poller_new(c->env, &link->poller));
-    return http_client_open(&link->http);
+    conn->timeout_ms = MIN(MAX(seconds, 1), TIMEOUT_SECONDS_MAX) * 1000;
+    TRY(env_poller_new(c->env, &conn->poller));
+    return http_client_open(&conn->http);
 }
 
-static enum err open_extra(struct cli *c, struct registry_link *link)
+static enum err open_extra(struct cli *c, struct registry_connection *conn)
 {
     struct client_options options;
 
@@ -55,53 +55,53 @@ static enum err open_extra(struct cli *c, struct registry_link *link)
     options.timeout_ms = client_timeout_ms(c->client);
     options.is_stopped = NULL;
     options.refusal = NULL;
-    link->owns_client = true;
-    return client_new(&options, &link->client);
+    conn->owns_client = true;
+    return client_new(&options, &conn->client);
 }
 
-enum err registry_link_open(struct cli *c, const struct registry_address *address, bool is_extra,
-                            struct registry_link **out)
+enum err registry_connection_open(struct cli *c, const struct registry_address *address,
+                                  bool is_extra, struct registry_connection **out)
 {
-    struct registry_link *link = mem_zalloc(1, sizeof(*link));
+    struct registry_connection *conn = mem_zalloc(1, sizeof(*conn));
     enum err e = OK;
 
-    if (link == NULL) {
+    if (conn == NULL) {
         return fail(ERR_NOMEM, "out of memory");
     }
-    link->env = c->env;
-    link->address = address;
-    buf_init(&link->body, REGISTRY_REPLY_BYTES_MAX);
+    conn->env = c->env;
+    conn->address = address;
+    buf_init(&conn->body, REGISTRY_REPLY_BYTES_MAX);
     if (address->url_count > 0) {
-        e = open_http(c, link);
+        e = open_http(c, conn);
     } else if (is_extra) {
-        e = open_extra(c, link);
+        e = open_extra(c, conn);
     } else {
-        link->client = c->client;
+        conn->client = c->client;
     }
     if (e != OK) {
-        registry_link_close(link);
+        registry_connection_close(conn);
         return e;
     }
-    *out = link;
+    *out = conn;
     return OK;
 }
 
-void registry_link_close(struct registry_link *link)
+void registry_connection_close(struct registry_connection *conn)
 {
-    if (link->owns_client) {
-        client_free(link->client);
+    if (conn->owns_client) {
+        client_free(conn->client);
     }
-    if (link->poller != NULL) {
-        env_poller_free(link->env, link->poller);
+    if (conn->poller != NULL) {
+        env_poller_free(conn->env, conn->poller);
     }
-    http_client_close(link->http);
-    buf_deinit(&link->body);
-    mem_free(link);
+    http_client_close(conn->http);
+    buf_deinit(&conn->body);
+    mem_free(conn);
 }
 
 /* ---- over Kafka's protocol ---- */
 
-static enum err ask_cluster(struct registry_link *link, struct arena *arena,
+static enum err ask_cluster(struct registry_connection *conn, struct arena *arena,
                             struct registry_call *call)
 {
     const struct registry_request_request rq = {.method = bytes_of(call->method),
@@ -112,17 +112,17 @@ static enum err ask_cluster(struct registry_link *link, struct arena *arena,
     struct client_call exchange = {
         .broker = CLIENT_ANY_BROKER, .api = API_REGISTRY_REQUEST, .request = &rq, .response = &rs};
 
-    TRY(client_do(link->client, &exchange, arena));
+    TRY(client_do(conn->client, &exchange, arena));
     if (rs.error_code != KAFKA_NONE) {
-        return client_refused(link->client, "RegistryRequest", rs.error_code, BYTES_NULL);
+        return client_refused(conn->client, "RegistryRequest", rs.error_code, BYTES_NULL);
     }
     call->status = rs.status;
     call->text = rs.body;
-    link->has_answered = true;
+    conn->has_answered = true;
     return registry_take_reply(arena, call);
 }
 
-static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
+static enum err send_to_cluster(struct registry_connection *conn, struct arena *arena,
                                 struct registry_call *call)
 {
     struct client_retry retry = {0};
@@ -132,14 +132,14 @@ static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
         return fail(ERR_USAGE, "the subject is too long");
     }
     for (;;) {
-        enum err e = ask_cluster(link, arena, call);
+        enum err e = ask_cluster(conn, arena, call);
 
         if (e != ERR_CLOSED && e != ERR_AGAIN) {
             return e;
         }
         struct bytes why = arena_format(arena, "%s", err_reason());
         bool was_dropped =
-            e == ERR_CLOSED && !link->has_answered && client_was_dropped(link->client);
+            e == ERR_CLOSED && !conn->has_answered && client_was_dropped(conn->client);
 
         unanswered = was_dropped ? unanswered + 1 : 0;
         if (unanswered == UNANSWERED_MAX) {
@@ -147,7 +147,7 @@ static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
                         "this broker has none; it may be Apache Kafka or an older Weir\n"
                         "  name a registry with --registry URL");
         }
-        if (!client_retry(link->client, &retry)) {
+        if (!client_retry(conn->client, &retry)) {
             return fail(ERR_CLOSED, "%.*s", BYTES_ARG(why));
         }
     }
@@ -155,52 +155,52 @@ static enum err send_to_cluster(struct registry_link *link, struct arena *arena,
 
 /* ---- over HTTP ---- */
 
-static enum err ask_server(struct registry_link *link, struct arena *arena,
+static enum err ask_server(struct registry_connection *conn, struct arena *arena,
                            struct registry_call *call)
 {
-    const struct registry_address *a = link->address;
-    const struct registry_server server = {.http = link->http,
-                                           .url = a->urls[link->url_index],
+    const struct registry_address *a = conn->address;
+    const struct registry_server server = {.http = conn->http,
+                                           .url = a->urls[conn->url_index],
                                            .authorization = a->authorization,
                                            .ca_file = a->ca_file,
-                                           .timeout_ms = (uint32_t)link->timeout_ms,
-                                           .body = &link->body};
+                                           .timeout_ms = (uint32_t)conn->timeout_ms,
+                                           .body = &conn->body};
     enum err e = registry_ask_server(&server, arena, call);
 
-    link->has_answered |= call->status != 0;
+    conn->has_answered |= call->status != 0;
     return e;
 }
 
 /* If no URL has ever answered, each is tried once: the address is probably wrong. */
-static enum err send_to_server(struct registry_link *link, struct arena *arena,
+static enum err send_to_server(struct registry_connection *conn, struct arena *arena,
                                struct registry_call *call)
 {
-    uint64_t deadline_us = env_now_us(link->env) + (uint64_t)link->timeout_ms * US_PER_MS;
+    uint64_t deadline_us = env_now_us(conn->env) + (uint64_t)conn->timeout_ms * US_PER_MS;
     struct env_event event;
 
     for (int attempts = 1;; attempts++) {
-        enum err e = ask_server(link, arena, call);
+        enum err e = ask_server(conn, arena, call);
 
         if (e != ERR_IO && e != ERR_AGAIN) {
             return e;
         }
-        link->url_index = (link->url_index + 1) % link->address->url_count;
-        if (attempts < link->address->url_count) {
+        conn->url_index = (conn->url_index + 1) % conn->address->url_count;
+        if (attempts < conn->address->url_count) {
             continue;
         }
-        if (!link->has_answered || env_now_us(link->env) >= deadline_us || env_linux_stop_asked()) {
+        if (!conn->has_answered || env_now_us(conn->env) >= deadline_us || env_linux_stop_asked()) {
             return fail(ERR_CLOSED, "%s", err_reason());
         }
-        (void)env_poll(link->env, link->poller, &event, 1, HTTP_RETRY_US);
+        (void)env_poll(conn->env, conn->poller, &event, 1, HTTP_RETRY_US);
     }
 }
 
-enum err registry_link_send(struct registry_link *link, struct arena *arena,
-                            struct registry_call *call)
+enum err registry_connection_send(struct registry_connection *conn, struct arena *arena,
+                                  struct registry_call *call)
 {
     enum err e = call->target.at == NULL ? ERR_NOMEM
-                 : link->http != NULL    ? send_to_server(link, arena, call)
-                                         : send_to_cluster(link, arena, call);
+                 : conn->http != NULL    ? send_to_server(conn, arena, call)
+                                         : send_to_cluster(conn, arena, call);
 
     call->json = NULL;
     return arena->exhausted || e == ERR_NOMEM ? fail(ERR_NOMEM, "out of memory for a request") : e;

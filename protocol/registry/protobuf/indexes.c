@@ -1,10 +1,23 @@
-/* protocol/registry/protobuf/readings.c: the messages that a payload's indexes can mean.
+/* protocol/registry/protobuf/indexes.c: reads and writes the message indexes at the start of a payload.
  *
  * Confluent's Java client counts only the declared messages. Clients that count in a compiled descriptor, as Python's does, also count
  * the types of maps and groups. The stored text does not say where those were among the nested messages, so any number of them may
  * precede the message. The data then decides.
  */
 #include "protocol/registry/protobuf/payload.h"
+
+/* The top level that indexes refer to. If `file` only forwards one public import, this is the top level of the imported file. */
+static const struct protobuf_type *indexed_scope(const struct protobuf_file *file)
+{
+    const struct protobuf_import *only = file->imports.count == 1 ? file->imports.at[0] : NULL;
+
+    if (file->top.types.count == 0 && only != NULL && only->is_public && only->file != NULL) {
+        return &only->file->top;
+    }
+    return &file->top;
+}
+
+/* ---- reading ---- */
 
 static void add_reading(struct protobuf_readings *r, const struct protobuf_type *type)
 {
@@ -52,7 +65,7 @@ enum err protobuf_read_indexes(const struct protobuf_file *file, struct bytes *p
             return fail(ERR_MALFORMED, "the message indexes after the schema id are truncated");
         }
         if (level == 0) {
-            add_nested(out, protobuf_indexed_scope(file), index);
+            add_nested(out, indexed_scope(file), index);
         } else {
             const struct protobuf_readings outer = *out;
 
@@ -90,4 +103,67 @@ void protobuf_keep_best(struct protobuf_readings *readings, struct bytes body)
             add_reading(readings, type);
         }
     }
+}
+
+/* ---- writing ---- */
+
+/* Is `inner` the name of `type` or of something in it? `skipped` bytes of the type's name are left out. */
+static bool contains(const struct protobuf_type *type, size_t skipped, struct bytes inner)
+{
+    struct bytes name = bytes_slice(type->full_name, skipped, SIZE_MAX);
+
+    return bytes_starts_with(inner, name) && (inner.len == name.len || inner.at[name.len] == '.');
+}
+
+/* Returns the number of indexes, or 0 if there is no such message. */
+static int32_t find_indexes(const struct protobuf_type **scope, struct bytes name, size_t skipped,
+                            int32_t indexes[SCHEMA_NESTING_MAX])
+{
+    const struct protobuf_type *type = *scope;
+
+    for (int32_t count = 0; count < SCHEMA_NESTING_MAX; count++) {
+        struct protobuf_list messages = type->explicit_messages;
+        int32_t i = 0;
+
+        while (i < messages.count && name.at != NULL && !contains(messages.at[i], skipped, name)) {
+            i++;
+        }
+        if (i == messages.count) {
+            break;
+        }
+        type = messages.at[i];
+        indexes[count] = i;
+        if (name.at == NULL || type->full_name.len - skipped == name.len) {
+            *scope = type;
+            return count + 1;
+        }
+    }
+    return 0;
+}
+
+enum err protobuf_write_indexes(const struct protobuf_file *file, struct bytes name,
+                                struct protobuf_writer *w, const struct protobuf_type **out)
+{
+    int32_t indexes[SCHEMA_NESTING_MAX];
+
+    *out = indexed_scope(file);
+    name = bytes_slice(name, bytes_starts_with(name, BYTES(".")), SIZE_MAX);
+
+    size_t package_bytes = (*out)->full_name.len;
+    int32_t count = find_indexes(out, name, 0, indexes);
+
+    if (count == 0 && package_bytes > 0) {
+        count = find_indexes(out, name, package_bytes + 1, indexes);
+    }
+    if (count == 0) {
+        return name.at == NULL
+                   ? fail(ERR_MALFORMED, "the schema declares no message")
+                   : fail(ERR_MALFORMED, "the schema declares no message `%.*s`", BYTES_ARG(name));
+    }
+    count = count == 1 && indexes[0] == 0 ? 0 : count;
+    protobuf_put_varint(w, zigzag_encode64(count));
+    for (int32_t i = 0; i < count; i++) {
+        protobuf_put_varint(w, zigzag_encode64(indexes[i]));
+    }
+    return OK;
 }
