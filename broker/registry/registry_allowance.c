@@ -2,6 +2,8 @@
  *
  * FLOW     A core asks core 0, uses the grant for one of its requests, and hands it back. So the cores take turns.
  */
+#include "broker/registry/registry_allowance.h"
+
 #include "broker/core/node.h"
 #include "broker/registry/registry_core.h"
 

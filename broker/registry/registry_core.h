@@ -1,14 +1,8 @@
 /* broker/registry/registry_core.h: the registry's state on one core, and what the files of broker/registry/ share. */
 #pragma once
 
-#include "broker/calls/broker_call.h"
 #include "broker/registry/api/registry_api.h"
-
-enum {
-    REGISTRY_JOBS_MAX = 2, /* per core, not counting the writer's */
-    REGISTRY_JOB_TASKS_MAX = 64,
-    REGISTRY_RETRY_US = 100 * 1000,
-};
+#include "broker/registry/registry_jobs.h"
 
 /* The error codes of failures outside the API function. The first three digits are the HTTP status. */
 enum {
@@ -34,35 +28,12 @@ struct registry_core {
 
     /* registry_service.c */
     struct registry_api_response response; /* of the last request that was answered at once */
-    struct list tasks;                     /* all of them */
-    struct list runnable;                  /* those that wait for a job */
+    struct list tasks;
     size_t task_bytes;
-    struct registry_job {
-        struct core_job job;
-        struct env *env;
-        struct registry_task *tasks[REGISTRY_JOB_TASKS_MAX]; /* all of one client */
-        int count;                                           /* 0: this job is free */
-        int run_count;                                       /* the others go back to `runnable` */
-        uint64_t client;
-    } jobs[REGISTRY_JOBS_MAX];
 
-    struct registry_writer *writer; /* registry_writer.c; core 0 only, NULL until needed */
-
-    /* registry_allowance.c */
-    struct registry_allowance {
-        struct list waits;      /* of this core */
-        struct message request; /* goes to core 0, and comes back as the grant */
-        struct message handback;
-        struct list_link link; /* in core 0's `cores` */
-        bool is_requested;     /* until this core hands it back */
-        struct list cores;     /* core 0 only; the first one holds the allowance */
-    } allowance;
-};
-
-/* What the API function's rights check needs. It may be used on any thread. */
-struct registry_user {
-    const struct caller *caller; /* classified */
-    const struct image *image;   /* has the ACLs */
+    struct registry_jobs jobs;
+    struct registry_allowance allowance;
+    struct registry_writer *writer; /* core 0 only; NULL until needed */
 };
 
 /* Fills in everything but the method, target and body. The result points to `user` and into its image. */
@@ -80,22 +51,8 @@ bool registry_job_submit(struct registry_core *r, struct core_job *job);
 
 /* ---- registry_service.c ---- */
 
+/* Refuses all requests that are still waiting. */
 void registry_tasks_stop(struct registry_core *r);
-/* No job may be running. */
+/* Cancel, and then free, the tasks that remain. No job may be running. */
 void registry_tasks_release(struct registry_core *r);
 void registry_tasks_free(struct registry_core *r);
-
-/* ---- registry_allowance.c: a node has one large allowance of working memory ---- */
-
-struct registry_allowance_wait {
-    void (*granted)(
-        struct registry_allowance_wait *wait); /* never inside registry_allowance_request() */
-    struct list_link link;
-    bool is_held;
-};
-
-void registry_allowance_request(struct registry_core *r, struct registry_allowance_wait *wait);
-/* Prevents the call of granted(). An allowance that is already held stays held. */
-void registry_allowance_cancel(struct registry_core *r, struct registry_allowance_wait *wait);
-/* Does nothing unless `wait` holds the allowance. */
-void registry_allowance_return(struct registry_core *r, struct registry_allowance_wait *wait);

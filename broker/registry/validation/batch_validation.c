@@ -7,6 +7,7 @@
  */
 #include "broker/registry/validation/batch_validation.h"
 
+#include "base/log.h"
 #include "broker/core/node.h"
 
 enum {
@@ -135,9 +136,7 @@ static void synced(struct metadata_sync *sync, enum err e);
 
 static void hold_newest_image(struct batch_validation *v)
 {
-    if (v->image != NULL) {
-        image_unref(v->image);
-    }
+    image_unref(v->image);
     v->image = image_ref(v->rq->core->image);
 }
 
@@ -150,6 +149,7 @@ static bool conclude(struct batch_validation *v)
         !metadata_sync_is_needed(c)) {
         return true;
     }
+    v->state = BATCH_VALIDATION_SYNCING;
     v->sync.done = synced;
     metadata_sync_start(c, &v->sync, SYNC_US);
     return false;
@@ -167,6 +167,7 @@ static bool attempt(struct batch_validation *v)
     }
     if (!validate_on_core(c->validation, v)) {
         hold_newest_image(v);
+        v->state = BATCH_VALIDATION_IN_JOB;
         v->job = (struct validation_job){.run = validate_in_job, .done = job_done};
         validation_job_submit(c->validation, &v->job);
         return false;
@@ -182,6 +183,7 @@ static void job_done(struct validation_job *job)
 {
     struct batch_validation *v = CONTAINER_OF(job, struct batch_validation, job);
 
+    ASSERT(v->state == BATCH_VALIDATION_IN_JOB);
     if (v->retry == NULL) {
         keep_verdict(v);
     }
@@ -195,6 +197,7 @@ static void synced(struct metadata_sync *sync, enum err e)
     struct batch_validation *v = CONTAINER_OF(sync, struct batch_validation, sync);
     bool has_changed = image_schemas(v->rq->core->image) != image_schemas(v->image);
 
+    ASSERT(v->state == BATCH_VALIDATION_SYNCING);
     v->is_synced = true;
     if (e != OK && v->result.unregistered == v->result.rejected) {
         v->retry = no_controller;
@@ -249,6 +252,9 @@ static void report(struct batch_validation *v)
 {
     if (v->retry == NULL) {
         v->rq->core->stats.schema_records_rejected += (uint64_t)v->result.rejected;
+    } else {
+        log_debug("schema validation gave no verdict", "topic=%.*s partition=%d reason=\"%s\"",
+                  BYTES_ARG(v->topic->name), v->partition, v->retry);
     }
     v->done(v);
 }
@@ -266,12 +272,11 @@ static void finish_in_order(struct batch_validation *v)
         if (next == NULL) {
             map_remove(&vc->last_waiting, &v->map_link);
         } else {
+            ASSERT(next->state == BATCH_VALIDATION_QUEUED);
             next->retry = v->retry;
         }
         list_remove(&vc->waiting, &v->link);
-        if (v->image != NULL) {
-            image_unref(v->image);
-        }
+        image_unref(v->image);
         request_release(v->rq);
         v = next;
     } while (v != NULL && (v->retry != NULL || attempt(v)));
@@ -299,6 +304,7 @@ void batch_validation_start(struct batch_validation *v)
     if (last != NULL) {
         map_remove(&vc->last_waiting, &last->map_link);
         last->next = v;
+        v->state = BATCH_VALIDATION_QUEUED;
     }
     map_add(&vc->last_waiting, hash_of(c, &key), &v->map_link);
     list_add_last(&vc->waiting, &v->link);
@@ -313,8 +319,6 @@ void batch_validations_release(struct core *c)
             CONTAINER_OF(list_take(&c->validation->waiting), struct batch_validation, link);
 
         metadata_sync_cancel(&v->sync);
-        if (v->image != NULL) {
-            image_unref(v->image);
-        }
+        image_unref(v->image);
     }
 }

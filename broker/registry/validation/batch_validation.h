@@ -1,7 +1,7 @@
 /* broker/registry/validation/batch_validation.h: batch_validate() with schema validation, for the Produce handler.
  *
  * ORDER    The batches that one client sends to one partition finish in the order in which they were started. If one has to be
- *          retried, so have those that wait behind it.
+ *          retried, the later batches that wait must be retried too.
  * OWNER    The request's core. The struct lives in the request's arena, and the request is held until done() returns.
  */
 #pragma once
@@ -26,9 +26,14 @@ struct batch_validation {
     const char *retry;
 
     /* Private from here on. */
+    enum batch_validation_state {
+        BATCH_VALIDATION_ON_CORE,
+        BATCH_VALIDATION_QUEUED, /* after an earlier batch of the same client and partition */
+        BATCH_VALIDATION_IN_JOB,
+        BATCH_VALIDATION_SYNCING, /* the batch was rejected, but this node's store may be outdated */
+    } state;
     struct record_check_result result;
-    const struct image
-        *image; /* a reference to the one that it is checked against, once it has had to wait */
+    const struct image *image; /* a reference, held while the batch waits for a job or a sync */
     int64_t now_ms;
     uint64_t deadline_us;
     bool is_synced;
