@@ -1,6 +1,6 @@
 /* broker/image/schema_ids.c: chooses ranges of schema ids.
  *
- * A range ends at the end of an aligned block, so one number describes it. Two clusters that cannot reach each other collide only if
+ * A range ends at the end of an aligned block, so the last assigned id also tells where the range ends. Two clusters that cannot reach each other collide only if
  * their ranges begin within as many ids as they assign meanwhile. The first range has 31 million possible starts. Each new range uses
  * up a fixed part of the remaining ids, which leaves room for more than 500 of them.
  */

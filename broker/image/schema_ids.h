@@ -17,21 +17,21 @@
 #include "broker/image/schema_store.h"
 #include "protocol/registry/schema_id_range.h"
 
-/* That context. It belongs to one cluster, and must not be copied to another. */
+/* The name of the hidden context that stores the last assigned id. It belongs to one cluster, and must not be copied to another. */
 #define SCHEMA_IDS_CURSOR BYTES("id-range")
 
-/* True after one of the changes below, or if the context has ids from another cluster's range. */
+/* True once the cluster takes its ids from a range, or if the context has ids from another cluster's range. */
 bool schema_ids_need_range(const struct schema_store *s, struct bytes context);
 /* The next id of the current range, or the first of a new one, which `random` places. 0 if there is no room for another range. */
 int32_t schema_ids_next(const struct schema_store *s, uint64_t random);
 /* The last id of the range that contains `id`. */
 int32_t schema_ids_range_end(int32_t id);
-/* Is the id in the part of the current range that is assigned? Is it in the other part? */
+/* An own id is one that the current range has already assigned. An upcoming id is in the rest of that range. */
 bool schema_ids_is_own(const struct schema_store *s, int32_t id);
 bool schema_ids_is_upcoming(const struct schema_store *s, int32_t id);
 
 /* The change that marks the result of schema_ids_next() as assigned. */
 struct schema_change schema_ids_assign(int32_t id);
-/* The change after which ids come from a range, or from another range than so far. They return false if no change is needed. */
+/* Set *out to the change that makes the cluster use a range, or leave its range for a new one. Both return false if no change is needed. */
 bool schema_ids_require_range(const struct schema_store *s, struct schema_change *out);
 bool schema_ids_leave_range(const struct schema_store *s, struct schema_change *out);

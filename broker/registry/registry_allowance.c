@@ -53,7 +53,7 @@ static void request_if_needed(struct registry_core *r)
     }
 }
 
-/* While the node is taken apart, no core reads messages. */
+/* During the last phase of shutdown, no core reads messages. */
 static void hand_back(struct registry_core *r)
 {
     if (!r->core->node->closing) {

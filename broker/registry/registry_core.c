@@ -80,7 +80,7 @@ static int64_t within_memory(const struct core *c, enum config_key key, uint64_t
     return setting == 0 ? room : MIN(setting, room);
 }
 
-/* This also covers what happened under a release that did not mark it in the store. */
+/* Has the cluster been linked, restored or rebuilt? Older releases did not record these events in the schema store. */
 static bool shares_records(const struct core *c, const struct image *image)
 {
     return image_record_count(image, RECORDS_LINK) > 0 ||
@@ -194,7 +194,7 @@ void registry_release(struct core *c)
     registry_tasks_release(r);
 }
 
-/* Finished jobs may be dropped only now: until the store was closed, the poller also had the store's jobs. */
+/* Finished jobs may be dropped only now: until storage was closed, the poller also held the jobs of storage. */
 void registry_free(struct core *c)
 {
     if (c->registry != NULL) {

@@ -39,7 +39,7 @@ struct registry_core {
 /* Fills in everything but the method, target and body. The result points to `user` and into its image. */
 struct registry_api_request registry_request_for(const struct core *c, struct registry_user *user,
                                                  enum registry_place place);
-/* A job uses this as its work_bytes_max, unless it is the writer's or has taken the large allowance. */
+/* The work_bytes_max of a request in a job. The writer, and the request that holds the large allowance, get more. */
 size_t registry_small_work_bytes(const struct core *c);
 /* Adds a denial to the audit trail, if the response is one. */
 void registry_audit_denial(struct core *c, const struct caller *caller, struct bytes client_id,

@@ -38,8 +38,8 @@ struct write {
     struct request *rq;
     const struct registry_write_request *in;
     struct registry_write_response *out;
-    int64_t audit_bytes_max; /* 0 if it is not audited */
-    bool needs_audit_record; /* it may have changed something, and no record of that is stored */
+    int64_t audit_bytes_max; /* 0 if the write is not audited */
+    bool needs_audit_record; /* the write may have taken effect without an audit record */
 };
 
 struct step {
@@ -67,7 +67,7 @@ struct registry_writer {
     const struct image *draft; /* the controller's image when the batch began */
     struct step steps[BATCH_WRITES_MAX];
     int step_count;
-    int run_count; /* the steps after these go back to their queue */
+    int run_count; /* steps that the job has run; the others return to their queue */
     struct core_job job;
     struct metadata_change change;
 };

@@ -14,5 +14,5 @@ struct registry_writer;
 /* Serves a RegistryWrite request. Call it on the request's core. The request is held until `out` is filled in. */
 void registry_writer_submit(struct request *rq, const struct registry_write_request *in,
                             struct registry_write_response *out);
-/* Its job must have ended. `w` may be NULL. */
+/* The writer's job must have ended. `w` may be NULL. */
 void registry_writer_free(struct registry_writer *w);

@@ -38,8 +38,8 @@ struct schema_source {
     struct bytes text; /* borrowed during parse() only */
     const struct schema_reference *references;
     int32_t reference_count;
-    bool
-        is_stored; /* registered earlier or imported: skips the checks that only new schemas must pass */
+    /* registered earlier or imported: skips the checks that only new schemas must pass */
+    bool is_stored;
 };
 
 enum schema_form {

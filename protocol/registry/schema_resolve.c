@@ -16,7 +16,7 @@ struct visit {
     const struct schema_link *link; /* of the parent */
     struct schema_text text;
     struct schema_reference *references;
-    int32_t resolved;            /* how many of them */
+    int32_t resolved;            /* how many references are filled in */
     int32_t height;              /* the longest chain of references below this schema */
     const struct schema *schema; /* NULL until all references are resolved */
 };

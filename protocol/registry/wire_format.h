@@ -22,18 +22,18 @@ struct wire_field {
     bool is_in_header;
     int32_t id; /* as written, so possibly negative */
     struct uuid guid;
-    struct bytes
-        header_rest;   /* what follows the id or GUID in a header: Protobuf's message indexes */
+    /* what follows the id or GUID in a header: Protobuf's message indexes */
+    struct bytes header_rest;
     struct bytes data; /* the key or value without a prefix */
 };
 
 /* Reads the identifier of the record's key or value. Only `key`, `value` and `headers` of the record are used.
  * ERR_NOT_FOUND if the key or value is null. ERR_MALFORMED, with err_reason(), if it has no identifier. */
 enum err wire_format_read(const struct record *record, bool is_key, struct wire_field *out);
-/* The same without a reason, which is much faster for data that has no identifier. */
+/* Like wire_format_read(), but formats no reason, so it is much faster for data that has no identifier. */
 bool wire_format_find(const struct record *record, bool is_key, struct wire_field *out);
 
-/* A still faster test, which is false for most such data. `data` is the record's key or value. */
+/* A quick test that rules out most data without an identifier. `data` is the record's key or value. */
 static inline bool wire_format_may_have_id(const struct record *record, struct bytes data)
 {
     return record->headers.len > 0 || (data.len >= WIRE_FORMAT_ID_BYTES && data.at[0] <= 1);

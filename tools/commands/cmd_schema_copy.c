@@ -1,6 +1,6 @@
 /* tools/commands/cmd_schema_copy.c: `weir schema import` and `weir schema export`.
  *
- * Both read the whole source first. An import handles signals only after that, when it has something to restore.
+ * Both read the whole source first. An import handles signals only while it writes, so that it can restore the modes.
  */
 #include "tools/cli/cli_internal.h"
 

@@ -24,7 +24,7 @@ static enum err find_versions(struct cli *c, struct registry_client *r, struct s
     return OK;
 }
 
-/* "Not found" means that it is done: the request may have been repeated. */
+/* "Not found" counts as success: the request may have been repeated. */
 static int send_delete(struct cli *c, struct registry_client *r, const struct schema_link *wanted,
                        const char *query)
 {

@@ -12,7 +12,7 @@ bool schema_version_parse(struct bytes text, int32_t *out);
 /* Reads the arguments SUBJECT [VERSION]; the version is 0 if there is none. Prints what is wrong and returns an exit code. */
 int schema_arguments(const struct cli *c, struct schema_link *out);
 
-/* The form for people. Null, with err_reason(), if it cannot be printed. */
+/* The schema with one declaration per line. Null, with err_reason(), if it cannot be printed. */
 struct bytes schema_indented(struct arena *arena, const struct schema *schema);
 /* Prints text with its line breaks and tabs. Other characters that a terminal would obey become JSON escapes. */
 void schema_print_text(FILE *out, struct bytes text);

@@ -1,7 +1,7 @@
 /* tools/registry/record_decoder.c: decodes keys and values, and limits the requests that records can cause.
  *
  * MISSES   The cache remembers an unknown id, but binary data can have a new one in every record. So each miss is charged to a
- *          budget. Keys and values have separate budgets, and so do the identifiers that are probably accidents, so that such data
+ *          budget. Keys and values have separate budgets, and so do the unlikely ids, which are probably binary data, so that such data
  *          does not keep real schemas from being looked up.
  * OUTAGE   A look-up in a registry that is down lasts until the timeout. After one, new schemas are not looked up for a while.
  */
@@ -29,8 +29,7 @@ struct side {
     const char *name;
     bool is_key, is_wanted;
     struct buf json;
-    uint64_t
-        misses_paid_us[2]; /* by whether the identifier is likely: when the budget is full again */
+    uint64_t misses_paid_us[2]; /* when the budget is full again, for unlikely and likely ids */
     bool has_reported[FAILURE_KINDS], has_warned;
 };
 

@@ -17,7 +17,7 @@ struct record_decoder;
 /* Reads --decode, --raw and --schema-context. Without them, it decodes if the command prints its default format on a terminal.
  * *out is NULL if nothing is to be decoded. Call it after connecting. Prints its errors and returns an exit code. */
 int record_decoder_open(struct cli *c, struct record_decoder **out);
-/* The same, with schemas from `lookup`, which must outlive the decoder. */
+/* Like record_decoder_open(), with schemas from `lookup`, which must outlive the decoder. */
 int record_decoder_open_with(struct cli *c, struct schema_lookup *lookup,
                              struct record_decoder **out);
 /* Frees the decoder and returns `exit`. On the command line, CLI_OK becomes CLI_PARTLY if --decode was given and a record could not

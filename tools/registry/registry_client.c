@@ -14,7 +14,7 @@
 enum {
     CLUSTER_CONNECTIONS_MAX = 32,
     HTTP_CONNECTIONS_MAX = 16,
-    CALLS_PER_CONNECTION_MIN = 8, /* fewer do not pay for a connection and its login */
+    CALLS_PER_CONNECTION_MIN = 8, /* fewer calls are not worth another login */
     ROUND_CALLS = 512,
     ROUND_BYTES_MAX = 1 << 30,
     EMBEDDED_ROUND_CALLS = 8,

@@ -16,7 +16,7 @@ struct registry_address;
 /* Opens the command's registry. With the default transport it calls cli_connect() if the command has not connected yet. It sends
  * no registry request. Prints its errors and returns an exit code. */
 int registry_connect(struct cli *c, struct registry_client **out);
-/* The same for another registry. */
+/* Like registry_connect(), for the registry at `address`. */
 int registry_connect_at(struct cli *c, const struct registry_address *address,
                         struct registry_client **out);
 /* `client` may be NULL. */

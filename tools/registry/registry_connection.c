@@ -1,7 +1,7 @@
 /* tools/registry/registry_connection.c: the two transports, and when a request is repeated.
  *
  * Every request may be repeated: registering is idempotent, and callers accept "already deleted".
- * Weir's own APIs are not listed in ApiVersions. A broker that lacks one closes the connection, which is all there is to go by.
+ * Weir's own APIs are not listed in ApiVersions. A broker that lacks one closes the connection, and gives no other sign.
  */
 #include "tools/registry/registry_connection.h"
 

@@ -116,7 +116,7 @@ static enum err prepare_deletion(void *context, size_t index, struct arena *aren
     return OK;
 }
 
-/* A version that is not found was refused a moment ago, which has been noted. */
+/* "Not found" means that the destination refused to add the version, which is already listed as a problem. */
 static enum err take_deletion(void *context, size_t index, const struct registry_call *call)
 {
     struct run *run = context;

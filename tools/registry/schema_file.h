@@ -12,11 +12,11 @@ struct schema_file {
     struct schema_file *next; /* in the order of registration */
     struct bytes path,
         name; /* `name` is the path in an import statement; null for the user's file */
-    struct registry_version
-        v; /* `version` and `id` are set once the file is known to be registered */
+    /* `version` and `id` are set once the file is known to be registered */
+    struct registry_version v;
     struct schema_link *links; /* the same as v.links */
-    struct schema_file *
-        *imports; /* for each link, the file that it names; NULL for a registered schema */
+    /* for each link, the file that it names; NULL for a registered schema */
+    struct schema_file **imports;
     const struct schema *schema;
 };
 

@@ -8,16 +8,16 @@
 
 enum { SCHEMA_PROBLEMS_MAX = SCHEMA_FINDINGS_MAX };
 
-/* Compatible if there are none. */
+/* The reasons why a schema is incompatible. A compatible schema has none. */
 struct schema_problems {
     int32_t count;
     struct bytes texts[SCHEMA_PROBLEMS_MAX];
 };
 
-/* Compares two schemas here, and adds the findings after `prefix`. The caller sets the comparison's inputs. */
+/* Compares two schemas locally, and adds the findings after `prefix`. The caller sets the comparison's inputs. */
 int schema_verdict_compare(struct cli *c, struct schema_comparison *comparison, struct bytes prefix,
                            struct schema_problems *out);
-/* Would the registry accept the file for its subject? Call it for the files in their order. It changes nothing there. */
+/* Would the registry accept the file for its subject? Call it for the files in their order. The registry is not changed. */
 int schema_verdict_of_file(const struct schema_files *files, struct schema_file *file,
                            struct schema_problems *out);
 /* The problems as a JSON array. */

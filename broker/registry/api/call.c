@@ -1,4 +1,4 @@
-/* broker/registry/api/call.c: endings, request bodies, pages and changes.
+/* broker/registry/api/call.c: errors, request bodies, pages and changes.
  *
  * An error replaces the whole response, so a route may add output and changes before it knows that it will succeed.
  */

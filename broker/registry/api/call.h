@@ -1,7 +1,7 @@
 /* broker/registry/api/call.h: one request while it is being answered.
  *
  * In this folder, a function that takes a call and returns bool returns false if the call has ended: it was refused, or it must run
- * in a later place. The caller then returns too. A function whose bool means something else says so. The first ending counts.
+ * in a later place. The caller then returns too. A function whose bool means something else says so. Only the first error is reported.
  */
 #pragma once
 
@@ -55,8 +55,8 @@ struct rest_call {
     struct json_out out;   /* the response's body */
 
     struct rest_target target;
-    struct bytes
-        path_context;      /* of /contexts/NAME/..., as a prefix of subjects; null without one */
+    /* of /contexts/NAME/..., as a prefix of subjects; null without one */
+    struct bytes path_context;
     struct bytes subject;  /* of the path, qualified; empty if there is none */
     struct bytes alias;    /* the path's own subject, if that is an alias of `subject` */
     struct bytes argument; /* the version, id or GUID of the path; null if there is none */
@@ -64,7 +64,7 @@ struct rest_call {
     int64_t steps;           /* see rest_spend() */
     int64_t schema_work;     /* bytes parsed, plus the steps of linking and comparing */
     int32_t change_capacity; /* of response->changes */
-    bool is_copied;          /* it runs as in IMPORT mode, whatever the mode is */
+    bool is_copied;          /* the request runs as in IMPORT mode, whatever the mode is */
     bool has_ended;
 };
 
@@ -74,7 +74,7 @@ bool rest_needs(struct rest_call *x, enum registry_place place);
 bool rest_spend(struct rest_call *x, int64_t steps);
 bool rest_spend_bytes(struct rest_call *x, size_t bytes);
 
-/* These end the call with an error, and return false. Use rest_reject() if the request alone is at fault. Use rest_refuse() if the
+/* rest_reject() and rest_refuse() end the call with an error, and return false. Use rest_reject() if the request alone is at fault. Use rest_refuse() if the
  * reason is in the store, so that only a current store gives that answer. */
 bool rest_reject(struct rest_call *x, enum rest_error code, const char *format, ...)
     PRINTF_LIKE(3, 4);
@@ -90,7 +90,7 @@ bool rest_check(struct rest_call *x, enum err e, enum rest_error code);
 
 /* The body, which must be a JSON object. */
 bool rest_read_body(struct rest_call *x, const struct json_node **out);
-/* These read a member. A missing or null one gives a null string or leaves the number as it is. Scalars are converted. */
+/* Read one member of an object, converting other scalars. If the member is missing or null, a string becomes null and a number keeps its value. */
 bool rest_read_string(struct rest_call *x, const struct json_node *object, const char *name,
                       struct bytes *out);
 bool rest_read_int(struct rest_call *x, const struct json_node *object, const char *name,
@@ -101,7 +101,7 @@ struct rest_page {
     int64_t skip, left;
 };
 
-/* Reads them and opens the array. */
+/* Reads `offset` and `limit`, and opens the response's array. */
 bool rest_page_begin(struct rest_call *x, struct rest_page *page);
 /* Closes the array. */
 bool rest_page_end(struct rest_call *x);

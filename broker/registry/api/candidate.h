@@ -9,7 +9,7 @@ enum { REST_NO_ID = -1 };
 struct rest_candidate {
     struct bytes subject;
     struct rest_config config; /* in force for the subject */
-    bool is_import;            /* the subject's mode */
+    bool is_import;            /* the subject is in IMPORT mode */
 
     /* After rest_candidate_parse(), the text is in the form that would be stored. The GUID is not set. */
     struct stored_schema schema;
@@ -18,8 +18,8 @@ struct rest_candidate {
     struct bytes unknown_type; /* empty if `schemaType` is valid */
 
     const struct schema *parsed; /* NULL before parsing */
-    struct bytes
-        defect; /* why the schema may not be registered, although it parses; null if it may */
+    /* why the schema may not be registered, although it parses; null if it may */
+    struct bytes defect;
 };
 
 /* Reads the body as a schema for `subject`. schema.text is empty if the body has no schema, and schema.id may be REST_NO_ID. */

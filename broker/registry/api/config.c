@@ -195,7 +195,7 @@ bool rest_follow_alias(struct rest_call *x, struct bytes *subject)
     return true;
 }
 
-/* These scopes have the defaults if nothing is stored for them. */
+/* The default context and the global scope have default settings even if nothing is stored. */
 static bool has_config(const struct rest_call *x, struct bytes scope)
 {
     return scope.len == 0 || bytes_equal(scope, REST_GLOBAL_SCOPE) || stored(x, scope).at != NULL;

@@ -1,6 +1,6 @@
 /* broker/registry/api/data_contract.c: checks, merges and prints metadata and rule sets.
  *
- * One printer serves both reading and merging: it takes a lower and an upper value, and either may be missing. The canonical form
+ * One printer serves both reading and merging: an upper value overrides a lower one, and either may be missing. The canonical form
  * has its fields in the order in which Confluent hashes them, and its maps and sets sorted.
  */
 #include "broker/registry/api/data_contract.h"

@@ -1,7 +1,7 @@
 /* broker/registry/api/delete.c: soft and hard deletion.
  *
- * A soft-deleted version is hidden, but its id still resolves. So it keeps its references from being removed, though not from being
- * soft-deleted.
+ * A soft-deleted version is hidden, but its id still resolves. So the versions that it references can be soft-deleted,
+ * but not deleted permanently.
  */
 #include "broker/registry/api/delete.h"
 
@@ -11,7 +11,7 @@
 #include "broker/registry/api/routes.h"
 #include "broker/registry/api/subject.h"
 
-/* Both of the store's orders of versions agree with this one. */
+/* The order of schema_store_version_at(), and of schema_store_use_at() within one schema. */
 static int compare(struct stored_version a, struct stored_version b)
 {
     int order = bytes_compare(a.subject, b.subject);
@@ -85,7 +85,7 @@ static bool hide_versions(struct rest_call *x, struct schema_range versions)
     return true;
 }
 
-/* A subject's settings go with its last version. */
+/* A subject's settings are deleted with its last version. */
 static bool delete_versions(struct rest_call *x, struct schema_range versions, bool is_permanent)
 {
     struct schema_range all = schema_store_versions(x->store, x->subject);

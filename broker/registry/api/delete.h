@@ -1,4 +1,4 @@
-/* broker/registry/api/delete.h: removes versions for good. */
+/* broker/registry/api/delete.h: removes versions permanently. */
 #pragma once
 
 #include "broker/registry/api/call.h"

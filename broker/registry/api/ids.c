@@ -1,6 +1,6 @@
 /* broker/registry/api/ids.c: assigns schema ids, and serves /weir/import and /weir/missing.
  *
- * Ids count up from a context's highest, as in Confluent, until the cluster shares records with another history. From then on they come
+ * Ids count up from a context's highest, as in Confluent, until the cluster may have records from another cluster. From then on they come
  * from the cluster's range (broker/image/schema_ids.h).
  */
 #include "broker/registry/api/ids.h"
@@ -114,7 +114,7 @@ bool rest_get_import(struct rest_call *x)
            rest_refuse(x, REST_NO_ROUTE, "This route needs feature level 5");
 }
 
-/* After this, clients cannot take the ids of an import, so the import needs no IMPORT mode. The body may raise a context's highest id. */
+/* Moves new ids to the cluster's range, so that clients cannot take the ids of an import. The body may raise a context's highest id. */
 bool rest_begin_import(struct rest_call *x)
 {
     struct schema_change range,

@@ -247,7 +247,7 @@ bool rest_get_schemas(struct rest_call *x)
     while (rest_page_is_open(x, &l.page) && walk_next(x, &w)) {
         list_versions(x, &l, w.subject, w.versions);
     }
-    /* Then the subjects of which only an alias has the prefix. */
+    /* A subject is also listed if one of its aliases has the prefix. */
     for (int32_t i = 0; i < l.alias_count; i++) {
         struct bytes target = l.aliases[i].target;
 

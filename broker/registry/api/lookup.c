@@ -1,6 +1,6 @@
 /* broker/registry/api/lookup.c: compares a candidate with stored schemas, and serves POST /subjects/S.
  *
- * Equal texts settle most searches. But an imported text may be in another notation, and Avro ignores the order of properties, so
+ * Most searches find an equal text. But an imported text may be in another notation, and Avro ignores the order of properties, so
  * the newest versions are also parsed and compared.
  */
 #include "broker/registry/api/lookup.h"
@@ -105,7 +105,7 @@ bool rest_find_id(struct rest_call *x, const struct rest_candidate *c, int32_t *
     return false;
 }
 
-/* If only one side has the version property, it does not count; but the candidate's must then name this version. */
+/* Ignores the property confluent:version if only one side has it. If that side is the candidate, the value must equal `version`. */
 static bool has_same_metadata(struct rest_call *x, struct bytes ours, struct bytes theirs,
                               int32_t version)
 {

@@ -33,7 +33,7 @@ static bool has_own(const struct rest_call *x, struct bytes scope, enum rest_mod
     return is_mode(schema_store_setting(x->store, SCHEMA_SETTING_MODE, scope), out);
 }
 
-/* The same, but the outermost scopes have the default. */
+/* Like has_own(), but the default context and the global scope always have a mode, which is READWRITE unless set. */
 static bool has_mode(const struct rest_call *x, struct bytes scope, enum rest_mode *out)
 {
     *out = REST_READWRITE;

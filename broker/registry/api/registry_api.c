@@ -30,7 +30,7 @@ static bool get_types(struct rest_call *x)
     return true;
 }
 
-/* Serializers ask for these by default. With none, they derive the subject from the topic's name. */
+/* Serializers ask for associations by default. If there are none, they derive the subject from the topic's name. */
 static bool get_associations(struct rest_call *x)
 {
     json_out_text(&x->out, "[]");
@@ -164,7 +164,7 @@ static bool read_path_context(struct rest_call *x)
     return x->path_context.at != NULL || rest_out_of_memory(x);
 }
 
-/* The parameter needs the right that could also change the mode. */
+/* weirImport=true bypasses the mode, so it needs the right to change the mode. */
 static bool read_import_flag(struct rest_call *x)
 {
     const bool is_asked =

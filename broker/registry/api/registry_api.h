@@ -3,7 +3,8 @@
  * It does no I/O, keeps no state and never modifies the store, so any thread may call it. A request that writes yields a list of
  * changes. The caller commits them and only then sends the response.
  *
- * The caller says where it runs. If the request needs a later place, the response names that place and has no other content, and
+ * A place is where a request runs: on the event loop, in a job, or on the controller. Later places may do more.
+ * If the request needs a later place, the response names that place and has no other content, and
  * the caller runs the same request again there. Finding that out is cheap.
  */
 #pragma once
@@ -46,21 +47,21 @@ struct registry_api_request {
     struct bytes target; /* the path and the query, still percent-encoded */
     struct bytes body;
     enum registry_place place;
-    bool is_copied;            /* it runs as in IMPORT mode, whatever the mode is */
-    bool imports_without_mode; /* the parameter weirImport=true may ask for the same */
-    /* The cluster may have records whose schema ids another history assigned, even if the store does not say so. */
+    bool is_copied;            /* sent by a link; runs as in IMPORT mode, whatever the mode is */
+    bool imports_without_mode; /* a client may set is_copied with weirImport=true */
+    /* The cluster may have records whose schema ids another cluster assigned, even if the store does not say so. */
     bool shares_records;
-    uint64_t random;           /* places a new range of ids */
+    uint64_t random;           /* chooses where a new range of ids begins */
     const struct image *image; /* for its topics, not for its store; may be NULL */
     struct registry_rights rights;
     struct bytes cluster_id;    /* for /v1/metadata/id */
     struct bytes default_level; /* of compatibility, in capitals; BACKWARD if empty */
-    int64_t
-        schema_bytes_max; /* of one schema with its references, metadata and rules; 0 for the largest that can be parsed */
+    /* of one schema with its references, metadata and rules; 0 for the largest that can be parsed */
+    int64_t schema_bytes_max;
     int64_t stored_bytes_max; /* of the whole store; 0 for no limit */
     /* True if the node's memory, not the setting, determines the limit. This changes only the advice in a refusal. */
     bool memory_limits_schema, memory_limits_store;
-    /* For what the request parses, and half as much again for the response's body; 0 for the defaults, which also cap it. */
+    /* Memory for parsing. The response's body may take half as much in addition. 0 selects the built-in maximum. */
     size_t work_bytes_max;
 };
 
@@ -71,7 +72,7 @@ struct registry_api_response {
     int32_t error_code; /* as in the body; 0 for success */
     struct buf body;    /* JSON, except for the routes that return a bare schema */
 
-    bool lacks_memory; /* it failed, and may succeed with a larger work_bytes_max */
+    bool lacks_memory; /* the request failed, and may succeed with a larger work_bytes_max */
 
     /* To be committed together and in this order. Only on the controller, and only on success. They may point into the
      * store that was passed, so keep it until they are encoded. */

@@ -1,7 +1,7 @@
 /* broker/registry/api/renumber.c: resolves a clash of version numbers between two registries.
  *
  * Numbers clash if both registries add to a subject, or if the source deletes one permanently and begins it again. Records carry ids and
- * not numbers, so the source gets the number. What it has superseded is soft-deleted, so that `latest` is the source's. A version that this
+ * not numbers, so the source gets the number. Superseded versions are soft-deleted, so that `latest` is the source's. A version that this
  * cluster registered stays live, unless its topic is a mirror, because an application here may look it up.
  */
 #include "broker/registry/api/renumber.h"

@@ -10,7 +10,7 @@
 
 #include "broker/registry/api/call.h"
 
-/* These two return the answer, and do not refuse the call. */
+/* Return whether the caller has the right, and do not refuse the call. rest_may_use() also counts a right through a reference. */
 bool rest_may(struct rest_call *x, enum registry_right right, struct bytes scope);
 bool rest_may_use(struct rest_call *x, enum registry_right right, struct bytes subject,
                   int32_t version);
@@ -25,7 +25,7 @@ bool rest_deny(struct rest_call *x, enum registry_right right, struct bytes subj
 /* True if the caller may read one of the versions that use a schema. `out` is then that version. */
 bool rest_may_read_schema(struct rest_call *x, const struct stored_schema *s,
                           struct stored_version *out);
-/* Refuses the call after that has said no, without naming the schema's subjects. */
+/* Refuses the call after rest_may_read_schema() has returned false, without naming the schema's subjects. */
 bool rest_deny_schema(struct rest_call *x, const struct stored_schema *s);
 
 /* The Topic resource whose rights apply to a subject. Null for a context, which has those of the cluster. */

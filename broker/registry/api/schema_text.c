@@ -14,7 +14,7 @@ enum {
     PARSE_OVERHEAD_BYTES = 256, /* so that tiny schemas count too */
     MEMORY_BYTES_PER_STEP = 64, /* counts the built-in files that a Protobuf schema loads */
     PRINTED_BYTES_MAX = SCHEMA_REFERENCED_BYTES_MAX + SCHEMA_TEXT_BYTES_MAX,
-    REFERENCE_BYTES = 64, /* a rough size of one in a response */
+    REFERENCE_BYTES = 64, /* the rough size of a reference in a response */
 };
 
 struct loader {

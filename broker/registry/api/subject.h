@@ -13,7 +13,7 @@ enum { REST_SUBJECT_BYTES_MAX = 2048 };
 
 /* "" or ":.name:", from the start of a qualified subject. */
 struct bytes rest_subject_prefix(struct bytes subject);
-/* What follows that prefix. */
+/* The subject without its context. */
 struct bytes rest_subject_name(struct bytes subject);
 /* The prefix for a context's name, which is "." or ".name". */
 struct bytes rest_context_prefix(struct rest_call *x, struct bytes context);
@@ -23,7 +23,7 @@ struct bytes rest_qualify(struct rest_call *x, struct bytes prefix, struct bytes
 bool rest_check_subject(struct rest_call *x, struct bytes subject);
 bool rest_check_scope(struct rest_call *x, struct bytes scope);
 
-/* The subject after `*cursor` that has the same name as `subject` in another context, and has versions. Null if there is none, or if
+/* Returns the next namesake: a subject in another context that has the same name, and has versions. Null if there is none, or if
  * `subject` names a context itself. Start with a cursor of 0. */
 struct bytes rest_next_namesake(struct rest_call *x, struct bytes subject, int32_t *cursor);
 
@@ -36,7 +36,7 @@ bool rest_find_version(struct rest_call *x, struct bytes subject, int32_t versio
 bool rest_has_subject(struct rest_call *x, struct bytes subject, bool with_deleted);
 struct stored_schema rest_schema_of(const struct rest_call *x, struct stored_version v);
 
-/* These refuse the call. The last two say "no subject" instead if that is the case. */
+/* Refuse the call with "not found". If x->subject does not exist at all, the error always says so. */
 bool rest_no_subject(struct rest_call *x);
 bool rest_no_version(struct rest_call *x, int32_t version, bool with_deleted);
 bool rest_no_match(struct rest_call *x, bool with_deleted);

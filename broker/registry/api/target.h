@@ -19,7 +19,7 @@ enum err rest_target_parse(struct arena *arena, struct bytes text, struct rest_t
 
 /* Returns the next value of the parameter `name` in `query`, decoded, and moves `query` past it. Null if there is none. */
 struct bytes rest_target_next(const struct rest_target *t, struct bytes *query, const char *name);
-/* The first value. */
+/* The first value of the parameter, decoded; null if there is none. */
 struct bytes rest_target_parameter(const struct rest_target *t, const char *name);
 /* Is the value "true", in any case? */
 bool rest_target_flag(const struct rest_target *t, const char *name);

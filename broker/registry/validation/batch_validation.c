@@ -140,7 +140,7 @@ static void hold_newest_image(struct batch_validation *v)
     v->image = image_ref(v->rq->core->image);
 }
 
-/* Returns false if the result has to be confirmed first. */
+/* Returns true if the result is final. Otherwise starts a sync, because a newer store might accept the batch. */
 static bool conclude(struct batch_validation *v)
 {
     struct core *c = v->rq->core;
@@ -259,7 +259,7 @@ static void report(struct batch_validation *v)
     v->done(v);
 }
 
-/* `v` is the first that waits for its client and partition, and has its result. */
+/* Reports the result of `v`, the oldest waiting batch of its client and partition, and continues with the batches after it. */
 static void finish_in_order(struct batch_validation *v)
 {
     struct validation_core *vc = v->rq->core->validation;

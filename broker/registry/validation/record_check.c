@@ -82,7 +82,7 @@ static bool may_describe(struct record_check *c, const struct field *f)
     return schema_access_to_schema(o->rq, o->topic, o->view.store, &s, o->scratch);
 }
 
-/* `subject` is null if the schema is not known at all, and the subject depends on it. It is empty if it must not be shown. */
+/* `subject` is null if it cannot be derived because the schema is unknown, and empty if the client may not see it. */
 static enum err reject_unregistered(struct record_check *c, const struct field *f,
                                     struct bytes subject)
 {
@@ -112,7 +112,7 @@ static enum err reject_unregistered(struct record_check *c, const struct field *
                   BYTES_ARG(bytes_slice(subject, 0, QUOTED_BYTES_MAX)));
 }
 
-/* For an error of the cache or of a format. */
+/* Turns an error of the schema cache or of a schema language into a rejection, or stops the check. */
 static enum err reject_for(struct record_check *c, const struct field *f, enum err e)
 {
     if (e == ERR_NOMEM || e == ERR_AGAIN) {
@@ -154,7 +154,7 @@ static bool find_in_subject(const struct schema_store *store, const struct wire_
     return false;
 }
 
-/* Finds it without a subject. */
+/* Finds the field's schema by its id in the default context, or by its GUID in any context. */
 static bool find_anywhere(const struct schema_store *store, const struct wire_field *wire,
                           struct stored_schema *out)
 {

@@ -32,7 +32,7 @@ struct record_check_result {
     /* Why there is no verdict. ERR_AGAIN: this is too much work for a core. ERR_LIMIT: the deadline has passed. ERR_NOMEM. */
     enum err stopped;
     int32_t rejected;
-    int32_t unregistered;  /* those of them whose schema is not registered under the subject */
+    int32_t unregistered;  /* rejected records whose schema is not registered under the subject */
     bool depends_on_store; /* a newer store might accept a rejected record */
 };
 
@@ -49,8 +49,8 @@ struct record_check {
         struct bytes context; /* set with `parsed` */
         struct uuid guid;
         const struct schema *parsed; /* NULL if it is not needed */
-        uint64_t drops;              /* of the cache */
-        const uint8_t *record_name;  /* the one that was accepted, if it depends on the payload */
+        uint64_t drops;             /* `parsed` is valid while the cache's `drops` has this value */
+        const uint8_t *record_name; /* the accepted Protobuf message, or NULL */
     } accepted[2][RECORD_CHECK_SLOTS];
     char message[RECORD_CHECK_MESSAGE_BYTES];
 };

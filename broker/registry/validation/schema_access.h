@@ -13,7 +13,7 @@ enum { SCHEMA_ACCESS_CHECKS_MAX = 64 };
  * a request it is always true. */
 bool schema_access_to_subject(const struct request *rq, struct bytes topic, struct bytes subject);
 
-/* The same for any subject that has the schema. Only the topic's own and the first SCHEMA_ACCESS_CHECKS_MAX are considered.
+/* True if the caller has access to a subject with the schema. Only the topic's own and the first SCHEMA_ACCESS_CHECKS_MAX are considered.
  * It uses only the context and the id of `s`. `scratch` may be exhausted afterwards. */
 bool schema_access_to_schema(const struct request *rq, struct bytes topic,
                              const struct schema_store *store, const struct stored_schema *s,

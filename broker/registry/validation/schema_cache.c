@@ -21,7 +21,7 @@ struct entry {
     struct uuid guid;
     int32_t id;
     struct bytes context;
-    int64_t view_version; /* in which it was last known to be current */
+    int64_t view_version; /* the last view that the entry was checked against */
     struct arena arena;
     struct dependency *dependencies;
     const struct schema *schema; /* NULL: `err` and `reason` say why */

@@ -18,8 +18,8 @@ struct schema_view {
 
 struct schema_cache {
     /* Set by the owner; the rest starts as zero. */
-    size_t
-        bytes_max; /* of all entries; the two newest, for a key and a value, stay even if they are larger */
+    /* of all entries; the two newest, for a key and a value, stay even if they are larger */
+    size_t bytes_max;
     size_t entry_bytes_max; /* of one parsed schema with its references */
     size_t text_bytes_max;  /* of the texts that one call may parse */
 
@@ -31,7 +31,7 @@ struct schema_cache {
 };
 
 /* `stored` is a schema of the view. The function parses it only if `may_parse` is set.
- * ERR_AGAIN: it is not cached and may not be parsed, or has more text than text_bytes_max. ERR_NOMEM.
+ * ERR_AGAIN: the schema is not cached and may not be parsed, or has more text than text_bytes_max. ERR_NOMEM.
  * ERR_UNSUPPORTED, with err_reason(): it cannot be parsed, for example because a referenced version is gone. */
 enum err schema_cache_get(struct schema_cache *cache, struct schema_view view,
                           const struct stored_schema *stored, bool may_parse,

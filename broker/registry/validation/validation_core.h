@@ -44,7 +44,7 @@ struct validation_core {
 
 /* Creates the state on first use. Returns NULL if out of memory. */
 struct validation_core *validation_core_of(struct core *c);
-/* done() is never called inside this function, and not at all if the node is taken apart first. The job must stay valid until then. */
+/* done() is never called inside this function, and not at all if the node shuts down first. The job must stay valid until then. */
 void validation_job_submit(struct validation_core *vc, struct validation_job *job);
 /* For the release() hook: waits for the running job. No other job starts. */
 void validation_core_release(struct core *c);

@@ -22,7 +22,7 @@ enum {
     SYMBOLS_LISTED_MAX = 5,
 };
 
-/* One step of the way from the top-level type, on the stack. */
+/* One element of the path from the top-level type. The list lives on the stack. */
 struct place {
     const struct place *parent;
     const char *token;  /* for the path, or NULL */

@@ -30,7 +30,7 @@ enum {
 
 struct mismatch {
     int32_t depth; /* -1 if there is none */
-    bool is_open;  /* its path is still being built, while the calls return */
+    bool is_open;  /* the returning calls still prepend to `path` */
     char cause[CAUSE_BYTES_MAX];
     struct avro_path path;
 };
@@ -40,8 +40,8 @@ struct encoder {
     struct buf *out;
     int64_t steps_left;
     int32_t depth;
-    bool
-        is_default; /* the value is a field's default: it has no wrappers and no logical notations */
+    /* the value is a field's default: it has no wrappers and no logical notations */
+    bool is_default;
     struct mismatch mismatch;
 };
 

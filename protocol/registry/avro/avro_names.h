@@ -7,8 +7,8 @@
 struct avro_names {
     int32_t count;
     struct bytes *list; /* in the schema's order */
-    const struct bytes *
-        *sorted; /* points into `list`; in the order of Java's strings, then by position */
+    /* points into `list`; in the order of Java's strings, then by position */
+    const struct bytes **sorted;
 };
 
 /* Allocates `count` names. The caller fills `list`, then calls avro_names_sort(). ERR_NOMEM. */

@@ -33,7 +33,7 @@ struct avro_parser {
 /* Sets the error's reason: the line of `json`, the place, and the text. */
 void avro_parser_explain(const struct avro_parser *p, enum err e, const struct json_node *json,
                          const char *format, ...) PRINTF_LIKE(4, 5) COLD;
-/* The same, as an expression whose value is `e`. */
+/* avro_parser_explain() as an expression whose value is `e`. */
 #define AVRO_PARSER_FAIL(p, e, json, ...) (avro_parser_explain((p), (e), (json), __VA_ARGS__), (e))
 #define AVRO_PARSER_NOMEM()               fail(ERR_NOMEM, "no memory for the schema")
 

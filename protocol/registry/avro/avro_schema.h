@@ -51,8 +51,8 @@ enum avro_visit { AVRO_UNVISITED, AVRO_VISITING, AVRO_VISITED };
 struct avro_field {
     struct avro_type *type;
     const struct json_node *json;
-    const struct json_node
-        *default_value;        /* NULL if there is none; may be invalid in a stored schema */
+    /* NULL if there is none; may be invalid in a stored schema */
+    const struct json_node *default_value;
     struct avro_names aliases; /* may have duplicates */
     enum avro_order order;
     enum avro_visit default_visit;

@@ -15,7 +15,7 @@ enum { COPY_PROBLEMS_KEPT = 10 };
 /* Weir's own route, from feature level 5 on. */
 #define COPY_IMPORT_ROUTE BYTES("/weir/import")
 
-/* The first few are kept as text. */
+/* Counts problems, and keeps the messages of the first COPY_PROBLEMS_KEPT. */
 struct copy_problems {
     size_t count;
     struct bytes texts[COPY_PROBLEMS_KEPT];
@@ -23,9 +23,9 @@ struct copy_problems {
 
 /* What a copy does if the destination has another schema under a version's number. Weir can move that schema to another number. */
 enum copy_renumbering {
-    COPY_RENUMBERS_NOTHING,   /* it is a conflict */
-    COPY_RENUMBERS_RANGE_IDS, /* only a schema that was registered after the two registries parted */
-    COPY_RENUMBERS_ALL, /* the destination follows this one source; so a version that is live there also becomes live again */
+    COPY_RENUMBERS_NOTHING,   /* reports a conflict */
+    COPY_RENUMBERS_RANGE_IDS, /* moves only a schema whose id is from a cluster's own range */
+    COPY_RENUMBERS_ALL, /* moves any schema, and undeletes versions that are live in the source */
 };
 
 struct copy_step {
@@ -36,14 +36,13 @@ struct copy_step {
 /* The work on one scope of the source. */
 struct copy_scope {
     struct bytes name;
-    bool
-        has_work; /* something other than its mode changes, in a context also in one of its subjects */
-    bool is_unlocked;      /* it is in IMPORT mode during the copy */
+    bool has_work;         /* a version or a config changes in this scope */
+    bool is_unlocked;      /* the scope is in IMPORT mode during the copy */
     struct bytes config;   /* the body for PUT /config; null: no change */
     struct bytes old_mode; /* the destination's own; null: none */
     struct bytes new_mode;
     int32_t reserved_id;  /* contexts: an id to reserve, or 0 */
-    bool has_placeholder; /* contexts: an earlier copy left one */
+    bool has_placeholder; /* contexts: an earlier copy left COPY_PLACEHOLDER_SUBJECT */
 };
 
 struct copy_plan {
@@ -59,8 +58,8 @@ struct copy_plan {
     size_t present_count;      /* versions that the destination has already */
     size_t settings_count;     /* configs and modes that change */
     struct copy_scope *scopes; /* by the index of the source's scope */
-    struct copy_problems
-        conflicts; /* ids and versions that mean another schema in the destination */
+    /* ids and versions that mean another schema in the destination */
+    struct copy_problems conflicts;
 };
 
 /* Step 1, with the destination's versions. Sets wants_settings in the scopes of `to` that step 2 needs. ERR_NOMEM, ERR_LIMIT. */
@@ -71,7 +70,7 @@ enum err copy_plan_settings(struct copy_plan *plan);
 /* The version that reserves s->reserved_id. The API has no way to set the highest id, but a registry remembers that of a deleted
  * schema. Its texts are null if the arena is exhausted. */
 struct registry_version copy_placeholder(struct arena *arena, const struct copy_scope *s);
-/* The body for COPY_IMPORT_ROUTE that does the same without ever giving the id a schema. Null if the arena is exhausted. */
+/* The body for COPY_IMPORT_ROUTE that reserves s->reserved_id without ever giving the id a schema. Null if the arena is exhausted. */
 struct bytes copy_reservation(struct arena *arena, const struct copy_scope *s);
 
 void copy_problems_add(struct copy_problems *problems, struct arena *arena, const char *format, ...)

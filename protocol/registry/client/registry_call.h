@@ -41,7 +41,7 @@ struct registry_client {
     /* Like registry_send(), but leaves the reply unparsed. */
     enum err (*send)(struct registry_client *r, struct arena *arena, struct registry_call *call);
     enum err (*send_batch)(struct registry_client *r, const struct registry_batch *batch);
-    bool has_url; /* false: it is certainly Weir's registry */
+    bool has_url; /* false for the built-in registry of a Weir cluster */
     int denial; /* the status, if the last failure of registry_expect_ok() was 401 or 403; otherwise 0 */
 };
 
@@ -63,7 +63,7 @@ static inline bool registry_is_denial(int status)
  *   ERR_USAGE, ERR_LIMIT, ERR_NOMEM */
 enum err registry_send(struct registry_client *r, struct arena *arena, struct registry_call *call);
 
-/* Told how far a long operation is; `total` is 0 if unknown. Returning false stops it with ERR_CLOSED. */
+/* Receives the progress of a long operation; `total` is 0 if unknown. Returning false stops it with ERR_CLOSED. */
 struct registry_progress {
     bool (*report)(struct registry_progress *progress, const char *stage, size_t done,
                    size_t total);
@@ -76,7 +76,7 @@ struct registry_batch {
     /* Fills in the request, with texts in `arena`. A request without a method is skipped. */
     enum err (*prepare)(void *context, size_t index, struct arena *arena,
                         struct registry_call *call);
-    /* The call is valid only until it returns. */
+    /* Receives the reply, which is valid only until take() returns. */
     enum err (*take)(void *context, size_t index, const struct registry_call *call);
     struct registry_progress *progress; /* may be NULL */
     const char *stage;
@@ -111,7 +111,7 @@ struct registry_server {
     struct http_client *http;
     struct bytes url;           /* without a login and a final slash */
     struct bytes authorization; /* the value of that header; null without a login */
-    const char *ca_file;        /* these two as in struct http_call */
+    const char *ca_file;        /* ca_file and ca_text are as in struct http_call */
     struct bytes ca_text;
     uint32_t timeout_ms;
     struct buf *body; /* reused for each reply; its limit is the reply's */

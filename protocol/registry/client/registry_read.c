@@ -23,7 +23,7 @@ struct reading {
     ARRAY_OF(struct schema_link) missing; /* versions that GET /schemas did not return */
 };
 
-/* An optional route that this registry does not have. They differ in how they say so. */
+/* Does the reply mean that the registry lacks an optional route? Registries use different statuses for that. */
 static bool is_unsupported(const struct registry_call *call)
 {
     enum { STORE_ERROR = 50001 };
@@ -323,7 +323,7 @@ static struct bytes *setting_of(struct registry_scope *scope, bool is_mode)
 }
 
 /* Some registries answer with the default for a subject that has no setting of its own. Copying that would detach every subject
- * from the default. They are recognized by never saying "not found" for a live subject. */
+ * from the default. Such a registry never says "not found" for a live subject. */
 static void drop_inherited(struct registry_contents *c, bool is_mode)
 {
     struct bytes global = *setting_of(registry_contents_find_scope(c, BYTES("")), is_mode);

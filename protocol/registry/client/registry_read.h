@@ -21,5 +21,5 @@ struct registry_reader {
 enum err registry_read_versions(struct registry_reader *reader);
 /* The config and the mode of each scope that has wants_settings. */
 enum err registry_read_settings(struct registry_reader *reader);
-/* Both, for all scopes. */
+/* Reads the versions, and the settings of all scopes. */
 enum err registry_read_all(struct registry_reader *reader);

@@ -20,7 +20,7 @@ enum err schema_fetch_version(struct registry_client *r, struct arena *arena,
 struct schema_fetcher {
     struct registry_client *registry;
     struct arena *arena;
-    enum err failure; /* set if a request failed, so that this can be told from an invalid schema */
+    enum err failure; /* set if a request failed, as opposed to an invalid schema */
 };
 
 /* A function for struct schema_finder. `state` is a struct schema_fetcher. */
@@ -47,10 +47,10 @@ struct version_list {
 /* Prepares the request for a subject's version numbers. */
 void schema_fetch_numbers_call(struct arena *arena, struct bytes subject, bool with_deleted,
                                struct registry_call *call);
-/* Reads its reply. The list is empty if the subject does not exist. */
+/* Reads the reply to schema_fetch_numbers_call(). The list is empty if the subject does not exist. */
 enum err schema_fetch_numbers_take(struct registry_client *r, struct arena *arena,
                                    const struct registry_call *call, struct version_list *out);
-/* Both steps together. */
+/* Sends the request for a subject's version numbers, and reads the reply. */
 enum err schema_fetch_numbers(struct registry_client *r, struct arena *arena, struct bytes subject,
                               bool with_deleted, struct version_list *out);
 bool version_list_has(const struct version_list *list, int32_t version);

@@ -22,7 +22,7 @@ struct pair {
     struct map_link link;
     struct shape *writer, *reader;
     struct pair *next_deferred;
-    int32_t compared_in, reported_in, needs_report_in; /* the last pass that did so */
+    int32_t compared_in, reported_in, needs_report_in; /* numbers of passes */
     bool is_open, is_assumed, is_incompatible, is_deferred;
 };
 

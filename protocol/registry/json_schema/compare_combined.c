@@ -7,14 +7,14 @@
 
 enum {
     UNPAIRED = -1,
-    SMALL_PARTS_MAX = 256, /* larger combinations are not matched once their sizes decide */
+    SMALL_PARTS_MAX = 256, /* above this, parts are not matched if their counts already conflict */
 };
 
 struct matching {
     const struct sides *at;
     struct slot {
         int32_t partner; /* the writer's part that this part of the reader has */
-        int32_t seen_in; /* the last search that tried to take it away, from 1 */
+        int32_t seen_in; /* the last search that tried to reassign this part, from 1 */
     } * slots;
     int32_t next; /* where the search for a free part begins */
     int32_t search;
@@ -54,7 +54,7 @@ static bool pair_up(struct comparer *k, struct matching *m, int32_t w)
     return found;
 }
 
-/* Gives the last finding the description of the first difference between two parts, which says more than that they differ. */
+/* Gives the last finding the description of the first difference between two parts, which is more specific. */
 static void explain(struct comparer *k, const struct sides *parts)
 {
     struct schema_comparison *c = k->result;

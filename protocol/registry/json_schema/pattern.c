@@ -23,7 +23,7 @@ enum {
 
 struct schema_pattern {
     pcre2_code *code;
-    int64_t weight; /* multiplies each charge */
+    int64_t weight; /* a factor for the steps that each callout counts */
     bool has_back_references;
 };
 

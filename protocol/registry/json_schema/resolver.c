@@ -169,7 +169,7 @@ static enum err add_resource(struct resolver *r, const struct json_node *json,
         return out_of_memory();
     }
     TRY(resolve(r->arena, outer->uri, id, &resource->uri));
-    /* The name that another document uses for this one must not hide this one's own reference of that name. */
+    /* Without an id, the URI is only the referrer's name for this document, which may use the same name for a reference. */
     return id.len == 0 ? OK : add_uri(r, resource->document, resource->uri, place);
 }
 

@@ -83,7 +83,7 @@ enum operand {
     OPERAND_FORMAT,
 };
 
-/* Sets of types have one bit per enum json_kind, and this one. */
+/* Sets of types have one bit per enum json_kind, and one for TYPE_INTEGER. */
 enum { TYPE_INTEGER = JSON_KIND_OBJECT + 1, TYPE_COUNT, TYPES_ALL = (1 << TYPE_COUNT) - 1 };
 
 struct keyword_info {
@@ -107,7 +107,7 @@ struct rule {
     union {
         int64_t count;
         uint32_t types;
-        const struct schema_pattern **patterns; /* likewise; NULL for one that is not supported */
+        const struct schema_pattern **patterns; /* one per pattern; NULL if unsupported */
         const struct string_format *format;     /* NULL if it is only an annotation */
         struct bytes dynamic_anchor;            /* null if the reference is static */
         struct {
@@ -142,7 +142,7 @@ struct subschema {
     struct schema_resource *resource;
     uint64_t keywords;  /* one bit per enum keyword */
     struct rule *rules; /* one per bit, in the same order */
-    bool is_target;     /* of a reference, so it can be reached in more than one way */
+    bool is_target;     /* a reference points here, so there may be several paths */
 };
 
 struct json_schema {

@@ -25,7 +25,7 @@ struct result {
 
 static bool apply(struct validator *v, struct visit *at);
 
-/* Applies another subschema to the same value. What it evaluates counts for `at`, if it matches. */
+/* Applies another subschema to the same value. If that subschema matches, its marks are added to those of `at`. */
 static bool apply_here(struct validator *v, const struct visit *at, const struct subschema *s)
 {
     struct visit inner = {at, s, at->value, at->depth, at->marks};
@@ -276,7 +276,7 @@ static bool check_reference(struct validator *v, const struct visit *at, const s
     if (rule->dynamic_anchor.at != NULL) {
         return apply_here(v, at, dynamic_target(v, at, rule));
     }
-    /* Marks and the dynamic scope would be part of the result. */
+    /* A result that depends on marks or on the dynamic scope cannot be reused. */
     if (v->trials > 0 && at->value->count > 0 && at->marks == NO_MARKS &&
         !v->schema->has_dynamic_references) {
         return apply_and_remember(v, at, rule->children[0]);

@@ -28,8 +28,8 @@ struct visit {
     const struct subschema *schema;
     const struct json_node *value;
     int32_t depth; /* of the value */
-    ptrdiff_t
-        marks; /* where the value's flags begin in the validator's; NO_MARKS if none are needed */
+    /* where the value's flags begin in the validator's; NO_MARKS if none are needed */
+    ptrdiff_t marks;
 };
 
 typedef bool rule_check(struct validator *v, const struct visit *at, const struct rule *rule);

@@ -19,8 +19,8 @@ struct known_option {
     const char *name;
     int32_t number;
     enum protobuf_kind kind;
-    const char *
-        values; /* of an enum, each followed by a space; counted from 0 or from a number before them */
+    /* of an enum, each followed by a space; counted from 0 or from a number before them */
+    const char *values;
     const struct known_option *members;
     uint32_t flags;
 };

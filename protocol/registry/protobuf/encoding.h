@@ -29,12 +29,12 @@ static inline struct varint_reader protobuf_reader_of(struct bytes b)
 /* How a single value of this kind is encoded. */
 enum protobuf_wire protobuf_wire_of(enum protobuf_kind kind);
 
-/* These return ERR_MALFORMED with a reason. */
+/* The readers return ERR_MALFORMED with a reason. */
 /* Reads the number and the wire type. */
 enum err protobuf_read_tag(struct varint_reader *r, struct protobuf_item *item);
 /* Reads the value for the tag in `item`. ERR_LIMIT if a group takes `depth` past SCHEMA_DATA_NESTING_MAX. */
 enum err protobuf_read_value(struct varint_reader *r, struct protobuf_item *item, int32_t depth);
-/* Reads both. */
+/* Reads a tag and its value. */
 enum err protobuf_read_item(struct varint_reader *r, struct protobuf_item *item, int32_t depth);
 
 /* Appends to `out`. The first error is sticky. */

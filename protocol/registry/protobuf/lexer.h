@@ -19,7 +19,7 @@ struct protobuf_lexer {
     struct bytes source;
     size_t at, line_start; /* offsets in `source` */
     int32_t line;
-    bool has_places;     /* false if the user never saw this text */
+    bool has_places;     /* errors name a line; false for generated text */
     bool allows_hyphens; /* in names; Confluent stores such schemas, which no compiler accepts */
     enum err err;
 
@@ -35,14 +35,14 @@ void protobuf_lexer_init(struct protobuf_lexer *l, struct arena *arena, struct b
 void protobuf_next(struct protobuf_lexer *l);
 /* Stops with ERR_MALFORMED at the current token. */
 void protobuf_syntax_error(struct protobuf_lexer *l, const char *format, ...) PRINTF_LIKE(2, 3);
-/* The same, saying "expected `what`" and what was found. */
+/* Like protobuf_syntax_error(), saying "expected `what`" and what was found. */
 void protobuf_expected(struct protobuf_lexer *l, const char *what);
 /* Stops with ERR_LIMIT and returns true if `depth` is past SCHEMA_NESTING_MAX. */
 bool protobuf_too_deep(struct protobuf_lexer *l, int32_t depth);
 
 /* Is the current token this word or symbol? */
 bool protobuf_peek(const struct protobuf_lexer *l, const char *text);
-/* Skips the token if it is. */
+/* Skips the current token and returns true if the token is `text`. */
 bool protobuf_accept(struct protobuf_lexer *l, const char *text);
 void protobuf_expect(struct protobuf_lexer *l, const char *text);
 /* For loops over a block: false after skipping `closing`, and after an error. */
@@ -68,5 +68,5 @@ bool protobuf_parse_integer(struct bytes text, uint64_t *out);
 /* Appends a literal's content. A numeric escape is a byte if `is_binary`, and otherwise a Latin-1 character, as in Confluent.
  * ERR_MALFORMED for an incomplete escape. */
 enum err protobuf_unescape(struct bytes text, bool is_binary, struct buf *out);
-/* The reverse. If `is_binary`, everything except printable ASCII is escaped. */
+/* Appends text with the escapes that a literal needs. If `is_binary`, everything except printable ASCII is escaped. */
 enum err protobuf_escape(struct bytes text, bool is_binary, struct buf *out);

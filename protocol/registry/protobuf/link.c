@@ -18,7 +18,7 @@ struct linker {
     struct arena *arena;
     struct protobuf_file *root;
     struct protobuf_file *file; /* the root, or a built-in file that is being linked */
-    int32_t referenced_count; /* the root's dependencies: so many sorted ones, then built-in ones */
+    int32_t referenced_count;   /* sorted entries of root->dependencies; built-in files follow */
     size_t steps;
     bool is_strict;
     bool has_all_builtins;
@@ -58,7 +58,7 @@ static enum err collect_references(struct linker *k, const struct schema_source 
         }
     }
     k->steps += STEPS_PER_DEPENDENCY * (size_t)all.count;
-    /* One file per path, so that diamonds do not multiply. A direct reference comes first and wins. */
+    /* Keep one file per path, however many references lead to it. A direct reference comes first and wins. */
     all = protobuf_sorted(temporary, all, protobuf_by_name);
     for (int32_t i = 0; i < all.count; i = protobuf_run_end(all, i, protobuf_by_name)) {
         protobuf_list_add(k->arena, &k->root->dependencies, all.at[i]);

@@ -72,7 +72,7 @@ static int by_oneof(const void *a, const void *b)
     return x->field->oneof->index - y->field->oneof->index;
 }
 
-/* Adds the last member of each oneof, from where it replaced another one. */
+/* For each oneof, adds the final run of values that belong to one member. Earlier members were overwritten. */
 static void add_surviving(struct arena *scratch, struct protobuf_list members,
                           struct protobuf_list *values)
 {

@@ -106,7 +106,7 @@ static void print_items(struct printer *p, struct protobuf_list items, item_prin
     put(p, closing);
 }
 
-/* The same in brackets, but on one line if there is only one item. */
+/* Like print_items() in brackets, but on one line if there is only one item. */
 static void print_bracketed(struct printer *p, struct protobuf_list items, item_printer *print)
 {
     if (items.count == 1) {
@@ -189,7 +189,7 @@ static void add_option(struct printer *p, struct protobuf_list *options,
     }
 }
 
-/* Confluent writes a default of bytes without quotes. Here it gets them if it could not be read back, or would be normalized as a
+/* Confluent writes a default of bytes without quotes. Weir quotes a default that could not be read back, or would be normalized as a
  * number. */
 static enum protobuf_option_kind default_kind(struct printer *p, const struct protobuf_field *field)
 {

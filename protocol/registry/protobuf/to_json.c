@@ -208,7 +208,7 @@ static enum err add_field_value(struct converter *c, const struct protobuf_field
     return add(c, "]");
 }
 
-/* Is it the same as an absent field? */
+/* Do these occurrences mean the same as an absent field? */
 static bool is_default(const struct protobuf_field *field, struct protobuf_list same)
 {
     struct protobuf_item last = last_of(same);

@@ -225,7 +225,7 @@ bool protobuf_option_is(struct protobuf_list options, const char *name, const ch
 
 /* "int32" for PROTOBUF_INT32; NULL for named types. */
 const char *protobuf_scalar_name(enum protobuf_kind kind);
-/* The reverse; PROTOBUF_UNRESOLVED for any other name. */
+/* PROTOBUF_INT32 for "int32"; PROTOBUF_UNRESOLVED for any other name. */
 enum protobuf_kind protobuf_scalar_kind(struct bytes name);
 /* "optional" for PROTOBUF_OPTIONAL; "" for no label. */
 const char *protobuf_label_name(enum protobuf_label label);
