@@ -112,11 +112,10 @@ enum err schema_missing_check_id(const struct image *image, const struct schema_
         const struct link_record *other = link_of(image, entry.topic);
 
         if (link == NULL) {
-            return fail(
-                ERR_USAGE,
-                "stored records use id %d for a schema that is missing here. If this is their "
-                "schema, add weirSupplyMissing=true, or --force to 'weir schema import'",
-                entry.id);
+            return fail(ERR_USAGE,
+                        "stored records use id %d for a schema that is missing here. If this is "
+                        "their schema: weir schema config --unset compatibility %.*s",
+                        entry.id, BYTES_ARG(schema_store_setting_at(s, at).scope));
         }
         if (other == NULL) {
             return fail(ERR_USAGE,

@@ -441,6 +441,10 @@ TEST(link_schemas_race_is_decided_on_the_controller)
     FAILS(f, "PUT /config/weir-missing-schema%2Fjobs-value%2F1?weirUnlessTaken=true", "{}", 42205,
           "has a schema");
     DOES(f, "PUT /config/weir-missing-schema%2Fjobs-value%2F2?weirUnlessTaken=true", "{}");
+    DOES(f, "POST /subjects/:.team:other/versions", SCHEMA("~int~"));
+    DOES(f, "POST /subjects/:.team:jobs-key/versions", SCHEMA("~long~"));
+    FAILS(f, "PUT /config/weir-missing-schema%2Fjobs-key%2F2?weirUnlessTaken=true", "{}", 42205,
+          "has a schema");
     fixture_free(f);
 }
 

@@ -61,18 +61,28 @@ bool rest_accept_id(struct rest_call *x, int32_t id)
 
     if (!rest_target_flag(&x->target, "weirSupplyMissing") &&
         schema_missing_check_id(x->request->image, x->store, writing_link(x), version) != OK) {
-        return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s", err_reason());
+        return rest_refuse(x, REST_NOT_PERMITTED, "The id is reserved, because %s%s", err_reason(),
+                           x->request->is_copied ? "" : " (or add weirSupplyMissing=true)");
     }
     /* An id from the rest of this cluster's range shows that another registry uses the range too. */
     return !schema_ids_is_upcoming(x->store, id) || !schema_ids_leave_range(x->store, &change) ||
            rest_change(x, change);
 }
 
-static bool has_schema(const struct rest_call *x, struct schema_missing entry)
+/* Would a consumer of the entry's records get a schema? */
+static bool has_schema(struct rest_call *x, struct schema_missing entry)
 {
     struct stored_schema s;
+    bool is_found = schema_store_schema(x->store, SCHEMA_DEFAULT_CONTEXT, entry.id, &s);
+    struct bytes other;
+    int32_t cursor = 0;
 
-    return entry.id > 0 && schema_store_schema(x->store, SCHEMA_DEFAULT_CONTEXT, entry.id, &s);
+    while (!is_found && (other = rest_next_namesake(x, entry.subject, &cursor)).at != NULL) {
+        const struct schema_range uses = schema_store_uses_in(x->store, other, entry.id);
+
+        is_found = uses.first < uses.end;
+    }
+    return is_found && entry.id > 0;
 }
 
 bool rest_check_missing_entry(struct rest_call *x)
@@ -87,6 +97,7 @@ bool rest_check_missing_entry(struct rest_call *x)
 bool rest_get_missing(struct rest_call *x)
 {
     const struct schema_range all = schema_missing_entries(x->store, BYTES(SCHEMA_MISSING_PREFIX));
+    struct stored_schema s;
     struct rest_page page;
 
     if (!rest_page_begin(x, &page)) {
@@ -95,7 +106,8 @@ bool rest_get_missing(struct rest_call *x)
     for (int32_t at = all.first; at < all.end && rest_page_is_open(x, &page); at++) {
         const struct schema_missing entry = schema_missing_at(x->store, at);
 
-        if (schema_missing_is_at_risk(x->request->image, entry) && !has_schema(x, entry) &&
+        if (schema_missing_is_at_risk(x->request->image, entry) &&
+            !schema_store_schema(x->store, SCHEMA_DEFAULT_CONTEXT, entry.id, &s) &&
             rest_may(x, REGISTRY_MAY_DESCRIBE, entry.subject) && rest_page_takes(x, &page)) {
             json_out_open(&x->out, NULL, '{');
             json_out_string_member(&x->out, "subject", entry.subject);
