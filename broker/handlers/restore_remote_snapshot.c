@@ -8,6 +8,7 @@
 
 #include "broker/core/node.h"
 #include "broker/image/restored_topics.h"
+#include "broker/image/schema_missing.h"
 #include "broker/restore/backup_records.h"
 #include "broker/restore/bucket_task.h"
 #include "broker/restore/cluster_files.h"
@@ -136,6 +137,20 @@ static void send_chunk(struct bucket_task *t)
     }
 }
 
+/* A snapshot of this cluster itself has the right schemas for the ids that are missing here. */
+static void check_missing_id(struct snapshot_restore *s, const struct subject_version_record *r)
+{
+    const struct image *image = s->rq->image;
+    const struct stored_version version = {.subject = r->subject, .id = r->id};
+    struct bytes *refusal = &s->out->kinds.at[BACKUP_SCHEMAS].refusal;
+
+    if (refusal->at == NULL &&
+        schema_missing_check_id(image, image_schemas(image), NULL, version) != OK &&
+        !bytes_equal(s->in->cluster, cluster_own_name(image, s->rq->arena))) {
+        *refusal = arena_format(s->rq->arena, "An id is reserved, because %s", err_reason());
+    }
+}
+
 static void count_record(struct snapshot_restore *s, const struct backup_record *r)
 {
     struct restore_remote_snapshot_response_kind *kind = &s->out->kinds.at[r->kind];
@@ -144,6 +159,9 @@ static void count_record(struct snapshot_restore *s, const struct backup_record 
     if (r->kind != BACKUP_SCHEMAS || r->type == &schema_record_message) {
         kind->added += verdict == BACKUP_MISSING;
         kind->present += verdict == BACKUP_PRESENT;
+    }
+    if (r->type == &subject_version_record_message) {
+        check_missing_id(s, r->record);
     }
     if (verdict == BACKUP_CONFLICT) {
         kind->refusal = BYTES(

@@ -78,6 +78,22 @@ def a_restore_is_refused_if_an_id_means_another_schema():
             weir(new.at, "remote", "restore", "orders", "--force", "--accept-schema-conflicts")
 
 
+def a_restore_is_refused_if_records_use_one_of_its_ids():
+    entry = "weir-missing-schema/stock-value/1"
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            archive(old.at, "orders", "--value-schema", str(add(old.at, "orders-value", record("Order"))), '{"f":1}')
+            await_snapshots(store, b"Order")
+        with Node(*settings) as new:
+            weir(new.at, "topic", "create", "stock", "-p", "1")
+            weir(new.at, "schema", "config", entry, "--compatibility", "none")
+            assert entry in weir(new.at, "remote", "restore", "--all", "--force", expect=REFUSED)[1]
+            assert rows(new.at, "schema", "list") == []
+            weir(new.at, "schema", "config", "--unset", "compatibility", entry)
+            weir(new.at, "remote", "restore", "--all", "--force")
+
+
 def a_restored_cluster_leaves_the_old_range():
     with directory() as (store, settings):
         with Node(*settings) as old:
@@ -131,6 +147,7 @@ if __name__ == "__main__":
     tests = Tests()
     tests.test(a_topic_is_restored_and_used_before_its_schemas)
     tests.test(a_restore_is_refused_if_an_id_means_another_schema)
+    tests.test(a_restore_is_refused_if_records_use_one_of_its_ids)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     tests.test(an_import_needs_force_for_an_id_that_records_use)

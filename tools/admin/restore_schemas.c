@@ -20,6 +20,10 @@ static int check_cluster(struct cli *c, struct bytes cluster)
     for (int32_t i = 0; exit == CLI_OK && i < response.kinds.len; i++) {
         if (bytes_equal(response.kinds.at[i].name, BYTES("schemas")) &&
             response.kinds.at[i].refusal.at != NULL) {
+            if (bytes_starts_with(response.kinds.at[i].refusal, BYTES("An id is reserved"))) {
+                return cli_fail(c, CLI_REFUSED, "nothing was restored: %.*s",
+                                BYTES_ARG(response.kinds.at[i].refusal));
+            }
             exit = cli_fail(c, CLI_REFUSED,
                             "nothing was restored: this cluster has other schemas under the ids or "
                             "versions of cluster %.*s, so records could be decoded with the wrong "
