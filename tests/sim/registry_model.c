@@ -367,20 +367,41 @@ void registry_model_free(struct registry_model *m)
 
 /* ---- the final check ---- */
 
-/* Returns the body, or null for "not found". */
-static struct bytes get(const struct registry_model *m, int broker, struct bytes target)
+static struct registry_request_response ask(const struct registry_model *m, int broker,
+                                            struct registry_request_request rq)
 {
-    const struct registry_request_request rq = {
-        .method = BYTES("GET"), .target = target, .body = BYTES("")};
     struct registry_request_response rs = {0};
 
     for (int i = 0;
          !script_call(m->checker, broker, API_REGISTRY_REQUEST, &rq, &rs) || rs.status >= 500;
          i++) {
         SCENARIO_CHECK(i < VERIFY_TRIES, "broker %d does not answer %.*s: %.*s", broker,
-                       BYTES_ARG(target), BYTES_ARG(rs.body));
+                       BYTES_ARG(rq.target), BYTES_ARG(rs.body));
         script_sleep(m->checker, ROUND_US);
     }
+    return rs;
+}
+
+/* A link lets records pass once their id is listed as missing, so an id with a schema must not be listed. */
+static void verify_not_missing(const struct registry_model *m, int broker, const struct entry *e)
+{
+    const struct registry_request_request rq = {
+        .method = BYTES("PUT"),
+        .target = arena_format(
+            m->arena, "/config/weir-missing-schema%%2Ft-value%%2F%d?weirUnlessTaken=true", e->id),
+        .body = BYTES("{}")};
+
+    SCENARIO_CHECK(e->may_be_gone || ask(m, broker, rq).status == 422,
+                   "broker %d lists the id %d as missing", broker, e->id);
+}
+
+/* Returns the body, or null for "not found". */
+static struct bytes get(const struct registry_model *m, int broker, struct bytes target)
+{
+    const struct registry_request_request rq = {
+        .method = BYTES("GET"), .target = target, .body = BYTES("")};
+    const struct registry_request_response rs = ask(m, broker, rq);
+
     SCENARIO_CHECK(rs.status == 200 || rs.status == 404, "broker %d answers %.*s with %.*s", broker,
                    BYTES_ARG(target), BYTES_ARG(rs.body));
     return rs.status == 200 ? rs.body : BYTES_NULL;
@@ -432,6 +453,7 @@ void registry_model_verify(struct registry_model *m)
                            "on broker %d the id %d resolves to \"%.*s\"", broker, e->id,
                            BYTES_ARG(text));
         }
+        verify_not_missing(m, broker, m->acked[m->acked_count - 1]);
         for (int shared = 0; shared < SHARED_SUBJECTS; shared++) {
             verify_subject(m, broker, shared);
         }
