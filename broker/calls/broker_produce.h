@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "broker/calls/broker_call.h"
+#include "broker/calls/task.h"
 #include "broker/image/image.h"
 #include "schema/create_topics.h"
 #include "schema/produce.h"
@@ -35,11 +35,7 @@ struct broker_produce {
     int64_t base_offset;
 
     /* Private from here on. */
-    struct core *core;
-    struct arena arena;
-    struct broker_call call;
-    struct timer timer;
-    uint64_t until_us;
+    struct task task;
     union {
         struct produce_response produced;
         struct create_topics_response created;
