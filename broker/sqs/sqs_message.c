@@ -6,6 +6,9 @@
 
 #include "base/base64.h"
 #include "base/crypto.h"
+#include "base/hex.h"
+#include "base/sort.h"
+#include "base/text.h"
 #include "protocol/queue_headers.h"
 #include "protocol/sigv4.h"
 
@@ -26,7 +29,29 @@ enum {
 
 /* ---- Amazon's rules ---- */
 
-/* Are these eight bytes ASCII from the space upwards? A lower byte gets its high bit from the subtraction. */
+size_t sqs_xml_character(struct bytes text)
+{
+    uint8_t c = text.at[0];
+
+    if (c <= INT8_MAX) {
+        return c >= ' ' || c == '\t' || c == '\n' || c == '\r';
+    }
+    size_t len = text_character(text);
+    bool is_fffe_or_ffff = len == 3 && c == 0xef && text.at[1] == 0xbf && text.at[2] >= 0xbe;
+    return is_fffe_or_ffff ? 0 : len;
+}
+
+size_t sqs_character_count(struct bytes utf8)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < utf8.len; i++) {
+        count += (utf8.at[i] & 0xc0) != 0x80;
+    }
+    return count;
+}
+
+/* Returns true if all eight bytes are between 0x20 and 0x7f. The subtraction sets the high bit of any byte below 0x20. */
 static bool is_ascii_word(const uint8_t *at)
 {
     const uint64_t ones = UINT64_MAX / UINT8_MAX;
@@ -71,7 +96,7 @@ static bool is_digit(uint8_t c)
     return c >= '0' && c <= '9';
 }
 
-static bool has_name_characters(struct bytes text, bool allows_dots)
+bool sqs_has_name_characters(struct bytes text, bool allows_dots)
 {
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.at[i];
@@ -86,12 +111,12 @@ static bool has_name_characters(struct bytes text, bool allows_dots)
 
 bool sqs_is_batch_id(struct bytes text)
 {
-    return text.len <= SQS_BATCH_ID_BYTES_MAX && has_name_characters(text, false);
+    return text.len <= SQS_BATCH_ID_BYTES_MAX && sqs_has_name_characters(text, false);
 }
 
 static bool is_attribute_name(struct bytes name)
 {
-    return name.len <= SQS_ATTRIBUTE_NAME_BYTES_MAX && has_name_characters(name, true);
+    return name.len <= SQS_ATTRIBUTE_NAME_BYTES_MAX && sqs_has_name_characters(name, true);
 }
 
 static bool has_misplaced_dot(struct bytes name)
@@ -126,7 +151,7 @@ static bool is_type(struct bytes type)
            type.len <= SQS_ATTRIBUTE_NAME_BYTES_MAX && sqs_is_text(type);
 }
 
-/* Removes the first byte if it is one of the two. */
+/* Removes the first byte if it equals `one` or `other`. */
 static bool skip_either(struct bytes *text, uint8_t one, uint8_t other)
 {
     bool is_found = text->len > 0 && (text->at[0] == one || text->at[0] == other);
@@ -162,7 +187,7 @@ static struct sqs_failure check_name(struct arena *a, struct bytes name)
 {
     const char *why = NULL;
 
-    if (!has_name_characters(name, true)) {
+    if (!sqs_has_name_characters(name, true)) {
         why =
             "Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) "
             "characters.";
@@ -222,17 +247,10 @@ struct sqs_failure sqs_attribute_check(struct arena *a, const struct sqs_attribu
     return SQS_NO_FAILURE;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    const struct sqs_attribute *x = a, *y = b;
-
-    return bytes_compare(x->name, y->name);
-}
-
 void sqs_attributes_sort(struct sqs_attribute *attributes, int32_t count)
 {
     if (count > 1) {
-        qsort(attributes, (size_t)count, sizeof(*attributes), by_name);
+        qsort(attributes, (size_t)count, sizeof(*attributes), sort_compare_bytes);
     }
 }
 
@@ -255,14 +273,10 @@ static enum err checked(const struct arena *a)
 
 static enum err md5_text(const struct bytes *slices, size_t count, char out[SQS_MD5_TEXT_BYTES + 1])
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t digest[MD5_BYTES];
 
     TRY(crypto_md5_of_slices(slices, count, digest));
-    for (size_t i = 0; i < MD5_BYTES; i++) {
-        out[2 * i] = digits[digest[i] >> 4];
-        out[2 * i + 1] = digits[digest[i] & 0xf];
-    }
+    (void)hex_encode((struct bytes){digest, sizeof(digest)}, out);
     out[SQS_MD5_TEXT_BYTES] = 0;
     return OK;
 }
@@ -342,7 +356,7 @@ static void add_header(struct record_header *headers, int32_t *count, struct byt
     }
 }
 
-/* Ids have no spaces, so two different pairs never give the same text. */
+/* Returns the value of weir-id. Group and deduplication ids have no spaces, so joining them with a space is unambiguous. */
 static struct bytes queue_id(struct arena *a, const struct sqs_message *m)
 {
     if (!m->deduplicates || m->deduplication_id.len == 0) {
@@ -358,7 +372,7 @@ enum err sqs_message_to_record(struct arena *a, const struct sqs_message *m, int
 {
     struct record_header *h =
         ARENA_ARRAY(a, struct record_header, 2 * m->attribute_count + OWN_HEADERS_MAX);
-    char *id = arena_alloc(a, SQS_UUID_TEXT_BYTES + 1);
+    char *id = arena_alloc(a, UUID_DASHED_BYTES + 1);
     int32_t n = 0;
 
     if (h == NULL || id == NULL) {
@@ -374,8 +388,7 @@ enum err sqs_message_to_record(struct arena *a, const struct sqs_message *m, int
             add_header(h, &n, prefixed(a, HEADER_TYPE, at->name), at->type);
         }
     }
-    sqs_uuid_text(m->id, id);
-    add_header(h, &n, BYTES(SQS_HEADER_ID), bytes_of(id));
+    add_header(h, &n, BYTES(SQS_HEADER_ID), uuid_dashed_text(m->id, id));
     add_header(h, &n, BYTES(SQS_HEADER_SENDER), m->sender);
     add_header(h, &n, BYTES(SQS_HEADER_TRACE), m->trace);
     add_header(h, &n, BYTES(SQS_HEADER_DEDUPLICATION_ID), m->deduplication_id);
@@ -426,7 +439,7 @@ static void put_attribute(struct attribute_set *s, struct bytes name, struct byt
     }
 }
 
-/* Each attribute has the type String or Binary so far, and only one that is text can take any type. */
+/* Applies the sqs-type headers. An attribute whose value is not text can only have a Binary type. */
 static void read_types(const struct attribute_set *s, struct bytes headers)
 {
     for (struct record_header h; record_header_next(&headers, &h);) {
@@ -450,7 +463,7 @@ static void read_own_header(const struct record_header *h, struct sqs_message *m
     if (h->value.len == 0 || h->value.len > SQS_TRACE_BYTES_MAX || !sqs_is_text(h->value)) {
         return;
     }
-    if (bytes_equal(h->key, BYTES(SQS_HEADER_ID)) && sqs_uuid_parse(h->value, &id)) {
+    if (bytes_equal(h->key, BYTES(SQS_HEADER_ID)) && uuid_dashed_parse(h->value, &id)) {
         m->id = id;
     } else if (bytes_equal(h->key, BYTES(SQS_HEADER_SENDER))) {
         m->sender = h->value;

@@ -29,9 +29,9 @@
 
 enum {
     SQS_MESSAGE_BYTES_MAX = 1 << 20,
-    SQS_ATTRIBUTES_MAX = 10,         /* that a client may send */
-    SQS_RECORD_ATTRIBUTES_MAX = 100, /* that are read from a record; further headers are left out */
-    SQS_ATTRIBUTE_NAME_BYTES_MAX = 256, /* also of its type */
+    SQS_ATTRIBUTES_MAX = 10,            /* per message that a client sends */
+    SQS_RECORD_ATTRIBUTES_MAX = 100,    /* per stored record; further headers are ignored */
+    SQS_ATTRIBUTE_NAME_BYTES_MAX = 256, /* also limits an attribute's type */
     SQS_TOKEN_BYTES_MAX = 128,          /* of group, deduplication and attempt ids */
     SQS_TRACE_BYTES_MAX = 4096,
     /* A batch with one message is at most this much larger than sqs_message_bytes(). */
@@ -54,12 +54,12 @@ struct sqs_message {
     struct bytes group_id, deduplication_id, sender, trace;
     int64_t sent_ms;
 
-    /* Only for writing. */
+    /* Used only by sqs_message_to_record(). */
     int64_t delay_ms;
     bool deduplicates;       /* write weir-id: the queue is FIFO */
-    bool deduplicates_group; /* its DeduplicationScope is messageGroup */
+    bool deduplicates_group; /* the queue's DeduplicationScope is messageGroup */
 
-    /* Only from reading: the topic that a dead letter came from. */
+    /* Set only by sqs_message_from_record(): the topic that a dead letter came from. */
     struct bytes dead_letter_source;
 };
 
@@ -73,6 +73,11 @@ enum err sqs_message_from_record(struct arena *a, const struct record *r,
 
 /* The size that Amazon's limits apply to: the body, and the names, types and values of the attributes. */
 size_t sqs_message_bytes(const struct sqs_message *m);
+/* Returns the length of the first character in bytes if XML allows it, or else 0. `text` must not be empty. */
+size_t sqs_xml_character(struct bytes text);
+size_t sqs_character_count(struct bytes utf8);
+/* True for one or more letters, digits, hyphens and underscores, and optionally dots. */
+bool sqs_has_name_characters(struct bytes text, bool allows_dots);
 /* True for UTF-8 with only the characters that XML allows. */
 bool sqs_is_text(struct bytes text);
 /* True for 1 to SQS_TOKEN_BYTES_MAX letters, digits and punctuation characters. */

@@ -1,6 +1,6 @@
-/* broker/sqs/sqs_operations.c: the table of operations, and what precedes each of them.
+/* broker/sqs/sqs_operations.c: the table of operations, and the checks that run before each one.
  *
- * The tree of a request has its own arena, so that a long poll can free it.
+ * The parsed JSON of a request has its own arena, so that a long poll can free it.
  */
 #include "broker/sqs/sqs_operations.h"
 
@@ -9,11 +9,11 @@
 #include "broker/sqs/forward/move_operations.h"
 #include "broker/sqs/messages/message_operations.h"
 #include "broker/sqs/sns/sns_operations.h"
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
 
 enum {
     INPUT_DEPTH_MAX = 8,
-    /* The tree of a valid request takes this much besides its strings. */
+    /* Memory for the parsed JSON of a valid request, not counting its strings. */
     INPUT_TREE_BYTES = 256 << 10,
 };
 
@@ -93,9 +93,7 @@ static bool has_sqs_version(struct bytes form)
     const struct bytes version = BYTES("Version=2012-11-05");
 
     while (form.len > 0 && !bytes_starts_with(form, version)) {
-        ptrdiff_t end = bytes_find(form, '&');
-
-        form = bytes_slice(form, end < 0 ? form.len : (size_t)end + 1, form.len);
+        (void)bytes_take_until(&form, '&');
     }
     return form.len > 0;
 }
@@ -122,7 +120,7 @@ void sqs_serve(struct sqs_call *call)
     const struct sqs_failure level = sqs_level_failure(call->core);
 
     if (level.error != SQS_OK) {
-        (void)sqs_fail_with(call, level);
+        sqs_fail_with(call, level);
     } else if (call->protocol == SQS_PROTOCOL_JSON) {
         serve_json(call);
     } else if (has_sqs_version(call->body)) {

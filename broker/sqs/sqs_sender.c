@@ -1,6 +1,6 @@
 /* broker/sqs/sqs_sender.c: decides who may write another user's name as the sender.
  *
- * Dead letters, subscriptions and move tasks may, because they pass on a sender that was checked. They run as a stored owner, which
+ * Dead letters, subscriptions and move tasks may name any sender, because they pass on a sender that was checked. They run as a stored owner, which
  * unlike a client has no listener. A user with Alter on the cluster may too, because that user can create anyone's access key.
  */
 #include "broker/sqs/sqs_sender.h"

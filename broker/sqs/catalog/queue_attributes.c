@@ -22,7 +22,7 @@ enum {
 
 static const struct {
     const char *name;
-    int32_t least, most; /* of a number */
+    int32_t least, most; /* the range of a numeric attribute */
     size_t field;        /* the offset of the number's int32_t in the record, or 0 */
 } attributes[QUEUE_ATTRIBUTE_COUNT] = {
     [QUEUE_ATTRIBUTE_ARN] = {.name = "QueueArn"},

@@ -41,10 +41,10 @@ enum queue_attribute {
 const char *queue_attribute_name(enum queue_attribute attribute);
 /* Ignores blanks around the name. Returns QUEUE_ATTRIBUTE_COUNT for an unknown name. */
 enum queue_attribute queue_attribute_find(struct bytes name);
-/* Would this value protect the queue at Amazon, without having an effect here? */
+/* Returns true if this value would protect the queue at Amazon, but has no effect here. */
 bool queue_attribute_is_unenforced(enum queue_attribute attribute, struct bytes text);
 
-/* Returns false if it has refused the change. Call queue_attributes_check() after the last one. */
+/* Returns false if it has refused the change. Call queue_attributes_check() after the last attribute. */
 bool queue_attribute_set(struct queue_draft *d, enum queue_attribute attribute, struct bytes text);
 /* Checks the rules that concern several attributes. */
 bool queue_attributes_check(struct queue_draft *d);
@@ -52,6 +52,6 @@ bool queue_attributes_check(struct queue_draft *d);
 /* Returns the text, which lives as long as the arena and the record, or null if the queue does not have the attribute. */
 struct bytes queue_attribute_text(struct arena *arena, const struct sqs_queue_record *queue,
                                   enum queue_attribute attribute);
-/* Does the attribute mean the same in both queues? */
+/* Returns true if the attribute means the same in both queues. */
 bool queue_attribute_equal(struct arena *arena, const struct sqs_queue_record *a,
                            const struct sqs_queue_record *b, enum queue_attribute attribute);

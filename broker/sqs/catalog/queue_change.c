@@ -165,7 +165,7 @@ static bool check_dead_letter_topic(struct metadata *m, struct queue_draft *d)
            queue_draft_refuse(d, KAFKA_INVALID_REQUEST, "%.*s", BYTES_ARG(why));
 }
 
-/* For a caller who is about to become the group's owner. */
+/* The caller is about to become the group's owner, and so needs the rights to write its dead letters. */
 static bool check_redrive(struct metadata *m, struct queue_change *c)
 {
     const struct sqs_queue_record *queue = &c->draft.record;
@@ -214,7 +214,7 @@ static bool check_type(struct queue_change *c)
                                          : QUEUE_NAME_MESSAGE);
 }
 
-/* Only the attributes in the request are compared. Its tags are ignored. */
+/* CreateQueue succeeds for an existing queue if the attributes in the request match. Tags are ignored. */
 static bool create_again(struct queue_change *c, const struct sqs_queue_record *stored)
 {
     for (enum queue_attribute attribute = 0; attribute < QUEUE_ATTRIBUTE_COUNT; attribute++) {

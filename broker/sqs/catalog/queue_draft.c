@@ -68,24 +68,14 @@ bool queue_draft_store(struct queue_draft *d, struct bytes attribute, struct byt
     return true;
 }
 
-static size_t character_count(struct bytes utf8)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < utf8.len; i++) {
-        count += (utf8.at[i] & 0xc0) != 0x80;
-    }
-    return count;
-}
-
 static bool check_tag(struct queue_draft *d, struct bytes name, struct bytes text)
 {
-    if (name.len == 0 || character_count(name) > QUEUE_TAG_NAME_CHARACTERS_MAX) {
+    if (name.len == 0 || sqs_character_count(name) > QUEUE_TAG_NAME_CHARACTERS_MAX) {
         return queue_draft_refuse(d, KAFKA_INVALID_REQUEST,
                                   "Tag keys must be between 1 and %d characters in length.",
                                   QUEUE_TAG_NAME_CHARACTERS_MAX);
     }
-    if (character_count(text) > QUEUE_TAG_CHARACTERS_MAX) {
+    if (sqs_character_count(text) > QUEUE_TAG_CHARACTERS_MAX) {
         return queue_draft_refuse(d, KAFKA_INVALID_REQUEST,
                                   "Tag values must be between 0 and %d characters in length.",
                                   QUEUE_TAG_CHARACTERS_MAX);

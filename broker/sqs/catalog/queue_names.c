@@ -5,30 +5,25 @@
 #include "broker/sqs/catalog/queue_names.h"
 
 #include "broker/image/sqs_catalog.h"
+#include "broker/sqs/sqs_message.h"
 
 enum { ARN_FIELDS_BEFORE_NAME = 5, ARN_SERVICE_FIELD = 2 };
 
 bool sqs_name_is_fifo(struct bytes name)
 {
-    const struct bytes suffix = BYTES(SQS_FIFO_SUFFIX);
+    return name.len > strlen(SQS_FIFO_SUFFIX) && bytes_ends_with(name, BYTES(SQS_FIFO_SUFFIX));
+}
 
-    return name.len > suffix.len &&
-           bytes_equal(bytes_slice(name, name.len - suffix.len, suffix.len), suffix);
+bool sqs_name_is_valid(struct bytes name, size_t bytes_max)
+{
+    size_t len = name.len - (sqs_name_is_fifo(name) ? strlen(SQS_FIFO_SUFFIX) : 0);
+
+    return name.len <= bytes_max && sqs_has_name_characters((struct bytes){name.at, len}, false);
 }
 
 bool sqs_queue_name_is_valid(struct bytes name)
 {
-    size_t len = name.len - (sqs_name_is_fifo(name) ? strlen(SQS_FIFO_SUFFIX) : 0);
-
-    for (size_t i = 0; i < len; i++) {
-        uint8_t c = name.at[i];
-
-        if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-              c == '-' || c == '_')) {
-            return false;
-        }
-    }
-    return len > 0 && name.len <= SQS_QUEUE_NAME_BYTES_MAX;
+    return sqs_name_is_valid(name, SQS_QUEUE_NAME_BYTES_MAX);
 }
 
 struct bytes sqs_queue_name_of_url(struct bytes url)
@@ -54,12 +49,11 @@ struct bytes sqs_queue_name_of_arn(struct bytes arn)
         return BYTES_NULL;
     }
     for (int field = 0; field < ARN_FIELDS_BEFORE_NAME; field++) {
-        ptrdiff_t colon = bytes_find(arn, ':');
+        struct bytes text = bytes_take_until(&arn, ':');
 
-        if (colon < 0 || (field == ARN_SERVICE_FIELD && !bytes_starts_with(arn, BYTES("sqs:")))) {
+        if (field == ARN_SERVICE_FIELD && !bytes_equal(text, BYTES("sqs"))) {
             return BYTES_NULL;
         }
-        arn = bytes_slice(arn, (size_t)colon + 1, arn.len);
     }
     return sqs_queue_name_is_valid(arn) ? arn : BYTES_NULL;
 }

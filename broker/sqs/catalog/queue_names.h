@@ -9,7 +9,8 @@
 
 #define SQS_FIFO_SUFFIX ".fifo"
 
-/* True for 1 to 80 letters, digits, hyphens and underscores, of which the last five may instead be SQS_FIFO_SUFFIX. */
+/* True for 1 to `bytes_max` letters, digits, hyphens and underscores, of which the last five may instead be SQS_FIFO_SUFFIX. */
+bool sqs_name_is_valid(struct bytes name, size_t bytes_max);
 bool sqs_queue_name_is_valid(struct bytes name);
 bool sqs_name_is_fifo(struct bytes name);
 

@@ -5,7 +5,7 @@
  */
 #include "broker/sqs/catalog/queue_policies.h"
 
-#include "base/json/json_text.h"
+#include "base/json/json_out.h"
 #include "base/json/json_tree.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/sqs_message.h"
@@ -41,7 +41,7 @@ static bool refuse_value(struct queue_draft *d, const char *parameter, struct by
                               parameter, reason);
 }
 
-/* Stores the text in `out`, and frees `out`. `e` is the result of writing it. */
+/* Stores the content of `out` as the attribute, and frees `out`. `e` is the result of writing that content. */
 static bool store_written(struct queue_draft *d, struct bytes attribute, struct buf *out,
                           enum err e)
 {
@@ -59,9 +59,13 @@ static bool store_written(struct queue_draft *d, struct bytes attribute, struct 
 
 static enum err write_redrive_policy(struct buf *out, struct bytes arn, int64_t count)
 {
-    TRY(buf_add(out, BYTES("{\"deadLetterTargetArn\":")));
-    TRY(json_text_add_string(out, arn));
-    return buf_add_format(out, ",\"maxReceiveCount\":%" PRId64 "}", count);
+    struct json_out o = {.buf = out};
+
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "deadLetterTargetArn", arn);
+    json_out_int_member(&o, "maxReceiveCount", count);
+    json_out_close(&o, '}');
+    return o.err;
 }
 
 /* Returns why the policy is invalid, or NULL after setting *count. */
@@ -248,28 +252,27 @@ static enum err write_policy(struct buf *out, const struct json_node *policy,
 {
     const struct json_tree_style style = {0};
     const struct statements all = statements_of(policy);
-    struct bytes comma = BYTES("");
+    struct json_out o = {.buf = out};
 
-    TRY(buf_add_u8(out, '{'));
+    json_out_open(&o, NULL, '{');
     for (int32_t i = 0; i < policy->count; i++) {
         if (!bytes_equal(policy->members[i].name, BYTES("Statement"))) {
-            TRY(json_text_add_string(out, policy->members[i].name));
-            TRY(buf_add_u8(out, ':'));
-            TRY(json_tree_print(&policy->members[i].value, style, out));
-            TRY(buf_add_u8(out, ','));
+            json_out_escaped_key(&o, policy->members[i].name);
+            json_out_check(&o, json_tree_print(&policy->members[i].value, style, out));
         }
     }
-    TRY(buf_add(out, BYTES("\"Statement\":[")));
+    json_out_open(&o, "Statement", '[');
     for (int32_t i = 0; i <= all.count; i++) {
         const struct json_node *statement = i < all.count ? &all.at[i] : added;
 
         if (statement != NULL && statement != removed) {
-            TRY(buf_add(out, comma));
-            TRY(json_tree_print(statement, style, out));
-            comma = BYTES(",");
+            json_out_next(&o);
+            json_out_check(&o, json_tree_print(statement, style, out));
         }
     }
-    return buf_add(out, BYTES("]}"));
+    json_out_close(&o, ']');
+    json_out_close(&o, '}');
+    return o.err;
 }
 
 static bool store_policy(struct queue_draft *d, const struct json_node *policy,
@@ -326,4 +329,41 @@ bool queue_policy_remove(struct queue_draft *d, struct bytes label)
     }
     return statements_of(policy).count == 1 ? queue_draft_store(d, BYTES(QUEUE_POLICY), BYTES_NULL)
                                             : store_policy(d, policy, old, NULL);
+}
+
+/* Writes one string, or an array if there are several. The texts have been validated and need no escaping. */
+static void write_strings(struct json_out *o, const char *name, struct string_array texts,
+                          struct bytes prefix, const char *suffix)
+{
+    json_out_raw_member(o, name, texts.len > 1 ? BYTES("[") : BYTES(""));
+    for (int32_t i = 0; i < texts.len; i++) {
+        json_out_format_member(o, NULL, "\"%.*s%.*s%s\"", BYTES_ARG(prefix), BYTES_ARG(texts.at[i]),
+                               suffix);
+    }
+    json_out_text(o, texts.len > 1 ? "]" : "");
+}
+
+struct bytes queue_policy_statement(struct arena *arena, struct bytes region,
+                                    const struct policy_grant *grant)
+{
+    const struct bytes iam = arena_format(arena, "arn:%s:iam::", sqs_arn_partition(region));
+    struct buf text;
+    struct json_out o = {.buf = &text};
+
+    buf_init(&text, QUEUE_POLICY_BYTES_MAX);
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "Sid", grant->label);
+    json_out_string_member(&o, "Effect", BYTES("Allow"));
+    json_out_open(&o, "Principal", '{');
+    write_strings(&o, "AWS", grant->accounts, iam, ":root");
+    json_out_close(&o, '}');
+    write_strings(&o, "Action", grant->actions, grant->action_prefix, "");
+    json_out_string_member(&o, "Resource", grant->arn);
+    json_out_close(&o, '}');
+    arena->exhausted = arena->exhausted || o.err != OK;
+
+    const struct bytes statement = arena_copy(arena, buf_view(&text));
+
+    buf_deinit(&text);
+    return statement;
 }

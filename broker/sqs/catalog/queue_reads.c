@@ -9,8 +9,8 @@
 #include "broker/security/authorizer.h"
 #include "broker/sqs/catalog/queue_attributes.h"
 #include "broker/sqs/catalog/queue_names.h"
-#include "broker/sqs/catalog/queue_request.h"
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
+#include "broker/sqs/sqs_steps.h"
 
 #define COUNT_ATTRIBUTES                                         \
     (QUEUE_ATTRIBUTE_BIT(QUEUE_ATTRIBUTE_MESSAGES) |             \
@@ -20,36 +20,34 @@
 
 enum { PAGE_QUEUES_MAX = 1000, TOKEN_BYTES_MAX = 2 * SQS_QUEUE_NAME_BYTES_MAX };
 
+static void find_visible_queue(struct sqs_call *call, sqs_step *then)
+{
+    if (sqs_authorize(call, ACL_DESCRIBE, ACL_TOPIC, call->queue_name)) {
+        sqs_find_queue(call, then);
+    }
+}
+
 /* ---- GetQueueUrl ---- */
 
-static void send_url(struct queue_request *r)
+static void send_url(struct sqs_call *call)
 {
-    sqs_output_string(r->call, "QueueUrl", sqs_queue_url(r->call, r->name));
-    sqs_respond(r->call);
+    json_out_string_member(sqs_output(call), "QueueUrl", sqs_queue_url(call, call->queue_name));
+    sqs_respond(call);
 }
 
 void sqs_get_queue_url(struct sqs_call *call)
 {
-    struct bytes name = BYTES_NULL;
-
-    if (!sqs_input_required(call, call->input, "QueueName", &name)) {
-        return;
-    }
-    if (!sqs_queue_name_is_valid(name)) {
-        (void)sqs_fail_missing_queue(call);
-        return;
-    }
-    struct queue_request *r = queue_request_new(call, name);
-    if (r != NULL) {
-        queue_request_find(r, send_url);
+    if (sqs_input_required(call, call->input, "QueueName", &call->queue_name) &&
+        (sqs_queue_name_is_valid(call->queue_name) || sqs_fail_with(call, SQS_NO_SUCH_QUEUE))) {
+        find_visible_queue(call, send_url);
     }
 }
 
 /* ---- lists of queues ---- */
 
 struct page {
-    const char *member;             /* of the response */
-    struct bytes prefix, after;     /* of the names */
+    const char *member;             /* the list's name in the response */
+    struct bytes prefix, after;     /* listed names begin with `prefix` and sort after `after` */
     struct bytes dead_letter_queue; /* null: any queue */
     int64_t limit;
     bool has_token;
@@ -98,9 +96,10 @@ static void send_page(struct sqs_call *call, const struct page *page)
     bool is_open = page->dead_letter_queue.at != NULL, has_more = false;
     struct bytes last = BYTES_NULL;
     int64_t count = 0;
+    struct json_out *o = sqs_output(call);
 
     if (is_open) {
-        sqs_output_open(call, page->member, '[');
+        json_out_open(o, page->member, '[');
     }
     for (int32_t at = image_record_lower_bound(image, RECORDS_SQS_QUEUE, &first);
          at < image_record_count(image, RECORDS_SQS_QUEUE) && !has_more; at++) {
@@ -113,131 +112,79 @@ static void send_page(struct sqs_call *call, const struct page *page)
             continue;
         }
         if (!is_open) {
-            sqs_output_open(call, page->member, '[');
+            json_out_open(o, page->member, '[');
             is_open = true;
         }
         has_more = count++ == page->limit;
         if (!has_more) {
-            sqs_output_string(call, NULL, sqs_queue_url(call, queue->name));
+            json_out_string_member(o, NULL, sqs_queue_url(call, queue->name));
             last = queue->name;
         }
     }
     if (is_open) {
-        sqs_output_close(call, ']');
+        json_out_close(o, ']');
     }
     if (has_more && page->has_token) {
-        sqs_output_string(call, "NextToken", base64_encode(call->arena, last));
+        json_out_string_member(o, "NextToken", base64_encode(call->arena, last));
     }
     sqs_respond(call);
 }
 
-static void list_queues(struct queue_request *r)
+static void list_queues(struct sqs_call *call)
 {
     struct page page = {.member = "QueueUrls", .prefix = BYTES(""), .after = BYTES("")};
 
-    if (sqs_input_string(r->call, r->call->input, "QueueNamePrefix", &page.prefix) &&
-        read_page(r->call, &page)) {
-        send_page(r->call, &page);
+    if (sqs_input_string(call, call->input, "QueueNamePrefix", &page.prefix) &&
+        read_page(call, &page)) {
+        send_page(call, &page);
     }
 }
 
 void sqs_list_queues(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_new(call, BYTES_NULL);
-
-    if (r != NULL) {
-        queue_request_catch_up(r, list_queues);
-    }
+    sqs_catch_up(call, false, list_queues);
 }
 
-static void list_sources(struct queue_request *r)
+static void list_sources(struct sqs_call *call)
 {
     struct page page = {.member = "queueUrls",
                         .prefix = BYTES(""),
                         .after = BYTES(""),
-                        .dead_letter_queue = r->name};
+                        .dead_letter_queue = call->queue_name};
 
-    if (read_page(r->call, &page)) {
-        send_page(r->call, &page);
+    if (read_page(call, &page)) {
+        send_page(call, &page);
     }
 }
 
 void sqs_list_dead_letter_source_queues(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
-
-    if (r != NULL) {
-        queue_request_find(r, list_sources);
+    if (sqs_input_queue_url(call)) {
+        find_visible_queue(call, list_sources);
     }
 }
 
 /* ---- GetQueueAttributes ---- */
 
-static struct bytes attribute_text(struct queue_request *r, enum queue_attribute attribute)
-{
-    struct arena *arena = r->call->arena;
-
-    switch ((int)attribute) {
-    case QUEUE_ATTRIBUTE_ARN:
-        return sqs_queue_arn(r->call, r->name);
-    case QUEUE_ATTRIBUTE_MESSAGES:
-        return arena_format(arena, "%" PRId64, r->admin.counts.visible);
-    case QUEUE_ATTRIBUTE_MESSAGES_NOT_VISIBLE:
-        return arena_format(arena, "%" PRId64, r->admin.counts.in_flight);
-    case QUEUE_ATTRIBUTE_MESSAGES_DELAYED:
-        return arena_format(arena, "%" PRId64, r->admin.counts.delayed);
-    default:
-        return queue_attribute_text(arena, r->queue, attribute);
-    }
-}
-
-static void send_attributes(struct queue_request *r)
-{
-    bool is_open = false;
-
-    if (r->admin.error != KAFKA_NONE) {
-        queue_request_fail(r, r->admin.error, BYTES_NULL);
-        return;
-    }
-    for (enum queue_attribute attribute = 0; attribute < QUEUE_ATTRIBUTE_COUNT; attribute++) {
-        bool is_wanted = (r->attributes & QUEUE_ATTRIBUTE_BIT(attribute)) != 0;
-        struct bytes text = is_wanted ? attribute_text(r, attribute) : BYTES_NULL;
-
-        if (text.at == NULL) {
-            continue;
-        }
-        if (!is_open) {
-            sqs_output_open(r->call, "Attributes", '{');
-            is_open = true;
-        }
-        sqs_output_string(r->call, queue_attribute_name(attribute), text);
-    }
-    if (is_open) {
-        sqs_output_close(r->call, '}');
-    }
-    sqs_respond(r->call);
-}
-
 /* "All" includes the counts only if the caller may describe the group, so that it also works for a user who can only send. */
-static bool read_attribute_names(struct queue_request *r)
+static bool read_attribute_names(struct sqs_call *call, struct bytes group, uint32_t *wanted)
 {
-    struct sqs_call *call = r->call;
     const struct json_node *names = NULL;
 
     if (!sqs_input_list(call, call->input, "AttributeNames", JSON_KIND_STRING, &names)) {
         return false;
     }
     bool may_count =
-        caller_allowed(&call->caller, call->core->image, ACL_DESCRIBE, ACL_GROUP, r->group);
+        caller_allowed(&call->caller, call->core->image, ACL_DESCRIBE, ACL_GROUP, group);
 
     for (int32_t i = 0; names != NULL && i < names->count; i++) {
         struct bytes name = names->items[i].text;
         enum queue_attribute attribute = queue_attribute_find(name);
 
         if (bytes_equal(name, BYTES("All"))) {
-            r->attributes |= may_count ? ALL_ATTRIBUTES : ALL_ATTRIBUTES & ~COUNT_ATTRIBUTES;
+            *wanted |= may_count ? ALL_ATTRIBUTES : ALL_ATTRIBUTES & ~COUNT_ATTRIBUTES;
         } else if (attribute < QUEUE_ATTRIBUTE_COUNT) {
-            r->attributes |= QUEUE_ATTRIBUTE_BIT(attribute);
+            *wanted |= QUEUE_ATTRIBUTE_BIT(attribute);
         } else {
             return sqs_fail(call, SQS_INVALID_ATTRIBUTE_NAME, "Unknown Attribute %.*s.",
                             BYTES_ARG(name));
@@ -246,50 +193,102 @@ static bool read_attribute_names(struct queue_request *r)
     return true;
 }
 
-static void get_attributes(struct queue_request *r)
+/* The requested attributes. The texts are copies, because the image may change while the messages are counted. */
+struct attribute_texts {
+    uint32_t wanted;
+    struct bytes at[QUEUE_ATTRIBUTE_COUNT];
+};
+
+static void send_attributes(struct sqs_call *call)
 {
-    if (!read_attribute_names(r)) {
+    const struct attribute_texts *texts = call->state;
+    struct json_out *o = sqs_output(call);
+    bool is_open = false;
+
+    for (enum queue_attribute a = 0; a < QUEUE_ATTRIBUTE_COUNT; a++) {
+        if ((texts->wanted & QUEUE_ATTRIBUTE_BIT(a)) == 0 || texts->at[a].at == NULL) {
+            continue;
+        }
+        if (!is_open) {
+            json_out_open(o, "Attributes", '{');
+            is_open = true;
+        }
+        json_out_string_member(o, queue_attribute_name(a), texts->at[a]);
+    }
+    if (is_open) {
+        json_out_close(o, '}');
+    }
+    sqs_respond(call);
+}
+
+static void counted(struct sqs_call *call, const struct queue_admin *result)
+{
+    struct attribute_texts *texts = call->state;
+    const struct queue_counts *n = &result->counts;
+    struct arena *a = call->arena;
+
+    if (result->error != KAFKA_NONE) {
+        sqs_fail_with(call, sqs_failure_of_queue(result->error));
         return;
     }
-    if ((r->attributes & COUNT_ATTRIBUTES) == 0) {
-        send_attributes(r);
-    } else if (sqs_authorize(r->call, ACL_DESCRIBE, ACL_GROUP, r->group)) {
-        queue_request_admin(r, (struct queue_target){&r->call->caller, r->queue->topic_id},
-                            QUEUE_COUNT, send_attributes);
+    texts->at[QUEUE_ATTRIBUTE_MESSAGES] = arena_format(a, "%" PRId64, n->visible);
+    texts->at[QUEUE_ATTRIBUTE_MESSAGES_NOT_VISIBLE] = arena_format(a, "%" PRId64, n->in_flight);
+    texts->at[QUEUE_ATTRIBUTE_MESSAGES_DELAYED] = arena_format(a, "%" PRId64, n->delayed);
+    send_attributes(call);
+}
+
+static void get_attributes(struct sqs_call *call)
+{
+    const struct sqs_queue_record *queue = sqs_queue_of(call);
+    struct attribute_texts *texts = call->state = sqs_alloc(call, sizeof(*texts));
+    struct sqs_group_name room;
+    const struct bytes group = sqs_group_of(queue->name, &room);
+
+    if (texts == NULL || !read_attribute_names(call, group, &texts->wanted)) {
+        return;
+    }
+    for (enum queue_attribute a = 0; a < QUEUE_ATTRIBUTE_COUNT; a++) {
+        if ((texts->wanted & QUEUE_ATTRIBUTE_BIT(a)) != 0) {
+            texts->at[a] = arena_copy(call->arena, queue_attribute_text(call->arena, queue, a));
+        }
+    }
+    texts->at[QUEUE_ATTRIBUTE_ARN] = sqs_queue_arn(call, queue->name);
+    if ((texts->wanted & COUNT_ATTRIBUTES) == 0) {
+        send_attributes(call);
+    } else if (sqs_authorize(call, ACL_DESCRIBE, ACL_GROUP, group)) {
+        sqs_run_admin(call, (struct queue_target){&call->caller, queue->topic_id}, QUEUE_COUNT,
+                      counted);
     }
 }
 
 void sqs_get_queue_attributes(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
-
-    if (r != NULL) {
-        queue_request_find(r, get_attributes);
+    if (sqs_input_queue_url(call)) {
+        find_visible_queue(call, get_attributes);
     }
 }
 
 /* ---- ListQueueTags ---- */
 
-static void send_tags(struct queue_request *r)
+static void send_tags(struct sqs_call *call)
 {
-    const struct sqs_queue_record_tags tags = r->queue->tags;
+    const struct sqs_queue_record_tags tags = sqs_queue_of(call)->tags;
+    struct json_out *o = sqs_output(call);
 
     if (tags.len > 0) {
-        sqs_output_open(r->call, "Tags", '{');
+        json_out_open(o, "Tags", '{');
         for (int32_t i = 0; i < tags.len; i++) {
-            sqs_output_name(r->call, tags.at[i].name);
-            sqs_output_string(r->call, NULL, tags.at[i].value);
+            json_out_escaped_key(o, tags.at[i].name);
+            json_out_string_member(o, NULL, tags.at[i].value);
         }
-        sqs_output_close(r->call, '}');
+        json_out_close(o, '}');
     }
-    sqs_respond(r->call);
+    sqs_respond(call);
 }
 
 void sqs_list_queue_tags(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
-
-    if (r != NULL) {
-        queue_request_find(r, send_tags);
+    if (sqs_input_queue_url(call)) {
+        find_visible_queue(call, send_tags);
     }
 }

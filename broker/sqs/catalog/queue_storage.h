@@ -1,4 +1,4 @@
-/* broker/sqs/catalog/queue_storage.h: the topic and the share group that a queue's attributes call for.
+/* broker/sqs/catalog/queue_storage.h: the topic and the share group that store a queue.
  *
  * Call these inside a metadata decision (broker/metadata/metadata.h). Those that return false have refused the draft and written nothing.
  */

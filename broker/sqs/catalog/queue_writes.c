@@ -5,17 +5,18 @@
  */
 #include "broker/sqs/catalog/queue_api.h"
 
-#include "base/json/json_text.h"
 #include "broker/controller/auto_create.h"
 #include "broker/image/internal_topics.h"
 #include "broker/sqs/catalog/queue_attributes.h"
 #include "broker/sqs/catalog/queue_change.h"
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/catalog/queue_policies.h"
-#include "broker/sqs/catalog/queue_request.h"
 #include "broker/sqs/catalog/unenforced.h"
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
 #include "broker/sqs/sqs_message.h"
+#include "broker/sqs/sqs_steps.h"
+#include "schema/apis.h"
+#include "schema/delete_groups.h"
 
 enum {
     TEXT_BYTES_MAX = INT16_MAX, /* of a string in a Kafka request */
@@ -24,11 +25,50 @@ enum {
     ACTIONS_MAX = 7,
     PRINCIPALS_MAX = 50,
     ACCOUNT_ID_DIGITS = 12,
+    GROUP_DELETION_US = 3 * US_PER_S,
+    GROUP_RETRY_US = 100 * US_PER_MS,
 };
 
-static void respond(struct queue_request *r)
+struct queue_request {
+    struct sqs_call *call;
+    struct alter_sqs_queue_request change;
+    struct alter_sqs_queue_response changed;
+};
+
+/* Starts a change of the queue call->queue_name. Returns NULL if it has failed the call. */
+static struct queue_request *request_new(struct sqs_call *call)
 {
-    sqs_respond(r->call);
+    struct queue_request *r = call->state = sqs_alloc(call, sizeof(*r));
+
+    if (r != NULL) {
+        r->call = call;
+        alter_sqs_queue_request_init(&r->change);
+        r->change.operation = call->action;
+        r->change.name = call->queue_name;
+    }
+    return r;
+}
+
+static struct queue_request *request_of_url(struct sqs_call *call)
+{
+    return sqs_input_queue_url(call) ? request_new(call) : NULL;
+}
+
+static void refused(struct sqs_call *call, enum kafka_error error, struct bytes message)
+{
+    const struct sqs_failure failure = {sqs_failure_of_queue(error).error, message};
+
+    sqs_fail_with(call, error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? SQS_NO_SUCH_QUEUE : failure);
+}
+
+static void send_change(struct queue_request *r, sqs_step *then)
+{
+    sqs_send_change(r->call,
+                    (struct sqs_change){.api = API_ALTER_SQS_QUEUE,
+                                        .in = &r->change,
+                                        SQS_CHANGE_OUT(&r->changed),
+                                        .refused = refused},
+                    then);
 }
 
 static bool fail_missing(struct sqs_call *call, const char *parameter)
@@ -108,27 +148,27 @@ static bool read_tags(struct queue_request *r, const char *parameter)
 
 void sqs_set_queue_attributes(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
+    struct queue_request *r = request_of_url(call);
 
     if (r != NULL && read_attributes(r) &&
         (r->change.attributes.len > 0 || fail_missing(call, "Attributes"))) {
-        queue_request_change(r, respond);
+        send_change(r, sqs_respond);
     }
 }
 
 void sqs_tag_queue(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
+    struct queue_request *r = request_of_url(call);
 
     if (r != NULL && read_tags(r, "Tags") &&
         (r->change.tags.len > 0 || fail_missing(call, "Tags"))) {
-        queue_request_change(r, respond);
+        send_change(r, sqs_respond);
     }
 }
 
 void sqs_untag_queue(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
+    struct queue_request *r = request_of_url(call);
     const struct json_node *keys = NULL;
 
     if (r == NULL || !sqs_input_list(call, call->input, "TagKeys", JSON_KIND_STRING, &keys) ||
@@ -136,39 +176,40 @@ void sqs_untag_queue(struct sqs_call *call)
         return;
     }
     if (keys == NULL || keys->count == 0) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Tag keys must be between 1 and %d characters in length.",
-                       QUEUE_TAG_NAME_CHARACTERS_MAX);
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                 "Tag keys must be between 1 and %d characters in length.",
+                 QUEUE_TAG_NAME_CHARACTERS_MAX);
         return;
     }
     r->change.tags = alter_sqs_queue_request_tags_new(call->arena, keys->count);
     for (int32_t i = 0; i < r->change.tags.len; i++) {
         r->change.tags.at[i].name = keys->items[i].text;
     }
-    queue_request_change(r, respond);
+    send_change(r, sqs_respond);
 }
 
 /* ---- CreateQueue ---- */
 
-static void send_url(struct queue_request *r)
+static void send_url(struct sqs_call *call, const struct queue_admin *count)
 {
-    sqs_output_string(r->call, "QueueUrl", sqs_queue_url(r->call, r->name));
-    sqs_respond(r->call);
+    (void)count;
+    json_out_string_member(sqs_output(call), "QueueUrl", sqs_queue_url(call, call->queue_name));
+    sqs_respond(call);
 }
 
 /* Counting a new queue waits for its leader and creates the group's state there, so the queue has metrics and expires messages before
- * its first receive. If that fails, the first receive does the same. */
-static void start_queue(struct queue_request *r)
+ * its first receive. If the count fails, the first receive creates the state. */
+static void start_queue(struct sqs_call *call)
 {
-    struct core *c = r->call->core;
-    const struct sqs_queue_record *queue = image_sqs_queue(c->image, r->name);
+    const struct queue_request *r = call->state;
+    const struct sqs_queue_record *queue = sqs_queue_of(call);
 
-    internal_topic_create(c, OFFSETS_TOPIC);
+    internal_topic_create(call->core, OFFSETS_TOPIC);
     if (r->changed.created && queue != NULL) {
-        queue_request_admin(r, (struct queue_target){.topic_id = queue->topic_id}, QUEUE_COUNT,
-                            send_url);
+        sqs_run_admin(call, (struct queue_target){.topic_id = queue->topic_id}, QUEUE_COUNT,
+                      send_url);
     } else {
-        send_url(r);
+        send_url(call, NULL);
     }
 }
 
@@ -185,7 +226,8 @@ void sqs_create_queue(struct sqs_call *call)
                                : sqs_fail(call, SQS_INVALID_PARAMETER_VALUE, QUEUE_NAME_MESSAGE));
         return;
     }
-    struct queue_request *r = queue_request_new(call, name);
+    call->queue_name = name;
+    struct queue_request *r = request_new(call);
     if (r == NULL || !read_attributes(r) || !read_tags(r, "tags")) {
         return;
     }
@@ -194,58 +236,100 @@ void sqs_create_queue(struct sqs_call *call)
             (int16_t)MIN(config_i64(config, CONFIG_DEFAULT_REPLICATION_FACTOR), (int64_t)INT16_MAX);
     }
     r->change.queue_id = sqs_uuid_random(call->core);
-    queue_request_change(r, start_queue);
+    send_change(r, start_queue);
 }
 
-/* ---- DeleteQueue and PurgeQueue ---- */
+/* ---- DeleteQueue ---- */
 
-/* If the topic is deleted, the coordinator removes the group by itself. */
-static void queue_deleted(struct queue_request *r)
-{
-    if (r->queue->adopted && image_sqs_queue(r->call->core->image, r->name) == NULL) {
-        queue_request_delete_group(r, respond);
-    } else {
-        respond(r);
-    }
-}
+struct group_deletion {
+    struct sqs_task base;
+    struct delete_groups_response out;
+};
 
-static void delete_queue(struct queue_request *r)
-{
-    r->change.queue_id = r->queue->queue_id;
-    queue_request_change(r, queue_deleted);
-}
+static void delete_queue(struct sqs_call *call);
+static void adopted_queue_deleted(struct sqs_call *call);
+static void delete_group(struct task *t);
+static void group_deleted(struct task *t);
 
 void sqs_delete_queue(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
-
-    if (r != NULL) {
-        queue_request_find(r, delete_queue);
+    if (request_of_url(call) != NULL &&
+        sqs_authorize(call, ACL_DESCRIBE, ACL_TOPIC, call->queue_name)) {
+        sqs_find_queue(call, delete_queue);
     }
 }
 
-static void purged(struct queue_request *r)
+static void delete_queue(struct sqs_call *call)
 {
-    if (r->admin.error != KAFKA_NONE) {
-        queue_request_fail(r, r->admin.error, BYTES_NULL);
+    struct queue_request *r = call->state;
+    const struct sqs_queue_record *queue = sqs_queue_of(call);
+
+    r->change.queue_id = queue->queue_id;
+    send_change(r, queue->adopted ? adopted_queue_deleted : sqs_respond);
+}
+
+/* The coordinator removes the group of a deleted topic by itself. An adopted topic stays, so its group is deleted here, if possible. */
+static void adopted_queue_deleted(struct sqs_call *call)
+{
+    if (sqs_queue_of(call) != NULL ||
+        image_topic_by_name(call->core->image, OFFSETS_TOPIC) == NULL) {
+        sqs_respond(call);
+    } else if (sqs_task_new(call, sizeof(struct group_deletion), sqs_respond) != NULL) {
+        task_set_timeout(call->task, GROUP_DELETION_US);
+        delete_group(call->task);
+    }
+}
+
+static void delete_group(struct task *t)
+{
+    struct group_deletion *d = CONTAINER_OF(t, struct group_deletion, base.task);
+    struct sqs_group_name room;
+    struct bytes group = sqs_group_of(d->base.call->queue_name, &room);
+    const struct delete_groups_request in = {.groups_names = {&group, 1}};
+
+    task_call(
+        t,
+        (struct task_call){
+            .to = task_coordinator(group), .api = API_DELETE_GROUPS, .in = &in, .out = &d->out},
+        group_deleted);
+}
+
+/* The coordinator refuses with NON_EMPTY_GROUP until its own image lacks the queue. */
+static void group_deleted(struct task *t)
+{
+    const struct group_deletion *d = CONTAINER_OF(t, struct group_deletion, base.task);
+    enum kafka_error error = t->err == OK && d->out.results.len == 1
+                                 ? d->out.results.at[0].error_code
+                                 : KAFKA_NOT_COORDINATOR;
+
+    if (error == KAFKA_NONE || error == KAFKA_GROUP_ID_NOT_FOUND ||
+        !task_retry(t, GROUP_RETRY_US, delete_group)) {
+        sqs_task_finish(t);
+    }
+}
+
+/* ---- PurgeQueue ---- */
+
+static void purged(struct sqs_call *call, const struct queue_admin *result)
+{
+    if (result->error != KAFKA_NONE) {
+        sqs_fail_with(call, sqs_failure_of_queue(result->error));
     } else {
-        respond(r);
+        sqs_respond(call);
     }
 }
 
-static void purge_queue(struct queue_request *r)
+static void purge_queue(struct sqs_call *call)
 {
-    queue_request_admin(r, (struct queue_target){&r->call->caller, r->queue->topic_id}, QUEUE_PURGE,
-                        purged);
+    sqs_run_admin(call, (struct queue_target){&call->caller, sqs_queue_of(call)->topic_id},
+                  QUEUE_PURGE, purged);
 }
 
 void sqs_purge_queue(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
-
-    if (r != NULL && sqs_authorize(call, ACL_READ, ACL_TOPIC, r->name) &&
-        sqs_authorize(call, ACL_READ, ACL_GROUP, r->group)) {
-        queue_request_find(r, purge_queue);
+    if (sqs_input_queue_url(call) && sqs_authorize_consumer(call) &&
+        sqs_authorize(call, ACL_DESCRIBE, ACL_TOPIC, call->queue_name)) {
+        sqs_find_queue(call, purge_queue);
     }
 }
 
@@ -317,40 +401,21 @@ static bool check_accounts(struct sqs_call *call, const struct json_node *accoun
     return accounts->count > 0 || fail_principal(call, BYTES(""));
 }
 
-/* Writes a single value, or an array of several. The texts need no escaping. */
-static enum err write_values(struct buf *out, const struct json_node *list, struct bytes before,
-                             const char *after)
+static struct string_array strings_of(struct arena *arena, const struct json_node *list)
 {
-    TRY(buf_add(out, list->count > 1 ? BYTES("[") : BYTES("")));
-    for (int32_t i = 0; i < list->count; i++) {
-        TRY(buf_add_format(out, "%s\"%.*s%.*s%s\"", i == 0 ? "" : ",", BYTES_ARG(before),
-                           BYTES_ARG(list->items[i].text), after));
+    struct string_array strings = {ARENA_ARRAY(arena, struct bytes, list->count), 0};
+
+    for (; strings.at != NULL && strings.len < list->count; strings.len++) {
+        strings.at[strings.len] = list->items[strings.len].text;
     }
-    return buf_add(out, list->count > 1 ? BYTES("]") : BYTES(""));
-}
-
-static enum err write_statement(struct buf *out, const struct queue_request *r,
-                                const struct json_node *accounts, const struct json_node *actions)
-{
-    struct sqs_call *call = r->call;
-    struct bytes iam = arena_format(call->arena, "arn:%s:iam::", sqs_arn_partition(call->region));
-
-    TRY(buf_add_format(out, "{\"Sid\":\"%.*s\",\"Effect\":\"Allow\",\"Principal\":{\"AWS\":",
-                       BYTES_ARG(r->change.label)));
-    TRY(write_values(out, accounts, iam, ":root"));
-    TRY(buf_add(out, BYTES("},\"Action\":")));
-    TRY(write_values(out, actions, BYTES("SQS:"), ""));
-    TRY(buf_add(out, BYTES(",\"Resource\":")));
-    TRY(json_text_add_string(out, sqs_queue_arn(call, r->name)));
-    return buf_add_u8(out, '}');
+    return strings;
 }
 
 void sqs_add_permission(struct sqs_call *call)
 {
     static const struct json_node none = {.kind = JSON_KIND_ARRAY};
     const struct json_node *accounts = &none, *actions = &none;
-    struct queue_request *r = queue_request_of_url(call);
-    struct buf statement;
+    struct queue_request *r = request_of_url(call);
 
     if (r == NULL || !read_label(r) ||
         !sqs_input_list(call, call->input, "Actions", JSON_KIND_STRING, &actions) ||
@@ -359,25 +424,22 @@ void sqs_add_permission(struct sqs_call *call)
         !check_enforced(call, SQS_UNSUPPORTED_OPERATION, QUEUE_PERMISSION)) {
         return;
     }
-    buf_init(&statement, QUEUE_POLICY_BYTES_MAX);
-    enum err e = write_statement(&statement, r, accounts, actions);
-    struct bytes arn = sqs_queue_arn(call, r->name);
+    const struct policy_grant grant = {.label = r->change.label,
+                                       .accounts = strings_of(call->arena, accounts),
+                                       .actions = strings_of(call->arena, actions),
+                                       .action_prefix = BYTES("SQS:"),
+                                       .arn = sqs_queue_arn(call, call->queue_name)};
 
-    r->change.statement = arena_copy(call->arena, buf_view(&statement));
-    r->change.policy_id = arena_format(call->arena, "%.*s/SQSDefaultPolicy", BYTES_ARG(arn));
-    buf_deinit(&statement);
-    if (e != OK || call->arena->exhausted) {
-        (void)sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
-        return;
-    }
-    queue_request_change(r, respond);
+    r->change.statement = queue_policy_statement(call->arena, call->region, &grant);
+    r->change.policy_id = arena_format(call->arena, "%.*s/SQSDefaultPolicy", BYTES_ARG(grant.arn));
+    send_change(r, sqs_respond);
 }
 
 void sqs_remove_permission(struct sqs_call *call)
 {
-    struct queue_request *r = queue_request_of_url(call);
+    struct queue_request *r = request_of_url(call);
 
     if (r != NULL && read_label(r)) {
-        queue_request_change(r, respond);
+        send_change(r, sqs_respond);
     }
 }

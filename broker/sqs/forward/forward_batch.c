@@ -4,6 +4,7 @@
  */
 #include "broker/sqs/forward/forward_batch.h"
 
+#include "base/mem.h"
 #include "broker/security/owner.h"
 #include "broker/sqs/forward/forward_record.h"
 #include "broker/sqs/forward/forward_repeats.h"
@@ -15,7 +16,7 @@ enum {
     PLAN_ARENA_BYTES = 256 << 20,
     UNPACKED_BYTES_MAX = 128 << 20,
     WRITE_BYTES_SOFT = 512 << 10, /* further records are released, and come with the next fetch */
-    REFUSED_BYTES_MAX = 64 << 10,
+    REFUSALS_MAX = 8192,
     /* Upper bounds on the lengths and deltas in a record, and in each of its headers. */
     RECORD_FRAMING_BYTES = 24,
     HEADER_FRAMING_BYTES = 6,
@@ -65,35 +66,26 @@ static enum err no_memory(void)
 
 /* ---- records that a queue has refused ---- */
 
-static int64_t *refused_offsets(const struct forward_batch *b, size_t *count)
-{
-    *count = b->refused.len / sizeof(int64_t);
-    return (int64_t *)(void *)b->refused.at;
-}
-
 static int refusals_of(const struct forward_batch *b, int64_t offset)
 {
-    size_t count = 0;
-    const int64_t *offsets = refused_offsets(b, &count);
     int refusals = 0;
 
-    for (size_t i = 0; i < count; i++) {
-        refusals += offsets[i] == offset;
+    for (int32_t i = 0; i < b->refused.len; i++) {
+        refusals += b->refused.at[i] == offset;
     }
     return refusals;
 }
 
 static void forget_refusals(struct forward_batch *b, int64_t below)
 {
-    size_t count = 0, kept = 0;
-    int64_t *offsets = refused_offsets(b, &count);
+    int32_t kept = 0;
 
-    for (size_t i = 0; i < count; i++) {
-        if (offsets[i] >= below) {
-            offsets[kept++] = offsets[i];
+    for (int32_t i = 0; i < b->refused.len; i++) {
+        if (b->refused.at[i] >= below) {
+            b->refused.at[kept++] = b->refused.at[i];
         }
     }
-    b->refused.len = kept * sizeof(int64_t);
+    b->refused.len = kept;
 }
 
 /* ---- planning ---- */
@@ -106,7 +98,7 @@ static enum err find_queue(const struct plan *p, struct bytes name,
     return *out == NULL && name.len > 0 && !p->is_image_current ? ERR_AGAIN : OK;
 }
 
-/* Does a batch with only this record fit the settings of the queue's topic? */
+/* Returns true if a batch with only this record fits the size limits of the queue's topic. */
 static bool fits_topic(const struct plan *p, const struct planned_record *r)
 {
     const struct topic_settings *s = &image_topic_by_id(p->image, r->queue->topic_id)->settings;
@@ -139,7 +131,7 @@ static bool has_validation(const struct plan *p, const struct sqs_queue_record *
     return s->validation.keys || s->validation.values;
 }
 
-/* A message that the dead-letter queue refused would be lost, so it is not offered. */
+/* A message that the dead-letter queue refused would be lost, so the subscription waits instead of writing it. */
 static void wait_for_dead_letter_queue(struct plan *p, struct bytes queue)
 {
     p->is_full = true;
@@ -425,9 +417,10 @@ static void note_error(struct forward_write *w, const struct source_slot *slot,
     struct forward_batch *b = w->batch;
     bool is_too_large = error == KAFKA_MESSAGE_TOO_LARGE || error == KAFKA_RECORD_LIST_TOO_LARGE;
     bool is_refused = error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP;
-    const struct bytes offset = {(const uint8_t *)&slot->offset, sizeof(slot->offset)};
+    int64_t *refusal = is_refused && !b->is_move ? ARRAY_ADD(ARRAY_HEAP, &b->refused) : NULL;
 
-    if (is_refused && !b->is_move && buf_add(&b->refused, offset) == OK) {
+    if (refusal != NULL) {
+        *refusal = slot->offset;
         return;
     }
     if (b->error == KAFKA_NONE) {
@@ -514,7 +507,7 @@ void forward_batch_init(struct forward_batch *b, struct forward_repeats *repeats
 {
     *b = (struct forward_batch){.core = repeats->core, .repeats = repeats, .done = done};
     arena_init(&b->arena, BATCH_ARENA_BYTES);
-    buf_init(&b->refused, REFUSED_BYTES_MAX);
+    b->refused.max = REFUSALS_MAX;
 }
 
 void forward_batch_clear(struct forward_batch *b)
@@ -531,5 +524,5 @@ void forward_batch_clear(struct forward_batch *b)
 void forward_batch_deinit(struct forward_batch *b)
 {
     forward_batch_clear(b);
-    buf_deinit(&b->refused);
+    mem_free(b->refused.at);
 }

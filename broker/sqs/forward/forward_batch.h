@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include "base/array.h"
 #include "broker/queues/share_call.h"
 #include "broker/sqs/forward/forwarding.h"
 
@@ -17,6 +18,9 @@ enum { FORWARD_RECORDS_MAX = 500 };
 
 struct forward_repeats;
 struct forward_write;
+
+/* Has a source offset once for each time that a queue has refused its record. */
+typedef ARRAY_OF(int64_t) refused_offsets;
 
 struct forward_batch {
     struct core *core;
@@ -39,7 +43,7 @@ struct forward_batch {
     bool is_move;
     struct list writes;
     int32_t pending;
-    struct buf refused; /* int64_t: an offset for each time that a queue refused its record */
+    refused_offsets refused;
 };
 
 void forward_batch_init(struct forward_batch *b, struct forward_repeats *repeats,

@@ -1,7 +1,7 @@
 /* broker/sqs/forward/forward_budget.c: a queue of claims, which a chore serves.
  *
  * The limits are soft, because a batch's size is known only when its writes have started. Together they stay well below what the
- * core's sends may hold (broker/sqs/route/queue_send.c), so that forwarders do not make it refuse those of clients.
+ * core's sends may hold (broker/sqs/route/queue_send.c), so that forwarders never cause the sends of clients to be refused.
  */
 #include "broker/sqs/forward/forward_budget.h"
 

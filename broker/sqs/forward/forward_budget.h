@@ -34,12 +34,12 @@ struct forward_claim {
 
 void forward_budget_init(struct forward_budget *b, struct core *c);
 void forward_budget_deinit(struct forward_budget *b);
-/* May a forwarder whose last attempt failed write now? If not, it should try again later. */
+/* Returns true if a forwarder whose last attempt failed may write now. */
 bool forward_budget_admits_retry(const struct forward_budget *b);
 
 /* Calls granted() once, possibly inside this function. Claims are granted in order. */
 void forward_claim_start(struct forward_claim *claim);
 /* Counts the bytes of the writes that have started. */
 void forward_claim_hold(struct forward_claim *claim, size_t bytes, bool is_retry);
-/* Returns the bytes, or stops waiting. It may be called at any time. */
+/* Gives the claim's bytes back to the budget, or stops waiting. May be called at any time. */
 void forward_claim_end(struct forward_claim *claim);

@@ -6,18 +6,16 @@
 #include "broker/sqs/forward/forward_record.h"
 
 #include "base/base64.h"
-#include "base/json/json_text.h"
+#include "base/calendar.h"
 #include "base/text.h"
 #include "protocol/queue_headers.h"
-
-#include <time.h>
 
 #define LETTER_PREFIX BYTES("__dlq.")
 #define LETTER_ORIGIN BYTES("__dlq.errors.topic")
 
 enum { QUEUE_HEADERS_MAX = 2, NOTIFICATION_BYTES_MAX = 16 << 20, MS_PER_S = 1000 };
 
-#define LAST_MS INT64_C(253402300799999) /* the end of the year 9999 */
+#define LAST_SECOND_MS INT64_C(253402300799000) /* the last second of the year 9999 */
 
 static enum err checked(const struct arena *arena)
 {
@@ -53,7 +51,8 @@ struct uuid forward_id_of(const struct forwarding_record *forwarding)
     return shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
 }
 
-/* Between two tasks, a forced recovery may give an offset to another message, and a reset of the group may ask for a repeat. */
+/* The offset alone does not identify a message across move tasks. A forced recovery may reuse an offset, which the timestamp detects.
+ * After a reset of the group, which changes the state epoch, a message is meant to be moved again. */
 int64_t forward_id_number(const struct forward_source *source)
 {
     if (!shares_ids(source->forwarding)) {
@@ -64,7 +63,7 @@ int64_t forward_id_number(const struct forward_source *source)
     return (int64_t)(bytes_hash((struct bytes){(const uint8_t *)parts, sizeof(parts)}, 0) >> 1);
 }
 
-/* `headers` has room for QUEUE_HEADERS_MAX more. */
+/* `headers` has room for QUEUE_HEADERS_MAX more headers. */
 static void add_queue_headers(struct arena *arena, const struct forward_source *source,
                               const struct sqs_queue_record *queue, struct record_header *headers,
                               int32_t *count)
@@ -98,103 +97,92 @@ enum err forward_read_message(struct arena *arena, const struct forward_source *
     return OK;
 }
 
-static struct bytes timestamp_text(struct arena *arena, int64_t ms)
-{
-    time_t seconds = (time_t)(MIN(ms, LAST_MS) / MS_PER_S);
-    struct tm t = {0};
-
-    (void)gmtime_r(&seconds, &t);
-    return arena_format(arena, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", t.tm_year + 1900,
-                        t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec,
-                        (int)(ms % MS_PER_S));
-}
-
-/* Adds nothing if the value is null. */
-static enum err add_member(struct buf *out, const char *name, struct bytes value)
+/* Writes a member with Amazon's white space. Adds nothing if the value is null. */
+static void add_member(struct json_out *o, const char *name, struct bytes value)
 {
     if (value.at == NULL) {
-        return OK;
+        return;
     }
-    TRY(buf_add_format(out, ",\n  \"%s\" : ", name));
-    return json_text_add_string(out, value);
+    json_out_check(o, buf_add_format(o->buf, ",\n  \"%s\" : ", name));
+    json_out_string(o, value);
 }
 
-static enum err add_attributes(struct arena *arena, struct buf *out, const struct sqs_message *m)
+static void add_attributes(struct arena *arena, struct json_out *o, const struct sqs_message *m)
 {
     for (int32_t i = 0; i < m->attribute_count; i++) {
         const struct sqs_attribute *a = &m->attributes[i];
 
-        TRY(buf_add(out,
-                    i == 0 ? BYTES(",\n  \"MessageAttributes\" : {\n    ") : BYTES(",\n    ")));
-        TRY(json_text_add_string(out, a->name));
-        TRY(buf_add(out, BYTES(" : {\"Type\":")));
-        TRY(json_text_add_string(out, a->type));
-        TRY(buf_add(out, BYTES(",\"Value\":")));
-        TRY(json_text_add_string(out, sqs_attribute_is_binary(a) ? base64_encode(arena, a->value)
-                                                                 : a->value));
-        TRY(buf_add_u8(out, '}'));
+        json_out_raw(o, i == 0 ? BYTES(",\n  \"MessageAttributes\" : {\n    ") : BYTES(",\n    "));
+        json_out_string(o, a->name);
+        json_out_text(o, " : {");
+        json_out_string_member(o, "Type", a->type);
+        json_out_string_member(
+            o, "Value", sqs_attribute_is_binary(a) ? base64_encode(arena, a->value) : a->value);
+        json_out_close(o, '}');
     }
-    return m->attribute_count > 0 ? buf_add(out, BYTES("\n  }")) : OK;
+    json_out_text(o, m->attribute_count > 0 ? "\n  }" : "");
 }
 
 /* Notifications are not signed, so the signature is empty. Some parsers require all three members, and a URL in the last one. */
-static enum err add_signature(struct arena *arena, struct buf *out, struct bytes base_url)
+static void add_signature(struct arena *arena, struct json_out *o, struct bytes base_url)
 {
-    TRY(add_member(out, "SignatureVersion", BYTES("1")));
-    TRY(add_member(out, "Signature", BYTES("")));
-    return add_member(out, "SigningCertURL",
-                      arena_format(arena, "%.*s/unsigned.pem", BYTES_ARG(base_url)));
+    add_member(o, "SignatureVersion", BYTES("1"));
+    add_member(o, "Signature", BYTES(""));
+    add_member(o, "SigningCertURL", arena_format(arena, "%.*s/unsigned.pem", BYTES_ARG(base_url)));
 }
 
-static enum err add_notification(struct arena *arena, struct buf *out,
-                                 const struct forward_source *source, const struct sqs_message *m)
+static void add_notification(struct arena *arena, struct json_out *o,
+                             const struct forward_source *source, const struct sqs_message *m)
 {
     const struct name_values attributes = NAME_VALUES(source->forwarding->attributes);
     struct bytes topic_arn = name_values_get(attributes, SUBSCRIPTION_TOPIC_ARN);
     struct bytes base_url = name_values_get(attributes, SUBSCRIPTION_BASE_URL);
     bool is_fifo = m->deduplication_id.len > 0;
-    char id[SQS_UUID_TEXT_BYTES + 1];
+    const int64_t sent_ms = MIN(m->sent_ms, LAST_SECOND_MS + m->sent_ms % MS_PER_S);
+    char id[UUID_DASHED_BYTES + 1], sent[RFC3339_TEXT_BYTES];
 
-    sqs_uuid_text(m->id, id);
-    TRY(buf_add(out, BYTES("{\n  \"Type\" : \"Notification\"")));
-    TRY(add_member(out, "MessageId", bytes_of(id)));
-    TRY(add_member(out, "SequenceNumber",
-                   is_fifo ? sqs_sequence_number(arena, source->place.offset) : BYTES_NULL));
-    TRY(add_member(out, "TopicArn", topic_arn));
-    TRY(add_member(out, "Subject", last_header(&source->record, BYTES(SNS_HEADER_SUBJECT))));
-    TRY(add_member(out, "Message", m->body));
-    TRY(add_member(out, "Timestamp", timestamp_text(arena, m->sent_ms)));
-    TRY(is_fifo ? OK : add_signature(arena, out, base_url));
-    sqs_uuid_text(source->forwarding->id, id);
-    TRY(add_member(out, "UnsubscribeURL",
-                   arena_format(arena, "%.*s/?Action=Unsubscribe&SubscriptionArn=%.*s:%s",
-                                BYTES_ARG(base_url), BYTES_ARG(topic_arn), id)));
-    TRY(add_attributes(arena, out, m));
-    return buf_add(out, BYTES("\n}"));
+    uuid_dashed_text(m->id, id);
+    json_out_raw(o, BYTES("{\n  \"Type\" : \"Notification\""));
+    add_member(o, "MessageId", bytes_of(id));
+    add_member(o, "SequenceNumber",
+               is_fifo ? sqs_sequence_number(arena, source->place.offset) : BYTES_NULL);
+    add_member(o, "TopicArn", topic_arn);
+    add_member(o, "Subject", last_header(&source->record, BYTES(SNS_HEADER_SUBJECT)));
+    add_member(o, "Message", m->body);
+    add_member(o, "Timestamp", rfc3339_format_ms(sent_ms, sent));
+    if (!is_fifo) {
+        add_signature(arena, o, base_url);
+    }
+    uuid_dashed_text(source->forwarding->id, id);
+    add_member(o, "UnsubscribeURL",
+               arena_format(arena, "%.*s/?Action=Unsubscribe&SubscriptionArn=%.*s:%s",
+                            BYTES_ARG(base_url), BYTES_ARG(topic_arn), id));
+    add_attributes(arena, o, m);
+    json_out_raw(o, BYTES("\n}"));
 }
 
 enum err forward_wrap_message(struct arena *arena, const struct forward_source *source,
                               struct sqs_message *message)
 {
     struct buf text;
+    struct json_out o = {.buf = &text};
 
     if (source->is_raw) {
         return OK;
     }
     buf_init(&text, NOTIFICATION_BYTES_MAX);
-    enum err e = add_notification(arena, &text, source, message);
-
+    add_notification(arena, &o, source, message);
     message->body = arena_copy(arena, buf_view(&text));
     message->attribute_count = 0;
     buf_deinit(&text);
-    if (e == ERR_LIMIT) {
-        return fail(e,
+    if (o.err == ERR_LIMIT) {
+        return fail(ERR_LIMIT,
                     "the record at offset %" PRId64
                     " is too large for a notification; save it with 'weir consume', and remove it "
                     "with 'weir topic trim'",
                     source->place.offset);
     }
-    return e == OK ? checked(arena) : fail(ERR_NOMEM, "out of memory for a notification");
+    return o.err == OK ? checked(arena) : fail(ERR_NOMEM, "out of memory for a notification");
 }
 
 enum err forward_message_record(struct arena *arena, const struct forward_source *source,

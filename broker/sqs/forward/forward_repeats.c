@@ -12,7 +12,7 @@
 
 enum {
     CLOCK_SKEW_MS = 60 * 1000,
-    /* The rest of the queue's window is for the write itself, and for clocks that differ. */
+    /* The queue itself drops the repeat of a write this recent. The margin covers a slow write and clock skew. */
     RECENT_MS = SQS_DEDUPLICATION_MS - 3 * CLOCK_SKEW_MS,
     WRITTEN_BYTES_KEPT = sizeof(int64_t) * 2 * FORWARD_RECORDS_MAX,
     LIST_BYTES_MAX = 16 << 20,

@@ -1,13 +1,18 @@
-/* broker/sqs/forward/forwarder.c: a loop of asynchronous steps, of which decide() chooses the next.
+/* broker/sqs/forward/forwarder.c: the loop of a forwarder. decide() chooses each step; the steps follow it in the order in which they run.
  *
- * Each step starts one operation and names the function that takes its result. That function runs from the core's mailbox, never inside
- * the module that completed the operation. The forwarder keeps no pointer into the image or to the partition between steps.
+ * TERMS    A forwarding is the metadata record of a subscription or a move task. Its source is the partition that it reads, as a member
+ *          of a share group. A batch is the records of one fetch. The forwarder holds a lock on each record of the batch until it
+ *          accepts the record, which removes it from the group, or releases it, so that it is fetched again.
+ * STEPS    A step that waits for the group or for a queue ends from the core's mailbox, never inside the module that completed it.
+ *          The forwarder keeps no pointer into the image or to the partition between steps.
  */
 #include "broker/sqs/forward/forwarder.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/partition/remote_log.h"
 #include "broker/sqs/forward/forwarder_status.h"
+#include "schema/apis.h"
 
 #include <stdio.h>
 
@@ -16,44 +21,85 @@ enum {
     OWNER_BYTES_MAX = 64 << 10,
     IDLE_WAIT_US = 600 * US_PER_S,
     MOVE_WAIT_US = 100 * US_PER_MS,
-    MOVE_STEPS_PER_S = 10, /* with a rate limit */
-    CROWDED_US = US_PER_S, /* the pause of a retry for which there is no memory */
+    MOVE_STEPS_PER_S = 10, /* fetches per second of a move task with a rate limit */
+    CROWDED_US = US_PER_S, /* the pause if the budget for retries is used up */
     SYNC_US = 5 * US_PER_S,
-    HELD_US_MAX = 10 * US_PER_S, /* of fetched records before their write; their locks last 30 s */
+    HELD_US_MAX = 10 * US_PER_S, /* from a fetch to its write; the locks expire after 30 s */
+    REPORT_GAP_US = US_PER_S, /* so the count of moved messages can be too low after a failover */
+    REPORT_US = 5 * US_PER_S,
+    REPORT_ARENA_BYTES = 64 << 10,
 };
 
-static void decide(struct forwarder *f);
+static const char *const state_names[] = {
+    [FORWARDER_READY] = "ready",       [FORWARDER_SLEEPING] = "sleeping",
+    [FORWARDER_STARTING] = "starting", [FORWARDER_FETCHING] = "fetching",
+    [FORWARDER_QUEUED] = "queued",     [FORWARDER_SEARCHING] = "searching",
+    [FORWARDER_SYNCING] = "syncing",   [FORWARDER_WRITING] = "writing",
+    [FORWARDER_COUNTING] = "counting", [FORWARDER_REPORTING] = "reporting",
+    [FORWARDER_DELETING] = "deleting",
+};
 
-/* ---- steps ---- */
+static void decide_again(struct task *t);
+static void started(struct task *t);
+static void fetched(struct task *t);
+static void searched(struct task *t);
+static void caught_up_for_write(struct task *t);
+static void written(struct task *t);
+static void counted(struct task *t);
+static void reported(struct task *t);
+static void delete_state(struct task *t);
+static void state_deleted(struct task *t);
+static void start(struct forwarder *f, const struct partition *p,
+                  const struct forwarding_record *r);
+static void fetch(struct forwarder *f, const struct partition *p,
+                  const struct forwarding_record *r);
+static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_us);
+static void report(struct forwarder *f);
+static void retire(struct forwarder *f);
+static void end(struct forwarder *f);
 
-static void run_next(struct core *on, struct message *m)
+/* ---- starting and ending steps ---- */
+
+static void set_state(struct forwarder *f, enum forwarder_state state)
 {
-    struct forwarder *f = CONTAINER_OF(m, struct forwarder, message);
+    f->state = state;
+    log_debug("forwarder state",
+              "group=%s partition=%d state=%s finished_end=%" PRId64 " log_end=%" PRId64, f->group,
+              f->partition, state_names[state], f->finished_end, f->fetch_end);
+}
 
+static struct forwarder *forwarder_in(struct task *t, enum forwarder_state expected)
+{
+    struct forwarder *f = CONTAINER_OF(t, struct forwarder, task);
+
+    ASSERT(f->state == expected);
+    return f;
+}
+
+/* Begins a step that resume() ends. */
+static void begin_step(struct forwarder *f, enum forwarder_state state, task_step *next)
+{
+    const bool has_begun = task_begin_step(&f->task, NULL, next);
+
+    ASSERT(has_begun); /* only a report uses the arena, and reported() resets it */
+    set_state(f, state);
+}
+
+static void end_step(struct core *on, struct message *m)
+{
     (void)on;
-    f->is_scheduled = false;
-    f->next(f);
+    task_end_step(&CONTAINER_OF(m, struct forwarder, message)->task, OK);
 }
 
 static void resume(struct forwarder *f)
 {
-    ASSERT(!f->is_scheduled);
-    f->is_scheduled = true;
-    f->message.run = run_next;
+    f->message.run = end_step;
     core_later(f->pool->core, &f->message);
-}
-
-static void timer_fired(struct timer *t)
-{
-    resume(CONTAINER_OF(t, struct forwarder, timer));
 }
 
 static void call_done(struct share_call *call)
 {
-    struct forwarder *f = CONTAINER_OF(call, struct forwarder, call);
-
-    f->is_calling = false;
-    resume(f);
+    resume(CONTAINER_OF(call, struct forwarder, call));
 }
 
 static void admin_done(struct share_admin *admin)
@@ -71,30 +117,26 @@ static void search_done(struct forward_repeats *repeats)
     resume(CONTAINER_OF(repeats, struct forwarder, repeats));
 }
 
-static void report_done(struct move_report *report)
+static void decide_soon(struct forwarder *f)
 {
-    resume(CONTAINER_OF(report, struct forwarder, move));
-}
-
-static void sync_done(struct metadata_sync *sync, enum err e)
-{
-    struct forwarder *f = CONTAINER_OF(sync, struct forwarder, sync);
-
-    f->sync_result = e;
+    begin_step(f, FORWARDER_READY, decide_again);
     resume(f);
 }
 
-static void catch_up(struct forwarder *f, void (*next)(struct forwarder *f))
+static void catch_up(struct forwarder *f, task_step *next)
 {
-    f->next = next;
-    f->sync = (struct metadata_sync){.done = sync_done};
-    metadata_sync_start(f->pool->core, &f->sync, SYNC_US);
+    set_state(f, FORWARDER_SYNCING);
+    task_sync_metadata(&f->task, SYNC_US, next);
 }
 
-static void start_admin(struct forwarder *f, struct share_admin admin,
-                        void (*next)(struct forwarder *f))
+static void claim_budget(struct forwarder *f)
 {
-    f->next = next;
+    set_state(f, FORWARDER_QUEUED);
+    forward_claim_start(&f->claim);
+}
+
+static void start_admin(struct forwarder *f, struct share_admin admin)
+{
     f->admin = admin;
     f->admin.topic_id = f->topic_id;
     f->admin.partition = f->partition;
@@ -103,6 +145,8 @@ static void start_admin(struct forwarder *f, struct share_admin admin,
     f->admin.done = admin_done;
     share_admin_start(f->pool->core, &f->admin);
 }
+
+/* ---- choosing the next step ---- */
 
 /* Returns NULL if the forwarding is gone, or is a move task that has ended on this partition. */
 static const struct forwarding_record *active_record(const struct forwarder *f)
@@ -117,146 +161,105 @@ static const struct forwarding_record *active_record(const struct forwarder *f)
     return r;
 }
 
-/* ---- writing ---- */
-
-static void note_moved(struct forwarder *f, const struct forwarding_record *task)
+static bool is_report_due(const struct forward_move *m, uint64_t now_us)
 {
-    const struct forward_batch *b = &f->batch;
+    return m->is_unsaved && (m->reported_us == 0 || now_us - m->reported_us >= REPORT_GAP_US);
+}
+
+static void decide(struct forwarder *f)
+{
     struct core *c = f->pool->core;
-    int32_t rate = task == NULL ? 0 : move_rate_of(task);
+    const struct partition *p = forwarder_partition(f);
+    const struct forwarding_record *r = active_record(f);
+    bool may_go_on =
+        p != NULL && r != NULL && c->now_us >= f->not_before_us && forwarder_authorize(f, r);
+    bool has_locks = f->batch.ack_count > 0 || (f->needs_release && f->failures == 0);
 
-    f->move.progress.moved += b->written;
-    f->move.is_unsaved = true;
-    if (b->failure.len > 0) {
-        (void)snprintf(f->move.failure, sizeof(f->move.failure), "%.*s", BYTES_ARG(b->failure));
-    }
-    f->move.progress.is_done = b->failure.len > 0;
-    if (b->acks[0].first_offset >= f->move.progress.end_offset) {
-        f->move_phase = MOVE_FOUND_ONLY_NEWER;
-    }
-    if (rate > 0) {
-        uint64_t partitions = (uint64_t)image_topic_by_id(c->image, f->topic_id)->partition_count;
-
-        f->not_before_us =
-            f->fetched_us + (uint64_t)b->written * partitions * US_PER_S / (uint64_t)rate;
+    forwarder_count_losses(f, 0);
+    forwarder_note_backlog(f, p);
+    if (p == NULL) {
+        end(f);
+    } else if (has_locks && (!may_go_on || f->kind == FORWARDING_MOVE_TASK)) {
+        call_group(f, 0, 0);
+    } else if (c->now_us < f->not_before_us) {
+        set_state(f, FORWARDER_SLEEPING);
+        task_sleep(&f->task, f->not_before_us - c->now_us, decide_again);
+    } else if (r == NULL) {
+        retire(f);
+    } else if (!f->is_started) {
+        start(f, p, r);
+    } else if (f->move.found != MOVE_FOUND_OLD) {
+        begin_step(f, FORWARDER_COUNTING, counted);
+        start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE});
+    } else if (is_report_due(&f->move, c->now_us)) {
+        report(f);
+    } else {
+        fetch(f, p, r);
     }
 }
 
-static void written(struct forwarder *f)
+static void decide_again(struct task *t)
 {
-    const struct forward_batch *b = &f->batch;
+    decide(CONTAINER_OF(t, struct forwarder, task));
+}
 
-    forward_claim_end(&f->claim);
-    forwarder_count_losses(f, b->dropped);
-    f->finished_end = MAX(f->finished_end, b->accepted_end);
-    f->is_behind = f->is_behind && f->finished_end < f->fetch_end;
-    if (f->kind == FORWARDING_MOVE_TASK) {
-        note_moved(f, active_record(f));
-    }
-    if (b->error != KAFKA_NONE) {
-        forward_repeats_invalidate(&f->repeats);
-        forwarder_back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
+/* ---- 1. starting the group ---- */
+
+/* A subscription begins at the end of the log, but gets all records of a partition that is newer than itself. */
+static void start(struct forwarder *f, const struct partition *p, const struct forwarding_record *r)
+{
+    begin_step(f, FORWARDER_STARTING, started);
+    if (f->kind == FORWARDING_SUBSCRIPTION && f->partition >= r->total) {
+        int64_t oldest = partition_log_start(p);
+
+        start_admin(f,
+                    (struct share_admin){.action = SHARE_ADMIN_INITIALIZE,
+                                         .start_offset = oldest == LOG_START_UNKNOWN ? 0 : oldest});
     } else {
+        start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE, .may_create = true});
+    }
+}
+
+static void started(struct task *t)
+{
+    struct forwarder *f = forwarder_in(t, FORWARDER_STARTING);
+    const struct forwarding_record *r = active_record(f);
+    const struct partition *p = forwarder_partition(f);
+
+    if (f->admin.error != KAFKA_NONE && f->admin.error != KAFKA_FENCED_STATE_EPOCH) {
+        forwarder_group_failed(f, f->admin.error);
+    } else if (r != NULL && p != NULL) {
+        f->is_started = true;
+        f->losses.group_start = f->admin.summary.start_offset;
+        if (f->kind == FORWARDING_MOVE_TASK) {
+            f->move.progress = move_progress_of(r, f->partition);
+        }
+        if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
+            f->move.progress.end_offset = partition_high_watermark(p);
+        }
         forwarder_succeeded(f);
     }
     decide(f);
 }
 
-/* The fetched records are released, and so come again. */
-static void give_back(struct forwarder *f)
-{
-    share_call_end(&f->call);
-    f->needs_release = true;
-    f->next = decide;
-    resume(f);
-}
+/* ---- 2. acknowledging the last batch, and fetching the next ---- */
 
-static void caught_up_for_write(struct forwarder *f)
+/* After a failure one record is enough to find out whether the queue works again. */
+static void fetch(struct forwarder *f, const struct partition *p, const struct forwarding_record *r)
 {
-    if (f->sync_result == OK) {
-        f->is_image_current = true;
-        forward_claim_start(&f->claim);
-    } else {
-        forwarder_back_off(f, BYTES("its queue is unknown, and the controller cannot be reached"),
-                           false);
-        give_back(f);
-    }
-}
+    const int64_t end = partition_high_watermark(p);
+    const bool is_idle = f->found_nothing && end == f->fetch_end;
+    const int32_t records_max = f->failures > 0 ? 1 : FORWARD_RECORDS_MAX;
 
-static void searched(struct forwarder *f)
-{
-    if (f->repeats.error == KAFKA_NONE) {
-        forward_claim_start(&f->claim);
-    } else {
-        forwarder_back_off(f, BYTES("its FIFO queue cannot be read to rule out a repeat"), false);
-        give_back(f);
-    }
-}
-
-static void start_writes(struct forward_claim *claim)
-{
-    struct forwarder *f = CONTAINER_OF(claim, struct forwarder, claim);
-    const struct forwarding_record *r = forwarder_partition(f) == NULL ? NULL : active_record(f);
-
-    if (r == NULL || f->pool->core->now_us - f->fetched_us > HELD_US_MAX ||
-        !forwarder_authorize(f, r)) {
-        give_back(f);
+    f->fetch_end = end;
+    if (f->kind == FORWARDING_SUBSCRIPTION) {
+        call_group(f, records_max, is_idle ? IDLE_WAIT_US : 0);
         return;
     }
-    if (f->failures > 0 && !forward_budget_admits_retry(claim->budget)) {
-        f->not_before_us = f->pool->core->now_us + CROWDED_US;
-        give_back(f);
-        return;
-    }
-    f->next = written;
+    const int32_t rate = move_rate_of(r);
 
-    enum err e = forward_batch_start(&f->batch, r, &f->part, f->is_image_current);
-
-    if (e == OK) {
-        forward_claim_hold(claim, f->batch.bytes, f->failures > 0);
-        share_call_end(&f->call);
-    } else if (f->repeats.needs_search) {
-        f->next = searched;
-        forward_repeats_search(&f->repeats);
-    } else if (e == ERR_AGAIN) {
-        catch_up(f, caught_up_for_write);
-    } else {
-        forwarder_back_off(f, bytes_of(err_cause(e)), false);
-        give_back(f);
-    }
-}
-
-/* ---- fetching ---- */
-
-static void fetched(struct forwarder *f)
-{
-    const struct share_part *part = &f->part;
-    enum kafka_error error = part->ack_error != KAFKA_NONE ? part->ack_error : part->error;
-
-    forward_batch_clear(&f->batch);
-    f->fetched_us = f->pool->core->now_us;
-    f->found_nothing = false;
-    if (error == KAFKA_NONE && part->acquired_count > 0) {
-        f->is_image_current = !metadata_sync_is_needed(f->pool->core);
-        forward_claim_start(&f->claim);
-        return;
-    }
-    if (error != KAFKA_NONE) {
-        /* The member may hold locks that it does not know of. They must not be overtaken. */
-        f->needs_release = true;
-        forward_repeats_invalidate(&f->repeats);
-        forwarder_group_failed(f, error);
-    } else if (part->acquire && f->kind == FORWARDING_MOVE_TASK) {
-        f->found_nothing = true;
-        f->move_phase = MOVE_FOUND_NOTHING;
-    } else if (part->acquire && f->call.wait_us == 0) {
-        f->found_nothing = true;
-        f->finished_end = MAX(f->finished_end, f->fetch_end);
-        f->is_behind = false;
-        forwarder_succeeded(f);
-    }
-    share_call_end(&f->call);
-    decide(f);
+    call_group(f, rate > 0 ? MIN(MAX(rate / MOVE_STEPS_PER_S, 1), records_max) : records_max,
+               f->found_nothing ? MOVE_WAIT_US : 0);
 }
 
 /* Acknowledges the last batch, and acquires up to `records_max` records. */
@@ -283,78 +286,173 @@ static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_u
                                   .retries_first = true,
                                   .done = call_done};
     f->needs_release = false;
-    f->is_calling = true;
-    f->next = fetched;
+    begin_step(f, FORWARDER_FETCHING, fetched);
     share_call_start(&f->call);
 }
 
-/* After a failure one record is enough to find out whether the queue works again. */
-static void fetch(struct forwarder *f, const struct partition *p, const struct forwarding_record *r)
+static void fetched(struct task *t)
 {
-    const int64_t end = partition_high_watermark(p);
-    const bool is_idle = f->found_nothing && end == f->fetch_end;
-    const int32_t records_max = f->failures > 0 ? 1 : FORWARD_RECORDS_MAX;
+    struct forwarder *f = forwarder_in(t, FORWARDER_FETCHING);
+    const struct share_part *part = &f->part;
+    enum kafka_error error = part->ack_error != KAFKA_NONE ? part->ack_error : part->error;
 
-    f->fetch_end = end;
-    if (f->kind == FORWARDING_SUBSCRIPTION) {
-        call_group(f, records_max, is_idle ? IDLE_WAIT_US : 0);
+    forward_batch_clear(&f->batch);
+    f->fetched_us = f->pool->core->now_us;
+    f->found_nothing = false;
+    if (error == KAFKA_NONE && part->acquired_count > 0) {
+        f->is_image_current = !metadata_sync_is_needed(f->pool->core);
+        claim_budget(f);
         return;
     }
-    const int32_t rate = move_rate_of(r);
-
-    call_group(f, rate > 0 ? MIN(MAX(rate / MOVE_STEPS_PER_S, 1), records_max) : records_max,
-               f->found_nothing ? MOVE_WAIT_US : 0);
+    if (error != KAFKA_NONE) {
+        /* The failed call may have left records locked. Later records must not overtake them. */
+        f->needs_release = true;
+        forward_repeats_invalidate(&f->repeats);
+        forwarder_group_failed(f, error);
+    } else if (part->acquire && f->kind == FORWARDING_MOVE_TASK) {
+        f->found_nothing = true;
+        f->move.found = MOVE_FOUND_NOTHING;
+    } else if (part->acquire && f->call.wait_us == 0) {
+        f->found_nothing = true;
+        f->finished_end = MAX(f->finished_end, f->fetch_end);
+        f->is_behind = false;
+        forwarder_succeeded(f);
+    }
+    share_call_end(&f->call);
+    decide(f);
 }
 
-/* ---- the group's state ---- */
+/* ---- 3. writing the batch ---- */
 
-static void started(struct forwarder *f)
+/* Gives up the batch before any of it is written. */
+static void release_records(struct forwarder *f)
 {
-    const struct forwarding_record *r = active_record(f);
-    const struct partition *p = forwarder_partition(f);
+    share_call_end(&f->call);
+    f->needs_release = true;
+    decide_soon(f);
+}
 
-    if (f->admin.error != KAFKA_NONE && f->admin.error != KAFKA_FENCED_STATE_EPOCH) {
-        forwarder_group_failed(f, f->admin.error);
-    } else if (r != NULL && p != NULL) {
-        f->is_started = true;
-        f->losses.group_start = f->admin.summary.start_offset;
-        if (f->kind == FORWARDING_MOVE_TASK) {
-            f->move.progress = move_progress_of(r, f->partition);
-        }
-        if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
-            f->move.progress.end_offset = partition_high_watermark(p);
-        }
+static void start_writes(struct forward_claim *claim)
+{
+    struct forwarder *f = CONTAINER_OF(claim, struct forwarder, claim);
+    const struct forwarding_record *r = forwarder_partition(f) == NULL ? NULL : active_record(f);
+
+    ASSERT(f->state == FORWARDER_QUEUED);
+    if (r == NULL || f->pool->core->now_us - f->fetched_us > HELD_US_MAX ||
+        !forwarder_authorize(f, r)) {
+        release_records(f);
+        return;
+    }
+    if (f->failures > 0 && !forward_budget_admits_retry(claim->budget)) {
+        f->not_before_us = f->pool->core->now_us + CROWDED_US;
+        release_records(f);
+        return;
+    }
+    enum err e = forward_batch_start(&f->batch, r, &f->part, f->is_image_current);
+
+    if (e == OK) {
+        begin_step(f, FORWARDER_WRITING, written);
+        forward_claim_hold(claim, f->batch.bytes, f->failures > 0);
+        share_call_end(&f->call);
+    } else if (f->repeats.needs_search) {
+        begin_step(f, FORWARDER_SEARCHING, searched);
+        forward_repeats_search(&f->repeats);
+    } else if (e == ERR_AGAIN) {
+        catch_up(f, caught_up_for_write);
+    } else {
+        forwarder_back_off(f, bytes_of(err_cause(e)), false);
+        release_records(f);
+    }
+}
+
+static void searched(struct task *t)
+{
+    struct forwarder *f = forwarder_in(t, FORWARDER_SEARCHING);
+
+    if (f->repeats.error == KAFKA_NONE) {
+        claim_budget(f);
+    } else {
+        forwarder_back_off(f, BYTES("its FIFO queue cannot be read to rule out a repeat"), false);
+        release_records(f);
+    }
+}
+
+static void caught_up_for_write(struct task *t)
+{
+    struct forwarder *f = forwarder_in(t, FORWARDER_SYNCING);
+
+    if (t->err == OK) {
+        f->is_image_current = true;
+        claim_budget(f);
+    } else {
+        forwarder_back_off(f, BYTES("its queue is unknown, and the controller cannot be reached"),
+                           false);
+        release_records(f);
+    }
+}
+
+static void note_moved(struct forwarder *f, const struct forwarding_record *task)
+{
+    const struct forward_batch *b = &f->batch;
+    struct core *c = f->pool->core;
+    int32_t rate = task == NULL ? 0 : move_rate_of(task);
+
+    f->move.progress.moved += b->written;
+    f->move.is_unsaved = true;
+    if (b->failure.len > 0) {
+        task_fail(&f->task, "%.*s", BYTES_ARG(b->failure));
+    }
+    f->move.progress.is_done = b->failure.len > 0;
+    if (b->acks[0].first_offset >= f->move.progress.end_offset) {
+        f->move.found = MOVE_FOUND_ONLY_NEW;
+    }
+    if (rate > 0) {
+        uint64_t partitions = (uint64_t)image_topic_by_id(c->image, f->topic_id)->partition_count;
+
+        f->not_before_us =
+            f->fetched_us + (uint64_t)b->written * partitions * US_PER_S / (uint64_t)rate;
+    }
+}
+
+static void written(struct task *t)
+{
+    struct forwarder *f = forwarder_in(t, FORWARDER_WRITING);
+    const struct forward_batch *b = &f->batch;
+
+    forward_claim_end(&f->claim);
+    forwarder_count_losses(f, b->dropped);
+    f->finished_end = MAX(f->finished_end, b->accepted_end);
+    f->is_behind = f->is_behind && f->finished_end < f->fetch_end;
+    if (f->kind == FORWARDING_MOVE_TASK) {
+        note_moved(f, active_record(f));
+    }
+    if (b->error != KAFKA_NONE) {
+        forward_repeats_invalidate(&f->repeats);
+        forwarder_back_off(f, b->problem, b->error == KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    } else {
         forwarder_succeeded(f);
     }
     decide(f);
 }
 
-/* A subscription begins at the end of the log, but gets all records of a partition that is newer than itself. */
-static void start(struct forwarder *f, const struct partition *p, const struct forwarding_record *r)
-{
-    if (f->kind == FORWARDING_SUBSCRIPTION && f->partition >= r->total) {
-        int64_t oldest = partition_log_start(p);
-
-        start_admin(f,
-                    (struct share_admin){.action = SHARE_ADMIN_INITIALIZE,
-                                         .start_offset = oldest == LOG_START_UNKNOWN ? 0 : oldest},
-                    started);
-    } else {
-        start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE, .may_create = true},
-                    started);
-    }
-}
+/* ---- 4. a move task's progress ---- */
 
 /* A move task does not wait for messages that are delayed or that a consumer holds, or for those behind them in their group. Nor does
  * it move all newer messages, because consumers may keep returning them. */
-static void counted(struct forwarder *f)
+static void counted(struct task *t)
 {
+    struct forwarder *f = forwarder_in(t, FORWARDER_COUNTING);
     const struct share_summary *s = &f->admin.summary;
     bool is_blocked = s->depth.locked > 0 || s->depth.dead_letters_pending > 0;
     bool has_no_older =
-        f->move_phase == MOVE_FOUND_ONLY_NEWER && (is_blocked || s->depth.scheduled > 0);
+        f->move.found == MOVE_FOUND_ONLY_NEW && (is_blocked || s->depth.scheduled > 0);
 
-    f->move_phase = MOVE_GOES_ON;
+    log_debug("move task counted its source",
+              "group=%s partition=%d start_offset=%" PRId64 " end_offset=%" PRId64 " ready=%" PRId64
+              " locked=%" PRId64 " waiting=%" PRId64,
+              f->group, f->partition, s->start_offset, f->move.progress.end_offset, s->depth.ready,
+              s->depth.locked, s->depth.waiting);
+    f->move.found = MOVE_FOUND_OLD;
     if (f->admin.error != KAFKA_NONE) {
         forwarder_group_failed(f, f->admin.error);
     } else if (s->start_offset >= f->move.progress.end_offset || has_no_older ||
@@ -364,56 +462,49 @@ static void counted(struct forwarder *f)
     decide(f);
 }
 
-static void state_deleted(struct forwarder *f)
+/* A report has the total so far, not an increment, so it is safe to repeat. */
+static void report(struct forwarder *f)
 {
-    f->is_state_deleted = f->admin.error == KAFKA_NONE;
-    if (!f->is_state_deleted) {
-        forwarder_group_failed(f, f->admin.error);
-    }
-    decide(f);
+    const struct alter_move_task_request in = {.action = BYTES(MOVE_ACTION_REPORT),
+                                               .source = BYTES(""),
+                                               .source_topic_id = f->topic_id,
+                                               .task_id = f->id,
+                                               .destination_arn = BYTES(""),
+                                               .partition = f->partition,
+                                               .end_offset = f->move.progress.end_offset,
+                                               .message_count = f->move.progress.moved,
+                                               .is_done = f->move.progress.is_done,
+                                               .failure = bytes_of(f->task.failure)};
+
+    f->move.reported_us = f->pool->core->now_us;
+    set_state(f, FORWARDER_REPORTING);
+    task_call(&f->task,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_ALTER_MOVE_TASK,
+                                 .in = &in,
+                                 .out = &f->move.response,
+                                 .timeout_us = REPORT_US},
+              reported);
 }
 
-/* The image is current, so a missing subscription has been removed, and is not one that this node has yet to hear of. */
-static void delete_state(struct forwarder *f)
+/* After the last report the image must show that the task is done here, or forwarders.c would start another forwarder. */
+static void reported(struct task *t)
 {
-    if (f->sync_result != OK) {
-        forwarder_back_off(f, BYTES("the controller cannot be reached"), false);
-    }
-    if (f->sync_result != OK || active_record(f) != NULL) {
-        decide(f);
-        return;
-    }
-    start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DELETE, .state_epoch = -1},
-                state_deleted);
-}
+    struct forwarder *f = forwarder_in(t, FORWARDER_REPORTING);
+    const enum kafka_error error = f->move.response.error_code;
 
-/* After the last report the image must show that the task is done here, or it would be started again. */
-static void reported(struct forwarder *f)
-{
+    arena_reset(t->arena);
+    f->move.is_unsaved = t->err != OK || (error != KAFKA_NONE && error != KAFKA_RESOURCE_NOT_FOUND);
     if (f->move.is_unsaved) {
         forwarder_back_off(f, BYTES("the controller cannot be reached"), false);
     } else if (f->move.progress.is_done) {
-        catch_up(f, decide);
+        catch_up(f, decide_again);
         return;
     }
     decide(f);
 }
 
-static void report(struct forwarder *f)
-{
-    f->next = reported;
-    move_report_start(f->pool->core, &f->move, f->topic_id, f->partition, f->id);
-}
-
-/* ---- the loop ---- */
-
-static void end(struct forwarder *f)
-{
-    forwarder_status_end(f);
-    f->pool->ended(f);
-    forwarder_release(f);
-    forwarder_free(f);
-}
+/* ---- 5. ending ---- */
 
 static void retire(struct forwarder *f)
 {
@@ -426,36 +517,44 @@ static void retire(struct forwarder *f)
     }
 }
 
-static void decide(struct forwarder *f)
+/* The image is current, so a missing subscription has been removed, rather than just created on another node. */
+static void delete_state(struct task *t)
 {
-    struct core *c = f->pool->core;
-    const struct partition *p = forwarder_partition(f);
-    const struct forwarding_record *r = active_record(f);
-    bool may_go_on =
-        p != NULL && r != NULL && c->now_us >= f->not_before_us && forwarder_authorize(f, r);
-    bool has_locks = f->batch.ack_count > 0 || (f->needs_release && f->failures == 0);
+    struct forwarder *f = forwarder_in(t, FORWARDER_SYNCING);
 
-    forwarder_count_losses(f, 0);
-    forwarder_note_backlog(f, p);
-    if (p == NULL) {
-        end(f);
-    } else if (has_locks && (!may_go_on || f->kind == FORWARDING_MOVE_TASK)) {
-        call_group(f, 0, 0);
-    } else if (c->now_us < f->not_before_us) {
-        f->next = decide;
-        timer_wheel_add(&c->timers, &f->timer, f->not_before_us);
-    } else if (r == NULL) {
-        retire(f);
-    } else if (!f->is_started) {
-        start(f, p, r);
-    } else if (f->move_phase != MOVE_GOES_ON) {
-        start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DESCRIBE}, counted);
-    } else if (move_report_is_due(&f->move, c->now_us)) {
-        report(f);
-    } else {
-        fetch(f, p, r);
+    if (t->err != OK) {
+        forwarder_back_off(f, BYTES("the controller cannot be reached"), false);
     }
+    if (t->err != OK || active_record(f) != NULL) {
+        decide(f);
+        return;
+    }
+    begin_step(f, FORWARDER_DELETING, state_deleted);
+    start_admin(f, (struct share_admin){.action = SHARE_ADMIN_DELETE, .state_epoch = -1});
 }
+
+static void state_deleted(struct task *t)
+{
+    struct forwarder *f = forwarder_in(t, FORWARDER_DELETING);
+
+    f->is_state_deleted = f->admin.error == KAFKA_NONE;
+    if (!f->is_state_deleted) {
+        forwarder_group_failed(f, f->admin.error);
+    }
+    decide(f);
+}
+
+static void end(struct forwarder *f)
+{
+    log_debug("forwarder ended", "group=%s partition=%d is_leader=%d", f->group, f->partition,
+              forwarder_partition(f) != NULL);
+    forwarder_status_end(f);
+    f->pool->ended(f);
+    forwarder_release(f);
+    forwarder_free(f);
+}
+
+/* ---- for forwarders.c ---- */
 
 struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwarding_record *key,
                                 int32_t partition)
@@ -471,9 +570,8 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     f->partition = partition;
     f->kind = (enum forwarding_kind)key->kind;
     (void)snprintf(f->group, sizeof(f->group), "%.*s", BYTES_ARG(key->group));
-    f->timer.fire = timer_fired;
+    task_init(&f->task, pool->core, REPORT_ARENA_BYTES);
     f->claim = (struct forward_claim){.budget = &pool->budget, .granted = start_writes};
-    f->move.done = report_done;
     f->needs_release = true; /* an earlier forwarder of the group may have left locks */
     f->call.core = pool->core;
     buf_init(&f->owner_text, OWNER_BYTES_MAX);
@@ -481,14 +579,13 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
         (struct forward_repeats){.core = pool->core, .partition = partition, .done = search_done};
     forward_repeats_init(&f->repeats);
     forward_batch_init(&f->batch, &f->repeats, batch_done);
-    f->next = decide;
-    resume(f);
+    decide_soon(f);
     return f;
 }
 
 void forwarder_poll(struct forwarder *f)
 {
-    if (f->is_calling && f->call.wait_us > 0) {
+    if (f->state == FORWARDER_FETCHING && f->call.wait_us > 0) {
         share_call_stop_waiting(&f->call);
     }
 }
@@ -497,22 +594,20 @@ void forwarder_wake(struct forwarder *f)
 {
     forwarder_note_backlog(f, forwarder_partition(f));
     forwarder_poll(f);
-    if (timer_pending(&f->timer) && (f->failures > 0 || active_record(f) == NULL)) {
-        timer_wheel_cancel(&f->pool->core->timers, &f->timer);
+    if (f->state == FORWARDER_SLEEPING && (f->failures > 0 || active_record(f) == NULL)) {
+        task_cancel(&f->task);
         f->not_before_us = 0;
-        resume(f);
+        decide_soon(f);
     }
 }
 
 void forwarder_release(struct forwarder *f)
 {
-    timer_wheel_cancel(&f->pool->core->timers, &f->timer);
+    task_deinit(&f->task);
     forward_claim_end(&f->claim);
-    metadata_sync_cancel(&f->sync);
     share_call_end(&f->call);
     forward_batch_deinit(&f->batch);
     forward_repeats_deinit(&f->repeats);
-    move_report_deinit(&f->move);
     buf_deinit(&f->owner_text);
 }
 

@@ -11,12 +11,12 @@
 #pragma once
 
 #include "base/hash_map.h"
-#include "broker/calls/metadata_sync.h"
+#include "broker/calls/task.h"
 #include "broker/queues/share_admin.h"
 #include "broker/sqs/forward/forward_batch.h"
 #include "broker/sqs/forward/forward_budget.h"
 #include "broker/sqs/forward/forward_repeats.h"
-#include "broker/sqs/forward/move_report.h"
+#include "broker/sqs/forward/move_change.h"
 
 struct forwarder;
 
@@ -24,7 +24,7 @@ struct forwarder;
 struct forwarder_pool {
     struct core *core;
     struct forward_budget budget;
-    /* Called when a public field of the forwarder may have changed, and before it is freed. */
+    /* changed() is called when a public field of the forwarder may have changed, and ended() before the forwarder is freed. */
     void (*changed)(struct forwarder *f);
     void (*ended)(struct forwarder *f);
 };
@@ -33,12 +33,37 @@ struct forwarder_pool {
 struct forward_losses {
     uint64_t dropped, expired; /* not logged yet */
     uint64_t quiet_until_us;
-    /* At the last look: the log's start, when the group's state was loaded, and its count of removed records. */
+    /* As of the last check: the log's start, when the group's state was loaded, and its count of removed records. */
     int64_t log_start;
     uint64_t loaded_us, removed;
     int64_t group_start; /* a lower bound on the group's start offset */
     bool is_removed;     /* the subscription has left the image */
     int64_t removed_end; /* the end of the log at that time */
+};
+
+/* What a forwarder is waiting for. */
+enum forwarder_state {
+    FORWARDER_READY,     /* its turn in the event loop */
+    FORWARDER_SLEEPING,  /* the end of a back-off, or of a pause for the rate limit */
+    FORWARDER_STARTING,  /* the commit of the group's start offset */
+    FORWARDER_FETCHING,  /* the share group, which acknowledges and acquires records */
+    FORWARDER_QUEUED,    /* a share of the core's budget for writes */
+    FORWARDER_SEARCHING, /* a search of a FIFO queue for records that it has already */
+    FORWARDER_SYNCING,   /* current metadata */
+    FORWARDER_WRITING,   /* the commit of the records in their queues */
+    FORWARDER_COUNTING,  /* the number of messages that a move task has left */
+    FORWARDER_REPORTING, /* the controller, which stores a move task's progress */
+    FORWARDER_DELETING,  /* the deletion of a removed subscription's group */
+};
+
+/* What a forwarder keeps only for a move task. */
+struct forward_move {
+    struct move_progress progress;
+    bool is_unsaved;      /* the controller lacks this progress */
+    uint64_t reported_us; /* when the last report was sent; 0: never */
+    struct alter_move_task_response response;
+    /* What the last fetch found. A message is new if it arrived after the task began. */
+    enum { MOVE_FOUND_OLD, MOVE_FOUND_NOTHING, MOVE_FOUND_ONLY_NEW } found;
 };
 
 struct forwarder {
@@ -49,40 +74,36 @@ struct forwarder {
 
     bool is_started;      /* the group's start offset is committed */
     int64_t finished_end; /* every record below this offset has been forwarded or skipped */
-    int failures;         /* in a row */
-    char paused[FORWARD_REASON_BYTES]; /* why it is paused, or empty */
+    int failures;         /* consecutive failures */
+    char paused[FORWARD_REASON_BYTES]; /* why the forwarder is paused, or empty */
 
-    /* For forwarders.c. The forwarder clears is_behind when it has caught up. */
+    /* For forwarders.c. is_behind means that Publish does not wait for this forwarder until it has caught up. */
     struct map_link link;
-    void *host;
+    void *source;
     bool is_behind;
 
     /* Private to forwarder.c and forwarder_status.c. */
-    void (*next)(struct forwarder *f); /* runs when the current operation or pause has ended */
+    enum forwarder_state state;
+    struct task task; /* its failure is the reason why a move task has failed */
     struct message message;
-    struct timer timer;
     struct forward_claim claim;
     struct forward_losses losses;
-    bool is_scheduled, is_calling, needs_release, found_nothing, is_state_deleted;
-    bool is_image_current; /* it has every queue that existed when the records were fetched */
-    uint64_t not_before_us, fetched_us;
-    int64_t fetch_end; /* the high watermark when the current fetch began */
+    bool needs_release;     /* the forwarder may hold locks that it will not acknowledge */
+    bool found_nothing;     /* in the last fetch */
+    bool is_state_deleted;  /* the group of a removed subscription is gone */
+    bool is_image_current;  /* the image has every queue that existed at the last fetch */
+    uint64_t not_before_us; /* the earliest time of the next fetch */
+    uint64_t fetched_us;    /* when the last fetch ended */
+    int64_t fetch_end;      /* the high watermark when the current fetch began */
     struct buf owner_text;
     struct caller owner;
     char group[SQS_GROUP_BYTES_MAX + 1];
     struct share_call call;
     struct share_part part;
     struct share_admin admin;
-    struct metadata_sync sync;
-    enum err sync_result;
     struct forward_batch batch;
     struct forward_repeats repeats;
-    struct move_report move;
-    enum {
-        MOVE_GOES_ON,
-        MOVE_FOUND_NOTHING,
-        MOVE_FOUND_ONLY_NEWER
-    } move_phase; /* after the last fetch */
+    struct forward_move move;
 };
 
 /* Starts a forwarder. Only the key, kind and group of `key` are read. A subscription that is not in the image only has its group's state

@@ -1,9 +1,10 @@
-/* broker/sqs/forward/forwarder_status.c: the pause shows in the log, the metrics and the group's stop reason; losses in the first two.
+/* broker/sqs/forward/forwarder_status.c: logs and counts pauses and losses. A pause also becomes the group's stop reason.
  *
  * The share group counts the unfinished records that retention deletes. That count starts at zero whenever its state is loaded.
  */
 #include "broker/sqs/forward/forwarder_status.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "broker/partition/remote_log.h"
 #include "broker/queues/share_events.h"
@@ -16,8 +17,8 @@
 
 enum {
     RETRY_US_FIRST = 30 * US_PER_MS,
-    RETRY_DOUBLINGS_MAX = 6,
-    FAILURES_TO_PAUSE = 4, /* fewer are usual during a failover */
+    RETRY_US_MAX = 64 * RETRY_US_FIRST,
+    FAILURES_TO_PAUSE = 4, /* a failover usually causes fewer failures */
     LOSS_LOG_GAP_US = 60 * US_PER_S,
 };
 
@@ -51,11 +52,15 @@ static void set_paused(struct forwarder *f, struct bytes why)
 
 void forwarder_back_off(struct forwarder *f, struct bytes why, bool is_certain)
 {
-    f->not_before_us =
-        f->pool->core->now_us + ((uint64_t)RETRY_US_FIRST << MIN(f->failures, RETRY_DOUBLINGS_MAX));
+    const uint64_t pause_us = backoff(RETRY_US_FIRST, RETRY_US_MAX, f->failures);
+
+    why = why.len > 0 ? why : bytes_of(err_text(ERR_NOMEM));
+    log_debug("forwarder failed", "group=%s partition=%d failures=%d retry_ms=%" PRIu64 ": %.*s",
+              f->group, f->partition, f->failures + 1, pause_us / US_PER_MS, BYTES_ARG(why));
+    f->not_before_us = f->pool->core->now_us + pause_us;
     f->failures = MIN(f->failures + 1, INT16_MAX);
     if (is_certain || f->failures >= FAILURES_TO_PAUSE) {
-        set_paused(f, why.len > 0 ? why : bytes_of(err_text(ERR_NOMEM)));
+        set_paused(f, why);
     }
     f->pool->changed(f);
 }

@@ -1,4 +1,4 @@
-/* broker/sqs/forward/forwarder_status.h: pauses a forwarder after failures, and reports that and what it loses. For this folder only. */
+/* broker/sqs/forward/forwarder_status.h: pauses a forwarder after failures, and reports pauses and lost messages. For this folder only. */
 #pragma once
 
 #include "broker/sqs/forward/forwarder.h"
@@ -8,7 +8,8 @@
 /* Returns NULL unless this node leads the forwarder's partition. */
 struct partition *forwarder_partition(const struct forwarder *f);
 
-/* Postpones the next fetch. A cause that lasts, or that `is_certain` to, pauses the forwarder. An empty cause means a lack of memory. */
+/* Postpones the next fetch. The forwarder counts as paused after several failures in a row, or at once if `is_certain`. An empty `why`
+ * means out of memory. */
 void forwarder_back_off(struct forwarder *f, struct bytes why, bool is_certain);
 void forwarder_group_failed(struct forwarder *f, enum kafka_error error);
 /* Ends a pause. */

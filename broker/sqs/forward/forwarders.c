@@ -1,7 +1,8 @@
-/* broker/sqs/forward/forwarders.c: a host for each partition of an SNS topic or with move tasks, which follows its leadership.
+/* broker/sqs/forward/forwarders.c: starts forwarders when leadership or metadata changes, and serves the requests that wait for them.
  *
- * Events only mark a host. Its next run then compares the forwarders with the image and checks the waiters, once for all events of a turn.
- * A forwarder ends by itself, so a host outlives its partition until the last one has ended.
+ * A source is a partition of an SNS topic, or of a queue with move tasks. An orphan is the share group of a removed subscription.
+ * Events only schedule source_run(), which compares the source's forwarders with the image and checks its waiters.
+ * A forwarder ends by itself, so a source outlives its partition until the last one has ended.
  */
 #include "broker/sqs/forward/forwarders.h"
 
@@ -14,13 +15,13 @@ enum { NO_MEMORY_RETRY_US = US_PER_S, LOAD_POLL_US = US_PER_S };
 
 struct sqs_forwarders {
     struct forwarder_pool pool;
-    struct list hosts;
+    struct list sources;
     uint64_t seed;
-    struct timer retry; /* after there was no memory for a host */
+    struct timer retry; /* after there was no memory for a source */
     bool is_released;
 };
 
-struct host {
+struct source {
     struct sqs_forwarders *all;
     struct list_link link;
     struct partition *partition; /* NULL once it is closed */
@@ -34,21 +35,21 @@ struct host {
     bool has_searched_orphans;
 };
 
-static void host_run(struct core *on, struct message *m);
+static void source_run(struct core *on, struct message *m);
 
-static void host_schedule(struct host *h)
+static void source_schedule(struct source *s)
 {
-    if (!h->is_scheduled) {
-        h->is_scheduled = true;
-        h->message.run = host_run;
-        core_later(h->all->pool.core, &h->message);
+    if (!s->is_scheduled) {
+        s->is_scheduled = true;
+        s->message.run = source_run;
+        core_later(s->all->pool.core, &s->message);
     }
 }
 
-static bool host_leads(const struct host *h)
+static bool source_leads(const struct source *s)
 {
-    return h->partition != NULL && h->partition->replica.role.serving &&
-           !h->all->pool.core->stopping;
+    return s->partition != NULL && s->partition->replica.role.serving &&
+           !s->all->pool.core->stopping;
 }
 
 static struct forwarder *forwarder_at(struct map_link *link)
@@ -56,9 +57,9 @@ static struct forwarder *forwarder_at(struct map_link *link)
     return link == NULL ? NULL : CONTAINER_OF(link, struct forwarder, link);
 }
 
-static uint64_t hash_of(const struct host *h, struct uuid id)
+static uint64_t hash_of(const struct source *s, struct uuid id)
 {
-    return bytes_hash((struct bytes){id.at, sizeof(id.at)}, h->all->seed);
+    return bytes_hash((struct bytes){id.at, sizeof(id.at)}, s->all->seed);
 }
 
 static bool has_id(const struct map_link *link, const void *id)
@@ -67,9 +68,9 @@ static bool has_id(const struct map_link *link, const void *id)
                       *(const struct uuid *)id);
 }
 
-static struct forwarder *find_forwarder(const struct host *h, struct uuid id)
+static struct forwarder *find_forwarder(const struct source *s, struct uuid id)
 {
-    return forwarder_at(map_find(&h->forwarders, hash_of(h, id), has_id, &id));
+    return forwarder_at(map_find(&s->forwarders, hash_of(s, id), has_id, &id));
 }
 
 static bool is_of_sns(const struct partition *p)
@@ -92,35 +93,35 @@ static bool has_work(const struct forwarding_record *r, int32_t partition)
            (r->state == MOVE_RUNNING && !move_progress_of(r, partition).is_done);
 }
 
-static void add_forwarder(struct host *h, const struct forwarding_record *key)
+static void add_forwarder(struct source *s, const struct forwarding_record *key)
 {
-    struct forwarder *f = forwarder_new(&h->all->pool, key, h->partition->key.partition);
+    struct forwarder *f = forwarder_new(&s->all->pool, key, s->partition->key.partition);
 
     if (f == NULL) {
-        retry_later(h->all);
+        retry_later(s->all);
         return;
     }
-    f->host = h;
-    map_add(&h->forwarders, hash_of(h, f->id), &f->link);
+    f->source = s;
+    map_add(&s->forwarders, hash_of(s, f->id), &f->link);
 }
 
 /* The tasks of a queue are members of one group under one name, so a task waits until the previous one has ended. */
-static bool is_blocked(const struct host *h, const struct forwarding_record *r)
+static bool is_blocked(const struct source *s, const struct forwarding_record *r)
 {
-    return r->kind == FORWARDING_MOVE_TASK ? h->forwarders.len > 0
-                                           : find_forwarder(h, r->id) != NULL;
+    return r->kind == FORWARDING_MOVE_TASK ? s->forwarders.len > 0
+                                           : find_forwarder(s, r->id) != NULL;
 }
 
-static void add_forwarders(struct host *h)
+static void add_forwarders(struct source *s)
 {
-    const struct partition *p = h->partition;
+    const struct partition *p = s->partition;
     const struct forwarding_record *r;
 
-    h->is_outdated = false;
+    s->is_outdated = false;
     for (int32_t i = 0; (r = image_forwarding_at(p->core->image, p->key.topic_id, i)) != NULL;
          i++) {
-        if (has_work(r, p->key.partition) && !is_blocked(h, r)) {
-            add_forwarder(h, r);
+        if (has_work(r, p->key.partition) && !is_blocked(s, r)) {
+            add_forwarder(s, r);
         }
     }
 }
@@ -133,64 +134,64 @@ static bool is_loading(const struct partition *p)
 }
 
 /* A subscription that was removed while the partition had no leader has left its group's state. A forwarder deletes it. */
-static void search_orphans(struct host *h)
+static void search_orphans(struct source *s)
 {
-    const struct share_leader *l = share_leader_active(h->partition);
+    const struct share_leader *l = share_leader_active(s->partition);
 
-    h->has_searched_orphans = l != NULL || !is_of_sns(h->partition);
-    if (!h->has_searched_orphans && is_loading(h->partition) && !timer_pending(&h->timer)) {
-        core_timer(h->partition->core, &h->timer, LOAD_POLL_US);
+    s->has_searched_orphans = l != NULL || !is_of_sns(s->partition);
+    if (!s->has_searched_orphans && is_loading(s->partition) && !timer_pending(&s->timer)) {
+        core_timer(s->partition->core, &s->timer, LOAD_POLL_US);
     }
-    if (l == NULL || !is_of_sns(h->partition)) {
+    if (l == NULL || !is_of_sns(s->partition)) {
         return;
     }
     share_for_each_group(l, sp)
     {
-        struct forwarding_record key = {.source_topic_id = h->partition->key.topic_id,
+        struct forwarding_record key = {.source_topic_id = s->partition->key.topic_id,
                                         .kind = FORWARDING_SUBSCRIPTION,
                                         .group = share_partition_group(sp)};
 
         if (subscription_of_group(key.group, &key.id) &&
-            image_forwarding(h->partition->core->image, key.source_topic_id, key.id) == NULL &&
-            find_forwarder(h, key.id) == NULL) {
-            add_forwarder(h, &key);
+            image_forwarding(s->partition->core->image, key.source_topic_id, key.id) == NULL &&
+            find_forwarder(s, key.id) == NULL) {
+            add_forwarder(s, &key);
         }
     }
 }
 
 static void forwarder_changed(struct forwarder *f)
 {
-    struct host *h = f->host;
+    struct source *s = f->source;
 
-    if (!list_empty(&h->waiters) || !h->has_searched_orphans) {
-        host_schedule(h);
+    if (!list_empty(&s->waiters) || !s->has_searched_orphans) {
+        source_schedule(s);
     }
 }
 
 static void forwarder_ended(struct forwarder *f)
 {
-    struct host *h = f->host;
+    struct source *s = f->source;
 
-    map_remove(&h->forwarders, &f->link);
-    h->is_outdated = h->is_outdated || f->kind == FORWARDING_MOVE_TASK ||
+    map_remove(&s->forwarders, &f->link);
+    s->is_outdated = s->is_outdated || f->kind == FORWARDING_MOVE_TASK ||
                      image_forwarding(f->pool->core->image, f->topic_id, f->id) != NULL;
-    host_schedule(h);
+    source_schedule(s);
 }
 
 /* ---- waiters ---- */
 
 static void finish_waiter(struct forward_waiter *w, enum kafka_error error)
 {
-    struct host *h = w->host;
-    const struct forwarder *f = find_forwarder(h, w->forwarding_id);
+    struct source *s = w->source;
+    const struct forwarder *f = find_forwarder(s, w->forwarding_id);
 
     if (f != NULL) {
         w->is_started = f->is_started;
         memcpy(w->paused, f->paused, sizeof(w->paused));
     }
     w->error = error;
-    timer_wheel_cancel(&h->all->pool.core->timers, &w->timer);
-    list_remove(&h->waiters, &w->link);
+    timer_wheel_cancel(&s->all->pool.core->timers, &w->timer);
+    list_remove(&s->waiters, &w->link);
     partition_op_finish(&w->op);
 }
 
@@ -202,50 +203,50 @@ static bool is_awaited(const struct forwarder *f)
 static void waiter_timed_out(struct timer *t)
 {
     struct forward_waiter *w = CONTAINER_OF(t, struct forward_waiter, timer);
-    struct host *h = w->host;
+    struct source *s = w->source;
 
-    map_for_each(&h->forwarders, link)
+    map_for_each(&s->forwarders, link)
     {
         struct forwarder *f = forwarder_at(link);
 
         f->is_behind = f->is_behind || f->finished_end <= w->offset;
     }
-    host_schedule(h);
+    source_schedule(s);
     finish_waiter(w, KAFKA_REQUEST_TIMED_OUT);
 }
 
 /* Returns the offset below which all awaited subscriptions have finished, if that is not above `wanted`. */
-static int64_t lowest_finished_end(const struct host *h, int64_t wanted)
+static int64_t lowest_finished_end(const struct source *s, int64_t wanted)
 {
     int64_t finished_end = INT64_MAX;
 
-    map_for_each(&h->forwarders, link)
+    map_for_each(&s->forwarders, link)
     {
         struct forwarder *f = forwarder_at(link);
 
         if (is_awaited(f) && f->finished_end <= wanted) {
             finished_end = MIN(finished_end, f->finished_end);
-            forwarder_poll(f); /* a record that the group skips would not end its wait */
+            forwarder_poll(f); /* a skipped record does not wake a waiting fetch */
         }
     }
     return finished_end;
 }
 
-static void check_waiters(struct host *h)
+static void check_waiters(struct source *s)
 {
     int64_t wanted = -1;
 
-    list_for_each (&h->waiters, link) {
+    list_for_each (&s->waiters, link) {
         wanted = MAX(wanted, CONTAINER_OF(link, struct forward_waiter, link)->offset);
     }
-    const int64_t finished_end = wanted < 0 ? INT64_MAX : lowest_finished_end(h, wanted);
+    const int64_t finished_end = wanted < 0 ? INT64_MAX : lowest_finished_end(s, wanted);
 
-    list_for_each (&h->waiters, link) {
+    list_for_each (&s->waiters, link) {
         struct forward_waiter *w = CONTAINER_OF(link, struct forward_waiter, link);
         const struct forwarder *f =
-            uuid_is_zero(w->forwarding_id) ? NULL : find_forwarder(h, w->forwarding_id);
+            uuid_is_zero(w->forwarding_id) ? NULL : find_forwarder(s, w->forwarding_id);
 
-        if (!host_leads(h)) {
+        if (!source_leads(s)) {
             finish_waiter(w, KAFKA_NOT_LEADER_OR_FOLLOWER);
         } else if (w->offset < finished_end && (f == NULL || f->is_started || f->paused[0] != 0)) {
             finish_waiter(w, KAFKA_NONE);
@@ -253,115 +254,115 @@ static void check_waiters(struct host *h)
     }
 }
 
-/* ---- hosts ---- */
+/* ---- sources ---- */
 
-static void host_run(struct core *on, struct message *m)
+static void source_run(struct core *on, struct message *m)
 {
-    struct host *h = CONTAINER_OF(m, struct host, message);
+    struct source *s = CONTAINER_OF(m, struct source, message);
 
-    if (host_leads(h) && h->is_outdated) {
-        add_forwarders(h);
+    if (source_leads(s) && s->is_outdated) {
+        add_forwarders(s);
     }
-    if (host_leads(h) && !h->has_searched_orphans) {
-        search_orphans(h);
+    if (source_leads(s) && !s->has_searched_orphans) {
+        search_orphans(s);
     }
-    h->is_scheduled = false;
-    if (!list_empty(&h->waiters)) {
-        check_waiters(h);
+    s->is_scheduled = false;
+    if (!list_empty(&s->waiters)) {
+        check_waiters(s);
     }
-    if (h->partition == NULL && h->forwarders.len == 0 && !h->is_scheduled) {
-        timer_wheel_cancel(&on->timers, &h->timer);
-        list_remove(&h->all->hosts, &h->link);
-        map_deinit(&h->forwarders);
-        mem_free(h);
+    if (s->partition == NULL && s->forwarders.len == 0 && !s->is_scheduled) {
+        timer_wheel_cancel(&on->timers, &s->timer);
+        list_remove(&s->all->sources, &s->link);
+        map_deinit(&s->forwarders);
+        mem_free(s);
     }
 }
 
 static void timer_fired(struct timer *t)
 {
-    host_schedule(CONTAINER_OF(t, struct host, timer));
+    source_schedule(CONTAINER_OF(t, struct source, timer));
 }
 
-static void wake_all(struct host *h)
+static void wake_all(struct source *s)
 {
-    h->is_outdated = true;
-    h->has_searched_orphans = false;
-    map_for_each(&h->forwarders, link)
+    s->is_outdated = true;
+    s->has_searched_orphans = false;
+    map_for_each(&s->forwarders, link)
     {
         forwarder_wake(forwarder_at(link));
     }
-    host_schedule(h);
+    source_schedule(s);
 }
 
 static void role_changed(struct partition_observer *o)
 {
-    wake_all(CONTAINER_OF(o, struct host, observer));
+    wake_all(CONTAINER_OF(o, struct source, observer));
 }
 
 static void closed(struct partition_observer *o)
 {
-    struct host *h = CONTAINER_OF(o, struct host, observer);
+    struct source *s = CONTAINER_OF(o, struct source, observer);
 
-    map_for_each(&h->forwarders, link)
+    map_for_each(&s->forwarders, link)
     {
-        forwarder_note_backlog(forwarder_at(link), host_leads(h) ? h->partition : NULL);
+        forwarder_note_backlog(forwarder_at(link), source_leads(s) ? s->partition : NULL);
     }
-    h->partition = NULL;
-    wake_all(h);
+    s->partition = NULL;
+    wake_all(s);
 }
 
 static const struct partition_hooks hooks = {.role_changed = role_changed, .closed = closed};
 
-static struct host *host_of(const struct partition *p)
+static struct source *source_of(const struct partition *p)
 {
     struct partition_observer *o = p == NULL ? NULL : partition_observer(p, &hooks);
 
-    return o == NULL ? NULL : CONTAINER_OF(o, struct host, observer);
+    return o == NULL ? NULL : CONTAINER_OF(o, struct source, observer);
 }
 
 /* Returns NULL if out of memory. */
-static struct host *attach(struct partition *p)
+static struct source *attach(struct partition *p)
 {
     struct sqs_forwarders *all = p->core->sqs_forwarders;
-    struct host *h = host_of(p);
+    struct source *s = source_of(p);
 
-    if (h != NULL) {
-        return h;
+    if (s != NULL) {
+        return s;
     }
-    h = mem_zalloc(1, sizeof(*h));
-    if (h == NULL) {
+    s = mem_zalloc(1, sizeof(*s));
+    if (s == NULL) {
         retry_later(all);
         return NULL;
     }
-    h->all = all;
-    h->partition = p;
-    h->is_outdated = true;
-    h->timer.fire = timer_fired;
-    list_add_last(&all->hosts, &h->link);
-    partition_observe(p, &h->observer, &hooks);
-    return h;
+    s->all = all;
+    s->partition = p;
+    s->is_outdated = true;
+    s->timer.fire = timer_fired;
+    list_add_last(&all->sources, &s->link);
+    partition_observe(p, &s->observer, &hooks);
+    return s;
 }
 
-/* Makes the partition's forwarders follow a change of this forwarding. One subscription is started without a look at all others. */
+/* Makes the partition's forwarders follow a change of this forwarding. A new subscription starts without a scan of all others. */
 static void follow(struct partition *p, struct uuid id)
 {
-    struct host *h = p == NULL || p->deleted ? NULL : attach(p);
+    struct source *s = p == NULL || p->deleted ? NULL : attach(p);
 
-    if (h == NULL) {
+    if (s == NULL) {
         return;
     }
-    struct forwarder *f = find_forwarder(h, id);
+    struct forwarder *f = find_forwarder(s, id);
     const struct forwarding_record *r = image_forwarding(p->core->image, p->key.topic_id, id);
 
     if (f != NULL) {
         forwarder_wake(f);
-    } else if (r != NULL && r->kind == FORWARDING_SUBSCRIPTION && host_leads(h)) {
-        add_forwarder(h, r);
+    } else if (r != NULL && r->kind == FORWARDING_SUBSCRIPTION && source_leads(s)) {
+        add_forwarder(s, r);
     } else {
-        h->is_outdated = true;
-        h->has_searched_orphans = false;
+        s->is_outdated = true;
+        s->has_searched_orphans = false;
     }
-    host_schedule(h);
+    source_schedule(s);
 }
 
 static void forwarding_changed(void *context, const void *old, const void *now)
@@ -385,21 +386,21 @@ static void retry(struct timer *t)
 static void waiter_arrived(struct partition_op *op, struct partition *p)
 {
     struct forward_waiter *w = CONTAINER_OF(op, struct forward_waiter, op);
-    struct host *h = host_of(p);
+    struct source *s = source_of(p);
 
     if (p == NULL || !p->replica.role.serving || p->core->stopping ||
         image_version(p->core->image) < w->metadata_version) {
         w->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    if (w->error != KAFKA_NONE || h == NULL) {
+    if (w->error != KAFKA_NONE || s == NULL) {
         partition_op_finish(op);
         return;
     }
-    w->host = h;
+    w->source = s;
     w->timer.fire = waiter_timed_out;
-    core_timer(h->all->pool.core, &w->timer, w->timeout_us);
-    list_add_last(&h->waiters, &w->link);
-    host_schedule(h);
+    core_timer(s->all->pool.core, &w->timer, w->timeout_us);
+    list_add_last(&s->waiters, &w->link);
+    source_schedule(s);
 }
 
 static void waiter_returned(struct partition_op *op)
@@ -438,7 +439,7 @@ enum err forwarders_open(struct core *c)
 
 void forwarders_partition_configured(struct partition *p)
 {
-    if (p->core->sqs_forwarders != NULL && host_of(p) == NULL &&
+    if (p->core->sqs_forwarders != NULL && source_of(p) == NULL &&
         (is_of_sns(p) || image_forwarding_at(p->core->image, p->key.topic_id, 0) != NULL)) {
         follow(p, (struct uuid){0});
     }
@@ -456,8 +457,8 @@ void forwarders_stop(struct core *c)
     if (c->sqs_forwarders == NULL) {
         return;
     }
-    list_for_each (&c->sqs_forwarders->hosts, link) {
-        wake_all(CONTAINER_OF(link, struct host, link));
+    list_for_each (&c->sqs_forwarders->sources, link) {
+        wake_all(CONTAINER_OF(link, struct source, link));
     }
 }
 
@@ -470,19 +471,19 @@ void forwarders_release(struct core *c)
     }
     all->is_released = true;
     timer_wheel_cancel(&c->timers, &all->retry);
-    list_for_each (&all->hosts, link) {
-        struct host *h = CONTAINER_OF(link, struct host, link);
+    list_for_each (&all->sources, link) {
+        struct source *s = CONTAINER_OF(link, struct source, link);
 
-        timer_wheel_cancel(&c->timers, &h->timer);
-        if (h->partition != NULL) {
-            partition_unobserve(h->partition, &h->observer);
+        timer_wheel_cancel(&c->timers, &s->timer);
+        if (s->partition != NULL) {
+            partition_unobserve(s->partition, &s->observer);
         }
-        while (!list_empty(&h->waiters)) {
+        while (!list_empty(&s->waiters)) {
             timer_wheel_cancel(
                 &c->timers,
-                &CONTAINER_OF(list_take(&h->waiters), struct forward_waiter, link)->timer);
+                &CONTAINER_OF(list_take(&s->waiters), struct forward_waiter, link)->timer);
         }
-        map_for_each(&h->forwarders, at)
+        map_for_each(&s->forwarders, at)
         {
             forwarder_release(forwarder_at(at));
         }
@@ -494,16 +495,16 @@ void forwarders_free(struct core *c)
 {
     struct sqs_forwarders *all = c->sqs_forwarders;
 
-    while (all != NULL && !list_empty(&all->hosts)) {
-        struct host *h = CONTAINER_OF(list_take(&all->hosts), struct host, link);
+    while (all != NULL && !list_empty(&all->sources)) {
+        struct source *s = CONTAINER_OF(list_take(&all->sources), struct source, link);
 
-        map_for_each(&h->forwarders, link)
+        map_for_each(&s->forwarders, link)
         {
-            map_remove(&h->forwarders, link);
+            map_remove(&s->forwarders, link);
             forwarder_free(forwarder_at(link));
         }
-        map_deinit(&h->forwarders);
-        mem_free(h);
+        map_deinit(&s->forwarders);
+        mem_free(s);
     }
     mem_free(all);
     c->sqs_forwarders = NULL;

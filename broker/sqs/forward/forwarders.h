@@ -15,18 +15,19 @@ struct forward_waiter {
     struct uuid
         forwarding_id; /* unless zero: waits until this forwarding has started or is paused */
     uint64_t timeout_us;
-    void (*done)(struct forward_waiter *w); /* on the calling core; possibly inside the start */
+    void (*done)(
+        struct forward_waiter *w); /* on the calling core; possibly inside forward_waiter_start() */
 
     /* NOT_LEADER_OR_FOLLOWER: ask again, because this node does not lead or its image is too old. Or REQUEST_TIMED_OUT. */
     enum kafka_error error;
-    bool is_started;                   /* of forwarding_id */
-    char paused[FORWARD_REASON_BYTES]; /* likewise */
+    bool is_started;                   /* the forwarding `forwarding_id` has started */
+    char paused[FORWARD_REASON_BYTES]; /* why that forwarding is paused, or empty */
 
     /* Private to forwarders.c. */
     struct partition_op op;
     struct list_link link;
     struct timer timer;
-    void *host;
+    void *source;
 };
 
 /* The waiter must live until done(), or until forwarders_release() has run on all cores. */

@@ -17,7 +17,7 @@ struct bytes subscription_group(struct uuid id, struct subscription_group *room)
     const struct bytes prefix = BYTES(SUBSCRIPTION_GROUP_PREFIX);
 
     memcpy(room->text, prefix.at, prefix.len);
-    sqs_uuid_text(id, room->text + prefix.len);
+    uuid_dashed_text(id, room->text + prefix.len);
     return bytes_of(room->text);
 }
 
@@ -37,11 +37,9 @@ enum err subscription_filter(struct arena *arena, struct name_values attributes,
 
 int64_t forwarding_take_number(struct bytes *text, int64_t otherwise)
 {
-    ptrdiff_t blank = bytes_find(*text, ' ');
-    struct bytes word = bytes_slice(*text, 0, blank < 0 ? text->len : (size_t)blank);
+    struct bytes word = bytes_take_until(text, ' ');
     int64_t number = 0;
 
-    *text = bytes_slice(*text, word.len + 1, text->len);
     return word.len > 0 && bytes_to_i64(word, &number) == OK ? number : otherwise;
 }
 

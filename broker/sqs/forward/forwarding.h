@@ -30,7 +30,7 @@ struct move_progress {
 };
 
 struct subscription_group {
-    char text[sizeof(SUBSCRIPTION_GROUP_PREFIX) + SQS_UUID_TEXT_BYTES];
+    char text[sizeof(SUBSCRIPTION_GROUP_PREFIX) + UUID_DASHED_BYTES];
 };
 
 /* Returns the name of a subscription's share group, which points into `room`. */

@@ -6,7 +6,6 @@
 
 #include "broker/sqs/catalog/queue_names.h"
 #include "broker/sqs/forward/forwarding_change.h"
-#include "broker/sqs/forward/move_report.h"
 
 #define REFUSE_MISSING(c, parameter)                                       \
     forwarding_refuse((c), KAFKA_RESOURCE_NOT_FOUND,                       \

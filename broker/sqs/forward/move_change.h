@@ -8,7 +8,15 @@
 #include "broker/core/request.h"
 #include "schema/alter_move_task.h"
 
-enum { MOVE_TASKS_KEPT = 10, MOVE_RATE_MAX = 500 }; /* tasks of one queue; messages per second */
+/* alter_move_task_request.action */
+#define MOVE_ACTION_START  "Start"
+#define MOVE_ACTION_CANCEL "Cancel"
+#define MOVE_ACTION_REPORT "Report"
+
+enum {
+    MOVE_TASKS_KEPT = 10, /* per queue */
+    MOVE_RATE_MAX = 500,  /* messages per second */
+};
 
 /* Holds the request until `out` is filled in. */
 void move_change_submit(struct request *rq, struct alter_move_task_response *out);

@@ -6,11 +6,9 @@
 
 #include "base/base64.h"
 #include "broker/sqs/catalog/queue_names.h"
-#include "broker/sqs/forward/forwarding_call.h"
+#include "broker/sqs/forward/forwarding_wait.h"
 #include "broker/sqs/forward/move_change.h"
-#include "broker/sqs/forward/move_report.h"
-#include "broker/sqs/route/queue_ops.h"
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
 #include "schema/apis.h"
 
 #define MISSING_SOURCE "The resource that you specified for the SourceArn parameter doesn't exist."
@@ -18,41 +16,24 @@
 enum { ARN_BYTES_MAX = 512, STATUS_WAIT_US = US_PER_S };
 
 struct move_call {
-    struct forwarding_call steps;
+    struct sqs_call *call;
     struct alter_move_task_request change;
     struct alter_move_task_response changed;
-    struct queue_admin count;
+    struct forwarding_wait status;
     struct uuid topic_id;
     int64_t results_max;
 };
 
-static struct move_call *move_call_of(struct forwarding_call *fc)
-{
-    return CONTAINER_OF(fc, struct move_call, steps);
-}
-
-static void cancel(struct sqs_call *call)
-{
-    struct move_call *mc = call->state;
-
-    forwarding_call_cancel(&mc->steps);
-    queue_admin_end(&mc->count);
-}
-
 /* Fails the call and returns NULL if out of memory. */
 static struct move_call *move_call_new(struct sqs_call *call, struct bytes source)
 {
-    struct move_call *mc = ARENA_NEW(call->arena, struct move_call);
+    struct move_call *mc = call->state = sqs_alloc(call, sizeof(*mc));
 
-    if (mc == NULL) {
-        (void)sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
-        return NULL;
+    if (mc != NULL) {
+        mc->call = call;
+        alter_move_task_request_init(&mc->change);
+        mc->change.source = call->queue_name = source;
     }
-    mc->steps.call = call;
-    alter_move_task_request_init(&mc->change);
-    mc->change.source = source;
-    call->state = mc;
-    call->cancel = cancel;
     return mc;
 }
 
@@ -64,8 +45,8 @@ static struct move_call *move_call_of_source(struct sqs_call *call)
         return NULL;
     }
     if (!sqs_queue_name_is_valid(sqs_queue_name_of_arn(arn))) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Value for parameter SourceArn is invalid. It must be the ARN of a queue.");
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                 "Value for parameter SourceArn is invalid. It must be the ARN of a queue.");
         return NULL;
     }
     return move_call_new(call, sqs_queue_name_of_arn(arn));
@@ -74,39 +55,35 @@ static struct move_call *move_call_of_source(struct sqs_call *call)
 /* Fails the call and returns false if the source does not exist. */
 static bool find_source(struct move_call *mc)
 {
-    const struct sqs_queue_record *queue =
-        image_sqs_queue(mc->steps.call->core->image, mc->change.source);
+    const struct sqs_queue_record *queue = sqs_queue_of(mc->call);
 
     if (queue == NULL) {
-        forwarding_fail_missing(&mc->steps, SQS_RESOURCE_NOT_FOUND, MISSING_SOURCE);
+        sqs_fail_missing(mc->call, SQS_RESOURCE_NOT_FOUND, MISSING_SOURCE);
         return false;
     }
     mc->topic_id = queue->topic_id;
     return true;
 }
 
-static void catch_up(struct move_call *mc, forwarding_step *then)
+static void refused(struct sqs_call *call, enum kafka_error error, struct bytes message)
 {
-    forwarding_catch_up(
-        &mc->steps, image_sqs_queue(mc->steps.call->core->image, mc->change.source) == NULL, then);
+    enum sqs_error code = error == KAFKA_RESOURCE_NOT_FOUND ? SQS_RESOURCE_NOT_FOUND
+                          : error == KAFKA_POLICY_VIOLATION
+                              ? SQS_OVER_LIMIT
+                              : sqs_error_of_forwarding(call->protocol, error);
+
+    sqs_fail_with(call, (struct sqs_failure){code, message});
 }
 
-static void send_change(struct move_call *mc, struct bytes action, forwarding_step *then)
+static void send_change(struct move_call *mc, struct bytes action, sqs_step *then)
 {
     mc->change.action = action;
-    forwarding_send_change(
-        &mc->steps,
-        (struct forwarding_exchange){
-            .api = API_ALTER_MOVE_TASK,
-            .request = alter_move_task_request_bytes(mc->steps.call->arena, &mc->change, 0),
-            .response_type = &alter_move_task_response_message,
-            .response = &mc->changed,
-            .error = &mc->changed.error_code,
-            .message = &mc->changed.error_message,
-            .metadata_version = &mc->changed.metadata_version,
-            .not_found = SQS_RESOURCE_NOT_FOUND,
-            .over_limit = SQS_OVER_LIMIT},
-        then);
+    sqs_send_change(mc->call,
+                    (struct sqs_change){.api = API_ALTER_MOVE_TASK,
+                                        .in = &mc->change,
+                                        SQS_CHANGE_OUT(&mc->changed),
+                                        .refused = refused},
+                    then);
 }
 
 static void output_handle(struct sqs_call *call, struct bytes source, struct uuid id)
@@ -115,46 +92,44 @@ static void output_handle(struct sqs_call *call, struct bytes source, struct uui
 
     memcpy(handle, id.at, sizeof(id.at));
     memcpy(handle + sizeof(id.at), source.at, source.len);
-    sqs_output_string(
-        call, "TaskHandle",
+    json_out_string_member(
+        sqs_output(call), "TaskHandle",
         base64url_encode(call->arena, (struct bytes){handle, sizeof(id.at) + source.len}));
 }
 
 /* ---- StartMessageMoveTask ---- */
 
-static void started(struct forwarding_call *fc)
+static void started(struct sqs_call *call)
 {
-    const struct move_call *mc = move_call_of(fc);
+    const struct move_call *mc = call->state;
 
-    output_handle(fc->call, mc->change.source, mc->change.task_id);
-    sqs_respond(fc->call);
+    output_handle(call, mc->change.source, mc->change.task_id);
+    sqs_respond(call);
 }
 
-static void counted(struct queue_admin *count)
+static void counted(struct sqs_call *call, const struct queue_admin *count)
 {
-    struct move_call *mc = CONTAINER_OF(count, struct move_call, count);
-    struct sqs_call *call = mc->steps.call;
+    struct move_call *mc = call->state;
 
     if (count->error == KAFKA_UNKNOWN_TOPIC_ID) {
-        (void)sqs_fail(call, SQS_RESOURCE_NOT_FOUND, MISSING_SOURCE);
+        sqs_fail(call, SQS_RESOURCE_NOT_FOUND, MISSING_SOURCE);
     } else if (count->error != KAFKA_NONE) {
-        (void)sqs_fail(call, forwarding_error_of(call, count->error),
-                       "The messages of the source queue cannot be counted: %s",
-                       kafka_error_info(count->error)->text);
+        sqs_fail(call, sqs_error_of_forwarding(call->protocol, count->error),
+                 "The messages of the source queue cannot be counted: %s",
+                 kafka_error_info(count->error)->text);
     } else {
         mc->change.message_count = count->counts.visible;
         send_change(mc, BYTES(MOVE_ACTION_START), started);
     }
 }
 
-static void count_messages(struct forwarding_call *fc)
+static void count_messages(struct sqs_call *call)
 {
-    struct move_call *mc = move_call_of(fc);
+    struct move_call *mc = call->state;
 
     if (find_source(mc)) {
-        mc->count = (struct queue_admin){
-            .target = {&fc->call->caller, mc->topic_id}, .action = QUEUE_COUNT, .done = counted};
-        queue_admin_start(fc->call->core, &mc->count);
+        sqs_run_admin(call, (struct queue_target){&call->caller, mc->topic_id}, QUEUE_COUNT,
+                      counted);
     }
 }
 
@@ -163,7 +138,6 @@ void sqs_start_message_move_task(struct sqs_call *call)
     const int64_t absent = INT64_MIN;
     struct move_call *mc = move_call_of_source(call);
     int64_t rate = absent;
-    struct sqs_group_name room;
 
     if (mc == NULL ||
         !sqs_input_string(call, call->input, "DestinationArn", &mc->change.destination_arn) ||
@@ -171,28 +145,28 @@ void sqs_start_message_move_task(struct sqs_call *call)
         return;
     }
     if (rate != absent && (rate < 1 || rate > MOVE_RATE_MAX)) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Value for parameter MaxNumberOfMessagesPerSecond is invalid. It must be "
-                       "between 1 and %d.",
-                       MOVE_RATE_MAX);
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                 "Value for parameter MaxNumberOfMessagesPerSecond is invalid. It must be "
+                 "between 1 and %d.",
+                 MOVE_RATE_MAX);
     } else if (mc->change.destination_arn.len > ARN_BYTES_MAX) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Value for parameter DestinationArn is invalid. It is too long.");
-    } else if (sqs_authorize(call, ACL_READ, ACL_TOPIC, mc->change.source) &&
-               sqs_authorize(call, ACL_READ, ACL_GROUP, sqs_group_of(mc->change.source, &room))) {
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                 "Value for parameter DestinationArn is invalid. It is too long.");
+    } else if (sqs_authorize_consumer(call)) {
         mc->change.rate = rate == absent ? 0 : (int32_t)rate;
         mc->change.task_id = sqs_uuid_random(call->core);
-        catch_up(mc, count_messages);
+        sqs_catch_up(call, sqs_queue_of(call) == NULL, count_messages);
     }
 }
 
 /* ---- CancelMessageMoveTask ---- */
 
-static void cancelled(struct forwarding_call *fc)
+static void cancelled(struct sqs_call *call)
 {
-    sqs_output_integer(fc->call, "ApproximateNumberOfMessagesMoved",
-                       move_call_of(fc)->changed.moved);
-    sqs_respond(fc->call);
+    const struct move_call *mc = call->state;
+
+    json_out_int_member(sqs_output(call), "ApproximateNumberOfMessagesMoved", mc->changed.moved);
+    sqs_respond(call);
 }
 
 void sqs_cancel_message_move_task(struct sqs_call *call)
@@ -205,8 +179,7 @@ void sqs_cancel_message_move_task(struct sqs_call *call)
     }
     if (text.len > ARN_BYTES_MAX || base64url_decode(call->arena, text, &handle) != OK ||
         !sqs_queue_name_is_valid(bytes_slice(handle, sizeof(id.at), handle.len))) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Value for parameter TaskHandle is invalid.");
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE, "Value for parameter TaskHandle is invalid.");
         return;
     }
     struct move_call *mc = move_call_new(call, bytes_slice(handle, sizeof(id.at), handle.len));
@@ -222,7 +195,7 @@ void sqs_cancel_message_move_task(struct sqs_call *call)
 /* The newest task that is older than `before_ms`, or NULL. */
 static const struct forwarding_record *newest_task(const struct move_call *mc, int64_t before_ms)
 {
-    const struct image *image = mc->steps.call->core->image;
+    const struct image *image = mc->call->core->image;
     const struct forwarding_record *task, *newest = NULL;
 
     for (int32_t i = 0; (task = image_forwarding_at(image, mc->topic_id, i)) != NULL; i++) {
@@ -236,54 +209,55 @@ static const struct forwarding_record *newest_task(const struct move_call *mc, i
 
 static void output_task(const struct move_call *mc, const struct forwarding_record *task)
 {
-    struct sqs_call *call = mc->steps.call;
+    struct sqs_call *call = mc->call;
     struct bytes failure = name_values_get(NAME_VALUES(task->attributes), MOVE_FAILURE);
+    struct json_out *o = sqs_output(call);
 
-    sqs_output_open(call, NULL, '{');
+    json_out_open(o, NULL, '{');
     if (task->state == MOVE_RUNNING) {
         output_handle(call, mc->change.source, task->id);
-        failure = mc->steps.paused.len == 0
+        failure = mc->status.paused.len == 0
                       ? BYTES_NULL
-                      : arena_format(call->arena, "Paused: %.*s", BYTES_ARG(mc->steps.paused));
+                      : arena_format(call->arena, "Paused: %.*s", BYTES_ARG(mc->status.paused));
     }
-    sqs_output_string(call, "Status",
-                      task->state == MOVE_RUNNING     ? BYTES("RUNNING")
-                      : task->state == MOVE_COMPLETED ? BYTES("COMPLETED")
-                      : task->state == MOVE_CANCELLED ? BYTES("CANCELLED")
-                                                      : BYTES("FAILED"));
-    sqs_output_string(call, "SourceArn", sqs_queue_arn(call, mc->change.source));
+    json_out_string_member(o, "Status",
+                           task->state == MOVE_RUNNING     ? BYTES("RUNNING")
+                           : task->state == MOVE_COMPLETED ? BYTES("COMPLETED")
+                           : task->state == MOVE_CANCELLED ? BYTES("CANCELLED")
+                                                           : BYTES("FAILED"));
+    json_out_string_member(o, "SourceArn", sqs_queue_arn(call, mc->change.source));
     if (task->endpoint.len > 0) {
-        sqs_output_string(call, "DestinationArn", task->endpoint);
+        json_out_string_member(o, "DestinationArn", task->endpoint);
     }
     if (move_rate_of(task) > 0) {
-        sqs_output_integer(call, "MaxNumberOfMessagesPerSecond", move_rate_of(task));
+        json_out_int_member(o, "MaxNumberOfMessagesPerSecond", move_rate_of(task));
     }
-    sqs_output_integer(call, "ApproximateNumberOfMessagesMoved", task->moved);
-    sqs_output_integer(call, "ApproximateNumberOfMessagesToMove", task->total);
+    json_out_int_member(o, "ApproximateNumberOfMessagesMoved", task->moved);
+    json_out_int_member(o, "ApproximateNumberOfMessagesToMove", task->total);
     if (failure.len > 0) {
-        sqs_output_string(call, "FailureReason", failure);
+        json_out_string_member(o, "FailureReason", failure);
     }
-    sqs_output_integer(call, "StartedTimestamp", task->created_ms);
-    sqs_output_close(call, '}');
+    json_out_int_member(o, "StartedTimestamp", task->created_ms);
+    json_out_close(o, '}');
 }
 
-static void list_tasks(struct forwarding_call *fc)
+static void list_tasks(struct sqs_call *call)
 {
-    const struct move_call *mc = move_call_of(fc);
+    const struct move_call *mc = call->state;
     const struct forwarding_record *task = newest_task(mc, INT64_MAX);
 
-    sqs_output_open(fc->call, "Results", '[');
+    json_out_open(sqs_output(call), "Results", '[');
     for (int64_t i = 0; i < mc->results_max && task != NULL; i++) {
         output_task(mc, task);
         task = newest_task(mc, task->created_ms);
     }
-    sqs_output_close(fc->call, ']');
-    sqs_respond(fc->call);
+    json_out_close(sqs_output(call), ']');
+    sqs_respond(call);
 }
 
-static void ask_status(struct forwarding_call *fc)
+static void ask_status(struct sqs_call *call)
 {
-    struct move_call *mc = move_call_of(fc);
+    struct move_call *mc = call->state;
 
     if (!find_source(mc)) {
         return;
@@ -291,11 +265,14 @@ static void ask_status(struct forwarding_call *fc)
     const struct forwarding_record *task = newest_task(mc, INT64_MAX);
 
     if (task == NULL || task->state != MOVE_RUNNING) {
-        list_tasks(fc);
+        list_tasks(call);
     } else {
-        forwarding_await(fc,
-                         (struct forwarding_wait){mc->topic_id, -1, -1, task->id, STATUS_WAIT_US},
-                         list_tasks);
+        mc->status = (struct forwarding_wait){.topic_id = mc->topic_id,
+                                              .partition = -1,
+                                              .offset = -1,
+                                              .forwarding_id = task->id,
+                                              .timeout_us = STATUS_WAIT_US};
+        forwarding_await(call, &mc->status, list_tasks);
     }
 }
 
@@ -311,10 +288,10 @@ void sqs_list_message_move_tasks(struct sqs_call *call)
         return;
     }
     if (mc->results_max < 1 || mc->results_max > MOVE_TASKS_KEPT) {
-        (void)sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
-                       "Value for parameter MaxResults is invalid. It must be between 1 and %d.",
-                       MOVE_TASKS_KEPT);
+        sqs_fail(call, SQS_INVALID_PARAMETER_VALUE,
+                 "Value for parameter MaxResults is invalid. It must be between 1 and %d.",
+                 MOVE_TASKS_KEPT);
     } else if (sqs_authorize(call, ACL_DESCRIBE, ACL_TOPIC, mc->change.source)) {
-        catch_up(mc, ask_status);
+        sqs_catch_up(call, sqs_queue_of(call) == NULL, ask_status);
     }
 }

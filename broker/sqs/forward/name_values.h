@@ -36,6 +36,6 @@ bool name_values_is_true(struct name_values list, const char *name);
  * with one name the last counts. The texts are not copied. The result is empty if the arena is exhausted. */
 struct name_values name_values_merge(struct arena *arena, struct name_values list,
                                      struct name_values changes);
-/* The same for one change. */
+/* Like name_values_merge(), for one change. */
 struct name_values name_values_with(struct arena *arena, struct name_values list, struct bytes name,
                                     struct bytes value);

@@ -18,12 +18,6 @@ enum {
     BYTES_PER_STEP = 8,
 };
 
-static bool ends_with(struct bytes text, struct bytes suffix)
-{
-    return text.len >= suffix.len &&
-           bytes_equal(bytes_slice(text, text.len - suffix.len, suffix.len), suffix);
-}
-
 /* An asterisk stands for any text. Taking the first occurrence of each part between asterisks never loses a match. */
 static bool matches_wildcard(struct bytes text, struct bytes pattern)
 {
@@ -46,7 +40,7 @@ static bool matches_wildcard(struct bytes text, struct bytes pattern)
         text = bytes_slice(text, (size_t)(found - text.at) + (size_t)star, text.len);
         pattern = bytes_slice(pattern, (size_t)star + 1, pattern.len);
     }
-    return ends_with(text, pattern);
+    return bytes_ends_with(text, pattern);
 }
 
 /* A value of the message. A number is converted once for all tests. */
@@ -81,7 +75,7 @@ static bool passes(const struct sns_test *t, const struct scalar *value, int64_t
     case SNS_PREFIX:
         return is_string && bytes_starts_with(node->text, t->text);
     case SNS_SUFFIX:
-        return is_string && ends_with(node->text, t->text);
+        return is_string && bytes_ends_with(node->text, t->text);
     case SNS_WILDCARD:
         return is_string && matches_wildcard(node->text, t->text);
     case SNS_IN_RANGE:
@@ -102,8 +96,8 @@ static bool passes(const struct sns_test *t, const struct scalar *value, int64_t
     UNREACHABLE();
 }
 
-/* Does a scalar at `path` below `node` pass one of the key's tests? Sets *exists if there is a scalar. After STEPS_MAX
- * steps the answer is yes. */
+/* Returns true if a scalar at `path` below `node` passes one of the key's tests, or after STEPS_MAX steps. Sets *exists if there is
+ * such a scalar. */
 static bool search(const struct sns_condition *key, const struct json_node *node, struct bytes path,
                    bool *exists, int64_t *steps)
 {

@@ -11,12 +11,12 @@
 
 enum { SUBSCRIPTION_VERSIONS_MAX = 8 };
 
-/* Does a change of this attribute apply only to later messages? */
+/* Returns true if a change of this attribute applies only to later messages. */
 bool subscription_is_versioned(struct bytes attribute);
 
 struct subscription_version {
-    struct name_values attributes; /* at least the versioned ones */
-    int64_t end;                   /* the first offset to which it does not apply */
+    struct name_values attributes; /* includes all versioned attributes */
+    int64_t end;                   /* the first offset to which this version does not apply */
 };
 
 /* The version for this offset. The result is not valid if the arena is exhausted. */

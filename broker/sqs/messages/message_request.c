@@ -1,6 +1,6 @@
 /* broker/sqs/messages/message_request.c: the steps before and after an operation on messages.
  *
- * RIGHTS   They are checked here so that a denial does not reveal whether the queue exists. The queue's leader checks them again.
+ * Rights are checked here so that a denial does not reveal whether the queue exists. The queue's leader checks them again.
  */
 #include "broker/sqs/messages/message_request.h"
 
@@ -9,47 +9,37 @@
 
 /* ---- the queue ---- */
 
-static void found(struct sqs_queue_lookup *lookup, const struct sqs_queue_record *queue)
+static void run(struct sqs_call *call)
 {
-    struct message_request *r = CONTAINER_OF(lookup, struct message_request, lookup);
+    struct message_request *r = call->state;
 
-    r->operation->run(r, queue);
+    r->operation->run(r, sqs_queue_of(call));
 }
 
 static void cancel(struct sqs_call *call)
 {
     struct message_request *r = call->state;
 
-    sqs_queue_lookup_cancel(&r->lookup);
     r->operation->end(r);
-}
-
-static bool authorize(struct sqs_call *call, bool consumes, struct bytes queue)
-{
-    struct sqs_group_name room;
-
-    return sqs_authorize(call, consumes ? ACL_READ : ACL_WRITE, ACL_TOPIC, queue) &&
-           (!consumes || sqs_authorize(call, ACL_READ, ACL_GROUP, sqs_group_of(queue, &room)));
 }
 
 void message_request_start(struct sqs_call *call, const struct message_operation *operation)
 {
-    struct bytes name = BYTES_NULL;
-
-    if (!sqs_input_queue_name(call, &name) || !authorize(call, operation->consumes, name)) {
+    if (!sqs_input_queue_url(call) ||
+        !(operation->consumes ? sqs_authorize_consumer(call)
+                              : sqs_authorize(call, ACL_WRITE, ACL_TOPIC, call->queue_name))) {
         return;
     }
-    struct message_request *r = arena_alloc(call->arena, operation->state_bytes);
+    struct message_request *r = sqs_alloc(call, operation->state_bytes);
     if (r == NULL) {
-        sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
         return;
     }
-    r->lookup = (struct sqs_queue_lookup){.call = call, .name = name, .found = found};
+    r->call = call;
     r->operation = operation;
     call->state = r;
     call->cancel = cancel;
 
-    const struct sqs_queue_record *queue = image_sqs_queue(call->core->image, name);
+    const struct sqs_queue_record *queue = sqs_queue_of(call);
     if (queue != NULL) {
         operation->run(r, queue);
     } else {
@@ -64,20 +54,20 @@ bool message_request_retry(struct message_request *r)
     }
     r->has_caught_up = true;
     r->operation->end(r);
-    sqs_queue_lookup_start(&r->lookup);
+    sqs_find_queue(r->call, run);
     return true;
 }
 
 struct sqs_failure message_request_failure(const struct message_request *r, enum kafka_error error)
 {
-    struct arena *a = r->lookup.call->arena;
+    struct arena *a = r->call->arena;
     const struct kafka_error_info *info = kafka_error_info(error);
 
     if (error == KAFKA_NONE) {
         return SQS_NO_FAILURE;
     }
     if (error == KAFKA_UNKNOWN_TOPIC_ID) {
-        return sqs_failure(a, SQS_QUEUE_DOES_NOT_EXIST, "The specified queue does not exist.");
+        return SQS_NO_SUCH_QUEUE;
     }
     if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED || error == KAFKA_GROUP_AUTHORIZATION_FAILED) {
         return sqs_failure(a, SQS_ACCESS_DENIED, "Access to the queue's %s is denied.",
@@ -92,7 +82,7 @@ struct sqs_failure message_request_failure(const struct message_request *r, enum
         error == KAFKA_INVALID_RECORD || error == KAFKA_INVALID_TIMESTAMP) {
         return sqs_failure(a, SQS_INVALID_PARAMETER_VALUE,
                            "The settings of the topic %.*s do not allow this message (%s).%s",
-                           BYTES_ARG(r->lookup.name), info->name,
+                           BYTES_ARG(r->call->queue_name), info->name,
                            error == KAFKA_INVALID_RECORD
                                ? " Check its schema validation and weir.queue.delay.max.ms."
                                : "");
@@ -135,7 +125,7 @@ static bool check_ids(struct sqs_call *call, const struct json_node *entries, in
 bool message_request_entries(const struct message_request *r, const struct json_node **entries,
                              int32_t *count)
 {
-    struct sqs_call *call = r->lookup.call;
+    struct sqs_call *call = r->call;
     const struct json_node *list = NULL;
 
     *entries = call->input;
@@ -169,19 +159,22 @@ static bool concerns_request(enum sqs_error error)
 
 static void write_failure(struct sqs_call *call, struct sqs_failure f)
 {
-    sqs_output_boolean(call, "SenderFault",
-                       sqs_error_is_senders(f.error) && f.error != SQS_THROTTLED);
-    sqs_output_string(call, "Code", bytes_of(sqs_error_code(call->protocol, f.error)));
-    sqs_output_string(call, "Message", f.message);
+    struct json_out *o = sqs_output(call);
+
+    json_out_bool_member(o, "SenderFault",
+                         sqs_error_is_senders(f.error) && f.error != SQS_THROTTLED);
+    json_out_string_member(o, "Code", bytes_of(sqs_error_code(call->protocol, f.error)));
+    json_out_string_member(o, "Message", f.message);
 }
 
 void message_request_respond(struct message_request *r, const struct json_node *entries,
                              const struct sqs_failure *failures, int32_t count,
                              void (*write_success)(struct message_request *r, int32_t entry))
 {
-    struct sqs_call *call = r->lookup.call;
+    struct sqs_call *call = r->call;
     bool is_batch = r->operation->entry_name != NULL;
     bool fails = is_batch ? concerns_request(failures[0].error) : failures[0].error != SQS_OK;
+    struct json_out *o = sqs_output(call);
 
     for (int32_t i = 1; i < count; i++) {
         fails = fails && failures[i].error == failures[0].error;
@@ -194,21 +187,21 @@ void message_request_respond(struct message_request *r, const struct json_node *
         write_success(r, 0);
     }
     for (int failed = 0; is_batch && failed <= 1; failed++) {
-        sqs_output_open(call, failed ? "Failed" : "Successful", '[');
+        json_out_open(o, failed ? "Failed" : "Successful", '[');
         for (int32_t i = 0; i < count; i++) {
             if ((failures[i].error != SQS_OK) != failed) {
                 continue;
             }
-            sqs_output_open(call, NULL, '{');
-            sqs_output_string(call, "Id", id_of(&entries[i]));
+            json_out_open(o, NULL, '{');
+            json_out_string_member(o, "Id", id_of(&entries[i]));
             if (failed) {
                 write_failure(call, failures[i]);
             } else if (write_success != NULL) {
                 write_success(r, i);
             }
-            sqs_output_close(call, '}');
+            json_out_close(o, '}');
         }
-        sqs_output_close(call, ']');
+        json_out_close(o, ']');
     }
     sqs_respond(call);
 }

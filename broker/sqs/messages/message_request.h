@@ -7,9 +7,9 @@
  */
 #pragma once
 
-#include "broker/sqs/catalog/queue_lookup.h"
 #include "broker/sqs/route/queue_ops.h"
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
+#include "broker/sqs/sqs_steps.h"
 
 enum { SQS_VISIBILITY_SECONDS_MAX = 12 * 60 * 60, SQS_MS_PER_SECOND = 1000 };
 
@@ -20,13 +20,13 @@ struct message_operation {
     bool consumes;      /* needs Read on the topic and the group, instead of Write on the topic */
     const char
         *entry_name; /* of a batch operation, such as "SendMessageBatchRequestEntry"; else NULL */
-    /* `queue` is valid only during the call. */
+    /* `queue` is valid only until run() returns. */
     void (*run)(struct message_request *r, const struct sqs_queue_record *queue);
     void (*end)(struct message_request *r); /* ends the queue operation, if one was started */
 };
 
 struct message_request {
-    struct sqs_queue_lookup lookup; /* has the call and the queue's name */
+    struct sqs_call *call;
     const struct message_operation *operation;
     bool has_caught_up;
 };
@@ -38,7 +38,7 @@ bool message_request_retry(struct message_request *r);
 /* Describes an error of broker/sqs/route/queue_ops.h. */
 struct sqs_failure message_request_failure(const struct message_request *r, enum kafka_error error);
 
-/* Reads the entries of a batch and checks their number and ids. The only entry of another operation is the request itself. */
+/* Reads the entries of a batch and checks their number and ids. Without a batch, the request itself is the only entry. */
 bool message_request_entries(const struct message_request *r, const struct json_node **entries,
                              int32_t *count);
 /* Ends the call with the results of its entries. write_success() may be NULL. If all entries of a batch failed for one reason that is

@@ -1,6 +1,6 @@
 /* broker/sqs/messages/receipt_handle.h: the text of a ReceiptHandle.
  *
- * A handle has all that is needed to find its message, so it works on any node. It is no credential: whoever may read the queue may
+ * A handle has all that is needed to find its message, so it works on any node. It is not a secret: any user who may read the queue may
  * also delete its messages. A checksum keeps a damaged handle from naming another message. Any thread; no state.
  */
 #pragma once

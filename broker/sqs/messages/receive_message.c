@@ -1,7 +1,7 @@
 /* broker/sqs/messages/receive_message.c: ReceiveMessage.
  *
  * MEMORY   A long poll copies the few parameters that it needs, and frees its request.
- * KEYS     If the access key is deleted while a poll waits, the poll gives back what it receives.
+ * KEYS     If the access key is deleted while a poll waits, the poll makes the messages that it receives visible again.
  * LIMIT    A connection beyond the listener's limit holds up all others that wait to be accepted, so its poll does not wait.
  */
 #include "base/base64.h"
@@ -63,7 +63,7 @@ struct receive {
 
 static bool read_system_names(struct receive *r, const char *parameter)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     const struct json_node *list = NULL;
 
     if (!sqs_input_list(call, call->input, parameter, JSON_KIND_STRING, &list)) {
@@ -82,7 +82,7 @@ static bool read_system_names(struct receive *r, const char *parameter)
 
 static bool read_selectors(struct receive *r)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     const struct json_node *list = NULL;
 
     if (!sqs_input_list(call, call->input, "MessageAttributeNames", JSON_KIND_STRING, &list)) {
@@ -109,7 +109,7 @@ static bool passes(struct sqs_call *call, struct sqs_failure f)
 
 static bool read_parameters(struct receive *r, const struct sqs_queue_record *queue)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     struct arena *a = call->arena;
     int64_t wait_seconds = queue->wait_seconds;
     struct bytes attempt_id = BYTES_NULL;
@@ -140,7 +140,7 @@ static bool read_parameters(struct receive *r, const struct sqs_queue_record *qu
     if (call->body.len <= FORGOTTEN_REQUEST_BYTES_MAX) {
         sqs_call_forget_request(call);
     }
-    return !a->exhausted || sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+    return !a->exhausted || sqs_fail_with(call, SQS_NO_MEMORY);
 }
 
 /* ---- the response ---- */
@@ -148,10 +148,9 @@ static bool read_parameters(struct receive *r, const struct sqs_queue_record *qu
 static bool selects(struct bytes selector, struct bytes name)
 {
     const struct bytes wildcard = BYTES(".*");
-    size_t prefix_len = selector.len - MIN(selector.len, wildcard.len);
 
-    if (bytes_equal(bytes_slice(selector, prefix_len, selector.len), wildcard)) {
-        return bytes_starts_with(name, bytes_slice(selector, 0, prefix_len));
+    if (bytes_ends_with(selector, wildcard)) {
+        return bytes_starts_with(name, bytes_slice(selector, 0, selector.len - wildcard.len));
     }
     return bytes_equal(selector, BYTES("All")) || bytes_equal(selector, BYTES("*")) ||
            bytes_equal(selector, name);
@@ -169,11 +168,12 @@ static bool is_selected(const struct receive *r, struct bytes name)
 
 static enum err write_attributes(const struct receive *r, const struct sqs_message *m)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     struct sqs_attribute *chosen =
         ARENA_ARRAY(call->arena, struct sqs_attribute, m->attribute_count);
     char md5[SQS_MD5_TEXT_BYTES + 1];
     int32_t count = 0;
+    struct json_out *o = sqs_output(call);
 
     for (int32_t i = 0; chosen != NULL && i < m->attribute_count; i++) {
         if (is_selected(r, m->attributes[i].name)) {
@@ -184,20 +184,20 @@ static enum err write_attributes(const struct receive *r, const struct sqs_messa
         return OK;
     }
     TRY(sqs_md5_of_attributes(call->arena, chosen, count, md5));
-    sqs_output_string(call, "MD5OfMessageAttributes", bytes_of(md5));
-    sqs_output_open(call, "MessageAttributes", '{');
+    json_out_string_member(o, "MD5OfMessageAttributes", bytes_of(md5));
+    json_out_open(o, "MessageAttributes", '{');
     for (const struct sqs_attribute *at = chosen; at < chosen + count; at++) {
-        sqs_output_name(call, at->name);
-        sqs_output_open(call, NULL, '{');
-        sqs_output_string(call, "DataType", at->type);
+        json_out_escaped_key(o, at->name);
+        json_out_open(o, NULL, '{');
+        json_out_string_member(o, "DataType", at->type);
         if (sqs_attribute_is_binary(at)) {
-            sqs_output_string(call, "BinaryValue", base64_encode(call->arena, at->value));
+            json_out_string_member(o, "BinaryValue", base64_encode(call->arena, at->value));
         } else {
-            sqs_output_string(call, "StringValue", at->value);
+            json_out_string_member(o, "StringValue", at->value);
         }
-        sqs_output_close(call, '}');
+        json_out_close(o, '}');
     }
-    sqs_output_close(call, '}');
+    json_out_close(o, '}');
     return OK;
 }
 
@@ -205,7 +205,7 @@ static enum err write_attributes(const struct receive *r, const struct sqs_messa
 static struct bytes system_value(const struct receive *r, const struct queue_message *received,
                                  const struct sqs_message *m, enum system_attribute attribute)
 {
-    const struct sqs_call *call = r->request.lookup.call;
+    const struct sqs_call *call = r->request.call;
 
     switch (attribute) {
     case SENDER_ID:
@@ -221,7 +221,7 @@ static struct bytes system_value(const struct receive *r, const struct queue_mes
         return r->is_fifo ? sqs_sequence_number(call->arena, received->receipt.offset) : BYTES_NULL;
     case DEDUPLICATION_ID:
         return m->deduplication_id;
-    case GROUP_ID: /* FIFO listeners need one, and a Kafka producer need not set a key */
+    case GROUP_ID: /* FIFO clients require a group id, but a Kafka record may have no key */
         return m->group_id.len == 0 && r->is_fifo ? BYTES("none") : m->group_id;
     case TRACE_HEADER:
         return m->trace;
@@ -237,8 +237,9 @@ static struct bytes system_value(const struct receive *r, const struct queue_mes
 static void write_system_attributes(const struct receive *r, const struct queue_message *received,
                                     const struct sqs_message *m)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     bool is_open = false;
+    struct json_out *o = sqs_output(call);
 
     for (enum system_attribute a = SENDER_ID; a < SYSTEM_ATTRIBUTE_COUNT; a++) {
         struct bytes value =
@@ -248,61 +249,61 @@ static void write_system_attributes(const struct receive *r, const struct queue_
             continue;
         }
         if (!is_open) {
-            sqs_output_open(call, "Attributes", '{');
+            json_out_open(o, "Attributes", '{');
             is_open = true;
         }
-        sqs_output_string(call, system_names[a], value);
+        json_out_string_member(o, system_names[a], value);
     }
     if (is_open) {
-        sqs_output_close(call, '}');
+        json_out_close(o, '}');
     }
 }
 
 static enum err write_message(const struct receive *r, const struct queue_message *received)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
     const struct receipt_handle handle = {r->queue_id, received->receipt};
     const struct sqs_record_place place = {r->op.target.topic_id, received->receipt.partition,
                                            received->receipt.offset, received->timestamp_ms};
-    char id[SQS_UUID_TEXT_BYTES + 1], md5[SQS_MD5_TEXT_BYTES + 1];
+    char id[UUID_DASHED_BYTES + 1], md5[SQS_MD5_TEXT_BYTES + 1];
     struct sqs_message m;
+    struct json_out *o = sqs_output(call);
 
     TRY(sqs_message_from_record(call->arena, &received->record, &place, &m));
     TRY(sqs_md5_of_body(m.body, md5));
-    sqs_uuid_text(m.id, id);
-    sqs_output_open(call, NULL, '{');
-    sqs_output_string(call, "MessageId", bytes_of(id));
-    sqs_output_string(call, "ReceiptHandle", receipt_handle_text(call->arena, &handle));
-    sqs_output_string(call, "MD5OfBody", bytes_of(md5));
-    sqs_output_string(call, "Body", m.body);
+    json_out_open(o, NULL, '{');
+    json_out_string_member(o, "MessageId", uuid_dashed_text(m.id, id));
+    json_out_string_member(o, "ReceiptHandle", receipt_handle_text(call->arena, &handle));
+    json_out_string_member(o, "MD5OfBody", bytes_of(md5));
+    json_out_string_member(o, "Body", m.body);
     write_system_attributes(r, received, &m);
     TRY(write_attributes(r, &m));
-    sqs_output_close(call, '}');
+    json_out_close(o, '}');
     return OK;
 }
 
 static enum err write_messages(const struct receive *r)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
 
-    sqs_output_open(call, "Messages", '[');
+    json_out_open(sqs_output(call), "Messages", '[');
     for (int32_t i = 0; i < r->op.count; i++) {
         TRY(write_message(r, &r->op.messages[i]));
     }
-    sqs_output_close(call, ']');
+    json_out_close(sqs_output(call), ']');
     call->core->stats.sqs_messages_received += (uint64_t)r->op.count;
     return OK;
 }
 
 static void refuse_key(struct queue_settle *undo)
 {
-    sqs_fail(CONTAINER_OF(undo, struct receive, undo)->request.lookup.call,
-             SQS_INVALID_CLIENT_TOKEN_ID, "The access key has been deleted.");
+    sqs_fail(CONTAINER_OF(undo, struct receive, undo)->request.call, SQS_INVALID_CLIENT_TOKEN_ID,
+             "The access key has been deleted.");
 }
 
 static void give_back(struct receive *r)
 {
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
 
     r->undo = (struct queue_settle){
         .target = r->op.target,
@@ -323,7 +324,7 @@ static void give_back(struct receive *r)
 static void received(struct queue_receive *op)
 {
     struct receive *r = CONTAINER_OF(op, struct receive, op);
-    struct sqs_call *call = r->request.lookup.call;
+    struct sqs_call *call = r->request.call;
 
     if (op->error == KAFKA_UNKNOWN_TOPIC_ID && message_request_retry(&r->request)) {
         return;
@@ -353,7 +354,7 @@ static void received(struct queue_receive *op)
 static void run(struct message_request *request, const struct sqs_queue_record *queue)
 {
     struct receive *r = CONTAINER_OF(request, struct receive, request);
-    struct sqs_call *call = request->lookup.call;
+    struct sqs_call *call = request->call;
     uint64_t now_us = call->core->now_us;
 
     if (!r->has_parameters && !read_parameters(r, queue)) {

@@ -19,7 +19,7 @@ struct entry {
     struct sqs_attribute trace; /* the system attribute; its name is null if there is none */
     char body_md5[SQS_MD5_TEXT_BYTES + 1], attributes_md5[SQS_MD5_TEXT_BYTES + 1],
         trace_md5[SQS_MD5_TEXT_BYTES + 1];
-    const struct queue_send_entry *sent; /* NULL if it is not valid */
+    const struct queue_send_entry *sent; /* NULL if the entry is invalid */
 };
 
 struct send {
@@ -97,7 +97,7 @@ static bool read_attributes(struct sqs_call *call, const struct json_node *input
     }
     struct sqs_attribute *attributes = ARENA_ARRAY(call->arena, struct sqs_attribute, map->count);
     if (attributes == NULL) {
-        return sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+        return sqs_fail_with(call, SQS_NO_MEMORY);
     }
     for (int32_t i = 0; i < map->count; i++) {
         if (!read_attribute(call, &map->members[i], &attributes[i], failure)) {
@@ -242,22 +242,22 @@ static void write_success(struct message_request *r, int32_t index)
 {
     const struct send *s = CONTAINER_OF(r, struct send, request);
     const struct entry *e = &s->entries[index];
-    struct sqs_call *call = r->lookup.call;
-    char id[SQS_UUID_TEXT_BYTES + 1];
+    struct sqs_call *call = r->call;
+    char id[UUID_DASHED_BYTES + 1];
+    struct json_out *o = sqs_output(call);
 
     call->core->stats.sqs_messages_sent++;
-    sqs_uuid_text(e->message.id, id);
-    sqs_output_string(call, "MessageId", bytes_of(id));
-    sqs_output_string(call, "MD5OfMessageBody", bytes_of(e->body_md5));
+    json_out_string_member(o, "MessageId", uuid_dashed_text(e->message.id, id));
+    json_out_string_member(o, "MD5OfMessageBody", bytes_of(e->body_md5));
     if (e->attributes_md5[0] != 0) {
-        sqs_output_string(call, "MD5OfMessageAttributes", bytes_of(e->attributes_md5));
+        json_out_string_member(o, "MD5OfMessageAttributes", bytes_of(e->attributes_md5));
     }
     if (e->trace_md5[0] != 0) {
-        sqs_output_string(call, "MD5OfMessageSystemAttributes", bytes_of(e->trace_md5));
+        json_out_string_member(o, "MD5OfMessageSystemAttributes", bytes_of(e->trace_md5));
     }
     if (s->is_fifo) {
-        sqs_output_string(call, "SequenceNumber",
-                          sqs_sequence_number(call->arena, e->sent->offset));
+        json_out_string_member(o, "SequenceNumber",
+                               sqs_sequence_number(call->arena, e->sent->offset));
     }
 }
 
@@ -282,7 +282,7 @@ static void sent(struct queue_send *op)
 
 static bool read_entries(struct send *s, const struct sqs_queue_record *queue)
 {
-    struct sqs_call *call = s->request.lookup.call;
+    struct sqs_call *call = s->request.call;
     size_t bytes = 0;
 
     if (!message_request_entries(&s->request, &s->inputs, &s->count)) {
@@ -294,7 +294,7 @@ static bool read_entries(struct send *s, const struct sqs_queue_record *queue)
                             .entries = ARENA_ARRAY(call->arena, struct queue_send_entry, s->count),
                             .done = sent};
     if (s->entries == NULL || s->op.entries == NULL) {
-        return sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+        return sqs_fail_with(call, SQS_NO_MEMORY);
     }
     for (int32_t i = 0; i < s->count; i++) {
         s->failures[i] = SQS_NO_FAILURE;
@@ -312,7 +312,7 @@ static bool read_entries(struct send *s, const struct sqs_queue_record *queue)
 static void run(struct message_request *r, const struct sqs_queue_record *queue)
 {
     struct send *s = CONTAINER_OF(r, struct send, request);
-    struct sqs_call *call = r->lookup.call;
+    struct sqs_call *call = r->call;
 
     s->is_fifo = queue->fifo;
     if (!read_entries(s, queue)) {

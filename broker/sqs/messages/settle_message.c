@@ -26,7 +26,7 @@ static struct bytes quoted_handle(const struct settle *s, int32_t index)
 
 static struct sqs_failure invalid_handle(const struct settle *s, int32_t index)
 {
-    struct arena *a = s->request.lookup.call->arena;
+    struct arena *a = s->request.call->arena;
 
     return s->request.operation->entry_name == NULL
                ? sqs_failure(a, SQS_RECEIPT_HANDLE_IS_INVALID,
@@ -39,7 +39,7 @@ static struct sqs_failure invalid_handle(const struct settle *s, int32_t index)
 static struct sqs_failure failure_of(const struct settle *s, int32_t index,
                                      const struct queue_settle_entry *result)
 {
-    struct arena *a = s->request.lookup.call->arena;
+    struct arena *a = s->request.call->arena;
 
     if (result->error != KAFKA_NONE) {
         return message_request_failure(&s->request, result->error);
@@ -81,7 +81,7 @@ static void settled(struct queue_settle *op)
         }
         s->failures[i] = failure_of(s, i, result++);
         if (op->action == QUEUE_DELETE && s->failures[i].error == SQS_OK) {
-            s->request.lookup.call->core->stats.sqs_messages_deleted++;
+            s->request.call->core->stats.sqs_messages_deleted++;
         }
     }
     message_request_respond(&s->request, s->inputs, s->failures, s->count, NULL);
@@ -90,7 +90,7 @@ static void settled(struct queue_settle *op)
 /* Adds the entry to the operation, or sets its failure. Returns false if it has failed the call. */
 static bool read_entry(struct settle *s, const struct sqs_queue_record *queue, int32_t index)
 {
-    struct sqs_call *call = s->request.lookup.call;
+    struct sqs_call *call = s->request.call;
     struct sqs_failure *failure = &s->failures[index];
     struct bytes text = BYTES_NULL;
     struct receipt_handle handle;
@@ -128,7 +128,7 @@ static void run(struct message_request *r, const struct sqs_queue_record *queue,
                 enum queue_settle_action action)
 {
     struct settle *s = CONTAINER_OF(r, struct settle, request);
-    struct sqs_call *call = r->lookup.call;
+    struct sqs_call *call = r->call;
 
     if (!message_request_entries(r, &s->inputs, &s->count)) {
         return;
@@ -139,7 +139,7 @@ static void run(struct message_request *r, const struct sqs_queue_record *queue,
                                       ARENA_ARRAY(call->arena, struct queue_settle_entry, s->count),
                                   .done = settled};
     if (s->op.entries == NULL) {
-        sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+        sqs_fail_with(call, SQS_NO_MEMORY);
         return;
     }
     for (int32_t i = 0; i < s->count; i++) {

@@ -1,6 +1,6 @@
 /* broker/sqs/route/offset_lookup.c: ListOffsets for one partition.
  *
- * The request names its topic. If that is gone, the routed call fails before it sends anything.
+ * ListOffsets needs the topic's name. If the topic has been deleted, the routed call fails before it sends anything.
  */
 #include "broker/sqs/route/offset_lookup.h"
 

@@ -1,4 +1,4 @@
-/* broker/sqs/route/partition_watch.h: tells a core when a partition of a queue may have a message. It takes nothing.
+/* broker/sqs/route/partition_watch.h: tells a core when a partition of a queue may have a message. It acquires no message.
  *
  * A watch is level-triggered: it ends at once if a message is there already. It runs as the node, and serves the receives of all users.
  * Everything runs on the router's core.

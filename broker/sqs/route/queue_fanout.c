@@ -48,7 +48,7 @@ static void fanout_free(struct queue_fanout *f)
     if (f == NULL) {
         return;
     }
-    /* Last first, so that a call that waits for room is not started by the cancellation of another. */
+    /* Cancel in reverse order, so that a call that waits for room is not started by the cancellation of another. */
     for (int32_t i = f->count - 1; i >= 0; i--) {
         routed_call_cancel(&f->calls[i].call);
     }

@@ -33,7 +33,7 @@ enum {
 };
 
 struct queue_target {
-    const struct caller *caller; /* classified; NULL: CALLER_NODE */
+    const struct caller *caller; /* after access_classify(); NULL: CALLER_NODE */
     struct uuid topic_id;        /* the share group is "sqs." and the topic's name */
 };
 
@@ -118,7 +118,7 @@ struct queue_receive {
     struct list_link link;
     uint64_t started_us;
     int32_t next_partition, partitions_left;
-    bool has_answer; /* a leader has said that it has no message */
+    bool has_answer; /* a leader has responded that it has no message */
 };
 
 void queue_receive_start(struct core *c, struct queue_receive *op);
@@ -133,7 +133,7 @@ enum queue_settle_action {
     QUEUE_UNDO_RECEIVE, /* only for a receive that was cancelled */
 };
 
-/* What the leader made of a receipt. */
+/* The leader's result for one receipt. */
 enum queue_outcome {
     QUEUE_SETTLED,          /* done; for a delete also if the message was finished before */
     QUEUE_RECEIPT_UNKNOWN,  /* the queue never issued this receipt */

@@ -2,7 +2,7 @@
  *
  * A receive tries the partitions one after another (queue_take.h). If none has a message, it joins the waiting receives of its queue on
  * this core. The core then watches each partition once (partition_watch.h), however many receives wait. When a watch reports a message,
- * the oldest receive tries that partition, and the watch is restarted behind its request. If the watch then reports a backlog, twice as
+ * the oldest receive tries that partition, and the watch is restarted after that request. If the watch then reports a backlog, twice as
  * many receives try. So one message costs one attempt per core, and a burst reaches all receives within a few round trips.
  */
 #include "broker/sqs/route/queue_ops.h"
@@ -17,7 +17,7 @@
 enum {
     WAKE_DOUBLINGS_MAX = 6,
     /* A watch is restarted with a growing pause after this many reports in a row that have brought no message. */
-    FUTILE_REPORTS_FREE = 8,
+    EMPTY_REPORTS_FREE = 8,
     PAUSE_US_STEP = 5 * US_PER_MS,
     PAUSE_STEPS_MAX = 20,
     LATE_TAKE_US = US_PER_S, /* how long a take is still retried after the end of the wait */
@@ -28,7 +28,8 @@ struct polled_partition {
     struct polled_queue *queue;
     struct partition_watch watch;
     struct timer pause;
-    int doublings, futile_reports;
+    int doublings;           /* a report wakes 2^doublings receives */
+    int empty_reports;       /* consecutive backlogs or failures without a received message */
     uint64_t messages_noted; /* queue->messages_taken at the last report */
 };
 
@@ -39,7 +40,7 @@ struct polled_queue {
     struct list partitions;
     struct list waiting; /* struct queue_receive, oldest first */
     int32_t holds; /* receives that have waited, and partitions whose watch is active or paused */
-    uint64_t messages_taken; /* by receives that have waited */
+    uint64_t messages_taken; /* the total that long polls have received */
 };
 
 static void take_next(struct queue_receive *op);
@@ -193,19 +194,19 @@ static void watch_ended(struct partition_watch *w, enum watch_result result)
 {
     struct polled_partition *p = CONTAINER_OF(w, struct polled_partition, watch);
     struct polled_queue *q = p->queue;
-    bool is_futile = result == WATCH_BACKLOG || result == WATCH_FAILED;
+    bool was_immediate = result == WATCH_BACKLOG || result == WATCH_FAILED;
     bool has_message = result == WATCH_BACKLOG || result == WATCH_ARRIVED;
 
-    p->futile_reports = is_futile && p->messages_noted == q->messages_taken
-                            ? MIN(p->futile_reports + 1, FUTILE_REPORTS_FREE + PAUSE_STEPS_MAX)
-                            : 0;
+    p->empty_reports = was_immediate && p->messages_noted == q->messages_taken
+                           ? MIN(p->empty_reports + 1, EMPTY_REPORTS_FREE + PAUSE_STEPS_MAX)
+                           : 0;
     p->messages_noted = q->messages_taken;
     p->doublings = result == WATCH_BACKLOG ? MIN(p->doublings + 1, (int)WAKE_DOUBLINGS_MAX) : 0;
     if (has_message) {
         wake_receives(p);
     }
     int steps =
-        result == WATCH_FAILED ? p->futile_reports + 1 : p->futile_reports - FUTILE_REPORTS_FREE;
+        result == WATCH_FAILED ? p->empty_reports + 1 : p->empty_reports - EMPTY_REPORTS_FREE;
     if (steps > 0) {
         core_timer(q->router->core, &p->pause, (uint64_t)steps * PAUSE_US_STEP);
     } else {
@@ -366,8 +367,8 @@ static void take_next(struct queue_receive *op)
     queue_take_start(take);
 }
 
-/* True if the leaders would report any message of the queue at once, so that a long poll need not ask them first. A receive that a
- * leader might refuse or recognize must still go there. */
+/* True if the leaders would report any message of the queue at once, so that a long poll need not ask them first. A receive that lacks a
+ * permission or has an attempt id must still go to a leader. */
 static bool may_skip_take(const struct queue_receive *op, const struct image_topic *topic)
 {
     const struct core *c = op->core;

@@ -4,7 +4,7 @@
  *          to an idle stream waits only for the end of the event loop iteration.
  * RETRIES  Each stream is an idempotent producer. After any failure it takes a new epoch, because the sequence is then unknown. An idle
  *          stream passes its producer id on to a later one, so that partitions need not remember many producers.
- * REFUSALS If the topic refuses a record, the batch is halved until that record is alone. It fails no other record.
+ * REFUSALS If the topic refuses a record, the batch is halved until that record is alone. The other records succeed.
  */
 #include "broker/sqs/route/queue_ops.h"
 
@@ -12,7 +12,6 @@
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "broker/sqs/route/routed_call.h"
-#include "broker/sqs/route/send_batch.h"
 #include "protocol/queue_headers.h"
 #include "schema/apis.h"
 #include "schema/init_producer_id.h"
@@ -26,11 +25,30 @@ enum {
     CORE_BYTES_MAX = 2 * STREAM_BYTES_MAX,
     GATHER_BYTES_MAX = 1 << 20, /* a receive reads the whole batch of its message */
     STREAMS_MAX = 65536,
-    GATHER_US_MAX = US_PER_S, /* a batch has one deadline, so late sends go into the next one */
+    GATHER_US_MAX = US_PER_S, /* the sends of a batch share its deadline */
     PRODUCE_TIMEOUT_MS = 5000,
     PRODUCER_ID_US = 2 * US_PER_S,
     PRODUCER_RETRY_US = 50 * US_PER_MS,
     IDLE_US = 5 * US_PER_S,
+};
+
+/* The records that are written together. A cancelled entry leaves the list, but its record stays. */
+struct send_batch {
+    struct list_link link; /* in its stream */
+    struct batch_builder records;
+    struct list
+        entries; /* struct queue_send_entry; an entry's index is its record's offset delta */
+    uint64_t created_us;
+    bool is_closed;   /* the batch takes no more records */
+    bool is_repeated; /* the batch has been sent again with a new producer id */
+};
+
+enum stream_state {
+    STREAM_IDLE,         /* has no batch, and is freed after IDLE_US */
+    STREAM_DUE,          /* in router->streams_due */
+    STREAM_INITIALIZING, /* waits for a producer id */
+    STREAM_PAUSED,       /* waits to retry, after it got no producer id or no memory */
+    STREAM_WRITING,      /* the first batch is in flight */
 };
 
 struct stream_key {
@@ -47,15 +65,13 @@ struct send_stream {
     struct caller caller;
     struct list batches; /* struct send_batch, oldest first */
     size_t bytes;
-    bool is_busy; /* a call for the first batch, or the pause before one, is in progress */
+    enum stream_state state;
     struct route_producer producer;
     int32_t sequence;
-    struct timer timer; /* if busy, the pause; otherwise the time to free an idle stream */
 
-    struct arena arena; /* for the call in progress */
+    struct task task; /* `write` also uses its arena */
     struct routed_call write;
     struct produce_response produced;
-    struct broker_call init;
     struct init_producer_id_response initialized;
     uint8_t names[]; /* the caller's principal and listener */
 };
@@ -65,6 +81,93 @@ static void advance(struct send_stream *s);
 static struct send_batch *batch_at(struct list_link *link)
 {
     return link == NULL ? NULL : CONTAINER_OF(link, struct send_batch, link);
+}
+
+/* ---- batches ---- */
+
+/* `bytes_max` limits the whole batch. Returns NULL if out of memory. */
+static struct send_batch *send_batch_new(size_t bytes_max, uint64_t now_us)
+{
+    struct send_batch *b = mem_zalloc(1, sizeof(*b));
+
+    if (b != NULL) {
+        batch_builder_init(&b->records, bytes_max - MIN(bytes_max, (size_t)BATCH_HEADER_BYTES));
+        b->created_us = now_us;
+    }
+    return b;
+}
+
+static void send_batch_free(struct send_batch *b)
+{
+    if (b != NULL) {
+        ASSERT(list_empty(&b->entries));
+        batch_builder_deinit(&b->records);
+        mem_free(b);
+    }
+}
+
+static void attach(struct send_batch *b, struct queue_send_entry *entry, int32_t index)
+{
+    entry->batch = b;
+    entry->index = index;
+    list_add_last(&b->entries, &entry->link);
+}
+
+static enum err copy_records(const struct send_batch *b, struct send_batch *halves[2])
+{
+    struct record_reader reader;
+    struct record record;
+
+    record_reader_init(&reader, buf_view(&b->records.records), b->records.count);
+    while (record_next(&reader, &record) == OK) {
+        struct send_batch *half = halves[record.offset_delta >= b->records.count / 2];
+
+        TRY(batch_builder_add_record(&half->records,
+                                     b->records.base_timestamp + record.timestamp_delta, &record));
+    }
+    return OK;
+}
+
+/* Moves the records and entries into two new closed batches. After ERR_NOMEM nothing has changed. */
+static enum err send_batch_split(struct send_batch *b, struct send_batch *halves[2])
+{
+    int32_t middle = b->records.count / 2;
+
+    ASSERT(middle > 0);
+    halves[0] = send_batch_new(INT32_MAX, b->created_us);
+    halves[1] = send_batch_new(INT32_MAX, b->created_us);
+    if (halves[0] == NULL || halves[1] == NULL || copy_records(b, halves) != OK) {
+        send_batch_free(halves[0]);
+        send_batch_free(halves[1]);
+        return fail(ERR_NOMEM, "out of memory for a batch of messages");
+    }
+    halves[0]->is_closed = halves[1]->is_closed = true;
+    while (!list_empty(&b->entries)) {
+        struct queue_send_entry *entry =
+            CONTAINER_OF(list_take(&b->entries), struct queue_send_entry, link);
+        bool is_second = entry->index >= middle;
+
+        attach(halves[is_second], entry, entry->index - (is_second ? middle : 0));
+    }
+    return OK;
+}
+
+/* Gives each entry its result, calls done() for the sends that are then complete, and frees the batch. done() may start and end any sends. */
+static void send_batch_complete(struct send_batch *b, enum kafka_error error, int64_t base_offset)
+{
+    while (!list_empty(&b->entries)) {
+        struct queue_send_entry *entry =
+            CONTAINER_OF(list_take(&b->entries), struct queue_send_entry, link);
+        struct queue_send *op = entry->send;
+
+        entry->batch = NULL;
+        entry->error = error;
+        entry->offset = error == KAFKA_NONE ? base_offset + entry->index : -1;
+        if (--op->pending == 0) {
+            op->done(op);
+        }
+    }
+    send_batch_free(b);
 }
 
 /* ---- streams ---- */
@@ -122,7 +225,7 @@ static struct send_stream *stream_of(struct sqs_router *r, const struct stream_k
     s->caller.listener = keep_name(s->names + caller->principal.len, caller->listener);
     s->key = (struct stream_key){key->topic_id, key->partition, &s->caller};
     s->producer.id = -1;
-    arena_init(&s->arena, ARENA_BYTES_MAX);
+    task_init(&s->task, r->core, ARENA_BYTES_MAX);
     map_add(&r->streams, hash, &s->link);
     return s;
 }
@@ -160,8 +263,6 @@ static void stream_free(struct send_stream *s)
         r->spare_producers[r->spare_producer_count++] = s->producer;
     }
     routed_call_cancel(&s->write);
-    broker_call_cancel(&s->init);
-    timer_wheel_cancel(&r->core->timers, &s->timer);
     while (!list_empty(&s->batches)) {
         send_batch_free(take_first(s));
     }
@@ -169,7 +270,7 @@ static void stream_free(struct send_stream *s)
         list_remove(&r->streams_due, &s->due_link);
     }
     map_remove(&r->streams, &s->link);
-    arena_deinit(&s->arena);
+    task_deinit(&s->task);
     mem_free(s);
 }
 
@@ -182,21 +283,22 @@ void send_streams_free(struct sqs_router *r)
     map_deinit(&r->streams);
 }
 
-static void timer_fired(struct timer *t)
+static void slept(struct task *t)
 {
-    struct send_stream *s = CONTAINER_OF(t, struct send_stream, timer);
+    struct send_stream *s = CONTAINER_OF(t, struct send_stream, task);
 
-    if (s->is_busy) {
+    if (s->state == STREAM_PAUSED) {
         advance(s);
     } else {
+        ASSERT(s->state == STREAM_IDLE && list_empty(&s->batches));
         stream_free(s);
     }
 }
 
-static void set_timer(struct send_stream *s, uint64_t delay_us)
+static void pause_stream(struct send_stream *s)
 {
-    s->timer.fire = timer_fired;
-    core_timer(s->router->core, &s->timer, delay_us);
+    s->state = STREAM_PAUSED;
+    task_sleep(&s->task, PRODUCER_RETRY_US, slept);
 }
 
 /* ---- writing ---- */
@@ -210,19 +312,8 @@ static void fail_all(struct send_stream *s, enum kafka_error error)
         list_add_last(&failed, &take_first(s)->link);
     }
     while (!list_empty(&failed)) {
-        struct send_batch *b = CONTAINER_OF(list_take(&failed), struct send_batch, link);
-
-        send_batch_complete(b, error, -1);
-        send_batch_free(b);
+        send_batch_complete(CONTAINER_OF(list_take(&failed), struct send_batch, link), error, -1);
     }
-}
-
-static void complete_first(struct send_stream *s, enum kafka_error error, int64_t base_offset)
-{
-    struct send_batch *b = take_first(s);
-
-    send_batch_complete(b, error, base_offset);
-    send_batch_free(b);
 }
 
 static void refuse_first(struct send_stream *s, struct send_batch *first, enum kafka_error error)
@@ -230,7 +321,7 @@ static void refuse_first(struct send_stream *s, struct send_batch *first, enum k
     struct send_batch *halves[2];
 
     if (first->records.count == 1) {
-        complete_first(s, error, -1);
+        send_batch_complete(take_first(s), error, -1);
     } else if (send_batch_split(first, halves) != OK) {
         fail_all(s, KAFKA_THROTTLING_QUOTA_EXCEEDED);
     } else {
@@ -282,10 +373,11 @@ static void written(struct routed_call *call, enum kafka_error error)
     struct send_stream *s = CONTAINER_OF(call, struct send_stream, write);
     struct send_batch *first = batch_at(list_first(&s->batches));
 
-    ASSERT(first != NULL);
+    ASSERT(s->state == STREAM_WRITING && first != NULL);
     if (error == KAFKA_NONE) {
         s->sequence = batch_sequence_add(s->sequence, first->records.count);
-        complete_first(s, error, s->produced.responses.at[0].partition_responses.at[0].base_offset);
+        send_batch_complete(take_first(s), error,
+                            s->produced.responses.at[0].partition_responses.at[0].base_offset);
     } else {
         write_failed(s, first, error);
     }
@@ -313,12 +405,13 @@ static enum err write_first(struct send_stream *s, struct send_batch *first)
         const struct produce_request in = {
             .acks = -1, .timeout_ms = PRODUCE_TIMEOUT_MS, .topic_data = {&topic, 1}};
 
+        s->state = STREAM_WRITING;
         s->write = (struct routed_call){.caller = &s->caller,
                                         .topic_id = s->key.topic_id,
                                         .partition = s->key.partition,
                                         .api = API_PRODUCE,
                                         .out = &s->produced,
-                                        .arena = &s->arena,
+                                        .arena = s->task.arena,
                                         .until_us = first->created_us + QUEUE_OP_US,
                                         .error_of = error_of_write,
                                         .done = written};
@@ -328,15 +421,17 @@ static enum err write_first(struct send_stream *s, struct send_batch *first)
     return e;
 }
 
-static void initialized(struct broker_call *call, enum err e)
+static void initialized(struct task *t)
 {
-    struct send_stream *s = CONTAINER_OF(call, struct send_stream, init);
+    struct send_stream *s = CONTAINER_OF(t, struct send_stream, task);
 
-    if (e == OK && s->initialized.error_code == KAFKA_NONE && s->initialized.producer_id >= 0) {
+    ASSERT(s->state == STREAM_INITIALIZING);
+    if (t->err == OK && s->initialized.error_code == KAFKA_NONE &&
+        s->initialized.producer_id >= 0) {
         s->producer = (struct route_producer){s->initialized.producer_id, 0};
         advance(s);
     } else {
-        set_timer(s, PRODUCER_RETRY_US);
+        pause_stream(s);
     }
 }
 
@@ -352,13 +447,14 @@ static bool find_producer(struct send_stream *s)
     if (s->producer.id >= 0) {
         return true;
     }
-    s->init = (struct broker_call){.api = API_INIT_PRODUCER_ID,
-                                   .in = &in,
-                                   .out = &s->initialized,
-                                   .arena = &s->arena,
-                                   .timeout_us = PRODUCER_ID_US,
-                                   .done = initialized};
-    broker_call_start(r->core, r->core->node->broker_id, &s->init);
+    s->state = STREAM_INITIALIZING;
+    task_call(&s->task,
+              (struct task_call){.to = task_node(r->core->node->broker_id),
+                                 .api = API_INIT_PRODUCER_ID,
+                                 .in = &in,
+                                 .out = &s->initialized,
+                                 .timeout_us = PRODUCER_ID_US},
+              initialized);
     return false;
 }
 
@@ -368,8 +464,7 @@ static void advance(struct send_stream *s)
     const struct core *c = s->router->core;
     struct send_batch *first;
 
-    s->is_busy = true;
-    arena_reset(&s->arena);
+    arena_reset(s->task.arena);
     while ((first = batch_at(list_first(&s->batches))) != NULL) {
         if (list_empty(&first->entries)) {
             send_batch_free(take_first(s));
@@ -378,12 +473,12 @@ static void advance(struct send_stream *s)
         } else if (!find_producer(s) || write_first(s, first) == OK) {
             return;
         } else {
-            set_timer(s, PRODUCER_RETRY_US); /* out of memory */
+            pause_stream(s); /* out of memory */
             return;
         }
     }
-    s->is_busy = false;
-    set_timer(s, IDLE_US);
+    s->state = STREAM_IDLE;
+    task_sleep(&s->task, IDLE_US, slept);
 }
 
 static void flush(struct core *c, struct message *m)
@@ -401,10 +496,11 @@ static void flush_soon(struct send_stream *s)
 {
     struct sqs_router *r = s->router;
 
-    if (s->is_busy || list_linked(&s->due_link)) {
+    if (s->state != STREAM_IDLE) {
         return;
     }
-    timer_wheel_cancel(&r->core->timers, &s->timer);
+    task_cancel(&s->task);
+    s->state = STREAM_DUE;
     list_add_last(&r->streams_due, &s->due_link);
     if (!r->is_flush_posted) {
         r->is_flush_posted = true;
@@ -419,7 +515,8 @@ static enum err add_to(struct send_stream *s, struct send_batch *b, struct queue
 {
     size_t before = b->records.records.len;
 
-    TRY(send_batch_add(b, entry));
+    TRY(batch_builder_add(&b->records, &entry->record));
+    attach(b, entry, b->records.count - 1);
     count_bytes(s, b->records.records.len, before);
     return OK;
 }

@@ -151,7 +151,7 @@ void queue_take_end(struct queue_take *take)
     if (take == NULL) {
         return;
     }
-    if (!take->is_pending || !take->may_undo || !take->call.is_in_flight ||
+    if (!take->may_undo || take->call.state != ROUTED_IN_FLIGHT ||
         take->router->core->node->closing) {
         take_free(take);
         return;
@@ -179,7 +179,6 @@ static void answered(struct routed_call *call, enum kafka_error error)
 {
     struct queue_take *take = CONTAINER_OF(call, struct queue_take, call);
 
-    take->is_pending = false;
     if (take->receive != NULL) {
         if (error == KAFKA_NONE) {
             read_messages(take);
@@ -192,6 +191,19 @@ static void answered(struct routed_call *call, enum kafka_error error)
     }
 }
 
+/* Returns NULL if the arena is exhausted. A NULL caller stands for CALLER_NODE. */
+static const struct caller *copy_caller(struct arena *a, const struct caller *caller)
+{
+    struct caller *copy = ARENA_NEW(a, struct caller);
+
+    if (copy != NULL) {
+        *copy = caller == NULL ? CALLER_NODE : *caller;
+        copy->principal = arena_copy(a, copy->principal);
+        copy->listener = arena_copy(a, copy->listener);
+    }
+    return a->exhausted ? NULL : copy;
+}
+
 struct queue_take *queue_take_new(struct sqs_router *r, struct queue_receive *receive)
 {
     struct queue_take *take = mem_zalloc(1, sizeof(*take));
@@ -201,17 +213,16 @@ struct queue_take *queue_take_new(struct sqs_router *r, struct queue_receive *re
     }
     take->router = r;
     take->receive = receive;
-    /* The client may already be repeating its attempt, and would then hold the receipts that were undone. */
+    /* A client that repeats an attempt id gets the same receipts again, so undoing the receive would invalidate them. */
     take->may_undo = receive->attempt_id.len == 0;
     arena_init(&take->arena, ARENA_BYTES_MAX);
-    take->call =
-        (struct routed_call){.caller = route_caller_copy(&take->arena, receive->target.caller),
-                             .topic_id = receive->target.topic_id,
-                             .api = API_QUEUE_RECEIVE,
-                             .out = &take->response,
-                             .arena = &take->arena,
-                             .error_of = error_of,
-                             .done = answered};
+    take->call = (struct routed_call){.caller = copy_caller(&take->arena, receive->target.caller),
+                                      .topic_id = receive->target.topic_id,
+                                      .api = API_QUEUE_RECEIVE,
+                                      .out = &take->response,
+                                      .arena = &take->arena,
+                                      .error_of = error_of,
+                                      .done = answered};
     if (take->call.caller == NULL) {
         take_free(take);
         return NULL;
@@ -229,6 +240,5 @@ void queue_take_start(struct queue_take *take)
         .hide_ms = receive->visibility_ms,
         .attempt_id = receive->attempt_id.len == 0 ? BYTES("") : receive->attempt_id};
 
-    take->is_pending = true;
     routed_call_start(take->router, &take->call, &in);
 }

@@ -1,6 +1,6 @@
-/* broker/sqs/route/queue_take.h: one attempt of a receive: takes messages from one partition, without waiting, and decodes them.
+/* broker/sqs/route/queue_take.h: a take is one attempt of a receive. It acquires messages from one partition, without waiting, and decodes them.
  *
- * A take has its own memory, so that it can outlive a cancelled receive and give back what it took. It belongs to the router's core.
+ * A take has its own memory, so that it can outlive a cancelled receive and make its messages visible again. It belongs to the router's core.
  */
 #pragma once
 
@@ -22,7 +22,7 @@ struct queue_take {
     struct arena arena;
     struct list_link link; /* in router->abandoned_takes */
     struct queue_settle undo;
-    bool is_pending, may_undo;
+    bool may_undo;
 };
 
 /* Returns a take for the receive's caller and queue, or NULL if out of memory. The caller then sets `done`, and the partition, until_us

@@ -1,18 +1,21 @@
 /* broker/sqs/route/routed_call.c: the attempts of a routed call. Each one uses the core's latest image and leader table.
  *
- * One timer serves the pause before an attempt, the deadline while the call waits for room, and the report of a failure.
+ * A started call always has one pending step. While the call is queued, that step is a sleep until the call's deadline.
  */
 #include "broker/sqs/route/routed_call.h"
 
+#include "base/backoff.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
 #include "protocol/frame.h"
 #include "schema/apis.h"
 
 /* The first retries come quickly, because the leader of a new queue is known within milliseconds. */
-enum { RETRY_US_FIRST = 2 * US_PER_MS, RETRY_DOUBLINGS_MAX = 5 };
+enum { RETRY_US_FIRST = 2 * US_PER_MS, RETRY_US_MAX = 64 * US_PER_MS };
 
-static void attempt(struct routed_call *call);
+static void attempt(struct task *t);
+static void responded(struct task *t);
+static void failed(struct task *t);
 
 /* ---- quotas ---- */
 
@@ -33,173 +36,55 @@ static void note_throttle(const struct routed_call *call)
         (struct route_pause){key, r->core->now_us + (uint64_t)call->client.throttle_ms * US_PER_MS};
 }
 
-static uint64_t paused_until_us(const struct routed_call *call)
+/* Returns how long the caller's quota still forbids a request. */
+static uint64_t quota_pause_us(const struct routed_call *call)
 {
     uint64_t key = pause_key(call);
     const struct route_pause *pause = &call->router->pauses[key % ROUTER_PAUSE_SLOTS];
+    const uint64_t now_us = call->router->core->now_us;
 
-    return pause->key == key ? pause->until_us : 0;
+    return pause->key == key && pause->until_us > now_us ? pause->until_us - now_us : 0;
 }
 
-/* ---- ending ---- */
+/* ---- the limit on requests in flight ---- */
 
-/* Gives the call's place among those in flight to the next ones that wait. */
+/* Frees the call's place among the requests in flight, and starts queued calls. */
 static void leave_flight(struct routed_call *call)
 {
     struct sqs_router *r = call->router;
 
-    if (!call->is_in_flight) {
-        return;
-    }
-    call->is_in_flight = false;
+    ASSERT(call->state == ROUTED_IN_FLIGHT);
+    call->state = ROUTED_WAITING;
     r->calls_in_flight--;
     while (r->calls_in_flight < ROUTED_CALLS_MAX && !list_empty(&r->calls_waiting) &&
            !r->core->node->closing) {
         struct routed_call *next =
             CONTAINER_OF(list_take(&r->calls_waiting), struct routed_call, link);
 
-        timer_wheel_cancel(&r->core->timers, &next->timer);
-        attempt(next);
+        next->state = ROUTED_WAITING;
+        task_cancel(&next->task);
+        attempt(&next->task);
     }
-}
-
-void routed_call_cancel(struct routed_call *call)
-{
-    struct sqs_router *r = call->router;
-
-    if (r == NULL) {
-        return;
-    }
-    broker_call_cancel(&call->call);
-    timer_wheel_cancel(&r->core->timers, &call->timer);
-    if (list_linked(&call->link)) {
-        list_remove(&r->calls_waiting, &call->link);
-    }
-    leave_flight(call);
-    call->router = NULL;
-}
-
-static void end(struct routed_call *call, enum kafka_error error)
-{
-    routed_call_cancel(call);
-    call->done(call, error);
-}
-
-static void timer_ends(struct timer *t)
-{
-    struct routed_call *call = CONTAINER_OF(t, struct routed_call, timer);
-
-    end(call, call->error);
-}
-
-static void end_at(struct routed_call *call, uint64_t due_us, enum kafka_error error)
-{
-    call->error = error;
-    call->timer.fire = timer_ends;
-    timer_wheel_add(&call->router->core->timers, &call->timer, due_us);
-}
-
-static void end_soon(struct routed_call *call, enum kafka_error error)
-{
-    end_at(call, call->router->core->now_us, error);
 }
 
 /* ---- attempts ---- */
 
-static void timer_attempts(struct timer *t)
+static void fail_soon(struct routed_call *call, enum kafka_error error)
 {
-    attempt(CONTAINER_OF(t, struct routed_call, timer));
+    call->state = ROUTED_FAILED;
+    call->error = error;
+    task_sleep(&call->task, 0, failed);
 }
 
-static void attempt_at(struct routed_call *call, uint64_t due_us)
+static void retry_or_fail(struct routed_call *call, enum kafka_error error)
 {
-    call->timer.fire = timer_attempts;
-    timer_wheel_add(&call->router->core->timers, &call->timer, due_us);
-}
+    const uint64_t pause_us = backoff(RETRY_US_FIRST, RETRY_US_MAX, call->attempts++);
 
-static void retry(struct routed_call *call, enum kafka_error error)
-{
-    struct core *c = call->router->core;
-    uint64_t due_us =
-        c->now_us + ((uint64_t)RETRY_US_FIRST << MIN(call->attempts, (int)RETRY_DOUBLINGS_MAX));
-
-    call->attempts++;
-    if (call->tries_once || due_us >= call->until_us || c->stopping) {
-        /* The leader may lag behind this node's metadata, so its word is no proof that the queue is gone. */
-        end_soon(call, error == KAFKA_UNKNOWN_TOPIC_ID ? KAFKA_LEADER_NOT_AVAILABLE : error);
+    if (!call->tries_once && task_retry(&call->task, pause_us, attempt)) {
+        call->task.core->stats.sqs_retries++;
     } else {
-        c->stats.sqs_retries++;
-        attempt_at(call, due_us);
-    }
-}
-
-static enum kafka_error read_response(struct routed_call *call)
-{
-    struct wire_reader reader = wire_reader_of(call->client.response);
-
-    if (call->client.throttle_ms > 0) {
-        note_throttle(call);
-    }
-    return message_read(&reader, call->arena, api_find(call->api)->response, call->client.version,
-                        call->out) == OK
-               ? call->error_of(call)
-               : KAFKA_NETWORK_EXCEPTION;
-}
-
-static void answered(struct broker_call *inner, enum err e)
-{
-    struct routed_call *call = CONTAINER_OF(inner, struct routed_call, call);
-    enum kafka_error error = e == OK ? read_response(call) : KAFKA_NETWORK_EXCEPTION;
-
-    if (error == KAFKA_NONE || error == KAFKA_THROTTLING_QUOTA_EXCEEDED ||
-        !kafka_error_info(error)->retriable) {
-        end(call, error);
-        return;
-    }
-    leave_flight(call);
-    call->tries_once = call->tries_once || call->arena->exhausted;
-    retry(call, error);
-}
-
-static void send_to(struct routed_call *call, int32_t leader)
-{
-    call->is_in_flight = true;
-    call->router->calls_in_flight++;
-    call->call = (struct broker_call){.caller = call->caller,
-                                      .api = call->api,
-                                      .of_client = &call->client,
-                                      .arena = call->arena,
-                                      .timeout_us = ROUTED_ATTEMPT_US,
-                                      .topic_id = call->topic_id,
-                                      .partition = call->partition,
-                                      .done = answered};
-    broker_call_start(call->router->core, leader, &call->call);
-}
-
-/* Never calls done() itself. */
-static void attempt(struct routed_call *call)
-{
-    struct sqs_router *r = call->router;
-    const struct image *image = r->core->image;
-    const struct image_topic *topic = call->api == API_PRODUCE || call->is_for_any_topic
-                                          ? image_topic_by_id(image, call->topic_id)
-                                          : route_queue_topic(image, call->topic_id);
-    int32_t leader = leader_of(topic, call->partition).broker;
-    uint64_t paused_us = paused_until_us(call);
-
-    if (topic == NULL) {
-        end_soon(call, KAFKA_UNKNOWN_TOPIC_ID);
-    } else if (paused_us > r->core->now_us && paused_us >= call->until_us) {
-        end_soon(call, KAFKA_THROTTLING_QUOTA_EXCEEDED);
-    } else if (paused_us > r->core->now_us) {
-        attempt_at(call, paused_us);
-    } else if (leader < 0) {
-        retry(call, KAFKA_LEADER_NOT_AVAILABLE);
-    } else if (r->calls_in_flight >= ROUTED_CALLS_MAX) {
-        list_add_last(&r->calls_waiting, &call->link);
-        end_at(call, call->until_us, KAFKA_REQUEST_TIMED_OUT);
-    } else {
-        send_to(call, leader);
+        /* The leader's metadata may be older than this node's, so UNKNOWN_TOPIC_ID does not prove that the queue is gone. */
+        fail_soon(call, error == KAFKA_UNKNOWN_TOPIC_ID ? KAFKA_LEADER_NOT_AVAILABLE : error);
     }
 }
 
@@ -207,28 +92,94 @@ void routed_call_start(struct sqs_router *r, struct routed_call *call, const voi
 {
     const struct api_info *api = api_find(call->api);
 
-    ASSERT_ON_CORE(r->core);
-    ASSERT(call->router == NULL && r->core->image != NULL);
+    ASSERT(call->state == ROUTED_IDLE && r->core->image != NULL);
+    task_init_in(&call->task, r->core, call->arena);
+    call->task.caller = call->caller;
+    call->task.deadline_us = call->until_us;
+    call->state = ROUTED_WAITING;
     call->router = r;
     call->attempts = 0;
     call->client = (struct client_request){
         .version = api->last_stable,
         .request = message_bytes(call->arena, api->request, api->last_stable, in)};
     if (call->arena->exhausted) {
-        end_soon(call, KAFKA_THROTTLING_QUOTA_EXCEEDED);
+        fail_soon(call, KAFKA_THROTTLING_QUOTA_EXCEEDED);
     } else {
-        attempt(call);
+        attempt(&call->task);
     }
 }
 
-const struct caller *route_caller_copy(struct arena *a, const struct caller *caller)
+static void attempt(struct task *t)
 {
-    struct caller *copy = ARENA_NEW(a, struct caller);
+    struct routed_call *call = CONTAINER_OF(t, struct routed_call, task);
+    struct sqs_router *r = call->router;
+    const struct image_topic *topic = call->api == API_PRODUCE || call->is_for_any_topic
+                                          ? image_topic_by_id(t->core->image, call->topic_id)
+                                          : route_queue_topic(t->core->image, call->topic_id);
+    const uint64_t pause_us = quota_pause_us(call);
 
-    if (copy != NULL) {
-        *copy = caller == NULL ? CALLER_NODE : *caller;
-        copy->principal = arena_copy(a, copy->principal);
-        copy->listener = arena_copy(a, copy->listener);
+    ASSERT(call->state == ROUTED_WAITING);
+    if (topic == NULL) {
+        fail_soon(call, KAFKA_UNKNOWN_TOPIC_ID);
+    } else if (pause_us > 0 && pause_us >= task_time_left_us(t)) {
+        fail_soon(call, KAFKA_THROTTLING_QUOTA_EXCEEDED);
+    } else if (pause_us > 0) {
+        task_sleep(t, pause_us, attempt);
+    } else if (leader_of(topic, call->partition).broker < 0) {
+        retry_or_fail(call, KAFKA_LEADER_NOT_AVAILABLE);
+    } else if (r->calls_in_flight >= ROUTED_CALLS_MAX) {
+        call->state = ROUTED_QUEUED;
+        call->error = KAFKA_REQUEST_TIMED_OUT;
+        list_add_last(&r->calls_waiting, &call->link);
+        task_sleep(t, task_time_left_us(t), failed);
+    } else {
+        call->state = ROUTED_IN_FLIGHT;
+        r->calls_in_flight++;
+        task_call(t,
+                  (struct task_call){.to = task_leader(call->topic_id, call->partition),
+                                     .api = call->api,
+                                     .of_client = &call->client,
+                                     .out = call->out,
+                                     .timeout_us = ROUTED_ATTEMPT_US},
+                  responded);
     }
-    return a->exhausted ? NULL : copy;
+}
+
+static void responded(struct task *t)
+{
+    struct routed_call *call = CONTAINER_OF(t, struct routed_call, task);
+    const enum kafka_error error = t->err == OK ? call->error_of(call) : KAFKA_NETWORK_EXCEPTION;
+
+    if (t->err == OK && call->client.throttle_ms > 0) {
+        note_throttle(call);
+    }
+    leave_flight(call);
+    if (error == KAFKA_NONE || error == KAFKA_THROTTLING_QUOTA_EXCEEDED ||
+        !kafka_error_info(error)->retriable) {
+        call->state = ROUTED_IDLE;
+        call->done(call, error);
+    } else {
+        call->tries_once = call->tries_once || call->arena->exhausted;
+        retry_or_fail(call, error);
+    }
+}
+
+static void failed(struct task *t)
+{
+    struct routed_call *call = CONTAINER_OF(t, struct routed_call, task);
+
+    ASSERT(call->state == ROUTED_FAILED || call->state == ROUTED_QUEUED);
+    routed_call_cancel(call);
+    call->done(call, call->error);
+}
+
+void routed_call_cancel(struct routed_call *call)
+{
+    task_cancel(&call->task);
+    if (call->state == ROUTED_QUEUED) {
+        list_remove(&call->router->calls_waiting, &call->link);
+    } else if (call->state == ROUTED_IN_FLIGHT) {
+        leave_flight(call);
+    }
+    call->state = ROUTED_IDLE;
 }

@@ -7,14 +7,22 @@
  */
 #pragma once
 
-#include "broker/calls/broker_call.h"
+#include "broker/calls/task.h"
 #include "broker/sqs/route/router.h"
 #include "schema/errors.h"
 
 enum {
     ROUTED_CALLS_MAX = PEER_CALL_COUNT_MAX / 2,
-    /* A request is never cut short by the deadline, because it might take effect unseen. Leaders give up on a commit before this. */
+    /* A request is never cut short by the deadline, because it might take effect unseen. A leader's commit timeout is shorter. */
     ROUTED_ATTEMPT_US = 8 * 1000 * 1000,
+};
+
+enum routed_state {
+    ROUTED_IDLE,      /* not started, or ended */
+    ROUTED_WAITING,   /* for the time of the next attempt */
+    ROUTED_QUEUED,    /* in router->calls_waiting, because too many requests are in flight */
+    ROUTED_IN_FLIGHT, /* the request has been sent */
+    ROUTED_FAILED,    /* done() is about to be called with `error` */
 };
 
 struct routed_call {
@@ -32,13 +40,12 @@ struct routed_call {
     /* Called once, never inside routed_call_start(). It may free or restart the call. `out` is valid if there is no error.
      * UNKNOWN_TOPIC_ID means that this core's image lacks the topic, or for any API but Produce the queue. */
     void (*done)(struct routed_call *call, enum kafka_error error);
-    bool is_in_flight; /* read-only: a request has been sent and not answered */
+    enum routed_state state; /* read-only */
 
     /* Private to routed_call.c. */
     struct sqs_router *router;
     struct client_request client;
-    struct broker_call call;
-    struct timer timer;
+    struct task task;
     struct list_link link; /* in router->calls_waiting */
     enum kafka_error error;
     int attempts;
@@ -48,6 +55,3 @@ struct routed_call {
 void routed_call_start(struct sqs_router *r, struct routed_call *call, const void *in);
 /* Does nothing if the call is zeroed or has ended. The request may still take effect. */
 void routed_call_cancel(struct routed_call *call);
-
-/* Returns a copy of the caller in the arena, or NULL if the arena is exhausted. A NULL caller stands for CALLER_NODE. */
-const struct caller *route_caller_copy(struct arena *a, const struct caller *caller);

@@ -1,4 +1,4 @@
-/* broker/sqs/route/router.h: what one core keeps for the operations of queue_ops.h. A core that has had none keeps nothing. */
+/* broker/sqs/route/router.h: what one core keeps for the operations of queue_ops.h. The first operation creates it. */
 #pragma once
 
 #include "broker/core/core.h"
@@ -57,7 +57,7 @@ void sqs_router_image_changed(struct core *c, const struct image *old);
 bool sqs_router_drain_done(struct core *c);
 void sqs_router_free(struct core *c);
 
-/* The parts of these hooks. */
+/* Called by the hooks above; defined in queue_send.c and queue_receive.c. */
 void send_streams_free(struct sqs_router *r);
 void polled_queues_review(struct sqs_router *r, const struct image *old);
 void polled_queues_end_waits(struct sqs_router *r);

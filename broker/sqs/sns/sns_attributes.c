@@ -24,7 +24,7 @@ enum form {
     FORM_CHOICE, /* one of the words in `other` */
     FORM_SIZE,
     FORM_DOCUMENT, /* a JSON object */
-    FORM_POLICY,   /* the same, stored without white space */
+    FORM_POLICY,   /* a JSON object, stored without white space */
     FORM_FILTER,   /* checked together with its scope */
     FORM_REFUSED,
 };
@@ -58,17 +58,13 @@ static const struct attribute attributes[] = {
     {SNS_OF_SUBSCRIPTION, FORM_REFUSED, "ReplayPolicy", "{}", NULL},
 };
 
-/* Is `word` one of the words between the blanks? */
+/* Returns true if `word` is in the space-separated list. */
 static bool is_among(struct bytes word, const char *words)
 {
     for (struct bytes rest = bytes_of(words); rest.len > 0;) {
-        ptrdiff_t blank = bytes_find(rest, ' ');
-        size_t len = blank < 0 ? rest.len : (size_t)blank;
-
-        if (bytes_equal(word, bytes_slice(rest, 0, len))) {
+        if (bytes_equal(word, bytes_take_until(&rest, ' '))) {
             return true;
         }
-        rest = bytes_slice(rest, len + 1, rest.len);
     }
     return false;
 }
@@ -234,11 +230,8 @@ enum err sns_subscription_attributes_check(struct arena *arena, struct name_valu
 
 static bool has_characters(struct bytes text, size_t min, size_t max)
 {
-    size_t count = 0;
+    size_t count = sqs_character_count(text);
 
-    for (size_t i = 0; i < text.len; i++) {
-        count += (text.at[i] & 0xc0) != 0x80;
-    }
     return count >= min && count <= max && sqs_is_text(text);
 }
 

@@ -15,13 +15,13 @@ enum sns_resource { SNS_OF_TOPIC, SNS_OF_SUBSCRIPTION };
  * in the response. */
 enum err sns_attributes_read(struct arena *arena, enum sns_resource of, struct name_values given,
                              struct name_values *changes);
-/* Checks the rules that concern several attributes, and fails in the same way. */
+/* These check the rules that concern several attributes or tags, and fail like sns_attributes_read(). */
 enum err sns_topic_attributes_check(struct name_values all, bool is_fifo);
 enum err sns_subscription_attributes_check(struct arena *arena, struct name_values all);
 enum err sns_tags_check(struct name_values tags);
 
-/* Would this topic attribute protect something at Amazon, without having an effect here? */
+/* Returns true if this topic attribute would protect something at Amazon, but has no effect here. */
 bool sns_attribute_is_unenforced(const struct name_value *attribute);
-/* Is this a stored attribute that clients do not see? */
+/* Returns true for a stored attribute that clients do not see. */
 bool sns_attribute_is_internal(struct bytes name);
 size_t sns_message_bytes_max(const struct sns_topic_record *topic);

@@ -12,7 +12,7 @@ enum { MEASURE_US = 5 * US_PER_S };
 
 struct sns_backlog {
     struct sns_request *request;
-    sns_step *then;
+    sqs_step *then;
     struct sqs_router *router;
     struct bytes group;
     bool must_drain;
@@ -27,16 +27,16 @@ static void ask_end(struct sns_backlog *b);
 
 static void refuse(struct sns_backlog *b, enum kafka_error error)
 {
-    (void)sqs_fail(b->request->call, SQS_UNAVAILABLE, "%s",
-                   b->must_drain && error == KAFKA_OFFSET_NOT_AVAILABLE
-                       ? "The subscription is behind, and below feature level 5 the change would "
-                         "also apply to the messages that wait. Try again when it has caught up, "
-                         "or unsubscribe to discard them."
-                       : "A leader of the topic did not respond, so the subscription was not "
-                         "changed. Try again.");
+    sqs_fail(b->request->call, SQS_UNAVAILABLE, "%s",
+             b->must_drain && error == KAFKA_OFFSET_NOT_AVAILABLE
+                 ? "The subscription is behind, and below feature level 5 the change would "
+                   "also apply to the messages that wait. Try again when it has caught up, "
+                   "or unsubscribe to discard them."
+                 : "A leader of the topic did not respond, so the subscription was not "
+                   "changed. Try again.");
 }
 
-/* OFFSET_NOT_AVAILABLE makes the call ask again. */
+/* OFFSET_NOT_AVAILABLE makes the routed call retry, until the subscription has caught up. */
 static enum kafka_error error_of_summary(const struct routed_call *call)
 {
     const struct sns_backlog *b = CONTAINER_OF(call, const struct sns_backlog, call);
@@ -70,7 +70,7 @@ static void start_known(struct routed_call *call, enum kafka_error error)
         b->request->change.backlog_starts = (struct int64_array){b->starts, b->count};
         b->request->change.backlog_ends = (struct int64_array){b->ends, b->count};
     }
-    b->then(b->request);
+    b->then(b->request->call);
 }
 
 static void end_known(struct routed_call *call, enum kafka_error error)
@@ -103,7 +103,7 @@ static void ask_end(struct sns_backlog *b)
 }
 
 void sns_backlog_measure(struct sns_request *r, const struct forwarding_record *subscription,
-                         sns_step *then)
+                         sqs_step *then)
 {
     struct core *c = r->call->core;
     struct arena *arena = r->call->arena;
@@ -125,7 +125,7 @@ void sns_backlog_measure(struct sns_request *r, const struct forwarding_record *
                                            .until_us = c->now_us + MEASURE_US}};
     }
     if (b == NULL || b->router == NULL || arena->exhausted) {
-        (void)sqs_fail(r->call, SQS_UNAVAILABLE, "The broker is out of memory.");
+        sqs_fail_with(r->call, SQS_NO_MEMORY);
         return;
     }
     r->backlog = b;

@@ -9,6 +9,6 @@
 
 /* Sets the backlog in r->change. */
 void sns_backlog_measure(struct sns_request *r, const struct forwarding_record *subscription,
-                         sns_step *then);
+                         sqs_step *then);
 /* `b` may be NULL. */
 void sns_backlog_cancel(struct sns_backlog *b);

@@ -19,7 +19,7 @@
 enum {
     SNS_TOPIC_SUBSCRIPTIONS_MAX = 2000,
     SNS_SUBSCRIPTIONS_MAX = 50000,
-    /* Every node keeps all attributes in memory. A subscription with more bytes of them is large. */
+    /* Every node keeps all attributes in memory. A subscription whose attributes exceed this size counts as large. */
     SNS_SMALL_SUBSCRIPTION_BYTES = 2 << 10,
     SNS_LARGE_SUBSCRIPTIONS_BYTES_MAX = 16 << 20, /* in the whole cluster */
 };

@@ -3,55 +3,20 @@
  * A text without escapes is not copied. A repeated name is refused, because either value might be the one that was meant.
  */
 #include "broker/sqs/sns/sns_form.h"
+#include "base/percent.h"
+#include "base/sort.h"
 
 #include <stdlib.h>
 
 enum { NAME_BYTES_SHOWN = 60 };
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static enum err decode(struct arena *arena, struct bytes text, struct bytes *out)
 {
-    *out = text;
-    if (bytes_find(text, '%') < 0 && bytes_find(text, '+') < 0) {
-        return OK;
+    if (!percent_is_valid(text)) {
+        return fail(ERR_MALFORMED, "A percent sign must be followed by two hexadecimal digits");
     }
-    uint8_t *to = arena_alloc(arena, text.len);
-    size_t len = 0;
-
-    if (to == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a request's parameters");
-    }
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.at[i] != '%') {
-            to[len++] = text.at[i] == '+' ? ' ' : text.at[i];
-            continue;
-        }
-        if (text.len - i < 3 || hex_digit(text.at[i + 1]) < 0 || hex_digit(text.at[i + 2]) < 0) {
-            return fail(ERR_MALFORMED, "A percent sign must be followed by two hexadecimal digits");
-        }
-        to[len++] = (uint8_t)(hex_digit(text.at[i + 1]) * 16 + hex_digit(text.at[i + 2]));
-        i += 2;
-    }
-    *out = (struct bytes){to, len};
-    return OK;
-}
-
-/* Removes and returns the text before the next separator, or all of it. */
-static struct bytes take_until(struct bytes *rest, uint8_t separator)
-{
-    ptrdiff_t at = bytes_find(*rest, separator);
-    struct bytes part = bytes_slice(*rest, 0, at < 0 ? rest->len : (size_t)at);
-
-    *rest = bytes_slice(*rest, part.len + 1, rest->len);
-    return part;
+    *out = percent_decode(arena, text, PERCENT_PLUS_IS_SPACE);
+    return out->at == NULL ? fail(ERR_NOMEM, "out of memory for a request's parameters") : OK;
 }
 
 /* Orders names by their parts between dots, so that "a.1" and "a.1.key" are adjacent and "a.2" comes before "a.10". */
@@ -60,15 +25,16 @@ static int compare_names(struct bytes a, struct bytes b)
     struct bytes rest_a = a, rest_b = b;
 
     while (rest_a.len > 0 && rest_b.len > 0) {
-        struct bytes part_a = take_until(&rest_a, '.'), part_b = take_until(&rest_b, '.');
+        struct bytes part_a = bytes_take_until(&rest_a, '.'),
+                     part_b = bytes_take_until(&rest_b, '.');
         int order = part_a.len == part_b.len ? bytes_compare(part_a, part_b)
-                                             : (part_a.len < part_b.len ? -1 : 1);
+                                             : COMPARE(part_a.len, part_b.len);
 
         if (order != 0) {
             return order;
         }
     }
-    return (a.len > b.len) - (a.len < b.len);
+    return COMPARE(a.len, b.len);
 }
 
 static int by_name(const void *a, const void *b)
@@ -82,7 +48,7 @@ enum err sns_form_parse(struct arena *arena, struct bytes text, struct sns_form 
 
     *out = (struct sns_form){0};
     for (struct bytes rest = text; rest.len > 0;) {
-        if (take_until(&rest, '&').len > 0 && ++count > SNS_FORM_FIELDS_MAX) {
+        if (bytes_take_until(&rest, '&').len > 0 && ++count > SNS_FORM_FIELDS_MAX) {
             return fail(ERR_LIMIT, "A request can have at most %d parameters", SNS_FORM_FIELDS_MAX);
         }
     }
@@ -92,10 +58,10 @@ enum err sns_form_parse(struct arena *arena, struct bytes text, struct sns_form 
         return fail(ERR_NOMEM, "out of memory for a request's parameters");
     }
     for (int32_t i = 0; i < count;) {
-        struct bytes field = take_until(&text, '&');
+        struct bytes field = bytes_take_until(&text, '&');
 
         if (field.len > 0) {
-            TRY(decode(arena, take_until(&field, '='), &fields[i].name));
+            TRY(decode(arena, bytes_take_until(&field, '='), &fields[i].name));
             TRY(decode(arena, field, &fields[i].value));
             i++;
         }
@@ -135,7 +101,7 @@ static struct bytes item_of(struct bytes field, struct bytes list)
         return BYTES("");
     }
     field = bytes_slice(field, list.len + 1, field.len);
-    return take_until(&field, '.');
+    return bytes_take_until(&field, '.');
 }
 
 /* Returns the number of items, and stores them if `items` is not NULL. */

@@ -15,11 +15,6 @@
 
 enum { SUBJECT_CHARACTERS_MAX = 100, STRUCTURE_DEPTH_MAX = 64, STRUCTURE_ARENA_BYTES = 64 << 20 };
 
-static struct sqs_failure no_memory(void)
-{
-    return (struct sqs_failure){SQS_UNAVAILABLE, BYTES("The broker is out of memory.")};
-}
-
 struct sqs_failure sns_message_check_ids(const struct sqs_call *call,
                                          const struct sns_topic_record *topic,
                                          const struct sns_form *form, bool is_in_batch)
@@ -67,7 +62,7 @@ static struct sqs_failure read_ids(struct arena *arena, const struct sns_topic_r
     }
     if (m->deduplicates && m->deduplication_id.at == NULL &&
         sqs_content_id(arena, m->body, &m->deduplication_id) != OK) {
-        return no_memory();
+        return SQS_NO_MEMORY;
     }
     return SQS_NO_FAILURE;
 }
@@ -101,7 +96,7 @@ static struct sqs_failure read_attributes(struct arena *arena, const struct sns_
     struct sqs_attribute *all = ARENA_ARRAY(arena, struct sqs_attribute, m->attribute_count);
 
     if (all == NULL) {
-        return no_memory();
+        return SQS_NO_MEMORY;
     }
     if (m->attribute_count > SQS_RECORD_ATTRIBUTES_MAX) {
         return sqs_failure(arena, SQS_INVALID_PARAMETER_VALUE,
@@ -144,7 +139,7 @@ static struct sqs_failure choose_text(struct arena *arena, struct bytes *body)
     *body = arena_copy(arena, own.len > 0 ? own : usual);
     arena_deinit(&scratch);
     if (e != OK) {
-        return e == ERR_NOMEM ? no_memory() : INVALID(arena, "Message is not valid JSON.");
+        return e == ERR_NOMEM ? SQS_NO_MEMORY : INVALID(arena, "Message is not valid JSON.");
     }
     return has_text ? SQS_NO_FAILURE
                     : INVALID(arena, "%s",
@@ -156,14 +151,12 @@ static struct sqs_failure choose_text(struct arena *arena, struct bytes *body)
 
 static struct sqs_failure check_subject(struct arena *arena, struct bytes subject)
 {
-    size_t characters = 0;
     bool has_control = false;
 
     for (size_t i = 0; i < subject.len; i++) {
-        characters += (subject.at[i] & 0xc0) != 0x80;
         has_control = has_control || subject.at[i] < ' ';
     }
-    if (characters > SUBJECT_CHARACTERS_MAX) {
+    if (sqs_character_count(subject) > SUBJECT_CHARACTERS_MAX) {
         return INVALID(arena, "Subject must be less than 100 characters");
     }
     return subject.at != NULL && (subject.len == 0 || has_control || !text_is_utf8(subject))
@@ -225,6 +218,6 @@ struct sqs_failure sns_message_read(struct sqs_call *call, const struct sns_topi
                 ? choose_text(arena, &m.body)
                 : INVALID(arena, "MessageStructure must be 'json' if provided");
     }
-    return f.error == SQS_OK && make_record(call, &m, subject, &out->record) != OK ? no_memory()
+    return f.error == SQS_OK && make_record(call, &m, subject, &out->record) != OK ? SQS_NO_MEMORY
                                                                                    : f;
 }

@@ -11,7 +11,7 @@
 
 struct sns_message {
     struct uuid id;
-    size_t bytes;                       /* that count towards the topic's limit */
+    size_t bytes;                       /* the size that counts towards the topic's limit */
     struct batch_builder_record record; /* points into the form and the call's arena */
 };
 

@@ -16,17 +16,7 @@ enum {
 
 bool sns_name_is_valid(struct bytes name)
 {
-    size_t len = name.len - (sqs_name_is_fifo(name) ? sizeof(SQS_FIFO_SUFFIX) - 1 : 0);
-
-    for (size_t i = 0; i < len; i++) {
-        uint8_t c = name.at[i];
-
-        if ((c < '0' || c > '9') && ((c | 0x20) < 'a' || (c | 0x20) > 'z') && c != '-' &&
-            c != '_') {
-            return false;
-        }
-    }
-    return len > 0 && name.len <= SNS_NAME_BYTES_MAX;
+    return sqs_name_is_valid(name, SNS_NAME_BYTES_MAX);
 }
 
 struct bytes sns_kafka_topic(struct arena *arena, struct bytes name)
@@ -53,20 +43,18 @@ bool sns_arn_parse(struct bytes arn, struct bytes *name, struct uuid *id)
         return false;
     }
     for (int i = 1; i < TOPIC_ARN_FIELDS; i++) {
-        ptrdiff_t colon = bytes_find(rest, ':');
-
-        if (colon < 0) {
+        if (bytes_find(rest, ':') < 0) {
             return false;
         }
-        rest = bytes_slice(rest, (size_t)colon + 1, rest.len);
+        (void)bytes_take_until(&rest, ':');
     }
-    ptrdiff_t colon = bytes_find(rest, ':');
+    const bool has_id = bytes_find(rest, ':') >= 0;
 
-    *name = bytes_slice(rest, 0, colon < 0 ? rest.len : (size_t)colon);
-    if (id != NULL && !sqs_uuid_parse(bytes_slice(rest, name->len + 1, rest.len), id)) {
+    *name = bytes_take_until(&rest, ':');
+    if (id != NULL && !uuid_dashed_parse(rest, id)) {
         *id = (struct uuid){0};
     }
-    return (colon >= 0) == (id != NULL);
+    return has_id == (id != NULL);
 }
 
 struct bytes sns_topic_arn(const struct sqs_call *call, struct bytes name)
@@ -78,8 +66,8 @@ struct bytes sns_topic_arn(const struct sqs_call *call, struct bytes name)
 struct bytes sns_subscription_arn(const struct sqs_call *call, struct bytes name, struct uuid id)
 {
     struct bytes topic = sns_topic_arn(call, name);
-    char text[SQS_UUID_TEXT_BYTES + 1];
+    char text[UUID_DASHED_BYTES + 1];
 
-    sqs_uuid_text(id, text);
+    uuid_dashed_text(id, text);
     return arena_format(call->arena, "%.*s:%s", BYTES_ARG(topic), text);
 }

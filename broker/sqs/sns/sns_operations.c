@@ -14,13 +14,13 @@ static void get_caller_identity(struct sns_request *r)
 {
     const struct sqs_call *call = r->call;
 
-    sns_xml_text(r, "UserId", call->sender);
-    sns_xml_text(r, "Account", call->account);
-    sns_xml_text(r, "Arn",
+    sns_xml_text(r->call, "UserId", call->sender);
+    sns_xml_text(r->call, "Account", call->account);
+    sns_xml_text(r->call, "Arn",
                  arena_format(call->arena, "arn:%s:iam::%.*s:user/%.*s",
                               sqs_arn_partition(call->region), BYTES_ARG(call->account),
                               BYTES_ARG(call->sender)));
-    sns_respond(r);
+    sns_respond(r->call);
 }
 
 static const struct {
@@ -68,9 +68,8 @@ void sns_serve(struct sqs_call *call)
             return;
         }
     }
-    (void)sqs_fail(
-        call, SQS_INVALID_ACTION,
-        "The action %.*s is not valid for this endpoint. Of SNS, this server has topics "
-        "and the subscriptions of queues.",
-        BYTES_ARG(bytes_slice(action.at == NULL ? BYTES("") : action, 0, ACTION_BYTES_SHOWN)));
+    sqs_fail(call, SQS_INVALID_ACTION,
+             "The action %.*s is not valid for this endpoint. Of SNS, this server has topics "
+             "and the subscriptions of queues.",
+             BYTES_ARG(bytes_slice(action.at == NULL ? BYTES("") : action, 0, ACTION_BYTES_SHOWN)));
 }

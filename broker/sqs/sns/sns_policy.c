@@ -63,35 +63,25 @@ static bool is_action(struct arena *arena, struct bytes name)
     return quoted.at != NULL && memmem(all.at, all.len, quoted.at, quoted.len) != NULL;
 }
 
-/* Returns the items of a list as one JSON string, or as an array if there are several. Returns null if it has failed the call. */
-static struct bytes read_list(struct sns_request *r, const char *list, bool is_of_actions)
+/* Reads a list of accounts or of actions. Returns false if it has failed the call. */
+static bool read_list(struct sns_request *r, const char *list, bool is_of_actions,
+                      struct string_array *out)
 {
-    struct arena *arena = r->call->arena;
-    int32_t count = 0;
-    const struct sns_form *items = sns_form_list(arena, &r->form, list, &count);
-    struct bytes text = BYTES("");
+    const struct sns_form *items = sns_form_list(r->call->arena, &r->form, list, &out->len);
 
-    if (count == 0 || count > LIST_ITEMS_MAX) {
-        (void)SNS_FAIL_INVALID(r, "%s Reason: There must be 1 to %d", list, LIST_ITEMS_MAX);
-        return BYTES_NULL;
+    if (out->len == 0 || out->len > LIST_ITEMS_MAX) {
+        return SNS_FAIL_INVALID(r, "%s Reason: There must be 1 to %d", list, LIST_ITEMS_MAX);
     }
-    for (int32_t i = 0; i < count; i++) {
-        struct bytes item = sns_form_get(&items[i], "");
+    for (int32_t i = 0; i < out->len; i++) {
+        struct bytes item = out->at[i] = sns_form_get(&items[i], "");
 
-        if (!sqs_is_batch_id(item) || (is_of_actions && !is_action(arena, item))) {
-            (void)sqs_fail(r->call, SNS_INVALID_PARAMETER, "%s",
-                           is_of_actions ? "Policy statement action out of service scope!"
-                                         : "Invalid parameter: AWSAccountId");
-            return BYTES_NULL;
+        if (!sqs_is_batch_id(item) || (is_of_actions && !is_action(r->call->arena, item))) {
+            return sqs_fail(r->call, SNS_INVALID_PARAMETER, "%s",
+                            is_of_actions ? "Policy statement action out of service scope!"
+                                          : "Invalid parameter: AWSAccountId");
         }
-        item = is_of_actions ? arena_format(arena, "SNS:%.*s", BYTES_ARG(item))
-                             : arena_format(arena, "arn:%s:iam::%.*s:root",
-                                            sqs_arn_partition(r->call->region), BYTES_ARG(item));
-        text = arena_format(arena, "%.*s%s\"%.*s\"", BYTES_ARG(text), i > 0 ? "," : "",
-                            BYTES_ARG(item));
     }
-    text = count > 1 ? arena_format(arena, "[%.*s]", BYTES_ARG(text)) : text;
-    return text.at != NULL ? text : BYTES("");
+    return true;
 }
 
 static bool has_statement(struct arena *arena, struct bytes policy, struct bytes label)
@@ -122,17 +112,17 @@ static void edit_policy(struct sns_request *r, struct bytes statement)
     bool is_present = has_statement(d.arena, policy, label);
 
     if (statement.at == NULL && !is_present) {
-        sns_respond(r);
+        sns_respond(r->call);
         return;
     }
     if (statement.at != NULL && is_present) {
-        (void)sqs_fail(r->call, SNS_INVALID_PARAMETER, "Statement already exists");
+        sqs_fail(r->call, SNS_INVALID_PARAMETER, "Statement already exists");
         return;
     }
     if (!queue_draft_store(&d, BYTES(QUEUE_POLICY), policy) ||
         !(statement.at == NULL ? queue_policy_remove(&d, label)
                                : queue_policy_add(&d, label, statement, BYTES("")))) {
-        (void)SNS_FAIL_INVALID(r, "Policy: %.*s", BYTES_ARG(d.message));
+        SNS_FAIL_INVALID(r, "Policy: %.*s", BYTES_ARG(d.message));
         return;
     }
     policy = sqs_queue_attribute(&d.record, BYTES(QUEUE_POLICY));
@@ -147,28 +137,28 @@ static void edit_policy(struct sns_request *r, struct bytes statement)
     }
 }
 
-static void add_statement(struct sns_request *r)
+static void add_statement(struct sqs_call *call)
 {
-    struct bytes accounts = read_list(r, "AWSAccountId.member", false);
-    struct bytes actions = accounts.at == NULL ? accounts : read_list(r, "ActionName.member", true);
-    struct bytes label = sns_form_get(&r->form, "Label");
-    struct bytes arn = sns_topic_arn(r->call, r->change.name);
+    struct sns_request *r = call->state;
+    struct bytes accounts[LIST_ITEMS_MAX], actions[LIST_ITEMS_MAX];
+    struct policy_grant grant = {.label = sns_form_get(&r->form, "Label"),
+                                 .accounts.at = accounts,
+                                 .actions.at = actions,
+                                 .action_prefix = BYTES("SNS:"),
+                                 .arn = sns_topic_arn(call, r->change.name)};
 
-    if (actions.at != NULL) {
-        edit_policy(r, arena_format(r->call->arena,
-                                    "{\"Sid\":\"%.*s\",\"Effect\":\"Allow\",\"Principal\":{\"AWS\":"
-                                    "%.*s},\"Action\":%.*s,\"Resource\":\"%.*s\"}",
-                                    BYTES_ARG(label), BYTES_ARG(accounts), BYTES_ARG(actions),
-                                    BYTES_ARG(arn)));
+    if (read_list(r, "AWSAccountId.member", false, &grant.accounts) &&
+        read_list(r, "ActionName.member", true, &grant.actions)) {
+        edit_policy(r, queue_policy_statement(call->arena, call->region, &grant));
     }
 }
 
-static void remove_statement(struct sns_request *r)
+static void remove_statement(struct sqs_call *call)
 {
-    edit_policy(r, BYTES_NULL);
+    edit_policy(call->state, BYTES_NULL);
 }
 
-static void change_permission(struct sns_request *r, sns_step *then)
+static void change_permission(struct sns_request *r, sqs_step *then)
 {
     if (sns_read_topic_arn(r, "TopicArn") &&
         (sqs_is_batch_id(sns_form_get(&r->form, "Label")) || SNS_FAIL_INVALID(r, "Label")) &&

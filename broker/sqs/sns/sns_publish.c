@@ -30,46 +30,48 @@ struct sns_publication {
 
 static void write_success(struct sns_request *r, const struct publication_entry *e)
 {
-    char id[SQS_UUID_TEXT_BYTES + 1];
+    char id[UUID_DASHED_BYTES + 1];
 
     ASSERT(e->sent != NULL);
-    sqs_uuid_text(e->message_id, id);
-    sns_xml_text(r, "MessageId", bytes_of(id));
+    sns_xml_text(r->call, "MessageId", uuid_dashed_text(e->message_id, id));
     if (sqs_name_is_fifo(r->change.name)) {
-        sns_xml_text(r, "SequenceNumber", sqs_sequence_number(r->call->arena, e->sent->offset));
+        sns_xml_text(r->call, "SequenceNumber",
+                     sqs_sequence_number(r->call->arena, e->sent->offset));
     }
 }
 
 static void write_failure(struct sns_request *r, struct sqs_failure f)
 {
-    sns_xml_text(r, "Code", bytes_of(sqs_error_code(SQS_PROTOCOL_QUERY, f.error)));
-    sns_xml_text(r, "Message", f.message);
-    sns_xml_text(r, "SenderFault", sqs_error_is_senders(f.error) ? BYTES("true") : BYTES("false"));
+    sns_xml_text(r->call, "Code", bytes_of(sqs_error_code(SQS_PROTOCOL_QUERY, f.error)));
+    sns_xml_text(r->call, "Message", f.message);
+    sns_xml_text(r->call, "SenderFault",
+                 sqs_error_is_senders(f.error) ? BYTES("true") : BYTES("false"));
 }
 
 static void write_entries(struct sns_request *r, const char *list, bool are_failed)
 {
-    sns_xml_open(r, list);
+    sns_xml_open(r->call, list);
     for (int32_t i = 0; i < r->publication->count; i++) {
         const struct publication_entry *e = &r->publication->entries[i];
 
         if ((e->failure.error != SQS_OK) != are_failed) {
             continue;
         }
-        sns_xml_open(r, "member");
-        sns_xml_text(r, "Id", sns_form_get(e->form, "Id"));
+        sns_xml_open(r->call, "member");
+        sns_xml_text(r->call, "Id", sns_form_get(e->form, "Id"));
         if (are_failed) {
             write_failure(r, e->failure);
         } else {
             write_success(r, e);
         }
-        sns_xml_close(r, "member");
+        sns_xml_close(r->call, "member");
     }
-    sns_xml_close(r, list);
+    sns_xml_close(r->call, list);
 }
 
-static void respond(struct sns_request *r)
+static void respond(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
     const struct sns_publication *p = r->publication;
 
     if (p->is_batch) {
@@ -78,15 +80,15 @@ static void respond(struct sns_request *r)
     } else if (p->entries[0].failure.error == SQS_OK) {
         write_success(r, &p->entries[0]);
     } else {
-        (void)sqs_fail_with(r->call, p->entries[0].failure);
+        sqs_fail_with(call, p->entries[0].failure);
         return;
     }
-    sns_respond(r);
+    sns_respond(call);
 }
 
 /* ---- writing ---- */
 
-static void send_messages(struct sns_request *r);
+static void send_messages(struct sqs_call *call);
 
 /* Looks the topic up again, because this node's image may be outdated. */
 static void catch_up_and_send(struct sns_request *r)
@@ -100,7 +102,8 @@ static void sent(struct queue_send *send)
     struct sns_request *r = CONTAINER_OF(send, struct sns_request, send);
     struct sns_publication *p = r->publication;
     struct core *c = r->call->core;
-    struct forwarding_wait wait = {send->target.topic_id, 0, -1, {{0}}, FORWARDING_WAIT_US};
+    struct forwarding_wait wait = {
+        .topic_id = send->target.topic_id, .offset = -1, .timeout_us = FORWARDING_WAIT_US};
     struct sqs_failure failure = SQS_NO_FAILURE;
 
     if (send->entries[0].error == KAFKA_UNKNOWN_TOPIC_ID && !p->has_caught_up) {
@@ -116,7 +119,7 @@ static void sent(struct queue_send *send)
             wait.offset = e->sent->offset;
         } else if (e->sent != NULL) {
             failure = e->failure = sqs_failure(
-                r->call->arena, forwarding_error_of(r->call, e->sent->error),
+                r->call->arena, sqs_error_of_forwarding(r->call->protocol, e->sent->error),
                 "The message could not be written: %s",
                 e->sent->error == KAFKA_POLICY_VIOLATION ? MIRROR_READ_ONLY_MESSAGE
                                                          : kafka_error_info(e->sent->error)->text);
@@ -124,11 +127,12 @@ static void sent(struct queue_send *send)
     }
     /* SDKs retry a request that fails, but not its entries. */
     if (wait.offset < 0 && failure.error != SNS_INVALID_PARAMETER) {
-        (void)sqs_fail_with(r->call, failure);
+        sqs_fail_with(r->call, failure);
     } else if (wait.offset < 0 || image_forwarding_at(c->image, wait.topic_id, 0) == NULL) {
-        respond(r);
+        respond(r->call);
     } else {
-        sns_await(r, wait, respond);
+        r->wait = wait;
+        forwarding_await(r->call, &r->wait, respond);
     }
 }
 
@@ -151,9 +155,9 @@ static bool check_ids(struct sns_request *r, const struct sns_topic_record *topi
     return true;
 }
 
-static void send_messages(struct sns_request *r)
+static void send_messages(struct sqs_call *call)
 {
-    struct sqs_call *call = r->call;
+    struct sns_request *r = call->state;
     struct sns_publication *p = r->publication;
     const struct sns_topic_record *topic = sns_topic_of(r);
     struct queue_send_entry *entries = ARENA_ARRAY(call->arena, struct queue_send_entry, p->count);
@@ -176,12 +180,12 @@ static void send_messages(struct sns_request *r)
         }
     }
     if (call->arena->exhausted) {
-        (void)sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.");
+        sqs_fail_with(call, SQS_NO_MEMORY);
     } else if (p->is_batch && bytes > sns_message_bytes_max(topic)) {
-        (void)sqs_fail(call, SQS_BATCH_REQUEST_TOO_LONG,
-                       "The length of all the messages put together is more than the limit.");
+        sqs_fail(call, SQS_BATCH_REQUEST_TOO_LONG,
+                 "The length of all the messages put together is more than the limit.");
     } else if (count == 0) {
-        respond(r);
+        respond(call);
     } else {
         queue_send_end(&r->send);
         r->send = (struct queue_send){.target = {&call->caller, topic->topic_id},
@@ -195,10 +199,9 @@ static void send_messages(struct sns_request *r)
 static void publish(struct sns_request *r, const struct sns_form *forms, int32_t count,
                     bool is_batch)
 {
-    struct sns_publication *p = ARENA_NEW(r->call->arena, struct sns_publication);
+    struct sns_publication *p = sqs_alloc(r->call, sizeof(*p));
 
-    if (p == NULL) {
-        (void)sqs_fail(r->call, SQS_UNAVAILABLE, "The broker is out of memory.");
+    if (p == NULL || !sns_authorize(r, ACL_WRITE)) {
         return;
     }
     r->publication = p;
@@ -206,8 +209,10 @@ static void publish(struct sns_request *r, const struct sns_form *forms, int32_t
     for (; p->count < count; p->count++) {
         p->entries[p->count].form = &forms[p->count];
     }
-    if (sns_authorize(r, ACL_WRITE)) {
-        (sns_topic_of(r) == NULL ? catch_up_and_send : send_messages)(r);
+    if (sns_topic_of(r) == NULL) {
+        catch_up_and_send(r);
+    } else {
+        send_messages(r->call);
     }
 }
 
@@ -218,8 +223,7 @@ void sns_publish(struct sns_request *r)
     bool has_target = sns_form_get(&r->form, "TargetArn").len > 0;
 
     if (sns_form_get(&r->form, "PhoneNumber").len > 0) {
-        (void)SNS_FAIL_INVALID(r,
-                               "PhoneNumber Reason: This server does not support the protocol sms");
+        SNS_FAIL_INVALID(r, "PhoneNumber Reason: This server does not support the protocol sms");
     } else if (sns_read_topic_arn(r, has_target ? "TargetArn" : "TopicArn")) {
         publish(r, &r->form, 1, false);
     }

@@ -1,4 +1,4 @@
-/* broker/sqs/sns/sns_request.c: reads the common parameters, runs the steps of forwarding_call.h, and frames the XML.
+/* broker/sqs/sns/sns_request.c: reads the common parameters, finds the topic, and sends changes.
  *
  * Values are limited here to what a string of the request to the controller can hold. The controller checks their meaning.
  */
@@ -17,7 +17,6 @@ static void cancel(struct sqs_call *call)
 {
     struct sns_request *r = call->state;
 
-    forwarding_call_cancel(&r->steps);
     queue_send_end(&r->send);
     sns_backlog_cancel(r->backlog);
 }
@@ -28,11 +27,11 @@ struct sns_request *sns_request_new(struct sqs_call *call)
     enum err e = r == NULL ? ERR_NOMEM : sns_form_parse(call->arena, call->body, &r->form);
 
     if (r == NULL || e != OK) {
-        (void)(e == ERR_NOMEM ? sqs_fail(call, SQS_UNAVAILABLE, "The broker is out of memory.")
+        (void)(e == ERR_NOMEM ? sqs_fail_with(call, SQS_NO_MEMORY)
                               : sqs_fail(call, SQS_MALFORMED_INPUT, "%s.", err_reason()));
         return NULL;
     }
-    r->call = r->steps.call = call;
+    r->call = call;
     r->if_missing = SNS_MISSING_TOPIC;
     r->not_found = SNS_NOT_FOUND;
     alter_sns_request_init(&r->change);
@@ -132,7 +131,7 @@ bool sns_authorize(struct sns_request *r, enum acl_operation operation)
 {
     struct bytes topic = sns_kafka_topic(r->call->arena, r->change.name);
 
-    return topic.at == NULL ? sqs_fail(r->call, SQS_UNAVAILABLE, "The broker is out of memory.")
+    return topic.at == NULL ? sqs_fail_with(r->call, SQS_NO_MEMORY)
                             : sqs_authorize(r->call, operation, ACL_TOPIC, topic);
 }
 
@@ -151,114 +150,47 @@ const struct sns_topic_record *sns_topic_of(const struct sns_request *r)
 
 void sns_fail_missing(struct sns_request *r)
 {
-    forwarding_fail_missing(&r->steps, r->not_found, r->if_missing);
+    sqs_fail_missing(r->call, r->not_found, r->if_missing);
 }
 
-static void step_done(struct forwarding_call *fc)
+static void check_topic_exists(struct sqs_call *call)
 {
-    struct sns_request *r = CONTAINER_OF(fc, struct sns_request, steps);
+    struct sns_request *r = call->state;
 
-    r->then(r);
+    if (sns_topic_of(r) == NULL) {
+        sns_fail_missing(r);
+    } else {
+        r->if_found(call);
+    }
 }
 
-void sns_catch_up(struct sns_request *r, sns_step *then)
+void sns_find_topic(struct sns_request *r, sqs_step *then)
 {
-    r->then = then;
-    forwarding_catch_up(&r->steps, false, step_done);
+    r->if_found = then;
+    sqs_catch_up(r->call, sns_topic_of(r) == NULL, check_topic_exists);
 }
 
-static void found_if_any(struct forwarding_call *fc)
+static void refused(struct sqs_call *call, enum kafka_error error, struct bytes message)
 {
-    struct sns_request *r = CONTAINER_OF(fc, struct sns_request, steps);
+    const struct sns_request *r = call->state;
+    enum sqs_error code = error == KAFKA_RESOURCE_NOT_FOUND ? r->not_found
+                          : error == KAFKA_POLICY_VIOLATION
+                              ? r->over_limit
+                              : sqs_error_of_forwarding(call->protocol, error);
 
-    (sns_topic_of(r) == NULL ? sns_fail_missing : r->then)(r);
+    sqs_fail_with(call, (struct sqs_failure){code, message});
 }
 
-void sns_find_topic(struct sns_request *r, sns_step *then)
+void sns_send_change(struct sns_request *r, enum sqs_error over_limit, sqs_step *then)
 {
-    r->then = then;
-    forwarding_catch_up(&r->steps, sns_topic_of(r) == NULL, found_if_any);
-}
-
-void sns_send_change(struct sns_request *r, enum sqs_error over_limit, sns_step *then)
-{
-    r->then = then;
+    r->over_limit = over_limit;
     if (r->change.operation.len == 0) {
         r->change.operation = r->call->action;
     }
-    forwarding_send_change(&r->steps,
-                           (struct forwarding_exchange){
-                               .api = API_ALTER_SNS,
-                               .request = alter_sns_request_bytes(r->call->arena, &r->change, 0),
-                               .response_type = &alter_sns_response_message,
-                               .response = &r->changed,
-                               .error = &r->changed.error_code,
-                               .message = &r->changed.error_message,
-                               .metadata_version = &r->changed.metadata_version,
-                               .not_found = r->not_found,
-                               .over_limit = over_limit},
-                           step_done);
-}
-
-void sns_await(struct sns_request *r, struct forwarding_wait wait, sns_step *then)
-{
-    r->then = then;
-    forwarding_await(&r->steps, wait, step_done);
-}
-
-/* ---- the response ---- */
-
-static void note(struct sqs_call *call, enum err e)
-{
-    call->out_failed = call->out_failed || e != OK;
-}
-
-/* Every response has a result element, because some SDKs need one even if it is empty. */
-static void begin_response(struct sqs_call *call)
-{
-    if (call->out.len == 0) {
-        note(call,
-             buf_add_format(&call->out,
-                            "<%.*sResponse xmlns=\"http://sns.amazonaws.com/doc/2010-03-31/\">"
-                            "<%.*sResult>",
-                            BYTES_ARG(call->action), BYTES_ARG(call->action)));
-    }
-}
-
-void sns_xml_open(struct sns_request *r, const char *name)
-{
-    begin_response(r->call);
-    note(r->call, buf_add_format(&r->call->out, "<%s>", name));
-}
-
-void sns_xml_close(struct sns_request *r, const char *name)
-{
-    note(r->call, buf_add_format(&r->call->out, "</%s>", name));
-}
-
-void sns_xml_text(struct sns_request *r, const char *name, struct bytes text)
-{
-    sns_xml_open(r, name);
-    note(r->call, sqs_xml_add_text(&r->call->out, text));
-    sns_xml_close(r, name);
-}
-
-void sns_xml_entry(struct sns_request *r, struct bytes key, struct bytes value)
-{
-    sns_xml_open(r, "entry");
-    sns_xml_text(r, "key", key);
-    sns_xml_text(r, "value", value);
-    sns_xml_close(r, "entry");
-}
-
-void sns_respond(struct sns_request *r)
-{
-    struct sqs_call *call = r->call;
-
-    begin_response(call);
-    note(call, buf_add_format(&call->out,
-                              "</%.*sResult><ResponseMetadata><RequestId>%s</RequestId>"
-                              "</ResponseMetadata></%.*sResponse>",
-                              BYTES_ARG(call->action), call->request_id, BYTES_ARG(call->action)));
-    sqs_respond(call);
+    sqs_send_change(r->call,
+                    (struct sqs_change){.api = API_ALTER_SNS,
+                                        .in = &r->change,
+                                        SQS_CHANGE_OUT(&r->changed),
+                                        .refused = refused},
+                    then);
 }

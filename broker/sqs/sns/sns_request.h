@@ -1,25 +1,22 @@
-/* broker/sqs/sns/sns_request.h: the state of an SNS operation, its common steps, and its response in XML.
+/* broker/sqs/sns/sns_request.h: the state of an SNS operation, its common parameters and its steps.
  *
- * Functions that return false have failed the call. A step either fails the call or calls `then`, possibly before it returns.
+ * Functions that return false have failed the call. Steps behave like those of broker/sqs/sqs_steps.h.
  */
 #pragma once
 
-#include "broker/sqs/forward/forwarding_call.h"
+#include "broker/sqs/forward/forwarding_wait.h"
 #include "broker/sqs/route/queue_ops.h"
 #include "broker/sqs/sns/sns_form.h"
+#include "broker/sqs/sns/sns_xml.h"
 #include "schema/alter_sns.h"
 
 #define SNS_FAIL_INVALID(r, ...) \
     sqs_fail((r)->call, SNS_INVALID_PARAMETER, "Invalid parameter: " __VA_ARGS__)
 
-struct sns_request;
-
-typedef void sns_step(struct sns_request *r);
-
 struct sns_request {
     struct sqs_call *call;
     struct sns_form form;
-    struct forwarding_call steps;
+    struct forwarding_wait wait;
     /* `name` and `subscription_id` say what the request is about, whether or not it changes anything. */
     struct alter_sns_request change;
     struct alter_sns_response changed;
@@ -28,19 +25,19 @@ struct sns_request {
     struct sns_backlog *backlog;         /* sns_backlog.c */
 
     /* Private to sns_request.c. */
-    sns_step *then;
+    sqs_step *if_found;
     const char *if_missing;
-    enum sqs_error not_found;
+    enum sqs_error not_found, over_limit; /* the operation's names for these errors */
 };
 
-/* Parses the call's form. Returns NULL if it has failed the call. */
+/* Parses the call's form, and makes the request call->state. Returns NULL if it has failed the call. */
 struct sns_request *sns_request_new(struct sqs_call *call);
 
 /* ---- parameters ---- */
 
 /* Reads the name from a topic's ARN. */
 bool sns_read_topic_arn(struct sns_request *r, const char *parameter);
-/* The same for ResourceArn. A missing topic is then reported as ResourceNotFound. */
+/* Reads the name from ResourceArn. A missing topic is then reported as ResourceNotFound. */
 bool sns_read_resource_arn(struct sns_request *r);
 bool sns_read_subscription_arn(struct sns_request *r);
 /* These fill r->change.attributes: from the map Attributes, or from AttributeName and AttributeValue. */
@@ -57,20 +54,7 @@ const struct sns_topic_record *sns_topic_of(const struct sns_request *r);
 /* Fails the call because the topic, or the subscription, is not in the image. */
 void sns_fail_missing(struct sns_request *r);
 
-void sns_catch_up(struct sns_request *r, sns_step *then);
 /* Catches up with the controller, and calls `then` if the topic exists. */
-void sns_find_topic(struct sns_request *r, sns_step *then);
+void sns_find_topic(struct sns_request *r, sqs_step *then);
 /* Sends r->change to the controller, and waits until this core's image has the result. */
-void sns_send_change(struct sns_request *r, enum sqs_error over_limit, sns_step *then);
-/* forwarding_await(); the result is in r->steps. */
-void sns_await(struct sns_request *r, struct forwarding_wait wait, sns_step *then);
-
-/* ---- the response; the writers cannot fail ---- */
-
-void sns_xml_open(struct sns_request *r, const char *name);
-void sns_xml_close(struct sns_request *r, const char *name);
-void sns_xml_text(struct sns_request *r, const char *name, struct bytes text);
-/* An entry of a map. */
-void sns_xml_entry(struct sns_request *r, struct bytes key, struct bytes value);
-/* Ends the call with what was written as its result. */
-void sns_respond(struct sns_request *r);
+void sns_send_change(struct sns_request *r, enum sqs_error over_limit, sqs_step *then);

@@ -1,7 +1,7 @@
 /* broker/sqs/sns/sns_subscriptions.c: the operations on subscriptions.
  *
- * A change is reported only after the leaders of the topic know it, so that it applies to the client's next Publish. For Subscribe that is
- * a promise: the call fails unless the subscription's start is committed on every partition.
+ * A change is reported only after the leaders of the topic know it, so that it applies to the client's next Publish. Subscribe
+ * even fails unless the subscription's start is committed on every partition.
  */
 #include "broker/sqs/sns/sns_operations.h"
 
@@ -20,16 +20,16 @@ enum {
 };
 
 /* Calls `then` at once if the topic is gone. */
-static void await_topic(struct sns_request *r, struct uuid id, uint64_t timeout_us, sns_step *then)
+static void await_topic(struct sns_request *r, struct uuid id, uint64_t timeout_us, sqs_step *then)
 {
     const struct sns_topic_record *topic = sns_topic_of(r);
-    struct forwarding_wait wait = {
-        .partition = -1, .offset = -1, .forwarding_id = id, .timeout_us = timeout_us};
 
+    r->wait = (struct forwarding_wait){
+        .partition = -1, .offset = -1, .forwarding_id = id, .timeout_us = timeout_us};
     if (topic != NULL) {
-        wait.topic_id = topic->topic_id;
+        r->wait.topic_id = topic->topic_id;
     }
-    sns_await(r, wait, then);
+    forwarding_await(r->call, &r->wait, then);
 }
 
 static const struct forwarding_record *subscription_of(const struct sns_request *r)
@@ -43,22 +43,26 @@ static const struct forwarding_record *subscription_of(const struct sns_request 
 
 /* ---- changes ---- */
 
-static void subscription_started(struct sns_request *r)
+static void subscription_started(struct sqs_call *call)
 {
-    if (!r->steps.is_started) {
-        (void)sqs_fail(r->call, SQS_UNAVAILABLE,
-                       "The subscription is stored, but has not started yet: %.*s. Try again.",
-                       BYTES_ARG(r->steps.paused.len > 0 ? r->steps.paused
-                                                         : BYTES("the topic has no leader")));
+    struct sns_request *r = call->state;
+
+    if (!r->wait.is_started) {
+        sqs_fail(
+            call, SQS_UNAVAILABLE,
+            "The subscription is stored, but has not started yet: %.*s. Try again.",
+            BYTES_ARG(r->wait.paused.len > 0 ? r->wait.paused : BYTES("the topic has no leader")));
         return;
     }
-    sns_xml_text(r, "SubscriptionArn",
-                 sns_subscription_arn(r->call, r->change.name, r->changed.subscription_id));
-    sns_respond(r);
+    sns_xml_text(call, "SubscriptionArn",
+                 sns_subscription_arn(call, r->change.name, r->changed.subscription_id));
+    sns_respond(call);
 }
 
-static void subscribed(struct sns_request *r)
+static void subscribed(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
+
     await_topic(r, r->changed.subscription_id, START_US, subscription_started);
 }
 
@@ -92,9 +96,11 @@ void sns_subscribe(struct sns_request *r)
     }
 }
 
-static void refuse_token(struct sns_request *r)
+static void refuse_token(struct sqs_call *call)
 {
-    (void)SNS_FAIL_INVALID(r, "Token Reason: The subscription of a queue needs no confirmation");
+    struct sns_request *r = call->state;
+
+    SNS_FAIL_INVALID(r, "Token Reason: The subscription of a queue needs no confirmation");
 }
 
 /* No token is ever issued, because no subscription is ever pending. */
@@ -105,9 +111,9 @@ void sns_confirm_subscription(struct sns_request *r)
     }
 }
 
-static void changed(struct sns_request *r)
+static void changed(struct sqs_call *call)
 {
-    await_topic(r, (struct uuid){0}, LEADERS_US, sns_respond);
+    await_topic(call->state, (struct uuid){0}, LEADERS_US, sns_respond);
 }
 
 void sns_unsubscribe(struct sns_request *r)
@@ -117,21 +123,22 @@ void sns_unsubscribe(struct sns_request *r)
     }
 }
 
-static void send_attribute(struct sns_request *r)
+static void send_attribute(struct sqs_call *call)
 {
-    sns_send_change(r, SNS_INVALID_PARAMETER, changed);
+    sns_send_change(call->state, SNS_INVALID_PARAMETER, changed);
 }
 
-static void measure_backlog(struct sns_request *r)
+static void measure_backlog(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
     const struct forwarding_record *s = subscription_of(r);
     const struct alter_sns_request_attribute *a = r->change.attributes.at;
 
     if (s == NULL) {
         sns_fail_missing(r);
-    } else if (r->steps.is_current && !image_allows(r->call->core->image, FEATURE_LEVEL_5) &&
+    } else if (call->is_image_current && !image_allows(call->core->image, FEATURE_LEVEL_5) &&
                bytes_equal(name_values_find(NAME_VALUES(s->attributes), a->name), a->text)) {
-        send_attribute(r); /* it changes nothing, so it need not wait */
+        send_attribute(call); /* the value is unchanged, so the backlog does not matter */
     } else {
         sns_backlog_measure(r, s, send_attribute);
     }
@@ -143,7 +150,7 @@ void sns_set_subscription_attributes(struct sns_request *r)
         return;
     }
     if (!subscription_is_versioned(r->change.attributes.at[0].name)) {
-        send_attribute(r);
+        send_attribute(r->call);
     } else if (sns_authorize(r, ACL_READ)) {
         sns_find_topic(r, measure_backlog);
     }
@@ -151,9 +158,9 @@ void sns_set_subscription_attributes(struct sns_request *r)
 
 /* ---- GetSubscriptionAttributes ---- */
 
-static void describe_subscription(struct sns_request *r)
+static void describe_subscription(struct sqs_call *call)
 {
-    struct sqs_call *call = r->call;
+    struct sns_request *r = call->state;
     const struct forwarding_record *s = subscription_of(r);
 
     if (s == NULL) {
@@ -171,24 +178,26 @@ static void describe_subscription(struct sns_request *r)
         {BYTES("ConfirmationWasAuthenticated"), BYTES("true"), NULL},
         {BYTES("RawMessageDelivery"), BYTES("false"), NULL},
         {BYTES("FilterPolicyScope"), BYTES("MessageAttributes"), NULL},
-        {BYTES("PausedReason"), r->steps.paused.len > 0 ? r->steps.paused : BYTES_NULL, NULL}};
+        {BYTES("PausedReason"), r->wait.paused.len > 0 ? r->wait.paused : BYTES_NULL, NULL}};
     struct name_values all =
         name_values_merge(call->arena, (struct name_values){defaults, COUNT_OF(defaults)},
                           NAME_VALUES(s->attributes));
 
-    sns_xml_open(r, "Attributes");
+    sns_xml_open(call, "Attributes");
     for (int32_t i = 0; i < all.len; i++) {
         if (!sns_attribute_is_internal(all.at[i].name) &&
             (has_filter || !bytes_equal(all.at[i].name, BYTES("FilterPolicyScope")))) {
-            sns_xml_entry(r, all.at[i].name, all.at[i].value);
+            sns_xml_entry(call, all.at[i].name, all.at[i].value);
         }
     }
-    sns_xml_close(r, "Attributes");
-    sns_respond(r);
+    sns_xml_close(call, "Attributes");
+    sns_respond(call);
 }
 
-static void ask_status(struct sns_request *r)
+static void ask_status(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
+
     if (subscription_of(r) == NULL) {
         sns_fail_missing(r);
     } else {
@@ -220,7 +229,7 @@ static bool begin_page(struct sns_request *r, struct page *page)
     if (token.len > 0 && !sns_arn_parse(token, &page->first_topic, &page->first_id)) {
         return SNS_FAIL_INVALID(r, "NextToken");
     }
-    sns_xml_open(r, "Subscriptions");
+    sns_xml_open(r->call, "Subscriptions");
     return true;
 }
 
@@ -243,28 +252,29 @@ static void add_to_page(struct sns_request *r, struct page *page,
             page->next = arn;
             return;
         }
-        sns_xml_open(r, "member");
-        sns_xml_text(r, "SubscriptionArn", arn);
-        sns_xml_text(r, "Owner", r->call->account);
-        sns_xml_text(r, "Protocol", BYTES("sqs"));
-        sns_xml_text(r, "Endpoint", s->endpoint);
-        sns_xml_text(r, "TopicArn", sns_topic_arn(r->call, topic->name));
-        sns_xml_close(r, "member");
+        sns_xml_open(r->call, "member");
+        sns_xml_text(r->call, "SubscriptionArn", arn);
+        sns_xml_text(r->call, "Owner", r->call->account);
+        sns_xml_text(r->call, "Protocol", BYTES("sqs"));
+        sns_xml_text(r->call, "Endpoint", s->endpoint);
+        sns_xml_text(r->call, "TopicArn", sns_topic_arn(r->call, topic->name));
+        sns_xml_close(r->call, "member");
     }
 }
 
 static void end_page(struct sns_request *r, const struct page *page)
 {
-    sns_xml_close(r, "Subscriptions");
+    sns_xml_close(r->call, "Subscriptions");
     if (page->next.at != NULL) {
-        sns_xml_text(r, "NextToken", page->next);
+        sns_xml_text(r->call, "NextToken", page->next);
     }
-    sns_respond(r);
+    sns_respond(r->call);
 }
 
-static void list_all(struct sns_request *r)
+static void list_all(struct sqs_call *call)
 {
-    const struct image *image = r->call->core->image;
+    struct sns_request *r = call->state;
+    const struct image *image = call->core->image;
     struct page page;
 
     if (!begin_page(r, &page)) {
@@ -285,11 +295,12 @@ static void list_all(struct sns_request *r)
 
 void sns_list_subscriptions(struct sns_request *r)
 {
-    sns_catch_up(r, list_all);
+    sqs_catch_up(r->call, false, list_all);
 }
 
-static void list_of_topic(struct sns_request *r)
+static void list_of_topic(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
     struct page page;
 
     if (begin_page(r, &page)) {

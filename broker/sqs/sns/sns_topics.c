@@ -43,10 +43,12 @@ static bool read_tags(struct sns_request *r, const char *list, const char *key)
     return true;
 }
 
-static void topic_created(struct sns_request *r)
+static void topic_created(struct sqs_call *call)
 {
-    sns_xml_text(r, "TopicArn", sns_topic_arn(r->call, r->change.name));
-    sns_respond(r);
+    struct sns_request *r = call->state;
+
+    sns_xml_text(call, "TopicArn", sns_topic_arn(call, r->change.name));
+    sns_respond(call);
 }
 
 void sns_create_topic(struct sns_request *r)
@@ -61,12 +63,12 @@ void sns_create_topic(struct sns_request *r)
     bool is_fifo = name_values_is_true(NAME_VALUES(r->change.attributes), "FifoTopic");
 
     if (!sns_name_is_valid(name) || sqs_name_is_fifo(name) != is_fifo) {
-        (void)sqs_fail(r->call, SNS_INVALID_PARAMETER, "%s " NAME_RULE,
-                       is_fifo ? "Fifo Topic names must end with .fifo and" : "Topic names");
+        sqs_fail(r->call, SNS_INVALID_PARAMETER, "%s " NAME_RULE,
+                 is_fifo ? "Fifo Topic names must end with .fifo and" : "Topic names");
         return;
     }
     if (sns_form_get(&r->form, "DataProtectionPolicy").len > 0) {
-        (void)SNS_FAIL_INVALID(r, "DataProtectionPolicy: this server does not inspect messages");
+        SNS_FAIL_INVALID(r, "DataProtectionPolicy: this server does not inspect messages");
         return;
     }
     if (config_is_set(config, CONFIG_DEFAULT_REPLICATION_FACTOR)) {
@@ -85,14 +87,15 @@ void sns_delete_topic(struct sns_request *r)
 }
 
 /* A page's token is the name of its first topic, so a topic that is created or deleted meanwhile does not shift the others. */
-static void list_topics(struct sns_request *r)
+static void list_topics(struct sqs_call *call)
 {
-    const struct image *image = r->call->core->image;
+    struct sns_request *r = call->state;
+    const struct image *image = call->core->image;
     const struct sns_topic_record first = {.name = sns_form_get(&r->form, "NextToken")};
     struct bytes next = BYTES_NULL;
     int listed = 0;
 
-    sns_xml_open(r, "Topics");
+    sns_xml_open(call, "Topics");
     for (int32_t at = image_record_lower_bound(image, RECORDS_SNS_TOPIC, &first);
          at < image_record_count(image, RECORDS_SNS_TOPIC) && next.at == NULL; at++) {
         const struct sns_topic_record *topic = image_record_at(image, RECORDS_SNS_TOPIC, at);
@@ -103,16 +106,16 @@ static void list_topics(struct sns_request *r)
         if (listed++ == PAGE_TOPICS) {
             next = topic->name;
         } else {
-            sns_xml_open(r, "member");
-            sns_xml_text(r, "TopicArn", sns_topic_arn(r->call, topic->name));
-            sns_xml_close(r, "member");
+            sns_xml_open(call, "member");
+            sns_xml_text(call, "TopicArn", sns_topic_arn(call, topic->name));
+            sns_xml_close(call, "member");
         }
     }
-    sns_xml_close(r, "Topics");
+    sns_xml_close(call, "Topics");
     if (next.at != NULL) {
-        sns_xml_text(r, "NextToken", next);
+        sns_xml_text(call, "NextToken", next);
     }
-    sns_respond(r);
+    sns_respond(call);
 }
 
 void sns_list_topics(struct sns_request *r)
@@ -120,13 +123,13 @@ void sns_list_topics(struct sns_request *r)
     struct bytes token = sns_form_get(&r->form, "NextToken");
 
     if (token.len == 0 || sns_name_is_valid(token) || SNS_FAIL_INVALID(r, "NextToken")) {
-        sns_catch_up(r, list_topics);
+        sqs_catch_up(r->call, false, list_topics);
     }
 }
 
-static void describe_topic(struct sns_request *r)
+static void describe_topic(struct sqs_call *call)
 {
-    struct sqs_call *call = r->call;
+    struct sns_request *r = call->state;
     const struct sns_topic_record *topic = sns_topic_of(r);
     int32_t subscriptions = 0;
 
@@ -148,12 +151,12 @@ static void describe_topic(struct sns_request *r)
         name_values_merge(call->arena, (struct name_values){defaults, COUNT_OF(defaults)},
                           NAME_VALUES(topic->attributes));
 
-    sns_xml_open(r, "Attributes");
+    sns_xml_open(call, "Attributes");
     for (int32_t i = 0; i < all.len; i++) {
-        sns_xml_entry(r, all.at[i].name, all.at[i].value);
+        sns_xml_entry(call, all.at[i].name, all.at[i].value);
     }
-    sns_xml_close(r, "Attributes");
-    sns_respond(r);
+    sns_xml_close(call, "Attributes");
+    sns_respond(call);
 }
 
 void sns_get_topic_attributes(struct sns_request *r)
@@ -184,19 +187,20 @@ void sns_untag_resource(struct sns_request *r)
     }
 }
 
-static void list_tags(struct sns_request *r)
+static void list_tags(struct sqs_call *call)
 {
+    struct sns_request *r = call->state;
     const struct sns_topic_record *topic = sns_topic_of(r);
 
-    sns_xml_open(r, "Tags");
+    sns_xml_open(call, "Tags");
     for (int32_t i = 0; i < topic->tags.len; i++) {
-        sns_xml_open(r, "member");
-        sns_xml_text(r, "Key", topic->tags.at[i].name);
-        sns_xml_text(r, "Value", topic->tags.at[i].value);
-        sns_xml_close(r, "member");
+        sns_xml_open(call, "member");
+        sns_xml_text(call, "Key", topic->tags.at[i].name);
+        sns_xml_text(call, "Value", topic->tags.at[i].value);
+        sns_xml_close(call, "member");
     }
-    sns_xml_close(r, "Tags");
-    sns_respond(r);
+    sns_xml_close(call, "Tags");
+    sns_respond(call);
 }
 
 void sns_list_tags_for_resource(struct sns_request *r)

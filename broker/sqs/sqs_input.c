@@ -1,12 +1,10 @@
-/* broker/sqs/sqs_json.c: typed access to a request's JSON, and a writer that appends to call->out.
+/* broker/sqs/sqs_input.c: typed access to a request's JSON.
  *
- * The writer keeps no state: the last byte that was written says whether a comma is needed.
+ * The readers accept the few wrong types that real SDKs send.
  */
-#include "broker/sqs/sqs_json.h"
+#include "broker/sqs/sqs_input.h"
 
-#include "base/json/json_text.h"
-
-/* ---- input ---- */
+#include "broker/sqs/catalog/queue_names.h"
 
 /* Sets *out to NULL if the member is absent or null. */
 static bool find(struct sqs_call *call, const struct json_node *object, const char *name,
@@ -96,65 +94,16 @@ bool sqs_input_map(struct sqs_call *call, const struct json_node *object, const 
            collection(call, node, name, of, out);
 }
 
-/* ---- output ---- */
-
-static void check(struct sqs_call *call, enum err e)
+bool sqs_input_queue_url(struct sqs_call *call)
 {
-    call->out_failed = call->out_failed || e != OK;
-}
+    struct bytes url = BYTES_NULL;
 
-static void begin_value(struct sqs_call *call, const char *name)
-{
-    struct buf *out = &call->out;
-    int last = out->len == 0 ? 0 : out->at[out->len - 1];
-
-    if (last != '{' && last != '[' && last != ':') {
-        check(call, buf_add_u8(out, last == 0 ? '{' : ','));
+    if (!sqs_input_required(call, call->input, "QueueUrl", &url)) {
+        return false;
     }
-    if (name != NULL) {
-        check(call, buf_add_u8(out, '"'));
-        check(call, buf_add(out, bytes_of(name)));
-        check(call, buf_add(out, BYTES("\":")));
+    if (!sqs_queue_name_is_valid(sqs_queue_name_of_url(url))) {
+        return sqs_fail_with(call, SQS_NO_SUCH_QUEUE);
     }
-}
-
-void sqs_output_string(struct sqs_call *call, const char *name, struct bytes value)
-{
-    begin_value(call, name);
-    check(call, json_text_add_string(&call->out, value));
-}
-
-void sqs_output_integer(struct sqs_call *call, const char *name, int64_t value)
-{
-    begin_value(call, name);
-    check(call, buf_add_format(&call->out, "%" PRId64, value));
-}
-
-void sqs_output_decimal(struct sqs_call *call, const char *name, int64_t value)
-{
-    begin_value(call, name);
-    check(call, buf_add_format(&call->out, "\"%" PRId64 "\"", value));
-}
-
-void sqs_output_boolean(struct sqs_call *call, const char *name, bool value)
-{
-    begin_value(call, name);
-    check(call, buf_add(&call->out, value ? BYTES("true") : BYTES("false")));
-}
-
-void sqs_output_open(struct sqs_call *call, const char *name, char bracket)
-{
-    begin_value(call, name);
-    check(call, buf_add_u8(&call->out, (uint8_t)bracket));
-}
-
-void sqs_output_close(struct sqs_call *call, char bracket)
-{
-    check(call, buf_add_u8(&call->out, (uint8_t)bracket));
-}
-
-void sqs_output_name(struct sqs_call *call, struct bytes name)
-{
-    sqs_output_string(call, NULL, name);
-    check(call, buf_add_u8(&call->out, ':'));
+    call->queue_name = arena_copy(call->arena, sqs_queue_name_of_url(url));
+    return call->queue_name.at != NULL || sqs_fail_with(call, SQS_NO_MEMORY);
 }

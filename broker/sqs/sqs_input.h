@@ -1,7 +1,7 @@
-/* broker/sqs/sqs_json.h: reads the parameters of an SQS request, and writes its response.
+/* broker/sqs/sqs_input.h: reads the parameters of an SQS request.
  *
  * A reader fails the call and returns false if the member has the wrong type. A member that is absent or null leaves *out unchanged,
- * so set the default first. Writers cannot fail: sqs_respond() reports a lack of memory.
+ * so set the default first.
  */
 #pragma once
 
@@ -20,15 +20,5 @@ bool sqs_input_list(struct sqs_call *call, const struct json_node *object, const
                     enum json_kind of, const struct json_node **out);
 bool sqs_input_map(struct sqs_call *call, const struct json_node *object, const char *name,
                    enum json_kind of, const struct json_node **out);
-
-/* The outermost object is implied, and commas are added as needed. `name` is NULL inside an array, and after sqs_output_name(). */
-void sqs_output_string(struct sqs_call *call, const char *name, struct bytes value);
-void sqs_output_integer(struct sqs_call *call, const char *name, int64_t value);
-/* A number as a string, which is the form of all attribute values. */
-void sqs_output_decimal(struct sqs_call *call, const char *name, int64_t value);
-void sqs_output_boolean(struct sqs_call *call, const char *name, bool value);
-/* `bracket` is one of { [ and one of } ]. */
-void sqs_output_open(struct sqs_call *call, const char *name, char bracket);
-void sqs_output_close(struct sqs_call *call, char bracket);
-/* Writes a member's name that may need escaping. */
-void sqs_output_name(struct sqs_call *call, struct bytes name);
+/* Reads the parameter QueueUrl, and sets call->queue_name to a valid name in the call's arena. */
+bool sqs_input_queue_url(struct sqs_call *call);
