@@ -300,3 +300,37 @@ TEST(sns_operations_need_rights_on_the_topic_and_the_queue)
     CHECK(catalog_audited(&t, "\"Unsubscribe\"", "User:eve") >= 2);
     trio_free(&t);
 }
+
+/* Repeats the request with more and more memory, until it succeeds. */
+static void serve_with_little_memory(struct catalog_client a, struct bytes form)
+{
+    enum { ARENA_BYTES = 30 << 10, STEP_BYTES = 16 };
+    enum sqs_error error = SQS_UNAVAILABLE;
+
+    for (size_t free_bytes = 0; error != SQS_OK; free_bytes += STEP_BYTES) {
+        struct arena small;
+
+        CHECK(error == SQS_UNAVAILABLE && free_bytes < ARENA_BYTES);
+        arena_init(&small, 0); /* allocates no block of its own */
+        small.at = arena_alloc(a.trio->arena, free_bytes);
+        small.end = small.at + free_bytes;
+        error = catalog_wait(a.trio, sns_start_in(&small, a, form))->error;
+    }
+}
+
+TEST(sns_operations_that_run_out_of_memory_can_be_retried)
+{
+    struct trio t = {.count = 1, .arena = arena};
+    const struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    serve_with_little_memory(a, BYTES("CreateTopic&Name=news"));
+    queue_create(a, "q", "");
+    serve_with_little_memory(
+        a, arena_format(arena,
+                        "SetSubscriptionAttributes&AttributeName=RawMessageDelivery&AttributeValue="
+                        "true&SubscriptionArn=%s",
+                        sns_subscribe_queue(a, "q", NEWS)));
+    serve_with_little_memory(a, BYTES("Publish&Message=1" NEWS));
+    trio_free(&t);
+}

@@ -13,7 +13,9 @@
     "&Attributes.entry." #n ".key=" key "&Attributes.entry." #n ".value=" value
 #define RAW ATTRIBUTE(9, "RawMessageDelivery", "true")
 
-static inline struct catalog_call *sns_start(struct catalog_client client, struct bytes form)
+/* The call uses `arena`. */
+static inline struct catalog_call *sns_start_in(struct arena *arena, struct catalog_client client,
+                                                struct bytes form)
 {
     struct trio *t = client.trio;
     struct catalog_call *c = ARENA_NEW(t->arena, struct catalog_call);
@@ -22,7 +24,7 @@ static inline struct catalog_call *sns_start(struct catalog_client client, struc
     c->node = client.node;
     c->call = (struct sqs_call){
         .core = core,
-        .arena = t->arena,
+        .arena = arena,
         .protocol = SQS_PROTOCOL_QUERY,
         .caller.principal = client.principal == NULL ? BYTES_NULL : bytes_of(client.principal),
         .region = BYTES("eu-west-1"),
@@ -35,6 +37,11 @@ static inline struct catalog_call *sns_start(struct catalog_client client, struc
     sqs_serve(&c->call);
     trio_leave(core);
     return c;
+}
+
+static inline struct catalog_call *sns_start(struct catalog_client client, struct bytes form)
+{
+    return sns_start_in(client.trio->arena, client, form);
 }
 
 /* `form` begins with the action's name. Checks the error, and that the response contains `part`. Returns the response. */

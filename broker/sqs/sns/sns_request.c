@@ -98,7 +98,7 @@ static bool add_attribute(struct sns_request *r, struct bytes name, struct bytes
                                               name, value.at == NULL ? BYTES("") : value);
 
     NAME_VALUES_STORE(r->change.attributes, all);
-    return true;
+    return !r->call->arena->exhausted || sqs_fail_with(r->call, SQS_NO_MEMORY);
 }
 
 bool sns_read_attributes(struct sns_request *r)
