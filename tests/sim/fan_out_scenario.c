@@ -152,7 +152,7 @@ SCENARIO(published_messages_reach_every_matching_queue, SIM_WITH_NET_ERRORS | SI
         .run = run, .count = BROKERS, .settings = settings, .starting = sqs_clients_configure};
 
     struct script_client *admin = script_client_begin(s);
-    struct sns_clients *clients = sns_clients_new(s);
+    struct sns_clients *clients = sns_clients_new(s, true);
 
     SCENARIO_CHECK(sim_run_until(run->sim, sns_clients_are_set_up, clients,
                                  (uint64_t)FINISH_SECONDS * SECOND_US),

@@ -77,7 +77,7 @@ struct sns_clients {
     struct arena arena; /* for one step */
     struct sns_model model;
     struct client clients[CLIENTS];
-    bool is_sending_letters, is_set_up, is_finishing, is_stopping;
+    bool has_level_5, is_sending_letters, is_set_up, is_finishing, is_stopping;
     bool may_have_late_letters; /* a send was repeated, so its first attempt may still arrive */
     int brief_messages_left; /* until the subscriber changes its filter; its queue has no consumer meanwhile */
     char pending[TEXT_BYTES];
@@ -398,7 +398,6 @@ static void cancel_task(struct client *c)
             arena_format(&c->all->arena, "{\"TaskHandle\":\"%s\"}", c->text), pause_a_while);
 }
 
-/* A FIFO queue recognizes only the repeats of one task, so its task is not cancelled. */
 static void listed(struct client *c)
 {
     const struct json_node *tasks = response_member(c, "Results");
@@ -409,7 +408,8 @@ static void listed(struct client *c)
         c->next = count_source;
     } else if (!response_has(c, "RUNNING")) {
         c->next = start_task;
-    } else if (c->role == MOVER && !c->all->is_finishing && draw(c, PERCENT) < 10) {
+    } else if ((c->role == MOVER || c->all->has_level_5) && !c->all->is_finishing &&
+               draw(c, PERCENT) < 10) {
         keep_text(c, json_tree_string(json_tree_get(&tasks->items[0], "TaskHandle")));
         c->next = cancel_task;
     }
@@ -529,7 +529,7 @@ static bool step(void *context)
     return !all->is_stopping;
 }
 
-struct sns_clients *sns_clients_new(struct cluster_stage *s)
+struct sns_clients *sns_clients_new(struct cluster_stage *s, bool has_level_5)
 {
     struct sns_clients *all = sim_alloc(sizeof(*all));
 
@@ -545,6 +545,7 @@ struct sns_clients *sns_clients_new(struct cluster_stage *s)
     }
     all->clients[0].next = set_up;
     ASSERT(env_thread_start(all->env, "sns clients", step, all, &all->thread) == OK);
+    all->has_level_5 = has_level_5;
     return all;
 }
 

@@ -1,4 +1,5 @@
 /* tests/unit/sns_outage_test.c: a FIFO queue gets a forwarded message once, also after an outage longer than its de-duplication window. */
+#include "broker/sqs/forward/forwarding.h"
 #include "tests/unit/sns_stage.h"
 
 #define FIFO "'FifoQueue':'true','ContentBasedDeduplication':'true'"
@@ -92,37 +93,115 @@ static const char *start_move(struct catalog_client a)
                         "\"TaskHandle\":\"", '"');
 }
 
+#define ALL_SUPER PAIRS(WITH_AUTHORIZER, "super.users", "User:admin;User:eve;User:ANONYMOUS")
+
+/* Starts a node, and leaves the first message both in the destination and in the source of a cancelled task. */
+static void cancel_after_write(struct catalog_client a)
+{
+    struct trio *t = a.trio;
+
+    trio_start(t);
+    prepare_move(a);
+    const char *handle = start_move((struct catalog_client){t, 0, "User:eve"});
+
+    stage_run_ms(t, 5000);
+    stage_configure(t, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
+    CHECK(sim_run_until(t->sim, has_forwarded, t, TRIO_PATIENCE_US));
+    trio_down(t, 0);
+    /* The task's owner loses her rights, so that it cannot finish. */
+    trio_set(t->at[0].config, "super.users", "User:admin;User:ANONYMOUS");
+    trio_up(t, 0);
+    stage_run_ms(t, 15000);
+    (void)catalog_expect(a, "CancelMessageMoveTask",
+                         arena_format(t->arena, "{'TaskHandle':'%s'}", handle), SQS_OK, "");
+}
+
+/* Runs a task to its end, and checks how many messages the destination then has. */
+static void move_all(struct catalog_client a, int expected)
+{
+    (void)start_move(a);
+    stage_run_ms(a.trio, 40000);
+    SQS_WORKS(a, "ListMessageMoveTasks", "{'SourceArn':'" QUEUE_ARN "dead.fifo'}", "COMPLETED");
+    SQS_WORKS(a, "GetQueueAttributes",
+              "{'QueueUrl':'q.fifo','AttributeNames':['ApproximateNumberOfMessages']}",
+              (const char *)arena_format(a.trio->arena, "'%d'", expected).at);
+}
+
 TEST(a_new_move_task_does_not_repeat_what_a_cancelled_one_has_written)
 {
     for (int is_late = 0; is_late < 2; is_late++) {
-        struct trio t = {.seed = 2,
-                         .count = 1,
-                         .arena = arena,
-                         .settings = PAIRS(WITH_AUTHORIZER, "super.users",
-                                           "User:admin;User:eve;User:ANONYMOUS")};
-        const struct catalog_client a = {&t, 0, "User:admin"}, eve = {&t, 0, "User:eve"};
+        struct trio t = {.seed = 2, .count = 1, .arena = arena, .settings = ALL_SUPER};
+        const struct catalog_client a = {&t, 0, "User:admin"};
 
-        trio_start(&t);
-        prepare_move(a);
-        const char *handle = start_move(eve);
-
-        stage_run_ms(&t, 5000);
-        stage_configure(&t, RESOURCE_TOPIC, BYTES("q.fifo"), PAIRS("weir.queue.depth.max", "-1"));
-        CHECK(sim_run_until(t.sim, has_forwarded, &t, TRIO_PATIENCE_US));
-        trio_down(&t, 0);
-        /* The task's owner loses her rights, so that it cannot finish. */
-        trio_set(t.at[0].config, "super.users", "User:admin;User:ANONYMOUS");
-        trio_up(&t, 0);
-        stage_run_ms(&t, 15000);
-        (void)catalog_expect(a, "CancelMessageMoveTask",
-                             arena_format(arena, "{'TaskHandle':'%s'}", handle), SQS_OK, "");
+        cancel_after_write(a);
         stage_run_ms(&t, is_late ? OUTAGE_MS : 0);
-        (void)start_move(a);
-        stage_run_ms(&t, 40000);
-        SQS_WORKS(a, "GetQueueAttributes",
-                  "{'QueueUrl':'q.fifo','AttributeNames':['ApproximateNumberOfMessages']}", "'4'");
+        move_all(a, 4);
         trio_free(&t);
     }
+}
+
+/* Counts the tasks that did not have to look for the copies of an earlier task. */
+static int fresh_task_count(struct trio *t)
+{
+    const struct uuid source = stage_topic(t, BYTES("dead.fifo"))->id;
+    const struct forwarding_record *task;
+    int count = 0;
+
+    for (int32_t i = 0; (task = image_forwarding_at(trio_image(t, 0), source, i)) != NULL; i++) {
+        count += forwarding_since_ms(task) == task->created_ms;
+    }
+    return count;
+}
+
+TEST(a_copied_message_that_was_hidden_from_the_next_move_task_is_not_repeated)
+{
+    for (int others = 0; others <= 2100; others += 2100) {
+        struct trio t = {.seed = 2, .count = 1, .arena = arena, .settings = ALL_SUPER};
+        const struct catalog_client a = {&t, 0, "User:admin"};
+
+        cancel_after_write(a);
+        SQS_WORKS(a, "ReceiveMessage", "{'QueueUrl':'dead.fifo','VisibilityTimeout':600}",
+                  "'Body':'1'");
+        for (int i = 0; i < others; i++) {
+            (void)catalog_expect(
+                a, "SendMessage",
+                arena_format(arena,
+                             "{'QueueUrl':'dead.fifo','MessageGroupId':'%d','MessageBody':'x%d'}",
+                             i, i),
+                SQS_OK, "");
+        }
+        move_all(a, 2 + others);
+        stage_run_ms(&t, OUTAGE_MS);
+        move_all(a, 4 + others);
+        CHECK_EQ(fresh_task_count(&t), 1);
+        move_all(a, 4 + others);
+        CHECK_EQ(fresh_task_count(&t), 2);
+        trio_free(&t);
+    }
+}
+
+TEST(a_failing_move_task_leaves_no_message_hidden_when_it_is_cancelled)
+{
+    struct trio t = {.seed = 2,
+                     .count = 3,
+                     .arena = arena,
+                     .settings = PAIRS("default.replication.factor", "1")};
+    struct catalog_client a = {&t, 0, NULL};
+
+    trio_start(&t);
+    prepare_move(a);
+    const int destination = leader_of(stage_topic(&t, BYTES("q.fifo")), 0).broker;
+    const char *handle = start_move(a);
+
+    a.node = leader_of(stage_topic(&t, BYTES("dead.fifo")), 0).broker;
+    CHECK(a.node != destination);
+    trio_down(&t, destination);
+    stage_run_ms(&t, 3 * 60 * 1000); /* the task now fails to search its destination */
+    (void)catalog_expect(a, "CancelMessageMoveTask",
+                         arena_format(arena, "{'TaskHandle':'%s'}", handle), SQS_OK, "");
+    stage_run_ms(&t, 10000);
+    SQS_WORKS(a, "ReceiveMessage", "{'QueueUrl':'dead.fifo'}", "'Body':'1'");
+    trio_free(&t);
 }
 
 TEST(a_move_task_repeats_nothing_in_a_fifo_queue_after_a_long_outage)

@@ -40,22 +40,16 @@ struct bytes forward_id_prefix(struct arena *arena, struct uuid forwarding_id, i
     return arena_format(arena, "%s.%" PRId32 ".", id, partition);
 }
 
-static bool shares_ids(const struct forwarding_record *r)
-{
-    return r->kind == FORWARDING_MOVE_TASK &&
-           name_values_get(NAME_VALUES(r->attributes), MOVE_SINCE).len > 0;
-}
-
 struct uuid forward_id_of(const struct forwarding_record *forwarding)
 {
-    return shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
+    return move_shares_ids(forwarding) ? forwarding->source_topic_id : forwarding->id;
 }
 
 /* The offset alone does not identify a message across move tasks. A forced recovery may reuse an offset, which the timestamp detects.
  * After a reset of the group, which changes the state epoch, a message is meant to be moved again. */
 int64_t forward_id_number(const struct forward_source *source)
 {
-    if (!shares_ids(source->forwarding)) {
+    if (!move_shares_ids(source->forwarding)) {
         return source->place.offset;
     }
     const int64_t parts[] = {source->place.offset, source->place.timestamp_ms, source->state_epoch};

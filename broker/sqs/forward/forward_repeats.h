@@ -8,13 +8,17 @@
  */
 #pragma once
 
+#include "base/array.h"
 #include "broker/sqs/route/offset_lookup.h"
 #include "protocol/batch_builder.h"
 #include "schema/fetch.h"
 
+struct searched_queue;
+
 struct forward_repeats {
     struct core *core;
     int32_t partition; /* of the source */
+    bool is_for_move;
     void (*done)(struct forward_repeats *r);
 
     struct uuid forwarding_id; /* forward_id_of(); the caller sets it before a search */
@@ -22,8 +26,8 @@ struct forward_repeats {
     enum kafka_error error;    /* of the last search */
 
     /* Private to forward_repeats.c. */
-    struct buf queues; /* struct searched_queue */
-    size_t wanted;     /* the queue to search, as an index */
+    ARRAY_OF(struct searched_queue) queues;
+    struct searched_queue *wanted; /* the queue to search */
     int64_t since_ms, end;
     struct arena arena;
     struct routed_call call;
@@ -39,7 +43,7 @@ void forward_repeats_deinit(struct forward_repeats *r);
 /* Call after a write or an acknowledgement has failed: the queues may now have further records that will be fetched again. */
 void forward_repeats_invalidate(struct forward_repeats *r);
 /* Sets *is_written if the queue with this topic id has the record with this forward_id_number(). Neither it nor a later one was
- * forwarded before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM or ERR_LIMIT. */
+ * forwarded before `since_ms`. Returns ERR_AGAIN if forward_repeats_search() must run first. May return ERR_NOMEM. */
 enum err forward_repeats_check(struct forward_repeats *r, struct uuid queue, int64_t number,
                                int64_t since_ms, bool *is_written);
 /* Calls done() once, possibly inside this function. A search that fails keeps its progress. */

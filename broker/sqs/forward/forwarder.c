@@ -232,6 +232,7 @@ static void started(struct task *t)
         f->is_started = true;
         f->losses.group_start = f->admin.summary.start_offset;
         if (f->kind == FORWARDING_MOVE_TASK) {
+            f->move.copied_end = partition_high_watermark(p);
             f->move.progress = move_progress_of(r, f->partition);
         }
         if (f->kind == FORWARDING_MOVE_TASK && f->move.progress.end_offset < 0) {
@@ -397,6 +398,7 @@ static void note_moved(struct forwarder *f, const struct forwarding_record *task
     struct core *c = f->pool->core;
     int32_t rate = task == NULL ? 0 : move_rate_of(task);
 
+    f->move.copied_end = MAX(f->move.copied_end, b->acks[b->ack_count - 1].last_offset + 1);
     f->move.progress.moved += b->written;
     f->move.is_unsaved = true;
     if (b->failure.len > 0) {
@@ -457,6 +459,10 @@ static void counted(struct task *t)
         forwarder_group_failed(f, f->admin.error);
     } else if (s->start_offset >= f->move.progress.end_offset || has_no_older ||
                (s->lag >= 0 && s->depth.ready == 0 && (s->depth.waiting == 0 || is_blocked))) {
+        const struct forwarding_record *r = active_record(f);
+
+        f->move.progress.is_settled =
+            r != NULL && move_shares_ids(r) && s->start_offset >= f->move.copied_end;
         f->move.progress.is_done = f->move.is_unsaved = true;
     }
     decide(f);
@@ -474,6 +480,7 @@ static void report(struct forwarder *f)
                                                .end_offset = f->move.progress.end_offset,
                                                .message_count = f->move.progress.moved,
                                                .is_done = f->move.progress.is_done,
+                                               .is_settled = f->move.progress.is_settled,
                                                .failure = bytes_of(f->task.failure)};
 
     f->move.reported_us = f->pool->core->now_us;
@@ -510,6 +517,10 @@ static void retire(struct forwarder *f)
 {
     if (f->kind == FORWARDING_SUBSCRIPTION && !f->is_state_deleted) {
         catch_up(f, delete_state);
+    } else if (f->kind == FORWARDING_MOVE_TASK && f->needs_release && !f->move.has_released) {
+        /* A failing forwarder keeps its locks until its next fetch, but this task will not fetch again. */
+        f->move.has_released = true;
+        call_group(f, 0, 0);
     } else if (f->move.is_unsaved) {
         report(f);
     } else {
@@ -575,8 +586,10 @@ struct forwarder *forwarder_new(struct forwarder_pool *pool, const struct forwar
     f->needs_release = true; /* an earlier forwarder of the group may have left locks */
     f->call.core = pool->core;
     buf_init(&f->owner_text, OWNER_BYTES_MAX);
-    f->repeats =
-        (struct forward_repeats){.core = pool->core, .partition = partition, .done = search_done};
+    f->repeats = (struct forward_repeats){.core = pool->core,
+                                          .partition = partition,
+                                          .is_for_move = f->kind == FORWARDING_MOVE_TASK,
+                                          .done = search_done};
     forward_repeats_init(&f->repeats);
     forward_batch_init(&f->batch, &f->repeats, batch_done);
     decide_soon(f);

@@ -59,6 +59,8 @@ enum forwarder_state {
 /* What a forwarder keeps only for a move task. */
 struct forward_move {
     struct move_progress progress;
+    int64_t copied_end;   /* no task has copied a message at or above this offset */
+    bool has_released;    /* the locks were released once after the task ended */
     bool is_unsaved;      /* the controller lacks this progress */
     uint64_t reported_us; /* when the last report was sent; 0: never */
     struct alter_move_task_response response;

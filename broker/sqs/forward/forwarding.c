@@ -1,6 +1,6 @@
 /* broker/sqs/forward/forwarding.c: reads and writes the attributes of forwardings, and authorizes their owners.
  *
- * A partition's progress is the attribute "partition.N" with the text "END_OFFSET MOVED IS_DONE".
+ * A partition's progress is the attribute "partition.N" with the text "END_OFFSET MOVED IS_DONE", followed by " 1" if it is settled.
  */
 #include "broker/sqs/forward/forwarding.h"
 
@@ -54,16 +54,23 @@ struct move_progress move_progress_of(const struct forwarding_record *task, int3
     progress.end_offset = forwarding_take_number(&text, -1);
     progress.moved = forwarding_take_number(&text, 0);
     progress.is_done = forwarding_take_number(&text, 0) != 0;
+    progress.is_settled = forwarding_take_number(&text, 0) != 0;
     return progress;
 }
 
 struct name_values move_progress_put(struct arena *arena, const struct forwarding_record *task,
                                      int32_t partition, struct move_progress progress)
 {
-    return name_values_with(arena, NAME_VALUES(task->attributes),
-                            arena_format(arena, PROGRESS_NAME, partition),
-                            arena_format(arena, "%" PRId64 " %" PRId64 " %d", progress.end_offset,
-                                         progress.moved, progress.is_done));
+    return name_values_with(
+        arena, NAME_VALUES(task->attributes), arena_format(arena, PROGRESS_NAME, partition),
+        arena_format(arena, "%" PRId64 " %" PRId64 " %d%s", progress.end_offset, progress.moved,
+                     progress.is_done, progress.is_settled ? " 1" : ""));
+}
+
+bool move_shares_ids(const struct forwarding_record *r)
+{
+    return r->kind == FORWARDING_MOVE_TASK &&
+           name_values_get(NAME_VALUES(r->attributes), MOVE_SINCE).len > 0;
 }
 
 int64_t forwarding_since_ms(const struct forwarding_record *r)

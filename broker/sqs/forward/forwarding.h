@@ -18,7 +18,8 @@
 
 #define MOVE_RATE    "rate" /* MaxNumberOfMessagesPerSecond */
 #define MOVE_FAILURE "failure"
-/* From feature level 5 on: when the first of the tasks began whose work this one continues, in ms. */
+/* For a FIFO queue, from feature level 5 on: the start time in ms of the oldest task that may have copied a message without removing
+ * it from the source. */
 #define MOVE_SINCE "since"
 
 enum { FORWARD_REASON_BYTES = 512 };
@@ -27,6 +28,7 @@ struct move_progress {
     int64_t end_offset; /* the partition's end when the task began there; -1: it has not begun */
     int64_t moved;
     bool is_done;
+    bool is_settled; /* no message that any task may have copied is still in the partition */
 };
 
 struct subscription_group {
@@ -47,6 +49,8 @@ struct move_progress move_progress_of(const struct forwarding_record *task, int3
 /* Returns the task's attributes with this progress. */
 struct name_values move_progress_put(struct arena *arena, const struct forwarding_record *task,
                                      int32_t partition, struct move_progress progress);
+/* Returns true for a move task with MOVE_SINCE, which recognizes the copies of earlier tasks. */
+bool move_shares_ids(const struct forwarding_record *r);
 /* The earliest time at which a record that is still in the source may have been forwarded. */
 int64_t forwarding_since_ms(const struct forwarding_record *r);
 /* Messages per second; 0: no limit. */

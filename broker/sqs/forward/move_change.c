@@ -99,7 +99,8 @@ static bool add_task(struct metadata *m, struct forwarding_change *c,
     return true;
 }
 
-/* A task that was cancelled or has failed may have written messages that are still in the source. */
+/* Returns MOVE_SINCE for a new task. A message that was copied just before a failure stays in the source. Even a completed task leaves
+ * such a message there if a consumer is hiding it. */
 static int64_t unfinished_since_ms(const struct image *image, const struct forwarding_record *task)
 {
     const struct forwarding_record *other, *newest = NULL;
@@ -108,8 +109,14 @@ static int64_t unfinished_since_ms(const struct image *image, const struct forwa
          i++) {
         newest = newest == NULL || other->created_ms > newest->created_ms ? other : newest;
     }
-    return newest == NULL || newest->state == MOVE_COMPLETED ? task->created_ms
-                                                             : forwarding_since_ms(newest);
+    const int32_t partitions = image_topic_by_id(image, task->source_topic_id)->partition_count;
+
+    for (int32_t i = 0; newest != NULL && move_shares_ids(newest) && i < partitions; i++) {
+        if (!move_progress_of(newest, i).is_settled) {
+            return forwarding_since_ms(newest);
+        }
+    }
+    return task->created_ms;
 }
 
 static bool start(struct metadata *m, struct forwarding_change *c)
@@ -193,8 +200,8 @@ static bool report(struct metadata *m, struct forwarding_change *c)
     struct forwarding_record task = *stored;
     const struct move_progress old = move_progress_of(stored, in->partition);
     const struct move_progress now = {old.end_offset < 0 ? in->end_offset : old.end_offset,
-                                      MAX(old.moved, in->message_count),
-                                      old.is_done || in->is_done};
+                                      MAX(old.moved, in->message_count), old.is_done || in->is_done,
+                                      old.is_settled || in->is_settled};
     struct name_values attributes = move_progress_put(c->rq->arena, stored, in->partition, now);
     bool is_complete = now.is_done;
 

@@ -57,8 +57,9 @@ static bool has_api(const struct world *w)
 static void start(struct world *w, void *state)
 {
     struct sns *s = state;
+    const struct image *image = node_core(w->cluster.brokers[0].node, 0)->image;
 
-    s->clients = sns_clients_new(&w->cluster);
+    s->clients = sns_clients_new(&w->cluster, image_allows(image, FEATURE_LEVEL_5));
     if (has_api(w)) {
         (void)sim_run_until(w->sim, sns_clients_are_set_up, s->clients, SET_UP_US);
     }
