@@ -323,7 +323,7 @@ static void read_newest(struct snapshot_restore *s)
             cluster_backup_time(t->entries[s->entry_at - 1].key,
                                 s->in->reads_offsets ? BACKUP_OFFSETS : BACKUP_METADATA);
         if (s->out->written_ms >= 0) {
-            bucket_task_get(t, t->entries[s->entry_at - 1].key, snapshot_read);
+            bucket_task_get_listed(t, t->entries[s->entry_at - 1], snapshot_read);
             return;
         }
     }

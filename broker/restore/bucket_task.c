@@ -1,6 +1,6 @@
 /* broker/restore/bucket_task.c: the steps of a bucket task.
  *
- * The size of an object is not known in advance, so a read starts small and is repeated with a larger buffer.
+ * If a read fills its buffer, it starts over with a larger one. It does not continue, because the object may have been overwritten.
  */
 #include "broker/restore/bucket_task.h"
 
@@ -147,6 +147,11 @@ static void read_from_start(struct bucket_task *t, struct bytes key, size_t len,
 void bucket_task_get(struct bucket_task *t, struct bytes key, bucket_step *then)
 {
     read_from_start(t, key, FIRST_READ_BYTES, then);
+}
+
+void bucket_task_get_listed(struct bucket_task *t, struct object_entry entry, bucket_step *then)
+{
+    read_from_start(t, entry.key, (size_t)MIN(entry.bytes, t->arena.bytes_max) + 1, then);
 }
 
 /* ---- listing ---- */

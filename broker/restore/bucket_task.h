@@ -53,6 +53,8 @@ enum kafka_error bucket_task_error(struct bucket_task *t, struct bytes *message)
 
 /* Keys and contents must stay valid until `then`. */
 void bucket_task_get(struct bucket_task *t, struct bytes key, bucket_step *then);
+/* Like bucket_task_get(), but with a single request, because a listing has given the object's size. */
+void bucket_task_get_listed(struct bucket_task *t, struct object_entry entry, bucket_step *then);
 void bucket_task_put(struct bucket_task *t, struct bytes key, struct bytes content,
                      bucket_step *then);
 void bucket_task_delete(struct bucket_task *t, const struct bytes *keys, uint32_t count,

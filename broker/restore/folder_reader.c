@@ -127,6 +127,7 @@ static void visit(struct bucket_task *t, const struct object_entry *entry)
         if (r->history == 0 || r->newest.history != r->history ||
             name.manifest.history == r->history) {
             r->newest = name.manifest;
+            r->newest_bytes = entry->bytes;
         }
     } else if (name.kind == REMOTE_NAME_ENTRY &&
                entry->bytes == remote_object_bytes(&name.entry.summary) &&
@@ -145,7 +146,8 @@ static void listed(struct bucket_task *t)
         return;
     }
     remote_key_add_manifest(&r->key, r->newest);
-    bucket_task_get(t, remote_key_view(&r->key), manifest_read);
+    bucket_task_get_listed(t, (struct object_entry){remote_key_view(&r->key), r->newest_bytes},
+                           manifest_read);
 }
 
 static void list(struct folder_reader *r)

@@ -22,6 +22,7 @@ struct folder_reader {
     int32_t partition;
     struct remote_key key, after;
     struct remote_manifest_name newest;
+    uint64_t newest_bytes;
     struct arena manifest_arena;
     bool wants_entries;
     int attempts;

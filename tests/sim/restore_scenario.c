@@ -412,3 +412,23 @@ SCENARIO(restored_partition_does_not_start_over_in_a_wrong_store, SIM_FEW_SEEDS)
     bucket_free(wrong);
     end(s);
 }
+
+SCENARIO(restore_downloads_a_large_snapshot_once, SIM_FEW_SEEDS)
+{
+    enum { GROUPS = 100000 };
+    struct stage *s = begin(run);
+    struct offsets_backup backup = {.groups = offsets_backup_groups_new(&s->scratch, GROUPS)};
+    struct bytes file = cluster_file_write(&s->scratch, &offsets_backup_message, &backup);
+    struct restore_remote_snapshot_request rq = {
+        .cluster = BYTES("lost"), .reads_offsets = true, .validate_only = true};
+    struct restore_remote_snapshot_response rs;
+
+    bucket_write(s->model.bucket, cluster_backup_key(&s->scratch, rq.cluster, BACKUP_OFFSETS, 1),
+                 file);
+    SCENARIO_CHECK(script_call(s->model.client, 0, API_RESTORE_REMOTE_SNAPSHOT, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE && rs.written_ms == 1,
+                   "the snapshot is not read");
+    SCENARIO_CHECK(bucket_counts(s->model.bucket).bytes_got < file.len * 11 / 10,
+                   "a part of the snapshot was downloaded again");
+    end(s);
+}
