@@ -6,8 +6,12 @@
  * FENCE    Each page is listed, then a write to the map is committed, and only then is the page deleted. The commit proves that no
  *          later leader existed when the page was listed, so none of its objects can be in it. Earlier leaders can commit nothing
  *          more, and this leader uploads nothing during a sweep.
+ * ABSENT   An unreachable replica may be a suspended former leader, which finishes its write whenever it wakes up. So the intention
+ *          stays in the map, and the sweeps are repeated after the replica has returned.
  */
 #include "broker/tiering/tiered_log.h"
+
+#include "broker/peers/peers.h"
 
 enum { FIRST_PAGE_ENTRIES = 100 }; /* retention usually deletes only a few */
 
@@ -27,12 +31,32 @@ static bool has_expired_objects(const struct tiered_session *s)
     return s->next.cleaned_start < s->state.published.start;
 }
 
-uint64_t remote_sweep_due_us(const struct tiered_log *t)
+static bool has_absent_replica(const struct partition *p)
 {
-    const struct tiered_session *s = t->session;
+    const struct image_topic *topic = image_topic_by_id(p->core->image, p->key.topic_id);
 
+    for (int32_t i = 0; topic != NULL && i < topic->partitions[p->key.partition].replica_count;
+         i++) {
+        if (!peers_is_alive(p->core, topic->partitions[p->key.partition].replicas[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t remote_sweep_due_us(struct tiered_log *t)
+{
+    struct tiered_session *s = t->session;
+
+    if (s->awaits_replica && !has_absent_replica(t->partition)) {
+        s->awaits_replica = false;
+        tiered_log_incident(t);
+    }
     if (has_expired_objects(s)) {
         return 0;
+    }
+    if (s->awaits_replica && s->sweep_due_us == 0) {
+        return tiering_timeout_us(t->partition->core);
     }
     return s->sweep_due_us == 0 ? TIERED_NEVER : tiered_until_us(t, s->sweep_due_us);
 }
@@ -179,7 +203,7 @@ static void start(struct remote_job *j)
 {
     struct sweep *w = (struct sweep *)j;
     const struct tiered_log *t = j->owner;
-    const struct tiered_session *s = t->session;
+    struct tiered_session *s = t->session;
 
     w->is_of_incident = !has_expired_objects(s) ||
                         (s->sweep_due_us != 0 && tiered_until_us(t, s->sweep_due_us) == 0);
@@ -187,6 +211,7 @@ static void start(struct remote_job *j)
     w->begun_us = j->core->now_us;
     j->key = s->folder;
     if (w->is_of_incident) {
+        s->awaits_replica |= has_absent_replica(t->partition);
         j->after = s->folder;
         remote_key_add_offset(&j->after, s->next.sweep_from);
     }

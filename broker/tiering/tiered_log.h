@@ -93,7 +93,8 @@ struct tiered_session {
     int64_t expired_end; /* local retention would delete the records before it, so they are due */
     uint64_t published_us, start_moved_us;
     uint64_t incident_us, sweep_due_us; /* 0: none */
-    bool has_shortened;                 /* some entry may end before its object */
+    bool awaits_replica; /* more sweeps follow when all replicas are reachable again */
+    bool has_shortened;  /* some entry may end before its object */
     struct remote_read_failure read_failure;
     char *warning; /* room for tiering_status.failure; NULL until needed */
 
@@ -218,7 +219,7 @@ extern const struct remote_job_kind remote_import_job, remote_upload_job, remote
 uint64_t remote_upload_due_us(struct tiered_log *t, size_t *bytes);
 uint64_t remote_rewrite_due_us(struct tiered_log *t, size_t *bytes);
 uint64_t remote_publish_due_us(const struct tiered_log *t);
-uint64_t remote_sweep_due_us(const struct tiered_log *t);
+uint64_t remote_sweep_due_us(struct tiered_log *t);
 
 /* Milliseconds since a wall-clock time, at least 0. */
 static inline int64_t tiered_age_ms(const struct tiered_log *t, int64_t since_ms)

@@ -129,7 +129,7 @@ void tiered_job_finish(struct remote_job *j)
     struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
 
     s->job_has_written = false;
-    if (s->sweep_due_us == 0) {
+    if (s->sweep_due_us == 0 && !s->awaits_replica) {
         s->next.sweep_from = REMOTE_NO_SWEEP;
     }
     if (is_committed(s)) {

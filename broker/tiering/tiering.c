@@ -199,10 +199,10 @@ int64_t tiering_startup_version(const struct core *c)
 bool tiering_is_busy(const struct core *c)
 {
     list_for_each (&c->tiering->logs, link) {
-        const struct tiered_log *t = CONTAINER_OF(link, const struct tiered_log, link);
+        const struct tiered_session *s = CONTAINER_OF(link, const struct tiered_log, link)->session;
 
-        if (t->session != NULL && (t->session->phase != TIERED_LOADED ||
-                                   t->session->state.sweep_from != REMOTE_NO_SWEEP)) {
+        if (s != NULL && (s->phase != TIERED_LOADED || s->sweep_due_us != 0 ||
+                          (s->state.sweep_from != REMOTE_NO_SWEEP && !s->awaits_replica))) {
             return true;
         }
     }

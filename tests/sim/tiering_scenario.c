@@ -135,6 +135,29 @@ SCENARIO(tiering_deposed_leader_deletes_nothing, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* The leader sleeps through all sweeps of its successor, and then retries its upload. */
+SCENARIO(tiering_sweeps_the_late_upload_of_a_suspended_leader, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_simply(run);
+
+    archive(s, 2);
+    set_down(s, true);
+    write_batches(s, 2);
+    WAIT(s, status(s).failure != NULL);
+    int old = script_leader(s->model.client, TIERED_TOPIC, 0);
+
+    for (int i = 1; i < s->cluster.count; i++) {
+        sim_net_cut_both(s->cluster.brokers[old].machine,
+                         s->cluster.brokers[(old + i) % s->cluster.count].machine);
+    }
+    sim_node_suspend(s->cluster.brokers[old].machine, 45 * SECOND_US);
+    set_down(s, false);
+    run_for(s, 47 * SECOND_US);
+    sim_net_heal_all(s->sim);
+    converge(s);
+    end(s);
+}
+
 struct eraser {
     struct durable_map *map;
     int64_t generation;
