@@ -215,6 +215,17 @@ static bool has_other_processes(const struct image *old, const struct image *now
     return differs;
 }
 
+static bool has_other_retention(const struct core *c, const struct image *old)
+{
+    struct config_view before = config_view_of(c->config, old),
+                       now = config_view_of(c->config, c->image);
+    struct topic_settings a, b;
+
+    topic_settings_resolve(&before, (struct own_configs){NULL, 0}, &a);
+    topic_settings_resolve(&now, (struct own_configs){NULL, 0}, &b);
+    return a.retention_ms != b.retention_ms || a.retention_bytes != b.retention_bytes;
+}
+
 /* ---- snapshots ---- */
 
 /* Uploaded records may refer to a new schema, whose id a restored cluster would otherwise give to another one. */
@@ -411,6 +422,10 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         (is_writer(c) && image_schemas(old) != image_schemas(c->image))) {
         b->read_us = b->written_us = 0;
         schedule(b, &b->heartbeat, old == NULL ? 0 : SOON_MS);
+    }
+    if (old != NULL && has_other_retention(c, old)) {
+        b->written_us = 0;
+        schedule(b, &b->heartbeat, 0);
     }
     if (has_other_folders) {
         schedule(b, &b->snapshot, SOON_MS);

@@ -217,7 +217,19 @@ static bool is_longer(int64_t limit, int64_t own)
     return own >= 0 && (limit < 0 || limit > own);
 }
 
-/* Returns true if the takeover must wait. */
+/* Returns true if the metadata does not override the default retention of the node's configuration. */
+static bool is_retention_static(const struct core *c)
+{
+    struct config_view with = config_view_of(c->config, c->image), without = {.config = c->config};
+    struct topic_settings a, b;
+
+    topic_settings_resolve(&with, (struct own_configs){NULL, 0}, &a);
+    topic_settings_resolve(&without, (struct own_configs){NULL, 0}, &b);
+    return a.retention_ms == b.retention_ms && a.retention_bytes == b.retention_bytes;
+}
+
+/* Returns true if the takeover must wait, because the heartbeat has a longer default retention. Old metadata is not always recognized,
+ * so a shorter default is accepted only if the configuration file has caused it. */
 static bool check_retention(struct store_claim *claim)
 {
     const struct core *c = claim->task.core;
@@ -229,8 +241,10 @@ static bool check_retention(struct store_claim *claim)
         return store_access(c) == STORE_KEEPS_MORE;
     }
     topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &own);
-    if (!claim->watch.is_old || (!is_longer(h->retention_ms, own.retention_ms) &&
-                                 !is_longer(h->retention_bytes, own.retention_bytes))) {
+    bool is_intended = !claim->watch.is_old && h->is_retention_static && is_retention_static(c);
+
+    if (is_intended || (!is_longer(h->retention_ms, own.retention_ms) &&
+                        !is_longer(h->retention_bytes, own.retention_bytes))) {
         return false;
     }
     if (store_access(c) != STORE_KEEPS_MORE) {
@@ -442,6 +456,7 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
     h->reclaim_term = claim->reclaim_term;
     h->takeovers = claim->takeovers;
     h->writer_id = c->node->broker_id;
+    h->is_retention_static = is_retention_static(c);
     h->metadata_offset = image_version(c->image);
     h->processes = int64_array_new(&claim->task.arena, image_broker_count(c->image));
     for (int32_t i = 0; i < h->processes.len; i++) {

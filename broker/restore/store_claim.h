@@ -9,7 +9,7 @@
  * STORE     The first heartbeat has a random store id. A second broker that reads it has it recorded in the metadata. From then on a
  *           store with neither that id nor one of the cluster's folders is the wrong one, also for the writer.
  * OLD       If the heartbeat knows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
- *           If it also has a longer default retention, the takeover waits for the operator.
+ * RETENTION If the heartbeat has a longer default retention, the takeover waits for the operator.
  * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access.
  *
  * It runs on core 0, and publishes the result in broker/tiering/store_access.h.

@@ -7,6 +7,7 @@
 #include "broker/tiering/tiered_log.h"
 
 #include "base/log.h"
+#include "broker/image/config_view.h"
 #include "broker/partition/trim.h"
 #include "storage/retention.h"
 #include "storage/store.h"
@@ -137,12 +138,29 @@ static bool may_expire(const struct tiered_log *t)
            (!t->may_be_old || t->troubles[WORK_LOAD].failures > 0);
 }
 
+/* A default limit may come from a backup. So it applies only after the node has compared it with the cluster's heartbeat. */
+static struct plog_retention confirmed_limits(const struct tiered_log *t, struct plog_retention r)
+{
+    const struct core *c = t->partition->core;
+
+    if (store_access(c) != STORE_GRANTED && tiered_log_is_owned(t) &&
+        t->generation <= tiering_startup_version(c)) {
+        const struct image_topic *topic = image_topic_by_id(c->image, t->partition->key.topic_id);
+        struct own_configs own = {topic->configs, topic->config_count};
+
+        r.ms = own_config(own, BYTES("retention.ms")).at != NULL ? r.ms : -1;
+        r.bytes = own_config(own, BYTES("retention.bytes")).at != NULL ? r.bytes : -1;
+    }
+    return r;
+}
+
 int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *total,
                           const struct plog_retention *local)
 {
     const struct partition *p = t->partition;
     struct tiered_session *s = t->session;
-    int64_t start = may_expire(t) ? retained_start(t, total) : 0;
+    const struct plog_retention limits = confirmed_limits(t, *total);
+    int64_t start = may_expire(t) ? retained_start(t, &limits) : 0;
 
     if (start > s->next.range.start) {
         log_info("old records deleted",

@@ -275,6 +275,40 @@ SCENARIO(tiering_backup_does_not_apply_its_shorter_retention, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* Each restart adds metadata records, so the backup's metadata no longer looks older than the heartbeat. */
+SCENARIO(tiering_backup_does_not_apply_its_shorter_default_retention, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    struct command how = terminal(s);
+
+    WAIT(s, command_run(&how, "config set log.retention.ms=60000" ORIGINAL).status == 0);
+    WAIT(s,
+         command_run(&how, "topic alter " TIERED_TOPIC " --unset retention.ms" ORIGINAL).status ==
+             0);
+    back_up(s);
+    WAIT(s, command_run(&how, "config set log.retention.ms=-1" ORIGINAL).status == 0);
+    archive(s, 3);
+    run_for(s, 70 * SECOND_US);
+    set_down(s, run->seed % 2 == 0);
+    put_back(s);
+    run_for(s, 3 * SECOND_US);
+    cluster_stage_blackout(&s->cluster);
+    run_for(s, 20 * SECOND_US);
+    set_down(s, false);
+    run_for(s, 30 * SECOND_US);
+    WAIT(s, command_run(&how, "config set log.retention.ms=-1" ORIGINAL).status == 0);
+    converge(s);
+
+    /* A shorter default in the configuration file is the operator's decision. */
+    WAIT(s, command_run(&how, "config unset log.retention.ms" ORIGINAL).status == 0);
+    run_for(s, SECOND_US);
+    power_off(s, 0);
+    cluster_stage_configure(&s->cluster, 0, "log.retention.ms", "60000");
+    power_on(s, 0);
+    WAIT(s, !tiered_bucket_has(&s->model, 0, 0));
+    end(s);
+}
+
 SCENARIO(tiering_silent_store_delays_producers_only_briefly, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, 1);
