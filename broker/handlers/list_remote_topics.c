@@ -76,6 +76,7 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
         .name =
             r->has_manifest ? arena_copy(&t->arena, r->manifest.topic_name) : r->folder.topic_name,
         .folder = l->folder,
+        .is_unlisted = user.cluster != NULL && !other_cluster_uses(user.cluster, &r->folder),
         .cluster = user.cluster == NULL ? BYTES("") : user.cluster->name,
         .partition_count = r->has_manifest ? r->manifest.partition_count : -1,
         .updated_ms = r->has_manifest ? r->manifest.revision : -1};
@@ -173,6 +174,7 @@ static void clusters_read(struct bucket_task *t)
         l->out->clusters.at[i] = (struct list_remote_topics_response_cluster){
             .name = all->at[i].name,
             .heartbeat_ms = all->at[i].has_heartbeat ? all->at[i].heartbeat.written_ms : -1,
+            .has_no_authorizer = all->at[i].has_heartbeat && all->at[i].heartbeat.has_no_authorizer,
             .watch_ms = other_cluster_watch_ms(&all->at[i]),
             .alive_ms = other_cluster_alive_ms(&all->at[i], t->core->wall_ms)};
     }

@@ -170,9 +170,9 @@ static void folder_read(struct bucket_task *t)
                              d->missing_offsets));
         return;
     }
-    topic_draft_finish(d, t->core, user.cluster, r->in->replication_factor);
     d->request.topic_id = r->reader.folder.topic_id;
     d->request.folder_id = r->reader.folder.folder_id;
+    topic_draft_finish(d, t->core, user.cluster, r->in->replication_factor);
     d->request.records = BYTES("");
     d->request.is_read_only = r->in->is_read_only;
     d->request.history = r->in->history;

@@ -60,6 +60,7 @@ struct cluster_backup {
     size_t metadata_bytes;
     bool is_metadata_current;
     bool is_folder_empty;
+    bool had_access; /* at the end of the last heartbeat cycle */
     int64_t written_ms;
 };
 
@@ -111,6 +112,24 @@ static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket
     cycle->is_outdated = false;
 }
 
+/* Returns a metadata snapshot in the task's arena. On failure the arena is marked as exhausted. */
+static struct bytes encode_metadata(struct bucket_task *t, const struct image *image)
+{
+    struct bytes file = BYTES_NULL;
+    struct buf records;
+
+    buf_init(&records, t->arena.bytes_max);
+    if (backup_records_write(image, &records) == OK) {
+        struct metadata_backup m = {.records = records.len == 0 ? BYTES("") : buf_view(&records)};
+
+        file = cluster_file_write(&t->arena, &metadata_backup_message, &m);
+    }
+    t->core->cluster_backup->metadata_bytes = records.len;
+    buf_deinit(&records);
+    t->arena.exhausted = t->arena.exhausted || file.at == NULL;
+    return file;
+}
+
 /* ---- the heartbeat ---- */
 
 static int64_t until_due_ms(const struct cluster_backup *b, uint64_t last_us)
@@ -132,6 +151,10 @@ static void end_heartbeat(struct bucket_task *t)
         (b->claim.waiting_us == 0 || b->core->now_us - b->claim.waiting_us < EAGER_US)) {
         ms = MIN(ms, SOON_MS);
     }
+    if (store_access(b->core) == STORE_GRANTED && !b->had_access) {
+        schedule(b, &b->snapshot, 0);
+    }
+    b->had_access = store_access(b->core) == STORE_GRANTED;
     end_run(b, &b->heartbeat, t, MIN(due_ms > 0 ? MIN(ms, due_ms) : ms, WRITER_CHECK_MS));
 }
 
@@ -185,6 +208,35 @@ static void write_heartbeat(struct bucket_task *t)
                     heartbeat_written);
 }
 
+static void first_snapshot_written(struct bucket_task *t)
+{
+    if (t->err == OK ||
+        t->err == ERR_NOMEM) { /* a snapshot that is too large must not stop uploads */
+        bucket_task_clear(t);
+        write_heartbeat(t);
+    } else {
+        end_heartbeat(t);
+    }
+}
+
+/* Uploads wait for the first heartbeat. A snapshot precedes it, so that the store never has records without their ACLs and schemas. */
+static void claim_checked(struct bucket_task *t)
+{
+    struct core *c = t->core;
+    struct cluster_backup *b = c->cluster_backup;
+
+    if (b->claim.exists || !b->claim.may_write || !b->claim.is_writer || !has_folders(c->image)) {
+        write_heartbeat(t);
+        return;
+    }
+    b->written_ms = MAX(b->written_ms + 1, c->wall_ms);
+    b->is_folder_empty = false;
+    struct bytes key = cluster_backup_key(&t->arena, cluster_own_name(c->image, &t->arena),
+                                          BACKUP_METADATA, b->written_ms);
+
+    bucket_task_put(t, key, encode_metadata(t, c->image), first_snapshot_written);
+}
+
 static void check_heartbeat(struct timer *timer)
 {
     struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
@@ -201,7 +253,7 @@ static void check_heartbeat(struct timer *timer)
     }
     b->heartbeat.is_running = true;
     b->read_us = c->now_us;
-    store_claim_check(&b->claim, is_writer(c), write_heartbeat);
+    store_claim_check(&b->claim, is_writer(c), claim_checked);
 }
 
 static bool has_other_processes(const struct image *old, const struct image *now)
@@ -338,25 +390,6 @@ static void offsets_collected(struct bucket_task *t)
     }
 }
 
-static void back_up_metadata(struct cluster_backup *b)
-{
-    struct bucket_task *t = &b->collector.task;
-    struct bytes file = BYTES_NULL;
-    struct buf records;
-
-    buf_init(&records, t->arena.bytes_max);
-    if (backup_records_write(b->image, &records) == OK) {
-        struct metadata_backup m = {.records = records.len == 0 ? BYTES("") : buf_view(&records)};
-
-        file = cluster_file_write(&t->arena, &metadata_backup_message, &m);
-    }
-    b->metadata_bytes = records.len;
-    buf_deinit(&records);
-    t->arena.exhausted = t->arena.exhausted || file.at == NULL;
-    b->is_metadata_current = true;
-    write_if_changed(b, BACKUP_METADATA, file);
-}
-
 static void take_snapshot(struct timer *timer)
 {
     struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, snapshot.timer);
@@ -385,7 +418,8 @@ static void take_snapshot(struct timer *timer)
     } else if (b->is_metadata_current) {
         offsets_collect(&b->collector, b->image, offsets_collected);
     } else {
-        back_up_metadata(b);
+        b->is_metadata_current = true;
+        write_if_changed(b, BACKUP_METADATA, encode_metadata(t, b->image));
     }
 }
 

@@ -8,6 +8,7 @@
 #include "broker/controller/registration.h"
 #include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
+#include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
 #include "broker/tiering/tiering.h"
 #include "schema/apis.h"
@@ -456,6 +457,7 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
     h->reclaim_term = claim->reclaim_term;
     h->takeovers = claim->takeovers;
     h->writer_id = c->node->broker_id;
+    h->has_no_authorizer = !access_is_enabled(c->config);
     h->is_retention_static = is_retention_static(c);
     h->metadata_offset = image_version(c->image);
     h->processes = int64_array_new(&claim->task.arena, image_broker_count(c->image));

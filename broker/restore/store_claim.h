@@ -28,12 +28,13 @@ struct store_claim {
     struct bucket_task task;
     bool is_writer;  /* as passed to store_claim_check() */
     bool may_write;  /* the result of store_claim_check() for the writer */
+    bool exists;     /* the store has a heartbeat under this cluster's name */
     bool is_current; /* the heartbeat that was read is this cluster's, and lists all its brokers */
     uint64_t waiting_us; /* since when access has not been granted; 0: it is */
 
     /* Private. */
     bucket_step *then;
-    bool exists, is_readable;
+    bool is_readable;
     struct cluster_heartbeat read;
     bool
         holds; /* this process has written a heartbeat or was listed in one, and has not been outranked */

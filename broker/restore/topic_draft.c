@@ -111,6 +111,10 @@ enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t
 
     if (r->has_manifest) {
         range = r->manifest.range;
+        /* An older broker would import only what the manifest names. */
+        if (image_allows(r->clusters.task.core->image, FEATURE_LEVEL_5)) {
+            remote_rebuild_extend(found, count, INT64_MAX, &range);
+        }
         TRY(topic_draft_grow(d, r->manifest.partition_count));
     } else if (count > 0) {
         range = remote_rebuild_guess(found, count);
@@ -219,16 +223,20 @@ void topic_draft_finish(struct topic_draft *d, const struct core *c,
 {
     struct config_view view = config_view_of(c->config, c->image);
     struct topic_settings here;
+    const struct remote_folder_record folder = {.topic_id = d->request.topic_id,
+                                                .folder_id = d->request.folder_id};
+    /* A heartbeat that does not list the topic may come from an older backup, with other defaults. */
+    bool knows_defaults = source != NULL && other_cluster_uses(source, &folder);
 
     d->notes.at = string_array_new(d->arena, NOTES_MAX).at;
     if (d->cluster_id.at == NULL) {
         assume_settings(d, c->image);
     }
     topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &here);
-    keep_retention(d, BYTES("retention.ms"), source == NULL ? -1 : source->heartbeat.retention_ms,
+    keep_retention(d, BYTES("retention.ms"), knows_defaults ? source->heartbeat.retention_ms : -1,
                    here.retention_ms);
     keep_retention(d, BYTES("retention.bytes"),
-                   source == NULL ? -1 : source->heartbeat.retention_bytes, here.retention_bytes);
+                   knows_defaults ? source->heartbeat.retention_bytes : -1, here.retention_bytes);
     if (find_config(d, BYTES("remote.storage.enable")) == NULL) {
         add_config(d, BYTES("remote.storage.enable"), BYTES("true"));
     }

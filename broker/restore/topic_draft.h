@@ -25,7 +25,7 @@ struct topic_draft {
 enum err topic_draft_grow(struct topic_draft *d, int64_t partition_count);
 /* Adds the reader's last result, and reorders its entries. ERR_NOMEM, ERR_LIMIT. */
 enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t partition);
-/* Adapts the topic to this cluster. If there was no manifest, set request.topic_name first.
+/* Adapts the topic to this cluster. First set the request's topic_id and folder_id, and its topic_name if there was no manifest.
  * `source` may be NULL. `replication_factor` is -1 unless the user chose one. Check the arena. */
 void topic_draft_finish(struct topic_draft *d, const struct core *c,
                         const struct other_cluster *source, int16_t replication_factor);

@@ -133,29 +133,6 @@ static void matched(struct remote_job *j)
 
 /* ---- what the bucket has ---- */
 
-/* Adds the objects that were uploaded after the last manifest. They hold only committed records. `found` is still in offset order. */
-static void extend(struct remote_import *im)
-{
-    struct remote_range *range = &im->state.range;
-    size_t count;
-    const struct remote_entry *found = found_of(im, &count);
-    int64_t base = range->end;
-    uint32_t previous_id = range->last_id;
-
-    for (size_t i = 0; i < count; i++) {
-        const struct remote_entry *e = &found[i];
-        bool follows = e->summary.base_offset == range->end && e->previous_id == range->last_id;
-        bool is_longer = e->summary.base_offset == base && e->previous_id == previous_id;
-
-        if (e->history == range->history && (follows || is_longer)) {
-            base = e->summary.base_offset;
-            previous_id = e->previous_id;
-            range->end = e->end;
-            range->last_id = e->id;
-        }
-    }
-}
-
 /* The owner of a folder that this cluster only reads may have uploaded more since the restore. */
 static void cut_at(struct remote_import *im, int64_t end)
 {
@@ -203,8 +180,13 @@ static void compare(struct remote_import *im, const struct remote_range *range)
         keep_own(im);
         return;
     }
-    if (tiered_log_is_owned(t) && !(is_just_restored && s->range.end == restored_end)) {
-        extend(im);
+    size_t count;
+    const struct remote_entry *found = found_of(im, &count);
+
+    if (is_just_restored && s->range.end <= restored_end) {
+        remote_rebuild_extend(found, count, restored_end, &s->range);
+    } else if (tiered_log_is_owned(t)) {
+        remote_rebuild_extend(found, count, INT64_MAX, &s->range);
     }
     if (!rebuild(im)) {
         return;

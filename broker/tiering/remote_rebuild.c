@@ -108,3 +108,23 @@ struct remote_range remote_rebuild_guess(const struct remote_entry *found, size_
                                  .last_id = last->id,
                                  .history = last->history};
 }
+
+void remote_rebuild_extend(const struct remote_entry *found, size_t count, int64_t end,
+                           struct remote_range *range)
+{
+    int64_t base = range->end;
+    uint32_t previous_id = range->last_id;
+
+    for (size_t i = 0; i < count && range->end < end; i++) {
+        const struct remote_entry *e = &found[i];
+        bool follows = e->summary.base_offset == range->end && e->previous_id == range->last_id;
+        bool is_longer = e->summary.base_offset == base && e->previous_id == previous_id;
+
+        if (e->history == range->history && (follows || is_longer)) {
+            base = e->summary.base_offset;
+            previous_id = e->previous_id;
+            range->end = e->end;
+            range->last_id = e->id;
+        }
+    }
+}

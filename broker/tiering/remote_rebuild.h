@@ -13,3 +13,7 @@ enum err remote_rebuild(struct remote_entry *found, size_t count, const struct r
                         struct remote_list *out);
 /* The range for a folder without a manifest: from the first offset to the newest object. `count` is at least 1. */
 struct remote_range remote_rebuild_guess(const struct remote_entry *found, size_t count);
+/* Extends a manifest's range by the objects that were uploaded after it, and stops once the range has reached `end`. Such objects hold
+ * only committed records. `found` must be in the order of the listing. */
+void remote_rebuild_extend(const struct remote_entry *found, size_t count, int64_t end,
+                           struct remote_range *range);

@@ -323,13 +323,16 @@ static int metadata_snapshot_count(const struct stage *s)
 SCENARIO(restore_snapshots_follow_the_metadata_and_go_with_the_last_topic, SIM_FEW_SEEDS)
 {
     struct stage *s = begin(run);
+    struct bytes newest = BYTES_NULL;
 
-    WAIT(s, metadata_snapshot_count(s) == 1);
+    WAIT(s, find_offsets(s, &newest) > 0);
+    int before = metadata_snapshot_count(s);
+
     WAIT(s, script_try_set_group(
                 s->model.client, any_broker(s), "workers",
                 (const char *const[]){"share.auto.offset.reset", "earliest", NULL}) == KAFKA_NONE);
     run_for(s, 8 * (uint64_t)SECOND_US);
-    SCENARIO_CHECK(metadata_snapshot_count(s) >= 2, "a changed setting waits for the interval");
+    SCENARIO_CHECK(metadata_snapshot_count(s) > before, "a changed setting waits for the interval");
     WAIT(s, tiered_delete(&s->model) == KAFKA_NONE);
     WAIT(s, bucket_object_count(s->model.bucket) == 0);
     end(s);

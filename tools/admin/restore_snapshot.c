@@ -72,8 +72,7 @@ static void warn_about_schemas(struct cli *c,
     }
 }
 
-int restore_find_protections(struct cli *c, struct bytes cluster,
-                             struct restore_remote_snapshot_response_protections *out)
+int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapshot_findings *out)
 {
     struct restore_remote_snapshot_request request = {.cluster = cluster, .validate_only = true};
     struct restore_remote_snapshot_response response;
@@ -82,7 +81,9 @@ int restore_find_protections(struct cli *c, struct bytes cluster,
     if (exit != CLI_OK) {
         return exit;
     }
-    *out = response.protections;
+    out->protections = response.protections;
+    out->exists = response.written_ms >= 0;
+    out->is_newest = out->exists && response.corrupt_count == 0;
     if (response.error_code == KAFKA_NONE) {
         warn_about_schemas(c, &response, false);
     }
@@ -92,8 +93,7 @@ int restore_find_protections(struct cli *c, struct bytes cluster,
                                 response.error_message);
 }
 
-bool restore_metadata(struct restore_report *r, struct bytes cluster,
-                      struct restore_remote_snapshot_response_protections *missing)
+bool restore_metadata(struct restore_report *r, struct bytes cluster, struct snapshot_findings *out)
 {
     struct restore_remote_snapshot_response response;
     int exit = ask(r, cluster, false, &response);
@@ -102,6 +102,8 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster,
         restore_report_count(r, exit);
         return exit == CLI_NOT_FOUND;
     }
+    out->exists = true;
+    out->is_newest = response.corrupt_count == 0;
     warn_about_schemas(r->cli, &response, true);
     for (int32_t i = 0; i < response.kinds.len; i++) {
         const struct restore_remote_snapshot_response_kind *kind = &response.kinds.at[i];
@@ -115,7 +117,7 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster,
                            kind->left_out, BYTES_ARG(kind->name));
         }
         if ((row.is_refused || kind->left_out > 0) && bytes_equal(kind->name, BYTES("acls"))) {
-            *missing = response.protections;
+            out->protections = response.protections;
         }
         row.existed = kind->added == 0;
         row.count = row.is_refused ? 0 : kind->added;

@@ -4,12 +4,19 @@
 #include "schema/restore_remote_snapshot.h"
 #include "tools/admin/restore_report.h"
 
-/* Finds the topics to which the other cluster limited access with ACLs that this one lacks. Changes nothing; returns an exit code. */
-int restore_find_protections(struct cli *c, struct bytes cluster,
-                             struct restore_remote_snapshot_response_protections *out);
-/* ACLs, quotas, group settings and schemas. If the ACLs are refused, it sets *missing as restore_find_protections() does. Returns false
- * if no topic may be restored, because it is unknown which ACLs are missing. */
+/* What a cluster's metadata snapshot means for its topics. */
+struct snapshot_findings {
+    /* The topics to which that cluster limited access with ACLs that this cluster lacks. */
+    struct restore_remote_snapshot_response_protections protections;
+    bool exists;
+    bool is_newest; /* it exists, and no newer snapshot is corrupt */
+};
+
+/* Reads the snapshot, and warns about missing schemas. Changes nothing; returns an exit status. */
+int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapshot_findings *out);
+/* Restores ACLs, quotas, group settings and schemas, and fills *out, which must be zeroed. Returns false if no topic may be restored,
+ * because the request failed. */
 bool restore_metadata(struct restore_report *r, struct bytes cluster,
-                      struct restore_remote_snapshot_response_protections *missing);
+                      struct snapshot_findings *out);
 /* The offsets of consumer groups and share groups in the topics that were restored from this cluster. */
 void restore_offsets(struct restore_report *r, struct bytes cluster);

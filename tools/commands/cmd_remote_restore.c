@@ -26,8 +26,7 @@ struct restore {
     int64_t replicas;
     uint32_t history;
     struct restore_report report;
-    /* The topics that need ACLs which this cluster lacks. Without --all, they are those of `checked_cluster`. */
-    struct restore_remote_snapshot_response_protections protections;
+    struct snapshot_findings snapshot; /* without --all, of `checked_cluster` */
     struct bytes checked_cluster;
 };
 
@@ -244,19 +243,21 @@ static int report_refused(struct restore *r, struct bytes topic, int exit)
     return exit;
 }
 
-/* No snapshot has the ACLs of a topic that was created after this cluster's backup, or of a cluster that wrote none. */
-static int check_unknown_acls(struct cli *c, struct bytes topic)
+/* Fails unless the topic cannot have had ACLs. If the old cluster is unknown, it is assumed to have been configured like this one. */
+static int check_unknown_acls(struct restore *r, const struct list_remote_topics_response_topic *t)
 {
+    const struct list_remote_topics_response_cluster *source =
+        remote_cluster_find(&r->list, t->cluster);
     struct acl_entries acls = {0};
-    int exit = acls_load_if_enabled(c, &acls);
+    int exit = acls_load_if_enabled(r->cli, &acls);
 
-    if (exit != CLI_OK || acls.at == NULL) {
+    if (exit != CLI_OK || (acls.at == NULL && (source == NULL || source->has_no_authorizer))) {
         return exit;
     }
-    return cli_fail(c, CLI_REFUSED,
+    return cli_fail(r->cli, CLI_REFUSED,
                     "%.*s is not restored, because the ACLs that protected it are unknown\n  add "
                     "them with 'weir acl add', and then restore it with --skip acls",
-                    BYTES_ARG(topic));
+                    BYTES_ARG(t->name));
 }
 
 /* Fails if the topic would be open to users whom the old cluster kept out. */
@@ -264,24 +265,9 @@ static int check_protection(struct restore *r, const struct list_remote_topics_r
 {
     struct cli *c = r->cli;
 
-    if (cli_has(c, CLI_OPT_SKIP) || is_restored(t) || is_unusable(t)) {
-        return CLI_OK;
-    }
-    if (t->cluster.len == 0) {
-        return check_unknown_acls(c, t->name);
-    }
-    if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
-        struct restore_remote_snapshot_response_protections found;
-        int exit = restore_find_protections(c, t->cluster, &found);
-
-        if (exit != CLI_OK) {
-            return exit;
-        }
-        r->protections = found;
-        r->checked_cluster = t->cluster;
-    }
-    for (int32_t i = 0; i < r->protections.len; i++) {
-        const struct restore_remote_snapshot_response_protection *p = &r->protections.at[i];
+    for (int32_t i = 0; i < r->snapshot.protections.len; i++) {
+        const struct restore_remote_snapshot_response_protection *p =
+            &r->snapshot.protections.at[i];
 
         if (p->is_prefix ? bytes_starts_with(t->name, p->name)
                          : bytes_equal(t->name, p->name) || bytes_equal(p->name, BYTES("*"))) {
@@ -293,7 +279,40 @@ static int check_protection(struct restore *r, const struct list_remote_topics_r
                                                     : "restore them too with --all");
         }
     }
-    return CLI_OK;
+    return t->is_unlisted || !r->snapshot.is_newest ? check_unknown_acls(r, t) : CLI_OK;
+}
+
+/* Fails if the topic would come back without its schemas or ACLs. */
+static int check_metadata(struct restore *r, const struct list_remote_topics_response_topic *t)
+{
+    struct cli *c = r->cli;
+
+    if (is_restored(t) || is_unusable(t)) {
+        return CLI_OK;
+    }
+    if (t->cluster.len == 0) {
+        (void)cli_fail(c, CLI_OK,
+                       "warning: the cluster of %.*s is unknown, so no schemas are restored for it",
+                       BYTES_ARG(t->name));
+        return cli_has(c, CLI_OPT_SKIP) ? CLI_OK : check_unknown_acls(r, t);
+    }
+    if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
+        r->checked_cluster = BYTES_NULL;
+        int exit = restore_inspect_metadata(c, t->cluster, &r->snapshot);
+
+        if (exit != CLI_OK) {
+            return exit;
+        }
+        r->checked_cluster = t->cluster;
+    }
+    if (!r->snapshot.exists && !cli_has(c, CLI_OPT_ACCEPT_LOSS)) {
+        return cli_fail(
+            c, CLI_REFUSED,
+            "%.*s is not restored, because the store has no snapshot of its cluster's schemas\n  "
+            "put a snapshot back, or restore the records without schemas with --accept-loss",
+            BYTES_ARG(t->name));
+    }
+    return cli_has(c, CLI_OPT_SKIP) ? CLI_OK : check_protection(r, t);
 }
 
 static int restore_topic(struct restore *r, const struct list_remote_topics_response_topic *t)
@@ -312,7 +331,7 @@ static int restore_topic(struct restore *r, const struct list_remote_topics_resp
         .validate_only = r->report.is_dry_run};
     struct restore_remote_topic_response response;
     struct client_retry retry = {0};
-    int exit = check_protection(r, t);
+    int exit = check_metadata(r, t);
 
     if (exit != CLI_OK) {
         return report_refused(r, t->name, exit);
@@ -464,7 +483,7 @@ int command_remote_restore(struct cli *c)
     if (cli_has(c, CLI_OPT_ALL) && r.list.hidden_count > 0) {
         restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));
     }
-    if (cluster.len == 0 || restore_metadata(&r.report, cluster, &r.protections)) {
+    if (cluster.len == 0 || restore_metadata(&r.report, cluster, &r.snapshot)) {
         restore_topics(&r);
     }
     if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {

@@ -4,8 +4,6 @@
  */
 #include "tests/sim/operator/procedures.h"
 
-enum { SNAPSHOT_MS = 8000 }; /* a new cluster has written a snapshot by then */
-
 bool run_restore(struct estate *e)
 {
     struct site *lost = e->primary;
@@ -13,7 +11,6 @@ bool run_restore(struct estate *e)
     if (e->standby != NULL || !estate_is_tiered(lost)) {
         return false;
     }
-    estate_sleep(e, SNAPSHOT_MS);
     apps_work(e, 1500);
     site_power_off(lost, SITE_ALL);
     model_destroy(e, lost, TOPIC_COUNT, 0);
