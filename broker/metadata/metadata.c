@@ -20,6 +20,7 @@
 #include "broker/core/request.h"
 #include "broker/image/cluster_identity.h"
 #include "broker/image/features.h"
+#include "broker/image/image_records.h"
 #include "broker/image/own_endpoints.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/members_follow.h"
@@ -399,7 +400,11 @@ void metadata_put_record(struct metadata *m, const struct message_info *type, co
 int64_t metadata_producer_id(struct metadata *m)
 {
     if (m->producer_id_next == m->producer_id_block_end) {
-        m->producer_id_block_end += PRODUCER_ID_BLOCK;
+        /* This state may be an unrecognized backup, and uploaded records may have the next ids already. */
+        if (image_record_count(m->draft, RECORDS_REMOTE_FOLDER) > 0) {
+            m->producer_id_next += (int64_t)(env_random(m->core->env) % UINT32_MAX);
+        }
+        m->producer_id_block_end = m->producer_id_next + PRODUCER_ID_BLOCK;
         metadata_write_producer_ids(&m->writer, m->core->node->broker_id, m->producer_id_block_end);
     }
     return m->producer_id_next++;
