@@ -40,7 +40,8 @@ static bool is_expired(const struct remote_import *im)
     const struct tiered_log *t = im->scan.job.owner;
 
     return im->common_end <= MIN(t->session->next.range.end, t->session->valid_end) ||
-           plog_stamp_at(t->partition->log, im->common_end - 1).append_ms < im->newest.revision;
+           plog_stamp_at(t->partition->log, im->common_end - 1).append_ms <
+               im->newest.name.revision;
 }
 
 /* The local records give way to the objects, so those must have them all. */

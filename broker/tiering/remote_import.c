@@ -11,13 +11,12 @@
 #include "broker/tiering/remote_import.h"
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "broker/config/config_value.h"
 #include "broker/image/config_view.h"
 #include "broker/image/restored_topics.h"
 #include "broker/tiering/remote_rebuild.h"
 
-enum { FOUND_BYTES_MAX = 1 << 30, OPEN_BYTES_MAX = 1 << 20, ARENA_BYTES = 64 << 10 };
+enum { FOUND_BYTES_MAX = 1 << 30, OPEN_BYTES_MAX = 1 << 20 };
 
 static struct remote_entry *found_of(const struct remote_import *im, size_t *count)
 {
@@ -161,11 +160,11 @@ static void compare(struct remote_import *im, const struct remote_range *range)
 
     if (range != NULL) {
         s->range = *range;
-        s->revision = im->newest.revision;
-        s->published = im->newest.revision == 0 ? (struct remote_published){0}
-                                                : (struct remote_published){.name = im->newest,
-                                                                            .start = range->start,
-                                                                            .end = range->end};
+        s->revision = im->newest.name.revision;
+        s->published = im->newest.name.revision == 0
+                           ? (struct remote_published){0}
+                           : (struct remote_published){
+                                 .name = im->newest.name, .start = range->start, .end = range->end};
         s->cleaned_start = 0;
         s->sweep_from =
             MIN(t->session->has_state ? own->sweep_from : REMOTE_NO_SWEEP, REMOTE_SWEEP_MANIFESTS);
@@ -241,44 +240,18 @@ static void check_settings(struct remote_import *im, const struct remote_manifes
 static void manifest_read(struct remote_job *j)
 {
     struct remote_import *im = (struct remote_import *)j;
-    const struct partition *p = ((struct tiered_log *)j->owner)->partition;
-    struct remote_manifest m;
-    struct arena arena;
+    struct remote_manifest m = {0};
+    enum err e = manifest_download_parse(&im->newest, j, &m);
 
-    if (j->request.err != OK) {
-        remote_job_fail(j, "the manifest was replaced while it was read");
-        return;
-    }
-    arena_init(&arena, ARENA_BYTES);
-    enum err e =
-        remote_manifest_parse((struct bytes){im->manifest, j->request.get.got}, &arena, &m);
-
-    if (e == OK && uuid_equal(m.topic_id, p->key.topic_id) && m.partition == p->key.partition &&
-        m.revision == im->newest.revision) {
+    if (e == OK) {
         check_settings(im, &m);
         compare(im, &m.range);
-    } else if (e == OK || e == ERR_CORRUPT) {
+    } else if (e == ERR_CORRUPT) {
         remote_job_fail(j,
                         "the newest manifest is corrupt; if this lasts, delete it from the store");
     } else {
         remote_job_fail(j, err_cause(e));
     }
-    arena_deinit(&arena);
-}
-
-static void read_manifest(struct remote_import *im)
-{
-    struct remote_job *j = &im->scan.job;
-
-    im->manifest = mem_alloc(REMOTE_MANIFEST_BYTES_MAX);
-    if (im->manifest == NULL) {
-        remote_job_fail(j, "out of memory");
-        return;
-    }
-    remote_key_add_manifest(&j->key, im->newest);
-    j->request = (struct object_request){
-        .verb = OBJECT_GET, .get = {.len = REMOTE_MANIFEST_BYTES_MAX, .to = im->manifest}};
-    remote_job_submit(j, manifest_read);
 }
 
 /* The store may be the wrong one, so the map's list stays. */
@@ -308,10 +281,9 @@ static void all_listed(struct remote_import *im)
     const struct remote_entry *found = found_of(im, &count);
 
     im->state = s->next;
-    im->newest = im->chosen.revision != 0 ? im->chosen : im->newest;
-    if (im->newest.revision > s->next.revision) {
-        read_manifest(im);
-    } else if (count == 0 && im->newest.revision == 0) {
+    if (im->newest.name.revision > s->next.revision) {
+        manifest_download_start(&im->newest, &im->scan.job, manifest_read);
+    } else if (count == 0 && im->newest.name.revision == 0) {
         found_nothing(&im->scan.job);
     } else if (s->has_state) {
         compare(im, NULL);
@@ -325,6 +297,7 @@ static void all_listed(struct remote_import *im)
 static void listed(struct remote_job *j)
 {
     struct remote_import *im = (struct remote_import *)j;
+    uint32_t wanted = (uint32_t)j->folder->history;
     enum err e = OK;
 
     for (uint32_t i = 0; e == OK && i < j->request.list.entry_count; i++) {
@@ -333,11 +306,11 @@ static void listed(struct remote_job *j)
         if (name.kind == REMOTE_NAME_ENTRY) {
             e = buf_add(&im->found,
                         (struct bytes){(const uint8_t *)&name.entry, sizeof(name.entry)});
-        } else if (name.kind == REMOTE_NAME_MANIFEST) {
-            im->newest = name.manifest;
-            if (j->folder->history != 0 && name.manifest.history == (uint32_t)j->folder->history) {
-                im->chosen = name.manifest;
-            }
+        } else if (name.kind == REMOTE_NAME_MANIFEST &&
+                   (wanted == 0 || im->newest.name.history != wanted ||
+                    name.manifest.history == wanted)) {
+            im->newest.name = name.manifest;
+            im->newest.bytes = j->request.list.entries[i].bytes;
         }
     }
     if (e != OK) {
@@ -356,7 +329,7 @@ static void start(struct remote_job *j)
 
     buf_init(&im->found, FOUND_BYTES_MAX);
     buf_init(&im->open, OPEN_BYTES_MAX);
-    buf_init(&im->last_batches, OPEN_BYTES_MAX);
+    buf_init(&im->last_batches, FOUND_BYTES_MAX);
     buf_reset(&s->markers); /* of an import that has failed */
     buf_reset(&s->sequences);
     j->key = s->folder;
@@ -372,7 +345,7 @@ static void deinit(struct remote_job *j)
     buf_deinit(&im->found);
     buf_deinit(&im->open);
     buf_deinit(&im->last_batches);
-    mem_free(im->manifest);
+    manifest_download_deinit(&im->newest);
 }
 
 const struct remote_job_kind remote_import_job = {

@@ -1,6 +1,7 @@
 /* broker/tiering/remote_import.h: the import job, and its steps that download records. Only their files include it. */
 #pragma once
 
+#include "broker/tiering/manifest_download.h"
 #include "broker/tiering/remote_scan.h"
 
 enum log_match {
@@ -12,9 +13,8 @@ enum log_match {
 struct remote_import {
     struct remote_scan scan;
     struct buf found; /* struct remote_entry */
-    struct remote_manifest_name newest,
-        chosen; /* chosen: the newest of the history that the folder record names */
-    uint8_t *manifest;
+    struct manifest_download
+        newest; /* of the history that the folder record names, if it has one */
     struct remote_state state;
     struct remote_list list; /* of `state` */
     remote_step *after_step;
@@ -27,7 +27,8 @@ struct remote_import {
     struct batch_header local;
 
     /* cut_transactions.c and uploaded_sequences.c */
-    struct buf last_batches; /* struct batch_header, in offset order */
+    struct buf last_batches; /* struct producer_batch */
+    int64_t sequences_from;  /* the offset from which objects are searched for them */
     struct buf open;         /* struct batch_end_transaction */
     size_t entry;
     enum err err;

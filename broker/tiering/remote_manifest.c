@@ -4,6 +4,9 @@
  *     replica count i32, cluster id, topic name, a key and a value for each setting, CRC-32C of all that u32
  *
  * Version 2 has closed_end i64 after the replica count. It is written only if that is known.
+ * Version 3 always has closed_end, and then a string with these fields for each producer's last batches:
+ *
+ *     producer id i64, base offset i64, base sequence i32, last offset delta i32, epoch i16
  */
 #include "broker/tiering/remote_manifest.h"
 
@@ -14,6 +17,8 @@ enum {
     MAGIC = 0x574d414e,
     VERSION = 1,
     CLOSED_END_VERSION = 2,
+    PRODUCERS_VERSION = 3,
+    BATCH_BYTES = 26,
     HEAD_BYTES = 48 + REMOTE_RANGE_BYTES,
     CRC_BYTES = 4,
     CONFIGS_MAX = 256,
@@ -79,9 +84,12 @@ enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
     uint8_t head[HEAD_BYTES + sizeof(int64_t)];
     struct wire_writer w = wire_writer_of(head, sizeof(head));
     size_t from = out->len;
+    uint32_t version = m->producers.at != NULL    ? PRODUCERS_VERSION
+                       : m->range.closed_end != 0 ? CLOSED_END_VERSION
+                                                  : VERSION;
 
     wire_put_u32(&w, MAGIC);
-    wire_put_u32(&w, m->range.closed_end == 0 ? VERSION : CLOSED_END_VERSION);
+    wire_put_u32(&w, version);
     wire_put_uuid(&w, m->topic_id);
     wire_put_i32(&w, m->partition);
     wire_put_u64(&w, (uint64_t)m->revision);
@@ -89,10 +97,11 @@ enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out)
     wire_put_i32(&w, m->folder_id);
     wire_put_i32(&w, m->partition_count);
     wire_put_i32(&w, m->replica_count);
-    if (m->range.closed_end != 0) {
+    if (version >= CLOSED_END_VERSION) {
         wire_put_u64(&w, (uint64_t)m->range.closed_end);
     }
     TRY(buf_add(out, (struct bytes){head, (size_t)(w.at - head)}));
+    TRY(version >= PRODUCERS_VERSION ? add_string(out, m->producers) : OK);
     TRY(add_string(out, m->cluster_id));
     TRY(add_string(out, m->topic_name));
     for (int32_t i = 0; i < m->config_count; i++) {
@@ -121,7 +130,7 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
     (void)wire_u32(&r);
     uint32_t version = wire_u32(&r);
 
-    if (version != VERSION && version != CLOSED_END_VERSION) {
+    if (version < VERSION || version > PRODUCERS_VERSION) {
         return fail(ERR_UNSUPPORTED, "the manifest was written by a newer version of Weir");
     }
     struct image_config *configs = ARENA_ARRAY(arena, struct image_config, CONFIGS_MAX);
@@ -137,10 +146,12 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
     out->folder_id = wire_i32(&r);
     out->partition_count = wire_i32(&r);
     out->replica_count = wire_i32(&r);
-    if (version == CLOSED_END_VERSION) {
+    if (version >= CLOSED_END_VERSION) {
         out->range.closed_end = wire_i64(&r);
-        is_valid = is_valid && out->range.closed_end > 0 && out->range.closed_end <= out->range.end;
+        is_valid =
+            is_valid && out->range.closed_end >= 0 && out->range.closed_end <= out->range.end;
     }
+    out->producers = version >= PRODUCERS_VERSION ? read_string(&r) : BYTES_NULL;
     out->cluster_id = read_string(&r);
     out->topic_name = read_string(&r);
     for (; r.err == OK && wire_left(&r) > 0 && out->config_count < CONFIGS_MAX;
@@ -153,4 +164,42 @@ enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remo
         return fail(ERR_CORRUPT, "the manifest is malformed");
     }
     return OK;
+}
+
+enum err remote_manifest_encode_producers(const struct producers *p, int64_t end, struct buf *out)
+{
+    _Static_assert(BATCH_BYTES <= sizeof(struct producer_batch), "batches are encoded in place");
+    buf_reset(out);
+    TRY(producers_last_batches(p, end, out));
+    size_t count = out->len / sizeof(struct producer_batch);
+
+    for (size_t i = 0; i < count; i++) {
+        struct wire_writer w = wire_writer_of(out->at + i * BATCH_BYTES, BATCH_BYTES);
+        struct producer_batch b;
+
+        memcpy(&b, out->at + i * sizeof(b), sizeof(b));
+        wire_put_u64(&w, (uint64_t)b.producer_id);
+        wire_put_u64(&w, (uint64_t)b.base_offset);
+        wire_put_i32(&w, b.base_sequence);
+        wire_put_i32(&w, b.last_offset_delta);
+        wire_put_u16(&w, (uint16_t)b.epoch);
+    }
+    out->len = count * BATCH_BYTES;
+    return OK;
+}
+
+bool remote_manifest_next_batch(struct bytes *rest, struct producer_batch *out)
+{
+    if (rest->len < BATCH_BYTES) {
+        return false;
+    }
+    struct wire_reader r = wire_reader_of(*rest);
+
+    out->producer_id = wire_i64(&r);
+    out->base_offset = wire_i64(&r);
+    out->base_sequence = wire_i32(&r);
+    out->last_offset_delta = wire_i32(&r);
+    out->epoch = wire_i16(&r);
+    *rest = bytes_slice(*rest, BATCH_BYTES, rest->len);
+    return true;
 }

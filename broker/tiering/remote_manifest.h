@@ -9,8 +9,9 @@
 #include "base/arena.h"
 #include "broker/image/image.h"
 #include "broker/tiering/remote_layout.h"
+#include "storage/producers/producers.h"
 
-enum { REMOTE_MANIFEST_BYTES_MAX = 128 << 10 };
+enum { REMOTE_MANIFEST_BYTES_MAX = 2 << 20 }; /* enough for all producers that a log remembers */
 
 /* What the bucket holds of a partition. */
 struct remote_range {
@@ -32,12 +33,18 @@ struct remote_manifest {
     int32_t folder_id, partition_count, replica_count;
     const struct image_config *configs; /* set on the topic, without the replication throttles */
     int32_t config_count;
+    /* The producers' last batches before range.end, from remote_manifest_encode_producers(). Null below feature level 5. */
+    struct bytes producers;
 };
 
 /* Appends the manifest to `out`. ERR_NOMEM or ERR_LIMIT. */
 enum err remote_manifest_write(const struct remote_manifest *m, struct buf *out);
 /* `in` is untrusted, and *out points into it and into the arena. ERR_CORRUPT, ERR_NOMEM, or ERR_UNSUPPORTED for a newer format. */
 enum err remote_manifest_parse(struct bytes in, struct arena *arena, struct remote_manifest *out);
+/* Replaces the content of `out` with the value for remote_manifest.producers. ERR_NOMEM or ERR_LIMIT. */
+enum err remote_manifest_encode_producers(const struct producers *p, int64_t end, struct buf *out);
+/* Takes the first batch off such a value. The batch is untrusted. Returns false if there is none. */
+bool remote_manifest_next_batch(struct bytes *rest, struct producer_batch *out);
 /* A checksum of what a manifest would say about the topic. It is never 0. */
 uint32_t remote_manifest_topic_crc(const struct image_topic *topic);
 

@@ -3,7 +3,7 @@
  * Each manifest first commits a new revision, and describes that committed state. So a higher revision never describes an older state,
  * and a deposed leader's manifest cannot hide its successor's. Revisions follow the wall clock, so they rise even if the map is lost.
  *
- * A manifest allows local deletion, so the owner file and the folder are checked first. A retry with the same content keeps its revision.
+ * A manifest allows local deletion, so the owner file and the folder are checked first. A retry with the same range and settings keeps its revision.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -65,6 +65,22 @@ static void written(struct remote_job *j)
     }
 }
 
+/* Adds the partition's producers to the manifest, and encodes it. */
+static enum err encode(const struct partition *p, struct remote_manifest m, struct buf *out)
+{
+    struct buf producers;
+    enum err e = OK;
+
+    buf_init(&producers, REMOTE_MANIFEST_BYTES_MAX);
+    if (image_allows(p->core->image, FEATURE_LEVEL_5)) {
+        e = remote_manifest_encode_producers(plog_producers(p->log), m.range.end, &producers);
+        m.producers = producers.len == 0 ? BYTES("") : buf_view(&producers);
+    }
+    e = e == OK ? remote_manifest_write(&m, out) : e;
+    buf_deinit(&producers);
+    return e;
+}
+
 static void write_manifest(struct remote_job *j)
 {
     struct publication *pub = (struct publication *)j;
@@ -84,7 +100,7 @@ static void write_manifest(struct remote_job *j)
                                 .configs = topic->configs,
                                 .config_count = topic->config_count};
 
-    if (remote_manifest_write(&m, &pub->manifest) != OK) {
+    if (encode(p, m, &pub->manifest) != OK) {
         remote_job_fail(j, "out of memory, or the topic's settings are too long");
         return;
     }

@@ -11,7 +11,7 @@
 #include "protocol/batch_builder.h"
 #include "storage/plog_raft.h"
 
-enum { RETRY_US = 200 * 1000, EPOCH_MAX = INT32_MAX / 2 };
+enum { RETRY_US = 200 * 1000, EPOCH_MAX = INT32_MAX / 2, SEQUENCES_PER_APPEND = 1000 };
 
 static int32_t uploaded_epoch(const struct remote_list *l)
 {
@@ -57,12 +57,28 @@ static enum err end_transactions(struct partition *p, struct buf *markers, int64
     return OK;
 }
 
+static enum err append_sequences(struct partition *p, struct buf *batches)
+{
+    struct plog_appended at;
+
+    while (batches->len > 0) {
+        size_t len = MIN(batches->len, (size_t)SEQUENCES_PER_APPEND * BATCH_HEADER_BYTES);
+
+        TRY(replica_append(&p->replica, (struct bytes){batches->at, len}, &at));
+        partition_appended(p, len);
+        batches->len -= len;
+        memmove(batches->at, batches->at + len, batches->len);
+    }
+    buf_deinit(batches);
+    return OK;
+}
+
 static enum err move_log(struct tiered_log *t, int64_t end)
 {
     struct partition *p = t->partition;
     uint64_t mark;
 
-    TRY(append_batches(p, &t->session->sequences));
+    TRY(append_sequences(p, &t->session->sequences));
     if (plog_end(p->log) < end) {
         enum err e = partition_start_at(p, end);
 

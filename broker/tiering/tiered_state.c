@@ -23,6 +23,7 @@ enum {
     GROUP_BYTES = 8,
     PAGES_BYTES_MAX = 1 << 30,
     MARKERS_BYTES_MAX = 4 << 20,
+    SEQUENCES_BYTES_MAX = 16 << 20,
     BLANK_BYTES_MAX = 64 << 10
 };
 
@@ -554,7 +555,7 @@ void tiered_session_open(struct tiered_log *t)
     remote_partition_folder(folder, p->key.partition, &s->folder);
     buf_init(&s->pages.bytes, PAGES_BYTES_MAX);
     buf_init(&s->markers, MARKERS_BYTES_MAX);
-    buf_init(&s->sequences, MARKERS_BYTES_MAX);
+    buf_init(&s->sequences, SEQUENCES_BYTES_MAX);
     t->session = s;
 }
 

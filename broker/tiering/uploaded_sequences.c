@@ -1,49 +1,107 @@
 /* broker/tiering/uploaded_sequences.c: lets a log that catches up learn the last batches of its idempotent producers.
  *
  * A producer may retry a batch that was uploaded, or continue after one. So the empty batches that fill the gap repeat the offsets and
- * sequence numbers of each producer's last batches, and every replica learns them from its log. Only the newest objects are searched.
+ * sequence numbers of each producer's last batches, and every replica learns them from its log. The newest manifest lists those batches.
+ * Objects are searched only if they are newer than the manifest, or if the manifest has no such list.
  * An uploaded transaction has ended, so its batches are not retried.
  */
 #include "broker/tiering/remote_import.h"
 
+#include "base/log.h"
 #include "broker/image/cluster_links.h"
 #include "broker/partition/mirror_log.h"
+#include "protocol/batch_copy_range.h"
 
-enum { SEARCH_BYTES = 16 << 20, SEARCH_OBJECTS_MAX = 64, BATCHES_MAX = 500 };
+#include <stdlib.h>
 
-static struct batch_header *headers_of(const struct remote_import *im, size_t *count)
+enum {
+    SEARCH_BYTES_MAX = 1 << 30,
+    BATCHES_MAX = 10000 * PRODUCER_BATCHES_SENT, /* a log remembers no more */
+};
+
+static int64_t end_of(const struct producer_batch *b)
 {
-    *count = im->last_batches.len / sizeof(struct batch_header);
-    return (struct batch_header *)(void *)im->last_batches.at;
+    return b->base_offset + b->last_offset_delta + 1;
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const struct producer_batch *x = a, *y = b;
+
+    return (x->base_offset > y->base_offset) - (x->base_offset < y->base_offset);
+}
+
+static int by_producer(const void *a, const void *b)
+{
+    const struct producer_batch *x = a, *y = b;
+
+    return x->producer_id != y->producer_id
+               ? (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id)
+               : by_offset(a, b);
+}
+
+/* Keeps only the last batches of each producer, sorts them by offset, and returns their number. */
+static size_t keep_last(struct buf *batches)
+{
+    struct producer_batch *at = (struct producer_batch *)(void *)batches->at;
+    size_t count = batches->len / sizeof(*at), kept = 0;
+
+    if (count == 0) {
+        return 0;
+    }
+    qsort(at, count, sizeof(*at), by_producer);
+    for (size_t i = 0; i < count; i++) {
+        if (i + PRODUCER_BATCHES_SENT >= count ||
+            at[i + PRODUCER_BATCHES_SENT].producer_id != at[i].producer_id) {
+            at[kept++] = at[i];
+        }
+    }
+    qsort(at, kept, sizeof(*at), by_offset);
+    count = MIN(kept, (size_t)BATCHES_MAX);
+    batches->len = count * sizeof(*at);
+    memmove(at, at + kept - count, batches->len);
+    return count;
+}
+
+/* Returns true if only this partition has lost records, and the rest of the cluster has not gone back in time. */
+static bool is_only_log_old(const struct remote_import *im)
+{
+    const struct tiered_log *t = im->scan.job.owner;
+
+    return t->forced_term != 0 || t->session->next.range.end > im->common_end;
+}
+
+/* The broker's own producers derive their ids from offsets in other logs, which an old cluster uses again for new records. */
+static void add_batch(struct remote_import *im, struct producer_batch b, int64_t end)
+{
+    if (b.producer_id < 0 || b.epoch < 0 || b.base_sequence < 0 || b.last_offset_delta < 0 ||
+        b.last_offset_delta == INT32_MAX || b.base_offset < im->sequences_from ||
+        b.base_offset >= end - b.last_offset_delta ||
+        (b.producer_id >= COPY_RANGE_PRODUCER_MIN && !is_only_log_old(im))) {
+        return;
+    }
+    if (im->last_batches.len / sizeof(b) == 2 * (size_t)BATCHES_MAX) {
+        (void)keep_last(&im->last_batches);
+    }
+    im->err = buf_add(&im->last_batches, (struct bytes){(const uint8_t *)&b, sizeof(b)});
 }
 
 static bool visit(struct remote_scan *scan, const struct batch *b)
 {
     struct remote_import *im = (struct remote_import *)scan;
     const struct batch_header *h = &b->header;
-    size_t count, own = 0, oldest = 0;
-    struct batch_header *kept = headers_of(im, &count);
 
-    if (!batch_has_producer(h) || batch_is_transactional(h) || h->base_sequence < 0 ||
-        h->base_offset < (count == 0 ? scan->from : batch_next_offset(&kept[count - 1])) ||
-        batch_next_offset(h) > im->list.at[im->entry - 1].end) {
-        return true;
+    if (!batch_is_transactional(h)) {
+        add_batch(im,
+                  (struct producer_batch){h->producer_id, h->base_offset, h->base_sequence,
+                                          h->last_offset_delta, h->producer_epoch},
+                  im->list.at[im->entry - 1].end);
     }
-    for (size_t i = count; i > 0; i--) {
-        if (kept[i - 1].producer_id == h->producer_id && ++own == PRODUCER_BATCHES_SENT) {
-            oldest = i - 1;
-        }
-    }
-    if (own == PRODUCER_BATCHES_SENT || count == BATCHES_MAX) {
-        memmove(&kept[oldest], &kept[oldest + 1], (count - oldest - 1) * sizeof(*kept));
-        im->last_batches.len -= sizeof(*kept);
-    }
-    im->err = buf_add(&im->last_batches, (struct bytes){(const uint8_t *)h, sizeof(*h)});
     return im->err == OK;
 }
 
-/* Adds empty batches from `offset` to the end of `original`. The last one has its producer. */
-static enum err add_empty(struct buf *out, int64_t offset, const struct batch_header *original)
+/* Adds empty batches from `offset` to the end of `original`. The last one has the original's producer and sequence. */
+static enum err add_empty(struct buf *out, int64_t offset, const struct producer_batch *original)
 {
     uint8_t room[BATCH_HEADER_BYTES];
     struct bytes batch = {room, sizeof(room)};
@@ -53,10 +111,10 @@ static enum err add_empty(struct buf *out, int64_t offset, const struct batch_he
         batch_empty_write(room, offset, MIN(offset + INT32_MAX, original->base_offset));
         TRY(buf_add(out, batch));
     }
-    batch_empty_write(room, original->base_offset, batch_next_offset(original));
+    batch_empty_write(room, original->base_offset, end_of(original));
     TRY(batch_header_read(batch, &h));
     h.producer_id = original->producer_id;
-    h.producer_epoch = original->producer_epoch;
+    h.producer_epoch = original->epoch;
     h.base_sequence = original->base_sequence;
     batch_header_write(room, &h);
     h.crc = batch_crc(batch);
@@ -68,17 +126,21 @@ static void scan_next(struct remote_job *j)
 {
     struct remote_import *im = (struct remote_import *)j;
     const struct tiered_log *t = j->owner;
-    size_t count;
-    const struct batch_header *kept = headers_of(im, &count);
 
     if (im->err == OK && im->entry < im->list.count) {
-        remote_scan_start(&im->scan, &im->list.at[im->entry++], im->common_end, visit, scan_next);
+        remote_scan_start(&im->scan, &im->list.at[im->entry++], im->sequences_from, visit,
+                          scan_next);
         return;
     }
-    buf_reset(&t->session->sequences);
+    size_t count = keep_last(&im->last_batches);
+    const struct producer_batch *kept = (const void *)im->last_batches.at;
+    int64_t offset = im->common_end;
+
     for (size_t i = 0; i < count && im->err == OK; i++) {
-        im->err = add_empty(&t->session->sequences,
-                            i == 0 ? im->common_end : batch_next_offset(&kept[i - 1]), &kept[i]);
+        if (kept[i].base_offset >= offset) {
+            im->err = add_empty(&t->session->sequences, offset, &kept[i]);
+            offset = end_of(&kept[i]);
+        }
     }
     if (im->err == OK) {
         im->after_step(j);
@@ -87,27 +149,63 @@ static void scan_next(struct remote_job *j)
     }
 }
 
-/* The ids in the objects must not belong to other producers here. They may after a backup was put back, or if a mirror copied them. */
-static bool has_own_producers(const struct remote_import *im)
+static void search_objects(struct remote_import *im)
 {
-    const struct tiered_log *t = im->scan.job.owner;
-    const struct partition *p = t->partition;
+    const struct partition *p = ((struct tiered_log *)im->scan.job.owner)->partition;
+    size_t first = remote_list_find(&im->list, im->sequences_from);
 
-    return (t->forced_term != 0 || t->session->next.range.end > im->common_end) &&
-           (image_mirror(p->core->image, p->key.topic_id) == NULL ||
-            plog_mirror(p->log, NULL).mode == MIRROR_LOG_PROMOTED);
+    im->entry = im->list.count;
+    for (int64_t left = SEARCH_BYTES_MAX; im->entry > first && left > 0;) {
+        left -= im->list.at[--im->entry].summary.data_bytes;
+    }
+    if (im->entry > first) {
+        log_warn(
+            "the manifest lists no producers, so a retry of a batch before this offset would be "
+            "stored twice; restart idempotent producers",
+            "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
+            im->list.at[im->entry].summary.base_offset);
+    }
+    scan_next(&im->scan.job);
+}
+
+static void manifest_read(struct remote_job *j)
+{
+    struct remote_import *im = (struct remote_import *)j;
+    struct remote_manifest m = {0};
+    struct producer_batch b;
+    bool is_usable = manifest_download_parse(&im->newest, j, &m) == OK &&
+                     m.range.history == im->state.range.history &&
+                     m.range.end <= im->state.range.end;
+    bool is_foreign = is_usable ? !bytes_equal(m.cluster_id, image_cluster_id(j->image))
+                                : j->folder->reclaim_term != 0;
+
+    if (is_foreign && !is_only_log_old(im)) {
+        im->after_step(j); /* another cluster's producer ids may belong to other producers here */
+        return;
+    }
+    if (is_usable && (m.producers.at != NULL || m.range.producer_id_max == BATCH_NO_PRODUCER_ID)) {
+        while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
+            add_batch(im, b, m.range.end);
+        }
+        im->sequences_from = MAX(im->sequences_from, m.range.end);
+    }
+    search_objects(im);
 }
 
 void uploaded_sequences_find(struct remote_import *im, remote_step *done)
 {
-    const struct remote_list *l = &im->list;
-    int64_t left = has_own_producers(im) ? SEARCH_BYTES : 0;
+    struct remote_job *j = &im->scan.job;
+    const struct partition *p = ((struct tiered_log *)j->owner)->partition;
+    bool is_mirror = image_mirror(p->core->image, p->key.topic_id) != NULL &&
+                     plog_mirror(p->log, NULL).mode != MIRROR_LOG_PROMOTED;
 
     im->after_step = done;
-    im->entry = l->count;
-    while (im->entry > 0 && l->count - im->entry < SEARCH_OBJECTS_MAX && left > 0 &&
-           l->at[im->entry - 1].end > im->common_end) {
-        left -= l->at[--im->entry].summary.data_bytes;
+    im->sequences_from = im->common_end;
+    if (is_mirror || im->common_end == im->state.range.end) {
+        done(j);
+    } else if (im->newest.name.revision != 0) {
+        manifest_download_start(&im->newest, j, manifest_read);
+    } else {
+        search_objects(im);
     }
-    scan_next(&im->scan.job);
 }

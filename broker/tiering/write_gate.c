@@ -12,10 +12,10 @@
  */
 #include "broker/tiering/tiered_log.h"
 
-#include "base/mem.h"
 #include "broker/image/restored_topics.h"
 #include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
+#include "broker/tiering/manifest_download.h"
 
 enum {
     PATIENCE_US = 3 * 1000 * 1000,
@@ -26,13 +26,11 @@ enum {
     CONNECT_US = 200 * 1000,
     TURN_US = 20 * 1000,
     PROBES_MAX = 16,
-    ARENA_BYTES = 64 << 10,
 };
 
 struct probe {
     struct remote_job job;
-    struct remote_manifest_name newest;
-    uint8_t *manifest;
+    struct manifest_download newest;
 };
 
 /* ---- the gate ---- */
@@ -203,31 +201,10 @@ static void conclude(struct remote_job *j, bool is_behind)
 static void manifest_read(struct remote_job *j)
 {
     const struct tiered_log *t = j->owner;
-    struct bytes content = {((struct probe *)j)->manifest, j->request.get.got};
     struct remote_manifest m;
-    struct arena arena;
 
-    arena_init(&arena, ARENA_BYTES);
-    bool is_behind = j->request.err != OK || remote_manifest_parse(content, &arena, &m) != OK ||
-                     m.range.end > plog_end(t->partition->log);
-
-    arena_deinit(&arena);
-    conclude(j, is_behind);
-}
-
-static void read_manifest(struct probe *probe)
-{
-    struct remote_job *j = &probe->job;
-
-    probe->manifest = mem_alloc(REMOTE_MANIFEST_BYTES_MAX);
-    if (probe->manifest == NULL) {
-        conclude(j, true);
-        return;
-    }
-    remote_key_add_manifest(&j->key, probe->newest);
-    j->request = (struct object_request){
-        .verb = OBJECT_GET, .get = {.len = REMOTE_MANIFEST_BYTES_MAX, .to = probe->manifest}};
-    remote_job_submit(j, manifest_read);
+    conclude(j, manifest_download_parse(&((struct probe *)j)->newest, j, &m) != OK ||
+                    m.range.end > plog_end(t->partition->log));
 }
 
 static void listed(struct remote_job *j)
@@ -242,12 +219,15 @@ static void listed(struct remote_job *j)
             conclude(j, true);
             return;
         }
-        probe->newest = name.kind == REMOTE_NAME_MANIFEST ? name.manifest : probe->newest;
+        if (name.kind == REMOTE_NAME_MANIFEST) {
+            probe->newest.name = name.manifest;
+            probe->newest.bytes = j->request.list.entries[i].bytes;
+        }
     }
     if (j->after.len > 0) {
         remote_job_list(j, 0, listed);
-    } else if (probe->newest.revision != 0) {
-        read_manifest(probe);
+    } else if (probe->newest.name.revision != 0) {
+        manifest_download_start(&probe->newest, j, manifest_read);
     } else {
         conclude(j, false);
     }
@@ -267,7 +247,7 @@ static void start(struct remote_job *j)
 static void deinit(struct remote_job *j)
 {
     j->core->tiering->probe_count--;
-    mem_free(((struct probe *)j)->manifest);
+    manifest_download_deinit(&((struct probe *)j)->newest);
 }
 
 const struct remote_job_kind remote_probe_job = {"use the object store", sizeof(struct probe),

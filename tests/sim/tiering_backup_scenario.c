@@ -104,6 +104,50 @@ SCENARIO(tiering_backup_and_bucket_give_the_whole_log, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* Sends the first batch of an idempotent producer, and returns its offset. */
+static int64_t send_as(struct stage *s, int64_t producer_id)
+{
+    const struct script_producer as = {.id = producer_id, .topic = TIERED_TOPIC};
+    const struct batch_builder_record records[] = {{.value = BYTES("x")}, {.value = BYTES("y")}};
+    struct script_ack ack;
+
+    WAIT(s, (ack = script_try_produce_as(s->model.client, &as, records, 2)).error == KAFKA_NONE);
+    return ack.offset;
+}
+
+static bool has_last_record(void *stage)
+{
+    return tiered_bucket_has(&((const struct stage *)stage)->model, 0, acked_end(stage) - 1);
+}
+
+/* The first producers' objects are trimmed, so only the manifest knows them. The last producer's object has no manifest. */
+SCENARIO(tiering_backup_recognizes_retries_of_all_uploaded_batches, SIM_FEW_SEEDS)
+{
+    enum { PRODUCERS = 1100, STRIDE = 100 };
+    struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 3 : 1);
+    int64_t *offsets = ARENA_ARRAY(run->arena, int64_t, PRODUCERS + 1);
+
+    back_up(s);
+    for (int64_t id = 0; id < PRODUCERS; id++) {
+        offsets[id] = send_as(s, id);
+    }
+    WAIT(s, tiered_trim(&s->model, 0, offsets[PRODUCERS / 2]) == KAFKA_NONE);
+    archive(s, 1);
+    offsets[PRODUCERS] = send_as(s, PRODUCERS);
+    write_batches(s, 1);
+    SCENARIO_CHECK(sim_run_until(s->sim, has_last_record, s, PATIENCE_STEPS * STEP_US),
+                   "no upload");
+    for (int round = 0; round < 2; round++) {
+        put_back(s);
+        for (int64_t id = 0; id <= PRODUCERS; id += STRIDE) {
+            SCENARIO_CHECK(send_as(s, id) == offsets[id],
+                           "the batch of producer %" PRId64 " is stored twice", id);
+        }
+        archive(s, 1);
+    }
+    end(s);
+}
+
 /* Returns a follower that has committed the empty batches and still has them, or -1. */
 static int filled_follower(const struct stage *s)
 {
