@@ -136,38 +136,15 @@ static enum kafka_error error_of_read(enum err e)
     case ERR_EXISTS:
     case ERR_UNSUPPORTED:
     case ERR_USAGE:
-    case ERR_NOT_LEADER:
         return KAFKA_STORAGE_ERROR;
+    case ERR_NOT_LEADER:
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     UNREACHABLE();
 }
 
-/* Would the result move a consumer past offsets for which it gets no records? */
-static bool has_gap(const struct plog_read *r)
-{
-    int64_t next = r->offset;
-    struct batch b;
-
-    for (int i = 0; i < r->range_count; i++) {
-        for (struct bytes rest = r->ranges[i].at; batch_next(&rest, &b) == OK;) {
-            if (b.header.base_offset > next || b.header.record_count == 0) {
-                return true;
-            }
-            next = batch_next_offset(&b.header);
-        }
-    }
-    return false;
-}
-
 static void read_ended(struct fetch_part *part, struct fetch_data *d)
 {
-    /* A follower cannot know whether its leader is catching up, so a gap may stand for uploaded records. */
-    if (d->partition->holds_writes && d->source.read.err == OK && has_gap(&d->source.read)) {
-        part->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-        release(d);
-        finish_visit(part);
-        return;
-    }
     part->error = error_of_read(d->source.read.err);
     part->is_downloading = d->source.read.err == ERR_AGAIN;
     if (d->source.read.err == ERR_CORRUPT && replica_is_replicated(&d->partition->replica)) {

@@ -216,26 +216,31 @@ static int64_t last_gap_end(const struct plog_read *read)
             end = b.header.record_count == 0 ? next : end;
         }
     }
-    return read->range_count == 0 && read->next_offset > next ? read->next_offset : end;
+    return read->next_offset > next ? read->next_offset : end;
 }
 
-/* In a tiered log, a gap that neither compaction nor a mirror has left stands for uploaded records: see tiering/tiered_resume.c.
- * Readers wait until the local start has passed it, or until it was uploaded as a part of a new history. */
+/* Returns true if compaction or a mirror has left the gap that ends at `end`, or if the gap itself was uploaded. */
+static bool is_gap_explained(const struct partition *p, int64_t end)
+{
+    struct mirror_entry mirror = plog_mirror(p->log, NULL);
+    struct remote_log log;
+
+    return end <= plog_rewritten_end(p->log) || (partition_remote_log(p, &log) && end <= log.end) ||
+           (mirror.mode == MIRROR_LOG_PROMOTED ? end <= mirror.offset
+                                               : mirror.mode != MIRROR_LOG_NEVER);
+}
+
+/* In a tiered log, a gap may stand for uploaded records (tiering/tiered_resume.c), which a reader must not skip. On the leader, the
+ * reader waits until the local start has passed the gap. A follower has no list of objects, and sends the reader to the leader. */
 static void refuse_unexplained_gap(struct partition_read *r)
 {
     const struct partition *p = r->partition;
     int64_t end = r->read.err == OK && p->settings.remote.enabled ? last_gap_end(&r->read) : 0;
-    struct remote_log log;
+    /* The read may have waited for the disk while the local start passed the gap. */
+    bool has_moved = r->read.offset < plog_start(p->log);
 
-    if (end == 0 || end <= plog_rewritten_end(p->log) ||
-        (partition_remote_log(p, &log) && end <= log.end)) {
-        return;
-    }
-    struct mirror_entry mirror = plog_mirror(p->log, NULL);
-
-    if (mirror.mode == MIRROR_LOG_NEVER ||
-        (mirror.mode == MIRROR_LOG_PROMOTED && end > mirror.offset)) {
-        r->read.err = ERR_LIMIT;
+    if (end != 0 && (p->holds_writes || has_moved || !is_gap_explained(p, end))) {
+        r->read.err = p->replica.role.serving ? ERR_LIMIT : ERR_NOT_LEADER;
         r->read.next_offset = r->offset;
     }
 }
