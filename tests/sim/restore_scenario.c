@@ -259,7 +259,7 @@ static void restore_with_faults(struct stage *s)
         SCENARIO_CHECK(at >= s->uploaded[i], "partition %d ends at %" PRId64 ", not %" PRId64, i,
                        at, s->uploaded[i]);
         memset(&p->serials[at], 0, sizeof(p->serials) - (size_t)at * sizeof(*p->serials));
-        p->acked_end = s->uploaded[i] = at;
+        p->acked_end = p->restored_end = s->uploaded[i] = at;
         p->read_at = p->trim_acked = 0; /* the last trim may not have reached the manifest */
     }
     if (s->run->seed % 2 == 0) {

@@ -266,6 +266,7 @@ static struct restored restore(const struct tiered_model *m,
     if (newest.at != NULL) {
         ASSERT(remote_manifest_parse(bucket_read(m->bucket, newest), arena, &manifest) == OK);
         r.range = manifest.range;
+        remote_rebuild_extend(found, count, m->partitions[partition].restored_end, &r.range);
         ASSERT(remote_rebuild(found, count, &r.range, &r.list) == OK);
     }
     return r;

@@ -30,6 +30,7 @@ struct tiered_model {
         int64_t acked_end;
         int64_t trim_sent, trim_acked; /* the highest offsets */
         int64_t read_at;
+        int64_t restored_end; /* objects before it count even without a manifest */
     } partitions[TIERED_PARTITIONS_MAX];
 };
 

@@ -595,10 +595,13 @@ SCENARIO(restore_refuses_a_topic_that_is_newer_than_its_clusters_backup, SIM_FEW
     WAIT(s, key_with(s, "topics/secret").at != NULL);
     put_back(s);
     run_for(s, 30 * SECOND_US);
-    if (run->seed % 2 == 0) {
-        cluster_stage_configure(&s->cluster, 0, "authorizer.class.name", "");
-    }
     lose_cluster(s);
+    if (run->seed % 2 == 0) {
+        power_off(s, 0);
+        cluster_stage_configure(&s->cluster, 0, "authorizer.class.name", "");
+        power_on(s, 0);
+        run_for(s, 3 * SECOND_US);
+    }
     expect(&how, "remote restore secret --force", "ACLs that protected it are unknown");
     expect(&how, "remote restore --all --force", "secret is not restored");
     expect(&how, "remote restore secret --force --skip acls", NULL);

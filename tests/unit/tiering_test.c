@@ -66,6 +66,37 @@ TEST(the_longest_topic_name_gives_a_valid_key)
     CHECK(object_key_is_valid(remote_key_view(&k)));
 }
 
+TEST(a_manifest_lists_the_last_uploaded_batches_of_idempotent_producers)
+{
+    struct remote_manifest m = {.range.end = 14, .partition_count = 1, .replica_count = 1}, got;
+    struct batch_header h = {
+        .producer_id = 7, .last_offset_delta = 1, .base_sequence = INT32_MAX - 12};
+    struct producers *producers;
+    struct producer_batch b;
+    struct buf encoded, out;
+
+    CHECK_OK(producers_new(1, 0, &producers));
+    for (; h.base_offset <= m.range.end; h.base_offset += 2) {
+        CHECK_OK(producers_add(producers, &h, 0));
+        h.base_sequence = batch_sequence_add(h.base_sequence, 2);
+    }
+    buf_init(&encoded, REMOTE_MANIFEST_BYTES_MAX);
+    buf_init(&out, REMOTE_MANIFEST_BYTES_MAX);
+    CHECK_OK(remote_manifest_encode_producers(producers, m.range.end, &encoded));
+    m.producers = buf_view(&encoded);
+    CHECK_OK(remote_manifest_write(&m, &out));
+    CHECK_OK(remote_manifest_parse(buf_view(&out), arena, &got));
+    for (int32_t i = 0; i < PRODUCER_BATCHES_SENT; i++) {
+        CHECK(remote_manifest_next_batch(&got.producers, &b));
+        CHECK(b.producer_id == 7 && b.base_offset == 12 - 2 * i && b.last_offset_delta == 1);
+        CHECK_EQ(b.base_sequence, INT32_MAX - 2 * i); /* the newest batch wraps around */
+    }
+    CHECK(!remote_manifest_next_batch(&got.producers, &b));
+    producers_free(producers);
+    buf_deinit(&encoded);
+    buf_deinit(&out);
+}
+
 TEST(a_manifest_keeps_the_settings_and_notices_any_damage)
 {
     const struct image_config configs[] = {
@@ -103,6 +134,7 @@ TEST(a_manifest_keeps_the_settings_and_notices_any_damage)
         CHECK_EQ(remote_manifest_parse(buf_view(&out), arena, &got) == OK,
                  m.range.closed_end == m.range.end);
         CHECK_EQ(got.range.closed_end, m.range.closed_end);
+        CHECK(got.producers.at == NULL);
     }
     buf_deinit(&out);
 }

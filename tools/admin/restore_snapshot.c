@@ -83,7 +83,7 @@ int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapsho
     }
     out->protections = response.protections;
     out->exists = response.written_ms >= 0;
-    out->is_newest = out->exists && response.corrupt_count == 0;
+    out->has_acls = out->exists && response.corrupt_count == 0;
     if (response.error_code == KAFKA_NONE) {
         warn_about_schemas(c, &response, false);
     }
@@ -102,8 +102,7 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster, struct sna
         restore_report_count(r, exit);
         return exit == CLI_NOT_FOUND;
     }
-    out->exists = true;
-    out->is_newest = response.corrupt_count == 0;
+    out->exists = out->has_acls = true;
     warn_about_schemas(r->cli, &response, true);
     for (int32_t i = 0; i < response.kinds.len; i++) {
         const struct restore_remote_snapshot_response_kind *kind = &response.kinds.at[i];

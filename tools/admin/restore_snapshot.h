@@ -9,7 +9,8 @@ struct snapshot_findings {
     /* The topics to which that cluster limited access with ACLs that this cluster lacks. */
     struct restore_remote_snapshot_response_protections protections;
     bool exists;
-    bool is_newest; /* it exists, and no newer snapshot is corrupt */
+    bool
+        has_acls; /* false if it is missing, or if a newer one is corrupt and the user was not told */
 };
 
 /* Reads the snapshot, and warns about missing schemas. Changes nothing; returns an exit status. */

@@ -279,7 +279,7 @@ static int check_protection(struct restore *r, const struct list_remote_topics_r
                                                     : "restore them too with --all");
         }
     }
-    return t->is_unlisted || !r->snapshot.is_newest ? check_unknown_acls(r, t) : CLI_OK;
+    return t->is_unlisted || !r->snapshot.has_acls ? check_unknown_acls(r, t) : CLI_OK;
 }
 
 /* Fails if the topic would come back without its schemas or ACLs. */
