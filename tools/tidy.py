@@ -51,6 +51,7 @@ CALLS = [
     ("malloc calloc realloc free aligned_alloc posix_memalign strdup strndup asprintf vasprintf",
      r"base/mem\.c", "base/mem.h, an arena or a pool"),
     (r"atomic_\w+ __atomic_\w+ __sync_\w+", ATOMICS, "mailbox_send"),
+    ("gmtime gmtime_r timegm mktime localtime localtime_r strptime", r"base/.*", "base/calendar.h"),
     ("strcpy strcat sprintf vsprintf strncpy strncat strtok atoi atol atof gets", "", "struct bytes, struct buf"),
     ("assert abort", r"(base/assert|tests/harness/\w+)\.c", "ASSERT"),
 ]
@@ -151,6 +152,13 @@ def check_banned(path, lines):
                 problem(path, n, f"{found.group(0).rstrip('(')} has no place here: {why}")
 
 
+def check_hex_tables(path: str, lines: list[str]) -> None:
+    """`lines` still have their string literals."""
+    for n, line in enumerate(lines, 1):
+        if '"0123456789abcdef"' in line.lower() and not path.startswith(("base/", "tests/")):
+            problem(path, n, "a table of hexadecimal digits: use base/hex.h")
+
+
 def check_statics(path, lines):
     """A variable of a file, or a static one of a function, that is not const."""
     for n, line in enumerate(lines, 1):
@@ -228,6 +236,7 @@ def check_file(path, report):
         check_head(path, text)
         check_includes(path, lines)
         check_banned(path, code)
+        check_hex_tables(path, lines)
         check_statics(path, code)
         sums = report[path.split("/")[0]]
         sums[0] += check_functions(path, code)
