@@ -45,7 +45,7 @@ TEST(sqs_dead_letter_keeps_its_id_and_time_and_is_not_delayed_again)
     const struct route_message from_sqs = {
         .body = "a",
         .headers = PAIRS("sqs-id", MESSAGE_ID, "color", "red", "weir-delay-ms", "3000")};
-    char id_text[SQS_UUID_TEXT_BYTES + 1];
+    char id_text[UUID_DASHED_BYTES + 1];
     struct uuid id;
     int64_t sent_ms = 0;
 
@@ -74,7 +74,7 @@ TEST(sqs_dead_letter_keeps_its_id_and_time_and_is_not_delayed_again)
     give_up(&t, jobs);
     letter = route_only(route_receive(&t, dead, briefly), "");
     CHECK_OK(sqs_derived_id(&place, &id));
-    sqs_uuid_text(id, id_text);
+    uuid_dashed_text(id, id_text);
     CHECK(bytes_equal(header_of(letter, "sqs-id"), bytes_of(id_text)));
     route_check_counts(&t, jobs, (struct queue_counts){0});
     trio_free(&t);

@@ -71,8 +71,8 @@ TEST(a_new_subscription_cannot_have_the_id_of_another)
     alter_sns_request_init(&in);
     in.operation = BYTES("Subscribe");
     in.endpoint = BYTES(QUEUE_ARN "mine");
-    CHECK(sqs_uuid_parse(bytes_of(strrchr(sns_subscribe_queue(a, "q", NEWS), ':') + 1),
-                         &in.subscription_id));
+    CHECK(uuid_dashed_parse(bytes_of(strrchr(sns_subscribe_queue(a, "q", NEWS), ':') + 1),
+                            &in.subscription_id));
     for (int i = 0; i < 2; i++) {
         in.name = i == 0 ? BYTES("news") : BYTES("other");
         link_call(&t, NULL, API_ALTER_SNS, &in, &out);
