@@ -19,6 +19,9 @@ bool memory_follow(struct core *c)
     size_t held = memory_held(c), partitions = c->partitions.len * MEMORY_PARTITION_BYTES;
     size_t moved = held > c->memory_held ? held - c->memory_held : c->memory_held - held;
 
+    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+        memory_settle(&c->memory[k]);
+    }
     if (c->groups_memory.bytes_max > 0 && moved < STEP_BYTES) {
         return false;
     }

@@ -314,6 +314,9 @@ static enum err cores_new(struct node *n)
         c->node = n;
         c->env = n->env;
         c->config = n->config;
+        for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+            memory_account_open(&c->memory[k], &n->memory, k);
+        }
     }
     return OK;
 }
@@ -333,6 +336,7 @@ enum err node_new(const struct node_options *options, struct node **out)
         n->options.api_find = dispatch_find;
     }
     n->core_count = options->core_count;
+    memory_budget_of(&n->memory, options->memory_bytes, n->core_count);
     n->parts = parts;
     n->part_count = COUNT_OF(parts);
     n->machines = machines;
@@ -392,6 +396,7 @@ static enum err store_start(struct node *n, struct core *c)
         .data_dir = n->data_dir,
         .core = c->index,
         .memory_bytes_max = memory_shares_beside(n, 0).log_bytes,
+        .memory = c->memory,
         .files_max = n->descriptors.segments,
         .journal_bytes_max = (uint64_t)config_i64(n->config, CONFIG_WEIR_JOURNAL_BYTES),
         .bypass_bytes = (uint64_t)config_i64(n->config, CONFIG_WEIR_STREAM_BYTES),

@@ -31,6 +31,8 @@ struct store_config {
     struct env_poller *home; /* where finished jobs arrive */
     const char *data_dir;
     int core;
+    /* The accounts of the core, indexed by enum memory_kind (base/memory_budget.h). NULL in tools and tests: no limits. */
+    struct memory_account *memory;
     size_t memory_bytes_max;     /* chunks, dirty and clean */
     uint64_t journal_bytes_max;  /* bounds what a restart replays; 0: 8 files */
     uint64_t journal_file_bytes; /* 0: 8 MiB; multiples of 4096 */

@@ -57,3 +57,12 @@ int memory_core_count_max(uint64_t process_bytes)
 
     return (int)MIN(1 + more / MEMORY_CORE_BYTES, (uint64_t)INT32_MAX);
 }
+
+void memory_budget_of(struct memory_budget *b, uint64_t process_bytes, int cores)
+{
+    enum { STATELESS_BYTES = 40 << 20, FRAGMENTATION_PART = 8 };
+    uint64_t limit = MAX(process_bytes, (uint64_t)MEMORY_LEAST_BYTES);
+
+    memory_budget_init(b, limit - PROCESS_BYTES - limit / FRAGMENTATION_PART,
+                       (limit - STATELESS_BYTES) / 3 * 2, cores);
+}

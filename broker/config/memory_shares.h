@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "base/base.h"
+#include "base/memory_budget.h"
 
 /* The minimum memory limit, enough for one core and small requests. Each further core needs MEMORY_CORE_BYTES. */
 enum { MEMORY_LEAST_BYTES = 48 << 20, MEMORY_CORE_BYTES = 32 << 20 };
@@ -36,3 +36,6 @@ struct memory_shares memory_shares_of(uint64_t process_bytes, uint64_t log_bytes
 
 /* Returns how many cores fit in this much memory; at least 1. */
 int memory_core_count_max(uint64_t process_bytes);
+
+/* Initializes the budget of a node whose process may use `process_bytes`. The room for state does not depend on `cores`. */
+void memory_budget_of(struct memory_budget *b, uint64_t process_bytes, int cores);

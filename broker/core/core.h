@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "base/hash_map.h"
 #include "base/list.h"
+#include "base/memory_budget.h"
 #include "base/timer_wheel.h"
 #include "broker/core/feature_level.h"
 #include "broker/core/fetch_memory.h"
@@ -206,6 +207,7 @@ struct core {
     struct map departed_traffic;           /* partition/traffic.c */
     struct groups_memory groups_memory;    /* core/memory_held.h */
     size_t memory_held;                    /* when its bounds were last set */
+    struct memory_account memory[MEMORY_KIND_COUNT]; /* of node->memory */
 
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */

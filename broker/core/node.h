@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/limits.h"
+#include "base/memory_budget.h"
 #include "base/network.h"
 #include "base/uuid.h"
 #include "broker/config/descriptors.h"
@@ -81,6 +82,7 @@ struct node {
     _Atomic bool is_cut_off;       /* it is giving up, and talks to no other node */
     _Atomic bool is_restoring;     /* restored or forked, and has not fully rejoined */
     struct descriptors descriptors;
+    struct memory_budget memory;
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];
     int core_count;

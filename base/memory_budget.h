@@ -1,0 +1,151 @@
+/* base/memory_budget.h: the memory of one node, which its threads borrow and return in chunks.
+ *
+ * KINDS    Everything that clients can make grow has a kind. *State* stays until it is deleted or evicted; all state shares
+ *          `state_bytes`. *Buffers* are freed soon or can be dropped; they share what the state leaves of `total_bytes`. State never
+ *          waits for buffers: when state grows, the limits of the buffers fall.
+ * LIMITS   A kind may always use its guaranteed minimum. Beyond that it may use 7/8 of what the other kinds leave. So the largest kind
+ *          is full first, and smaller kinds can still grow. Their growth lowers the limit of the largest, which evicts if it can.
+ * ACCOUNTS A thread counts its bytes of one kind in an account; a core has c->memory[kind]. An account belongs to one thread at a time.
+ *          A job on a helper thread is charged by its core beforehand, or opens an account of its own. A zeroed account has no limit.
+ * COST     An account borrows up to two chunks more than it uses. Within that, charges and releases touch only the account. Nothing
+ *          here locks, allocates or reads a clock.
+ */
+#pragma once
+
+#include "base/bytes.h"
+
+/* The table in memory_budget.c describes each kind. */
+enum memory_kind {
+    /* State */
+    MEMORY_PARTITIONS,
+    MEMORY_PRODUCERS,
+    MEMORY_TRANSACTIONS,
+    MEMORY_GROUPS,
+    MEMORY_OFFSETS,
+    MEMORY_QUEUES,
+    MEMORY_DEDUPLICATION,
+    MEMORY_SESSIONS,
+    MEMORY_CONNECTIONS,
+    MEMORY_TLS,
+    MEMORY_SCHEMAS,
+    MEMORY_OBJECT_LISTS,
+    MEMORY_TELEMETRY,
+    /* Buffers */
+    MEMORY_REQUESTS,
+    MEMORY_WAITING_FETCHES,
+    MEMORY_RESPONSES,
+    MEMORY_LOG_CACHE,
+    MEMORY_JOURNAL,
+    MEMORY_REPLICATION,
+    MEMORY_COMPACTION,
+    MEMORY_KIND_COUNT,
+    MEMORY_STATE_KIND_COUNT = MEMORY_REQUESTS,
+};
+
+struct memory_kind_info {
+    const char *name;      /* in metrics, health and log lines */
+    int minimum_permille;  /* of state_bytes; for buffers, of total_bytes - state_bytes */
+    const char *when_full; /* a clause for messages */
+};
+
+const struct memory_kind_info *memory_kind_info(enum memory_kind kind);
+
+/* ---- The budget. Any thread may call these. ---- */
+
+struct memory_budget {
+    size_t total_bytes, state_bytes;
+    size_t state_chunk_bytes, buffer_chunk_bytes;
+    size_t minimum_bytes[MEMORY_KIND_COUNT];
+    _Atomic size_t lent_bytes[MEMORY_KIND_COUNT];
+};
+
+/* state_bytes <= total_bytes. The number of cores only sets the size of the chunks. */
+void memory_budget_init(struct memory_budget *b, size_t total_bytes, size_t state_bytes, int cores);
+/* What all accounts of the kind have borrowed. */
+size_t memory_budget_used(const struct memory_budget *b, enum memory_kind kind);
+/* The same for all kinds of state together. */
+size_t memory_budget_state_used(const struct memory_budget *b);
+/* What the kind may use on the whole node, given what the other kinds use now. */
+size_t memory_budget_limit(const struct memory_budget *b, enum memory_kind kind);
+/* The limit of the kind while no other kind uses more than its minimum. It never changes. */
+size_t memory_budget_limit_max(const struct memory_budget *b, enum memory_kind kind);
+
+/* ---- Accounts ---- */
+
+enum memory_user_type {
+    MEMORY_USER_NONE,
+    MEMORY_USER_CLIENT,
+    MEMORY_USER_GROUP,
+    MEMORY_USER_TOPIC,
+    MEMORY_USER_SUBJECT,
+};
+
+enum { MEMORY_USER_NAME_BYTES = 250 };
+
+struct memory_user {
+    size_t bytes;
+    enum memory_user_type type;
+    uint8_t name_len;
+    uint8_t name[MEMORY_USER_NAME_BYTES]; /* truncated; may hold any bytes */
+};
+
+struct memory_account {
+    /* In use. The owner may also change this field directly, as mem_counted_alloc(&a->bytes, ...) does. That is a forced charge or a
+     * release, which the budget sees at the next memory_settle(). */
+    size_t bytes;
+    size_t borrowed_bytes;
+    size_t chunk_bytes;
+    struct memory_budget *budget; /* NULL: no limit */
+    enum memory_kind kind;
+    /* The owner adds to these: operations refused, and entries evicted or spilled, for lack of memory. The broker turns the counts
+     * of its cores' accounts into metrics, health and log lines. */
+    uint64_t refusals, evictions;
+    struct memory_user largest;
+};
+
+/* `b` may be NULL. */
+void memory_account_open(struct memory_account *a, struct memory_budget *b, enum memory_kind kind);
+/* Releases everything that is still charged. */
+void memory_account_close(struct memory_account *a);
+
+/* Charges `bytes` if the kind stays within its limit, or if the account has already borrowed them. Does not count a refusal. */
+MUST_CHECK bool memory_try_charge(struct memory_account *a, size_t bytes);
+/* Charges even beyond the limit: for what a replica or startup cannot refuse. */
+void memory_charge(struct memory_account *a, size_t bytes);
+void memory_release(struct memory_account *a, size_t bytes);
+/* Borrows or returns chunks after a->bytes was changed directly. A core does this for its accounts at the end of each turn. */
+void memory_settle(struct memory_account *a);
+
+/* The next three read the counters of all kinds, about 200 instructions. No thread is woken when their results change, so an owner
+ * that evicts or waits for memory also checks on a timer. */
+
+enum memory_pressure {
+    MEMORY_PRESSURE_NONE,
+    MEMORY_PRESSURE_HIGH, /* the kind uses MEMORY_HIGH_PERCENT of its limit or more */
+    MEMORY_PRESSURE_FULL,
+};
+
+enum { MEMORY_HIGH_PERCENT = 80 };
+
+enum memory_pressure memory_pressure(const struct memory_account *a);
+/* How many more bytes the kind may use now. SIZE_MAX without a budget. */
+size_t memory_room(const struct memory_account *a);
+/* How many bytes this account should evict to bring the kind down to `percent` of its limit. Each account gets a part of the excess
+ * in proportion to its size. */
+size_t memory_excess(const struct memory_account *a, int percent);
+
+/* ---- The largest user of an account, which health and log lines name. An owner uses one of the two functions. ---- */
+
+/* For an owner that knows each user's total: this user now holds `bytes`. It replaces a smaller user. Report 0 when a user is gone. */
+void memory_user_holds(struct memory_account *a, enum memory_user_type type, struct bytes name,
+                       size_t bytes);
+/* For an owner without totals: this user has added `bytes`. Finds the user that adds more than all others together, if there is one. */
+void memory_user_adds(struct memory_account *a, enum memory_user_type type, struct bytes name,
+                      size_t bytes);
+/* "client", "group", "topic" or "subject"; "" for none. */
+const char *memory_user_type_name(enum memory_user_type type);
+
+static inline struct bytes memory_user_name(const struct memory_user *u)
+{
+    return (struct bytes){u->name, u->name_len};
+}
