@@ -17,7 +17,7 @@ static void carry_report(struct env_job *job)
 static void send_to(struct store *s, struct bypass_report *r, uint32_t member)
 {
     if (s->reporter.lane != NULL) {
-        r->job = (struct env_job){.run = carry_report, .home = s->group->members[member].home};
+        r->job = (struct env_job){.run = carry_report, .home = s->disk->members[member].home};
         env_job_submit(s->env, s->reporter.lane, &r->job);
     }
 }
@@ -25,13 +25,13 @@ static void send_to(struct store *s, struct bypass_report *r, uint32_t member)
 static void answer(struct store *s, struct bypass_report *r)
 {
     ASSERT(s->member == 0);
-    bypass_trial_add(&s->group->trial, &r->window, r->sample, env_now_us(s->env));
-    r->prefers_bypass = s->group->trial.prefers_bypass;
+    bypass_trial_add(&s->disk->trial, &r->window, r->sample, env_now_us(s->env));
+    r->prefers_bypass = s->disk->trial.prefers_bypass;
 }
 
 static void report(struct store *s)
 {
-    struct bypass_report *r = &s->group->members[s->member].report;
+    struct bypass_report *r = &s->disk->members[s->member].report;
 
     r->sender = s->member;
     r->sample = s->reporter.unsent;
@@ -96,5 +96,5 @@ bool bypass_report_take(struct store *s, struct env_job *job)
 
 bool bypass_is_preferred(const struct store *s)
 {
-    return s->member == 0 ? s->group->trial.prefers_bypass : s->reporter.prefers_bypass;
+    return s->member == 0 ? s->disk->trial.prefers_bypass : s->reporter.prefers_bypass;
 }

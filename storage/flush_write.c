@@ -80,7 +80,7 @@ static enum err grow(struct env *env, struct flush_job *f)
 static enum err check_room(const struct store_job *j, const struct flush_job *f, uint64_t *promised)
 {
     if (f->need.files > 0) {
-        TRY(room_check(j->env, j->store->data_dir, j->store->group->count,
+        TRY(room_check(j->env, j->store->data_dir, j->store->disk->count,
                        (struct room){*promised + f->need.bytes, f->need.files}));
         *promised += f->need.bytes;
     }

@@ -25,7 +25,7 @@ static const struct padding *padding_of(const struct list_link *link)
 uint64_t held_space_allowance(const struct plog *l)
 {
     const struct store *s = l->store;
-    uint64_t budget = s->held.free_bytes / PREALLOCATED_PART / s->group->count, others = 0;
+    uint64_t budget = s->held.free_bytes / PREALLOCATED_PART / s->disk->count, others = 0;
 
     ASSERT(list_linked(&l->bypass.link));
     list_for_each (&s->bypasses, link) {
@@ -73,19 +73,18 @@ static void carry_request(struct env_job *job)
 static void pass_on(struct store *s, struct space_request *r)
 {
     if (s->flush_lane != NULL) {
-        r->job =
-            (struct env_job){.run = carry_request,
-                             .home = s->group->members[(s->member + 1) % s->group->count].home};
+        r->job = (struct env_job){.run = carry_request,
+                                  .home = s->disk->members[(s->member + 1) % s->disk->count].home};
         env_job_submit(s->env, s->flush_lane, &r->job);
     }
 }
 
 void held_space_request(struct store *s)
 {
-    struct space_request *r = &s->group->members[s->member].request;
+    struct space_request *r = &s->disk->members[s->member].request;
 
     s->held.is_requested = true;
-    if (s->group->count > 1 && !s->held.is_requesting) {
+    if (s->disk->count > 1 && !s->held.is_requesting) {
         s->held.is_requesting = true;
         *r = (struct space_request){.sender = s->member};
         pass_on(s, r);
@@ -115,7 +114,7 @@ void held_space_begin_reclaim(struct store *s)
 {
     if (!held_space_is_reclaiming(s)) {
         s->held.reclaim_until_us = env_now_us(s->env) + RECLAIM_US;
-        s->held.others_hold = s->group->count > 1;
+        s->held.others_hold = s->disk->count > 1;
     }
 }
 

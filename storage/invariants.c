@@ -114,7 +114,7 @@ void journal_check(const struct store *s)
     }
     ASSERT(d->queue.len <= d->unopened && d->unopened <= d->logs.len);
     ASSERT(d->unopened == 0 || s->recovery != NULL || (d->keeps_journals && !d->has_reported));
-    ASSERT(!d->keeps_journals || s->group->recovery != NULL);
+    ASSERT(!d->keeps_journals || s->disk->recovery != NULL);
 }
 
 static void check_entries(const struct store_recovery *r, const struct recovered_log *l)

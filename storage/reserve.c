@@ -230,7 +230,7 @@ void reserve_run(struct store *s)
     x->could_free = held_space_exists(s);
     x->only_measures = s->deferred.keeps_journals;
     x->wants_headroom = s->config.core == 0 && !r->has_headroom && !held_space_is_reclaiming(s);
-    x->cores = s->group->count;
+    x->cores = s->disk->count;
     r->busy = true;
     store_submit(s, s->flush_lane, &x->job);
 }
@@ -282,6 +282,6 @@ bool plog_borrow_reserve(struct plog *l, size_t bytes)
         held_space_release_journal(s);
         return false;
     }
-    r->free_bytes -= MIN(cost * s->group->count, r->free_bytes - RESERVE_OWN_BYTES);
+    r->free_bytes -= MIN(cost * s->disk->count, r->free_bytes - RESERVE_OWN_BYTES);
     return true;
 }

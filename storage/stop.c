@@ -111,7 +111,7 @@ static enum err checkpoint_now(struct plog *l, struct sync_set *y)
     int file;
 
     if (!needs_sync(l) && l->checkpoint_end == 0 &&
-        room_check(env, l->store->data_dir, l->store->group->count,
+        room_check(env, l->store->data_dir, l->store->disk->count,
                    (struct room){ROOM_BLOCK_BYTES, 1}) != OK) {
         return OK; /* skip the checkpoint: it would only save a scan, and the next startup needs the space */
     }

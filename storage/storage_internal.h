@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "storage/disk.h"
 #include "storage/held_space.h"
 #include "storage/journal/erasure.h"
 #include "storage/journal/journal.h"
@@ -21,7 +22,6 @@
 #include "storage/scrub.h"
 #include "storage/segment.h"
 #include "storage/store.h"
-#include "storage/store_group.h"
 #include "storage/unlinked_file.h"
 
 #include "base/hash_map.h"
@@ -308,7 +308,7 @@ struct store {
     bool group_ended, gathering; /* since the last commit; the open group waits for the next one */
     bool memory_wanted;          /* an append was turned away because too much is dirty */
     size_t state_bytes, state_bytes_max; /* of all logs: samples, producers, segments */
-    struct store_group *group;
+    struct disk *disk;
     uint32_t member; /* its index there */
     struct held_space held;
     struct deferred deferred;

@@ -285,8 +285,8 @@ void store_init_scratch(struct store *scratch, const struct store *of)
 {
     *scratch = (struct store){.config = of->config,
                               .env = of->env,
-                              .group = of->group,
-                              .recovery = of->group->recovery,
+                              .disk = of->disk,
+                              .recovery = of->disk->recovery,
                               .state_bytes = of->state_bytes,
                               .state_bytes_max = of->state_bytes_max,
                               .files_max = STORE_FILES_MIN};
@@ -405,7 +405,7 @@ void store_free(struct store *s)
     journal_deinit(&s->journal);
     mem_free(s->stage.at);
     chunk_pool_free(s->chunks);
-    store_group_leave(s);
+    disk_leave(s);
     mem_free(s);
 }
 

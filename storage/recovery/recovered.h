@@ -5,11 +5,11 @@
 #pragma once
 
 #include "base/hash_map.h"
+#include "storage/disk.h"
 #include "storage/journal/journal_format.h"
 #include "storage/plog.h"
 #include "storage/recovery/checkpoint.h"
 #include "storage/room.h"
-#include "storage/store_group.h"
 
 /* journal_scan.c */
 #define JOURNAL_UNFINISHED ".journal.new"
@@ -68,7 +68,7 @@ struct store_recovery {
     struct map logs;       /* struct recovered_log of every key in the journals */
     struct map known;      /* struct recovered_log of every log that was opened */
     bool only_wanted_logs; /* ignore the entries of logs that are not already in `logs` */
-    struct store *stores[STORE_GROUP_MAX];
+    struct store *stores[DISK_STORES_MAX];
     int store_count;
     int open_file; /* descriptor of files[open_index], for reading payloads; -1: none */
     uint32_t open_index;

@@ -138,7 +138,7 @@ void store_recover_lend_files(struct store_recovery *r, size_t count)
 
 enum err recovery_join(struct store_recovery *r, struct store *s)
 {
-    TRY(store_group_join(s, r->store_count == 0 ? NULL : r->stores[0]));
+    TRY(disk_join(s, r->store_count == 0 ? NULL : r->stores[0]));
     if (r->store_count == 0) {
         s->lock = r->lock;
         r->lock = -1;
@@ -429,7 +429,7 @@ void recovery_make_witnesses(const struct store_recovery *r, const struct store 
             continue;
         }
         if (r->lacks_room &&
-            room_check(r->env, r->data_dir, s->group->count, (struct room){.files = 1}) != OK) {
+            room_check(r->env, r->data_dir, s->disk->count, (struct room){.files = 1}) != OK) {
             return;
         }
         plog_dir(l, dir);
@@ -497,7 +497,7 @@ static void defer(struct store_recovery *r, const char *why)
     r->is_late = true;
     r->removal = ERR_NOSPACE;
     r->stores_waiting = (uint32_t)r->store_count;
-    r->stores[0]->group->recovery = r;
+    r->stores[0]->disk->recovery = r;
     while (r->store_count > 0) {
         struct store *s = r->stores[--r->store_count];
 

@@ -151,7 +151,7 @@ enum err recovery_room_for(const struct plog *l, struct recovered_log *log, cons
         return OK;
     }
     struct room need = growth_of(r->env, log, dir, l->dir_made);
-    uint32_t cores = need.bytes == 0 ? 0 : l->store->group->count;
+    uint32_t cores = need.bytes == 0 ? 0 : l->store->disk->count;
     add_files(&need, needs_checkpoint(log));
     log->need = need;
     enum err e = need.bytes == 0 ? OK : check_with_checkpoints(r, cores, need);

@@ -32,7 +32,7 @@ static void step(struct storage_host *h, int large_percent)
         (void)storage_turn(h);
         sim_run_for(h->sim, (uint64_t)below(h, 3000));
     } else {
-        h->stores[0]->group->trial.prefers_bypass = below(h, 3) > 0;
+        h->stores[0]->disk->trial.prefers_bypass = below(h, 3) > 0;
     }
 }
 

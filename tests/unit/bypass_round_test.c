@@ -29,7 +29,7 @@ static struct storage_host *started(struct sim **sim, uint64_t seed, int64_t seg
 /* As after a trial, with no further one due. */
 static void prefer(struct storage_host *h, bool bypass)
 {
-    struct bypass_trial *t = &h->stores[0]->group->trial;
+    struct bypass_trial *t = &h->stores[0]->disk->trial;
 
     t->prefers_bypass = bypass;
     t->pause = UINT32_MAX;

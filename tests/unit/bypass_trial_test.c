@@ -161,7 +161,7 @@ static void follow_the_disk(int cores)
 
     produce_for(h, 10 * BYPASS_WINDOW_US, 1000, 1000);
     check_ways(h, BYPASS_FLOWS);
-    h->stores[0]->group->trial.pause = 1; /* saves seconds of simulated writes */
+    h->stores[0]->disk->trial.pause = 1; /* saves seconds of simulated writes */
     produce_for(h, 12 * BYPASS_WINDOW_US, 200, 20000);
     check_ways(h, BYPASS_NOT);
     CHECK_OK(storage_crash_and_restart(h, 1, true));
@@ -175,7 +175,7 @@ TEST(moderate_logs_bypass_the_journal_only_while_the_disk_is_faster_that_way)
     follow_the_disk(STORAGE_CORES_MAX);
 }
 
-/* Reports live in the store group, which the last store frees. */
+/* Reports live in disk.members, which the last store frees. */
 TEST(no_report_is_left_in_a_poller_when_the_last_store_has_closed)
 {
     struct sim *sim;
