@@ -53,7 +53,7 @@ void clean_trim(struct cleaning *c, int64_t offset)
 
 static void unfinished_path(const struct cleaning *c, char out[ENV_PATH_BYTES])
 {
-    segment_path(c->dir, &c->disk.name, SEGMENT_UNFINISHED, out);
+    segment_path(c->dir, &c->group.name, SEGMENT_UNFINISHED, out);
 }
 
 void clean_deinit(struct cleaning *c)
@@ -279,9 +279,9 @@ static enum err write_piece(struct cleaning *c, struct env_slice piece)
     char path[ENV_PATH_BYTES];
 
     unfinished_path(c, path);
-    TRY(direct ? direct_write(c->env, path, c->out_file, piece, c->disk.bytes)
-               : env_write(c->env, c->out_file, &piece, 1, c->disk.bytes));
-    c->disk.bytes += piece.len;
+    TRY(direct ? direct_write(c->env, path, c->out_file, piece, c->group.bytes)
+               : env_write(c->env, c->out_file, &piece, 1, c->group.bytes));
+    c->group.bytes += piece.len;
     c->step_bytes += piece.len;
     c->unsynced += piece.len;
     if (c->unsynced < (direct ? (size_t)DIRECT_SYNC_BYTES : c->piece_bytes)) {
@@ -308,9 +308,9 @@ static enum err write_out(struct cleaning *c, size_t len)
 /* Call after a batch with this header was added to c->out. */
 static enum err emitted(struct cleaning *c, const struct batch_header *h)
 {
-    if (!batch_is_internal(h) && h->max_timestamp > c->disk.max_timestamp) {
-        c->disk.max_timestamp = h->max_timestamp;
-        c->disk.max_timestamp_offset = h->base_offset;
+    if (!batch_is_internal(h) && h->max_timestamp > c->group.max_timestamp) {
+        c->group.max_timestamp = h->max_timestamp;
+        c->group.max_timestamp_offset = h->base_offset;
     }
     TRY(clean_kept(&c->transactions, h));
     return c->out.len < c->piece_bytes / 2 ? OK
@@ -319,7 +319,7 @@ static enum err emitted(struct cleaning *c, const struct batch_header *h)
 
 static enum err emit(struct cleaning *c, const struct batch_header *h, struct bytes batch)
 {
-    ASSERT(c->disk.bytes + c->out.len > 0 || batch_is_internal(h));
+    ASSERT(c->group.bytes + c->out.len > 0 || batch_is_internal(h));
     TRY(buf_add(&c->out, batch));
     return emitted(c, h);
 }
@@ -600,7 +600,7 @@ static enum err clean_control(struct cleaning *c, const struct batch *b)
 static enum err clean_batch(struct cleaning *c, const struct batch *b)
 {
     if (batch_is_internal(&b->header) && c->scan.position == b->bytes.len) { /* a segment header */
-        return c->at == c->disk.first ? emit_whole(c, b) : OK;
+        return c->at == c->group.first ? emit_whole(c, b) : OK;
     }
     if (b->header.base_offset >= c->clean_to) {
         return emit_whole(c, b);
@@ -613,7 +613,7 @@ static enum err clean_batch(struct cleaning *c, const struct batch *b)
 /* Starts an output file for as many source segments as fit into group_bytes_max. */
 static enum err begin_group(struct cleaning *c)
 {
-    struct clean_group *g = &c->disk;
+    struct clean_group *g = &c->group;
     uint64_t bytes = c->sources[c->at].bytes;
     char path[ENV_PATH_BYTES];
 
@@ -656,7 +656,7 @@ static enum err end_group(struct cleaning *c)
     c->writing = false;
     enum err e = env_close(c->env, c->out_file);
     unfinished_path(c, from);
-    segment_path(c->dir, &c->disk.name, ".log", to);
+    segment_path(c->dir, &c->group.name, ".log", to);
     e = e == OK ? env_rename(c->env, from, to) : e;
     return e == OK ? sync_once(env_sync_dir(c->env, c->dir)) : e;
 }
@@ -674,7 +674,7 @@ static enum err write_some(struct cleaning *c, enum clean_next *next)
         TRY(begin_group(c));
     }
     while (bytes < c->piece_bytes) {
-        if (c->at == c->disk.end) {
+        if (c->at == c->group.end) {
             *next = CLEAN_REPLACED;
             return end_group(c);
         }
