@@ -106,7 +106,7 @@ static void check_partitions(struct promotion_wait *w, const struct surveyed_mir
         } else if (local->end_offset < end) {
             missing += (uint64_t)(end - local->end_offset);
             wait_for(w, "%" PRIu64 " records are not copied yet.", missing);
-        } else if (local->contact_age_ms < 0) {
+        } else if (local->lag_records < 0) {
             wait_for(w, "Partition %d has not been compared with the source yet.", i);
         } else if (missing == 0 && source->offsets[SOURCE_STABLE][i] != end) {
             wait_for(w, "Partition %d has an open transaction on the source.", i);

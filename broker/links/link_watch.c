@@ -84,7 +84,7 @@ static bool is_past_loss(const struct link_pass *p, const struct surveyed_mirror
         (status->lag_ms < 0 || status->lag_ms > m->topic->settings.delete_retention_ms / 2)) {
         return false;
     }
-    return status != NULL && status->contact_age_ms >= 0 &&
+    return status != NULL && status->lag_records >= 0 && status->contact_age_ms >= 0 &&
            status->contact_age_ms < p->task->core->wall_ms - m->record->state_ms &&
            status->source_start_offset >= 0 && status->end_offset >= status->source_start_offset;
 }

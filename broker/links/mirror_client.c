@@ -399,6 +399,7 @@ void mirror_client_leave(struct mirror_partition *m)
         return;
     }
     mirror_client_set_aside(m);
+    mirror_overlap_end(m);
     map_remove(&c->partitions, &m->by_source);
     m->client = NULL;
     if (c->partitions.len > 0) {

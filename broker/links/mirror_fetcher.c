@@ -141,7 +141,7 @@ void mirror_fetcher_remove(struct mirror_partition *m)
 
     m->confirmed_us = mirror_confirmed_us(m);
     mirror_marks_confirm(m);
-    mirror_overlap_end(m);
+    mirror_overlap_restart(m);
     f->must_reset = f->must_reset || m->is_sent;
     m->is_sent = m->is_answered = m->is_out_of_range = false;
     if (list_linked(&m->dirty_link)) {
@@ -252,7 +252,7 @@ static void take_response(struct mirror_fetcher *f)
                            : f->session_epoch == INT32_MAX ? 1
                                                            : f->session_epoch + 1;
         f->cursor = (struct mirror_cursor){0};
-        f->has_records = false;
+        f->has_records = f->has_compared = false;
         f->state = FETCHER_APPENDING;
     }
 }

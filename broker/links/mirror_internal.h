@@ -136,7 +136,8 @@ struct mirror_fetcher {
     bool must_reset;                   /* a partition has left, which the session still has */
     bool lacks_ids;                    /* a source topic has no id */
     bool has_out_of_range, has_records;
-    bool wants_large; /* the last response exceeded its share of the memory */
+    bool has_compared; /* mirror_overlap_check() has worked on the current response */
+    bool wants_large;  /* the last response exceeded its share of the memory */
     size_t
         isolated_left; /* so many more partitions are fetched alone, to find the one whose batch is too large */
     uint64_t sent_us,
@@ -239,6 +240,10 @@ void mirror_markers_end(struct mirror_fetcher *f);
 /* Call it before appending to the partition at its fetcher's cursor. It takes the partition out of the fetcher if the source has other
  * records than were copied. ERR_LIMIT: it waits for a read. Other errors as in mirror_query.h. */
 enum err mirror_overlap_check(struct mirror_partition *m);
+/* Like mirror_client_retry(), after mirror_overlap_check() has failed or taken too long. */
+void mirror_overlap_retry(struct mirror_partition *m, const char *cause);
+/* Forgets what the source has sent for the comparison. Call it when the partition leaves its fetcher. */
+void mirror_overlap_restart(struct mirror_partition *m);
 /* Cancels the comparison, if there is one. */
 void mirror_overlap_end(struct mirror_partition *m);
 

@@ -331,6 +331,21 @@ static bool begin_partition(struct mirror_fetcher *f, struct mirror_partition *m
     return true;
 }
 
+/* ERR_LIMIT means that the response has waited too long for the partition. */
+static void retry_after_error(struct mirror_partition *m, enum err e, bool awaits_schema)
+{
+    if (m->overlap != NULL) {
+        mirror_overlap_retry(m, e == ERR_LIMIT ? "the mirror's last records are still being read"
+                                               : mirror_reason_of(e));
+    } else if (e != ERR_LIMIT) {
+        mirror_client_retry(m, mirror_reason_of(e));
+    } else if (awaits_schema) {
+        mirror_client_retry(m, "The next records wait for their schema.");
+    } else {
+        mirror_client_retry(m, "The partition's disk or its followers do not keep up.");
+    }
+}
+
 static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mirror_partition *m,
                                             const struct fetch_response_partition *r, size_t *work)
 {
@@ -364,11 +379,9 @@ static enum mirror_progress apply_partition(struct mirror_fetcher *f, struct mir
             return MIRROR_RESPONSE_BLOCKED;
         }
         m->is_blocked = true;
-        mirror_client_retry(m, at->awaits_schema
-                                   ? "The next records wait for their schema."
-                                   : "The partition's disk or its followers do not keep up.");
-    } else if (e != OK) {
-        mirror_client_retry(m, mirror_reason_of(e));
+    }
+    if (e != OK) {
+        retry_after_error(m, e, at->awaits_schema);
     }
     return MIRROR_RESPONSE_DONE;
 }

@@ -138,7 +138,7 @@ bool mirror_status_get(const struct partition *p, struct mirror_status *out)
             "The log is newer than the metadata. It continues when the metadata has caught up.";
     }
     out->ended_at = out->is_promoted ? log.offset : -1;
-    if (is_recent(m)) {
+    if (is_recent(m) && !m->is_reconnected) {
         out->lag_records =
             MAX(m->source_end - MAX(out->end, MIN(m->source_start, m->source_end - 1)), 0);
         out->lag_ms = out->lag_records == 0 ? 0 : lag_ms(m);

@@ -408,6 +408,67 @@ SCENARIO(mirror_stops_when_a_gap_has_no_room_for_its_abort_markers, 0)
     fetch_stage_end(&s);
 }
 
+static struct batch keyed_batch_at(struct fetch_stage *s, int64_t offset, const char *value)
+{
+    struct batch_builder_options options = batch_builder_options_default();
+    const struct batch_builder_record record = {
+        .timestamp_ms = 1, .key = BYTES("k"), .value = bytes_of(value)};
+    struct batch_builder builder;
+    struct batch b;
+    struct buf out;
+
+    options.base_offset = offset;
+    options.leader_epoch = 1;
+    batch_builder_init(&builder, LARGE_BYTES);
+    buf_init(&out, LARGE_BYTES);
+    SCENARIO_CHECK(batch_builder_add(&builder, &record) == OK &&
+                       batch_builder_finish(&builder, &options, &out) == OK,
+                   "no batch");
+    struct bytes copy = arena_copy(s->cluster.run->arena, buf_view(&out));
+
+    SCENARIO_CHECK(batch_next(&copy, &b) == OK, "no batch");
+    buf_deinit(&out);
+    batch_builder_deinit(&builder);
+    return b;
+}
+
+/* The mirror has records at the even offsets. After a reconnect, the source has only an early record and a new one. */
+SCENARIO(mirror_is_compared_with_a_source_that_lacks_its_last_batches, 0)
+{
+    enum { SAME, OTHER_VALUE, OTHER_OFFSET, UNREADABLE, CASES, NEW_OFFSET = 2 * HALF - 1 };
+    const uint64_t kind = run->seed % CASES;
+    struct fetch_stage s = {0};
+    struct source_partition *p = &s.partitions[0];
+    struct mirror_status status;
+
+    fetch_stage_begin(&s, run);
+    p->start = 0;
+    for (p->available = 0; p->available < HALF; p->available++) {
+        p->log.batches[p->available] = keyed_batch_at(&s, 2 * (int64_t)p->available, "old");
+    }
+    fetch_stage_write(&s);
+    await_all(&s);
+    break_connections(&s);
+    p->log.batches[0] = keyed_batch_at(&s, 2 * (int64_t)draw(&s, 0, 10) + (kind == OTHER_OFFSET),
+                                       kind == OTHER_VALUE ? "other" : "old");
+    p->log.batches[1] = keyed_batch_at(&s, NEW_OFFSET, "new");
+    p->available = p->log.count = 2;
+    ((uint8_t *)(uintptr_t)p->log.batches[0].bytes.at)[BATCH_HEADER_BYTES] ^= kind == UNREADABLE;
+    sim_run_for(run->sim, 20 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(
+        fetch_stage_status(&s, 0, &status) && status.end == NEW_OFFSET + (kind == SAME) &&
+            (status.error[0] == 0) == (kind == SAME) && (status.lag_records == 0) == (kind == SAME),
+        "the mirror ends at offset %" PRId64 ": %s", status.end, status.error);
+    s.mirror.accepts_loss = true;
+    fetch_stage_write(&s);
+    sim_run_for(run->sim, 10 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(
+        fetch_stage_status(&s, 0, &status) &&
+            (kind == OTHER_VALUE ? status.stop == MIRROR_STOP_DIVERGED : status.end > NEW_OFFSET),
+        "with --accept-loss it ends at offset %" PRId64 ": %s", status.end, status.error);
+    fetch_stage_end(&s);
+}
+
 SCENARIO(mirror_looks_past_a_source_broker_with_stale_metadata, 0)
 {
     struct fetch_stage s = {0};
