@@ -7,10 +7,12 @@
 #include "broker/handlers/handler.h"
 
 #include "broker/controller/names.h"
+#include "broker/controller/topic_plan.h"
 #include "broker/links/link_change.h"
 #include "broker/links/link_truncation.h"
+#include "broker/security/owner.h"
 
-enum action { PAUSE, RESUME, PROMOTE, FAIL_OVER, REVERSE, TRUNCATE, ACTION_COUNT };
+enum action { PAUSE, RESUME, PROMOTE, FAIL_OVER, REVERSE, TRUNCATE, RELEASE, ACTION_COUNT };
 
 enum { QUIET_MS_MAX = 60 * 60 * 1000 };
 
@@ -26,8 +28,8 @@ struct alteration {
 
 static enum action action_named(struct bytes name)
 {
-    static const char *const names[ACTION_COUNT] = {"pause",    "resume",  "promote",
-                                                    "failover", "reverse", "truncate"};
+    static const char *const names[ACTION_COUNT] = {"pause",   "resume",   "promote", "failover",
+                                                    "reverse", "truncate", "release"};
     int action = 0;
 
     while (action < ACTION_COUNT && !bytes_equal(name, bytes_of(names[action]))) {
@@ -239,6 +241,23 @@ static void truncate_topic(struct alteration *a, const struct image_topic *topic
     out->state = bytes_of(mirror_state_name((enum mirror_state)mirror.state));
 }
 
+/* A record with a new epoch promotes an orphan (broker/partition/mirror_access.h). */
+static void release_topic(const struct alteration *a, const struct image_topic *topic,
+                          struct alter_mirrors_response_topic *out)
+{
+    const struct mirror_record *old = image_mirror(metadata_draft(a->metadata), topic->id);
+    struct mirror_record mirror = link_new_mirror(
+        a->metadata, a->link, topic->id, old == NULL ? (struct uuid){0} : old->source_topic_id);
+
+    if (topic->internal || !mirror_is_writable(old)) {
+        refuse_topic(out, KAFKA_INVALID_REQUEST, "The topic has not lost its link.");
+        return;
+    }
+    mirror.state = MIRROR_FAILED_OVER;
+    link_put_mirror(a->metadata, mirror);
+    out->state = bytes_of(mirror_state_name(MIRROR_FAILED_OVER));
+}
+
 static void alter_named(struct alteration *a, struct alter_mirrors_response *out)
 {
     const struct image *draft = metadata_draft(a->metadata);
@@ -253,6 +272,8 @@ static void alter_named(struct alteration *a, struct alter_mirrors_response *out
         }
         if (a->action == REVERSE && topic != NULL) {
             reverse_topic(a, topic, &a->in->topics.at[i], result);
+        } else if (a->action == RELEASE && topic != NULL) {
+            release_topic(a, topic, result);
         } else if (mirror == NULL || !uuid_equal(mirror->link_id, a->link->link_id)) {
             refuse_topic(result, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                          a->action == REVERSE ? "The topic does not exist."
@@ -334,14 +355,41 @@ static void alter_link_state(const struct alteration *a)
     }
 }
 
+/* Released topics need a link for their records. If the link was lost too, this creates one that has ended and has no source. */
+static const struct link_record *find_or_create_link(struct metadata *m, struct link_change *c,
+                                                     struct link_record *created)
+{
+    const struct alter_mirrors_request *in = c->rq->in;
+    const struct image *draft = metadata_draft(m);
+    struct bytes unused;
+
+    if (action_named(in->action) != RELEASE || image_link_by_name(draft, in->name) != NULL ||
+        !image_allows(draft, FEATURE_LEVEL_3) || !topic_name_ok(in->name, c->rq->arena, &unused) ||
+        image_record_count(draft, RECORDS_LINK) >= LINK_COUNT_MAX) {
+        return link_change_find(m, c, in->name);
+    }
+    link_record_init(created);
+    created->name = in->name;
+    created->link_id = uuid_draw(metadata_core(m)->env);
+    created->owner = owner_text(c->rq->arena, &c->rq->caller);
+    created->ended = true;
+    created->created_ms = metadata_core(m)->wall_ms;
+    if (c->rq->arena->exhausted) {
+        return NULL;
+    }
+    metadata_put_record(m, &link_record_message, created);
+    return created;
+}
+
 static void decide_alter_mirrors(struct metadata *m, struct link_change *c)
 {
     const struct alter_mirrors_request *in = c->rq->in;
     struct alter_mirrors_response *out = c->rq->out;
+    struct link_record created;
     struct alteration a = {.metadata = m,
                            .rq = c->rq,
                            .in = in,
-                           .link = link_change_find(m, c, in->name),
+                           .link = find_or_create_link(m, c, &created),
                            .action = action_named(in->action),
                            .now_ms = metadata_core(m)->wall_ms};
 
@@ -385,7 +433,7 @@ static void check_topics(struct request *rq, const struct alter_mirrors_request 
         if (names[i].twice) {
             refuse_topic(result, KAFKA_INVALID_REQUEST,
                          "The topic appears more than once in the request.");
-        } else if ((action_named(in->action) == REVERSE &&
+        } else if (((action_named(in->action) == REVERSE || action_named(in->action) == RELEASE) &&
                     !access_allowed(rq, ACL_ALTER, ACL_TOPIC, result->name)) ||
                    (action_named(in->action) == TRUNCATE &&
                     !access_allowed(rq, ACL_DELETE, ACL_TOPIC, result->name))) {
@@ -404,6 +452,8 @@ void handle_alter_mirrors(struct request *rq, const struct alter_mirrors_request
             BYTES("The action must be pause, resume, promote, failover, reverse or truncate.");
     } else if ((action == REVERSE || action == TRUNCATE) && in->topics.len < 0) {
         out->error_message = BYTES("A reversal or a truncation must name its topics.");
+    } else if (action == RELEASE && in->topics.len <= 0) {
+        out->error_message = BYTES("A release must name its topics.");
     } else if (in->quiet_ms < 0 || in->quiet_ms > QUIET_MS_MAX) {
         out->error_message = BYTES("The quiet time must be between 0 and one hour.");
     } else if (in->topics.len > 0) {

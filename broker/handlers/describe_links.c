@@ -6,8 +6,10 @@
 #include "schema/describe_links.h"
 #include "broker/handlers/handler.h"
 
+#include "broker/core/node.h"
 #include "broker/links/link_access.h"
 #include "broker/links/link_survey.h"
+#include "broker/links/local_logs.h"
 #include "broker/outbound/outbound_settings.h"
 
 struct description {
@@ -199,6 +201,11 @@ void handle_describe_links(struct request *rq, const struct describe_links_reque
     const struct link_record *named =
         in->name.at == NULL ? NULL : image_link_by_name(rq->image, in->name);
 
+    out->may_have_orphans = rq->core->node->quorum_term > 0;
+    if (rq->image != NULL && (in->list_orphans || in->rewritten_topic.len > 0)) {
+        local_logs_describe(rq);
+        return;
+    }
     if (in->name.at != NULL && named == NULL) {
         out->error_code = KAFKA_RESOURCE_NOT_FOUND;
         out->error_message = BYTES("The link does not exist.");

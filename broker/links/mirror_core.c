@@ -204,6 +204,19 @@ static enum err truncate_if_named(struct partition *p)
     return replica_truncate(&p->replica, &order);
 }
 
+static void report_orphan(struct mirror_partition *m)
+{
+    if (m->error == NULL) {
+        log_warn(
+            "a mirror stays read-only without a link, because the rebuild of the quorum has lost a "
+            "reversal; see 'weir cluster health'",
+            "topic=%.*s partition=%d", BYTES_ARG(m->partition->topic), m->partition->key.partition);
+    }
+    mirror_error_set(m,
+                     "A rebuild of the metadata quorum has lost a reversal. Reverse the link "
+                     "again, or fail over.");
+}
+
 static enum err lead(struct mirror_partition *m, const struct mirror_record *record)
 {
     struct partition *p = m->partition;
@@ -217,16 +230,18 @@ static enum err lead(struct mirror_partition *m, const struct mirror_record *rec
         return copy(m, record);
     }
     mirror_client_leave(m);
+    if (mirror_is_orphan(p)) {
+        if (record != NULL || quorum_was_rebuilt_since(p->core, m->listed_version)) {
+            report_orphan(m);
+            return OK;
+        }
+        generation =
+            plog_mirror(p->log, NULL).generation; /* this replica saw the link's deletion */
+    }
     if (generation == 0) { /* a later image may bring no change of this record */
         return plog_mirror(p->log, NULL).mode == MIRROR_LOG_COPYING ? ERR_AGAIN : OK;
     }
     TRY(mirror_log_end(p, generation));
-    if (p->core->node->quorum_term > 0 && (record == NULL || record->epoch < generation)) {
-        log_warn(
-            "a mirror has become writable, because the metadata has no link for it; if the rebuild "
-            "of the quorum has lost a reversal, run 'weir link reverse' again",
-            "topic=%.*s partition=%d", BYTES_ARG(p->topic), p->key.partition);
-    }
     mirror_error_set(m, NULL);
     make_due(m); /* the image may have a newer mirror already */
     return OK;
@@ -248,6 +263,9 @@ static void follow(struct mirror_partition *m)
         partition_unobserve(p, &m->observer);
         partition_state_free(m);
         return;
+    }
+    if (image_mirror(p->core->image, p->key.topic_id) != NULL && !mirror_is_orphan(p)) {
+        m->listed_version = image_version(p->core->image);
     }
     enum err e = truncate_if_named(p);
 

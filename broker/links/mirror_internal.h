@@ -39,6 +39,7 @@ struct mirror_partition {
     struct list_link link, due_link;
     struct timer retry;
     int64_t generation, revision; /* of the mirror record */
+    int64_t listed_version; /* of the last image in which the log was no orphan and had a record */
     struct uuid source_id;
     bool accepts_loss;
 

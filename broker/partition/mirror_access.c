@@ -4,9 +4,30 @@
  */
 #include "broker/partition/mirror_access.h"
 
+#include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
 #include "broker/image/restored_topics.h"
 #include "storage/plog_mirror.h"
+
+/* A rebuild skips 2^32 metadata offsets (broker/metadata/metadata_rebuild.c), of which the lost changes have used only a few. */
+#define REBUILD_DISTANCE_MIN (INT64_C(1) << 31)
+
+bool quorum_was_rebuilt_since(const struct core *c, int64_t offset)
+{
+    return c->node->quorum_term > 0 && image_version(c->image) - offset >= REBUILD_DISTANCE_MIN;
+}
+
+bool mirror_is_orphan(const struct partition *p)
+{
+    const struct mirror_entry log = plog_mirror(p->log, NULL);
+
+    if (log.mode != MIRROR_LOG_COPYING || !quorum_was_rebuilt_since(p->core, log.generation)) {
+        return false;
+    }
+    const struct mirror_record *record = image_mirror(p->core->image, p->key.topic_id);
+
+    return record == NULL || (mirror_is_writable(record) && record->revision < log.generation);
+}
 
 int64_t mirror_generation(const struct partition *p)
 {
@@ -23,6 +44,9 @@ int64_t mirror_promotion_due(const struct partition *p)
 
     if (log.mode == MIRROR_LOG_ENDING) {
         return log.generation;
+    }
+    if (log.mode == MIRROR_LOG_COPYING && mirror_is_orphan(p)) {
+        return 0;
     }
     if (record == NULL) { /* its link was deleted, unless the image is older than the mirror */
         return log.mode == MIRROR_LOG_COPYING && image_version(p->core->image) > log.generation

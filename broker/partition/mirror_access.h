@@ -21,6 +21,11 @@ enum mirror_access mirror_access(const struct partition *p);
 /* The generation that the log of a topic with a mirror record must have. That is the record's epoch, unless a rebuild of the metadata
  * quorum has lost a later one that the log has. */
 int64_t mirror_generation(const struct partition *p);
+/* Has the metadata quorum been rebuilt since its log had this offset? */
+bool quorum_was_rebuilt_since(const struct core *c, int64_t offset);
+/* An *orphan* is a log that became a mirror before a rebuild of the metadata quorum, and that the metadata does not know as one. The
+ * other cluster probably takes the writes, so the log stays read-only until an operator reverses the link again or fails over. */
+bool mirror_is_orphan(const struct partition *p);
 /* Returns the generation with which the leader must call mirror_log_end() now, or 0. */
 int64_t mirror_promotion_due(const struct partition *p);
 /* For a partition that was just restored from the object store, returns the offset with which the leader must call

@@ -262,7 +262,11 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
         listed_cluster(nodes)
         east = nodes.at(1)
         produce(east, "orders", "a")
-        follow(west.at, east)
+        produce(east, "spare", "a")
+        produce(west.at, "side", "a")
+        retry(east, "link", "create", "side", "--source", west.at, "--topics", "side")
+        catch_up(east, "side")
+        follow(west.at, east, "--exclude-topics", "side")
         weir(west.at, *PROMOTE)
         produce(west.at, "orders", "b")
         nodes[3].end(signal.SIGKILL)
@@ -277,7 +281,16 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
             nodes[number].begin().wait()
         nodes.wait_for(1, 2, 3)
         until(lambda: any("has lost a reversal" in nodes.log(number) for number in (1, 2, 3)))
+        until(lambda: "2 topic(s), such as" in attempt(east, "cluster", "health").stdout)
+        assert "read-only mirror" in attempt(east, "produce", "orders", "split").stderr
+        assert "spare has lost its link" in weir(east, "link", "failover", "dr", "--dry-run")[1]
+        weir(east, "link", "failover", "gone", "spare", "--yes")
+        produce(east, "spare", "b")
+        weir(east, "link", "delete", "side", "--failover", "--yes")
+        retry(east, "produce", "side", "b")
+        assert "1 topic(s), such as orders" in attempt(east, "cluster", "health").stdout
         until(lambda: attempt(east, *reverse(west.at, folder)).returncode == 0)
+        assert "lost their link" not in attempt(east, "cluster", "health").stdout
         produce(west.at, "orders", "c")
         weir(east, *PROMOTE)
         produce(east, "orders", "d")

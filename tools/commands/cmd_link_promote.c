@@ -7,6 +7,7 @@
 #include "base/env_linux.h"
 #include "tools/links/late_starts.h"
 #include "tools/links/link_wait.h"
+#include "tools/links/orphan_topics.h"
 
 enum {
     QUIET_MS = 5000,
@@ -318,22 +319,26 @@ int command_link_failover(struct cli *c)
     const struct alter_mirrors_request rq = link_mirrors_request(c, "failover");
     struct cutover u = {.wait.limit_ms = c->embedding == NULL ? FAILOVER_WAIT_MS : 0};
     struct describe_links_response_link link;
-    int exit = link_connect(c);
+    struct alter_mirrors_request release;
 
-    if (exit == CLI_OK &&
-        (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
-        exit = print_current(c, &link);
+    CLI_TRY(link_connect(c));
+    const bool has_link = orphan_topics_plan_release(c, &release);
+
+    if (has_link && (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
+        CLI_TRY(print_current(c, &link));
     }
-    if (exit == CLI_OK) {
-        (void)cli_fail(c, CLI_OK, "schemas that the link has not copied will be missing");
+    cli_note(c, "schemas that the link has not copied will be missing");
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        return cli_fail(c, CLI_OK, "dry run: nothing was changed");
     }
-    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
-        return exit == CLI_OK ? cli_fail(c, CLI_OK, "dry run: nothing was changed") : exit;
+    CLI_TRY(cli_confirm(c,
+                        "Stop copying for good, and make the topics writable without the records "
+                        "that are not copied yet"));
+    if (release.topics.len > 0) {
+        CLI_TRY(link_alter_mirrors(c, &release, &u.accepted));
     }
-    exit = cli_confirm(c,
-                       "Stop copying for good, and make the topics writable without the records "
-                       "that are not copied yet");
-    exit = exit == CLI_OK ? request_and_wait(c, &rq, &u) : exit;
+    const int exit = request_and_wait(c, &rq, &u);
+
     if (exit == CLI_OK || exit == CLI_PARTLY || exit == CLI_CHECK) {
         (void)cli_fail(c, CLI_OK,
                        "records that the source received after the last contact are missing too, "

@@ -46,8 +46,9 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
         "    Nodes that come back stop serving replicas that this metadata does not assign to "
         "them,\n"
         "    and move their files to set-aside-* in the data directory.\n"
-        "  - A recent 'weir link reverse'. Its topics are then writable on both clusters, and are "
-        "no longer copied.\n"
+        "  - A recent 'weir link reverse'. Its topics are then no longer copied, and are writable "
+        "on both clusters\n"
+        "    if the replicas that saw the reversal are lost too.\n"
         "    If this cluster is a standby, check 'weir link list' afterwards, and reverse the link "
         "again.\n",
         p->node, p->end_offset);

@@ -10,12 +10,7 @@ enum { ARENA_BYTES_MAX = 256 << 20 };
 
 static bool is_checked(const struct cli *c, const struct describe_links_response_mirror *m)
 {
-    bool is_named = c->argument_count == 1;
-
-    for (int i = 1; i < c->argument_count; i++) {
-        is_named = is_named || bytes_equal(c->arguments[i], m->name);
-    }
-    return is_named && !link_mirror_has_ended(m);
+    return link_command_covers(c, m->name) && !link_mirror_has_ended(m);
 }
 
 /* Returns the starts of all checked partitions, topic by topic. */

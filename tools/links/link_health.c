@@ -4,7 +4,7 @@
  */
 #include "tools/links/link_health.h"
 
-#include "tools/links/link_view.h"
+#include "tools/links/orphan_topics.h"
 
 enum { STOPPED_SHOWN_MAX = 10 };
 
@@ -95,12 +95,38 @@ static void check_link(struct findings *f, const struct describe_links_response_
     check_mirrors(f, link, is_active);
 }
 
+static void check_orphans(struct findings *f)
+{
+    struct string_array orphans;
+
+    (void)orphan_topics_list(f->cli,
+                             &orphans); /* another check reports a node that does not respond */
+    if (orphans.len > 0) {
+        finding_add(f, &(struct finding){
+                           .check = "link",
+                           .wrong = true,
+                           .what = arena_format(
+                               f->cli->arena,
+                               "%d topic(s), such as %.*s, are read-only and are not being copied, "
+                               "because a rebuild of the metadata quorum has lost their link",
+                               orphans.len, BYTES_ARG(orphans.at[0])),
+                           .advice = BYTES("run 'weir link reverse' again, or make them writable "
+                                           "with 'weir link failover LINK'")});
+    }
+}
+
 void link_health_check(struct findings *f)
 {
     struct describe_links_response rs;
 
     /* The other checks report a node that does not respond, and a user who may not describe the cluster. */
-    if (query_all(f->cli, false, &rs) != OK || rs.links.len <= 0) {
+    if (query_all(f->cli, false, &rs) != OK) {
+        return;
+    }
+    if (rs.may_have_orphans) {
+        check_orphans(f);
+    }
+    if (rs.links.len <= 0) {
         return;
     }
     if (link_query(f->cli, f->cli->arena, BYTES_NULL, true, &rs) != OK) {

@@ -249,14 +249,29 @@ link_find_step(const struct describe_links_response_link *link, const char *name
     return NULL;
 }
 
-bool link_skips(struct string_array skipped_steps, const char *name)
+bool link_names_contain(struct string_array names, struct bytes name)
 {
-    for (int32_t i = 0; i < skipped_steps.len; i++) {
-        if (bytes_equal(skipped_steps.at[i], bytes_of(name))) {
+    for (int32_t i = 0; i < names.len; i++) {
+        if (bytes_equal(names.at[i], name)) {
             return true;
         }
     }
     return false;
+}
+
+bool link_skips(struct string_array skipped_steps, const char *name)
+{
+    return link_names_contain(skipped_steps, bytes_of(name));
+}
+
+bool link_command_covers(const struct cli *c, struct bytes topic)
+{
+    for (int i = 1; i < c->argument_count; i++) {
+        if (bytes_equal(c->arguments[i], topic)) {
+            return true;
+        }
+    }
+    return c->argument_count == 1;
 }
 
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link)
@@ -273,12 +288,7 @@ int link_select_mirrors(const struct cli *c, struct describe_links_response_link
         }
     }
     for (int32_t k = 0; k < link->mirrors.len; k++) {
-        bool is_named = c->argument_count == 1;
-
-        for (int i = 1; i < c->argument_count && !is_named; i++) {
-            is_named = bytes_equal(link->mirrors.at[k].name, c->arguments[i]);
-        }
-        if (is_named) {
+        if (link_command_covers(c, link->mirrors.at[k].name)) {
             link->mirrors.at[kept++] = link->mirrors.at[k];
         }
     }

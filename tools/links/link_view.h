@@ -39,7 +39,10 @@ link_find_mirror(const struct describe_links_response_link *link, struct bytes t
 /* Returns NULL if the step is skipped, or the link's task has not reported. */
 const struct describe_links_response_step *
 link_find_step(const struct describe_links_response_link *link, const char *name);
+bool link_names_contain(struct string_array names, struct bytes name);
 bool link_skips(struct string_array skipped_steps, const char *name);
+/* True if the arguments after the link's name include the topic, or name no topic. */
+bool link_command_covers(const struct cli *c, struct bytes topic);
 /* Removes the mirrors that the command's arguments after the first do not name, if it names any. Fails if one is missing. */
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link);
 
