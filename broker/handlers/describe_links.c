@@ -32,7 +32,6 @@ static void describe_partition(const struct surveyed_mirror *m, int32_t index,
     if (status != NULL) {
         out->leader = m->partitions[index].leader;
         out->is_writable = status->is_writable;
-        out->rewritten_end = status->rewritten_end;
         out->end_offset = status->end_offset;
         out->source_start_offset = status->source_start_offset;
         out->contact_age_ms = status->contact_age_ms;

@@ -10,7 +10,6 @@
 #include "broker/links/link_task.h"
 #include "broker/links/mirror_status.h"
 #include "broker/partition/remote_log.h"
-#include "storage/plog_discard.h"
 
 enum { VISITS_PER_TURN = 1024 };
 
@@ -57,9 +56,6 @@ static void add_partition(struct status_collection *c, struct core *on, const st
         .revision = record->revision,
         .is_read_only =
             s.is_copying && s.end == plog_end(p->log) && has_truncated_objects(p, record),
-        .rewritten_end = record->state == MIRROR_STOPPED && image_allows(on->image, FEATURE_LEVEL_5)
-                             ? plog_rewritten_end(p->log)
-                             : 0,
         .is_writable = s.is_promoted,
         .end_offset = s.end,
         .source_start_offset = s.source_start,

@@ -58,6 +58,8 @@ def older_records_are_kept_or_saved(folder):
         weir(east.at, "topic", "add-partitions", "short", "2")
         assert "add-partitions" in weir(east.at, *reverse(west.at, folder), expect=REFUSED)[1]
         weir(west.at, "topic", "add-partitions", "short", "2")
+        plan = rows(east.at, *reverse(west.at, folder), "--dry-run")
+        assert (by_topic(plan, "method")["rewritten"], by_topic(plan, "older_records")["rewritten"]) == ("empty", 1), plan
         said = weir(east.at, *reverse(west.at, folder))[1]
         assert "will have a gap" in said and "short keeps records that the new cluster deletes" in said, said
         catch_up(east.at, "dr")
@@ -167,7 +169,7 @@ def readers_that_would_skip_or_repeat_records_are_named(folder):
         start_at_end(west, "local", "table")
         weir(east.at, "topic", "trim", "jobs", "--to", "1", "--yes")
         until(lambda: "erased the records" in pathlib.Path(east.data, "log").read_text(encoding="utf-8"))
-        assert "lose the offsets of group workers" in weir(east.at, *reverse(west.at, folder), "--groups", ".*", expect=PARTLY)[1]
+        assert "loses the offsets of group workers" in weir(east.at, *reverse(west.at, folder), "--groups", ".*", expect=REFUSED)[1]
         weir(east.at, "acl", "add", "other", "--operation", "Read", "--group", "secret")
         weir(east.at, *reverse(west.at, folder), "--force")
         until(lambda: values(east.at, "table") == ["b"])

@@ -32,7 +32,7 @@ static bool add_row(const struct reversal *r, struct cli_table *table, struct by
                                 ? t->kept_offsets
                                 : -1);
     link_cell_text(table, t->action != REVERSAL_COPY_AGAIN ? BYTES("")
-                          : t->is_emptied                  ? BYTES("empty")
+                          : t->emptied_count > 0           ? BYTES("empty")
                           : r->can_truncate                ? BYTES("truncate")
                                                            : BYTES("delete"));
     link_cell_text(table, t->also_lost);

@@ -130,7 +130,7 @@ enum err reversal_compare_topic(struct reversal *r, struct reversed_topic *t,
 {
     TRY(reversal_plan_make(x, &r->scratch));
     t->kept_offsets = x->kept_offsets;
-    t->is_emptied = x->is_emptied;
+    t->emptied_count = x->emptied_count;
     t->kept_ends =
         int64_array_new(r->old->arena, r->can_truncate ? x->old.topic.partitions.len : 0);
     for (int32_t i = 0; i < t->kept_ends.len; i++) {
@@ -222,7 +222,7 @@ static void print_warnings(struct cli *c, const struct reversal_plan *x)
                        "its own records",
                        BYTES_ARG(name));
     }
-    if (x->is_emptied) {
+    if (x->emptied_count > 0) {
         (void)cli_fail(c, CLI_OK,
                        "warning: partitions of %.*s are emptied and copied again; until that is "
                        "done, only the new cluster has their records",

@@ -24,7 +24,7 @@ struct reversed_topic {
     const struct describe_links_response_mirror *mirror; /* on the new cluster */
     enum reversal_action action;
     bool is_longer; /* a partition ends after the copy did */
-    bool is_emptied;
+    int32_t emptied_count;
     struct int64_array kept_ends;
     int64_t kept_offsets;
     int64_t stopped_ms;     /* of the state in which it was saved */

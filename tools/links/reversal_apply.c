@@ -102,6 +102,7 @@ static int check_plan(struct reversal *r)
 static enum err save_topic(struct reversal *r, struct reversed_topic *t, struct reversal_plan *x)
 {
     const struct bytes directory = cli_value(r->old, CLI_OPT_SAVE_TO);
+    const struct reversed_topic confirmed = *t;
 
     TRY(reversal_load_topic(r, t, x));
     if (t->action == REVERSAL_COPY_AGAIN
@@ -113,9 +114,14 @@ static enum err save_topic(struct reversal *r, struct reversed_topic *t, struct 
     if (t->action == REVERSAL_CONTINUE && !x->can_continue) {
         return fail(ERR_USAGE, "the topic has got more records");
     }
-    /* Only a stopped mirror reports whether it must be emptied. */
+    if (t->emptied_count > confirmed.emptied_count) {
+        err_crumbs_reset();
+        return fail(ERR_USAGE,
+                    "a partition must now be emptied, which the plan did not say; check the new "
+                    "plan with --dry-run");
+    }
     TRY(reversal_find_losses(r, t, x));
-    if (t->also_lost.len > 0 && !cli_has(r->old, CLI_OPT_FORCE)) {
+    if (t->also_lost.len > 0 && !bytes_equal(t->also_lost, confirmed.also_lost)) {
         err_crumbs_reset();
         return fail(ERR_USAGE, "it would also lose %.*s", BYTES_ARG(t->also_lost));
     }

@@ -243,14 +243,40 @@ static enum err may_miss_tombstones(const struct reversal_plan *x, int32_t i, bo
     return OK;
 }
 
+/* Asks each leader of the old topic, the first time that a partition must be truncated. */
+static enum err load_rewritten_ends(struct reversal_plan *x, struct arena *arena)
+{
+    const struct describe_links_request rq = {.rewritten_topic = x->old.topic.name};
+    const int32_t count = x->old.topic.partitions.len;
+
+    if (x->rewritten_ends != NULL) {
+        return OK;
+    }
+    bool *is_known = ARENA_ARRAY(arena, bool, count);
+
+    x->rewritten_ends = ARENA_ARRAY(arena, int64_t, count);
+    TRY(arena->exhausted ? fail(ERR_NOMEM, "out of memory") : OK);
+    for (int32_t i = 0; x->can_truncate && i < count; i++) {
+        struct describe_links_response rs = {0};
+        struct client_call call = {.broker = x->old.ends[i].leader,
+                                   .api = API_DESCRIBE_LINKS,
+                                   .request = &rq,
+                                   .response = &rs};
+
+        TRY(is_known[i] ? OK : client_do(x->old.cli->client, &call, arena));
+        for (int32_t k = 0; k < MIN(count, rs.rewritten_ends.len); k++) {
+            is_known[k] |= x->old.ends[k].leader == x->old.ends[i].leader;
+            x->rewritten_ends[k] = MAX(x->rewritten_ends[k], rs.rewritten_ends.at[k]);
+        }
+    }
+    return OK;
+}
+
 static enum err compare_partition(struct reversal_plan *x, int32_t i, bool is_compacted,
                                   struct arena *arena)
 {
     struct partition_reversal *p = &x->partitions[i];
     const int64_t copied = copy_end(x, i), end = x->old.ends[i].offset;
-    const int64_t rewritten = x->stopped != NULL && i < x->stopped->partitions.len
-                                  ? x->stopped->partitions.at[i].rewritten_end
-                                  : 0;
     bool is_diverged, is_stale = false;
 
     *p = (struct partition_reversal){.differs_from = copied, .common_end = copied, .new_end = end};
@@ -271,8 +297,10 @@ static enum err compare_partition(struct reversal_plan *x, int32_t i, bool is_co
             MAX(p->older_end, p->common_end); /* only the old cluster has the replaced values */
     }
     if (is_diverged || is_stale || end != copied) {
+        TRY(load_rewritten_ends(x, arena));
         x->can_continue = false;
-        p->new_end = x->is_compacted || p->differs_from <= rewritten ? 0 : p->differs_from;
+        p->new_end =
+            x->is_compacted || p->differs_from <= x->rewritten_ends[i] ? 0 : p->differs_from;
     }
     return OK;
 }
@@ -368,7 +396,7 @@ static void decide_kept(struct reversal_plan *x, int32_t i)
     p->removed_from = MAX(p->new_end, start);
     p->kept_end = x->shorter_setting.at != NULL ? p->new_end : older > 0 ? start + older : 0;
     x->kept_offsets += older;
-    x->is_emptied |= p->new_end == 0 && p->differs_from > start;
+    x->emptied_count += p->new_end == 0 && p->differs_from > start;
     x->rewinds |= MAX(p->new_end, x->new.starts[i].offset) < p->common_end;
     x->has_gap |= !x->can_continue && p->new_end > 0 && p->new_end < x->new.starts[i].offset;
 }

@@ -32,13 +32,15 @@ struct reversal_plan {
     bool is_compacted; /* on the old cluster */
     bool can_continue; /* nothing is truncated or deleted */
     bool has_gap;      /* the new cluster has deleted records that follow a truncated partition */
-    bool is_emptied;   /* some partition loses records that both clusters have, from its start */
+    int32_t
+        emptied_count; /* partitions that lose, from their start, records that both clusters have */
     bool rewinds;      /* some partition gets records again that both clusters have */
     int64_t tombstone_ms;         /* the lower delete.retention.ms of the two */
     int64_t kept_offsets;         /* before older_end, that stay on the old cluster */
     struct bytes shorter_setting; /* with which the new cluster keeps fewer records; may be null */
     struct bytes
-        local_settings; /* the old topic's overrides that no link copies, each after ", " */
+        local_settings;      /* the old topic's overrides that no link copies, each after ", " */
+    int64_t *rewritten_ends; /* by partition; it can be truncated only above this offset */
     struct partition_reversal *partitions;
 };
 
