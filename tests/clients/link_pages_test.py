@@ -96,7 +96,8 @@ def a_disaster_and_the_return():
         east.start()
         calm_id = rows(east.at, "topic", "describe", "calm")[0]["id"]
         page.follow("Go back")
-        [saved] = pathlib.Path(folder).glob("saved/*/*")
+        [saved] = pathlib.Path(folder).glob("saved/*/*.jsonl")
+        assert rows(west.at, "link", "append", "orders", str(saved)) == [{"file": str(saved), "present": 2, "appended": 0}]
         assert [json.loads(line)["value"] for line in saved.read_text().splitlines()] == ["never copied", "torn"]
         assert rows(east.at, "topic", "describe", "calm")[0]["id"] == calm_id
         again = rows(east.at, "link", "reverse", "dr", "--source", west.at, "--yes")

@@ -149,6 +149,15 @@ static void begin(struct reversal_world *w, struct scenario_run *run)
                "link create dr --topics " TOPIC " --groups none --source 10.0.0.1,10.0.0.2" WEST);
 }
 
+static void end(struct reversal_world *w)
+{
+    script_client_free(w->on_west);
+    sim_node_power_off(w->west.brokers[0].machine);
+    node_free(w->west.brokers[0].node);
+    config_free(w->west.brokers[0].config);
+    script_client_end(w->on_east);
+}
+
 static void check_saved(struct reversal_world *w, int64_t first, int64_t last)
 {
     const struct sim_disk *disk = sim_node_disk(w->how.machine);
@@ -351,10 +360,85 @@ SCENARIO(reversal_truncates_every_replica_and_keeps_the_rest, 0)
 
     SCENARIO_CHECK(strstr(health, "histories") == NULL, "the truncation looks like a loss: %s",
                    health);
-    script_client_free(w->on_west);
-    sim_node_power_off(w->west.brokers[0].machine);
-    node_free(w->west.brokers[0].node);
-    config_free(w->west.brokers[0].config);
-    script_client_end(w->on_east);
+    end(w);
+    log_level_set(level);
+}
+
+/* ---- appending the saved records ---- */
+
+enum { SAVED_LINES = 40, SAVED_KEY_BYTES = 60 << 10, SECOND_PARTITION_FROM = 36 };
+
+/* The keys are so long that partition 0 needs several batches. */
+static void put_saved_file(struct reversal_world *w, const char *path)
+{
+    struct buf text;
+
+    buf_init(&text, 2 * (size_t)SAVED_LINES * SAVED_KEY_BYTES);
+    for (int i = 0; i < SAVED_LINES; i++) {
+        SCENARIO_CHECK(buf_add_format(&text,
+                                      "{\"partition\":%d,\"key\":\"%*s\",\"value\":\"%d\"}\n",
+                                      i >= SECOND_PARTITION_FROM, SAVED_KEY_BYTES, path, i) == OK,
+                       "no line");
+    }
+    sim_disk_put(sim_node_disk(w->how.machine), path, buf_view(&text));
+    buf_deinit(&text);
+}
+
+static void take_saved(void *count, const struct script_record *r)
+{
+    int64_t value = -1;
+
+    SCENARIO_CHECK(bytes_to_i64(r->value, &value) == OK && value == (*(int64_t *)count)++,
+                   "offset %" PRId64 " has line %" PRId64, r->offset, value);
+}
+
+static void must_refuse(struct reversal_world *w, const char *line, const char *reason)
+{
+    const struct command_result r = command_run(&w->how, "%s", line);
+
+    SCENARIO_CHECK(r.status != 0 && strstr(r.err, reason) != NULL, "%s: status %d\n%s", line,
+                   r.status, r.err);
+}
+
+SCENARIO(saved_records_are_appended_once, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
+    int64_t count = 0;
+
+    log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    w->replicas = 1;
+    begin(w, run);
+    (void)must(w, "topic create live other -p 2 -r 1" EAST);
+    put_saved_file(w, "/a");
+    put_saved_file(w, "/b");
+    must_refuse(w, "link append " TOPIC " /a" EAST, "line 37 is not");
+    struct command how = w->how;
+
+    for (how.dies_at = 5; command_run(&how, "link append live /a" EAST).status != 0;
+         how.dies_at++) {
+        SCENARIO_CHECK(how.dies_at < TRIES, "the file is never appended");
+    }
+    (void)must(w, "link append live /a" EAST);
+    for (int32_t i = 0; i < 2; i++) {
+        script_read_all(w->on_east, &(struct script_reader){.topic = "live",
+                                                            .partition = i,
+                                                            .take = take_saved,
+                                                            .context = &count});
+    }
+    SCENARIO_CHECK(count == SAVED_LINES, "the topic has %" PRId64 " lines", count);
+    must_refuse(w, "link append other /a" EAST, "another topic");
+
+    for (how.dies_at = 5, count = 0; count == 0; how.dies_at++) {
+        SCENARIO_CHECK(command_run(&how, "link append other /b" EAST).status == COMMAND_KILLED,
+                       "not interrupted");
+        script_sleep(w->on_east, SECOND_US);
+        script_read_all(w->on_east, &(struct script_reader){
+                                        .topic = "other", .take = take_saved, .context = &count});
+    }
+    (void)must(w, with_number(w, "topic trim other -p 0" EAST " --yes --to", count));
+    must_refuse(w, "link append other /b" EAST, "appended twice");
+    (void)must(w, "link append other /b --force" EAST);
+    end(w);
     log_level_set(level);
 }

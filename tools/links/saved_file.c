@@ -30,28 +30,45 @@ static int compare_hashes(const void *a, const void *b)
 
 /* ---- the earlier files ---- */
 
-static enum err read_lines(struct saved_file *f)
+static enum err visit_lines(struct env *env, int file, struct buf *text, line_visitor *visit,
+                            void *context)
 {
-    struct buf *text = &f->pending;
-
     for (size_t position = 0, got = 1; got > 0; position += got) {
         const size_t wanted = MAX(text->len, (size_t)BLOCK_BYTES);
 
         TRY(buf_reserve(text, wanted));
-        TRY(env_read(f->cli->env, f->file, text->at + text->len, wanted, position, &got));
+        TRY(env_read(env, file, text->at + text->len, wanted, position, &got));
         struct bytes rest = {text->at, text->len + got};
 
         for (ptrdiff_t len; (len = bytes_find(rest, '\n')) >= 0;) {
-            const struct line_hash hash = hash_of(bytes_slice(rest, 0, (size_t)len));
-
-            TRY(buf_add(&f->known, (struct bytes){(const uint8_t *)&hash, sizeof(hash)}));
+            TRY(visit(context, bytes_slice(rest, 0, (size_t)len)));
             rest = bytes_slice(rest, (size_t)len + 1, SIZE_MAX);
         }
         memmove(text->at, rest.at, rest.len);
         text->len = rest.len;
     }
-    buf_reset(text);
-    return OK;
+    return text->len == 0 ? OK : visit(context, buf_view(text));
+}
+
+enum err saved_file_read(struct cli *c, struct bytes path, line_visitor *visit, void *context)
+{
+    struct buf text;
+    int file;
+
+    TRY(env_open(c->env, cli_cstr(c->arena, path), ENV_OPEN_READ, &file));
+    buf_init(&text, PENDING_BYTES_MAX);
+    const enum err e = visit_lines(c->env, file, &text, visit, context);
+
+    buf_deinit(&text);
+    (void)env_close(c->env, file);
+    return e;
+}
+
+static enum err remember_line(void *known, struct bytes line)
+{
+    const struct line_hash hash = hash_of(line);
+
+    return buf_add(known, (struct bytes){(const uint8_t *)&hash, sizeof(hash)});
 }
 
 static enum err read_if_in_series(struct saved_file *f, struct bytes name)
@@ -70,11 +87,7 @@ static enum err read_if_in_series(struct saved_file *f, struct bytes name)
     }
     f->number = MAX(f->number, number);
     f->path = arena_format(c->arena, "%.*s/%.*s", BYTES_ARG(f->folder), BYTES_ARG(name));
-    TRY(env_open(c->env, cli_cstr(c->arena, f->path), ENV_OPEN_READ, &f->file));
-    enum err e = read_lines(f);
-
-    (void)env_close(c->env, f->file);
-    return e;
+    return saved_file_read(c, f->path, remember_line, &f->known);
 }
 
 static enum err read_series(struct saved_file *f, const char *folder)

@@ -30,3 +30,7 @@ struct saved_file {
 /* Creates the folder, and calls fill(). On success, every line is durably in a file of the series. */
 enum err saved_file_write(struct saved_file *f);
 enum err saved_file_end_line(struct saved_file *f);
+
+typedef enum err line_visitor(void *context, struct bytes line);
+/* Calls visit() for each line of one file, without its line feed. An error of visit() ends the reading and is returned. */
+enum err saved_file_read(struct cli *c, struct bytes path, line_visitor *visit, void *context);
