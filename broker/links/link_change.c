@@ -49,6 +49,10 @@ static struct bytes check_steps(const struct image *image, const struct link_rec
         if (is_check && !image_allows(image, FEATURE_LEVEL_5)) {
             return BYTES("The tombstone check cannot be skipped yet: " FEATURE_LEVEL_ADVICE ".");
         }
+        if (bytes_equal(name, bytes_of(link_record_name_check.name)) &&
+            image_allows(image, FEATURE_LEVEL_5)) {
+            continue;
+        }
         if (!is_check && link_step_named(name) == NULL) {
             return arena_format(arena, "A link has no step named '%.*s' that could be skipped.",
                                 BYTES_ARG(name));

@@ -15,6 +15,7 @@ const struct link_step *const link_steps[LINK_STEPS_MAX + 1] = {
     &link_sync_settings, &link_sync_group_settings, &link_sync_offsets, &link_sync_acls,
     &link_sync_quotas,   &link_sync_users,          &link_sync_schemas};
 const struct link_step link_tombstone_check = {.name = "tombstone-check"};
+const struct link_step link_record_name_check = {.name = "record-name-check"};
 
 const struct link_step *link_step_named(struct bytes name)
 {

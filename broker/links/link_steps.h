@@ -14,6 +14,8 @@ enum { LINK_STEPS_MAX = 8 };
 extern const struct link_step *const link_steps[LINK_STEPS_MAX + 1];
 /* Not in the table, but skipped in the same way, from FEATURE_LEVEL_5 on. The leaders make this check (mirror_gaps.c). */
 extern const struct link_step link_tombstone_check;
+/* A part of the step `schemas` that can be skipped from the same level on (schema_audit.h). */
+extern const struct link_step link_record_name_check;
 
 /* NULL if there is no such step. */
 const struct link_step *link_step_named(struct bytes name);

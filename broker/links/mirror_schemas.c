@@ -484,9 +484,13 @@ enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition 
 const char *mirror_schemas_warning(const struct mirror_partition *m)
 {
     const struct partition *p = m->partition;
+    const struct link_record *link = link_with_schemas(m);
+    const struct schema_store *store = image_schemas(p->core->image);
+    char name[MISSING_SCHEMA_SCOPE_BYTES];
 
-    return link_with_schemas(m) != NULL &&
-                   missing_schemas_of_topic(image_schemas(p->core->image), p->topic) > 0
+    return link != NULL &&
+                   (missing_schemas_of_topic(store, p->topic) > 0 ||
+                    missing_schemas_of_subject(store, missing_schema_link_subject(name, link)) > 0)
                ? " (Schemas of this topic are missing or differ here.)"
                : "";
 }

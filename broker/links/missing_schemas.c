@@ -12,7 +12,8 @@
 
 #include <stdio.h>
 
-#define PREFIX "weir-missing-schema/"
+#define PREFIX    "weir-missing-schema/"
+#define LINK_MARK "@" /* no topic's name has this character */
 
 enum { RUN_FAILURES_MAX = 8, RUN_US = 2 * US_PER_S };
 
@@ -30,6 +31,13 @@ struct bytes missing_schema_scope(char out[MISSING_SCHEMA_SCOPE_BYTES], struct b
     }
     (void)snprintf(out, MISSING_SCHEMA_SCOPE_BYTES, PREFIX "%.*s/%s", BYTES_ARG(subject), id);
     return bytes_of(out);
+}
+
+struct bytes missing_schema_link_subject(char out[MISSING_SCHEMA_SCOPE_BYTES],
+                                         const struct link_record *link)
+{
+    (void)snprintf(out, MISSING_SCHEMA_SCOPE_BYTES, LINK_MARK "%.*s", BYTES_ARG(link->name));
+    return link_skips_step(link, &link_record_name_check) ? BYTES("") : bytes_of(out);
 }
 
 bool missing_schema_is_listed(const struct schema_store *s, struct bytes subject,
@@ -138,6 +146,15 @@ enum err missing_schemas_check_id(const struct image *image, const struct link_r
 
 void missing_schemas_report_conflict(struct sync_call *call, struct bytes subject, int32_t id)
 {
+    if (bytes_starts_with(subject, BYTES(LINK_MARK))) {
+        sync_fail(call,
+                  "The source's schema id %d, of a subject that names no topic, means another "
+                  "schema here. Mirrored records with it would be decoded wrongly. Use a cluster "
+                  "without that schema. If no mirror has such records, use --skip "
+                  "record-name-check (below feature level 5, --skip schemas).",
+                  id);
+        return;
+    }
     sync_fail(call,
               "The source's schema id %d of %.*s means another schema here, so records with it "
               "would be decoded wrongly. Use a cluster without that schema, or use --skip schemas "
@@ -150,10 +167,13 @@ static bool read_entry(struct missing_schemas_retry *r, int32_t at, struct wire_
 {
     const struct link_run *run = r->call->run;
     const struct bytes name = entry_at(image_schemas(run->image), at);
+    char link_subject[MISSING_SCHEMA_SCOPE_BYTES];
     int64_t id = 0;
 
     r->subject = bytes_slice(name, 0, (size_t)MAX(bytes_find(name, '/'), (ptrdiff_t)0));
-    if (sync_find_topic(run, missing_schema_topic(r->subject)) == NULL) {
+    if (r->subject.len == 0 ||
+        (sync_find_topic(run, missing_schema_topic(r->subject)) == NULL &&
+         !bytes_equal(r->subject, missing_schema_link_subject(link_subject, run->link)))) {
         return false;
     }
     r->id = bytes_slice(name, r->subject.len + 1, SIZE_MAX);

@@ -20,6 +20,10 @@ bool missing_schema_is_listed(const struct schema_store *s, struct bytes subject
                               const struct wire_field *field);
 int32_t missing_schemas_of_subject(const struct schema_store *s, struct bytes subject);
 int32_t missing_schemas_of_topic(const struct schema_store *s, struct bytes topic);
+/* The records of any topic may use a subject that is named after a record type. Conflicts in such subjects are listed for the whole
+ * link, under the name that this function returns. The result is empty if the link skips that check. */
+struct bytes missing_schema_link_subject(char out[MISSING_SCHEMA_SCOPE_BYTES],
+                                         const struct link_record *link);
 /* Empty for any other kind of subject. */
 struct bytes missing_schema_topic(struct bytes subject);
 

@@ -63,6 +63,19 @@ static void read_page(struct schema_audit *a)
         page_read);
 }
 
+/* Returns the subject under which a conflict of the current version is listed. Empty if no mirror can use the version. */
+static struct bytes listed_subject(struct schema_audit *a)
+{
+    const struct bytes context = registry_context_of(a->version.subject);
+    const struct bytes subject = bytes_slice(a->version.subject, context.len, SIZE_MAX);
+    const struct bytes topic = missing_schema_topic(subject);
+
+    if (topic.len == 0 && context.len == 0) {
+        return missing_schema_link_subject(a->link_subject, a->call.run->link);
+    }
+    return sync_find_topic(a->call.run, topic) != NULL ? subject : BYTES("");
+}
+
 static void copy_ended(void *owner, enum schema_copy_result result, const char *reason)
 {
     struct schema_audit *a = owner;
@@ -73,7 +86,11 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
         return;
     }
     if (result == SCHEMA_CONFLICT) {
-        missing_schemas_report_conflict(&a->call, a->version.subject, a->version.id);
+        missing_schemas_report_conflict(&a->call,
+                                        missing_schema_topic(a->version.subject).len > 0
+                                            ? a->version.subject
+                                            : listed_subject(a),
+                                        a->version.id);
     }
     a->next++;
     a->progress->offset++;
@@ -87,8 +104,7 @@ static bool may_differ(const struct link_run *run, const struct registry_version
     const struct schema_store *store = image_schemas(run->image);
     struct stored_schema here;
 
-    return sync_find_topic(run, missing_schema_topic(o->subject)) != NULL &&
-           !schema_id_is_from_range(v->id) &&
+    return o->subject.len > 0 && !schema_id_is_from_range(v->id) &&
            !missing_schema_is_listed(store, o->subject, &o->field) &&
            schema_store_schema(store, SCHEMA_DEFAULT_CONTEXT, v->id, &here) &&
            (v->link_count > 0 || !bytes_equal(here.text, v->text));
@@ -124,7 +140,7 @@ static void compare_next(struct schema_audit *a)
             give_up(a, BYTES("its list is unreadable"));
             return;
         }
-        options.subject = bytes_slice(v->subject, registry_context_of(v->subject).len, SIZE_MAX);
+        options.subject = listed_subject(a);
         options.field.id = v->id;
         if (may_differ(run, v, &options)) {
             break;

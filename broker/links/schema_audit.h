@@ -1,4 +1,4 @@
-/* broker/links/schema_audit.h: finds the ids in the subjects of a link's topics that mean other schemas here than on a Weir source.
+/* broker/links/schema_audit.h: finds the ids that mirrored records may use, and that mean other schemas here than on a Weir source.
  *
  * Records may have arrived unchecked: under an older release, or while the step `schemas` was skipped. A conflict is listed
  * (missing_schemas.h), so it is still known when the source is lost. A link that names a registry has schema_pass.h instead.
@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "broker/links/sync_call.h"
+#include "broker/links/missing_schemas.h"
 #include "protocol/registry/client/registry_version.h"
 #include "schema/api_versions.h"
 #include "schema/registry_request.h"
@@ -32,6 +32,7 @@ struct schema_audit {
     const struct json_node *page;
     size_t next; /* in `page` */
     struct registry_version version;
+    char link_subject[MISSING_SCHEMA_SCOPE_BYTES];
 };
 
 /* a->call must be initialized. done() gets it, now or later, with a failure if an id conflicts or was not compared. */

@@ -349,6 +349,33 @@ TEST(link_schemas_of_records_that_were_copied_unchecked_are_compared)
     link_stage_free(&s);
 }
 
+TEST(link_schemas_of_unchecked_records_are_compared_under_record_names_too)
+{
+    struct create_link_request link = link_request(SOURCE_ADDRESS);
+    struct alter_link_request alteration = link_alteration();
+    struct bytes step = BYTES("schemas"), check = BYTES("record-name-check");
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link.skipped_steps = (struct string_array){&step, 1};
+    link_stage_start(&s, arena, 1, NULL);
+    (void)add(t, "stock-value", SCHEMA("~long~"));
+    link_jobs(&s, link);
+    copy_id(&s, add(&s.source, "shop.Job", SCHEMA("~int~")));
+    for (int32_t i = 0; i < 3; i++) {
+        alteration.skipped_steps = (struct string_array){&check, i % 2};
+        CHECK_EQ(link_alter(t, NULL, alteration), KAFKA_NONE);
+        AWAIT(t, step_says(t, "id 1, of a subject that names no topic") == (i % 2 == 0));
+    }
+    trio_down(&s.source, 0);
+    AWAIT(t, text_has(link_mirror(t, "jobs").partitions.at[0].message, "differ here"));
+    trio_up(&s.source, 0);
+    (void)rest(t, "DELETE", "/subjects/stock-value", "");
+    (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
+    AWAIT(t, resolves(t, 1, "int") && !step_says(t, " "));
+    link_stage_free(&s);
+}
+
 TEST(link_schemas_take_no_id_that_records_of_another_source_use)
 {
     const char *entry = "/config/weir-missing-schema%2Fstock-value%2F1";
