@@ -275,7 +275,8 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     }
     /* A Weir source refuses only ids that exist. A named registry may refuse the login itself. */
     settle(s,
-           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url)));
+           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url) &&
+                                        !missing_schema_may_collide(&s->field)));
     if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &s->field)) {
         log_missing(s, s->subject->name, reason);
     }

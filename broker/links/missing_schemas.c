@@ -15,7 +15,7 @@
 #define PREFIX    "weir-missing-schema/"
 #define LINK_MARK "@" /* no topic's name has this character */
 
-enum { RUN_FAILURES_MAX = 8, RUN_US = 2 * US_PER_S };
+enum { COUNTED_ID_MAX = 1 << 20, RUN_FAILURES_MAX = 8, RUN_US = 2 * US_PER_S };
 
 /* ---- the list ---- */
 
@@ -38,6 +38,11 @@ struct bytes missing_schema_link_subject(char out[MISSING_SCHEMA_SCOPE_BYTES],
 {
     (void)snprintf(out, MISSING_SCHEMA_SCOPE_BYTES, LINK_MARK "%.*s", BYTES_ARG(link->name));
     return link_skips_step(link, &link_record_name_check) ? BYTES("") : bytes_of(out);
+}
+
+bool missing_schema_may_collide(const struct wire_field *field)
+{
+    return !field->has_guid && field->id <= COUNTED_ID_MAX;
 }
 
 bool missing_schema_is_listed(const struct schema_store *s, struct bytes subject,

@@ -24,6 +24,8 @@ int32_t missing_schemas_of_topic(const struct schema_store *s, struct bytes topi
  * link, under the name that this function returns. The result is empty if the link skips that check. */
 struct bytes missing_schema_link_subject(char out[MISSING_SCHEMA_SCOPE_BYTES],
                                          const struct link_record *link);
+/* Could another registry count up to this id? Binary data that only looks like an id is usually far larger. */
+bool missing_schema_may_collide(const struct wire_field *field);
 /* Empty for any other kind of subject. */
 struct bytes missing_schema_topic(struct bytes subject);
 

@@ -167,6 +167,11 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
                                   result == SCHEMA_REFUSED ? "?weirUnlessTaken=true" : ""),
         .body = is_listed ? BYTES("") : BYTES("{\"normalize\":false}")};
 
+    if (result == SCHEMA_REFUSED && is_missing && !is_listed && !changes &&
+        missing_schema_may_collide(&o->field)) {
+        result = SCHEMA_UNANSWERED; /* an id that is not listed could be given to another schema */
+        reason = "too many of the topic's schemas are missing here";
+    }
     c->result = result;
     (void)snprintf(c->reason, sizeof(c->reason), "%s", reason);
     if (changes && !c->arena.exhausted) {

@@ -281,6 +281,20 @@ TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
     link_stage_free(&s);
 }
 
+TEST(link_schemas_list_every_id_that_passes_while_the_registry_is_down)
+{
+    struct link_stage s;
+
+    start_without_source_controller(&s, arena);
+    for (int32_t i = 0; i <= MISSING_SCHEMAS_PER_SUBJECT_MAX; i++) {
+        (void)produce_id(&s.source, (i + 1) * CODEC_COUNT);
+    }
+    AWAIT(&s.target, text_has(link_mirror(&s.target, "jobs").partitions.at[0].message, "too many"));
+    CHECK_EQ(missing_count(&s.target), MISSING_SCHEMAS_PER_SUBJECT_MAX);
+    CHECK(mirror_end(&s.target, "jobs") <= MISSING_SCHEMAS_PER_SUBJECT_MAX);
+    link_stage_free(&s);
+}
+
 TEST(link_schemas_hold_an_id_that_cannot_be_compared)
 {
     struct link_stage s;
