@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "broker/core/node.h"
 #include "broker/image/cluster_links.h"
+#include "storage/plog_discard.h"
 #include "tests/sim/command.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/scenario_core.h"
@@ -40,7 +41,7 @@ struct reversal_world {
     int32_t replicas;
     int absent; /* a broker that is down, or -1 */
     int first;  /* the leader before the truncation */
-    bool is_disturbed, needs_recovery;
+    bool is_disturbed, needs_recovery, erases_soon;
     int64_t serial, end;
     int64_t values[OFFSETS_MAX]; /* what each offset must have in the end */
     int64_t read[OFFSETS_MAX];
@@ -116,7 +117,9 @@ static void start_west(struct reversal_world *w, struct scenario_run *run)
 
 static void begin(struct reversal_world *w, struct scenario_run *run)
 {
-    static const char *const settings[] = {TIERED_SETTINGS,
+    static const char *const settings[] = {"weir.erase.delay.ms",
+                                           "100",
+                                           TIERED_SETTINGS,
                                            "log.retention.check.interval.ms",
                                            "500",
                                            "log.cleaner.backoff.ms",
@@ -132,8 +135,10 @@ static void begin(struct reversal_world *w, struct scenario_run *run)
         [QUEUE] = {"weir.queue", "true"}};
     const char *const *more = of_kind[w->kind];
 
-    w->east = (struct cluster_stage){
-        .run = run, .count = BROKERS, .settings = settings, .bucket = bucket_new(run->sim)};
+    w->east = (struct cluster_stage){.run = run,
+                                     .count = BROKERS,
+                                     .settings = w->erases_soon ? settings : settings + 2,
+                                     .bucket = bucket_new(run->sim)};
     w->on_east = script_client_begin(&w->east);
     cluster_stage_check(&w->east);
     w->how = (struct command){.machine = sim_node_add(run->sim, "10.0.6.1"), .arena = run->arena};
@@ -439,6 +444,50 @@ SCENARIO(saved_records_are_appended_once, SIM_FEW_SEEDS)
     (void)must(w, with_number(w, "topic trim other -p 0" EAST " --yes --to", count));
     must_refuse(w, "link append other /b" EAST, "appended twice");
     (void)must(w, "link append other /b --force" EAST);
+    end(w);
+    log_level_set(level);
+}
+
+/* ---- a plan that becomes outdated ---- */
+
+/* Trims the topic after the plan is confirmed, and waits until its segment is rewritten. */
+static void erase_first_record(void *world, uint32_t request)
+{
+    struct reversal_world *w = world;
+    const struct partition *p = script_replica(w->on_east, 0, TOPIC, 0);
+
+    (void)request;
+    if (w->is_disturbed || image_link_by_name(p->core->image, BYTES("dr")) == NULL) {
+        return;
+    }
+    w->is_disturbed = true;
+    (void)must(w, "topic trim " TOPIC " --to 1 --yes" EAST);
+    for (int i = 0; plog_rewritten_end(p->log) == 0; i++) {
+        SCENARIO_CHECK(i < TRIES, "nothing is erased");
+        script_sleep(w->on_east, SECOND_US / 10);
+    }
+}
+
+SCENARIO(reversal_empties_no_partition_that_its_plan_did_not_name, SIM_FEW_SEEDS)
+{
+    const enum log_level level = log_level();
+    struct reversal_world *w = ARENA_NEW(run->arena, struct reversal_world);
+
+    log_level_set(run->is_traced ? LOG_INFO : LOG_OFF);
+    w->replicas = 1;
+    w->erases_soon = true;
+    begin(w, run);
+    (void)must(w, "produce " TOPIC " a b c" EAST);
+    (void)must(w, "link promote dr --quiet-time 100ms --wait 1m" WEST);
+    (void)must(w, "produce " TOPIC " extra" EAST);
+    const struct command how = {.machine = sim_node_add(run->sim, "10.0.6.2"),
+                                .arena = run->arena,
+                                .on_request = erase_first_record,
+                                .context = w};
+    const struct command_result r = command_run(&how, REVERSE);
+
+    SCENARIO_CHECK(strstr(r.err, "must now be emptied") != NULL, "%s%s", r.out, r.err);
+    SCENARIO_CHECK(strstr(must(w, REVERSE), "empty") != NULL, "the partition is not emptied");
     end(w);
     log_level_set(level);
 }
