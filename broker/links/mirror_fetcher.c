@@ -257,12 +257,25 @@ static void take_response(struct mirror_fetcher *f)
     }
 }
 
+/* The source may have been replaced between two fetches. */
+static void note_connection(struct mirror_fetcher *f)
+{
+    if (f->connection_id != 0 && f->connection_id != f->call.connection_id) {
+        list_for_each (&f->partitions, link) {
+            CONTAINER_OF(link, struct mirror_partition, place)->is_reconnected = true;
+        }
+        f->must_reset = true;
+    }
+    f->connection_id = f->call.connection_id;
+}
+
 static void fetched(struct outbound_call *call, enum err e)
 {
     struct mirror_fetcher *f = CONTAINER_OF(call, struct mirror_fetcher, call);
 
     f->state = FETCHER_IDLE;
     if (e == OK) {
+        note_connection(f);
         take_response(f);
     } else if (e == ERR_LIMIT && call->response_bytes > f->frame.max) {
         too_large(f, f->client->mirrors->large == f);

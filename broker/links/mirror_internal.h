@@ -133,6 +133,7 @@ struct mirror_fetcher {
     struct list dirty;      /* those whose position the session does not have */
     struct timer timer;
 
+    uint64_t connection_id;            /* of the last fetch response; 0: none yet */
     int32_t session_id, session_epoch; /* epoch 0: the next request lists all partitions */
     bool must_reset;                   /* a partition has left, which the session still has */
     bool lacks_ids;                    /* a source topic has no id */

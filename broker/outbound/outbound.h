@@ -71,6 +71,8 @@ struct outbound_call {
 
     /* Results. */
     int16_t version;
+    uint64_t
+        connection_id; /* changes when the client has connected again, even if no call has failed */
     size_t response_bytes; /* the size that the broker announced, or 0 */
     const char *reason;    /* valid during done() */
 

@@ -256,6 +256,7 @@ static void take_transport(struct outbound_connection *conn, const struct outbou
         return;
     }
     conn->state = OUTBOUND_GREETING;
+    conn->id = ++conn->client->last_connection_id;
     conn->versions[API_API_VERSIONS] = (struct outbound_versions){0, 0}; /* every broker has it */
     greet_with(conn, own_call(conn, API_API_VERSIONS, versions_listed));
 }

@@ -93,6 +93,7 @@ static enum err encode(struct outbound_connection *conn, struct outbound_call *c
     }
     conn->wait_ms = MAX(conn->wait_ms, call->wait_ms);
     call->correlation_id = header.correlation_id;
+    call->connection_id = conn->id;
     outbound_call_move(call, &conn->sent);
     return OK;
 }

@@ -36,6 +36,7 @@ struct outbound {
     struct outbound_broker *brokers; /* of the latest Metadata response */
     uint32_t broker_count;
     struct list connections;
+    uint64_t last_connection_id;
     struct list refused; /* calls for which no connection could be allocated */
     struct timer refused_timer;
 };
@@ -83,6 +84,7 @@ struct outbound_connection {
     } own_out;
 
     /* Valid while the connection is open. */
+    uint64_t id;
     struct transport transport;
     uint32_t interest; /* 0: not polled */
     struct outbound_versions {
