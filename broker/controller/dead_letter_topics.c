@@ -155,6 +155,10 @@ static struct bytes check_topic(const struct dead_letter_check *c,
     if (hazards == 0 || follows_source(c->image, image_topic_by_name(c->image, a->name))) {
         return BYTES_NULL;
     }
+    if (is_enabled(a->before) && !is_enabled(a->after) &&
+        (hazards & hazards_of(c, a->before) & COMPACTION) != 0) {
+        return refusal(c, a->name, COMPACTION); /* only ENABLE_KEY has kept compaction off */
+    }
     if (is_enabled(a->before) || !is_enabled(a->after)) {
         hazards &= ~hazards_of(c, a->before);
     }

@@ -33,7 +33,7 @@ static bool takes_dead_letters(const struct image_topic *topic)
     return sets(topic, TOPIC_CONFIG_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, BYTES("true"));
 }
 
-bool topic_protects_dead_letters(const struct image_topic *topic)
+static bool protects_dead_letters(const struct image_topic *topic)
 {
     return takes_dead_letters(topic) &&
            !sets(topic, TOPIC_CONFIG_WEIR_DEAD_LETTERS_PROTECT, BYTES("false"));
@@ -81,9 +81,9 @@ void queue_defaults_apply(const struct image *image, struct image_topic *topic)
                inherits(topic, TOPIC_CONFIG_RETENTION_BYTES)) {
         topic->settings.retention_bytes = -1;
     }
-    if (topic_protects_dead_letters(topic) && inherits(topic, TOPIC_CONFIG_CLEANUP_POLICY)) {
-        topic->settings.cleanup &=
-            CLEANUP_DELETE; /* not `=`, which would start to delete old letters */
+    if (protects_dead_letters(topic)) {
+        /* Only compaction is turned off. Turning deletion on would remove old dead letters. */
+        topic->settings.cleanup &= CLEANUP_DELETE;
     }
 }
 

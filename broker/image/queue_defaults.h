@@ -1,8 +1,12 @@
 /* broker/image/queue_defaults.h: the defaults of the broker that queues do not inherit, because they would drop messages.
  *
- * Nothing is stored, so this covers every queue at any feature level. A value that the topic sets itself stays in force, with two
- * exceptions for SQS and SNS: retention.bytes is left to broker/queues/sqs_size_limit.h, and a queue's max.message.bytes counts as not
- * set if it is SQS_TOPIC_BATCH_BYTES. Any thread; no state.
+ * Nothing is stored, so this covers every queue at any feature level. A value that the topic sets itself stays in force, with these exceptions:
+ *
+ * - A dead-letter topic is compacted only with weir.dead.letters.protect=false.
+ * - For SQS and SNS, retention.bytes is left to broker/queues/sqs_size_limit.h.
+ * - An SQS queue's max.message.bytes counts as not set if it is SQS_TOPIC_BATCH_BYTES.
+ *
+ * Any thread; no state.
  */
 #pragma once
 
@@ -21,5 +25,3 @@ void queue_defaults_apply(const struct image *image, struct image_topic *topic);
 /* The value that has replaced this setting of the topic, or null. It may be in the arena. */
 struct bytes queue_defaults_text(const struct config_view *view, const struct image_topic *topic,
                                  enum topic_config_key key, struct arena *arena);
-/* True if the topic takes the dead letters of share groups, and has not turned weir.dead.letters.protect off. */
-bool topic_protects_dead_letters(const struct image_topic *topic);

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/calls/broker_produce.h"
-#include "broker/image/queue_defaults.h"
 #include "broker/image/sqs_catalog.h"
 #include "broker/queues/letter_search.h"
 #include "broker/queues/share_format.h"
@@ -168,10 +167,6 @@ static const char *check_target(const struct share_partition *sp)
     if (target->settings.queue.enabled) {
         return "the topic has weir.queue=true, which would delay, expire or drop dead letters by "
                "their original headers";
-    }
-    if (dead_letters_are_compacted(sp) && topic_protects_dead_letters(target)) {
-        return "compaction would keep only the last one of each key; set cleanup.policy=delete on "
-               "the topic, or weir.dead.letters.protect=false to accept that";
     }
     return NULL;
 }

@@ -302,28 +302,34 @@ static void check_changed(struct metadata_change *change)
     CHECK_OK(change->err);
 }
 
-TEST(share_dead_letters_wait_while_their_topic_is_compacted)
+TEST(share_dead_letter_topics_ignore_their_own_compaction_until_it_is_accepted)
 {
-    for (int accepts = 0; accepts < 2; accepts++) {
-        struct trio t = {.count = 1, .arena = arena};
-        struct metadata_change change = {.decide = put_compacted_letters, .done = check_changed};
+    struct trio t = {.count = 1, .arena = arena};
+    struct metadata_change change = {.decide = put_compacted_letters, .done = check_changed};
+    struct incremental_alter_configs_request_config off = {.name = BYTES(ENABLE),
+                                                           .value = BYTES("false")};
+    struct incremental_alter_configs_request_resource topic = {
+        .resource_type = RESOURCE_TOPIC, .resource_name = LETTERS, .configs = {&off, 1}};
+    struct incremental_alter_configs_request in = {.resources = {&topic, 1}};
+    struct incremental_alter_configs_response out;
 
-        stage_start(&t, NULL, PAIRS(WITH_TARGET, WITH_COPY));
-        struct core *zero = trio_enter(&t, 0, 0);
+    stage_start(&t, NULL, PAIRS(WITH_TARGET, WITH_COPY));
+    struct core *zero = trio_enter(&t, 0, 0);
 
-        metadata_submit(zero, &change);
-        trio_leave(zero);
-        stage_run_ms(&t, 1000);
-        reject_one(&t);
-        CHECK_EQ(stage_describe(&t).depth.dead_letters_pending, 1);
-        CHECK(strstr(advice(&t), "weir.dead.letters.protect=false") != NULL);
-        stage_configure(&t, RESOURCE_TOPIC, LETTERS,
-                        accepts ? PAIRS("weir.dead.letters.protect", "false")
-                                : PAIRS("cleanup.policy", "delete"));
-        stage_run_ms(&t, 10000);
-        CHECK_EQ(read_letters(&t, NULL, 0), 1);
-        trio_free(&t);
-    }
+    metadata_submit(zero, &change);
+    trio_leave(zero);
+    stage_run_ms(&t, 1000);
+    restart(&t);
+    CHECK_EQ(stage_topic(&t, LETTERS)->settings.cleanup, 0);
+    reject_one(&t);
+    CHECK_EQ(read_letters(&t, NULL, 0), 1);
+    CHECK_OK(trio_call(
+        &t, 0, BROKER_CALL_ANY,
+        (struct broker_call){.api = API_INCREMENTAL_ALTER_CONFIGS, .in = &in, .out = &out}));
+    CHECK_EQ(out.responses.at[0].error_code, KAFKA_INVALID_CONFIG);
+    stage_configure(&t, RESOURCE_TOPIC, LETTERS, PAIRS("weir.dead.letters.protect", "false"));
+    CHECK_EQ(stage_topic(&t, LETTERS)->settings.cleanup, CLEANUP_COMPACT);
+    trio_free(&t);
 }
 
 TEST(share_groups_take_no_new_records_at_their_waiting_limit)
