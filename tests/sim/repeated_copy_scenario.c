@@ -15,14 +15,12 @@
 static const char *const settings[] = {"weir.link.sync.interval.ms", "1000",
                                        "offsets.topic.num.partitions", "1", NULL};
 
-static const char *const secured[] = {SHORT_SESSIONS,
-                                      "authorizer.class.name",
-                                      "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                                      "allow.everyone.if.no.acl.found",
-                                      "true",
-                                      "offsets.topic.num.partitions",
-                                      "1",
-                                      NULL};
+#define SECURED                                                    \
+    SHORT_SESSIONS, "authorizer.class.name",                       \
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer", \
+        "allow.everyone.if.no.acl.found", "true", "offsets.topic.num.partitions", "1"
+
+static const char *const secured[] = {SECURED, NULL};
 
 enum { SESSION_MS = 46 * 1000 };
 
@@ -240,6 +238,153 @@ SCENARIO(redrive_again_continues_after_a_kill, SIM_FEW_SEEDS)
     pair_end(&p);
 }
 
+/* Commands that make a redrive unable to send its dead letters, and that undo this. */
+struct obstacle {
+    const char *add, *remove;
+};
+
+static const struct obstacle no_rights = {
+    "acl add User:other --topic jobs --operation All" ON_TARGET,
+    "acl delete User:other --yes" ON_TARGET};
+static const struct obstacle no_room = {"topic alter jobs -c max.message.bytes=10" ON_TARGET,
+                                        "topic alter jobs --unset max.message.bytes" ON_TARGET};
+
+struct hindered_rival {
+    const struct obstacle *obstacle;
+    struct rival rival;
+};
+
+static void run_hindered(void *context, uint32_t number)
+{
+    struct hindered_rival *h = context;
+
+    if (number == h->rival.starts_at) {
+        SCENARIO_CHECK(command_run(&h->rival.how, "%s", h->obstacle->add).status == CLI_OK,
+                       "no obstacle");
+        run_rival(&h->rival, number);
+        SCENARIO_CHECK(command_run(&h->rival.how, "%s", h->obstacle->remove).status == CLI_OK,
+                       "the obstacle stays");
+    }
+}
+
+/* A run that cannot send the dead letters follows a killed run, or overtakes a running one. */
+static void hinder_redrives(struct scenario_run *run, const struct obstacle *obstacle, bool kills)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, kills ? secured : settings);
+    struct hindered_rival h = {obstacle, rival_of(run, REDRIVE " --timeout 1")};
+    struct command how = p.how;
+
+    how.on_request = kills ? NULL : run_hindered;
+    how.context = &h;
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    for (bool goes_on = true; goes_on; h.rival.starts_at++) {
+        (void)add_letters(&p, &count);
+        how.dies_at = kills ? h.rival.starts_at : 0;
+        goes_on = command_run(&how, REDRIVE).requests >= h.rival.starts_at;
+        run_hindered(&h, how.dies_at);
+        pair_run(&p, CLI_OK, REDRIVE);
+    }
+    check_once(&p, count);
+    pair_end(&p);
+}
+
+SCENARIO(redrive_resumed_with_fewer_rights_repeats_nothing, SIM_FEW_SEEDS)
+{
+    hinder_redrives(run, &no_rights, true);
+}
+
+SCENARIO(redrive_resumed_with_a_lower_size_limit_repeats_nothing, SIM_FEW_SEEDS)
+{
+    hinder_redrives(run, &no_room, true);
+}
+
+SCENARIO(redrive_that_skips_excludes_other_runs, SIM_FEW_SEEDS)
+{
+    hinder_redrives(run, &no_room, false);
+}
+
+SCENARIO(redrive_without_rights_on_the_queue_needs_force, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+
+    pair_begin(&p, run, 1, secured);
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    write_letter(&p, 0, "<0>");
+    pair_run(&p, CLI_OK, no_rights.add);
+    pair_expect(&p, CLI_DENIED, REDRIVE, "--force");
+    pair_expect(&p, CLI_PARTLY, REDRIVE " --force", "\"skipped\":1");
+    pair_run(&p, CLI_OK, no_rights.remove);
+    pair_run(&p, CLI_OK, REDRIVE);
+    check_once(&p, 1);
+    pair_end(&p);
+}
+
+SCENARIO(redrive_resumed_without_again_repeats_nothing, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+    int count = 0;
+
+    pair_begin(&p, run, 1, secured);
+    struct rival killer = rival_of(run, NULL);
+
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    for (bool goes_on = true; goes_on; killer.starts_at++) {
+        (void)add_letters(&p, &count);
+        goes_on = disturb(&p, &killer, REDRIVE " --again --id first", true);
+        pair_run(&p, CLI_OK, REDRIVE);
+    }
+    check_once(&p, count);
+    pair_end(&p);
+}
+
+struct hitch {
+    const struct command_pair *pair;
+    uint32_t at; /* the number of the request that it precedes */
+};
+
+static void delay_sync(void *context, uint32_t number)
+{
+    const struct hitch *h = context;
+
+    if (number == h->at) {
+        sim_disk_faults_clear(sim_node_disk(h->pair->target.brokers[0].machine));
+        sim_disk_fault_add(
+            sim_node_disk(h->pair->target.brokers[0].machine),
+            &(struct sim_disk_fault){
+                .op = SIM_DISK_SYNC, .path_part = "/journal/", .nth = 1, .slow_us = 4 * US_PER_S});
+    }
+}
+
+SCENARIO(redrive_does_not_rely_on_an_uncommitted_copy, SIM_FEW_SEEDS)
+{
+    enum { FIRST = 28 }; /* no earlier request writes a copy */
+    struct command_pair p;
+    struct hitch h = {&p, FIRST};
+    int count = 0, refusals = 0;
+
+    pair_begin(&p, run, 1, secured);
+    pair_run(&p, CLI_OK, "share create g jobs -p 2" ON_TARGET);
+    struct command how = p.how;
+
+    how.on_request = delay_sync;
+    how.context = &h;
+    /* Each request gets eight rounds, because the kill may come before the request is sent. */
+    for (bool goes_on = true; goes_on; h.at = FIRST + (uint32_t)count / 32) {
+        (void)add_letters(&p, &count);
+        how.dies_at = h.at;
+        goes_on = command_run(&how, REDRIVE " --again").requests >= h.at;
+        refusals += strstr(command_run(&p.how, REDRIVE " --dry-run --timeout 1").err,
+                           "not committed yet") != NULL;
+        pair_await(&p, REDRIVE, "\"redriven\":0");
+    }
+    SCENARIO_CHECK(refusals > 0, "no run has waited for a copy");
+    check_once(&p, count);
+    pair_end(&p);
+}
+
 static void create_queue(const struct command_pair *p, const char *name, const char *policy)
 {
     struct alter_sqs_queue_request_attribute attribute = {.name = BYTES("RedrivePolicy"),
@@ -258,44 +403,87 @@ static void create_queue(const struct command_pair *p, const char *name, const c
     pair_await(p, pair_format(p, "share status sqs.%s -o jsonl" ON_TARGET, name), "\"partition\"");
 }
 
-static void disturb_sqs_redrives(struct scenario_run *run, bool may_read)
+static void create_queues(const struct command_pair *p)
+{
+    pair_run(p, CLI_OK, "share create first first" ON_TARGET); /* starts the group coordinator */
+    create_queue(p, "dead", "");
+    create_queue(p, "jobs",
+                 "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:"
+                 "000000000000:dead\"}");
+    pair_run(p, CLI_OK, "topic add-partitions jobs 2" ON_TARGET);
+}
+
+static void add_messages(const struct command_pair *p, int *count)
+{
+    for (int i = 0; i < 3; i++, ++*count) {
+        pair_run(p, CLI_OK,
+                 pair_format(p,
+                             "produce dead <%d> -H __dlq.errors.group=sqs.jobs -H "
+                             "__dlq.errors.topic=jobs -H __dlq.errors.partition=%d -H "
+                             "__dlq.errors.offset=%d" ON_TARGET,
+                             *count, i / 2, *count));
+    }
+}
+
+static void suspend(void *context, uint32_t number)
+{
+    const struct hitch *h = context;
+
+    pair_sleep_ms(h->pair, number == h->at ? 160 * 1000 : 0);
+}
+
+SCENARIO(sqs_redrive_stops_before_its_messages_become_visible, SIM_FEW_SEEDS)
+{
+    struct command_pair p;
+    struct hitch h = {&p, 1};
+    int count = 0;
+
+    pair_begin(&p, run, 1, settings);
+    create_queues(&p);
+    struct command how = p.how;
+
+    how.on_request = suspend;
+    how.context = &h;
+    for (bool has_stopped = false; !has_stopped; h.at++) {
+        add_messages(&p, &count);
+        const struct command_result r =
+            command_run(&how, "dlq redrive sqs.jobs --timeout 200" ON_TARGET);
+
+        SCENARIO_CHECK(r.requests >= h.at, "it never stops");
+        has_stopped = strstr(r.err, "for too long") != NULL;
+    }
+    pair_run(&p, CLI_OK, "dlq redrive sqs.jobs" ON_TARGET);
+    check_once(&p, count);
+    pair_end(&p);
+}
+
+/* `may_read` applies to the interrupted runs. The run that finishes their work has the opposite right. */
+static void disturb_sqs_redrives(struct scenario_run *run, bool may_read, const char *level)
 {
     enum { HIDDEN_MS = 301 * 1000 };
+    const char *const at_level[] = {SECURED, "weir.feature.level.max", level, NULL};
     struct rival rival;
     struct command_pair p;
     int count = 0;
 
-    pair_begin(&p, run, may_read ? 1 : 3, may_read ? settings : secured);
+    pair_begin(&p, run, may_read ? 1 : 3, at_level);
     rival = rival_of(run, "dlq redrive sqs.jobs" ON_TARGET);
-    pair_run(&p, CLI_OK, "share create first first" ON_TARGET); /* starts the group coordinator */
-    create_queue(&p, "dead", "");
-    create_queue(&p, "jobs",
-                 "{\"maxReceiveCount\":1,\"deadLetterTargetArn\":\"arn:aws:sqs:us-east-1:"
-                 "000000000000:dead\"}");
-    pair_run(&p, CLI_OK, "topic add-partitions jobs 2" ON_TARGET);
+    create_queues(&p);
     if (!may_read) {
         allow_on_jobs(&p, "Write");
     }
     for (int kills = 0; kills < 2; kills++) {
         rival.starts_at = 1;
         for (bool goes_on = true; goes_on; rival.starts_at++) {
-            for (int i = 0; i < 3; i++, count++) {
-                pair_run(&p, CLI_OK,
-                         pair_format(&p,
-                                     "produce dead <%d> -H __dlq.errors.group=sqs.jobs -H "
-                                     "__dlq.errors.topic=jobs -H __dlq.errors.partition=%d -H "
-                                     "__dlq.errors.offset=%d" ON_TARGET,
-                                     count, i / 2, count));
-            }
+            add_messages(&p, &count);
             goes_on = disturb(&p, &rival, rival.line, kills == 1);
             pair_run(&p, CLI_OK, rival.line);
         }
     }
+    allow_on_jobs(&p, may_read ? "Write" : "Read");
     pair_sleep_ms(&p, HIDDEN_MS);
-    pair_expect(&p, CLI_OK, rival.line, "already handled");
-    if (!may_read) {
-        allow_on_jobs(&p, "Read");
-    }
+    pair_expect(&p, CLI_OK, pair_format(&p, "%s --force", rival.line), "already handled");
+    allow_on_jobs(&p, "Read");
     check_once(&p, count);
     pair_expect(&p, CLI_OK, "dlq list sqs.jobs -o jsonl" ON_TARGET, "\"pending\":0");
     pair_end(&p);
@@ -303,12 +491,17 @@ static void disturb_sqs_redrives(struct scenario_run *run, bool may_read)
 
 SCENARIO(sqs_redrive_sends_each_dead_letter_once, SIM_FEW_SEEDS)
 {
-    disturb_sqs_redrives(run, true);
+    disturb_sqs_redrives(run, true, "5");
 }
 
 SCENARIO(sqs_redrive_repeats_nothing_without_read, SIM_FEW_SEEDS)
 {
-    disturb_sqs_redrives(run, false);
+    disturb_sqs_redrives(run, false, "5");
+}
+
+SCENARIO(sqs_redrive_repeats_nothing_at_feature_level_4, SIM_FEW_SEEDS)
+{
+    disturb_sqs_redrives(run, true, "4");
 }
 
 static void check_same(const struct command_pair *p)

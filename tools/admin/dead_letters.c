@@ -12,13 +12,12 @@
 #include "tools/admin/share_group.h"
 #include "tools/admin/sqs_queue.h"
 
-#include <stdarg.h>
 #include <string.h>
 
 #define ERRORS_PREFIX "__dlq.errors."
 
 enum {
-    REASON_BYTES_MAX = 400,
+    REASON_BYTES_MAX = 399,
     ADDED_BYTES_MAX = 64 << 10, /* room for a dead letter's headers, with the longest group name */
 };
 
@@ -335,21 +334,17 @@ int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_l
 }
 
 void dead_letters_report(const struct cli *c, const struct dead_letters *d,
-                         const struct consumed *record, const char *format, ...)
+                         const struct consumed *record, struct bytes why)
 {
     struct dead_letter letter;
-    char why[REASON_BYTES_MAX];
-    va_list args;
 
-    va_start(args, format);
-    (void)vsnprintf(why, sizeof(why), format, args);
-    va_end(args);
     (void)dead_letter_parse(record, &letter);
     (void)cli_fail(c, CLI_OK,
                    "%.*s[%d] @ %" PRId64 " cannot be redriven (dead letter %.*s[%d] @ %" PRId64
-                   "): %s",
+                   "): %.*s",
                    BYTES_ARG(bytes_slice(letter.topic, 0, TOPIC_NAME_BYTES_MAX)), letter.partition,
-                   letter.offset, BYTES_ARG(d->topic.name), record->partition, record->offset, why);
+                   letter.offset, BYTES_ARG(d->topic.name), record->partition, record->offset,
+                   BYTES_ARG(bytes_slice(why, 0, REASON_BYTES_MAX)));
 }
 
 int dead_letters_commit(struct cli *c, const struct dead_letters *d)

@@ -80,7 +80,7 @@ int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_l
 
 /* Prints that a dead letter cannot be redriven, where it is, where it came from, and the reason. */
 void dead_letters_report(const struct cli *c, const struct dead_letters *d,
-                         const struct consumed *record, const char *format, ...) PRINTF_LIKE(4, 5);
+                         const struct consumed *record, struct bytes why);
 
 /* Stores `at` as the first pending offset of each partition. */
 int dead_letters_commit(struct cli *c, const struct dead_letters *d);

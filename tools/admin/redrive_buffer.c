@@ -1,4 +1,4 @@
-/* tools/admin/redrive_buffer.c: writes all items together, and then what was refused in halves.
+/* tools/admin/redrive_buffer.c: writes all items together, and retries a refused batch in halves.
  *
  * A batch is refused if it is too large, has an invalid record, or overlaps one of another redrive. The first half is finished before the
  * second begins, so a dead letter is skipped only when all earlier ones are done.
@@ -64,11 +64,8 @@ int redrive_buffer_add(struct redrive_buffer *b, struct redrive_item item)
     const size_t bytes = MAX(size_of(&item.letter), size_of(&item.body));
     const bool fits = b->count > 0 && b->count < REDRIVE_BUFFER_ITEMS &&
                       b->bytes + bytes <= BUFFER_BYTES && redrive_items_match(b->items, &item);
-    int exit = fits ? CLI_OK : redrive_buffer_flush(b);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(fits ? CLI_OK : redrive_buffer_flush(b));
     if (!b->sender->has_ranges || b->sender->dry_run || bytes > BUFFER_BYTES) {
         return redrive_write(b->sender, &item);
     }

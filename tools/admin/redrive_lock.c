@@ -1,6 +1,6 @@
 /* tools/admin/redrive_lock.c: joins the group, and then lists its members.
  *
- * Of two runs that do so, at least one sees the other.
+ * If two runs do that at the same time, at least one of them sees the other, and leaves the group again.
  */
 #include "tools/admin/redrive_lock.h"
 
@@ -63,7 +63,7 @@ static enum err heartbeat(struct redrive_lock *l, int32_t epoch)
     return OK;
 }
 
-/* Leaves *host null if the lock was taken. Otherwise that is where a conflicting run is. */
+/* Leaves *host null if the lock was taken. Otherwise *host is the host of a conflicting run. */
 static enum err try_lock(struct redrive_lock *l, bool is_exclusive, struct bytes *host)
 {
     const struct bytes conflicting =
@@ -86,37 +86,38 @@ static enum err try_lock(struct redrive_lock *l, bool is_exclusive, struct bytes
     return OK;
 }
 
-int redrive_lock_take(struct redrive_lock *l, struct cli *c, const struct dead_letters *letters,
-                      bool is_exclusive)
+int redrive_lock_take(struct redrive_lock *l, enum redrive_lock_state wanted)
 {
+    struct cli *c = l->cli;
+    const bool is_exclusive = wanted == REDRIVE_EXCLUSIVE;
     const int64_t wait_ms =
         client_timeout_ms(c->client) * (c->embedding == NULL ? WAIT_TIMEOUTS : 1);
     const uint64_t until_us = env_now_us(c->env) + (uint64_t)wait_ms * US_PER_MS;
 
-    *l = (struct redrive_lock){
-        .cli = c,
-        .letters = letters,
-        .member = arena_format(c->arena, "%s%016" PRIx64,
-                               is_exclusive ? REDRIVE_MEMBER_EXCLUSIVE : REDRIVE_MEMBER_SHARED,
-                               env_random(c->env))};
+    ASSERT(l->state < wanted && wanted <= REDRIVE_EXCLUSIVE);
+    redrive_lock_release(l);
+    l->state = REDRIVE_LOCK_LOST;
+    l->member = arena_format(c->arena, "%s%016" PRIx64,
+                             is_exclusive ? REDRIVE_MEMBER_EXCLUSIVE : REDRIVE_MEMBER_SHARED,
+                             env_random(c->env));
     for (bool is_first = true;; is_first = false) {
         struct bytes host = BYTES_NULL;
-        enum err e = try_lock(l, is_exclusive, &host);
 
-        if (e != OK || host.at == NULL) {
-            return e == OK ? CLI_OK : cli_fail_err(c, e, "redrive");
+        CLI_TRY(cli_check(c, try_lock(l, is_exclusive, &host), "redrive"));
+        if (host.at == NULL) {
+            l->state = wanted;
+            return CLI_OK;
         }
         if (env_now_us(c->env) >= until_us || dead_letters_must_stop(c)) {
             return cli_fail(c, CLI_REFUSED,
-                            "another redrive of %.*s runs on %.*s, and with --only or --force two "
-                            "runs could send a job twice; nothing was changed\n"
+                            "another redrive of %.*s runs on %.*s, and together the two could send "
+                            "a job twice\n"
                             "  try again when it has ended, or raise --timeout",
-                            BYTES_ARG(letters->group), BYTES_ARG(host));
+                            BYTES_ARG(l->letters->group), BYTES_ARG(host));
         }
         if (is_first) {
-            (void)cli_fail(
-                c, CLI_OK,
-                "waiting for another redrive; a killed one counts until its session times out");
+            cli_note(
+                c, "waiting for another redrive; a killed one counts until its session times out");
         }
         (void)client_wait(c->client, PAUSE_MS + (int64_t)(env_random(c->env) % PAUSE_MS));
     }
@@ -124,16 +125,22 @@ int redrive_lock_take(struct redrive_lock *l, struct cli *c, const struct dead_l
 
 int redrive_lock_renew(struct redrive_lock *l)
 {
-    if (l->epoch > 0 && env_now_us(l->cli->env) >= l->renew_at_us) {
-        enum err e = heartbeat(l, l->epoch);
-
-        if (e != OK) {
-            l->epoch = 0;
-            l->lost = cli_fail_err(
-                l->cli, e, "the redrive has lost its session, so run it again for the rest");
-        }
+    ASSERT(l->state != REDRIVE_LOCK_LOST);
+    if (l->state == REDRIVE_UNLOCKED || env_now_us(l->cli->env) < l->renew_at_us) {
+        return CLI_OK;
     }
-    return l->lost;
+    enum err e = heartbeat(l, l->epoch);
+
+    if (e != OK) {
+        redrive_lock_abandon(l);
+    }
+    return cli_check(l->cli, e, "the redrive has lost its session, so run it again for the rest");
+}
+
+void redrive_lock_abandon(struct redrive_lock *l)
+{
+    l->state = REDRIVE_LOCK_LOST;
+    l->epoch = 0;
 }
 
 void redrive_lock_release(struct redrive_lock *l)

@@ -13,7 +13,6 @@
 #include "tools/admin/feature_level.h"
 
 enum {
-    PROGRESS_BYTES_MAX = 256 << 20,
     PLAIN_BYTES_MAX =
         16 << 20, /* a larger record may exceed the broker's request size uncompressed */
     GZIP_LEVEL = 9,
@@ -23,24 +22,15 @@ enum {
 
 enum result { NOT_STORED, STORED, STORED_BEFORE };
 
-struct redrive_progress {
-    uint64_t version; /* the sender's progress_version when it was loaded */
-    struct describe_producers_response_active_producers producers;
-};
-
-/* The leader epoch tells apart two dead letters that got the same offset, as after a forced recovery. */
 static struct producer_identity identity_of(const struct redrive_sender *s,
                                             const struct consumed *letter)
 {
-    const uint64_t numbers[] = {bytes_hash(s->letters->group, s->salt), (uint64_t)letter->partition,
-                                (uint64_t)letter->batch->leader_epoch,
-                                (uint64_t)letter->offset / COPY_RANGE_POSITIONS};
-    const int16_t position = (int16_t)(letter->offset % COPY_RANGE_POSITIONS);
+    struct producer_identity identity =
+        redrive_identity(s->letters, bytes_hash(s->letters->group, 0), letter);
 
-    return (struct producer_identity){
-        .id = producer_id_derived(s->letters->topic.topic_id, numbers, COUNT_OF(numbers)),
-        .epoch = position,
-        .sequence = s->has_ranges ? copy_range_sequence(position) : 0};
+    identity.id ^= s->variant;
+    identity.sequence = s->has_ranges ? copy_range_sequence(identity.epoch) : 0;
+    return identity;
 }
 
 bool redrive_items_match(const struct redrive_item *a, const struct redrive_item *b)
@@ -58,91 +48,62 @@ int redrive_sender_open(struct redrive_sender *s)
     s->dead_letter_topic.topic = s->letters->topic;
     s->has_ranges = level >= COPY_RANGE_FEATURE_LEVEL;
     s->has_lock = level >= REDRIVE_MEMBER_FEATURE_LEVEL;
-    s->progress_version = 1;
-    arena_init(&s->progress, PROGRESS_BYTES_MAX);
-    return e == OK ? CLI_OK : cli_fail_err(s->cli, e, "redrive");
+    s->lock = (struct redrive_lock){.cli = s->cli, .letters = s->letters};
+    redrive_marks_init(&s->marks, s->cli);
+    return cli_check(s->cli, e, "redrive");
 }
 
 /* ---- what other redrives have written ---- */
 
-static int load_progress(struct redrive_sender *s, struct redrive_target *t, int32_t partition)
+/* `was_tried` says that this run has tried to send the dead letter. A retry may have been refused after an attempt was stored. */
+static int find_mark(struct redrive_sender *s, const struct redrive_item *item, bool was_tried,
+                     enum redrive_mark *out)
 {
-    const struct bytes name = t->topic.name;
-    struct describe_producers_request_topic topic = {.name = name,
-                                                     .partition_indexes = {&partition, 1}};
-    const struct describe_producers_request rq = {.topics = {&topic, 1}, .weir_only_derived = true};
-    struct describe_producers_response rs;
-    struct client_call call = {.api = API_DESCRIBE_PRODUCERS, .request = &rq, .response = &rs};
-    struct client_retry retry = {0};
-    struct metadata_response m;
+    struct redrive_query q = {.topic = s->letters->topic.name,
+                              .partition = item->letter.partition,
+                              .letter = identity_of(s, &item->letter),
+                              .match = s->variant == 0 ? MATCH_ANY_VARIANT : MATCH_SAME_VARIANT,
+                              .will_write = item->action == REDRIVE_KEEP};
+    struct dead_letter origin;
 
-    for (;;) {
-        /* A former leader would answer too, so the leader is looked up each time. */
-        enum err e = client_metadata(s->cli->client, s->scratch, &name, 1, &m);
-
-        call.broker = e == OK ? client_leader(&m, name, partition) : CLIENT_ANY_BROKER;
-        e = e == OK ? client_do(s->cli->client, &call, &s->progress) : e;
-        if (e == OK && (rs.topics.len != 1 || rs.topics.at[0].partitions.len != 1)) {
-            e = ERR_MALFORMED;
-        }
-        const enum kafka_error error = e != OK || call.broker < 0
-                                           ? KAFKA_LEADER_NOT_AVAILABLE
-                                           : rs.topics.at[0].partitions.at[0].error_code;
-
-        if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED && !t->is_hidden) {
-            t->is_hidden = true;
-            (void)cli_fail(s->cli, CLI_OK,
-                           "warning: without Read on topic %.*s, what an interrupted redrive has "
-                           "sent can be sent again",
-                           BYTES_ARG(name));
-        }
-        if (error == KAFKA_NONE || error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
-            t->progress[partition] = (struct redrive_progress){
-                s->progress_version, rs.topics.at[0].partitions.at[0].active_producers};
-            return CLI_OK;
-        }
-        if (!kafka_error_info(error)->retriable || !client_retry(s->cli->client, &retry)) {
-            return e == OK ? cli_fail_kafka(s->cli, name, error, BYTES_NULL)
-                           : cli_fail_err(s->cli, e, "redrive");
-        }
+    CLI_TRY(redrive_marks_find(&s->marks, q, out));
+    if (*out == MARK_FOUND || item->action == REDRIVE_DROP) {
+        return CLI_OK;
     }
+    CLI_TRY(redrive_marks_require_known(&s->marks, &q, *out, &item->letter));
+    (void)dead_letter_parse(&item->letter, &origin);
+    q.topic = origin.topic;
+    q.partition = origin.partition;
+    q.will_write = item->action == REDRIVE_SEND;
+    q.skips_cache = was_tried;
+    CLI_TRY(redrive_marks_find(&s->marks, q, out));
+    return q.will_write && *out == MARK_DENIED
+               ? CLI_OK
+               : redrive_marks_require_known(&s->marks, &q, *out, &item->letter);
 }
 
-void redrive_refresh(struct redrive_sender *s)
+static int check(struct redrive_sender *s, struct redrive_item *item, bool was_tried)
 {
-    arena_reset(&s->progress);
-    s->progress_version++;
+    enum redrive_mark mark = MARK_ABSENT;
+
+    if (item->is_done ||
+        s->letters->sqs_queue.len > 0) { /* only a dry run gets here with an SQS queue */
+        return CLI_OK;
+    }
+    CLI_TRY(find_mark(s, item, was_tried, &mark));
+    if (mark != MARK_FOUND && item->action == REDRIVE_KEEP && s->lock.state == REDRIVE_SHARED) {
+        CLI_TRY(redrive_lock_take(&s->lock, REDRIVE_EXCLUSIVE));
+        redrive_marks_clear(&s->marks);
+        CLI_TRY(find_mark(s, item, false, &mark));
+    }
+    item->is_done = mark == MARK_FOUND;
+    s->counts.repeated += item->is_done;
+    return CLI_OK;
 }
 
-int redrive_producers(struct redrive_sender *s, struct redrive_target *t, int32_t partition,
-                      struct describe_producers_response_active_producers *out)
+int redrive_check(struct redrive_sender *s, struct redrive_item *item)
 {
-    *out = (struct describe_producers_response_active_producers){0};
-    if (t->progress == NULL) {
-        t->progress = ARENA_ARRAY(s->cli->arena, struct redrive_progress, t->topic.partitions.len);
-    }
-    if (t->progress == NULL) {
-        return cli_fail(s->cli, CLI_REFUSED, "out of memory");
-    }
-    const struct redrive_progress *p = &t->progress[partition];
-    int exit = p->version == s->progress_version ? CLI_OK : load_progress(s, t, partition);
-
-    *out = exit == CLI_OK ? p->producers : *out;
-    return exit;
-}
-
-int redrive_has_reached(struct redrive_sender *s, const struct consumed *letter,
-                        struct redrive_target *t, int32_t partition, bool *out)
-{
-    const struct producer_identity own = identity_of(s, letter);
-    struct describe_producers_response_active_producers all;
-    int exit = redrive_producers(s, t, partition, &all);
-
-    *out = false;
-    for (int32_t i = 0; i < all.len; i++) {
-        *out |= all.at[i].producer_id == own.id && all.at[i].producer_epoch >= own.epoch;
-    }
-    return exit;
+    return check(s, item, false);
 }
 
 /* ---- writing ---- */
@@ -159,16 +120,15 @@ void redrive_sender_close(struct redrive_sender *s)
 {
     redrive_lock_release(&s->lock);
     redrive_target_close(&s->dead_letter_topic);
-    arena_deinit(&s->progress);
+    redrive_marks_deinit(&s->marks);
 }
 
 static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
 {
     struct redrive_target *t = context;
-    const int64_t end = t->ends[partition].error == KAFKA_NONE ? t->ends[partition].offset : 0;
 
     (void)count;
-    t->results[partition] = offset < end ? STORED_BEFORE : STORED;
+    t->results[partition] = offset < 0 ? STORED_BEFORE : STORED;
 }
 
 static enum err open_target(struct cli *c, struct redrive_target *t)
@@ -176,14 +136,10 @@ static enum err open_target(struct cli *c, struct redrive_target *t)
     if (t->producer != NULL) {
         return OK;
     }
-    t->ends = cluster_offsets_of(c->arena, &t->topic, CLUSTER_OFFSET_END);
     t->results = ARENA_ARRAY(c->arena, uint8_t, t->topic.partitions.len);
-    if (t->ends == NULL || t->results == NULL) {
+    if (t->results == NULL) {
         return fail(ERR_NOMEM, "out of memory for partitions");
     }
-    /* Only the counts depend on them. */
-    (void)cluster_offsets_once(c->client, c->arena, t->ends, t->topic.partitions.len,
-                               CLUSTER_READ_ALL);
     return producer_new(&(struct producer_options){.env = c->env,
                                                    .client = c->client,
                                                    .topic = &t->topic,
@@ -196,14 +152,17 @@ static enum err open_target(struct cli *c, struct redrive_target *t)
 }
 
 /* Reports a failed write. `e` is the result of producer_flush(); it is OK if the failure is in the producer's outcome. */
-static int report_failure(struct cli *c, const struct redrive_target *t, enum err e)
+static int report_failure(struct redrive_sender *s, const struct redrive_target *t, enum err e)
 {
     if (t->producer == NULL || producer_outcome(t->producer)->failed == 0) {
-        return cli_fail_err(c, e, "redrive");
+        return cli_fail_err(s->cli, e, "redrive");
     }
     const struct producer_outcome *o = producer_outcome(t->producer);
-    int exit = cli_fail_kafka(c, t->topic.name, o->error, bytes_of(o->message));
+    int exit = cli_fail_kafka(s->cli, t->topic.name, o->error, bytes_of(o->message));
 
+    if (e == ERR_CLOSED && o->error != KAFKA_NOT_ENOUGH_REPLICAS) {
+        redrive_lock_abandon(&s->lock);
+    }
     return e == ERR_CLOSED ? CLI_NO_SERVER : exit;
 }
 
@@ -269,6 +228,7 @@ static enum err append_again(struct redrive_sender *s, const struct consumed *r,
     if (w.record.headers == NULL) {
         return fail(ERR_NOMEM, "out of memory for a record");
     }
+    ASSERT(s->lock.state == REDRIVE_EXCLUSIVE || s->lock.state == REDRIVE_UNLOCKED);
     TRY(s->dry_run ? OK : write_record(s->cli, &w));
     *error = w.error;
     return OK;
@@ -279,17 +239,21 @@ static int keep(struct redrive_sender *s, const struct redrive_item *item)
     enum kafka_error error = KAFKA_NONE;
     enum err e = append_again(s, &item->letter, item->letter.timestamp_ms, &error);
 
-    return e == OK && (error == KAFKA_NONE || item->action == REDRIVE_CONFIRM)
-               ? CLI_OK
-               : report_failure(s->cli, &s->dead_letter_topic, e);
+    return e == OK && error == KAFKA_NONE ? CLI_OK : report_failure(s, &s->dead_letter_topic, e);
 }
 
-/* It keeps its timestamp if it has no body, because that time is compared with the original record's. */
-int redrive_skip(struct redrive_sender *s, const struct consumed *letter)
+static int skip(struct redrive_sender *s, const struct consumed *letter, struct bytes why,
+                bool was_tried)
 {
-    if (redrive_lock_renew(&s->lock) != CLI_OK) {
-        return s->lock.lost;
+    struct redrive_item item = {.action = REDRIVE_KEEP, .letter = *letter};
+
+    CLI_TRY(check(s, &item, was_tried));
+    if (item.is_done) {
+        return CLI_OK;
     }
+    dead_letters_report(s->cli, s->letters, letter, why);
+    CLI_TRY(redrive_lock_renew(&s->lock));
+    /* A dead letter without a body keeps its timestamp, because the next run compares that with the original record's. */
     const bool has_body = letter->key.at != NULL || letter->value.at != NULL;
     enum kafka_error error = KAFKA_NONE;
     enum err e =
@@ -297,7 +261,7 @@ int redrive_skip(struct redrive_sender *s, const struct consumed *letter)
     const bool is_denied = error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 
     if (e != OK || (error != KAFKA_NONE && !is_denied && !is_fault_of_record(error))) {
-        return report_failure(s->cli, &s->dead_letter_topic, e);
+        return report_failure(s, &s->dead_letter_topic, e);
     }
     if (error != KAFKA_NONE) {
         (void)cli_fail(s->cli, CLI_OK,
@@ -311,6 +275,11 @@ int redrive_skip(struct redrive_sender *s, const struct consumed *letter)
     }
     s->counts.skipped++;
     return CLI_OK;
+}
+
+int redrive_skip(struct redrive_sender *s, const struct consumed *letter, struct bytes why)
+{
+    return skip(s, letter, why, false);
 }
 
 /* ---- copies ---- */
@@ -355,8 +324,7 @@ static enum err write_copy(struct redrive_sender *s, const struct consumed *body
 
 static void count_copy(struct redrive_sender *s, const struct redrive_item *item)
 {
-    const bool is_repeat =
-        item->is_repeat || (!s->dry_run && item->to->results[item->partition] == STORED_BEFORE);
+    const bool is_repeat = !s->dry_run && item->to->results[item->partition] == STORED_BEFORE;
 
     s->counts.redriven += !is_repeat;
     s->counts.repeated += is_repeat;
@@ -373,12 +341,13 @@ static int send_copy(struct redrive_sender *s, const struct redrive_item *item)
     enum err e = s->dry_run ? OK : write_copy(s, body, &w);
 
     if (e != OK || (w.error != KAFKA_NONE && !is_fault_of_record(w.error))) {
-        return report_failure(s->cli, to, e);
+        return report_failure(s, to, e);
     }
     if (w.error != KAFKA_NONE) {
-        dead_letters_report(s->cli, s->letters, letter, "%s: %s", kafka_error_info(w.error)->name,
-                            producer_outcome(to->producer)->message);
-        return redrive_skip(s, letter);
+        return skip(s, letter,
+                    arena_format(s->scratch, "%s: %s", kafka_error_info(w.error)->name,
+                                 producer_outcome(to->producer)->message),
+                    true);
     }
     count_copy(s, item);
     return CLI_OK;
@@ -386,13 +355,13 @@ static int send_copy(struct redrive_sender *s, const struct redrive_item *item)
 
 int redrive_write(struct redrive_sender *s, struct redrive_item *item)
 {
-    if (redrive_lock_renew(&s->lock) != CLI_OK) {
-        return s->lock.lost;
+    CLI_TRY(redrive_check(s, item));
+    if (!item->is_done) {
+        CLI_TRY(redrive_lock_renew(&s->lock));
+        CLI_TRY(item->action == REDRIVE_SEND ? send_copy(s, item) : keep(s, item));
+        item->is_done = true;
     }
-    int exit = item->action == REDRIVE_SEND ? send_copy(s, item) : keep(s, item);
-
-    item->is_done = exit == CLI_OK;
-    return exit;
+    return CLI_OK;
 }
 
 /* ---- batches ---- */
@@ -412,7 +381,7 @@ static enum err add_to_batch(struct redrive_sender *s, const struct redrive_item
     return producer_add(item->to->producer, &r);
 }
 
-/* Writes those of the items that have the same target as the first. All its batches name the whole range. */
+/* Writes the items that have the same target as the first one. Each batch names the range of all items. */
 static enum err write_batches(struct redrive_sender *s, struct redrive_item *items, int32_t count)
 {
     struct redrive_target *t = items[0].to;
@@ -443,22 +412,28 @@ static enum err write_batches(struct redrive_sender *s, struct redrive_item *ite
     return e;
 }
 
+static bool is_first_for_its_target(const struct redrive_item *items, int32_t at)
+{
+    int32_t first = 0;
+
+    while (items[first].to != items[at].to) {
+        first++;
+    }
+    return first == at;
+}
+
 int redrive_write_together(struct redrive_sender *s, struct redrive_item *items, int32_t count)
 {
     ASSERT(s->has_ranges && !s->dry_run && redrive_items_match(items, &items[count - 1]));
     for (int32_t i = 0; i < count; i++) {
-        int32_t first = 0;
+        CLI_TRY(redrive_check(s, &items[i]));
+    }
+    for (int32_t i = 0; i < count; i++) {
+        if (is_first_for_its_target(items, i)) {
+            CLI_TRY(redrive_lock_renew(&s->lock));
+            enum err e = write_batches(s, items + i, count - i);
 
-        while (items[first].to != items[i].to) {
-            first++;
-        }
-        if (first == i && redrive_lock_renew(&s->lock) != CLI_OK) {
-            return s->lock.lost;
-        }
-        enum err e = first == i ? write_batches(s, items + i, count - i) : OK;
-
-        if (e != OK) {
-            return report_failure(s->cli, items[i].to, e);
+            CLI_TRY(e == OK ? CLI_OK : report_failure(s, items[i].to, e));
         }
     }
     return CLI_OK;

@@ -1,16 +1,21 @@
 /* tools/admin/sqs_redrive.c: moves dead letters with QueueReceive, Produce and QueueSettle, one partition at a time.
  *
+ * Each batch of copies has consecutive dead letters, which are deleted before the next batch is written. So only a producer's newest batch
+ * can be in both queues, and its mark names exactly those dead letters. Messages are received in any order, but a producer's epoch cannot
+ * fall. So each run starts with a random variant of the producer id, and takes the next variant whenever it goes back.
+ *
  * Messages that are not to be moved stay hidden until their partition is done, so that the next receive gets past them. Their receive is
  * then undone, which does not count as a receive. If the command is killed, they become visible after HIDE_MS.
  */
 #include "tools/admin/sqs_redrive.h"
 
+#include "protocol/batch_copy_range.h"
 #include "protocol/queue_headers.h"
 #include "protocol/sqs_record.h"
 #include "schema/queue_receive.h"
 #include "schema/queue_settle.h"
-#include "tools/admin/sqs_copies.h"
-#include "tools/admin/sqs_copy_ids.h"
+#include "tools/admin/cluster.h"
+#include "tools/admin/feature_level.h"
 #include "tools/client/share_records.h"
 
 enum {
@@ -19,8 +24,9 @@ enum {
     NEWER_MESSAGES_MAX = 2 * RECEIVE_MESSAGES,
     HIDE_MS = 5 * 60 * 1000,
     SETTLE_RECEIPTS_MAX = 1000,
-    /* Below the producer's batch size, so that it sends nothing before the flush. */
-    FLUSH_BYTES = 128 << 10,
+    WRITE_WITHIN_US =
+        HIDE_MS / 2 *
+        US_PER_MS, /* after the receive; later, another run could soon receive the messages */
     SCRATCH_BYTES_MAX = 256 << 20,
     KEPT_BYTES_MAX = 64 << 20,
 };
@@ -28,29 +34,44 @@ enum {
 /* The actions of QueueSettle. */
 enum { SETTLE_DELETE = 0, SETTLE_SHOW = 1, SETTLE_UNDO = 2 };
 
+enum message_state {
+    MESSAGE_UNWANTED, /* its receive will be undone */
+    MESSAGE_WANTED,   /* it is to be moved; after an error, its receive is undone too */
+    MESSAGE_IN_DOUBT, /* it may have a copy, so its receive must count */
+    MESSAGE_DELETED,
+};
+
+struct received {
+    enum message_state state;
+    struct queue_settle_request_receipt receipt;
+    struct producer_identity identity;
+    struct producer_record copy;
+};
+
 struct mover {
     struct cli *cli;
     const struct sqs_redrive *job;
     struct redrive_counts *counts;
     struct metadata_response_topic source; /* the queue that the dead letters return to */
     struct producer *producer;
-    struct sqs_copies copies;
-    struct sqs_copy_ids ids;
-    bool uses_ids; /* instead of `copies`, which needs Read on the queue */
+    struct redrive_marks marks;
+    bool has_ranges; /* the cluster knows protocol/batch_copy_range.h */
+    uint64_t variant;
+    struct producer_identity last; /* of the last dead letter that was written */
+    int64_t stored_at; /* the offset of the last batch; -1 if the queue did not store it */
     struct compression *compression;
     struct buf unpacked;
-    struct arena scratch; /* for one receive */
 
+    /* The current partition of the dead-letter queue. */
     struct consumer_partition partition;
-    int32_t state_epoch;
     int32_t newer_in_a_row; /* received messages that are past the end */
-    int exit;
-    struct buf kept; /* struct queue_settle_request_receipt */
-    /* The messages whose copies the producer has not flushed. They all go to one partition. */
-    struct queue_settle_request_receipt moving[RECEIVE_MESSAGES];
-    int32_t moving_count, moving_partition;
-    int32_t stored_count; /* after the flush, the first ones have a copy */
-    size_t moving_bytes;
+    struct buf kept;        /* struct queue_settle_request_receipt: the receives to undo */
+
+    /* The current receive. */
+    struct arena scratch;
+    uint64_t received_us;
+    int32_t state_epoch, count;
+    struct received messages[RECEIVE_MESSAGES];
 };
 
 /* Sends a request to the partition's leader, and follows a change of leader. `error` points into the response. */
@@ -78,6 +99,12 @@ static int call_leader(struct mover *m, struct client_call *call, const enum kaf
     }
 }
 
+static int fail_late(const struct mover *m)
+{
+    return cli_fail(m->cli, CLI_NO_SERVER,
+                    "the redrive has held its messages for too long, so run it again for the rest");
+}
+
 static int settle(struct mover *m, int8_t action, struct queue_settle_request_receipts receipts)
 {
     const struct queue_settle_request rq = {.topic_id = m->job->letters->topic.topic_id,
@@ -87,14 +114,284 @@ static int settle(struct mover *m, int8_t action, struct queue_settle_request_re
     struct queue_settle_response rs = {0};
     struct client_call call = {.api = API_QUEUE_SETTLE, .request = &rq, .response = &rs};
 
-    return call_leader(m, &call, &rs.error_code);
+    CLI_TRY(call_leader(m, &call, &rs.error_code));
+    for (int32_t i = 0; action == SETTLE_DELETE && i < rs.outcomes.len; i++) {
+        CLI_TRY(rs.outcomes.at[i] == 0 ? CLI_OK : fail_late(m));
+    }
+    return CLI_OK;
 }
 
-static enum err keep(struct mover *m, const struct queue_settle_request_receipt *receipts,
-                     int32_t count)
+static int settle_messages(struct mover *m, int8_t action, struct received *first, int32_t count)
 {
-    return buf_add(&m->kept,
-                   (struct bytes){(const uint8_t *)receipts, (size_t)count * sizeof(*receipts)});
+    struct queue_settle_request_receipt receipts[RECEIVE_MESSAGES];
+
+    for (int32_t i = 0; i < count; i++) {
+        receipts[i] = first[i].receipt;
+    }
+    return settle(m, action, (struct queue_settle_request_receipts){receipts, count});
+}
+
+static void set_state(struct received *first, int32_t count, enum message_state state)
+{
+    for (int32_t i = 0; i < count; i++) {
+        first[i].state = state;
+    }
+}
+
+/* ---- step 1: receive ---- */
+
+/* The copy is a new message for retention, and only the queue's own group gets it. It has no sender, because the queue would believe
+ * an administrator, who cannot tell whether that name was checked. */
+static enum err make_copy(struct mover *m, const struct consumed *record, int32_t partition,
+                          struct producer_record *out)
+{
+    struct record_header *headers =
+        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 1);
+    struct bytes rest = arena_copy(&m->scratch, record->headers);
+    const struct bytes key = arena_copy(&m->scratch, record->key),
+                       value = arena_copy(&m->scratch, record->value);
+    int32_t count = 0;
+
+    if (headers == NULL || m->scratch.exhausted) {
+        return fail(ERR_NOMEM, "out of memory for a record");
+    }
+    while (record_header_next(&rest, &headers[count])) {
+        count += dead_letter_keeps_header(headers[count].key) &&
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT)) &&
+                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENDER));
+    }
+    headers[count++] =
+        (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
+    /* A queue that was deleted and created again may have fewer partitions. */
+    *out = (struct producer_record){env_wall_ms(m->cli->env),
+                                    key,
+                                    value,
+                                    headers,
+                                    count,
+                                    partition < m->source.partitions.len ? partition : 0};
+    return OK;
+}
+
+static bool is_wanted(const struct mover *m, const struct consumed *record,
+                      struct dead_letter *letter)
+{
+    return dead_letter_parse(record, letter) &&
+           bytes_equal(letter->group, m->job->letters->group) &&
+           bytes_equal(letter->topic, m->job->letters->sqs_queue) &&
+           dead_letter_is_chosen(m->job->choice, letter);
+}
+
+static enum err take(void *context, const struct consumed *record, int16_t receive_count)
+{
+    struct mover *m = context;
+    struct dead_letter letter;
+
+    if (m->count == RECEIVE_MESSAGES) {
+        return fail(ERR_MALFORMED, "the broker sent too many messages");
+    }
+    struct received *r = &m->messages[m->count++];
+
+    /* A reset of the dead-letter queue's group changes the state epoch, so that its messages can be sent again on purpose. */
+    *r = (struct received){.receipt = {.offset = record->offset,
+                                       .state_epoch = m->state_epoch,
+                                       .receive_count = receive_count},
+                           .identity =
+                               redrive_identity(m->job->letters, (uint64_t)m->state_epoch, record)};
+    m->newer_in_a_row = record->offset >= m->partition.to ? m->newer_in_a_row + 1 : 0;
+    if (record->offset >= m->partition.to || !is_wanted(m, record, &letter)) {
+        return OK;
+    }
+    r->state = MESSAGE_WANTED;
+    if (receive_count > 1) {
+        redrive_marks_clear(&m->marks);
+    }
+    return make_copy(m, record, letter.partition, &r->copy);
+}
+
+/* A receive hides only offsets that have a record. */
+static enum err skip_gap(void *context, int32_t partition, int64_t first, int64_t last)
+{
+    (void)context, (void)partition, (void)first, (void)last;
+    return OK;
+}
+
+static int receive(struct mover *m)
+{
+    const struct queue_receive_request rq = {.topic_id = m->job->letters->topic.topic_id,
+                                             .partition = m->partition.index,
+                                             .messages_max = RECEIVE_MESSAGES,
+                                             .hide_ms = HIDE_MS,
+                                             .attempt_id = BYTES("")};
+    const struct share_records_reader reader = {m->compression, &m->unpacked, take, skip_gap, m};
+    struct queue_receive_response rs = {0};
+    struct client_call call = {.api = API_QUEUE_RECEIVE, .request = &rq, .response = &rs};
+
+    arena_reset(&m->scratch);
+    m->count = 0;
+    m->received_us = env_now_us(m->cli->env);
+    CLI_TRY(call_leader(m, &call, &rs.error_code));
+    const struct share_fetch_response_partition fetched = {
+        .partition_index = m->partition.index,
+        .records = rs.records,
+        .acquired_records = share_fetch_response_acquired_records_new(&m->scratch, rs.ranges.len)};
+
+    if (m->scratch.exhausted) {
+        return cli_no_memory(m->cli);
+    }
+    for (int32_t i = 0; i < rs.ranges.len; i++) {
+        fetched.acquired_records.at[i].first_offset = rs.ranges.at[i].first_offset;
+        fetched.acquired_records.at[i].last_offset = rs.ranges.at[i].last_offset;
+        fetched.acquired_records.at[i].delivery_count = (int16_t)rs.ranges.at[i].receive_count;
+    }
+    m->state_epoch = rs.state_epoch;
+    return rs.ranges.len == 0 ? CLI_OK
+                              : cli_check(m->cli, share_records_read(&reader, &fetched), "redrive");
+}
+
+/* ---- step 2: delete the messages that have a copy already ---- */
+
+static int delete_if_copied(struct mover *m, struct received *r)
+{
+    const struct redrive_query q = {.topic = m->source.name,
+                                    .partition = r->copy.partition,
+                                    .letter = r->identity,
+                                    .match = MATCH_IN_BATCH};
+    const struct consumed letter = {.partition = m->partition.index, .offset = r->receipt.offset};
+    enum redrive_mark mark = MARK_ABSENT;
+
+    CLI_TRY(redrive_marks_find(&m->marks, q, &mark));
+    if (mark != MARK_FOUND) {
+        return r->receipt.receive_count > 1
+                   ? redrive_marks_require_known(&m->marks, &q, mark, &letter)
+                   : CLI_OK;
+    }
+    CLI_TRY(settle_messages(m, SETTLE_DELETE, r, 1));
+    r->state = MESSAGE_DELETED;
+    m->counts->repeated++;
+    return CLI_OK;
+}
+
+/* ---- step 3: copy and delete the other messages ---- */
+
+static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
+{
+    (void)partition, (void)count;
+    ((struct mover *)context)->stored_at = offset;
+}
+
+static enum err write_batch(struct mover *m, const struct received *first, int32_t count)
+{
+    m->variant += first->identity.id != m->last.id || first->identity.epoch <= m->last.epoch;
+    m->last = first[count - 1].identity;
+    m->stored_at = -1;
+    producer_restart(m->producer, CODEC_NONE, 0);
+    producer_identity_set(
+        m->producer, first->copy.partition,
+        (struct producer_identity){
+            .id = m->last.id ^ (int64_t)(m->variant & REDRIVE_VARIANT_MASK),
+            .epoch = m->last.epoch,
+            .sequence = m->has_ranges ? copy_range_sequence(first->identity.epoch) : 0});
+    for (int32_t i = 0; i < count; i++) {
+        TRY(producer_add(m->producer, &first[i].copy));
+    }
+    return producer_flush(m->producer);
+}
+
+/* If the queue rejects a record of the batch, this returns CLI_OK and leaves the messages in MESSAGE_WANTED. */
+static int copy_batch(struct mover *m, struct received *first, int32_t count)
+{
+    CLI_TRY(env_now_us(m->cli->env) - m->received_us < WRITE_WITHIN_US ? CLI_OK : fail_late(m));
+    const enum err e = write_batch(m, first, count);
+    const struct producer_outcome *o = producer_outcome(m->producer);
+
+    if (e != OK || m->stored_at >= 0) {
+        const int exit = cli_check(m->cli, e, "redrive");
+
+        set_state(first, count, MESSAGE_IN_DOUBT);
+        if (o->error ==
+            KAFKA_NOT_ENOUGH_REPLICAS) { /* no write is under way, so the next run need not wait */
+            (void)settle_messages(m, SETTLE_SHOW, first, count);
+        }
+        return exit;
+    }
+    if (o->error == KAFKA_NONE) {
+        return cli_fail(
+            m->cli, CLI_REFUSED,
+            "another redrive has used the same producer id, so run it again for the rest");
+    }
+    return o->error == KAFKA_MESSAGE_TOO_LARGE || o->error == KAFKA_RECORD_LIST_TOO_LARGE ||
+                   o->error == KAFKA_INVALID_RECORD
+               ? CLI_OK
+               : cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
+}
+
+static int move_batch(struct mover *m, struct received *first, int32_t count)
+{
+    CLI_TRY(m->job->discards ? CLI_OK : copy_batch(m, first, count));
+    if (m->job->discards || first->state == MESSAGE_IN_DOUBT) {
+        ASSERT(m->job->discards || m->stored_at >= 0);
+        CLI_TRY(settle_messages(m, SETTLE_DELETE, first, count));
+        set_state(first, count, MESSAGE_DELETED);
+        m->counts->redriven += count;
+    } else if (count == 1) {
+        const struct producer_outcome *o = producer_outcome(m->producer);
+
+        (void)cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
+        first->state = MESSAGE_UNWANTED;
+        m->counts->skipped++;
+    }
+    return CLI_OK;
+}
+
+/* The number of messages that -n still allows. */
+static int64_t room(const struct mover *m)
+{
+    return m->job->count_max < 0 ? INT64_MAX : m->job->count_max - m->counts->redriven;
+}
+
+static bool continues_batch(const struct received *last, const struct received *next)
+{
+    return next->state == MESSAGE_WANTED && next->copy.partition == last->copy.partition &&
+           next->identity.id == last->identity.id &&
+           next->identity.epoch == last->identity.epoch + 1;
+}
+
+static int move_received(struct mover *m)
+{
+    struct received *const end = m->messages + m->count;
+    int64_t batch_max = RECEIVE_MESSAGES;
+
+    for (struct received *r = m->messages; r < end && !m->job->discards; r++) {
+        CLI_TRY(r->state == MESSAGE_WANTED ? delete_if_copied(m, r) : CLI_OK);
+    }
+    for (struct received *r = m->messages; r < end; r++) {
+        while (r->state == MESSAGE_WANTED && room(m) > 0) {
+            int32_t count = 1;
+
+            while (r + count < end && count < MIN(batch_max, room(m)) &&
+                   continues_batch(&r[count - 1], &r[count])) {
+                count++;
+            }
+            CLI_TRY(move_batch(m, r, count));
+            batch_max = r->state == MESSAGE_WANTED ? 1 : batch_max;
+        }
+    }
+    return CLI_OK;
+}
+
+/* ---- step 4: undo the receives of the remaining messages ---- */
+
+static int keep_rest(struct mover *m)
+{
+    for (const struct received *r = m->messages; r < m->messages + m->count; r++) {
+        if (r->state == MESSAGE_UNWANTED || r->state == MESSAGE_WANTED) {
+            CLI_TRY(cli_check(
+                m->cli,
+                buf_add(&m->kept, (struct bytes){(const uint8_t *)&r->receipt, sizeof(r->receipt)}),
+                "redrive"));
+        }
+    }
+    return CLI_OK;
 }
 
 static int release_kept(struct mover *m)
@@ -112,290 +409,69 @@ static int release_kept(struct mover *m)
     return exit;
 }
 
-/* ---- moving ---- */
-
-/* The producer splits a batch that is too large, so the queue may take only some of the copies. */
-static void on_sent(void *context, int32_t partition, int64_t offset, int32_t count)
-{
-    struct mover *m = context;
-    const struct producer_outcome *o = producer_outcome(m->producer);
-
-    (void)partition, (void)offset;
-    for (int64_t i = o->sent + o->failed - count; i < o->sent + o->failed; i++) {
-        ASSERT(i < m->moving_count);
-        const struct queue_settle_request_receipt stored = m->moving[i];
-
-        m->moving[i] = m->moving[m->stored_count];
-        m->moving[m->stored_count++] = stored;
-    }
-}
-
-/* Flushes the producer, and gives back the messages whose copies were not acknowledged. */
-static enum err store_copies(struct mover *m)
-{
-    enum err e = producer_flush(m->producer);
-    const struct producer_outcome *o = producer_outcome(m->producer);
-    const struct queue_settle_request_receipts rest = {m->moving + m->stored_count,
-                                                       m->moving_count - m->stored_count};
-
-    if (e != OK) {
-        /* Their receive must count, so that the next redrive looks for copies. They stay hidden if a write may still be under way. */
-        m->exit = cli_fail_err(m->cli, e, "redrive");
-        if (o->error == KAFKA_NOT_ENOUGH_REPLICAS) {
-            (void)settle(m, SETTLE_SHOW, rest);
-        }
-        return OK;
-    }
-    m->exit = rest.len == 0
-                  ? CLI_OK
-                  : cli_fail_kafka(m->cli, m->source.name, o->error, bytes_of(o->message));
-    if (o->error == KAFKA_MESSAGE_TOO_LARGE || o->error == KAFKA_INVALID_RECORD) {
-        m->counts->skipped += rest.len;
-        m->exit = CLI_OK;
-    }
-    producer_restart(m->producer, CODEC_NONE, 0);
-    return keep(m, rest.at, rest.len);
-}
-
-static enum err finish_moving(struct mover *m)
-{
-    m->stored_count = m->job->discards ? m->moving_count : 0;
-    TRY(m->stored_count < m->moving_count ? store_copies(m) : OK);
-    m->moving_count = 0;
-    m->moving_bytes = 0;
-    if (m->stored_count > 0) {
-        int exit = settle(m, SETTLE_DELETE,
-                          (struct queue_settle_request_receipts){m->moving, m->stored_count});
-
-        m->counts->redriven += exit == CLI_OK ? m->stored_count : 0;
-        m->exit = m->exit == CLI_OK ? exit : m->exit;
-    }
-    return OK;
-}
-
-static int64_t mark_of(const struct mover *m, const struct consumed *record)
-{
-    return sqs_copy_mark(m->job->letters->topic.topic_id, m->state_epoch, record);
-}
-
-/* The copy is a new message for retention, and only the queue's own group gets it. It has no sender, because the queue would believe
- * an administrator, who cannot tell whether that name was checked. */
-static enum err add_copy(struct mover *m, const struct consumed *record)
-{
-    struct record_header *headers =
-        ARENA_ARRAY(&m->scratch, struct record_header, record->header_count + 2);
-    const struct bytes mark = arena_format(&m->scratch, "%" PRId64, mark_of(m, record));
-    struct bytes rest = record->headers;
-    int32_t count = 0;
-
-    if (headers == NULL || mark.at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a record");
-    }
-    while (record_header_next(&rest, &headers[count])) {
-        count += dead_letter_keeps_header(headers[count].key) &&
-                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENT)) &&
-                 !bytes_equal(headers[count].key, BYTES(SQS_HEADER_SENDER)) &&
-                 !bytes_equal(headers[count].key, BYTES(SQS_COPY_HEADER));
-    }
-    headers[count++] = (struct record_header){BYTES(SQS_COPY_HEADER), mark};
-    headers[count++] =
-        (struct record_header){BYTES(QUEUE_HEADER_ONLY_GROUP), m->job->letters->group};
-    return producer_add(m->producer, &(struct producer_record){env_wall_ms(m->cli->env),
-                                                               record->key, record->value, headers,
-                                                               count, m->moving_partition});
-}
-
-static enum err move_alone(struct mover *m, const struct consumed *record,
-                           struct queue_settle_request_receipt receipt)
-{
-    struct sqs_copy copy = {.letter = record,
-                            .state_epoch = m->state_epoch,
-                            .partition = m->moving_partition,
-                            .was_received = receipt.receive_count > 1};
-    const int64_t before = m->counts->redriven;
-
-    m->exit = sqs_copy_identify(&m->ids, &copy);
-    if (m->exit != CLI_OK) {
-        return keep(m, &receipt, 1);
-    }
-    producer_identity_set(m->producer, copy.partition, copy.identity);
-    m->moving[m->moving_count++] = receipt;
-    TRY(add_copy(m, record));
-    TRY(finish_moving(m));
-    if (copy.is_repeat) {
-        m->counts->repeated += m->counts->redriven - before;
-        m->counts->redriven = before;
-    }
-    return OK;
-}
-
-static bool has_enough(const struct mover *m)
-{
-    return m->job->count_max >= 0 && m->counts->redriven + m->moving_count >= m->job->count_max;
-}
-
-static bool is_wanted(const struct mover *m, const struct consumed *record,
-                      struct dead_letter *letter)
-{
-    return dead_letter_parse(record, letter) &&
-           bytes_equal(letter->group, m->job->letters->group) &&
-           bytes_equal(letter->topic, m->job->letters->sqs_queue) &&
-           dead_letter_is_chosen(m->job->choice, letter);
-}
-
-static enum err take(void *context, const struct consumed *record, int16_t receive_count)
-{
-    struct mover *m = context;
-    struct queue_settle_request_receipt receipt = {
-        .offset = record->offset, .state_epoch = m->state_epoch, .receive_count = receive_count};
-    const size_t bytes = record->key.len + record->value.len + record->headers.len;
-    struct dead_letter letter;
-
-    m->newer_in_a_row = record->offset >= m->partition.to ? m->newer_in_a_row + 1 : 0;
-    if (m->exit != CLI_OK || record->offset >= m->partition.to || has_enough(m) ||
-        !is_wanted(m, record, &letter)) {
-        return keep(m, &receipt, 1);
-    }
-    if (receive_count > 1 && sqs_copies_has(&m->copies, mark_of(m, record))) {
-        TRY(finish_moving(m));
-        m->exit = m->exit == CLI_OK ? settle(m, SETTLE_DELETE,
-                                             (struct queue_settle_request_receipts){&receipt, 1})
-                                    : m->exit;
-        m->counts->repeated += m->exit == CLI_OK;
-        return OK;
-    }
-    /* A queue that was deleted and created again may have fewer partitions. */
-    int32_t partition = letter.partition < m->source.partitions.len ? letter.partition : 0;
-
-    if (m->moving_count == RECEIVE_MESSAGES || partition != m->moving_partition ||
-        m->moving_bytes + bytes > FLUSH_BYTES) {
-        TRY(finish_moving(m));
-    }
-    if (m->exit != CLI_OK) {
-        return keep(m, &receipt, 1);
-    }
-    m->moving_partition = partition;
-    if (m->uses_ids) {
-        return move_alone(m, record, receipt);
-    }
-    TRY(m->job->discards ? OK : add_copy(m, record));
-    m->moving[m->moving_count++] = receipt;
-    m->moving_bytes += bytes;
-    return OK;
-}
-
-/* A receive hides only offsets that have a record. */
-static enum err skip_gap(void *context, int32_t partition, int64_t first, int64_t last)
-{
-    (void)context, (void)partition, (void)first, (void)last;
-    return OK;
-}
-
-static enum err take_all(struct mover *m, const struct queue_receive_response *rs)
-{
-    const struct share_records_reader reader = {m->compression, &m->unpacked, take, skip_gap, m};
-    const struct share_fetch_response_partition received = {
-        .partition_index = m->partition.index,
-        .records = rs->records,
-        .acquired_records = share_fetch_response_acquired_records_new(&m->scratch, rs->ranges.len)};
-
-    if (m->scratch.exhausted) {
-        return fail(ERR_NOMEM, "out of memory for records");
-    }
-    for (int32_t i = 0; i < rs->ranges.len; i++) {
-        received.acquired_records.at[i].first_offset = rs->ranges.at[i].first_offset;
-        received.acquired_records.at[i].last_offset = rs->ranges.at[i].last_offset;
-        received.acquired_records.at[i].delivery_count = (int16_t)rs->ranges.at[i].receive_count;
-        if (rs->ranges.at[i].receive_count > 1 && m->exit == CLI_OK && !m->job->discards &&
-            !m->uses_ids && !cli_has(m->cli, CLI_OPT_FORCE)) {
-            m->exit = sqs_copies_load(&m->copies, &m->scratch, rs->ranges.at[i].first_receive_ms);
-        }
-    }
-    if (m->uses_ids) {
-        redrive_refresh(&m->ids.sender);
-    }
-    m->state_epoch = rs->state_epoch;
-    TRY(share_records_read(&reader, &received));
-    return finish_moving(m);
-}
+/* ---- the command ---- */
 
 static int move_partition(struct mover *m)
 {
-    const struct queue_receive_request rq = {.topic_id = m->job->letters->topic.topic_id,
-                                             .partition = m->partition.index,
-                                             .messages_max = RECEIVE_MESSAGES,
-                                             .hide_ms = HIDE_MS,
-                                             .attempt_id = BYTES("")};
-
     m->newer_in_a_row = m->partition.at >= m->partition.to ? NEWER_MESSAGES_MAX : 0;
-    while (m->exit == CLI_OK && m->newer_in_a_row < NEWER_MESSAGES_MAX && !has_enough(m) &&
+    while (m->newer_in_a_row < NEWER_MESSAGES_MAX && room(m) > 0 &&
            !dead_letters_must_stop(m->cli)) {
-        struct queue_receive_response rs = {0};
-        struct client_call call = {.api = API_QUEUE_RECEIVE, .request = &rq, .response = &rs};
+        CLI_TRY(receive(m));
+        const int moved = move_received(m);
 
-        arena_reset(&m->scratch);
-        m->exit = call_leader(m, &call, &rs.error_code);
-        if (m->exit != CLI_OK || rs.ranges.len == 0) {
-            break;
+        CLI_TRY(keep_rest(m));
+        if (moved != CLI_OK || m->count == 0) {
+            return moved;
         }
-        enum err e = take_all(m, &rs);
-
-        m->exit = e == OK ? m->exit : cli_fail_err(m->cli, e, "redrive");
     }
-    int released = release_kept(m);
-
-    return m->exit != CLI_OK ? m->exit : released;
+    return CLI_OK;
 }
 
 static int open_source(struct mover *m)
 {
     struct cli *c = m->cli;
-    int exit = cluster_topic(c, c->arena, m->job->letters->sqs_queue, &m->source);
-    bool may_read = true;
-
-    exit = exit == CLI_OK ? dead_letters_check_right(c, m->source.name, ACL_READ, &may_read) : exit;
-    m->uses_ids = !may_read;
-    if (m->uses_ids) {
-        m->ids = (struct sqs_copy_ids){
-            .sender = {.cli = c, .letters = m->job->letters, .scratch = &m->scratch},
-            .queue.topic = m->source,
-            .serial = env_random(c->env)};
-        exit = redrive_sender_open(&m->ids.sender);
-    }
     const struct producer_options options = {.env = c->env,
                                              .client = c->client,
                                              .topic = &m->source,
                                              .acks = PRODUCER_ACKS_ALL,
-                                             .has_own_identity = m->uses_ids,
+                                             .has_own_identity = true,
+                                             .never_splits = true,
                                              .on_sent = on_sent,
                                              .context = m};
-    enum err e = exit == CLI_OK ? producer_new(&options, &m->producer) : OK;
+    int level = 0;
 
-    return e == OK ? exit : cli_fail_err(c, e, "redrive");
+    CLI_TRY(cluster_topic(c, c->arena, m->job->letters->sqs_queue, &m->source));
+    CLI_TRY(cli_check(c, feature_level_query(c, &level), "redrive"));
+    m->has_ranges = level >= COPY_RANGE_FEATURE_LEVEL;
+    return cli_check(c, producer_new(&options, &m->producer), "redrive");
+}
+
+static int move_all(struct mover *m)
+{
+    CLI_TRY(m->job->discards ? CLI_OK : open_source(m));
+    for (int32_t i = 0; i < m->job->letters->topic.partitions.len; i++) {
+        m->partition = m->job->letters->partitions[i];
+        const int moved = move_partition(m);
+        const int released = release_kept(m);
+
+        CLI_TRY(moved);
+        CLI_TRY(released);
+    }
+    return CLI_OK;
 }
 
 int sqs_redrive_run(struct cli *c, const struct sqs_redrive *job, struct redrive_counts *counts)
 {
-    struct mover m = {.cli = c, .job = job, .counts = counts};
-    enum err e = compression_new(&m.compression);
+    struct mover m = {.cli = c, .job = job, .counts = counts, .variant = env_random(c->env)};
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "redrive");
-    }
-    int exit = job->discards ? CLI_OK : open_source(&m);
-
-    sqs_copies_init(&m.copies, c, &m.source);
+    CLI_TRY(cli_check(c, compression_new(&m.compression), "redrive"));
+    redrive_marks_init(&m.marks, c);
     arena_init(&m.scratch, SCRATCH_BYTES_MAX);
     buf_init(&m.unpacked, c->embedding != NULL ? RELAYED_UNPACKED_BYTES_MAX : SCRATCH_BYTES_MAX);
     buf_init(&m.kept, KEPT_BYTES_MAX);
-    for (int32_t i = 0; i < job->letters->topic.partitions.len && exit == CLI_OK; i++) {
-        m.partition = job->letters->partitions[i];
-        exit = move_partition(&m);
-    }
-    if (m.uses_ids) {
-        redrive_sender_close(&m.ids.sender);
-    }
-    sqs_copies_deinit(&m.copies);
+    const int exit = move_all(&m);
+
+    redrive_marks_deinit(&m.marks);
     buf_deinit(&m.kept);
     buf_deinit(&m.unpacked);
     arena_deinit(&m.scratch);

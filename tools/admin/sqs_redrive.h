@@ -2,7 +2,7 @@
  *
  * They are messages of another SQS queue, where clients may receive and delete them in any order. So no position can say which are
  * pending. Instead they are received from that queue, written to their own queue, and then deleted. A failure between the last two steps
- * leaves a message in both queues, until the next redrive finds its copy (sqs_copies.h).
+ * leaves a message in both queues, until the next redrive finds the mark of its copy (redrive_marks.h).
  * Messages that a client has received and not yet released are left alone.
  */
 #pragma once

@@ -15,7 +15,12 @@
 
 #include <stdio.h>
 
-enum { SCRATCH_BYTES_MAX = 64 << 20, PROGRESS_US = 2 * US_PER_S, LETTERS_PER_COMMIT = 50 };
+enum {
+    SCRATCH_BYTES_MAX = 64 << 20,
+    PROGRESS_US = 2 * US_PER_S,
+    LETTERS_PER_COMMIT = 50,
+    REASON_BYTES = 400
+};
 
 struct redrive {
     struct cli *cli;
@@ -46,23 +51,27 @@ static int commit(void *context)
     }
     r->uncommitted = 0;
     r->has_failed = exit != CLI_OK;
-    redrive_refresh(&r->sender);
     exit = written != CLI_OK ? written : exit;
-    return exit == CLI_OK ? redrive_lock_renew(&r->sender.lock) : exit;
+    return exit == CLI_OK && r->sender.lock.state != REDRIVE_LOCK_LOST
+               ? redrive_lock_renew(&r->sender.lock)
+               : exit;
 }
 
 /* ---- one dead letter ---- */
 
-static int skip(struct redrive *r, const struct consumed *record)
+static int skip(struct redrive *r, const struct consumed *record, const char *reason,
+                const char *detail)
 {
-    int exit = redrive_buffer_flush(&r->buffer);
+    char why[REASON_BYTES];
 
-    return exit == CLI_OK ? redrive_skip(&r->sender, record) : exit;
+    (void)snprintf(why, sizeof(why), "%s%s", reason, detail);
+    CLI_TRY(redrive_buffer_flush(&r->buffer));
+    return redrive_skip(&r->sender, record, bytes_of(why));
 }
 
-static int keep(struct redrive *r, const struct consumed *record, enum redrive_action action)
+static int keep(struct redrive *r, const struct consumed *record)
 {
-    const struct redrive_item item = {.action = action,
+    const struct redrive_item item = {.action = REDRIVE_KEEP,
                                       .letter = *record,
                                       .body = *record,
                                       .to = &r->sender.dead_letter_topic,
@@ -78,16 +87,23 @@ static int send_body(struct redrive *r, const struct consumed *record, const str
                                       .letter = *record,
                                       .body = *body,
                                       .to = t,
-                                      .partition = letter->partition,
-                                      .is_repeat = !dead_letter_is_chosen(&r->choice, letter)};
+                                      .partition = letter->partition};
 
     return redrive_buffer_add(&r->buffer, item);
 }
 
-static int add_gone(struct redrive *r, const struct consumed *record, const char *why)
+/* Moves past a dead letter without writing anything. `why_gone` is NULL if the user discards it. */
+static int drop(struct redrive *r, const struct consumed *record, const char *why_gone)
 {
-    dead_letters_report(r->cli, &r->letters, record, "%s", why);
-    r->sender.counts.gone++;
+    struct redrive_item item = {.action = REDRIVE_DROP, .letter = *record};
+
+    CLI_TRY(redrive_check(&r->sender, &item));
+    if (!item.is_done && why_gone == NULL) {
+        r->sender.counts.redriven++;
+    } else if (!item.is_done) {
+        dead_letters_report(r->cli, &r->letters, record, bytes_of(why_gone));
+        r->sender.counts.gone++;
+    }
     return CLI_OK;
 }
 
@@ -129,11 +145,10 @@ static int add_foreign(struct redrive *r, const struct consumed *record, struct 
         return exit;
     }
     if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-        return add_gone(r, record, "the topic is gone");
+        return drop(r, record, "the topic is gone");
     }
-    dead_letters_report(r->cli, &r->letters, record,
-                        "the group does not consume that topic, or this user may not describe it");
-    return skip(r, record);
+    return skip(r, record,
+                "the group does not consume that topic, or this user may not describe it", "");
 }
 
 /* Handles a dead letter whose original record could not be read; `e` is the error. */
@@ -143,12 +158,10 @@ static int add_unread(struct redrive *r, const struct consumed *record, struct b
     enum kafka_error error = e == ERR_USAGE ? topic_reader_refused(reader)->error : KAFKA_NONE;
 
     if (e == ERR_NOT_FOUND || error == KAFKA_OFFSET_OUT_OF_RANGE) {
-        return add_gone(r, record, "its body was not copied, and the original is gone");
+        return drop(r, record, "its body was not copied, and the original is gone");
     }
     if (e == ERR_LIMIT || e == ERR_CORRUPT || e == ERR_MALFORMED) {
-        dead_letters_report(r->cli, &r->letters, record, "the original cannot be read: %s",
-                            err_reason());
-        return skip(r, record);
+        return skip(r, record, "the original cannot be read: ", err_reason());
     }
     return e == ERR_USAGE ? cli_fail_kafka(r->cli, topic, error, BYTES_NULL)
                           : cli_fail_err(r->cli, e, "redrive");
@@ -165,12 +178,11 @@ static int send_original(struct redrive *r, const struct consumed *record,
                                     : original->timestamp_ms > record->timestamp_ms;
 
     if (is_in_doubt && !cli_has(r->cli, CLI_OPT_FORCE)) {
-        dead_letters_report(r->cli, &r->letters, record,
-                            "%s, so that offset may hold another record; --force sends it, and "
-                            "--discard drops the dead letter",
-                            has_id ? "the topic was created again, or copied from another cluster"
-                                   : "the record is newer than its dead letter");
-        return skip(r, record);
+        return skip(r, record,
+                    has_id ? "the topic was created again, or copied from another cluster"
+                           : "the record is newer than its dead letter",
+                    ", so that offset may hold another record; --force sends it, and --discard "
+                    "drops the dead letter");
     }
     return send_body(r, record, original, t, letter);
 }
@@ -230,52 +242,24 @@ static int send_letter(struct redrive *r, const struct consumed *record,
         return exit;
     }
     if (letter->partition >= t->topic.partitions.len) {
-        return add_gone(r, record, "the partition is gone");
+        return drop(r, record, "the partition is gone");
     }
     return record->key.at != NULL || record->value.at != NULL
                ? send_body(r, record, record, t, letter)
                : add_original(r, record, letter, t);
 }
 
-/* A dead letter that an interrupted redrive has sent must not be appended again. Sending it once more stores nothing, but waits until the
- * first copy is committed. */
-static int add_unchosen(struct redrive *r, const struct consumed *record,
-                        const struct dead_letter *letter)
-{
-    enum kafka_error error;
-    struct redrive_target *t = target_of(r, letter->topic, &error);
-    int exit =
-        t != NULL && t->topic.partitions.len == 0 ? open_target(r, t, letter->topic) : CLI_OK;
-    bool was_sent = false;
-
-    if (exit == CLI_OK && t != NULL && letter->partition < t->topic.partitions.len) {
-        exit = redrive_has_reached(&r->sender, record, t, letter->partition, &was_sent);
-    }
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    return was_sent ? send_letter(r, record, letter) : keep(r, record, REDRIVE_KEEP);
-}
-
 static int add_letter(struct redrive *r, const struct consumed *record,
                       const struct dead_letter *letter)
 {
-    bool was_passed = false;
-    int exit = redrive_has_reached(&r->sender, record, &r->sender.dead_letter_topic,
-                                   record->partition, &was_passed);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    if (was_passed) {
-        r->sender.counts.repeated++;
-        return keep(r, record, REDRIVE_CONFIRM);
-    }
     if (!dead_letter_is_chosen(&r->choice, letter)) {
-        return add_unchosen(r, record, letter);
+        return keep(r, record);
     }
-    r->sender.counts.redriven += r->discards;
-    return r->discards ? CLI_OK : send_letter(r, record, letter);
+    if (r->discards) { /* the discard counts only once the earlier dead letters are kept */
+        CLI_TRY(redrive_buffer_flush(&r->buffer));
+        return drop(r, record, NULL);
+    }
+    return send_letter(r, record, letter);
 }
 
 static int visit(void *context, const struct consumed *record, const struct dead_letter *letter)
@@ -422,10 +406,6 @@ static int find_topics(struct redrive *r)
     struct cli *c = r->cli;
     enum err e = share_group_describe(c, r->letters.group, -1, &r->topics);
 
-    if (e != OK && r->discards) { /* which needs no Describe on the group */
-        r->topics.len = 0;
-        return CLI_OK;
-    }
     if (e != OK) {
         return cli_fail_err(c, e, cli_cstr(c->arena, r->letters.group));
     }
@@ -433,14 +413,15 @@ static int find_topics(struct redrive *r)
     return r->targets != NULL ? CLI_OK : cli_fail(c, CLI_REFUSED, "out of memory");
 }
 
-/* Takes the lock, and leaves out what other runs have finished before that. */
+/* Takes the lock, and reads the position again, because other runs may have moved it meanwhile. */
 static int lock(struct redrive *r)
 {
     struct cli *c = r->cli;
     struct dead_letters now;
     bool has_moved = false;
-    int exit = redrive_lock_take(&r->sender.lock, c, &r->letters,
-                                 r->choice.count > 0 || cli_has(c, CLI_OPT_FORCE));
+    int exit = redrive_lock_take(&r->sender.lock, r->choice.count > 0 || r->sender.variant != 0
+                                                      ? REDRIVE_EXCLUSIVE
+                                                      : REDRIVE_SHARED);
 
     exit = exit == CLI_OK ? dead_letters_open(c, r->letters.group, &now) : exit;
     if (exit != CLI_OK || !uuid_equal(now.topic.topic_id, r->letters.topic.topic_id)) {
@@ -452,18 +433,18 @@ static int lock(struct redrive *r)
         if (now.partitions[i].at > p->at) {
             has_moved = true;
             p->at = now.partitions[i].at;
-            /* The other run may have appended dead letters again. But only confirmed ones are discarded. */
+            /* The other run may have appended dead letters again. A discard covers only those that the user has confirmed. */
             p->to = r->discards && r->choice.count == 0 ? MAX(p->to, p->at) : now.partitions[i].to;
         }
     }
     return has_moved ? dead_letter_choice_find(c, &r->letters, &r->choice) : CLI_OK;
 }
 
-static uint64_t salt_of(const struct cli *c)
+static int32_t variant_of(const struct cli *c)
 {
     const struct bytes id = cli_has(c, CLI_OPT_ID) ? cli_value(c, CLI_OPT_ID) : BYTES("");
 
-    return cli_has(c, CLI_OPT_AGAIN) ? bytes_hash(id, 0) | 1 : 0;
+    return cli_has(c, CLI_OPT_AGAIN) ? 1 + (int32_t)(bytes_hash(id, 0) % REDRIVE_VARIANT_MASK) : 0;
 }
 
 int command_dlq_redrive(struct cli *c)
@@ -483,7 +464,7 @@ int command_dlq_redrive(struct cli *c)
     int exit = share_group_connect(c);
     exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
     exit = exit == CLI_OK ? dead_letter_choice_find(c, &r.letters, &r.choice) : exit;
-    exit = exit == CLI_OK && (!r.discards || r.choice.count > 0) ? find_topics(&r) : exit;
+    exit = exit == CLI_OK && !r.discards ? find_topics(&r) : exit;
     if (exit == CLI_OK && r.discards && !r.dry_run) {
         exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
     }
@@ -505,7 +486,7 @@ int command_dlq_redrive(struct cli *c)
                                        .letters = &r.letters,
                                        .scratch = &r.scratch,
                                        .dry_run = r.dry_run,
-                                       .salt = salt_of(c)};
+                                       .variant = variant_of(c)};
     exit = redrive_sender_open(&r.sender);
     exit = exit == CLI_OK && r.sender.has_lock && !r.dry_run ? lock(&r) : exit;
     redrive_buffer_init(&r.buffer, &r.sender);

@@ -9,7 +9,7 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
-    new_disks_part, histories_part, replicas_part, health_part, restore_part;
+    new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -40,6 +40,7 @@ const struct part_row part_rows[] = {
     {.name = "transactions",   .percent = 30,  .part = &transactions_part},
     {.name = "streams",        .percent = 25,  .part = &streams_part, .excludes = "level_0"},
     {.name = "queue",          .percent = 75,  .part = &queue_part, .excludes = "level_0,clock_jumps"},
+    {.name = "redrive",        .percent = 20,  .part = &redrive_part, .excludes = "level_0,clock_jumps"},
     {.name = "sqs",            .percent = 25,  .part = &sqs_part, .excludes = "level_0,clock_jumps"},
     {.name = "sns",            .percent = 20,  .part = &sns_part, .excludes = "level_0,clock_jumps"},
     {.name = "access",         .percent = 60,  .part = &access_part, .needs = "logins", .excludes = "clock_jumps"},
