@@ -53,6 +53,8 @@ static void keep_messages(struct image_topic *topic, const struct sqs_queue_reco
     const int64_t seconds = queue != NULL ? queue->retention_seconds : SNS_RETENTION_SECONDS;
     const int32_t bytes = queue != NULL ? SQS_QUEUE_BATCH_BYTES : SQS_TOPIC_BATCH_BYTES;
 
+    s->queue.keeps_dedup_window =
+        s->queue.dedup_ms > 0; /* SQS and SNS promise the whole window at any rate */
     s->retention_bytes = -1;
     s->relaxed = s->relaxed && !inherits(topic, TOPIC_CONFIG_WEIR_DURABILITY);
     s->unclean_election =
@@ -75,6 +77,7 @@ static void keep_messages(struct image_topic *topic, const struct sqs_queue_reco
 
 void queue_defaults_apply(const struct image *image, struct image_topic *topic)
 {
+    topic->settings.queue.takes_dead_letters = takes_dead_letters(topic);
     if (image_topic_has_messages(image, topic)) {
         keep_messages(topic, image_sqs_queue(image, topic->name));
     } else if ((topic->settings.queue.enabled || keeps_dead_letters(topic)) &&

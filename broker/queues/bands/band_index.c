@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "broker/image/sqs_catalog.h"
 #include "storage/plog_task.h"
 #include "storage/store.h"
 
@@ -85,24 +84,12 @@ static struct band_block *block_at(const struct band_index *x, int64_t first)
                : NULL;
 }
 
-/* SQS and SNS promise the whole window at any rate. */
-static bool keeps_window(const struct partition *p)
-{
-    const struct image *image = p->core->image;
-    const struct bytes prefix = BYTES(SNS_TOPIC_PREFIX);
-
-    return p->settings.queue.dedup_ms > 0 &&
-           (image_sqs_queue(image, p->topic) != NULL ||
-            (bytes_starts_with(p->topic, prefix) &&
-             image_sns_topic(image, bytes_slice(p->topic, prefix.len, p->topic.len)) != NULL));
-}
-
 static struct band_id_rules id_rules(const struct partition *p)
 {
     return (struct band_id_rules){.window_ms = p->settings.queue.dedup_ms,
                                   .count_max = p->settings.queue.dedup_max,
                                   .now_ms = store_now(p->core->store).earliest_ms,
-                                  .keeps_window = keeps_window(p)};
+                                  .keeps_window = p->settings.queue.keeps_dedup_window};
 }
 
 static void retry_fired(struct timer *t)
