@@ -1,68 +1,22 @@
-/* broker/queues/bands/band_index.c: reads the log into the band table, and moves blocks between memory and disk.
+/* broker/queues/bands/band_index.c: reads the log into the band table, and answers the partition's hooks. band_store.h has the states.
  *
- * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration. File I/O runs on helper threads. At
- *          most one task at a time loads, writes or removes files, and at most one other task reads a block.
- * MEMORY   Each block takes about 100 bytes. Per-record details are kept for the open block, for up to UNSAVED_MAX blocks that are not
- *          written yet, and for the CACHED_MAX most recently used blocks. That cache is emptied after IDLE_US without use.
- * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed. A damaged block triggers a reload,
- *          which drops that block and all later ones.
+ * WORK     In the background, the core indexes READ_BYTES of the log per event loop iteration.
+ * MEMORY   Each block takes about 100 bytes. Details stay in memory for the open block, and for up to UNSAVED_MAX unwritten blocks.
+ * FAILURE  A failed step is retried after RETRY_US. Meanwhile readers get what is already indexed.
  */
 #include "broker/queues/bands/band_index.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/core/node.h"
-#include "storage/plog_task.h"
+#include "broker/queues/bands/band_store.h"
 #include "storage/store.h"
 
 enum {
     READ_BYTES = 256 << 10,
-    BLOCKS_BYTES_MAX = 1 << 30,
-    FILE_BYTES = 1 << 20,
     UNSAVED_MAX = 32,
-    CACHED_MAX = 8,
-    RETRY_US = 200 * 1000,
-    IDLE_US = 10 * 1000 * 1000,
-    WARN_US = 60 * 1000 * 1000,
-};
-
-enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ };
-
-struct task {
-    struct plog_task task;
-    enum task_kind kind;
-    struct band_index *index; /* NULL if the index was freed or no longer needs the result */
-    struct band_files files;  /* used by a LOAD task */
-    struct band_block block;  /* the result of a READ task */
-    struct band_place place;
-    int64_t
-        offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
-    struct buf bytes; /* the encoded block of a WRITE task */
-};
-
-struct band_index {
-    struct partition_observer observer;
-    struct partition *partition;
-    struct core_chore chore;
-    struct timer retry, idle;
-    struct list listeners;
-    bool needs_wake; /* the listeners are to be woken */
-    bool is_loaded, has_load_failed, is_stuck, is_used;
-    bool is_truncating, is_cleared; /* the log is about to be truncated; the files are gone */
-    enum err scan_err;              /* the result of the last read of the log */
-    uint64_t generation, warned_us;
-    struct band_table table;
-    int64_t promised; /* band_index_promised() */
-
-    size_t saved;           /* number of the table's blocks that are in files */
-    struct band_place next; /* where to write the next block; position 0 starts a new file */
-    int64_t removed_below;
-    struct task *file_task, *read_task;
-    int64_t cached[CACHED_MAX]; /* first offsets of blocks, most recently used first */
-    int cached_count;
-
-    struct plog_read read;
-    enum { READ_NONE, READ_WAITS, READ_READY } read_state;
+    RETRY_US = 200 * US_PER_MS,
+    WARN_US = 60 * US_PER_S
 };
 
 static const struct partition_hooks hooks;
@@ -74,17 +28,7 @@ static struct band_index *index_of(const struct partition *p)
     return o == NULL ? NULL : CONTAINER_OF(o, struct band_index, observer);
 }
 
-/* Returns the block that starts at offset `first`, or NULL if that block was dropped. */
-static struct band_block *block_at(const struct band_index *x, int64_t first)
-{
-    size_t i = band_table_find(&x->table, first);
-
-    return i < band_table_count(&x->table) && band_table_at(&x->table, i)->summary.first == first
-               ? band_table_at(&x->table, i)
-               : NULL;
-}
-
-static struct band_id_rules id_rules(const struct partition *p)
+struct band_id_rules band_index_id_rules(const struct partition *p)
 {
     return (struct band_id_rules){.window_ms = p->settings.queue.dedup_ms,
                                   .count_max = p->settings.queue.dedup_max,
@@ -107,7 +51,7 @@ void band_index_wake_later(struct band_index *x)
     }
 }
 
-static void failed(struct band_index *x, const char *what, enum err e)
+void band_index_fail(struct band_index *x, const char *what, enum err e)
 {
     const struct partition *p = x->partition;
 
@@ -120,54 +64,6 @@ static void failed(struct band_index *x, const char *what, enum err e)
     band_index_wake_later(x);
 }
 
-/* ---- the cache of details ---- */
-
-static void uncache_last(struct band_index *x)
-{
-    struct band_block *b = block_at(x, x->cached[--x->cached_count]);
-
-    if (b != NULL) {
-        band_detail_free(b->detail);
-        b->detail = NULL;
-    }
-}
-
-static void idle_fired(struct timer *t)
-{
-    struct band_index *x = CONTAINER_OF(t, struct band_index, idle);
-
-    if (x->is_used) {
-        x->is_used = false;
-        core_timer(x->partition->core, t, IDLE_US);
-        return;
-    }
-    while (x->cached_count > 0) {
-        uncache_last(x);
-    }
-}
-
-/* Marks a block as most recently used. It must be in a file and have its detail in memory. */
-static void cache_touch(struct band_index *x, int64_t first)
-{
-    int at = 0;
-
-    while (at < x->cached_count && x->cached[at] != first) {
-        at++;
-    }
-    if (at == x->cached_count) {
-        if (at == CACHED_MAX) {
-            uncache_last(x);
-        }
-        at = x->cached_count++;
-    }
-    memmove(&x->cached[1], &x->cached[0], (size_t)at * sizeof(x->cached[0]));
-    x->cached[0] = first;
-    x->is_used = true;
-    if (!timer_pending(&x->idle)) {
-        core_timer(x->partition->core, &x->idle, IDLE_US);
-    }
-}
-
 static void read_drop(struct band_index *x)
 {
     if (x->read_state != READ_NONE) {
@@ -176,206 +72,13 @@ static void read_drop(struct band_index *x)
     }
 }
 
-/* Drops the index from memory. A running file task is not cancelled, and the next load waits for that task. */
-static void unload(struct band_index *x)
+void band_index_unload(struct band_index *x)
 {
-    if (x->read_task != NULL) {
-        x->read_task->index = NULL;
-        x->read_task = NULL;
-    }
+    band_task_detach(&x->read_task);
     read_drop(x);
     band_table_deinit(&x->table);
-    x->is_loaded = false;
+    x->state = BAND_INDEX_UNLOADED;
     x->cached_count = 0;
-}
-
-/* ---- tasks ---- */
-
-static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
-{
-    struct task *t = CONTAINER_OF(pt, struct task, task);
-
-    switch (t->kind) {
-    case TASK_LOAD:
-        return band_files_load(env, dir, &t->files);
-    case TASK_WRITE:
-        return band_files_write(env, dir, t->place, buf_view(&t->bytes));
-    case TASK_REMOVE:
-        return band_files_remove(env, dir, t->offset);
-    case TASK_CLEAR:
-        TRY(band_files_remove(env, dir, INT64_MAX));
-        return env_sync_dir(env, dir);
-    case TASK_READ:
-        break;
-    }
-    return band_files_read(env, dir, t->place, &t->block);
-}
-
-static void task_free(struct task *t)
-{
-    buf_deinit(&t->files.blocks);
-    band_ids_deinit(&t->files.ids);
-    band_detail_free(t->block.detail);
-    buf_deinit(&t->bytes);
-    mem_free(t);
-}
-
-static void loaded(struct band_index *x, struct task *t)
-{
-    band_table_init(&x->table, &t->files);
-    x->saved = band_table_count(&x->table);
-    x->next = (struct band_place){0};
-    x->removed_below = 0;
-    x->is_loaded = x->needs_wake = true;
-    x->generation++;
-}
-
-static void written(struct band_index *x, const struct task *t)
-{
-    struct band_block *b = block_at(x, t->offset);
-    uint32_t end = t->place.position + t->place.bytes;
-
-    x->next = (struct band_place){.file = t->place.file, .position = end < FILE_BYTES ? end : 0};
-    if (b == NULL) {
-        return;
-    }
-    b->place = t->place;
-    x->saved++;
-    buf_deinit(&b->detail->ids);
-    if (list_empty(&x->listeners)) {
-        band_detail_free(b->detail);
-        b->detail = NULL;
-    } else {
-        cache_touch(x, t->offset);
-    }
-}
-
-static void block_read(struct band_index *x, struct task *t, enum err e)
-{
-    struct band_block *b = block_at(x, t->offset);
-
-    if (b != NULL && e == OK && memcmp(&b->summary, &t->block.summary, sizeof(b->summary)) != 0) {
-        e = fail(ERR_CORRUPT, "a file of the queue index was replaced");
-    }
-    if (b != NULL && e != OK) {
-        failed(x, "read", e);
-        if (e == ERR_CORRUPT || e == ERR_IO) {
-            unload(x);
-        }
-        return;
-    }
-    if (b != NULL) {
-        ASSERT(b->detail == NULL);
-        b->detail = t->block.detail;
-        t->block.detail = NULL;
-        buf_deinit(&b->detail->ids);
-        cache_touch(x, t->offset);
-    }
-    x->needs_wake = true;
-}
-
-static void file_task_done(struct band_index *x, struct task *t, enum err e)
-{
-    if (x->is_truncating) {
-        x->is_cleared = t->kind == TASK_CLEAR && (e == OK || e == ERR_NOT_FOUND);
-        return;
-    }
-    if (t->kind == TASK_LOAD) {
-        x->has_load_failed = e != OK && e != ERR_NOT_FOUND;
-    }
-    if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
-        band_index_wake_later(x);
-    } else if (e != OK) {
-        failed(x, t->kind == TASK_LOAD ? "load" : "write", e);
-    } else if (t->kind == TASK_LOAD) {
-        loaded(x, t);
-    } else if (t->kind == TASK_WRITE) {
-        written(x, t);
-    }
-}
-
-static void task_done(struct plog_task *pt, enum err e)
-{
-    struct task *t = CONTAINER_OF(pt, struct task, task);
-    struct band_index *x = t->index;
-
-    if (x != NULL) {
-        if (t->kind == TASK_READ) {
-            x->read_task = NULL;
-            block_read(x, t, e);
-        } else {
-            x->file_task = NULL;
-            file_task_done(x, t, e);
-        }
-        core_chore_wake(&x->chore);
-    }
-    task_free(t);
-}
-
-/* Takes ownership of the buffers in `like`. Returns NULL and schedules a retry if the task cannot start. */
-static struct task *task_start(struct band_index *x, struct task like)
-{
-    struct task *t = mem_alloc(sizeof(*t));
-
-    if (t != NULL) {
-        *t = like;
-        t->task = (struct plog_task){task_work, task_done};
-        t->index = x;
-    }
-    if (t == NULL || plog_task_start(x->partition->log, &t->task) != OK) {
-        buf_deinit(&like.bytes);
-        mem_free(t);
-        band_index_wake_later(x);
-        return NULL;
-    }
-    return t;
-}
-
-static void load(struct band_index *x)
-{
-    struct plog *log = x->partition->log;
-    struct task t = {.kind = TASK_LOAD,
-                     .files = {.log_start = plog_start(log),
-                               .log_end = plog_durable_end(log),
-                               .rules = id_rules(x->partition)}};
-
-    buf_init(&t.files.blocks, BLOCKS_BYTES_MAX);
-    x->file_task = task_start(x, t);
-}
-
-static void write_next(struct band_index *x)
-{
-    const struct band_block *b = band_table_at(&x->table, x->saved);
-    struct task t = {.kind = TASK_WRITE, .place = x->next, .offset = b->summary.first};
-
-    buf_init(&t.bytes, BAND_BLOCK_BYTES_MAX);
-    enum err e = band_block_encode(&b->summary, b->detail, &t.bytes);
-    if (e != OK) {
-        failed(x, "write", e);
-        return;
-    }
-    t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
-    t.place.bytes = (uint32_t)t.bytes.len;
-    x->file_task = task_start(x, t);
-}
-
-static size_t unsaved_count(const struct band_index *x)
-{
-    return band_table_count(&x->table) - x->saved - (x->table.last_is_open ? 1 : 0);
-}
-
-static void maintain_files(struct band_index *x)
-{
-    /* If every saved block is below the log start, the next one begins a new file. */
-    int64_t needed = x->saved > 0 ? band_table_at(&x->table, 0)->place.file : x->table.from;
-
-    if (needed > x->removed_below) {
-        x->removed_below = needed;
-        x->next.position = x->saved > 0 ? x->next.position : 0;
-        x->file_task = task_start(x, (struct task){.kind = TASK_REMOVE, .offset = needed});
-    } else if (unsaved_count(x) > 0) {
-        write_next(x);
-    }
 }
 
 /* ---- reading the log ---- */
@@ -389,7 +92,7 @@ static enum err add_batches(struct band_index *x, struct bytes rest)
 {
     struct partition *p = x->partition;
     struct band_table *t = &x->table;
-    const struct band_id_rules rules = id_rules(p);
+    const struct band_id_rules rules = band_index_id_rules(p);
     int64_t segment_end = 0;
     struct batch b;
 
@@ -427,7 +130,7 @@ static void take_read(struct band_index *x)
         band_table_skip_to(&x->table, x->read.next_offset);
         x->is_stuck = false;
     } else if (x->read.offset >= plog_start(x->partition->log)) {
-        failed(x, "scan", e);
+        band_index_fail(x, "scan", e);
         x->is_stuck = true;
     }
     read_drop(x);
@@ -438,6 +141,7 @@ static void read_done(struct plog_read *r)
 {
     struct band_index *x = r->context;
 
+    ASSERT(x->read_state == READ_WAITS);
     x->read_state = READ_READY;
     core_chore_wake(&x->chore);
 }
@@ -453,7 +157,7 @@ static bool scan(struct band_index *x)
     }
     x->is_stuck = x->is_stuck && x->table.end < end;
     if (x->read_state == READ_NONE && x->table.end < end) {
-        if (unsaved_count(x) >= UNSAVED_MAX) {
+        if (band_store_unsaved(x) >= UNSAVED_MAX) {
             x->is_stuck = x->is_stuck || timer_pending(&x->retry); /* the write has failed */
             x->needs_wake = x->needs_wake || x->is_stuck;
             return false;
@@ -480,7 +184,7 @@ static void follow_log_start(struct band_index *x)
 
     if (start <
         x->table.from) { /* the log was replaced by the leader's log, which begins earlier */
-        unload(x);
+        band_index_unload(x);
         return;
     }
     x->needs_wake = x->needs_wake || start > x->table.end;
@@ -521,17 +225,17 @@ static uint64_t work(struct core *c, struct core_chore *chore)
     struct band_index *x = CONTAINER_OF(chore, struct band_index, chore);
     bool more = false;
 
-    if (c->stopping || x->is_truncating || !plog_is_known(x->partition->log)) {
+    if (c->stopping || band_index_is_truncating(x) || !plog_is_known(x->partition->log)) {
         return UINT64_MAX;
     }
-    if (x->is_loaded) {
+    if (x->state == BAND_INDEX_LOADED) {
         follow_log_start(x);
     }
-    if (x->is_loaded) {
+    if (x->state == BAND_INDEX_LOADED) {
         more = scan(x);
     }
     if (x->file_task == NULL && !timer_pending(&x->retry)) {
-        (x->is_loaded ? maintain_files : load)(x);
+        band_store_work(x);
     }
     if (x->needs_wake) {
         wake_listeners(x);
@@ -548,10 +252,8 @@ static void index_free(struct band_index *x)
     while (!list_empty(&x->listeners)) {
         (void)list_take(&x->listeners);
     }
-    unload(x);
-    if (x->file_task != NULL) {
-        x->file_task->index = NULL;
-    }
+    band_index_unload(x);
+    band_task_detach(&x->file_task);
     partition_unobserve(x->partition, &x->observer);
     core_chore_cancel(&x->chore);
     timer_wheel_cancel(&c->timers, &x->retry);
@@ -569,19 +271,23 @@ static bool prepare_truncation(struct partition_observer *o)
 {
     struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
 
-    x->is_truncating = true;
-    unload(x);
-    if (!x->is_cleared && x->file_task == NULL && !x->partition->core->stopping) {
-        x->file_task = task_start(x, (struct task){.kind = TASK_CLEAR});
+    if (!band_index_is_truncating(x)) {
+        band_index_unload(x);
+        x->state = BAND_INDEX_CLEARING;
     }
-    return x->is_cleared;
+    if (x->state == BAND_INDEX_CLEARING && x->file_task == NULL && !x->partition->core->stopping) {
+        band_store_work(x);
+    }
+    return x->state == BAND_INDEX_CLEARED;
 }
 
 static void truncated(struct partition_observer *o)
 {
     struct band_index *x = CONTAINER_OF(o, struct band_index, observer);
 
-    x->is_truncating = x->is_cleared = false;
+    if (band_index_is_truncating(x)) {
+        x->state = BAND_INDEX_UNLOADED;
+    }
     x->promised = 0;
     core_chore_wake(&x->chore);
 }
@@ -629,7 +335,7 @@ static enum kafka_error admit(struct partition_observer *o, const char **message
     if (x->table.ids.count < (uint32_t)x->partition->settings.queue.dedup_max) {
         return KAFKA_NONE;
     }
-    const struct band_id_rules rules = id_rules(x->partition);
+    const struct band_id_rules rules = band_index_id_rules(x->partition);
 
     if (!rules.keeps_window || !band_ids_are_full(&x->table.ids, &rules)) {
         return KAFKA_NONE;
@@ -656,7 +362,6 @@ static struct band_index *index_get(struct partition *p)
         x->partition = p;
         x->chore.run = work;
         x->retry.fire = retry_fired;
-        x->idle.fire = idle_fired;
         partition_observe(p, &x->observer, &hooks);
         core_chore_add(p->core, &x->chore);
     }
@@ -668,11 +373,7 @@ void band_index_configure(struct partition *p)
     struct band_index *x = p->settings.queue.enabled ? index_get(p) : index_of(p);
 
     if (x != NULL && !p->settings.queue.enabled && list_empty(&x->listeners)) {
-        struct task *t = task_start(x, (struct task){.kind = TASK_REMOVE, .offset = INT64_MAX});
-
-        if (t != NULL) {
-            t->index = NULL;
-        }
+        band_store_remove(x);
         index_free(x);
     }
 }
@@ -722,7 +423,7 @@ const struct list *band_index_listeners(const struct band_index *x)
 const struct band_table *band_index_table(const struct band_index *x, uint64_t *generation)
 {
     *generation = x->generation;
-    return x->is_loaded ? &x->table : NULL;
+    return x->state == BAND_INDEX_LOADED ? &x->table : NULL;
 }
 
 int64_t band_index_promised(const struct band_index *x)
@@ -737,22 +438,11 @@ int64_t band_index_goal(const struct band_index *x)
 
 int64_t band_index_corrupt_offset(const struct band_index *x)
 {
-    return x->is_loaded && x->is_stuck && x->scan_err == ERR_CORRUPT ? x->table.end : -1;
+    return x->state == BAND_INDEX_LOADED && x->is_stuck && x->scan_err == ERR_CORRUPT ? x->table.end
+                                                                                      : -1;
 }
 
 bool band_index_has_failed(const struct band_index *x)
 {
-    return x->is_loaded ? x->is_stuck : x->has_load_failed;
-}
-
-const struct band_detail *band_index_detail(struct band_index *x, const struct band_block *b)
-{
-    if (b->detail != NULL && b->place.bytes > 0) {
-        cache_touch(x, b->summary.first);
-    }
-    if (b->detail == NULL && x->read_task == NULL) {
-        x->read_task = task_start(
-            x, (struct task){.kind = TASK_READ, .place = b->place, .offset = b->summary.first});
-    }
-    return b->detail;
+    return x->state == BAND_INDEX_LOADED ? x->is_stuck : x->state == BAND_INDEX_LOAD_FAILED;
 }

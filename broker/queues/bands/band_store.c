@@ -1,0 +1,321 @@
+/* broker/queues/bands/band_store.c: moves the blocks of a band index between memory and disk.
+ *
+ * WORK     File I/O runs on helper threads. At most one task loads, writes or removes files, and at most one other task reads a block.
+ * MEMORY   The details of the BAND_CACHED_MAX most recently used blocks are cached. That cache is emptied after IDLE_US without use.
+ * FAILURE  A damaged block triggers a reload, which drops that block and all later ones.
+ */
+#include "broker/queues/bands/band_store.h"
+
+#include "base/mem.h"
+#include "storage/plog_task.h"
+
+enum { BLOCKS_BYTES_MAX = 1 << 30, FILE_BYTES = 1 << 20, IDLE_US = 10 * US_PER_S };
+
+enum task_kind { TASK_LOAD, TASK_WRITE, TASK_REMOVE, TASK_CLEAR, TASK_READ };
+
+struct band_task {
+    struct plog_task task;
+    enum task_kind kind;
+    struct band_index *index; /* NULL if the index was freed or no longer needs the result */
+    struct band_files files;  /* used by a LOAD task */
+    struct band_block block;  /* the result of a READ task */
+    struct band_place place;
+    int64_t
+        offset; /* the block's first offset for READ and WRITE, or the first file to keep for REMOVE */
+    struct buf bytes; /* the encoded block of a WRITE task */
+};
+
+/* Returns the block that starts at offset `first`, or NULL if that block was dropped. */
+static struct band_block *block_at(const struct band_index *x, int64_t first)
+{
+    size_t i = band_table_find(&x->table, first);
+
+    return i < band_table_count(&x->table) && band_table_at(&x->table, i)->summary.first == first
+               ? band_table_at(&x->table, i)
+               : NULL;
+}
+
+/* ---- the cache of details ---- */
+
+static void uncache_last(struct band_index *x)
+{
+    struct band_block *b = block_at(x, x->cached[--x->cached_count]);
+
+    if (b != NULL) {
+        band_detail_free(b->detail);
+        b->detail = NULL;
+    }
+}
+
+static void idle_fired(struct timer *t)
+{
+    struct band_index *x = CONTAINER_OF(t, struct band_index, idle);
+
+    if (x->is_used) {
+        x->is_used = false;
+        core_timer(x->partition->core, t, IDLE_US);
+        return;
+    }
+    while (x->cached_count > 0) {
+        uncache_last(x);
+    }
+}
+
+/* Marks a block as most recently used. It must be in a file and have its detail in memory. */
+static void cache_touch(struct band_index *x, int64_t first)
+{
+    int at = 0;
+
+    while (at < x->cached_count && x->cached[at] != first) {
+        at++;
+    }
+    if (at == x->cached_count) {
+        if (at == BAND_CACHED_MAX) {
+            uncache_last(x);
+        }
+        at = x->cached_count++;
+    }
+    memmove(&x->cached[1], &x->cached[0], (size_t)at * sizeof(x->cached[0]));
+    x->cached[0] = first;
+    x->is_used = true;
+    if (!timer_pending(&x->idle)) {
+        x->idle.fire = idle_fired;
+        core_timer(x->partition->core, &x->idle, IDLE_US);
+    }
+}
+
+/* ---- tasks ---- */
+
+static enum err task_work(struct plog_task *pt, struct env *env, const char *dir)
+{
+    struct band_task *t = CONTAINER_OF(pt, struct band_task, task);
+
+    switch (t->kind) {
+    case TASK_LOAD:
+        return band_files_load(env, dir, &t->files);
+    case TASK_WRITE:
+        return band_files_write(env, dir, t->place, buf_view(&t->bytes));
+    case TASK_REMOVE:
+        return band_files_remove(env, dir, t->offset);
+    case TASK_CLEAR:
+        TRY(band_files_remove(env, dir, INT64_MAX));
+        return env_sync_dir(env, dir);
+    case TASK_READ:
+        break;
+    }
+    return band_files_read(env, dir, t->place, &t->block);
+}
+
+static void task_free(struct band_task *t)
+{
+    buf_deinit(&t->files.blocks);
+    band_ids_deinit(&t->files.ids);
+    band_detail_free(t->block.detail);
+    buf_deinit(&t->bytes);
+    mem_free(t);
+}
+
+static void loaded(struct band_index *x, struct band_task *t)
+{
+    band_table_init(&x->table, &t->files);
+    x->saved = band_table_count(&x->table);
+    x->next = (struct band_place){0};
+    x->removed_below = 0;
+    x->state = BAND_INDEX_LOADED;
+    x->needs_wake = true;
+    x->generation++;
+}
+
+static void written(struct band_index *x, const struct band_task *t)
+{
+    struct band_block *b = block_at(x, t->offset);
+    uint32_t end = t->place.position + t->place.bytes;
+
+    x->next = (struct band_place){.file = t->place.file, .position = end < FILE_BYTES ? end : 0};
+    if (b == NULL) {
+        return;
+    }
+    b->place = t->place;
+    x->saved++;
+    buf_deinit(&b->detail->ids);
+    if (list_empty(&x->listeners)) {
+        band_detail_free(b->detail);
+        b->detail = NULL;
+    } else {
+        cache_touch(x, t->offset);
+    }
+}
+
+static void block_read(struct band_index *x, struct band_task *t, enum err e)
+{
+    struct band_block *b = block_at(x, t->offset);
+
+    if (b != NULL && e == OK && memcmp(&b->summary, &t->block.summary, sizeof(b->summary)) != 0) {
+        e = fail(ERR_CORRUPT, "a file of the queue index was replaced");
+    }
+    if (b != NULL && e != OK) {
+        band_index_fail(x, "read", e);
+        if (e == ERR_CORRUPT || e == ERR_IO) {
+            band_index_unload(x);
+        }
+        return;
+    }
+    if (b != NULL) {
+        ASSERT(b->detail == NULL);
+        b->detail = t->block.detail;
+        t->block.detail = NULL;
+        buf_deinit(&b->detail->ids);
+        cache_touch(x, t->offset);
+    }
+    x->needs_wake = true;
+}
+
+static void file_task_done(struct band_index *x, struct band_task *t, enum err e)
+{
+    ASSERT(x->state != BAND_INDEX_CLEARED);
+    if (x->state == BAND_INDEX_CLEARING) {
+        if (t->kind == TASK_CLEAR && (e == OK || e == ERR_NOT_FOUND)) {
+            x->state = BAND_INDEX_CLEARED;
+        }
+        return;
+    }
+    if (t->kind == TASK_LOAD) {
+        ASSERT(x->state != BAND_INDEX_LOADED);
+        x->state = e == OK || e == ERR_NOT_FOUND ? BAND_INDEX_UNLOADED : BAND_INDEX_LOAD_FAILED;
+    }
+    if (e == ERR_NOT_FOUND) { /* the log has not made its directory yet */
+        band_index_wake_later(x);
+    } else if (e != OK) {
+        band_index_fail(x, t->kind == TASK_LOAD ? "load" : "write", e);
+    } else if (t->kind == TASK_LOAD) {
+        loaded(x, t);
+    } else if (t->kind == TASK_WRITE) {
+        written(x, t);
+    }
+}
+
+static void task_done(struct plog_task *pt, enum err e)
+{
+    struct band_task *t = CONTAINER_OF(pt, struct band_task, task);
+    struct band_index *x = t->index;
+
+    if (x != NULL) {
+        if (t->kind == TASK_READ) {
+            ASSERT(x->state == BAND_INDEX_LOADED);
+            x->read_task = NULL;
+            block_read(x, t, e);
+        } else {
+            x->file_task = NULL;
+            file_task_done(x, t, e);
+        }
+        core_chore_wake(&x->chore);
+    }
+    task_free(t);
+}
+
+/* Takes ownership of the buffers in `like`. Returns NULL and schedules a retry if the task cannot start. */
+static struct band_task *task_start(struct band_index *x, struct band_task like)
+{
+    struct band_task *t = mem_alloc(sizeof(*t));
+
+    if (t != NULL) {
+        *t = like;
+        t->task = (struct plog_task){task_work, task_done};
+        t->index = x;
+    }
+    if (t == NULL || plog_task_start(x->partition->log, &t->task) != OK) {
+        buf_deinit(&like.bytes);
+        mem_free(t);
+        band_index_wake_later(x);
+        return NULL;
+    }
+    return t;
+}
+
+static void load(struct band_index *x)
+{
+    struct plog *log = x->partition->log;
+    struct band_task t = {.kind = TASK_LOAD,
+                          .files = {.log_start = plog_start(log),
+                                    .log_end = plog_durable_end(log),
+                                    .rules = band_index_id_rules(x->partition)}};
+
+    buf_init(&t.files.blocks, BLOCKS_BYTES_MAX);
+    x->file_task = task_start(x, t);
+}
+
+static void write_next(struct band_index *x)
+{
+    const struct band_block *b = band_table_at(&x->table, x->saved);
+    struct band_task t = {.kind = TASK_WRITE, .place = x->next, .offset = b->summary.first};
+
+    buf_init(&t.bytes, BAND_BLOCK_BYTES_MAX);
+    enum err e = band_block_encode(&b->summary, b->detail, &t.bytes);
+    if (e != OK) {
+        band_index_fail(x, "write", e);
+        return;
+    }
+    t.place.file = t.place.position == 0 ? b->summary.first : t.place.file;
+    t.place.bytes = (uint32_t)t.bytes.len;
+    x->file_task = task_start(x, t);
+}
+
+size_t band_store_unsaved(const struct band_index *x)
+{
+    return band_table_count(&x->table) - x->saved - (x->table.last_is_open ? 1 : 0);
+}
+
+static void maintain_files(struct band_index *x)
+{
+    /* If every saved block is below the log start, the next one begins a new file. */
+    int64_t needed = x->saved > 0 ? band_table_at(&x->table, 0)->place.file : x->table.from;
+
+    if (needed > x->removed_below) {
+        x->removed_below = needed;
+        x->next.position = x->saved > 0 ? x->next.position : 0;
+        x->file_task = task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = needed});
+    } else if (band_store_unsaved(x) > 0) {
+        write_next(x);
+    }
+}
+
+void band_store_work(struct band_index *x)
+{
+    ASSERT(x->file_task == NULL && x->state != BAND_INDEX_CLEARED);
+    if (x->state == BAND_INDEX_LOADED) {
+        maintain_files(x);
+    } else if (x->state == BAND_INDEX_CLEARING) {
+        x->file_task = task_start(x, (struct band_task){.kind = TASK_CLEAR});
+    } else {
+        load(x);
+    }
+}
+
+void band_task_detach(struct band_task **task)
+{
+    if (*task != NULL) {
+        (*task)->index = NULL;
+        *task = NULL;
+    }
+}
+
+void band_store_remove(struct band_index *x)
+{
+    struct band_task *t =
+        task_start(x, (struct band_task){.kind = TASK_REMOVE, .offset = INT64_MAX});
+
+    band_task_detach(&t);
+}
+
+const struct band_detail *band_index_detail(struct band_index *x, const struct band_block *b)
+{
+    if (b->detail != NULL && b->place.bytes > 0) {
+        cache_touch(x, b->summary.first);
+    }
+    if (b->detail == NULL && x->read_task == NULL) {
+        x->read_task = task_start(
+            x,
+            (struct band_task){.kind = TASK_READ, .place = b->place, .offset = b->summary.first});
+    }
+    return b->detail;
+}
