@@ -36,12 +36,6 @@ void dead_letters_close(struct share_partition *sp);
  * dead_letters_problem() returns any other cause as a string literal, or NULL. Call share_partition_refresh() first. */
 enum share_denial dead_letters_denial(struct share_partition *sp);
 const char *dead_letters_problem(const struct share_partition *sp);
-/* Is the group's dead-letter topic compacted? It then keeps only the last dead letter of each key. */
-bool dead_letters_are_compacted(const struct share_partition *sp);
-/* The name of the group's dead-letter topic, or of its SNS subscription's dead-letter queue. Empty if there is none. */
-struct bytes dead_letters_target(const struct share_partition *sp);
-/* True if that topic has schema validation, so that an invalid record would block all later dead letters. */
-bool dead_letters_are_validated(const struct share_partition *sp);
 
 /* Returns the violated invariant, or NULL. Call it between event loop iterations. */
 const char *dead_letters_check(const struct share_partition *sp);

@@ -4,7 +4,6 @@
  */
 #include "broker/queues/letter_search.h"
 
-#include "broker/image/leaders.h"
 #include "protocol/queue_headers.h"
 #include "protocol/sqs_record.h"
 #include "schema/apis.h"
@@ -19,11 +18,7 @@ enum {
 
 void letter_search_close(struct letter_search *s)
 {
-    if (s->is_running) {
-        broker_call_cancel(&s->call);
-        arena_deinit(&s->arena);
-        s->is_running = false;
-    }
+    task_deinit(&s->task);
 }
 
 static void finish(struct letter_search *s, bool is_complete)
@@ -43,7 +38,7 @@ static enum err read_letter(const struct letter_search *s, struct bytes headers)
         if (bytes_equal(h.key, BYTES("__dlq.errors.offset"))) {
             has_offset = bytes_to_i64(h.value, &place.offset) == OK;
         } else if (bytes_equal(h.key, BYTES(QUEUE_HEADER_ID))) {
-            has_id = sqs_uuid_parse(h.value, &id);
+            has_id = uuid_dashed_parse(h.value, &id);
         }
     }
     if (has_offset && has_id) {
@@ -79,13 +74,13 @@ static enum err read_batches(struct letter_search *s, struct bytes rest, struct 
 
 static void fetch(struct letter_search *s);
 
-static void fetched(struct broker_call *call, enum err e)
+static void fetched(struct task *t)
 {
-    struct letter_search *s = CONTAINER_OF(call, struct letter_search, call);
+    struct letter_search *s = CONTAINER_OF(t, struct letter_search, task);
     const int64_t before = s->next_offset;
     struct buf room;
 
-    if (e != OK || s->fetched.responses.len != 1 ||
+    if (t->err != OK || s->fetched.responses.len != 1 ||
         s->fetched.responses.at[0].partitions.len != 1 ||
         s->fetched.responses.at[0].partitions.at[0].error_code != KAFKA_NONE) {
         finish(s, false);
@@ -97,7 +92,7 @@ static void fetched(struct broker_call *call, enum err e)
     s->end = MIN(s->end, p->high_watermark);
     share_partition_refresh(sp);
     buf_init(&room, RECORDS_BYTES_MAX);
-    e = read_batches(s, p->records, &room);
+    const enum err e = read_batches(s, p->records, &room);
     buf_deinit(&room);
     if (e != OK || s->next_offset >= s->end || s->next_offset <= before ||
         sp->partition->core->stopping) {
@@ -110,30 +105,31 @@ static void fetched(struct broker_call *call, enum err e)
 
 static void fetch(struct letter_search *s)
 {
-    struct fetch_request_topic topic = {.topic_id = s->call.topic_id};
+    struct fetch_request_topic topic = {.topic_id = s->leader.topic_id};
     struct fetch_request in;
 
     fetch_request_init(&in);
-    arena_reset(&s->arena);
-    topic.partitions = fetch_request_partitions_new(&s->arena, 1);
+    arena_reset(s->task.arena);
+    topic.partitions = fetch_request_partitions_new(s->task.arena, 1);
     if (topic.partitions.len == 1) { /* otherwise the call fails, as its arena is exhausted */
-        topic.partitions.at[0].partition = s->call.partition;
+        topic.partitions.at[0].partition = s->leader.partition;
         topic.partitions.at[0].fetch_offset = s->next_offset;
         topic.partitions.at[0].partition_max_bytes = FETCH_BYTES;
     }
     in.topics = (struct fetch_request_topics){&topic, 1};
-    s->call.api = API_FETCH;
-    s->call.in = &in;
-    s->call.out = &s->fetched;
-    s->call.done = fetched;
-    broker_call_start(s->sp->partition->core, s->leader, &s->call);
-    s->call.in = NULL;
+    task_call(&s->task,
+              (struct task_call){.to = s->leader,
+                                 .api = API_FETCH,
+                                 .in = &in,
+                                 .out = &s->fetched,
+                                 .timeout_us = CALL_US},
+              fetched);
 }
 
-static void start_found(struct broker_call *call, enum err e)
+static void start_found(struct task *t)
 {
-    struct letter_search *s = CONTAINER_OF(call, struct letter_search, call);
-    const bool is_known = e == OK && s->listed.topics.len == 1 &&
+    struct letter_search *s = CONTAINER_OF(t, struct letter_search, task);
+    const bool is_known = t->err == OK && s->listed.topics.len == 1 &&
                           s->listed.topics.at[0].partitions.len == 1 &&
                           s->listed.topics.at[0].partitions.at[0].error_code == KAFKA_NONE;
 
@@ -175,21 +171,16 @@ bool letter_search_start(struct letter_search *s, const struct image_topic *queu
         .weir_time_of_offset = -1};
     struct list_offsets_request_topic topic = {.name = queue->name, .partitions = {&partition, 1}};
     const struct list_offsets_request in = {.replica_id = -1, .topics = {&topic, 1}};
-    const int32_t leader = leader_of(queue, partition.partition_index).broker;
 
-    arena_init(&s->arena, RECORDS_BYTES_MAX);
-    s->is_running = true;
+    task_init(&s->task, c, RECORDS_BYTES_MAX);
     s->end = INT64_MAX;
-    s->leader = leader < 0 ? BROKER_CALL_ANY : leader;
-    s->call = (struct broker_call){.api = API_LIST_OFFSETS,
-                                   .in = &in,
-                                   .out = &s->listed,
-                                   .arena = &s->arena,
-                                   .timeout_us = CALL_US,
-                                   .topic_id = queue->id,
-                                   .partition = partition.partition_index,
-                                   .done = start_found};
-    broker_call_start(c, s->leader, &s->call);
-    s->call.in = NULL;
+    s->leader = task_leader(queue->id, partition.partition_index);
+    task_call(&s->task,
+              (struct task_call){.to = s->leader,
+                                 .api = API_LIST_OFFSETS,
+                                 .in = &in,
+                                 .out = &s->listed,
+                                 .timeout_us = CALL_US},
+              start_found);
     return true;
 }

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "broker/calls/broker_call.h"
+#include "broker/calls/task.h"
 #include "broker/queues/share_partition.h"
 #include "schema/fetch.h"
 #include "schema/list_offsets.h"
@@ -18,14 +18,11 @@ struct letter_search {
     /* Called once, never inside letter_search_start(). It may close and free the search. */
     void (*done)(struct letter_search *s, bool is_complete);
 
-    bool is_running; /* read-only */
-
     /* Private to letter_search.c. */
-    struct arena arena;
-    struct broker_call call;
+    struct task task;
+    struct task_target leader;
     struct list_offsets_response listed;
     struct fetch_response fetched;
-    int32_t leader;
     int64_t next_offset, end;
 };
 

@@ -69,5 +69,6 @@ void share_settings_resolve(const struct config *config, const struct image *ima
     out->is_unlimited = bytes_equal(attempts, BYTES("unlimited"));
     out->has_own_attempts = out->is_unlimited || attempts_max > 0;
     out->is_subscription = subscription_of_group(group, &(struct uuid){0});
+    out->dead_letter_route = image_dead_letter_route(image, group, out->dead_letter_topic);
     resolve_reset(group_config_text(&v, own, GROUP_CONFIG_SHARE_AUTO_OFFSET_RESET), out);
 }

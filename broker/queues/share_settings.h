@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/image/config_view.h"
+#include "broker/image/dead_letter_route.h"
 
 enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
 
@@ -23,6 +24,7 @@ struct share_settings {
     bool dead_letter_copy;           /* errors.deadletterqueue.copy.record.enable */
     struct bytes dead_letter_prefix; /* the broker's errors.deadletterqueue.topic.name.prefix */
     bool dead_letter_create; /* the broker's errors.deadletterqueue.auto.create.topics.enable */
+    enum dead_letter_route dead_letter_route;
 
     int64_t backoff_ms;     /* weir.share.backoff.ms; 0: none */
     int64_t backoff_max_ms; /* weir.share.backoff.max.ms */

@@ -4,6 +4,7 @@
  */
 #include "broker/queues/share_stop.h"
 
+#include "broker/queues/dead_letter_target.h"
 #include "broker/queues/share_acquire.h"
 #include "broker/queues/share_decision.h"
 #include "broker/queues/share_events.h"

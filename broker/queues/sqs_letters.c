@@ -12,14 +12,6 @@
 
 enum { NUMBER_BYTES = 24 };
 
-bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target)
-{
-    const struct sqs_queue_record *source = image_sqs_queue_of_group(image, group);
-
-    return source != NULL && bytes_equal(source->dead_letter_queue, target) &&
-           image_sqs_queue(image, target) != NULL;
-}
-
 bool sqs_letter_keeps(const struct image *image, struct bytes source,
                       const struct record_header *header)
 {
@@ -42,17 +34,17 @@ enum err sqs_letter_identify(const struct record *original, const struct sqs_rec
 {
     struct bytes rest = original == NULL ? BYTES_NULL : original->headers;
     bool has_id = false, has_time = original == NULL;
-    char derived[SQS_UUID_TEXT_BYTES + 1], time_text[NUMBER_BYTES];
+    char derived[UUID_DASHED_BYTES + 1], time_text[NUMBER_BYTES];
     struct record_header h;
     struct uuid id;
 
     while (record_header_next(&rest, &h)) {
         has_id =
-            has_id || (bytes_equal(h.key, BYTES(SQS_HEADER_ID)) && sqs_uuid_parse(h.value, &id));
+            has_id || (bytes_equal(h.key, BYTES(SQS_HEADER_ID)) && uuid_dashed_parse(h.value, &id));
         has_time = has_time || bytes_equal(h.key, BYTES(SQS_HEADER_SENT));
     }
     TRY(sqs_derived_id(place, &id));
-    sqs_uuid_text(id, derived);
+    (void)uuid_dashed_text(id, derived);
     snprintf(time_text, sizeof(time_text), "%" PRId64, place->timestamp_ms);
     if (!has_id) {
         TRY(add_header(headers, count, BYTES(SQS_HEADER_ID), derived));

@@ -9,9 +9,6 @@
 #include "protocol/record.h"
 #include "protocol/sqs_record.h"
 
-/* Is the group that of an SQS queue, and the topic the queue that its RedrivePolicy names? */
-bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target);
-
 /* Returns whether the letter keeps this header of a record of the queue `source`. */
 bool sqs_letter_keeps(const struct image *image, struct bytes source,
                       const struct record_header *header);
