@@ -2,7 +2,7 @@
  * (broker/coordinators/share/share_request.h).
  */
 #include "schema/share_fetch.h"
-#include "broker/coordinators/share/share_request.h"
+#include "broker/coordinators/share/share_messages.h"
 #include "broker/handlers/handler.h"
 
 enum {
@@ -39,47 +39,7 @@ static void write_partition(struct arena *a, const struct share_target *t,
 
 static void write_response(struct share_request *r)
 {
-    struct arena *a = r->rq->arena;
-    struct share_fetch_response *out = r->rq->out;
-    int32_t at = 0;
-
-    out->error_code = r->error;
-    out->error_message = r->message;
-    out->acquisition_lock_timeout_ms = r->lock_ms;
-    out->responses = share_fetch_response_topics_new(a, share_request_topic_count(r));
-    for (int32_t i = 0; i < out->responses.len; i++) {
-        struct share_fetch_response_topic *topic = &out->responses.at[i];
-
-        topic->topic_id = r->targets[at].id.topic_id;
-        topic->partitions = share_fetch_response_partitions_new(a, share_request_topic_len(r, at));
-        for (int32_t k = 0; k < topic->partitions.len; k++) {
-            write_partition(a, &r->targets[at++], &topic->partitions.at[k]);
-        }
-    }
-    out->node_endpoints = share_fetch_response_node_endpoints_new(a, r->hints.count);
-    for (int32_t i = 0; i < out->node_endpoints.len; i++) {
-        const struct broker_view *b = &r->hints.at[i];
-
-        out->node_endpoints.at[i] = (struct share_fetch_response_node_endpoint){
-            .node_id = b->id, .host = b->host, .port = b->port, .rack = b->rack};
-    }
-}
-
-static struct share_target target_of(struct arena *a, struct uuid topic_id,
-                                     const struct share_fetch_request_partition *in)
-{
-    int32_t count = in->acknowledgement_batches.len;
-    struct share_ack *acks = ARENA_ARRAY(a, struct share_ack, count);
-
-    for (int32_t i = 0; acks != NULL && i < count; i++) {
-        const struct share_fetch_request_acknowledgement_batch *b =
-            &in->acknowledgement_batches.at[i];
-
-        acks[i] = (struct share_ack){b->first_offset, b->last_offset, b->acknowledge_types.at,
-                                     b->acknowledge_types.len};
-    }
-    return (struct share_target){
-        .id = {topic_id, in->partition_index}, .acks = acks, .ack_count = count};
+    SHARE_RESPONSE_WRITE(r, share_fetch, write_partition);
 }
 
 static void read_forgotten(struct share_request *r, const struct share_fetch_request *in)
@@ -103,7 +63,7 @@ static void read_forgotten(struct share_request *r, const struct share_fetch_req
 void handle_share_fetch(struct request *rq, const struct share_fetch_request *in,
                         struct share_fetch_response *out)
 {
-    int32_t count = 0, at = 0;
+    int32_t count = 0;
 
     if (in->is_renew_ack && (in->max_bytes != 0 || in->min_bytes != 0 || in->max_records != 0 ||
                              in->max_wait_ms != 0)) {
@@ -119,25 +79,15 @@ void handle_share_fetch(struct request *rq, const struct share_fetch_request *in
     if (r == NULL) {
         return;
     }
-    for (int32_t i = 0; i < in->topics.len; i++) {
-        const struct share_fetch_request_topic *topic = &in->topics.at[i];
-
-        for (int32_t k = 0; k < topic->partitions.len; k++) {
-            r->targets[at++] = target_of(rq->arena, topic->topic_id, &topic->partitions.at[k]);
-        }
-    }
+    SHARE_REQUEST_READ(r, share_fetch, in);
     read_forgotten(r, in);
-    r->call.group = in->group_id;
-    r->call.member = in->member_id;
     r->call.records_max = MAX(in->max_records, 0);
     r->call.bytes_max = (size_t)MAX(in->max_bytes, 0);
     r->call.bytes_min = (size_t)MAX(MIN(in->min_bytes, in->max_bytes), 0);
     r->call.batch_size = MAX(in->batch_size, 0);
     r->call.record_limit = in->share_acquire_mode == ACQUIRE_RECORD_LIMIT;
     r->call.wait_us = (uint64_t)MIN(MAX(in->max_wait_ms, 0), (int32_t)WAIT_MS_MAX) * US_PER_MS;
-    r->epoch = in->share_session_epoch;
     r->is_fetch = true;
-    r->may_renew = in->is_renew_ack;
     r->done = write_response;
     share_request_start(r);
 }

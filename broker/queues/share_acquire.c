@@ -12,12 +12,12 @@
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_key_scan.h"
 #include "broker/queues/share_keys.h"
-#include "broker/queues/share_reply.h"
 #include "broker/queues/share_schedule.h"
 
 enum {
     WORK_MAX = 16384, /* budget in share_reader.work: about half a millisecond */
     PIECE_WORK = 4,
+    RANGES_MAX = 512,       /* a batch with more acquired ranges is sent whole */
     POLLING_MS = 10 * 1000, /* a group that has fetched within this time is being polled */
 };
 
@@ -47,8 +47,91 @@ struct walk {
     int16_t isolated_count; /* delivery count of the records that isolate() chose, or 0 */
     struct share_span
         *fresh; /* the newest locked span, if it has new records and can be extended */
-    struct share_reply reply;
+    struct share_range ranges[RANGES_MAX]; /* acquired in the reader's current batch */
+    size_t range_count;
 };
+
+/* ---- the reply ---- */
+
+/* Copies the added records. Call it before the reader leaves their batch. */
+static void reply_flush(struct walk *w)
+{
+    if (w->range_count > RANGES_MAX) {
+        w->ranges[0] = (struct share_range){0, w->sp->reader.batch.header.record_count};
+        w->range_count = 1;
+    }
+    if (w->range_count > 0) {
+        share_reader_copy(&w->sp->reader, w->ranges, w->range_count, &w->part->record_bytes);
+    }
+    w->range_count = 0;
+}
+
+/* Reserves the memory for one more range of the reader's batch, so that no record is locked without being sent. Returns false if the
+ * reply is full or memory is short. If an empty reply has no memory, it sets the part's error. */
+static bool reply_reserve(struct walk *w)
+{
+    struct share_part *part = w->part;
+    size_t bytes = w->sp->reader.batch.bytes.len;
+    bool is_first = part->is_first && part->record_count == 0;
+
+    if (w->range_count == 0 && !is_first && part->record_bytes.len + bytes > part->bytes_max) {
+        return false;
+    }
+    if (buf_reserve(&part->record_bytes, bytes) != OK ||
+        buf_reserve(&part->acquired_ranges, sizeof(struct share_acquired)) != OK) {
+        part->error = part->record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
+        return false;
+    }
+    return true;
+}
+
+static struct share_acquired *last_acquired(const struct share_part *part)
+{
+    const struct buf *b = &part->acquired_ranges;
+
+    ASSERT(b->len > 0);
+    return (struct share_acquired *)(void *)(b->at + b->len) - 1;
+}
+
+/* Returns whether records of this span, from `first` on, extend the last acquired range. As in Kafka, a range ends at the first batch
+ * boundary after batch_size records. */
+static bool reply_continues(const struct walk *w, int64_t first, const struct share_span *span)
+{
+    if (w->part->record_count == 0) {
+        return false;
+    }
+    const struct share_acquired *last = last_acquired(w->part);
+    const struct share_call *call = w->part->call;
+
+    return last->last_offset + 1 == first && last->delivery_count == span->delivery_count &&
+           last->first_received_ms == span->first_received_ms &&
+           (w->range_count > 0 || call->record_limit || call->batch_size <= 0 ||
+            first - last->first_offset < call->batch_size);
+}
+
+/* Adds records of `span`, which must come after all earlier ones. */
+static void reply_add(struct walk *w, struct share_range range, const struct share_span *span)
+{
+    struct share_part *part = w->part;
+    size_t count = w->range_count;
+
+    if (!reply_continues(w, range.first, span)) {
+        part->acquired_ranges.len += sizeof(struct share_acquired);
+        *last_acquired(part) =
+            (struct share_acquired){.first_offset = range.first,
+                                    .delivery_count = span->delivery_count,
+                                    .first_received_ms = span->first_received_ms};
+    }
+    last_acquired(part)->last_offset = range.last;
+    if (count > 0 && count <= RANGES_MAX && w->ranges[count - 1].last + 1 == range.first) {
+        w->ranges[count - 1].last = range.last;
+    } else if (w->range_count++ < RANGES_MAX) {
+        w->ranges[count] = range;
+    }
+    part->record_count += (int32_t)(range.last - range.first + 1);
+    w->room -= range.last - range.first + 1;
+    w->last_offset = range.last;
+}
 
 /* ---- pieces ---- */
 
@@ -106,22 +189,15 @@ static void close_runs(struct walk *w)
     }
 }
 
-static void add_to_reply(struct walk *w, struct share_range range, const struct share_span *span)
-{
-    share_reply_add(&w->reply, range, span);
-    w->room -= range.last - range.first + 1;
-    w->last_offset = range.last;
-}
-
 static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
 {
     struct share_range range = {w->offset, last};
     bool is_plain = w->span == NULL && key_hash == 0;
 
     ASSERT(range.first > w->last_offset && last < partition_high_watermark(w->sp->partition));
-    if (is_plain && w->fresh != NULL && share_reply_continues(&w->reply, range.first, w->fresh)) {
+    if (is_plain && w->fresh != NULL && reply_continues(w, range.first, w->fresh)) {
         share_spans_extend(w->state, w->fresh, last);
-        add_to_reply(w, range, w->fresh);
+        reply_add(w, range, w->fresh);
         return;
     }
     if (w->span != NULL && span_is_failing(w->span)) {
@@ -138,7 +214,7 @@ static void deliver(struct walk *w, int64_t last, uint64_t key_hash)
     if (!w->state->failed && span != NULL) {
         w->fresh = is_plain ? span : NULL;
         w->priority = span->priority;
-        add_to_reply(w, range, span);
+        reply_add(w, range, span);
         if (w->hiding.is_receipt && span->key != NULL) {
             continue_run(w, span->key);
         }
@@ -207,7 +283,7 @@ static void apply(struct walk *w, int64_t last, const struct share_decision *v)
         return;
     } else if (w->span != NULL && span_is_exhausted(w->state, w->span)) {
         give_up_exhausted(w, last);
-    } else if ((w->room <= 0 && w->is_strict) || !share_reply_reserve(&w->reply)) {
+    } else if ((w->room <= 0 && w->is_strict) || !reply_reserve(w)) {
         w->is_over = true;
         return;
     } else {
@@ -290,10 +366,10 @@ static enum err walk_batch(struct walk *w)
     bool is_deliverable = false;
     int64_t next = 0;
 
-    if (w->reply.range_count > 0 && w->offset >= batch_next_offset(h)) {
-        share_reply_flush(&w->reply);
+    if (w->range_count > 0 && w->offset >= batch_next_offset(h)) {
+        reply_flush(w);
     }
-    enum err e = w->reply.range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
+    enum err e = w->range_count > 0 ? OK : share_reader_batch(reader, w->offset, &next);
 
     if (e == ERR_NOT_FOUND) {
         skip_to(w, MIN(next, w->end));
@@ -462,7 +538,7 @@ static enum err walk(struct walk *w)
     if (w->failure.err != OK) {
         share_partition_plan_sweep(sp); /* the sweep detects when the log is repaired */
     }
-    share_reply_flush(&w->reply);
+    reply_flush(w);
     share_reader_release(&sp->reader);
     if (e == ERR_NOT_FOUND && sp->state.keys.starved.root != NULL) {
         return scanned;
@@ -508,7 +584,6 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     struct walk w = {
         .sp = sp,
         .part = part,
-        .reply = {.part = part, .reader = &sp->reader},
         .holder = {.member = call->member, .client_id = call->client_id, .now_ms = now_ms},
         .hiding = {.holder = call->member,
                    .client_id = call->client_id,

@@ -12,8 +12,6 @@
 #include "broker/queues/share_events.h"
 #include "broker/queues/share_hidden.h"
 #include "broker/queues/share_leader.h"
-#include "broker/queues/share_min_bytes.h"
-#include "broker/queues/share_repeat.h"
 #include "broker/queues/share_start.h"
 
 /* Like share_leader_get(), but also checks the feature level if the call uses receipts. */
@@ -172,6 +170,112 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     share_leader_await(l, &part->ack_waiter);
 }
 
+/* ---- repeating a receive ---- */
+
+/* Copies the records that lie in the batch of offsets[0], and sets *copied to their number. */
+static enum err copy_batch(struct share_reader *reader, const int64_t *offsets, int count,
+                           struct buf *out, int *copied)
+{
+    struct share_range ranges[SHARE_ATTEMPT_RECORDS_MAX];
+    int64_t next = 0;
+    int n = 0;
+
+    TRY(share_reader_batch(reader, offsets[0], &next));
+    TRY(buf_reserve(out, reader->batch.bytes.len));
+    do {
+        ranges[n] = (struct share_range){offsets[n], offsets[n]};
+        n++;
+    } while (n < count && offsets[n] < batch_next_offset(&reader->batch.header));
+    share_reader_copy(reader, ranges, (size_t)n, out);
+    *copied = n;
+    return OK;
+}
+
+static enum err fill_reply(struct share_partition *sp, struct share_part *part,
+                           const int64_t *offsets, int count)
+{
+    for (int i = 0, copied = 0; i < count; i += copied) {
+        TRY(copy_batch(&sp->reader, offsets + i, count - i, &part->record_bytes, &copied));
+    }
+    for (int i = 0; i < count; i++) {
+        const struct share_span *span = share_spans_from(&sp->state, offsets[i]);
+        const struct share_acquired range = {offsets[i], offsets[i], span->delivery_count,
+                                             span->first_received_ms};
+
+        TRY(buf_add(&part->acquired_ranges,
+                    (struct bytes){(const uint8_t *)&range, sizeof(range)}));
+    }
+    return OK;
+}
+
+/* Answers a receive that has the attempt id of an earlier one. Returns false if the receive is a new one. Otherwise the part has all
+ * the earlier records, or is busy because they are being read, or has an error. */
+static bool repeat_receive(struct share_partition *sp, struct share_part *part)
+{
+    const struct share_receive *receive = &part->call->receive;
+    int64_t offsets[SHARE_ATTEMPT_RECORDS_MAX], now_ms = share_partition_time(sp).monotonic_ms;
+    int count = share_hidden_attempt(&sp->state, receive->attempt_id, now_ms, offsets);
+
+    if (count == 0) {
+        return false;
+    }
+    enum err e = count > part->records_max ? ERR_NOT_FOUND : fill_reply(sp, part, offsets, count);
+
+    share_reader_release(&sp->reader);
+    if (e == OK) {
+        share_hidden_repeat(&sp->state, receive->attempt_id, now_ms, receive->hide_ms);
+        part->record_count = count;
+        return true;
+    }
+    part->record_bytes.len = part->acquired_ranges.len = 0;
+    if (e == ERR_NOT_FOUND) { /* retention has deleted a record, or the receive asks for fewer */
+        share_hidden_forget(&sp->state, receive->attempt_id);
+        return false;
+    }
+    part->is_busy = e == ERR_AGAIN;
+    part->error = e == ERR_AGAIN ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
+    return true;
+}
+
+/* ---- fetch.min.bytes ---- */
+
+enum { BATCHES_MAX = 256 }; /* batches examined; the size of later ones is extrapolated */
+
+/* The offset of the next record to deliver; -1 if that would need a search. */
+static int64_t next_offset(struct share_partition *sp)
+{
+    const struct share_span *span = share_turns_oldest(&sp->state);
+    struct bands_run run;
+
+    if (bands_peek(sp->bands, share_partition_end(sp), &run) == OK) {
+        return span == NULL ? run.offset : MIN(run.offset, span_first(span));
+    }
+    return span == NULL ? -1 : span_first(span);
+}
+
+/* Returns how many bytes are ready for a fetch, capped at `enough`. As in Kafka, it adds up all batches from the next record on,
+ * whether or not the group would deliver them. It also returns `enough` if the records would have to be read from disk.
+ * share_can_acquire() must be true. */
+static size_t ready_bytes(struct share_partition *sp, size_t enough)
+{
+    int64_t from = next_offset(sp), offset = from, end = share_partition_end(sp), next = 0;
+    size_t bytes = from < 0 ? enough : 0;
+
+    for (int batches = 0; bytes < enough && offset < end && batches < BATCHES_MAX; batches++) {
+        enum err e = share_reader_batch(&sp->reader, offset, &next);
+
+        offset = e == OK ? batch_next_offset(&sp->reader.batch.header) : next;
+        bytes += e == OK ? sp->reader.batch.bytes.len : e == ERR_NOT_FOUND ? 0 : enough;
+    }
+    share_reader_release(&sp->reader);
+    if (bytes < enough && offset < end && offset > from) {
+        double all = (double)bytes * (double)(end - from) / (double)(offset - from);
+
+        bytes = all < (double)enough ? (size_t)all : enough;
+    }
+    return MIN(bytes, enough);
+}
+
 /* ---- acquiring ---- */
 
 static void confirmed(struct replica_confirmation *c, bool leads)
@@ -225,7 +329,7 @@ static void locks_stored(struct share_waiter *w, enum kafka_error error)
 static void receive(struct share_partition *sp, struct share_part *part)
 {
     share_partition_advance(sp);
-    if (part->call->receive.attempt_id.len == 0 || sp->state.failed || !share_repeat(sp, part)) {
+    if (part->call->receive.attempt_id.len == 0 || sp->state.failed || !repeat_receive(sp, part)) {
         share_acquire(sp, part);
     }
 }
@@ -233,7 +337,7 @@ static void receive(struct share_partition *sp, struct share_part *part)
 static void acquire_if_enough(struct share_partition *sp, struct share_part *part)
 {
     size_t ready = part->bytes_min > 1 && share_free_locks(sp) > 0 && share_can_acquire(sp)
-                       ? share_ready_bytes(sp, part->bytes_min)
+                       ? ready_bytes(sp, part->bytes_min)
                        : part->bytes_min;
 
     if (ready > 0 && ready < part->bytes_min) {
