@@ -22,13 +22,13 @@ static void received(struct share_call *call)
     const struct share_part *part = &r->part;
     struct queue_receive_response *out = r->rq->out;
 
-    out->error_code = part->error;
-    out->is_full = part->has_most_receipts;
-    out->state_epoch = part->state_epoch;
-    out->records = part->records.len > 0 ? part->records : BYTES("");
-    out->ranges = queue_receive_response_ranges_new(r->rq->arena, part->acquired_count);
+    out->error_code = part->result.error;
+    out->is_full = part->result.has_most_receipts;
+    out->state_epoch = part->result.state_epoch;
+    out->records = part->result.records.len > 0 ? part->result.records : BYTES("");
+    out->ranges = queue_receive_response_ranges_new(r->rq->arena, part->result.acquired_count);
     for (int32_t i = 0; i < out->ranges.len; i++) {
-        const struct share_acquired *range = &part->acquired[i];
+        const struct share_acquired *range = &part->result.acquired[i];
 
         out->ranges.at[i] =
             (struct queue_receive_response_range){.first_offset = range->first_offset,
@@ -66,9 +66,9 @@ void handle_queue_receive(struct request *rq, const struct queue_receive_request
         return;
     }
     r->rq = rq;
-    r->part.topic_id = in->topic_id;
-    r->part.partition = in->partition;
-    r->part.acquire = true;
+    r->part.request.topic_id = in->topic_id;
+    r->part.request.partition = in->partition;
+    r->part.request.acquire = true;
     r->call.core = rq->core;
     r->call.caller = &rq->caller;
     r->call.parts = &r->part;

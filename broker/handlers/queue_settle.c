@@ -35,15 +35,15 @@ static void settled(struct share_call *call)
 {
     struct settling *s = CONTAINER_OF(call, struct settling, call);
     struct queue_settle_response *out = s->rq->out;
-    int8_t *outcomes = ARENA_ARRAY(s->rq->arena, int8_t, s->part.receipt_count);
+    int8_t *outcomes = ARENA_ARRAY(s->rq->arena, int8_t, s->part.request.receipt_count);
 
-    out->error_code = s->part.ack_error;
+    out->error_code = s->part.result.ack_error;
     if (outcomes != NULL && out->error_code == KAFKA_NONE) {
-        for (int32_t i = 0; i < s->part.receipt_count; i++) {
-            outcomes[i] = (int8_t)outcome_of(&s->part.receipts[i]);
+        for (int32_t i = 0; i < s->part.request.receipt_count; i++) {
+            outcomes[i] = (int8_t)outcome_of(&s->part.request.receipts[i]);
         }
         out->outcomes.at = outcomes;
-        out->outcomes.len = s->part.receipt_count;
+        out->outcomes.len = s->part.request.receipt_count;
     }
     request_release(s->rq);
 }
@@ -66,18 +66,18 @@ static bool read_receipts(struct arena *a, const struct queue_settle_request *in
         in->receipts.len > SHARE_PART_RECEIPTS_MAX) {
         return false;
     }
-    part->receipts = ARENA_ARRAY(a, struct share_receipt, in->receipts.len);
-    part->receipt_count = in->receipts.len;
-    for (int32_t i = 0; part->receipts != NULL && i < in->receipts.len; i++) {
+    part->request.receipts = ARENA_ARRAY(a, struct share_receipt, in->receipts.len);
+    part->request.receipt_count = in->receipts.len;
+    for (int32_t i = 0; part->request.receipts != NULL && i < in->receipts.len; i++) {
         const struct queue_settle_request_receipt *r = &in->receipts.at[i];
 
-        part->receipts[i] = (struct share_receipt){.offset = r->offset,
-                                                   .state_epoch = r->state_epoch,
-                                                   .delivery_count = r->receive_count,
-                                                   .action = actions[in->action],
-                                                   .hide_ms = MAX(r->hide_ms, 0)};
+        part->request.receipts[i] = (struct share_receipt){.offset = r->offset,
+                                                           .state_epoch = r->state_epoch,
+                                                           .delivery_count = r->receive_count,
+                                                           .action = actions[in->action],
+                                                           .hide_ms = MAX(r->hide_ms, 0)};
     }
-    return part->receipts != NULL;
+    return part->request.receipts != NULL;
 }
 
 void handle_queue_settle(struct request *rq, const struct queue_settle_request *in,
@@ -95,8 +95,8 @@ void handle_queue_settle(struct request *rq, const struct queue_settle_request *
         return;
     }
     s->rq = rq;
-    s->part.topic_id = in->topic_id;
-    s->part.partition = in->partition;
+    s->part.request.topic_id = in->topic_id;
+    s->part.request.partition = in->partition;
     s->call.core = rq->core;
     s->call.caller = &rq->caller;
     s->call.parts = &s->part;

@@ -27,10 +27,13 @@ struct watching {
 
 static enum watch_result result_of(const struct share_part *part)
 {
-    if (part->error != KAFKA_NONE) {
-        return part->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? WATCH_BACKLOG : WATCH_FAILED;
+    if (part->result.error != KAFKA_NONE) {
+        return part->result.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ? WATCH_BACKLOG
+                                                                      : WATCH_FAILED;
     }
-    return !part->is_ready ? WATCH_NOTHING : part->has_waited ? WATCH_ARRIVED : WATCH_BACKLOG;
+    return !part->result.is_ready    ? WATCH_NOTHING
+           : part->result.has_waited ? WATCH_ARRIVED
+                                     : WATCH_BACKLOG;
 }
 
 static void stop_all(struct watching *w)
@@ -70,14 +73,14 @@ static void start_next(struct watching *w, const struct queue_watch_request *in)
     uint64_t wait_us = (uint64_t)MIN(MAX(in->wait_ms, 0), (int32_t)WATCH_WAIT_MS) * US_PER_MS;
 
     one->all = w;
-    one->part.topic_id = wanted->topic_id;
-    one->part.partition = wanted->partition;
-    one->part.error =
+    one->part.request.topic_id = wanted->topic_id;
+    one->part.request.partition = wanted->partition;
+    one->part.result.error =
         queue_access(w->rq, wanted->topic_id, wanted->partition, ACL_READ, &one->call.group);
-    if (one->part.error != KAFKA_NONE) {
-        one->part.error = KAFKA_UNKNOWN_TOPIC_ID;
+    if (one->part.result.error != KAFKA_NONE) {
+        one->part.result.error = KAFKA_UNKNOWN_TOPIC_ID;
     }
-    one->part.acquire = one->part.error == KAFKA_NONE;
+    one->part.request.acquire = one->part.result.error == KAFKA_NONE;
     one->call.core = w->rq->core;
     one->call.parts = &one->part;
     one->call.count = 1;

@@ -12,8 +12,9 @@ static void write_partition(struct arena *a, const struct share_target *t,
     *out = (struct share_acknowledge_response_partition){
         .partition_index = t->id.partition,
         .error_code = t->ack_error,
-        .error_message =
-            t->part != NULL && t->part->ack_count > 0 ? t->part->ack_message : BYTES_NULL,
+        .error_message = t->part != NULL && t->part->request.ack_count > 0
+                             ? t->part->result.ack_message
+                             : BYTES_NULL,
         .current_leader = {.leader_id = t->leader.broker, .leader_epoch = t->leader.epoch},
     };
 }

@@ -23,12 +23,14 @@ static void write_partition(struct arena *a, const struct share_target *t,
     if (t->part == NULL) {
         return;
     }
-    out->error_message = t->part->message;
-    out->acknowledge_error_message = t->part->ack_count > 0 ? t->part->ack_message : BYTES_NULL;
-    out->records = t->part->records.len > 0 ? t->part->records : BYTES("");
-    out->acquired_records = share_fetch_response_acquired_records_new(a, t->part->acquired_count);
+    out->error_message = t->part->result.message;
+    out->acknowledge_error_message =
+        t->part->request.ack_count > 0 ? t->part->result.ack_message : BYTES_NULL;
+    out->records = t->part->result.records.len > 0 ? t->part->result.records : BYTES("");
+    out->acquired_records =
+        share_fetch_response_acquired_records_new(a, t->part->result.acquired_count);
     for (int32_t i = 0; i < out->acquired_records.len; i++) {
-        const struct share_acquired *range = &t->part->acquired[i];
+        const struct share_acquired *range = &t->part->result.acquired[i];
 
         out->acquired_records.at[i] =
             (struct share_fetch_response_acquired_record){.first_offset = range->first_offset,

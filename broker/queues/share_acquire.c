@@ -61,7 +61,8 @@ static void reply_flush(struct walk *w)
         w->range_count = 1;
     }
     if (w->range_count > 0) {
-        share_reader_copy(&w->sp->reader, w->ranges, w->range_count, &w->part->record_bytes);
+        share_reader_copy(&w->sp->reader, w->ranges, w->range_count,
+                          &w->part->attempt.record_bytes);
     }
     w->range_count = 0;
 }
@@ -72,14 +73,15 @@ static bool reply_reserve(struct walk *w)
 {
     struct share_part *part = w->part;
     size_t bytes = w->sp->reader.batch.bytes.len;
-    bool is_first = part->is_first && part->record_count == 0;
+    bool is_first = part->attempt.is_first && part->attempt.record_count == 0;
 
-    if (w->range_count == 0 && !is_first && part->record_bytes.len + bytes > part->bytes_max) {
+    if (w->range_count == 0 && !is_first &&
+        part->attempt.record_bytes.len + bytes > part->attempt.bytes_max) {
         return false;
     }
-    if (buf_reserve(&part->record_bytes, bytes) != OK ||
-        buf_reserve(&part->acquired_ranges, sizeof(struct share_acquired)) != OK) {
-        part->error = part->record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
+    if (buf_reserve(&part->attempt.record_bytes, bytes) != OK ||
+        buf_reserve(&part->attempt.acquired_ranges, sizeof(struct share_acquired)) != OK) {
+        part->result.error = part->attempt.record_count == 0 ? KAFKA_STORAGE_ERROR : KAFKA_NONE;
         return false;
     }
     return true;
@@ -87,7 +89,7 @@ static bool reply_reserve(struct walk *w)
 
 static struct share_acquired *last_acquired(const struct share_part *part)
 {
-    const struct buf *b = &part->acquired_ranges;
+    const struct buf *b = &part->attempt.acquired_ranges;
 
     ASSERT(b->len > 0);
     return (struct share_acquired *)(void *)(b->at + b->len) - 1;
@@ -97,7 +99,7 @@ static struct share_acquired *last_acquired(const struct share_part *part)
  * boundary after batch_size records. */
 static bool reply_continues(const struct walk *w, int64_t first, const struct share_span *span)
 {
-    if (w->part->record_count == 0) {
+    if (w->part->attempt.record_count == 0) {
         return false;
     }
     const struct share_acquired *last = last_acquired(w->part);
@@ -116,7 +118,7 @@ static void reply_add(struct walk *w, struct share_range range, const struct sha
     size_t count = w->range_count;
 
     if (!reply_continues(w, range.first, span)) {
-        part->acquired_ranges.len += sizeof(struct share_acquired);
+        part->attempt.acquired_ranges.len += sizeof(struct share_acquired);
         *last_acquired(part) =
             (struct share_acquired){.first_offset = range.first,
                                     .delivery_count = span->delivery_count,
@@ -128,7 +130,7 @@ static void reply_add(struct walk *w, struct share_range range, const struct sha
     } else if (w->range_count++ < RANGES_MAX) {
         w->ranges[count] = range;
     }
-    part->record_count += (int32_t)(range.last - range.first + 1);
+    part->attempt.record_count += (int32_t)(range.last - range.first + 1);
     w->room -= range.last - range.first + 1;
     w->last_offset = range.last;
 }
@@ -175,7 +177,7 @@ static bool joins_run(const struct walk *w, const struct share_decision *v)
 
 static void close_runs(struct walk *w)
 {
-    const struct buf *ranges = &w->part->acquired_ranges;
+    const struct buf *ranges = &w->part->attempt.acquired_ranges;
     const struct share_acquired *at = (const void *)ranges->at;
 
     for (size_t i = 0; w->state->keys.all.len > 0 && i < ranges->len / sizeof(*at); i++) {
@@ -409,7 +411,7 @@ static bool isolate(struct walk *w, const struct share_span *span)
         (span != NULL && span_is_exhausted(w->state, span))) {
         return true;
     }
-    if (w->part->record_count > 0 || span == NULL) {
+    if (w->part->attempt.record_count > 0 || span == NULL) {
         return count == w->isolated_count;
     }
     int64_t size = span->first_size > 0 ? span->first_size : span_size(span);
@@ -550,7 +552,7 @@ static enum err walk(struct walk *w)
  * them at once, and each may block the next record of a key. */
 static bool must_wait(struct share_partition *sp, const struct share_part *part)
 {
-    if (part->record_count == 0 && dead_letters_are_moving(sp)) {
+    if (part->attempt.record_count == 0 && dead_letters_are_moving(sp)) {
         sp->awaits_dead_letters = true;
         return true;
     }
@@ -562,8 +564,8 @@ static void plan_receive(struct walk *w, const struct share_receive *receive)
     w->hiding.is_receipt = w->stores_locks = w->is_strict = true;
     w->hiding.holder = receive->attempt_id;
     w->hiding.hide_ms = receive->hide_ms;
-    w->room = MIN(w->part->records_max, share_free_receipts(w->sp));
-    w->part->has_most_receipts = w->room <= 0;
+    w->room = MIN(w->part->attempt.records_max, share_free_receipts(w->sp));
+    w->part->result.has_most_receipts = w->room <= 0;
     if (receive->attempt_id.len > 0) {
         w->room = MIN(w->room, SHARE_ATTEMPT_RECORDS_MAX);
     }
@@ -594,7 +596,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
         .needs_decisions = share_decision_is_needed(sp),
         .takes_turns = takes_turns(sp, call),
         .is_strict = call->record_limit || share_decision_uses_keys(sp),
-        .room = MIN(part->records_max, share_free_locks(sp))};
+        .room = MIN(part->attempt.records_max, share_free_locks(sp))};
 
     sp->fetched_us = c->now_us;
     if (call->receive.is_wanted) {
@@ -602,7 +604,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
     }
     if (w.room <= 0 || !share_may_work(sp)) {
         /* An empty receive says that the queue is empty, so it waits for the save or the new leader. */
-        part->is_busy = w.hiding.is_receipt && w.room > 0;
+        part->attempt.is_busy = w.hiding.is_receipt && w.room > 0;
         return;
     }
     enum err e = walk(&w);
@@ -611,22 +613,23 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
         close_runs(&w);
         e = e == ERR_NOT_FOUND && must_wait(sp, part) ? ERR_AGAIN : e;
     }
-    if (part->record_count > 0 || sp->has_skipped) {
+    if (part->attempt.record_count > 0 || sp->has_skipped) {
         share_partition_plan_sweep(sp);
     }
-    part->record_count = sp->state.failed ? 0 : part->record_count;
-    if (part->record_count > 0) {
-        share_turns_count(&sp->turns, w.failing_count, part->record_count - w.failing_count);
-        traffic_fetched(sp->partition, part->record_bytes.len, part->record_count);
+    part->attempt.record_count = sp->state.failed ? 0 : part->attempt.record_count;
+    if (part->attempt.record_count > 0) {
+        share_turns_count(&sp->turns, w.failing_count,
+                          part->attempt.record_count - w.failing_count);
+        traffic_fetched(sp->partition, part->attempt.record_bytes.len, part->attempt.record_count);
         return;
     }
     if (e == OK || e == ERR_AGAIN) {
-        part->is_busy = e == ERR_AGAIN || !w.is_over;
+        part->attempt.is_busy = e == ERR_AGAIN || !w.is_over;
     } else if (e != ERR_NOT_FOUND) {
         /* With replicas the corruption can be repaired, so the client gets a retriable error. */
         bool is_final = e == ERR_CORRUPT && !replica_is_replicated(&sp->partition->replica);
 
-        part->error = is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR;
+        part->result.error = is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR;
     }
 }
 

@@ -11,7 +11,7 @@
 #include "broker/queues/share_bounds.h"
 
 /* Acquires records, up to the part's limits, and fills the part's buffers and record_count. If nothing was acquired, it may set
- * part->error, or set part->is_busy if the search is not finished. share_partition_is_started() must be true. */
+ * part->result.error, or set part->attempt.is_busy if the search is not finished. share_partition_is_started() must be true. */
 void share_acquire(struct share_partition *sp, struct share_part *part);
 /* A sweep skips, filters and expires records as a fetch would, up to the first deliverable record, but acquires nothing. It
  * records the age and the expiry time of that record. */

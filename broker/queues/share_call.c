@@ -27,8 +27,10 @@ static void submit(struct share_part *part, struct partition_op *op,
                    void (*run)(struct partition_op *op, struct partition *p),
                    void (*done)(struct partition_op *op))
 {
-    *op = (struct partition_op){
-        .topic_id = part->topic_id, .partition = part->partition, .run = run, .done = done};
+    *op = (struct partition_op){.topic_id = part->request.topic_id,
+                                .partition = part->request.partition,
+                                .run = run,
+                                .done = done};
     part->call->in_flight++;
     partition_op_submit(part->call->core, op);
 }
@@ -45,27 +47,28 @@ static void acknowledged(struct partition_op *op)
 
 static void unpark(struct share_part *part)
 {
-    ASSERT(part->is_parked);
-    part->is_parked = false;
+    ASSERT(part->on_caller.state == SHARE_PART_PARKED);
+    part->on_caller.state = SHARE_PART_IDLE;
     part->call->parked--;
 }
 
 static void want_acquire(struct share_part *part)
 {
-    unpark(part);
-    part->wants_acquire = true;
+    ASSERT(part->on_caller.state == SHARE_PART_IDLE);
+    part->on_caller.state = SHARE_PART_READY;
     part->call->acquires_wanted++;
 }
 
 static void woken(struct core *on, struct message *m)
 {
-    struct share_part *part = CONTAINER_OF(m, struct share_part, wake);
+    struct share_part *part = CONTAINER_OF(m, struct share_part, on_partition.wake);
     struct share_call *call = part->call;
 
     ASSERT(on == call->core);
-    /* The wake message can arrive before the acquire operation that parked the part has returned. */
-    part->is_woken_early = !part->is_parked;
-    if (part->is_parked) {
+    if (part->on_caller.state == SHARE_PART_ACQUIRING) {
+        part->on_caller.state = SHARE_PART_WOKEN_EARLY;
+    } else {
+        unpark(part);
         want_acquire(part);
         advance(call);
     }
@@ -75,7 +78,7 @@ static void recalled(struct partition_op *op)
 {
     struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
 
-    if (part->did_unpark) {
+    if (part->attempt.did_unpark) {
         unpark(part);
     }
     part->call->in_flight--;
@@ -89,7 +92,7 @@ static void recall_all(struct share_call *call)
     for (int32_t i = 0; i < call->count; i++) {
         struct share_part *part = &call->parts[i];
 
-        if (part->needs_recall) {
+        if (part->on_caller.needs_recall) {
             submit(part, &part->acquire_op, share_part_recall, recalled);
         }
     }
@@ -101,36 +104,39 @@ static void acquire_done(struct partition_op *op)
 {
     struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
     struct share_call *call = part->call;
+    const bool was_woken = part->on_caller.state == SHARE_PART_WOKEN_EARLY;
 
+    ASSERT(was_woken || part->on_caller.state == SHARE_PART_ACQUIRING);
     call->in_flight--;
     call->is_acquiring = false;
-    part->is_parked = part->needs_recall = part->did_park;
-    call->parked += part->did_park;
-    part->counts_as_busy = part->did_park && part->is_busy;
-    call->busy += part->counts_as_busy;
-    if (part->is_woken_early) {
-        part->is_woken_early = false;
+    part->on_caller.state = part->attempt.did_park ? SHARE_PART_PARKED : SHARE_PART_IDLE;
+    part->on_caller.needs_recall = part->attempt.did_park;
+    call->parked += part->attempt.did_park;
+    part->on_caller.counts_as_busy = part->attempt.did_park && part->attempt.is_busy;
+    call->busy += part->on_caller.counts_as_busy;
+    if (was_woken) {
+        unpark(part);
         want_acquire(part);
     }
-    call->bytes_ready += part->bytes_ready;
-    if (part->bytes_ready > 0 && call->recheck_us == 0) {
+    call->bytes_ready += part->attempt.bytes_ready;
+    if (part->attempt.bytes_ready > 0 && call->recheck_us == 0) {
         uint64_t pause_us = MIN(call->wait_us / RECHECKS, (uint64_t)RECHECK_US_MAX);
 
         call->recheck_us = MIN(call->core->now_us + MAX(pause_us, (uint64_t)RECHECK_US_MIN),
                                call->start_us + call->wait_us);
     }
-    call->has_failed = call->has_failed || part->error != KAFKA_NONE;
-    call->is_over = call->is_over || part->is_ready;
-    if (part->record_count > 0) {
-        call->record_count += part->record_count;
-        call->bytes += part->record_bytes.len;
-        fetch_memory_lend(call->core, part->record_bytes.len);
-        if (part->record_bytes.len > call->bytes_reserved) {
-            fetch_memory_note_batch(call->core, part->record_bytes.len);
+    call->has_failed = call->has_failed || part->result.error != KAFKA_NONE;
+    call->is_over = call->is_over || part->result.is_ready;
+    if (part->attempt.record_count > 0) {
+        call->record_count += part->attempt.record_count;
+        call->bytes += part->attempt.record_bytes.len;
+        fetch_memory_lend(call->core, part->attempt.record_bytes.len);
+        if (part->attempt.record_bytes.len > call->bytes_reserved) {
+            fetch_memory_note_batch(call->core, part->attempt.record_bytes.len);
         }
     } else {
-        share_buffer_give(call->core, &part->record_bytes);
-        buf_deinit(&part->acquired_ranges);
+        share_buffer_give(call->core, &part->attempt.record_bytes);
+        buf_deinit(&part->attempt.acquired_ranges);
     }
     fetch_memory_unreserve(call->core, call->bytes_reserved);
     call->bytes_reserved = 0;
@@ -162,35 +168,35 @@ static void recheck(struct share_call *call)
     call->recheck_us = 0;
     call->acquire_count = 0;
     for (int32_t i = 0; i < call->count; i++) {
-        if (call->parts[i].bytes_ready > 0 && !call->parts[i].wants_acquire) {
-            call->parts[i].wants_acquire = true;
-            call->acquires_wanted++;
+        if (call->parts[i].attempt.bytes_ready > 0 &&
+            call->parts[i].on_caller.state != SHARE_PART_READY) {
+            want_acquire(&call->parts[i]);
         }
     }
 }
 
 static void acquire_next(struct share_call *call)
 {
-    while (!call->parts[call->next].wants_acquire) {
+    while (call->parts[call->next].on_caller.state != SHARE_PART_READY) {
         call->next = (call->next + 1) % call->count;
     }
     struct share_part *part = &call->parts[call->next];
 
-    part->wants_acquire = false;
+    part->on_caller.state = SHARE_PART_ACQUIRING;
     call->acquires_wanted--;
     call->acquire_count = MIN(call->acquire_count + 1, call->count);
-    call->busy -= part->counts_as_busy;
+    call->busy -= part->on_caller.counts_as_busy;
     call->is_acquiring = true;
     call->next = (call->next + 1) % call->count;
-    part->records_max = call->records_max - call->record_count;
-    part->bytes_max = call->bytes_reserved = bytes_left(call);
+    part->attempt.records_max = call->records_max - call->record_count;
+    part->attempt.bytes_max = call->bytes_reserved = bytes_left(call);
     fetch_memory_reserve(call->core, call->bytes_reserved);
-    call->bytes_ready -= part->bytes_ready;
-    part->bytes_ready = 0;
-    part->bytes_min = bytes_missing(call);
-    part->is_first = call->record_count == 0;
-    part->record_bytes = share_buffer_take(call->core);
-    buf_init(&part->acquired_ranges, INT32_MAX);
+    call->bytes_ready -= part->attempt.bytes_ready;
+    part->attempt.bytes_ready = 0;
+    part->attempt.bytes_min = bytes_missing(call);
+    part->attempt.is_first = call->record_count == 0;
+    part->attempt.record_bytes = share_buffer_take(call->core);
+    buf_init(&part->attempt.acquired_ranges, INT32_MAX);
     submit(part, &part->acquire_op, share_part_acquire, acquire_done);
 }
 
@@ -232,13 +238,15 @@ static bool may_acquire(const struct share_call *call)
 
 static void publish(struct share_part *part)
 {
-    bool is_unconfirmed =
-        !part->stores_locks && part->ack_proves_leadership && part->ack_error != KAFKA_NONE;
+    bool is_unconfirmed = !part->attempt.stores_locks && part->on_partition.ack_proves_leadership &&
+                          part->result.ack_error != KAFKA_NONE;
 
-    if (part->record_count > 0 && !is_unconfirmed) {
-        part->records = buf_view(&part->record_bytes);
-        part->acquired = (const struct share_acquired *)(const void *)part->acquired_ranges.at;
-        part->acquired_count = (int32_t)(part->acquired_ranges.len / sizeof(*part->acquired));
+    if (part->attempt.record_count > 0 && !is_unconfirmed) {
+        part->result.records = buf_view(&part->attempt.record_bytes);
+        part->result.acquired =
+            (const struct share_acquired *)(const void *)part->attempt.acquired_ranges.at;
+        part->result.acquired_count =
+            (int32_t)(part->attempt.acquired_ranges.len / sizeof(*part->result.acquired));
     }
 }
 
@@ -300,13 +308,15 @@ void share_call_start(struct share_call *call)
     for (int32_t i = 0; i < call->count; i++) {
         struct share_part *part = &call->parts[i];
 
-        ASSERT(part->receipt_count <= SHARE_PART_RECEIPTS_MAX);
-        ASSERT(part->receipt_count == 0 || (part->ack_count == 0 && !part->release));
+        ASSERT(part->request.receipt_count <= SHARE_PART_RECEIPTS_MAX);
+        ASSERT(part->request.receipt_count == 0 ||
+               (part->request.ack_count == 0 && !part->request.release));
         part->call = call;
-        part->wake.run = woken;
-        part->wants_acquire = part->acquire;
-        call->acquires_wanted += part->acquire;
-        if (part->ack_count > 0 || part->receipt_count > 0 || part->release) {
+        part->on_partition.wake.run = woken;
+        part->on_caller.state = part->request.acquire ? SHARE_PART_READY : SHARE_PART_IDLE;
+        call->acquires_wanted += part->request.acquire;
+        if (part->request.ack_count > 0 || part->request.receipt_count > 0 ||
+            part->request.release) {
             submit(part, &part->ack_op, share_part_acknowledge, acknowledged);
         }
     }
@@ -330,7 +340,7 @@ void share_call_end(struct share_call *call)
     fetch_memory_return(call->core, call->bytes);
     call->bytes = call->bytes_reserved = 0;
     for (int32_t i = 0; i < call->count; i++) {
-        share_buffer_give(call->core, &call->parts[i].record_bytes);
-        buf_deinit(&call->parts[i].acquired_ranges);
+        share_buffer_give(call->core, &call->parts[i].attempt.record_bytes);
+        buf_deinit(&call->parts[i].attempt.acquired_ranges);
     }
 }

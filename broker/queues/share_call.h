@@ -43,8 +43,8 @@ struct share_waiter {
     enum kafka_error error;
 };
 
-/* One partition of a call. The caller zeroes it and sets the fields up to `acquire`. */
-struct share_part {
+/* What a call does on one partition. Both cores read it, and only the results of the receipts change. */
+struct share_part_request {
     struct uuid topic_id;
     int32_t partition;
     const struct share_ack *acks; /* applied atomically */
@@ -55,8 +55,10 @@ struct share_part {
     bool release;          /* after the acknowledgements, release the member's remaining locks */
     bool is_shutdown; /* the release is due to this node's shutdown, which stored locks outlast */
     bool acquire;
+};
 
-    /* The result. Messages are string literals or null. */
+/* Valid from done() on. Messages are string literals or null. */
+struct share_part_result {
     enum kafka_error ack_error; /* from acknowledging, releasing and using receipts */
     struct bytes ack_message;
     enum kafka_error error; /* from acquiring */
@@ -66,27 +68,60 @@ struct share_part {
     int32_t acquired_count;
     int32_t state_epoch;    /* for a receive with records: part of each receipt */
     bool has_most_receipts; /* for a receive without records: the group is at SHARE_RECEIPTS_MAX */
-    bool is_ready, has_waited; /* for a watch; the second: the part was woken */
+    bool is_ready;          /* for a watch: a receive may find a record */
+    bool has_waited;        /* for a watch: the part was woken */
+};
 
-    /* Private to broker/queues/. */
-    struct share_call *call;
-    struct partition_op ack_op, acquire_op;
+/* One attempt to acquire records. The partition's core owns it while acquire_op is in flight, and the calling core otherwise. */
+struct share_part_attempt {
+    /* Input. */
+    int32_t records_max;
+    size_t bytes_max, bytes_min;
+    bool is_first; /* the call has no records yet */
+
+    /* Output. */
+    struct buf record_bytes, acquired_ranges;
+    int32_t record_count;
+    size_t bytes_ready; /* if not 0, this much is ready, which is below bytes_min */
+    bool is_busy;       /* the search for records is not finished */
+    bool stores_locks, did_park, did_unpark;
+};
+
+/* What the partition's core owns. A part is parked while it waits there for records. */
+struct share_part_on_partition {
     struct share_waiter ack_waiter, acquire_waiter;
     struct replica_confirmation confirmation;
-    struct buf record_bytes, acquired_ranges;
-    bool ack_proves_leadership, stores_locks;
-    /* The limits and the result of one acquire operation. */
-    int32_t records_max, record_count;
-    size_t bytes_max;
-    size_t bytes_min, bytes_ready; /* bytes_ready > 0: data is ready, but below bytes_min */
-    bool is_first, is_busy, did_park, did_unpark;
-    /* The partition's core owns these while the part is parked, that is, waiting there for records. */
+    bool ack_proves_leadership; /* the calling core reads it after the last operation */
     struct message wake;
     struct list_link parked;
     struct list *parked_in;
     bool was_woken;
-    /* The calling core owns these. */
-    bool is_parked, is_woken_early, wants_acquire, needs_recall, counts_as_busy;
+};
+
+/* What the calling core owns. */
+struct share_part_on_caller {
+    enum {
+        SHARE_PART_IDLE,
+        SHARE_PART_READY, /* waits for its turn to acquire */
+        SHARE_PART_ACQUIRING,
+        SHARE_PART_WOKEN_EARLY, /* acquiring, and the wake message has overtaken the result */
+        SHARE_PART_PARKED,
+    } state;
+    bool needs_recall;   /* the last attempt parked the part */
+    bool counts_as_busy; /* it is counted in share_call.busy */
+};
+
+/* One partition of a call. The caller zeroes it and sets `request`. */
+struct share_part {
+    struct share_part_request request;
+    struct share_part_result result;
+
+    /* Private to broker/queues/. */
+    struct share_call *call;
+    struct partition_op ack_op, acquire_op;
+    struct share_part_attempt attempt;
+    struct share_part_on_partition on_partition;
+    struct share_part_on_caller on_caller;
 };
 
 /* The caller zeroes it and sets the fields up to `done`. */
@@ -118,7 +153,7 @@ struct share_call {
     /* Private to share_call.c. */
     struct timer timer;
     uint64_t start_us;
-    int32_t next, acquires_wanted; /* the next part to try; number of parts with wants_acquire */
+    int32_t next, acquires_wanted; /* the next part to try; the number of READY parts */
     int32_t in_flight, parked;     /* operations in flight; parts that wait for records */
     int32_t busy;                  /* parked parts that wait only for the disk or the state */
     int32_t acquire_count;         /* acquire operations so far, capped at `count` */

@@ -29,11 +29,11 @@ static enum kafka_error leader_for(struct partition *p, bool uses_receipts,
 
 static void acknowledged(struct share_waiter *w, enum kafka_error error)
 {
-    struct share_part *part = CONTAINER_OF(w, struct share_part, ack_waiter);
+    struct share_part *part = CONTAINER_OF(w, struct share_part, on_partition.ack_waiter);
 
     if (error != KAFKA_NONE) {
-        part->ack_error = error;
-        part->ack_message = BYTES(
+        part->result.ack_error = error;
+        part->result.ack_message = BYTES(
             "The acknowledgements were not committed; the records may be "
             "delivered again");
     }
@@ -43,26 +43,27 @@ static void acknowledged(struct share_waiter *w, enum kafka_error error)
 static void acknowledge(struct share_partition *sp, struct share_part *part, struct share_time now)
 {
     struct share_acks acks = {
-        .member = part->call->member, .at = part->acks, .count = part->ack_count};
+        .member = part->call->member, .at = part->request.acks, .count = part->request.ack_count};
     const char *message = NULL;
     struct share_summary summary;
 
-    part->ack_error = share_spans_acknowledge(&sp->state, &acks, now, &message);
-    if (part->ack_error == KAFKA_NONE) {
+    part->result.ack_error = share_spans_acknowledge(&sp->state, &acks, now, &message);
+    if (part->result.ack_error == KAFKA_NONE) {
         return;
     }
     /* The start offset is expensive to compute, and it matters only for records that the member does not hold. */
     share_partition_describe(sp, &summary);
     acks.start_offset = summary.start_offset;
-    part->ack_error = share_spans_acknowledge(&sp->state, &acks, now, &message);
-    if (part->ack_error == KAFKA_NONE) {
+    part->result.ack_error = share_spans_acknowledge(&sp->state, &acks, now, &message);
+    if (part->result.ack_error == KAFKA_NONE) {
         return;
     }
-    part->ack_message = bytes_of(message);
+    part->result.ack_message = bytes_of(message);
     if (sp->state.spans.root != NULL &&
-        part->acks[part->ack_count - 1].last_offset >= partition_high_watermark(sp->partition)) {
-        part->ack_error = KAFKA_INVALID_REQUEST;
-        part->ack_message = BYTES("The offsets are past the acquired records");
+        part->request.acks[part->request.ack_count - 1].last_offset >=
+            partition_high_watermark(sp->partition)) {
+        part->result.ack_error = KAFKA_INVALID_REQUEST;
+        part->result.ack_message = BYTES("The offsets are past the acquired records");
     }
 }
 
@@ -71,10 +72,11 @@ static void use_receipts(struct share_leader *l, struct share_part *part)
     struct share_partition *sp = share_leader_find(l, part->call->group);
 
     if (sp != NULL && (sp->is_corrupt || sp->state.failed)) {
-        acknowledged(&part->ack_waiter, KAFKA_STORAGE_ERROR);
+        acknowledged(&part->on_partition.ack_waiter, KAFKA_STORAGE_ERROR);
         return;
     }
-    for (struct share_receipt *r = part->receipts; r < part->receipts + part->receipt_count; r++) {
+    for (struct share_receipt *r = part->request.receipts;
+         r < part->request.receipts + part->request.receipt_count; r++) {
         r->result = sp == NULL || sp->state.failed || r->state_epoch != sp->state_epoch
                         ? SHARE_RECEIPT_GONE
                         : share_hidden_use(&sp->state, r, share_partition_time(sp));
@@ -86,13 +88,13 @@ static void use_receipts(struct share_leader *l, struct share_part *part)
     } else {
         share_leader_prove(l);
     }
-    part->ack_waiter.done = acknowledged;
-    share_leader_await(l, &part->ack_waiter);
+    part->on_partition.ack_waiter.done = acknowledged;
+    share_leader_await(l, &part->on_partition.ack_waiter);
 }
 
 static void loaded_for_ack(struct share_waiter *w, enum kafka_error error)
 {
-    struct share_part *part = CONTAINER_OF(w, struct share_part, ack_waiter);
+    struct share_part *part = CONTAINER_OF(w, struct share_part, on_partition.ack_waiter);
 
     if (error == KAFKA_NONE) {
         share_part_acknowledge(&part->ack_op, part->ack_op.at);
@@ -111,14 +113,14 @@ static bool may_have_stored_locks(const struct share_part *part, const struct pa
  * failed or waits. */
 static bool load_for_ack(struct share_part *part, struct partition *p, struct share_leader **l)
 {
-    part->ack_error = leader_for(p, part->receipt_count > 0, l);
-    if (part->ack_error != KAFKA_NONE) {
+    part->result.ack_error = leader_for(p, part->request.receipt_count > 0, l);
+    if (part->result.ack_error != KAFKA_NONE) {
         partition_op_finish(&part->ack_op);
         return false;
     }
     if ((*l)->phase != SHARE_LEADER_ACTIVE) {
-        part->ack_waiter.done = loaded_for_ack;
-        share_leader_await(*l, &part->ack_waiter);
+        part->on_partition.ack_waiter.done = loaded_for_ack;
+        share_leader_await(*l, &part->on_partition.ack_waiter);
         return false;
     }
     return true;
@@ -129,11 +131,11 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     struct share_part *part = CONTAINER_OF(op, struct share_part, ack_op);
     struct share_leader *l = share_leader_active(p);
 
-    if ((part->receipt_count > 0 || (l == NULL && may_have_stored_locks(part, p))) &&
+    if ((part->request.receipt_count > 0 || (l == NULL && may_have_stored_locks(part, p))) &&
         !load_for_ack(part, p, &l)) {
         return;
     }
-    if (part->receipt_count > 0) {
+    if (part->request.receipt_count > 0) {
         use_receipts(l, part);
         return;
     }
@@ -143,11 +145,11 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     if (sp == NULL) {
         bool leads = p != NULL && partition_check_epoch(p, -1) == KAFKA_NONE;
 
-        if (part->ack_count > 0 && leads) {
-            part->ack_error = KAFKA_INVALID_RECORD_STATE;
-            part->ack_message = BYTES("The record is not acquired from this leader");
-        } else if (part->ack_count > 0) {
-            part->ack_error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+        if (part->request.ack_count > 0 && leads) {
+            part->result.ack_error = KAFKA_INVALID_RECORD_STATE;
+            part->result.ack_message = BYTES("The record is not acquired from this leader");
+        } else if (part->request.ack_count > 0) {
+            part->result.ack_error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         }
         partition_op_finish(op);
         return;
@@ -155,19 +157,20 @@ void share_part_acknowledge(struct partition_op *op, struct partition *p)
     struct share_time now = share_partition_time(sp);
 
     acknowledge(sp, part, now);
-    if (part->release && !(part->is_shutdown && sp->settings.stores_locks)) {
+    if (part->request.release && !(part->request.is_shutdown && sp->settings.stores_locks)) {
         share_spans_release_all(&sp->state, part->call->member, now);
     }
     share_partition_plan_sweep(sp);
     share_partition_changed(sp);
-    if (part->ack_error != KAFKA_NONE && !part->release) {
+    if (part->result.ack_error != KAFKA_NONE && !part->request.release) {
         partition_op_finish(op);
         return;
     }
-    part->ack_proves_leadership =
-        sp->state.wants_save && part->ack_error == KAFKA_NONE && replica_is_replicated(&p->replica);
-    part->ack_waiter.done = acknowledged;
-    share_leader_await(l, &part->ack_waiter);
+    part->on_partition.ack_proves_leadership = sp->state.wants_save &&
+                                               part->result.ack_error == KAFKA_NONE &&
+                                               replica_is_replicated(&p->replica);
+    part->on_partition.ack_waiter.done = acknowledged;
+    share_leader_await(l, &part->on_partition.ack_waiter);
 }
 
 /* ---- repeating a receive ---- */
@@ -195,14 +198,14 @@ static enum err fill_reply(struct share_partition *sp, struct share_part *part,
                            const int64_t *offsets, int count)
 {
     for (int i = 0, copied = 0; i < count; i += copied) {
-        TRY(copy_batch(&sp->reader, offsets + i, count - i, &part->record_bytes, &copied));
+        TRY(copy_batch(&sp->reader, offsets + i, count - i, &part->attempt.record_bytes, &copied));
     }
     for (int i = 0; i < count; i++) {
         const struct share_span *span = share_spans_from(&sp->state, offsets[i]);
         const struct share_acquired range = {offsets[i], offsets[i], span->delivery_count,
                                              span->first_received_ms};
 
-        TRY(buf_add(&part->acquired_ranges,
+        TRY(buf_add(&part->attempt.acquired_ranges,
                     (struct bytes){(const uint8_t *)&range, sizeof(range)}));
     }
     return OK;
@@ -219,21 +222,22 @@ static bool repeat_receive(struct share_partition *sp, struct share_part *part)
     if (count == 0) {
         return false;
     }
-    enum err e = count > part->records_max ? ERR_NOT_FOUND : fill_reply(sp, part, offsets, count);
+    enum err e =
+        count > part->attempt.records_max ? ERR_NOT_FOUND : fill_reply(sp, part, offsets, count);
 
     share_reader_release(&sp->reader);
     if (e == OK) {
         share_hidden_repeat(&sp->state, receive->attempt_id, now_ms, receive->hide_ms);
-        part->record_count = count;
+        part->attempt.record_count = count;
         return true;
     }
-    part->record_bytes.len = part->acquired_ranges.len = 0;
+    part->attempt.record_bytes.len = part->attempt.acquired_ranges.len = 0;
     if (e == ERR_NOT_FOUND) { /* retention has deleted a record, or the receive asks for fewer */
         share_hidden_forget(&sp->state, receive->attempt_id);
         return false;
     }
-    part->is_busy = e == ERR_AGAIN;
-    part->error = e == ERR_AGAIN ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
+    part->attempt.is_busy = e == ERR_AGAIN;
+    part->result.error = e == ERR_AGAIN ? KAFKA_NONE : KAFKA_STORAGE_ERROR;
     return true;
 }
 
@@ -280,11 +284,11 @@ static size_t ready_bytes(struct share_partition *sp, size_t enough)
 
 static void confirmed(struct replica_confirmation *c, bool leads)
 {
-    struct share_part *part = CONTAINER_OF(c, struct share_part, confirmation);
+    struct share_part *part = CONTAINER_OF(c, struct share_part, on_partition.confirmation);
 
     if (!leads) {
-        part->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-        part->record_count = 0;
+        part->result.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+        part->attempt.record_count = 0;
     }
     partition_op_finish(&part->acquire_op);
 }
@@ -292,10 +296,10 @@ static void confirmed(struct replica_confirmation *c, bool leads)
 /* Makes the records of a reply that will not be sent available again, unless a receive may have been repeated since. */
 static void undo_stored(struct share_partition *sp, const struct share_part *part)
 {
-    const struct share_acquired *at = (const void *)part->acquired_ranges.at;
+    const struct share_acquired *at = (const void *)part->attempt.acquired_ranges.at;
     bool is_receive = part->call->receive.is_wanted;
 
-    for (size_t i = 0; i < part->acquired_ranges.len / sizeof(*at); i++) {
+    for (size_t i = 0; i < part->attempt.acquired_ranges.len / sizeof(*at); i++) {
         for (struct share_span *span = share_spans_from(&sp->state, at[i].first_offset);
              span != NULL && span->last <= at[i].last_offset;
              span = share_spans_from(&sp->state, span->last + 1)) {
@@ -311,17 +315,17 @@ static void undo_stored(struct share_partition *sp, const struct share_part *par
 
 static void locks_stored(struct share_waiter *w, enum kafka_error error)
 {
-    struct share_part *part = CONTAINER_OF(w, struct share_part, acquire_waiter);
+    struct share_part *part = CONTAINER_OF(w, struct share_part, on_partition.acquire_waiter);
     struct share_leader *l =
         error == KAFKA_REQUEST_TIMED_OUT ? share_leader_active(part->acquire_op.at) : NULL;
     struct share_partition *sp = l == NULL ? NULL : share_leader_find(l, part->call->group);
 
-    if (sp != NULL && sp->state_epoch == part->state_epoch) {
+    if (sp != NULL && sp->state_epoch == part->result.state_epoch) {
         undo_stored(sp, part);
     }
     if (error != KAFKA_NONE) {
-        part->error = error;
-        part->record_count = 0;
+        part->result.error = error;
+        part->attempt.record_count = 0;
     }
     partition_op_finish(&part->acquire_op);
 }
@@ -336,12 +340,12 @@ static void receive(struct share_partition *sp, struct share_part *part)
 
 static void acquire_if_enough(struct share_partition *sp, struct share_part *part)
 {
-    size_t ready = part->bytes_min > 1 && share_free_locks(sp) > 0 && share_can_acquire(sp)
-                       ? ready_bytes(sp, part->bytes_min)
-                       : part->bytes_min;
+    size_t ready = part->attempt.bytes_min > 1 && share_free_locks(sp) > 0 && share_can_acquire(sp)
+                       ? ready_bytes(sp, part->attempt.bytes_min)
+                       : part->attempt.bytes_min;
 
-    if (ready > 0 && ready < part->bytes_min) {
-        part->bytes_ready = ready;
+    if (ready > 0 && ready < part->attempt.bytes_min) {
+        part->attempt.bytes_ready = ready;
         sp->fetched_us = sp->partition->core->now_us;
     } else {
         share_acquire(sp, part);
@@ -355,41 +359,44 @@ static void acquire(struct share_leader *l, struct share_part *part, bool was_wo
 
     if (sp == NULL &&
         (!call->may_create || (sp = share_leader_create(l, call->group, 0)) == NULL)) {
-        part->error = call->may_create ? KAFKA_STORAGE_ERROR : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        part->message = call->may_create ? BYTES(
-                                               "The partition has too many share groups, or the "
-                                               "broker is short of memory")
-                                         : BYTES("The group has no state in this partition");
+        part->result.error =
+            call->may_create ? KAFKA_STORAGE_ERROR : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        part->result.message = call->may_create
+                                   ? BYTES(
+                                         "The partition has too many share groups, or the "
+                                         "broker is short of memory")
+                                   : BYTES("The group has no state in this partition");
         return;
     }
     if (sp->is_corrupt) {
-        part->error = KAFKA_STORAGE_ERROR;
-        part->message = BYTES("The group's stored state is invalid; see 'weir share status'");
+        part->result.error = KAFKA_STORAGE_ERROR;
+        part->result.message =
+            BYTES("The group's stored state is invalid; see 'weir share status'");
         return;
     }
     sp->has_woken = sp->has_woken && !was_woken;
     share_rights_fetched(sp, call->caller);
     if (sp->bands == NULL && partition_log_start(l->partition) == LOG_START_UNKNOWN) {
-        part->error = KAFKA_STORAGE_ERROR;
-        part->message = BYTES("The partition's list of remote objects is still loading");
+        part->result.error = KAFKA_STORAGE_ERROR;
+        part->result.message = BYTES("The partition's list of remote objects is still loading");
         return;
     }
     if (share_start(sp) != OK) {
-        part->error = KAFKA_STORAGE_ERROR;
+        part->result.error = KAFKA_STORAGE_ERROR;
     } else if (!share_partition_is_started(sp)) {
-        part->is_busy = true;
+        part->attempt.is_busy = true;
     } else if (call->receive.only_watches) {
-        part->is_ready = share_free_receipts(sp) > 0 && share_can_acquire(sp);
-        part->has_waited = was_woken;
+        part->result.is_ready = share_free_receipts(sp) > 0 && share_can_acquire(sp);
+        part->result.has_waited = was_woken;
     } else if (call->receive.is_wanted) {
         receive(sp, part);
     } else {
         acquire_if_enough(sp, part);
     }
-    part->state_epoch = sp->state_epoch;
-    part->stores_locks = call->receive.is_wanted || sp->settings.stores_locks;
-    if (part->record_count == 0 && part->error == KAFKA_NONE && part->is_first &&
-        part->bytes_ready == 0 && !part->is_ready) {
+    part->result.state_epoch = sp->state_epoch;
+    part->attempt.stores_locks = call->receive.is_wanted || sp->settings.stores_locks;
+    if (part->attempt.record_count == 0 && part->result.error == KAFKA_NONE &&
+        part->attempt.is_first && part->attempt.bytes_ready == 0 && !part->result.is_ready) {
         share_part_park(call->receive.is_wanted ? &sp->parked_receives : &sp->parked, part);
     }
     share_partition_changed(sp);
@@ -399,25 +406,25 @@ void share_part_acquire(struct partition_op *op, struct partition *p)
 {
     struct share_part *part = CONTAINER_OF(op, struct share_part, acquire_op);
     struct share_leader *l = NULL;
-    bool was_woken = part->was_woken;
+    bool was_woken = part->on_partition.was_woken;
 
-    part->is_busy = part->did_park = part->was_woken = false;
-    part->error = leader_for(p, part->call->receive.is_wanted, &l);
-    if (part->error == KAFKA_NONE && l->phase == SHARE_LEADER_ACTIVE) {
+    part->attempt.is_busy = part->attempt.did_park = part->on_partition.was_woken = false;
+    part->result.error = leader_for(p, part->call->receive.is_wanted, &l);
+    if (part->result.error == KAFKA_NONE && l->phase == SHARE_LEADER_ACTIVE) {
         acquire(l, part, was_woken);
-    } else if (part->error == KAFKA_NONE && part->is_first) {
-        part->is_busy = true;
+    } else if (part->result.error == KAFKA_NONE && part->attempt.is_first) {
+        part->attempt.is_busy = true;
         share_part_park(&l->parked, part);
     }
-    if (part->record_count > 0 && part->stores_locks) {
-        part->acquire_waiter.done = locks_stored;
-        share_leader_await(l, &part->acquire_waiter);
+    if (part->attempt.record_count > 0 && part->attempt.stores_locks) {
+        part->on_partition.acquire_waiter.done = locks_stored;
+        share_leader_await(l, &part->on_partition.acquire_waiter);
         return;
     }
-    if (part->record_count > 0 && replica_is_replicated(&p->replica) &&
-        !part->ack_proves_leadership) {
-        part->confirmation.done = confirmed;
-        replica_confirm(&p->replica, &part->confirmation);
+    if (part->attempt.record_count > 0 && replica_is_replicated(&p->replica) &&
+        !part->on_partition.ack_proves_leadership) {
+        part->on_partition.confirmation.done = confirmed;
+        replica_confirm(&p->replica, &part->on_partition.confirmation);
         return;
     }
     partition_op_finish(op);
@@ -429,9 +436,9 @@ void share_part_recall(struct partition_op *op, struct partition *p)
     struct share_leader *l = share_leader_active(p);
     struct share_partition *sp = NULL;
 
-    part->did_unpark = list_linked(&part->parked);
-    if (part->did_unpark) {
-        list_remove(part->parked_in, &part->parked);
+    part->attempt.did_unpark = list_linked(&part->on_partition.parked);
+    if (part->attempt.did_unpark) {
+        list_remove(part->on_partition.parked_in, &part->on_partition.parked);
     } else if (l != NULL && (sp = share_leader_find(l, part->call->group)) != NULL) {
         /* This fetch was woken for records that it will not take, so wake another one instead. */
         sp->has_woken = false;

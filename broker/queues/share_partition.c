@@ -30,17 +30,18 @@ enum {
 
 void share_part_park(struct list *parked, struct share_part *part)
 {
-    part->did_park = true;
-    part->parked_in = parked;
-    list_add_last(parked, &part->parked);
+    part->attempt.did_park = true;
+    part->on_partition.parked_in = parked;
+    list_add_last(parked, &part->on_partition.parked);
 }
 
 static void wake_first(struct core *c, struct list *parked)
 {
-    struct share_part *part = CONTAINER_OF(list_take(parked), struct share_part, parked);
+    struct share_part *part =
+        CONTAINER_OF(list_take(parked), struct share_part, on_partition.parked);
 
-    part->was_woken = true;
-    share_post(c, part->call->core->index, &part->wake);
+    part->on_partition.was_woken = true;
+    share_post(c, part->call->core->index, &part->on_partition.wake);
 }
 
 void share_parts_wake(struct core *c, struct list *parked)
@@ -74,7 +75,7 @@ static void wake_one(struct share_partition *sp)
 static void wake_busy(struct core *c, struct list *parked)
 {
     list_for_each (parked, link) {
-        if (CONTAINER_OF(link, struct share_part, parked)->is_busy) {
+        if (CONTAINER_OF(link, struct share_part, on_partition.parked)->attempt.is_busy) {
             list_remove(parked, link);
             list_add_first(parked, link);
             wake_first(c, parked);

@@ -29,7 +29,7 @@ struct share_receive {
     /* Optional, at most SHARE_ATTEMPT_ID_BYTES_MAX. A receive with the id of an earlier one on the same partition returns the same records
      * and receipts, and hides them again. That works for SHARE_ATTEMPT_MS, also at a new leader, and until one of the receipts is used. */
     struct bytes attempt_id;
-    /* Acquires nothing. The call ends with share_part.is_ready set as soon as a receive may find a record. */
+    /* Acquires nothing. The call ends with share_part.result.is_ready set as soon as a receive may find a record. */
     bool only_watches;
 };
 
@@ -54,7 +54,7 @@ enum share_receipt_result {
 /* One use of a receipt. Any numbers are safe to pass, so they may come straight from a client. */
 struct share_receipt {
     int64_t offset;
-    int32_t state_epoch;    /* share_part.state_epoch of the receive */
+    int32_t state_epoch;    /* share_part.result.state_epoch of the receive */
     int32_t delivery_count; /* share_acquired.delivery_count of the receive */
     enum share_receipt_action action;
     int32_t hide_ms;                  /* for HIDE; not negative */

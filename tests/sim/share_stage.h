@@ -184,7 +184,7 @@ static inline int64_t stage_produce(struct trio *t, struct stage_batch b)
 /* As a client does: every acquired offset must be in the batches, in order. */
 static inline void stage_check_records(const struct stage_call *c)
 {
-    struct bytes rest = c->part.records;
+    struct bytes rest = c->part.result.records;
     struct batch batch;
     int found = 0;
 
@@ -215,13 +215,13 @@ static inline void stage_call_ended(struct share_call *call)
 
     CHECK(!c->ended);
     c->ended = true;
-    c->bytes = c->part.records.len;
-    for (int32_t i = c->part.acquired_count - 1; i >= 0; i--) {
-        c->delivery_count = c->part.acquired[i].delivery_count;
+    c->bytes = c->part.result.records.len;
+    for (int32_t i = c->part.result.acquired_count - 1; i >= 0; i--) {
+        c->delivery_count = c->part.result.acquired[i].delivery_count;
     }
-    for (int32_t i = 0; i < c->part.acquired_count; i++) {
-        for (int64_t at = c->part.acquired[i].first_offset; at <= c->part.acquired[i].last_offset;
-             at++) {
+    for (int32_t i = 0; i < c->part.result.acquired_count; i++) {
+        for (int64_t at = c->part.result.acquired[i].first_offset;
+             at <= c->part.result.acquired[i].last_offset; at++) {
             CHECK(c->count < STAGE_RECORDS_MAX && (c->count == 0 || at > c->offsets[c->count - 1]));
             c->offsets[c->count++] = at;
         }
@@ -236,7 +236,8 @@ static inline struct stage_call *stage_call(struct trio *t, const char *member, 
     struct stage_call *c = ARENA_NEW(t->arena, struct stage_call);
 
     c->offsets = ARENA_ARRAY(t->arena, int64_t, records_max == 0 ? 0 : STAGE_RECORDS_MAX);
-    c->part = (struct share_part){.topic_id = stage_topic(t, JOBS)->id, .acquire = records_max > 0};
+    c->part = (struct share_part){
+        .request = {.topic_id = stage_topic(t, JOBS)->id, .acquire = records_max > 0}};
     c->call = (struct share_call){.group = GROUP,
                                   .member = bytes_of(member),
                                   .client_id = arena_format(t->arena, "client %s", member),
@@ -278,7 +279,7 @@ static inline struct stage_call *stage_fetch(struct trio *t, const char *member,
     struct stage_call *c = stage_call(t, member, records_max);
 
     c->call.wait_us = (uint64_t)wait_ms * US_PER_MS;
-    CHECK_EQ(stage_do(t, c)->part.error, KAFKA_NONE);
+    CHECK_EQ(stage_do(t, c)->part.result.error, KAFKA_NONE);
     return c;
 }
 
@@ -289,9 +290,9 @@ static inline enum kafka_error stage_ack(struct trio *t, const char *member, int
 
     c->type = (int8_t)type;
     c->ack = (struct share_ack){first, last, &c->type, 1};
-    c->part.acks = &c->ack;
-    c->part.ack_count = 1;
-    return stage_do(t, c)->part.ack_error;
+    c->part.request.acks = &c->ack;
+    c->part.request.ack_count = 1;
+    return stage_do(t, c)->part.result.ack_error;
 }
 
 /* Acknowledges all that a fetch has acquired. */
@@ -304,12 +305,13 @@ static inline void stage_settle(struct trio *t, const struct stage_call *fetch,
     c->type = (int8_t)type;
     for (int i = 0; i < fetch->count; i++) {
         if (i == 0 || fetch->offsets[i] != fetch->offsets[i - 1] + 1) {
-            acks[c->part.ack_count++] = (struct share_ack){fetch->offsets[i], 0, &c->type, 1};
+            acks[c->part.request.ack_count++] =
+                (struct share_ack){fetch->offsets[i], 0, &c->type, 1};
         }
-        acks[c->part.ack_count - 1].last_offset = fetch->offsets[i];
+        acks[c->part.request.ack_count - 1].last_offset = fetch->offsets[i];
     }
-    c->part.acks = acks;
-    CHECK_EQ(stage_do(t, c)->part.ack_error, KAFKA_NONE);
+    c->part.request.acks = acks;
+    CHECK_EQ(stage_do(t, c)->part.result.ack_error, KAFKA_NONE);
 }
 
 /* The fetch has exactly these offsets. */

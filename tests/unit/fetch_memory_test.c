@@ -157,11 +157,11 @@ TEST(share_fetches_that_wait_together_stay_within_the_memory_limit)
         CHECK_EQ(served, (LIMIT_BYTES + 2 * MIB) / BATCH_BYTES + 1);
         end_call(&t, calls[0]);
         stage_run_ms(&t, 100);
-        CHECK_EQ(calls[served]->part.acquired_count, 1);
+        CHECK_EQ(calls[served]->part.result.acquired_count, 1);
         CHECK(!calls[STALLED - 1]->ended);
         stage_run_ms(&t, 1000);
         CHECK(calls[STALLED - 1]->ended && calls[STALLED - 1]->call.claim.since_us > 0);
-        CHECK_EQ(calls[STALLED - 1]->part.acquired_count, 0);
+        CHECK_EQ(calls[STALLED - 1]->part.result.acquired_count, 0);
         for (int i = 1; i < STALLED; i++) {
             end_call(&t, calls[i]);
         }

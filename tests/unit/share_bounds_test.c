@@ -35,9 +35,9 @@ static void scatter(struct trio *t, enum share_ack_type type)
         CHECK_EQ(stage_send(t, batch).error_code, KAFKA_NONE);
         CHECK_EQ(stage_fetch(t, "a", BATCH, 5000)->count, BATCH);
         c->ack = (struct share_ack){first, first + BATCH - 1, types, BATCH};
-        c->part.acks = &c->ack;
-        c->part.ack_count = 1;
-        CHECK_EQ(stage_do(t, c)->part.ack_error, KAFKA_NONE);
+        c->part.request.acks = &c->ack;
+        c->part.request.ack_count = 1;
+        CHECK_EQ(stage_do(t, c)->part.result.ack_error, KAFKA_NONE);
     }
 }
 
@@ -139,7 +139,7 @@ static int run_workers(struct trio *t, int count, int64_t run_us)
         busy = 0;
         for (struct worker *w = workers; w < workers + count; w++) {
             if (w->call != NULL && w->call->ended) {
-                CHECK(w->call->part.ack_error == KAFKA_NONE);
+                CHECK(w->call->part.result.ack_error == KAFKA_NONE);
                 accepted += w->offset >= 0;
                 w->offset = w->call->count > 0 ? w->call->offsets[0] : -1;
                 w->resume_us = now_us + (w->offset < 0 ? 0 : WORK_US * (w - workers));
@@ -148,8 +148,8 @@ static int run_workers(struct trio *t, int count, int64_t run_us)
             if (w->call == NULL && now_us >= w->resume_us && (w->offset >= 0 || now_us < run_us)) {
                 w->call = stage_call(t, w->name, w->offset < 0);
                 w->call->ack = (struct share_ack){w->offset, w->offset, &accept, 1};
-                w->call->part.acks = &w->call->ack;
-                w->call->part.ack_count = w->offset >= 0;
+                w->call->part.request.acks = &w->call->ack;
+                w->call->part.request.ack_count = w->offset >= 0;
                 stage_begin(t, 0, w->call);
             }
             busy += w->call != NULL || w->offset >= 0 || now_us < run_us;

@@ -42,8 +42,8 @@ TEST(share_records_are_accepted_released_renewed_and_timed_out)
     stage_configure(&t, RESOURCE_GROUP, GROUP, PAIRS("share.renew.acknowledge.enable", "false"));
     CHECK_EQ(stage_ack(&t, "b", 4, 5, SHARE_ACK_RENEW), KAFKA_INVALID_RECORD_STATE);
     closing = stage_call(&t, "b", 0);
-    closing->part.release = true;
-    CHECK_EQ(stage_do(&t, closing)->part.ack_error, KAFKA_NONE);
+    closing->part.request.release = true;
+    CHECK_EQ(stage_do(&t, closing)->part.result.ack_error, KAFKA_NONE);
     CHECK_ACQUIRED(stage_fetch(&t, "c", 9, 0), 4, 5);
     trio_free(&t);
 }
@@ -110,7 +110,7 @@ TEST(share_fetches_keep_to_their_bytes_and_split_ranges_at_the_batch_size)
     c->call.record_limit = false;
     c->call.batch_size = 8;
     CHECK_EQ(stage_do(&t, c)->count, 35);
-    CHECK_EQ(c->part.acquired_count, 4);
+    CHECK_EQ(c->part.result.acquired_count, 4);
     trio_free(&t);
 }
 
@@ -158,7 +158,7 @@ TEST(share_fetches_wait_in_line_and_end_with_the_topic)
     CHECK(!calls[4]->ended);
     CHECK_OK(trio_call(&t, 0, BROKER_CALL_ANY,
                        (struct broker_call){.api = API_DELETE_TOPICS, .in = &in, .out = &out}));
-    CHECK_EQ(stage_wait(&t, calls[4])->part.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(stage_wait(&t, calls[4])->part.result.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     trio_free(&t);
 }
 
@@ -190,7 +190,7 @@ TEST(share_state_is_started_and_listed)
     CHECK(!stage_describe(&t).exists);
     c = stage_call(&t, "a", 1);
     c->call.may_create = false;
-    CHECK_EQ(stage_do(&t, c)->part.error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    CHECK_EQ(stage_do(&t, c)->part.result.error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     CHECK_EQ(change(&t, SHARE_ADMIN_INITIALIZE, 3, -1), KAFKA_NONE);
     restart(&t);
     CHECK_EQ(stage_describe(&t).start_offset, -1);
@@ -352,13 +352,13 @@ TEST(share_leaders_that_are_cut_off_hand_out_nothing)
     with_ack = stage_call(&t, "a", 1);
     with_ack->type = SHARE_ACK_ACCEPT;
     with_ack->ack = (struct share_ack){0, 0, &with_ack->type, 1};
-    with_ack->part.acks = &with_ack->ack;
-    with_ack->part.ack_count = 1;
+    with_ack->part.request.acks = &with_ack->ack;
+    with_ack->part.request.ack_count = 1;
     plain = stage_begin(&t, old, stage_call(&t, "b", 1));
     CHECK_EQ(stage_wait(&t, stage_begin(&t, old, with_ack))->count, 0);
-    CHECK_EQ(with_ack->part.ack_error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(with_ack->part.result.ack_error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     CHECK_EQ(stage_wait(&t, plain)->count, 0);
-    CHECK_EQ(plain->part.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(plain->part.result.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     trio_free(&t);
 }
 

@@ -171,7 +171,7 @@ TEST(share_state_that_is_invalid_stops_only_its_group_until_a_reset)
     for (int restarts = 0; restarts < 2; restarts++) {
         stage_restart(&t);
         CHECK_BYTES_EQ(described(&t, begin_describe(&t), 0).weir_stopped, BYTES("state_corrupt"));
-        CHECK_EQ(stage_do(&t, stage_call(&t, "a", 1))->part.error, KAFKA_STORAGE_ERROR);
+        CHECK_EQ(stage_do(&t, stage_call(&t, "a", 1))->part.result.error, KAFKA_STORAGE_ERROR);
         CHECK(!stage_metrics(&t, 0).has_values);
         CHECK_ACQUIRED(stage_do(&t, other_group(stage_call(&t, "b", 1))), 0);
     }
@@ -389,7 +389,7 @@ TEST(share_fetches_add_up_the_bytes_of_their_partitions)
     struct stage_call *c = stage_call(&t, "a", 9);
     struct share_part parts[] = {c->part, c->part};
 
-    parts[1].partition = 1;
+    parts[1].request.partition = 1;
     c->call.parts = parts;
     c->call.count = 2;
     begin_with_minimum(&t, c, 1500);
@@ -398,6 +398,6 @@ TEST(share_fetches_add_up_the_bytes_of_their_partitions)
     CHECK(!c->ended);
     produce_to(&t, 1, (struct stage_batch){.value_bytes = 1000});
     stage_run_ms(&t, 100);
-    CHECK(c->ended && parts[0].acquired_count == 1 && parts[1].acquired_count == 1);
+    CHECK(c->ended && parts[0].result.acquired_count == 1 && parts[1].result.acquired_count == 1);
     trio_free(&t);
 }

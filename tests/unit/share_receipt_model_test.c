@@ -72,7 +72,7 @@ static bool run_call(struct world *w, struct stage_call *c, bool cuts)
         sim_net_heal_all(t->sim);
         stage_run_ms(t, 6000);
     }
-    if (c->part.error == KAFKA_NONE && c->part.ack_error == KAFKA_NONE) {
+    if (c->part.result.error == KAFKA_NONE && c->part.result.ack_error == KAFKA_NONE) {
         return true;
     }
     stage_run_ms(t, 500);
@@ -192,7 +192,7 @@ static void use_some(struct world *w, enum share_receipt_action action, bool cut
     } while (!run_call(w, c, cuts && tries == 0) && ++tries > 0);
 
     int64_t ended_ms = stage_now_ms(&w->t);
-    enum share_receipt_result result = c->part.receipts[0].result;
+    enum share_receipt_result result = c->part.request.receipts[0].result;
     bool deletes = action == SHARE_RECEIPT_DELETE;
 
     if (r->is_deleted || result == SHARE_RECEIPT_GONE) {

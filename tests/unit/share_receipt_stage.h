@@ -24,13 +24,13 @@ static inline void receive_ended(struct share_call *call)
     const struct share_part *part = &r->c.part;
     size_t count = 0;
 
-    for (const struct share_acquired *a = part->acquired;
-         a != NULL && a < part->acquired + part->acquired_count; a++) {
+    for (const struct share_acquired *a = part->result.acquired;
+         a != NULL && a < part->result.acquired + part->result.acquired_count; a++) {
         for (int64_t at = a->first_offset; at <= a->last_offset && count < COUNT_OF(r->receipts);
              at++) {
             r->first_received_ms[count] = a->first_received_ms;
             r->receipts[count++] = (struct share_receipt){.offset = at,
-                                                          .state_epoch = part->state_epoch,
+                                                          .state_epoch = part->result.state_epoch,
                                                           .delivery_count = a->delivery_count};
         }
     }
@@ -44,7 +44,7 @@ static inline struct receive *receive_new(struct trio *t, int records_max, int32
 
     r->c = *stage_call(t, "r", 0);
     r->c.offsets = ARENA_ARRAY(t->arena, int64_t, records_max);
-    r->c.part.acquire = true;
+    r->c.part.request.acquire = true;
     r->c.call.parts = &r->c.part;
     r->c.call.records_max = records_max;
     r->c.call.record_limit = false;
@@ -59,7 +59,7 @@ static inline struct receive *receive_as(struct trio *t, const char *attempt_id,
     struct receive *r = receive_new(t, records_max, hide_ms);
 
     r->c.call.receive.attempt_id = bytes_of(attempt_id);
-    CHECK_EQ(stage_do(t, &r->c)->part.error, KAFKA_NONE);
+    CHECK_EQ(stage_do(t, &r->c)->part.result.error, KAFKA_NONE);
     return r;
 }
 
@@ -77,9 +77,9 @@ static inline struct stage_call *use_new(struct trio *t, struct share_receipt re
 
     receipt.action = action;
     receipt.hide_ms = hide_ms;
-    c->part.receipts = ARENA_NEW(t->arena, struct share_receipt);
-    c->part.receipts[0] = receipt;
-    c->part.receipt_count = 1;
+    c->part.request.receipts = ARENA_NEW(t->arena, struct share_receipt);
+    c->part.request.receipts[0] = receipt;
+    c->part.request.receipt_count = 1;
     return c;
 }
 
@@ -88,8 +88,8 @@ static inline enum share_receipt_result use(struct trio *t, struct share_receipt
 {
     struct stage_call *c = stage_do(t, use_new(t, receipt, action, hide_ms));
 
-    CHECK_EQ(c->part.ack_error, KAFKA_NONE);
-    return c->part.receipts[0].result;
+    CHECK_EQ(c->part.result.ack_error, KAFKA_NONE);
+    return c->part.request.receipts[0].result;
 }
 
 static inline enum share_receipt_result erase(struct trio *t, struct share_receipt receipt)

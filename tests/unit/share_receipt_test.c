@@ -407,7 +407,7 @@ TEST(share_receives_whose_commit_is_late_hide_nothing)
         sim_node_disk(t.at[0].machine),
         &(struct sim_disk_fault){.op = SIM_DISK_ANY, .nth = 1, .slow_us = 8 * (uint64_t)SECOND_US});
     r = receive_new(&t, 1, HOUR_MS);
-    CHECK_EQ(stage_do(&t, &r->c)->part.error, KAFKA_REQUEST_TIMED_OUT);
+    CHECK_EQ(stage_do(&t, &r->c)->part.result.error, KAFKA_REQUEST_TIMED_OUT);
     stage_run_ms(&t, 5000);
     r = receive(&t, 1, HOUR_MS);
     CHECK_RECEIVED(r, 1);
@@ -463,7 +463,7 @@ TEST(share_leaders_that_are_cut_off_confirm_no_receive_and_no_delete)
     /* A newer leader may have issued this receipt. */
     deletion = use_new(&t, (struct share_receipt){.offset = 1, .delivery_count = 1},
                        SHARE_RECEIPT_DELETE, 0);
-    CHECK(stage_wait(&t, stage_begin(&t, old, deletion))->part.ack_error != KAFKA_NONE);
+    CHECK(stage_wait(&t, stage_begin(&t, old, deletion))->part.result.ack_error != KAFKA_NONE);
     sim_net_heal_all(t.sim);
     stage_run_ms(&t, 10000);
     old = stage_leader(&t);
@@ -471,7 +471,7 @@ TEST(share_leaders_that_are_cut_off_confirm_no_receive_and_no_delete)
     cut_off(&t, old);
     r = receive_new(&t, 1, HOUR_MS);
     CHECK_EQ(stage_wait(&t, stage_begin(&t, old, &r->c))->count, 0);
-    CHECK(r->c.part.error != KAFKA_NONE);
+    CHECK(r->c.part.result.error != KAFKA_NONE);
     trio_free(&t);
 }
 
@@ -503,8 +503,8 @@ TEST(share_locks_of_members_are_stored_when_the_group_asks_for_it)
     CHECK(inflight[0].remaining_ms > 130000 && inflight[0].remaining_ms < 140000);
     CHECK_ACQUIRED(stage_fetch(&t, "c", 9, 0), 0, 100);
     closing = stage_call(&t, "a", 0);
-    closing->part.release = true;
-    CHECK_EQ(stage_do(&t, closing)->part.ack_error, KAFKA_NONE);
+    closing->part.request.release = true;
+    CHECK_EQ(stage_do(&t, closing)->part.result.ack_error, KAFKA_NONE);
     CHECK_ACQUIRED(stage_fetch(&t, "c", 9, 0), 1, 2);
     trio_free(&t);
 }
@@ -529,11 +529,11 @@ TEST(share_fetches_send_their_stored_locks_even_if_their_acknowledgement_is_late
     c = stage_call(&t, "a", 1);
     c->type = SHARE_ACK_ACCEPT;
     c->ack = (struct share_ack){0, 0, &c->type, 1};
-    c->part.acks = &c->ack;
-    c->part.ack_count = 1;
+    c->part.request.acks = &c->ack;
+    c->part.request.ack_count = 1;
     c->call.wait_us = 10 * (uint64_t)SECOND_US;
-    CHECK_EQ(stage_do(&t, c)->part.ack_error, KAFKA_REQUEST_TIMED_OUT);
-    CHECK_EQ(c->part.error, KAFKA_NONE);
+    CHECK_EQ(stage_do(&t, c)->part.result.ack_error, KAFKA_REQUEST_TIMED_OUT);
+    CHECK_EQ(c->part.result.error, KAFKA_NONE);
     CHECK_ACQUIRED(c, 1);
     trio_free(&t);
 }
@@ -559,9 +559,9 @@ TEST(share_receipts_and_their_settings_are_refused_until_all_nodes_know_them)
     struct trio t = {.count = 1, .arena = arena, .settings = PAIRS("weir.feature.level.max", "3")};
 
     start(&t, NULL);
-    CHECK_EQ(stage_do(&t, &receive_new(&t, 1, 0)->c)->part.error, KAFKA_UNSUPPORTED_VERSION);
+    CHECK_EQ(stage_do(&t, &receive_new(&t, 1, 0)->c)->part.result.error, KAFKA_UNSUPPORTED_VERSION);
     CHECK_EQ(stage_do(&t, use_new(&t, (struct share_receipt){0}, SHARE_RECEIPT_DELETE, 0))
-                 ->part.ack_error,
+                 ->part.result.ack_error,
              KAFKA_UNSUPPORTED_VERSION);
     for (size_t i = 0; i < COUNT_OF(settings); i++) {
         struct incremental_alter_configs_request_config config = {
@@ -592,7 +592,7 @@ TEST(share_receipts_stop_at_their_limit_and_all_come_back_after_a_restart)
         CHECK_EQ(receive(&t, 1000, 60000)->c.count, 1000);
     }
     full = receive(&t, 1, 0);
-    CHECK(full->c.count == 0 && full->c.part.has_most_receipts);
+    CHECK(full->c.count == 0 && full->c.part.result.has_most_receipts);
     CHECK_ACQUIRED(stage_fetch(&t, "a", 1, 0), SHARE_RECEIPTS_MAX);
     crash_leader(&t);
     CHECK_EQ(stage_describe(&t).depth.locked, SHARE_RECEIPTS_MAX);

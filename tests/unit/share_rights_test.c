@@ -90,7 +90,7 @@ static struct stage_call *fetch_as(struct trio *t, const struct caller *caller, 
 
     c->call.caller = caller;
     c->call.wait_us = US_PER_S;
-    CHECK_EQ(stage_do(t, c)->part.error, KAFKA_NONE);
+    CHECK_EQ(stage_do(t, c)->part.result.error, KAFKA_NONE);
     return c;
 }
 

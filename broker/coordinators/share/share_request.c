@@ -58,7 +58,7 @@ static bool is_led_elsewhere(enum kafka_error error)
 static bool is_shown(const struct share_request *r, const struct share_target *t)
 {
     return (t->is_named && (r->has_acks || !r->is_fetch)) || t->is_new || t->error != KAFKA_NONE ||
-           (t->part != NULL && t->part->acquired_count > 0);
+           (t->part != NULL && t->part->result.acquired_count > 0);
 }
 
 static void called(struct share_call *call)
@@ -71,8 +71,9 @@ static void called(struct share_call *call)
         struct share_target *t = &r->targets[i];
 
         if (t->part != NULL) {
-            t->error = t->part->error;
-            t->ack_error = t->part->ack_count > 0 ? t->part->ack_error : t->ack_error;
+            t->error = t->part->result.error;
+            t->ack_error =
+                t->part->request.ack_count > 0 ? t->part->result.ack_error : t->ack_error;
         }
         if (is_led_elsewhere(t->error) || is_led_elsewhere(t->ack_error)) {
             t->leader = leader_hint(&r->hints, r->rq, t->topic, t->id.partition);
@@ -129,7 +130,8 @@ static struct share_part part_of(const struct share_request *r, struct share_tar
     bool is_closing = r->epoch == SHARE_SESSION_CLOSE;
     bool acquires = r->is_fetch && t->is_in_session && !is_closing && r->call.records_max > 0 &&
                     r->call.bytes_max > 0;
-    struct share_part part = {.topic_id = t->id.topic_id, .partition = t->id.partition};
+    struct share_part part = {
+        .request = {.topic_id = t->id.topic_id, .partition = t->id.partition}};
 
     if (error == KAFKA_NONE &&
         (t->id.partition < 0 || t->id.partition >= t->topic->partition_count)) {
@@ -141,13 +143,13 @@ static struct share_part part_of(const struct share_request *r, struct share_tar
         return part;
     }
     if (t->ack_error == KAFKA_NONE && acks_are_valid(r, t)) {
-        part.acks = t->acks;
-        part.ack_count = t->ack_count;
+        part.request.acks = t->acks;
+        part.request.ack_count = t->ack_count;
     } else {
         t->ack_error = KAFKA_INVALID_REQUEST;
     }
-    part.acquire = acquires;
-    part.release = is_closing;
+    part.request.acquire = acquires;
+    part.request.release = is_closing;
     return part;
 }
 
@@ -169,7 +171,7 @@ static void make_parts(struct share_request *r)
         }
         previous = t;
         *part = part_of(r, t, error);
-        if (part->ack_count > 0 || part->acquire || part->release) {
+        if (part->request.ack_count > 0 || part->request.acquire || part->request.release) {
             request_uses_partition(r->rq, &t->id.topic_id, t->id.partition);
             t->part = part;
             r->call.count++;

@@ -177,10 +177,10 @@ static void release_due(struct timer *t)
         return;
     }
     for (int32_t i = 0; i < s->count; i++) {
-        parts[i].topic_id = s->partitions[i].topic_id;
-        parts[i].partition = s->partitions[i].partition;
-        parts[i].release = true;
-        parts[i].is_shutdown = s->core->parting || s->core->stopping;
+        parts[i].request.topic_id = s->partitions[i].topic_id;
+        parts[i].request.partition = s->partitions[i].partition;
+        parts[i].request.release = true;
+        parts[i].request.is_shutdown = s->core->parting || s->core->stopping;
     }
     s->release = (struct share_call){.core = s->core,
                                      .group = s->group,

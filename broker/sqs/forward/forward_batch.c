@@ -264,8 +264,8 @@ static int8_t *ack_of(const struct plan *p, int64_t offset)
 {
     int8_t *types = p->ack_types;
 
-    for (int32_t i = 0; i < p->part->acquired_count; i++) {
-        const struct share_acquired *range = &p->part->acquired[i];
+    for (int32_t i = 0; i < p->part->result.acquired_count; i++) {
+        const struct share_acquired *range = &p->part->result.acquired[i];
 
         if (offset <= range->last_offset) {
             return offset < range->first_offset ? NULL : &types[offset - range->first_offset];
@@ -282,9 +282,9 @@ static enum err plan_batch(struct plan *p, const struct batch *batch)
         .forwarding = p->forwarding,
         .is_raw = name_values_is_true(p->version.attributes, "RawMessageDelivery"),
         .has_checked_sender = !image_topic_is_adopted(p->image, p->source),
-        .state_epoch = p->part->state_epoch,
+        .state_epoch = p->part->result.state_epoch,
         .now_ms = p->batch->core->wall_ms,
-        .place = {.topic_id = p->part->topic_id, .partition = p->part->partition}};
+        .place = {.topic_id = p->part->request.topic_id, .partition = p->part->request.partition}};
     struct record *r = &source.record;
     struct record_reader reader;
     struct bytes records;
@@ -319,13 +319,13 @@ static enum err plan_acks(struct plan *p)
     struct forward_batch *b = p->batch;
     int32_t total = 0;
 
-    b->acks = ARENA_ARRAY(&b->arena, struct share_ack, p->part->acquired_count);
+    b->acks = ARENA_ARRAY(&b->arena, struct share_ack, p->part->result.acquired_count);
     p->ack_types = ARENA_ARRAY(&b->arena, int8_t, FORWARD_RECORDS_MAX);
     if (b->acks == NULL || p->ack_types == NULL) {
         return no_memory();
     }
-    for (; b->ack_count < p->part->acquired_count; b->ack_count++) {
-        const struct share_acquired *range = &p->part->acquired[b->ack_count];
+    for (; b->ack_count < p->part->result.acquired_count; b->ack_count++) {
+        const struct share_acquired *range = &p->part->result.acquired[b->ack_count];
         int32_t size = (int32_t)(range->last_offset - range->first_offset + 1);
 
         b->acks[b->ack_count] =
@@ -380,10 +380,11 @@ static enum err plan_all(struct plan *p)
     owner_of(b->core->config, arena_copy(&b->arena, p->forwarding->owner), &b->owner);
     TRY(plan_acks(p));
     p->version = subscription_version_at(&p->arena, NAME_VALUES(p->forwarding->attributes),
-                                         p->part->partition, p->part->acquired[0].first_offset);
+                                         p->part->request.partition,
+                                         p->part->result.acquired[0].first_offset);
     TRY(p->arena.exhausted ? no_memory()
                            : subscription_filter(&p->arena, p->version.attributes, &p->filter));
-    for (struct bytes rest = p->part->records; rest.len > 0;) {
+    for (struct bytes rest = p->part->result.records; rest.len > 0;) {
         TRY(batch_next(&rest, &batch) == OK ? OK : fail(ERR_MALFORMED, "a batch is invalid"));
         TRY(batch_is_control(&batch.header) ? OK : plan_batch(p, &batch));
     }
@@ -478,10 +479,10 @@ enum err forward_batch_start(struct forward_batch *b, const struct forwarding_re
                      .source = image_topic_by_id(b->core->image, forwarding->source_topic_id),
                      .is_image_current = is_image_current};
 
-    ASSERT(b->acks == NULL && part->acquired_count > 0);
+    ASSERT(b->acks == NULL && part->result.acquired_count > 0);
     b->is_move = forwarding->kind == FORWARDING_MOVE_TASK;
     b->repeats->forwarding_id = forward_id_of(forwarding);
-    forget_refusals(b, part->acquired[0].first_offset);
+    forget_refusals(b, part->result.acquired[0].first_offset);
     arena_init(&p.arena, PLAN_ARENA_BYTES);
     arena_init(&p.scratch, PLAN_ARENA_BYTES);
     buf_init(&p.unpacked, UNPACKED_BYTES_MAX);

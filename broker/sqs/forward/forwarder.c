@@ -266,12 +266,12 @@ static void fetch(struct forwarder *f, const struct partition *p, const struct f
 /* Acknowledges the last batch, and acquires up to `records_max` records. */
 static void call_group(struct forwarder *f, int32_t records_max, uint64_t wait_us)
 {
-    f->part = (struct share_part){.topic_id = f->topic_id,
-                                  .partition = f->partition,
-                                  .acks = f->batch.acks,
-                                  .ack_count = f->batch.ack_count,
-                                  .release = f->needs_release,
-                                  .acquire = records_max > 0};
+    f->part = (struct share_part){.request = {.topic_id = f->topic_id,
+                                              .partition = f->partition,
+                                              .acks = f->batch.acks,
+                                              .ack_count = f->batch.ack_count,
+                                              .release = f->needs_release,
+                                              .acquire = records_max > 0}};
     f->call = (struct share_call){.core = f->pool->core,
                                   .group = bytes_of(f->group),
                                   .member = FORWARDER_MEMBER,
@@ -295,12 +295,13 @@ static void fetched(struct task *t)
 {
     struct forwarder *f = forwarder_in(t, FORWARDER_FETCHING);
     const struct share_part *part = &f->part;
-    enum kafka_error error = part->ack_error != KAFKA_NONE ? part->ack_error : part->error;
+    enum kafka_error error =
+        part->result.ack_error != KAFKA_NONE ? part->result.ack_error : part->result.error;
 
     forward_batch_clear(&f->batch);
     f->fetched_us = f->pool->core->now_us;
     f->found_nothing = false;
-    if (error == KAFKA_NONE && part->acquired_count > 0) {
+    if (error == KAFKA_NONE && part->result.acquired_count > 0) {
         f->is_image_current = !metadata_sync_is_needed(f->pool->core);
         claim_budget(f);
         return;
@@ -310,10 +311,10 @@ static void fetched(struct task *t)
         f->needs_release = true;
         forward_repeats_invalidate(&f->repeats);
         forwarder_group_failed(f, error);
-    } else if (part->acquire && f->kind == FORWARDING_MOVE_TASK) {
+    } else if (part->request.acquire && f->kind == FORWARDING_MOVE_TASK) {
         f->found_nothing = true;
         f->move.found = MOVE_FOUND_NOTHING;
-    } else if (part->acquire && f->call.wait_us == 0) {
+    } else if (part->request.acquire && f->call.wait_us == 0) {
         f->found_nothing = true;
         f->finished_end = MAX(f->finished_end, f->fetch_end);
         f->is_behind = false;
