@@ -5,6 +5,7 @@
  */
 #include "broker/queues/share_spans.h"
 
+#include "base/backoff.h"
 #include "base/mem.h"
 #include "broker/queues/share_format.h"
 #include "broker/queues/share_holders.h"
@@ -331,12 +332,8 @@ static void add_history(struct share_spans *s, struct share_span *span, int64_t 
 static int64_t backoff_ms(struct share_spans *s, int attempt)
 {
     int64_t max = MAX(s->settings->backoff_max_ms, s->settings->backoff_ms);
-    int64_t ms = s->settings->backoff_ms;
+    int64_t ms = (int64_t)backoff((uint64_t)s->settings->backoff_ms, (uint64_t)max, attempt - 1);
 
-    for (int i = 1; i < attempt && ms < max; i++) {
-        ms *= 2;
-    }
-    ms = MIN(ms, max);
     return ms + (int64_t)(map_hash_u64(s->random++, s->seed) %
                           (uint64_t)(ms * JITTER_PERCENT / 100 + 1));
 }

@@ -42,7 +42,7 @@ static int read_names(struct cli *c, struct dead_letter_choice *out)
     *out = (struct dead_letter_choice){
         .names = ARENA_ARRAY(c->arena, struct dead_letter_name, c->value_count)};
     if (out->names == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     while (cli_value_at(c, CLI_OPT_ONLY, out->count, &text)) {
         struct dead_letter_name *n = &out->names[out->count++];
@@ -99,10 +99,9 @@ static int visit(void *context, const struct consumed *record, const struct dead
 static int check_may_append(struct cli *c, struct bytes topic, int64_t unchosen)
 {
     bool may_write = false;
-    int exit = dead_letters_check_right(c, topic, ACL_WRITE, &may_write);
-
-    if (exit != CLI_OK || may_write) {
-        return exit;
+    CLI_TRY(dead_letters_check_right(c, topic, ACL_WRITE, &may_write));
+    if (may_write) {
+        return CLI_OK;
     }
     return cli_fail(c, CLI_DENIED,
                     "keeping %" PRId64
@@ -113,20 +112,19 @@ static int check_may_append(struct cli *c, struct bytes topic, int64_t unchosen)
 int dead_letter_choice_find(struct cli *c, struct dead_letters *d, struct dead_letter_choice *out)
 {
     int32_t count = d->topic.partitions.len;
-    int exit = read_names(c, out);
-
-    if (exit != CLI_OK || out->count == 0) {
-        return exit;
+    CLI_TRY(read_names(c, out));
+    if (out->count == 0) {
+        return CLI_OK;
     }
     struct dead_letters copy = *d;
     struct search s = {out, ARENA_ARRAY(c->arena, int64_t, count),
                        ARENA_ARRAY(c->arena, int64_t, count), out->count};
     copy.partitions = ARENA_ARRAY(c->arena, struct consumer_partition, count);
     if (s.ends == NULL || s.passed == NULL || copy.partitions == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
     memcpy(copy.partitions, d->partitions, (size_t)count * sizeof(*d->partitions));
-    exit = dead_letters_read(c, &copy, &(struct dead_letter_visitor){visit, NULL, &s, -1});
+    int exit = dead_letters_read(c, &copy, &(struct dead_letter_visitor){visit, NULL, &s, -1});
     if (exit != CLI_OK && exit != ALL_FOUND) {
         return exit;
     }

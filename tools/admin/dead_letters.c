@@ -78,7 +78,7 @@ int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out)
     enum err e = configs_find(c, &target, SHARE_DLQ_TOPIC, &name);
 
     *out = name.value;
-    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, group));
+    return cli_check(c, e, cli_cstr(c->arena, group));
 }
 
 int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operation operation,
@@ -88,13 +88,9 @@ int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operati
     struct metadata_request rq = {.topics = {&wanted, 1},
                                   .include_topic_authorized_operations = true};
     struct metadata_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_METADATA, .request = &rq, .response = &rs};
-    enum err e = client_do(c->client, &call, c->arena);
 
-    if (e != OK || rs.topics.len != 1) {
-        return cli_fail_err(c, e == OK ? ERR_MALFORMED : e, "metadata");
-    }
+    CLI_TRY(cli_call(c, API_METADATA, &rq, &rs, "metadata"));
+    CLI_TRY(cli_check(c, rs.topics.len == 1 ? OK : ERR_MALFORMED, "metadata"));
     *out = ((uint32_t)rs.topics.at[0].topic_authorized_operations & acl_bit(operation)) != 0;
     return CLI_OK;
 }
@@ -112,10 +108,10 @@ enum dead_letters_policy dead_letters_check_policy(struct cli *c, struct bytes t
     if (strstr(cli_cstr(c->arena, policy.value), "compact") == NULL) {
         return DEAD_LETTERS_KEPT;
     }
-    (void)cli_fail(c, CLI_OK,
-                   "%s%.*s is compacted, so it loses all but the last dead letter of each key\n"
-                   "  change that with: weir topic alter %.*s -c cleanup.policy=delete",
-                   prefix, BYTES_ARG(topic), BYTES_ARG(topic));
+    cli_note(c,
+             "%s%.*s is compacted, so it loses all but the last dead letter of each key\n"
+             "  change that with: weir topic alter %.*s -c cleanup.policy=delete",
+             prefix, BYTES_ARG(topic), BYTES_ARG(topic));
     return DEAD_LETTERS_COMPACTED;
 }
 
@@ -213,38 +209,35 @@ static int find_sqs_queues(struct cli *c, struct dead_letters *d, struct bytes t
 {
     struct bytes group = arena_format(c->arena, SQS_QUEUE_GROUP_PREFIX "%.*s", BYTES_ARG(topic));
     struct describe_sqs_queue_response source, target = {0};
-    int exit = sqs_queue_of_group(c, d->group, &source);
 
-    exit = exit == CLI_OK && source.name.len > 0 ? sqs_queue_of_group(c, group, &target) : exit;
-    if (exit == CLI_OK && target.name.len > 0) {
+    CLI_TRY(sqs_queue_of_group(c, d->group, &source));
+    CLI_TRY(source.name.len > 0 ? sqs_queue_of_group(c, group, &target) : CLI_OK);
+    if (target.name.len > 0) {
         d->sqs_queue = source.name;
         d->redrive_group = group;
     }
-    return exit;
+    return CLI_OK;
 }
 
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out)
 {
     struct bytes name;
-    int exit = dead_letters_topic(c, group, &name);
 
     *out = (struct dead_letters){.group = group,
                                  .redrive_group = arena_format(
                                      c->arena, DEAD_LETTERS_GROUP_PREFIX "%.*s", BYTES_ARG(group))};
-    if (exit == CLI_OK && name.len == 0) {
+    CLI_TRY(dead_letters_topic(c, group, &name));
+    if (name.len == 0) {
         return cli_fail(
             c, CLI_NOT_FOUND,
             "group %.*s has no dead-letter topic\n"
             "  'weir dlq list' shows the groups that have one, and 'weir share create' adds one",
             BYTES_ARG(group));
     }
-    exit = exit == CLI_OK ? cluster_topic(c, c->arena, name, &out->topic) : exit;
-    exit = exit == CLI_OK ? find_sqs_queues(c, out, name) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cluster_topic(c, c->arena, name, &out->topic));
+    CLI_TRY(find_sqs_queues(c, out, name));
     enum err e = find_positions(c, out);
-    return e == OK ? CLI_OK : cli_fail_err(c, e, cli_cstr(c->arena, name));
+    return cli_check(c, e, cli_cstr(c->arena, name));
 }
 
 static int64_t sum_of_positions(const struct dead_letters *d)
@@ -265,10 +258,10 @@ void dead_letters_warn_deleted(const struct cli *c, const struct dead_letters *d
         deleted += d->partitions[i].end - d->partitions[i].at;
     }
     if (deleted > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: this includes up to %" PRId64
-                       " messages that were deleted from %.*s before older ones",
-                       deleted, BYTES_ARG(d->topic.name));
+        cli_note(c,
+                 "warning: this includes up to %" PRId64
+                 " messages that were deleted from %.*s before older ones",
+                 deleted, BYTES_ARG(d->topic.name));
     }
 }
 
@@ -304,8 +297,8 @@ static int read_all(struct cli *c, const struct dead_letters *d, struct consumer
             return cli_fail_err(c, e, cli_cstr(c->arena, d->topic.name));
         } else if (!dead_letter_parse(&record, &letter)) {
             if (d->sqs_queue.len == 0) { /* an SQS queue may also have ordinary messages */
-                (void)cli_fail(c, CLI_OK, "%.*s[%d] @ %" PRId64 " is not a dead letter; skipped",
-                               BYTES_ARG(d->topic.name), record.partition, record.offset);
+                cli_note(c, "%.*s[%d] @ %" PRId64 " is not a dead letter; skipped",
+                         BYTES_ARG(d->topic.name), record.partition, record.offset);
             }
         } else if (bytes_equal(letter.group, d->group)) {
             count++;
@@ -339,12 +332,11 @@ void dead_letters_report(const struct cli *c, const struct dead_letters *d,
     struct dead_letter letter;
 
     (void)dead_letter_parse(record, &letter);
-    (void)cli_fail(c, CLI_OK,
-                   "%.*s[%d] @ %" PRId64 " cannot be redriven (dead letter %.*s[%d] @ %" PRId64
-                   "): %.*s",
-                   BYTES_ARG(bytes_slice(letter.topic, 0, TOPIC_NAME_BYTES_MAX)), letter.partition,
-                   letter.offset, BYTES_ARG(d->topic.name), record->partition, record->offset,
-                   BYTES_ARG(bytes_slice(why, 0, REASON_BYTES_MAX)));
+    cli_note(c,
+             "%.*s[%d] @ %" PRId64 " cannot be redriven (dead letter %.*s[%d] @ %" PRId64 "): %.*s",
+             BYTES_ARG(bytes_slice(letter.topic, 0, TOPIC_NAME_BYTES_MAX)), letter.partition,
+             letter.offset, BYTES_ARG(d->topic.name), record->partition, record->offset,
+             BYTES_ARG(bytes_slice(why, 0, REASON_BYTES_MAX)));
 }
 
 int dead_letters_commit(struct cli *c, const struct dead_letters *d)
@@ -356,7 +348,7 @@ int dead_letters_commit(struct cli *c, const struct dead_letters *d)
         struct group_move m = {
             .topic = d->topic.name, .partition = i, .old = -1, .to = d->partitions[i].at};
         if (group_plan_add(c->arena, &plan, &m) != OK) {
-            return cli_fail(c, CLI_REFUSED, "out of memory");
+            return cli_no_memory(c);
         }
     }
     return share_plan_apply(c, &plan);

@@ -76,7 +76,7 @@ int redrive_buffer_add(struct redrive_buffer *b, struct redrive_item item)
     item.letter = copy_of(b, item.letter);
     item.body = copy_of(b, item.body);
     if (b->arena.exhausted) {
-        return cli_fail(b->sender->cli, CLI_REFUSED, "out of memory");
+        return cli_no_memory(b->sender->cli);
     }
     b->items[b->count++] = item;
     b->bytes += bytes;

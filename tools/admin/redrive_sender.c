@@ -264,14 +264,14 @@ static int skip(struct redrive_sender *s, const struct consumed *letter, struct 
         return report_failure(s, &s->dead_letter_topic, e);
     }
     if (error != KAFKA_NONE) {
-        (void)cli_fail(s->cli, CLI_OK,
-                       "%.*s[%d] @ %" PRId64
-                       " is no longer pending: %s\n"
-                       "  'weir dlq show %.*s --all' still shows it",
-                       BYTES_ARG(s->letters->topic.name), letter->partition, letter->offset,
-                       is_denied ? "keeping it needs Write on that topic"
-                                 : "that topic refuses a second copy of it",
-                       BYTES_ARG(cli_quoted(s->scratch, s->letters->group)));
+        cli_note(s->cli,
+                 "%.*s[%d] @ %" PRId64
+                 " is no longer pending: %s\n"
+                 "  'weir dlq show %.*s --all' still shows it",
+                 BYTES_ARG(s->letters->topic.name), letter->partition, letter->offset,
+                 is_denied ? "keeping it needs Write on that topic"
+                           : "that topic refuses a second copy of it",
+                 BYTES_ARG(cli_quoted(s->scratch, s->letters->group)));
     }
     s->counts.skipped++;
     return CLI_OK;

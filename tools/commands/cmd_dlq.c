@@ -7,7 +7,7 @@
 #include "tools/admin/dead_letters.h"
 #include "tools/admin/group_text.h"
 #include "tools/admin/share_group.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 #include "tools/records/record_json.h"
 #include "tools/registry/record_decoder.h"
 
@@ -33,9 +33,7 @@ static int add_group(struct cli *c, struct cli_table *t, struct bytes group, boo
         cli_cell_none(t);
         return CLI_PARTLY;
     }
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(exit);
     for (int32_t i = 0; i < d.topic.partitions.len; i++) {
         records += d.partitions[i].end - d.partitions[i].start;
     }
@@ -61,12 +59,10 @@ int command_dlq_list(struct cli *c)
                                                 {"RECORDS", "records", CLI_NUMBER}};
     struct group_view v;
     bool may_share = false;
-    int exit = share_group_connect(c), done = 0;
+    int exit = CLI_OK, done = 0;
 
-    exit = exit == CLI_OK ? group_view_load(c, 0, &v) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(group_view_load(c, 0, &v));
     int failed = group_view_tell(c, &v, &exit);
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < v.count; i++) {
@@ -83,10 +79,9 @@ int command_dlq_list(struct cli *c)
     }
     exit = cli_table_end_partly(t, done, failed, exit);
     if (may_share && c->format == CLI_TABLE) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "if groups share a topic, PENDING and RECORDS include each other's dead letters\n"
-            "  see a group's own with: weir dlq show GROUP");
+        cli_note(c,
+                 "if groups share a topic, PENDING and RECORDS include each other's dead letters\n"
+                 "  see a group's own with: weir dlq show GROUP");
     }
     return exit;
 }
@@ -134,20 +129,11 @@ static int add_row(void *context, const struct consumed *record, const struct de
     return CLI_OK;
 }
 
-static void print_text(FILE *out, const char *name, struct bytes text)
-{
-    (void)fprintf(out, ",\"%s\":", name);
-    if (text.at == NULL) {
-        (void)fputs("null", out);
-    } else {
-        json_text_print(out, text);
-    }
-}
-
 static int print_object(void *context, const struct consumed *r, const struct dead_letter *letter)
 {
     struct show *s = context;
     FILE *out = cli_out(s->cli);
+    struct json_out o = json_file(out);
     bool lines = s->cli->format == CLI_JSONL;
 
     arena_reset(&s->record);
@@ -160,23 +146,24 @@ static int print_object(void *context, const struct consumed *r, const struct de
                                .headers = consumed_headers(&s->record, r),
                                .header_count = r->header_count};
     record_decoder_run(s->decoder, letter->topic, r, &json);
-    (void)fputs(lines ? "{\"topic\":" : s->count == 0 ? "[{\"topic\":" : ",\n {\"topic\":", out);
-    json_text_print(out, letter->topic);
-    (void)fprintf(out,
-                  ",\"partition\":%d,\"offset\":%" PRId64 ",\"delivery_count\":", letter->partition,
-                  letter->offset);
+    json_out_text(&o, lines ? "" : s->count == 0 ? "[" : ",\n ");
+    json_out_open(&o, NULL, '{');
+    json_out_string_member(&o, "topic", letter->topic);
+    json_out_int_member(&o, "partition", letter->partition);
+    json_out_int_member(&o, "offset", letter->offset);
     if (letter->delivery_count < 0) {
-        (void)fputs("null", out);
+        json_out_null_member(&o, "delivery_count");
     } else {
-        (void)fprintf(out, "%" PRId64, letter->delivery_count);
+        json_out_int_member(&o, "delivery_count", letter->delivery_count);
     }
-    print_text(out, "reason", letter->message);
-    print_text(out, "history", letter->history);
-    (void)fputs(",\"dead_letter\":", out);
+    json_out_nullable_member(&o, "reason", letter->message);
+    json_out_nullable_member(&o, "history", letter->history);
+    json_out_key(&o, "dead_letter");
     if (json.headers == NULL || record_json_print(out, &s->record, &json) != OK) {
         return cli_fail(s->cli, CLI_REFUSED, "out of memory for a record");
     }
-    (void)fputs(lines ? "}\n" : "}", out);
+    json_out_close(&o, '}');
+    json_out_text(&o, lines ? "\n" : "");
     s->count++;
     return ferror(out) == 0 ? CLI_OK : CLI_REFUSED;
 }
@@ -199,8 +186,7 @@ static int show_table(struct show *s, int64_t count_max)
         &(struct dead_letter_visitor){add_row, NULL, s, bounded ? TABLE_ROWS : count_max});
     exit = cli_table_end_partly(s->table, (int)MIN(s->count, 1), exit != CLI_OK, exit);
     if (bounded && s->count == TABLE_ROWS) {
-        (void)cli_fail(s->cli, CLI_OK, "these are the first %d; use -n or -o jsonl for more",
-                       TABLE_ROWS);
+        cli_note(s->cli, "these are the first %d; use -n or -o jsonl for more", TABLE_ROWS);
     }
     return exit;
 }
@@ -213,12 +199,9 @@ int command_dlq_show(struct cli *c)
     if (!cli_count(c, &count_max)) {
         return CLI_USAGE;
     }
-    int exit = share_group_connect(c);
-    exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &s.letters) : exit;
-    exit = exit == CLI_OK ? record_decoder_open(c, &s.decoder) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(dead_letters_open(c, c->arguments[0], &s.letters));
+    CLI_TRY(record_decoder_open(c, &s.decoder));
     if (!cli_has(c, CLI_OPT_ALL)) {
         dead_letters_warn_deleted(c, &s.letters);
     }
@@ -229,8 +212,8 @@ int command_dlq_show(struct cli *c)
         return record_decoder_close(s.decoder, show_table(&s, count_max));
     }
     arena_init(&s.record, RECORD_BYTES_MAX);
-    exit = dead_letters_read(c, &s.letters,
-                             &(struct dead_letter_visitor){print_object, NULL, &s, count_max});
+    int exit = dead_letters_read(c, &s.letters,
+                                 &(struct dead_letter_visitor){print_object, NULL, &s, count_max});
     arena_deinit(&s.record);
     if (c->format == CLI_JSON) {
         (void)puts(s.count == 0 ? "[]" : "]");

@@ -122,28 +122,22 @@ static struct redrive_target *target_of(const struct redrive *r, struct bytes to
 
 static int open_target(struct redrive *r, struct redrive_target *t, struct bytes name)
 {
-    int exit = cluster_topic(r->cli, r->cli->arena, name, &t->topic);
-
-    t->may_be_queue = exit != CLI_OK || share_topic_may_be_queue(r->cli, name);
+    CLI_TRY(cluster_topic(r->cli, r->cli->arena, name, &t->topic));
+    t->may_be_queue = share_topic_may_be_queue(r->cli, name);
     if (!t->may_be_queue) {
-        (void)cli_fail(
-            r->cli, CLI_OK,
+        cli_note(
+            r->cli,
             "warning: %.*s lacks weir.queue=true, so its other share groups get the copies too",
             BYTES_ARG(name));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int add_foreign(struct redrive *r, const struct consumed *record, struct bytes topic)
 {
     struct metadata_response m = {0};
-    int exit = topic.len > TOPIC_NAME_BYTES_MAX
-                   ? CLI_OK
-                   : cluster_topics(r->cli, &r->scratch, &topic, 1, &m);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(topic.len > TOPIC_NAME_BYTES_MAX ? CLI_OK
+                                             : cluster_topics(r->cli, &r->scratch, &topic, 1, &m));
     if (m.topics.len == 1 && m.topics.at[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         return drop(r, record, "the topic is gone");
     }
@@ -236,11 +230,7 @@ static int send_letter(struct redrive *r, const struct consumed *record,
     if (t == NULL) {
         return add_foreign(r, record, letter->topic);
     }
-    int exit = t->topic.partitions.len == 0 ? open_target(r, t, letter->topic) : CLI_OK;
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(t->topic.partitions.len == 0 ? open_target(r, t, letter->topic) : CLI_OK);
     if (letter->partition >= t->topic.partitions.len) {
         return drop(r, record, "the partition is gone");
     }
@@ -302,19 +292,19 @@ static int print_counts(const struct redrive *r)
     int end = cli_table_end(t);
 
     if (r->sender.counts.repeated > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "another redrive had already handled %" PRId64
-                       " dead letters, so they were not sent\n  to repeat them on purpose, reset "
-                       "%.*s and add --again%s",
-                       r->sender.counts.repeated, BYTES_ARG(r->letters.redrive_group),
-                       cli_has(c, CLI_OPT_AGAIN) ? " with a new --id" : "");
+        cli_note(c,
+                 "another redrive had already handled %" PRId64
+                 " dead letters, so they were not sent\n  to repeat them on purpose, reset "
+                 "%.*s and add --again%s",
+                 r->sender.counts.repeated, BYTES_ARG(r->letters.redrive_group),
+                 cli_has(c, CLI_OPT_AGAIN) ? " with a new --id" : "");
     }
     if (r->dry_run) {
         (void)fputs("dry run: nothing was changed\n", cli_err(c));
     } else if (r->sender.counts.skipped > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "fix what made it skip dead letters, and run it again; 'weir dlq show' "
-                       "lists the pending ones");
+        cli_note(c,
+                 "fix what made it skip dead letters, and run it again; 'weir dlq show' "
+                 "lists the pending ones");
     }
     return end;
 }
@@ -327,11 +317,11 @@ static bool tell_missing(const struct redrive *r)
     enum dead_letters_policy policy = dead_letters_check_policy(r->cli, d->topic.name, "warning: ");
 
     if (d->missing > 0) {
-        (void)cli_fail(r->cli, CLI_OK,
-                       "%" PRId64
-                       " of the pending offsets of %.*s have no record; unless they "
-                       "were transaction markers, compaction has removed those dead letters",
-                       d->missing, BYTES_ARG(d->topic.name));
+        cli_note(r->cli,
+                 "%" PRId64
+                 " of the pending offsets of %.*s have no record; unless they "
+                 "were transaction markers, compaction has removed those dead letters",
+                 d->missing, BYTES_ARG(d->topic.name));
     }
     return d->missing > 0 && policy != DEAD_LETTERS_KEPT;
 }
@@ -346,16 +336,42 @@ static bool has_unread(const struct dead_letters *d)
     return false;
 }
 
+/* Takes the lock, and reads the position again, because other runs may have moved it meanwhile. */
+static int lock(struct redrive *r)
+{
+    struct cli *c = r->cli;
+    struct dead_letters now;
+    bool has_moved = false;
+
+    CLI_TRY(redrive_lock_take(&r->sender.lock, r->choice.count > 0 || r->sender.variant != 0
+                                                   ? REDRIVE_EXCLUSIVE
+                                                   : REDRIVE_SHARED));
+    CLI_TRY(dead_letters_open(c, r->letters.group, &now));
+    if (!uuid_equal(now.topic.topic_id, r->letters.topic.topic_id)) {
+        return CLI_OK;
+    }
+    for (int32_t i = 0; i < MIN(now.topic.partitions.len, r->letters.topic.partitions.len); i++) {
+        struct consumer_partition *p = &r->letters.partitions[i];
+
+        if (now.partitions[i].at > p->at) {
+            has_moved = true;
+            p->at = now.partitions[i].at;
+            /* The other run may have appended dead letters again. A discard covers only those that the user has confirmed. */
+            p->to = r->discards && r->choice.count == 0 ? MAX(p->to, p->at) : now.partitions[i].to;
+        }
+    }
+    return has_moved ? dead_letter_choice_find(c, &r->letters, &r->choice) : CLI_OK;
+}
+
 static int run(struct redrive *r, int64_t count_max)
 {
+    CLI_TRY(redrive_sender_open(&r->sender));
+    CLI_TRY(r->sender.has_lock && !r->dry_run ? lock(r) : CLI_OK);
     dead_letters_warn_deleted(r->cli, &r->letters);
     /* Commit first, to verify that the position can be stored before anything is copied. */
-    int exit = commit(r);
-
-    exit = exit == CLI_OK
-               ? dead_letters_read(r->cli, &r->letters,
-                                   &(struct dead_letter_visitor){visit, commit, r, count_max})
-               : exit;
+    CLI_TRY(commit(r));
+    int exit = dead_letters_read(r->cli, &r->letters,
+                                 &(struct dead_letter_visitor){visit, commit, r, count_max});
     int last = r->has_failed ? CLI_OK : commit(r);
     int64_t left_out = r->sender.counts.gone + r->sender.counts.skipped;
 
@@ -410,34 +426,7 @@ static int find_topics(struct redrive *r)
         return cli_fail_err(c, e, cli_cstr(c->arena, r->letters.group));
     }
     r->targets = ARENA_ARRAY(c->arena, struct redrive_target, r->topics.len);
-    return r->targets != NULL ? CLI_OK : cli_fail(c, CLI_REFUSED, "out of memory");
-}
-
-/* Takes the lock, and reads the position again, because other runs may have moved it meanwhile. */
-static int lock(struct redrive *r)
-{
-    struct cli *c = r->cli;
-    struct dead_letters now;
-    bool has_moved = false;
-    int exit = redrive_lock_take(&r->sender.lock, r->choice.count > 0 || r->sender.variant != 0
-                                                      ? REDRIVE_EXCLUSIVE
-                                                      : REDRIVE_SHARED);
-
-    exit = exit == CLI_OK ? dead_letters_open(c, r->letters.group, &now) : exit;
-    if (exit != CLI_OK || !uuid_equal(now.topic.topic_id, r->letters.topic.topic_id)) {
-        return exit;
-    }
-    for (int32_t i = 0; i < MIN(now.topic.partitions.len, r->letters.topic.partitions.len); i++) {
-        struct consumer_partition *p = &r->letters.partitions[i];
-
-        if (now.partitions[i].at > p->at) {
-            has_moved = true;
-            p->at = now.partitions[i].at;
-            /* The other run may have appended dead letters again. A discard covers only those that the user has confirmed. */
-            p->to = r->discards && r->choice.count == 0 ? MAX(p->to, p->at) : now.partitions[i].to;
-        }
-    }
-    return has_moved ? dead_letter_choice_find(c, &r->letters, &r->choice) : CLI_OK;
+    return r->targets != NULL ? CLI_OK : cli_no_memory(c);
 }
 
 static int32_t variant_of(const struct cli *c)
@@ -461,15 +450,13 @@ int command_dlq_redrive(struct cli *c)
     if (cli_has(c, CLI_OPT_ID) && !cli_has(c, CLI_OPT_AGAIN)) {
         return cli_fail(c, CLI_USAGE, "--id needs --again");
     }
-    int exit = share_group_connect(c);
-    exit = exit == CLI_OK ? dead_letters_open(c, c->arguments[0], &r.letters) : exit;
-    exit = exit == CLI_OK ? dead_letter_choice_find(c, &r.letters, &r.choice) : exit;
-    exit = exit == CLI_OK && !r.discards ? find_topics(&r) : exit;
-    if (exit == CLI_OK && r.discards && !r.dry_run) {
-        exit = cli_confirm(c, "Mark the pending dead letters as done without sending them back");
-    }
-    if (exit != CLI_OK) {
-        return exit;
+    CLI_TRY(share_group_connect(c));
+    CLI_TRY(dead_letters_open(c, c->arguments[0], &r.letters));
+    CLI_TRY(dead_letter_choice_find(c, &r.letters, &r.choice));
+    if (!r.discards) {
+        CLI_TRY(find_topics(&r));
+    } else if (!r.dry_run) {
+        CLI_TRY(cli_confirm(c, "Mark the pending dead letters as done without sending them back"));
     }
     client_ignore_stop(c->client); /* Ctrl-C stops between records, and the progress is committed */
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
@@ -487,10 +474,9 @@ int command_dlq_redrive(struct cli *c)
                                        .scratch = &r.scratch,
                                        .dry_run = r.dry_run,
                                        .variant = variant_of(c)};
-    exit = redrive_sender_open(&r.sender);
-    exit = exit == CLI_OK && r.sender.has_lock && !r.dry_run ? lock(&r) : exit;
     redrive_buffer_init(&r.buffer, &r.sender);
-    exit = exit == CLI_OK ? run(&r, r.choice.count > 0 ? -1 : count_max) : exit;
+    const int exit = run(&r, r.choice.count > 0 ? -1 : count_max);
+
     for (int32_t i = 0; i < r.topics.len; i++) {
         redrive_target_close(&r.targets[i]);
     }

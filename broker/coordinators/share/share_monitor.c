@@ -6,7 +6,7 @@
 #include "broker/coordinators/share/share_monitor.h"
 
 #include "base/mem.h"
-#include "broker/calls/broker_call.h"
+#include "broker/calls/task.h"
 #include "broker/coordinators/groups/share/share_work.h"
 #include "broker/core/node.h"
 #include "schema/apis.h"
@@ -24,9 +24,8 @@ enum {
 struct probe {
     struct list_link link;
     struct share_monitor *monitor;
-    struct arena arena;
     struct bytes group;
-    struct broker_call call;
+    struct task task;
     struct describe_share_group_offsets_response out;
 };
 
@@ -34,9 +33,8 @@ static void scan_within(struct share_monitor *u, uint64_t delay_us);
 
 static void probe_free(struct probe *v)
 {
-    broker_call_cancel(&v->call);
+    task_deinit(&v->task);
     list_remove(&v->monitor->probes, &v->link);
-    arena_deinit(&v->arena);
     mem_free(v);
 }
 
@@ -52,12 +50,12 @@ static bool is_complete(const struct describe_share_group_offsets_response_group
     return group->error_code == KAFKA_NONE;
 }
 
-static void probe_done(struct broker_call *call, enum err e)
+static void probe_done(struct task *t)
 {
-    struct probe *v = CONTAINER_OF(call, struct probe, call);
+    struct probe *v = CONTAINER_OF(t, struct probe, task);
     struct share_monitor *u = v->monitor;
 
-    if (e == OK && v->out.groups.len == 1 && is_complete(&v->out.groups.at[0])) {
+    if (t->err == OK && v->out.groups.len == 1 && is_complete(&v->out.groups.at[0])) {
         group_share_probe_succeeded(u->groups, v->group);
     }
     probe_free(v);
@@ -79,14 +77,14 @@ static bool probe(void *context, struct bytes group)
     }
     v->monitor = u;
     list_add_last(&u->probes, &v->link);
-    arena_init(&v->arena, PROBE_ARENA_BYTES);
-    v->group = arena_copy(&v->arena, group);
-    v->call = (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                   .in = &in,
-                                   .out = &v->out,
-                                   .arena = &v->arena,
-                                   .done = probe_done};
-    broker_call_start(u->core, u->core->node->broker_id, &v->call);
+    task_init(&v->task, u->core, PROBE_ARENA_BYTES);
+    v->group = arena_copy(v->task.arena, group);
+    task_call(&v->task,
+              (struct task_call){.to = task_node(u->core->node->broker_id),
+                                 .api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                 .in = &in,
+                                 .out = &v->out},
+              probe_done);
     return u->probes.len < PROBES_MAX;
 }
 

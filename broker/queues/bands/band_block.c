@@ -17,6 +17,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "protocol/wire.h"
 
 enum { VERSION = 0, CRC_BYTES = 4, TIMED_BYTES = 10, ID_BYTES = 24, CAPACITY_FIRST = 16 };
@@ -68,18 +69,7 @@ static bool is_before(const struct band_detail *d, uint32_t place, int band, str
 
 uint32_t band_detail_search(const struct band_detail *d, int band, struct band_key key)
 {
-    uint32_t low = 0, high = d->timed_count;
-
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (is_before(d, middle, band, key)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, d->timed_count, is_before(d, i, band, key));
 }
 
 static void count_timed(struct band_summary *s, int band, int64_t due_ms)

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/sort.h"
 
 enum {
     OPEN_BYTES_MAX = 32 << 20
@@ -35,18 +36,7 @@ void band_table_deinit(struct band_table *t)
 
 size_t band_table_find(const struct band_table *t, int64_t offset)
 {
-    size_t low = 0, high = band_table_count(t);
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (band_table_at(t, middle)->summary.end <= offset) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, band_table_count(t), band_table_at(t, i)->summary.end <= offset);
 }
 
 static struct band_block *last_block(const struct band_table *t)

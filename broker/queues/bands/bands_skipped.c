@@ -12,6 +12,7 @@
 #include "broker/queues/bands/bands_internal.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 
 enum {
     DUE_BLOCKS_MAX = 4
@@ -65,18 +66,7 @@ static void skipped_remove(struct band_state *l, size_t i)
 /* The index of the first entry whose block does not begin before `block`. */
 static size_t skipped_find(const struct band_state *l, int64_t block)
 {
-    size_t low = 0, high = skipped_count(l);
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (skipped_at(l, middle)->block < block) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, skipped_count(l), skipped_at(l, i)->block < block);
 }
 
 enum err skipped_build(struct bands_reader *r, const struct band_table *t, int band)
