@@ -6,7 +6,7 @@
 #include "broker/coordinators/share/share_state_api.h"
 #include "broker/handlers/handler.h"
 
-/* The most record ranges in one response. Each partition gets an equal part. */
+/* The maximum number of record ranges in one response, divided equally among the partitions. */
 enum { RECORD_RANGES_MAX = 10000 };
 
 static struct bytes text_or_null(struct arena *a, const char *text)

@@ -127,7 +127,7 @@ static enum err compose(struct letter_batch *b, const struct share_span *span, i
     TRY(add_header(b, letter, BYTES(HEADER_PREFIX "group"), share_partition_group(b->sp)));
     TRY(add_number(b, letter, BYTES(HEADER_PREFIX "delivery.count"), span->delivery_count));
     TRY(add_header(b, letter, BYTES(HEADER_PREFIX "message"), bytes_of(messages[span->cause])));
-    /* A redrive reads such a record by its offset, so it must know whether the topic is still the same. */
+    /* Without a copy, a redrive reads the record by its offset, so it must know whether the topic is still the same. */
     if (letter->key.at == NULL && letter->value.at == NULL &&
         image_allows(p->core->image, FEATURE_LEVEL_5)) {
         char id[UUID_TEXT_BYTES + 1];

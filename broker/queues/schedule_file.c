@@ -25,7 +25,7 @@ void schedule_file_init(struct schedule_file *f, struct env *env, const char *di
 void schedule_file_close(struct schedule_file *f)
 {
     if (f->file >= 0) {
-        (void)env_close(f->env, f->file); /* its content is of no further use */
+        (void)env_close(f->env, f->file); /* the file's content is no longer needed */
     }
     f->file = -1;
 }

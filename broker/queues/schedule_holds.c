@@ -255,7 +255,7 @@ enum err schedule_holds_find(const struct schedule_holds *h, struct schedule_fil
 {
     *out_ms = now_ms;
     for (const struct schedule_run *run = h->runs; run < h->runs + h->run_count; run++) {
-        /* Runs cover ascending ranges of offsets, so the newer ones have nothing before an old entry. */
+        /* Runs cover ascending ranges of offsets, so a newer run has no record that precedes an entry of an older run. */
         const struct fence *fence = run->due_max > *out_ms && run->first_offset < entry->offset
                                         ? fence_for(run, entry)
                                         : NULL;

@@ -548,7 +548,7 @@ static enum err walk(struct walk *w)
     return (e == ERR_NOT_FOUND || e == ERR_AGAIN) && w->rebuilt != OK ? w->rebuilt : e;
 }
 
-/* An empty receive says that the queue is empty, so it waits for the index. It also waits for dead letters: its client may look for
+/* An empty response means an empty queue, so a receive waits for the index. It also waits for dead letters: its client may look for
  * them at once, and each may block the next record of a key. */
 static bool must_wait(struct share_partition *sp, const struct share_part *part)
 {
@@ -603,7 +603,7 @@ void share_acquire(struct share_partition *sp, struct share_part *part)
         plan_receive(&w, &call->receive);
     }
     if (w.room <= 0 || !share_may_work(sp)) {
-        /* An empty receive says that the queue is empty, so it waits for the save or the new leader. */
+        /* An empty response means an empty queue, so a receive waits for the save or the new leader. */
         part->attempt.is_busy = w.hiding.is_receipt && w.room > 0;
         return;
     }

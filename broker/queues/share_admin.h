@@ -81,7 +81,7 @@ struct share_admin {
     enum queue_reset reset; /* for INITIALIZE */
     struct bytes
         consumer; /* for a state that is created (broker/queues/share_rights.h); may be null */
-    /* For DESCRIBE: a group without state or start offset gets them as by its first fetch, so that its records can be counted. */
+    /* For DESCRIBE: creates missing state and a missing start offset as a first fetch would, so that its records can be counted. */
     bool may_create;
     struct share_inflight *inflight; /* LIST: the caller's array, filled in offset order */
     int32_t inflight_max;

@@ -158,8 +158,9 @@ struct share_call {
     int32_t busy;                  /* parked parts that wait only for the disk or the state */
     int32_t acquire_count;         /* acquire operations so far, capped at `count` */
     int32_t record_count;
-    size_t bytes, bytes_reserved; /* acquired; for the acquire in flight. Both count as lent. */
-    size_t bytes_ready;           /* the sum over all parts */
+    size_t bytes,
+        bytes_reserved;  /* fetch memory that is used, and reserved for the running attempt */
+    size_t bytes_ready;  /* the sum over all parts */
     uint64_t recheck_us; /* when to retry the parts with too few bytes; 0: there are none */
     bool is_acquiring, is_advancing, has_failed, is_over, has_recalled, is_done;
 };

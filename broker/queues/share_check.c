@@ -66,7 +66,7 @@ static const char *check_spans(const struct share_spans *s, int64_t reached, int
                : NULL;
 }
 
-/* Exactly the first span of a key may be delivered, and only if nothing of the key is in flight or uncommitted. */
+/* Only a key's first span may be available, and it must be unless the key has a record in flight or an uncommitted change. */
 static bool is_arranged(const struct share_key *key)
 {
     bool is_blocked = list_linked(&key->freed);

@@ -37,7 +37,7 @@ struct share_core {
 
     struct list dead_letter_writes; /* broker/queues/dead_letters.c */
 
-    /* A review applies new metadata to all leaders. The timer is the pause after one. */
+    /* A review applies new metadata to all leaders. The timer enforces a pause between reviews. */
     uint64_t reviewed_image_number;
     struct timer review_timer;
 

@@ -95,7 +95,7 @@ static uint8_t *put_span(uint8_t *to, const struct share_spans *s, const struct 
     return is_hidden ? put_holder(to, span->member) : to;
 }
 
-/* A stored lock can last for hours. After a few saves, an entry of its own costs less than rewriting it with every head. */
+/* A stored lock can last for hours. After a few saves, a separate entry costs less than rewriting the span with every head entry. */
 static bool suits_head(const struct share_span *span)
 {
     return !span->has_entry && span->history == NULL && span->state != SHARE_RECORD_WAITING &&

@@ -5,7 +5,7 @@
  */
 #include "broker/queues/share_hidden.h"
 
-/* A client that asks for the longest time right after its receive is not refused because of the time between the two. */
+/* Lets a client request the maximum visibility timeout right after its receive, although some time has passed. */
 enum { HIDE_TOLERANCE_MS = 1000 };
 
 static struct share_member *attempt_find(const struct share_spans *s, struct bytes id)

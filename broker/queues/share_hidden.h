@@ -34,5 +34,5 @@ int share_hidden_attempt(struct share_spans *s, struct bytes attempt_id, int64_t
 /* Hides the records of a receive for `hide_ms` from now. share_hidden_attempt() must have just found them. */
 void share_hidden_repeat(struct share_spans *s, struct bytes attempt_id, int64_t now_ms,
                          int64_t hide_ms);
-/* Makes a receive with this attempt id a new one. */
+/* Forgets the attempt id, so that the next receive with this id gets new records. */
 void share_hidden_forget(struct share_spans *s, struct bytes attempt_id);

@@ -25,7 +25,7 @@ struct share_member {
 struct share_member *share_holder_find(const struct share_spans *s, struct share_holder_name name);
 bool share_holder_is(const struct share_member *m, struct share_holder_name name);
 
-/* Gives a span without a holder to the named one. If memory runs out, sets s->failed and returns false. */
+/* Assigns a span that has no holder to the named holder. If memory runs out, sets s->failed and returns false. */
 bool share_holder_take(struct share_spans *s, struct share_span *span,
                        struct share_holder_name name, struct bytes client_id);
 /* Takes a span from its holder, which is freed with its last span. */

@@ -263,7 +263,7 @@ static void proceed(struct share_spans *s, struct share_key *key)
     }
 }
 
-/* A receive cannot search the log in the middle of a run. So if the cache is too short for another one, search before it. */
+/* A receive cannot search the log in the middle of a run. So search now if the cache has too few offsets for another run. */
 static void refill_for_run(struct share_key *key)
 {
     if (key->had_run && key->is_marked && key->spans == NULL && key->cached < SHARE_KEY_SPANS_MAX &&

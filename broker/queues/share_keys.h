@@ -71,7 +71,7 @@ void share_key_set_deferred(struct share_spans *s, struct share_key *key, int64_
 /* Returns the number of the key's spans. `key` may be NULL. */
 int share_key_span_count(const struct share_key *key);
 
-/* Begins or continues a run. Until share_key_close(), the key's spans are not arranged. */
+/* Begins or continues a run. Until share_key_close(), the key's spans do not switch between AVAILABLE and QUEUED. */
 void share_key_open(struct share_key *key);
 /* Makes the next record of an open key available, if it is queued or its offset is cached. */
 void share_key_offer_next(struct share_spans *s, struct share_key *key);
@@ -89,7 +89,7 @@ void share_keys_scan_end(struct share_spans *s, int64_t end);
 
 /* ---- for share_spans.c and share_format.c ---- */
 
-/* Takes a span that is being finished from its key. The key's next record becomes available once that change is committed. */
+/* Detaches a finished span from its key. The key's next record becomes available once that change is committed. */
 void share_key_free(struct share_spans *s, struct share_span *span);
 /* Makes each of the key's deliverable spans AVAILABLE or QUEUED. Call it after one of its spans has changed its state. */
 void share_key_arrange(struct share_spans *s, struct share_key *key);

@@ -161,7 +161,7 @@ struct share_time share_partition_time(const struct share_partition *sp)
                                .wall_ms = bands_now_ms(sp->partition)};
 }
 
-/* Not bands_now_ms(): after a long shutdown that clock is behind for some minutes, and a lock that it had stored would end early. */
+/* This avoids bands_now_ms(), which lags for some minutes after a long shutdown. A lock stored with that time would end early. */
 void share_partition_read_clock(struct share_partition *sp)
 {
     const struct core *c = sp->partition->core;

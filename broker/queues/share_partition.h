@@ -60,7 +60,7 @@ struct share_partition {
     struct share_read_failure read_failure; /* from the last fetch or sweep */
     struct dead_letters dead_letters;
     struct share_rights rights;
-    bool is_forwarding_paused; /* share_stop_set_forwarding() */
+    bool is_forwarding_paused; /* set by share_stop_set_forwarding() */
     bool is_corrupt;   /* the stored state is invalid, so the group delivers and saves nothing */
     int64_t log_start; /* the log start offset at the last refresh */
     struct share_removal removal;
@@ -117,7 +117,7 @@ void share_partition_plan_sweep(struct share_partition *sp);
 void share_partition_wake_later(struct share_partition *sp);
 
 struct share_time share_partition_time(const struct share_partition *sp);
-/* Sets state.clock. A new group has it set. */
+/* Sets state.clock to the current time. Creating a group does this too. */
 void share_partition_read_clock(struct share_partition *sp);
 /* The offset up to which the group may read. */
 int64_t share_partition_end(const struct share_partition *sp);

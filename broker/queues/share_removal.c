@@ -34,7 +34,7 @@ static bool holds(const struct share_partition *sp, const struct share_span *spa
     return !span_is_held(span) || span->delivery_count > 1;
 }
 
-/* A record that has used all its attempts is kept until its dead letter is written, whatever happens to expired ones. */
+/* A record that has used all its attempts is kept until its dead letter is written, even if the group drops expired records. */
 static int64_t lowest_dead(const struct share_partition *sp)
 {
     const struct share_spans *s = &sp->state;

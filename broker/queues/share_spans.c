@@ -55,7 +55,7 @@ static void count(struct share_spans *s, const struct share_span *span, int64_t 
 
 static void enter_state(struct share_spans *s, struct share_span *span)
 {
-    /* An exhausted span needs no worker, so its dead letter does not wait for a turn. During a load, the limit is not known yet. */
+    /* A span without attempts left needs no worker, so it does not wait for a turn. During a load, the delivery limit is unknown. */
     if (span->state == SHARE_RECORD_AVAILABLE && span->delivery_count >= SHARE_FAILING_ATTEMPTS &&
         (s->settings->delivery_limit == 0 || !span_is_exhausted(s, span))) {
         span->by_state.major = SHARE_FAILING_ORDER - span->priority;
@@ -357,7 +357,7 @@ static void retry(struct share_spans *s, struct share_span *span, enum failure w
         share_spans_change(s, span, SHARE_RECORD_WAITING,
                            wall_ms + backoff_ms(s, span->delivery_count) + 1);
     } else if (is_at_limit && span_has_member(span) && !s->settings->is_subscription) {
-        /* Without a pause, a record that always fails would keep its worker and this core busy. A receipt has its own time. So has a
+        /* Without a pause, a record that always fails would keep its worker and this core busy. A receipt sets its own delay. So does a
          * subscription, whose later records would overtake this one during the pause. */
         share_spans_change(s, span, SHARE_RECORD_WAITING, wall_ms + UNLIMITED_PAUSE_MS);
     } else {
@@ -372,7 +372,7 @@ void share_spans_release(struct share_spans *s, struct share_span *span, int64_t
 
 /* ---- time and the log ---- */
 
-/* Very many stored locks can end at once. They get only half of a save, so that receives can go on. */
+/* Very many stored locks can end at once. They may fill only half of a save, to leave room for receives. */
 struct share_span *share_spans_next_to_show(const struct share_spans *s)
 {
     struct share_span *span = share_spans_next(s, SHARE_RECORD_HIDDEN);

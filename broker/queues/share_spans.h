@@ -248,7 +248,7 @@ void share_spans_drop(struct share_spans *s, struct share_span *span);
 /* Frees the span. */
 void share_spans_finish(struct share_spans *s, struct share_span *span);
 
-/* Returns the hidden span whose lock ends next. Returns NULL while so much is unsaved that no such lock may end. */
+/* Returns the hidden span whose lock ends next. Returns NULL while too many changes are unsaved to end a stored lock. */
 struct share_span *share_spans_next_to_show(const struct share_spans *s);
 /* Ends up to `max` locks and waits whose deadline has passed. */
 void share_spans_advance(struct share_spans *s, struct share_time now, int max);

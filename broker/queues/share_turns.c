@@ -60,7 +60,7 @@ struct share_span *share_turns_failing(const struct share_turns *t, const struct
     return span != NULL ? span : lowest_failing(s, priority_min, 0);
 }
 
-/* The debt does not add up, because failing records that had no competition have delayed nothing. */
+/* `owed` does not accumulate, because failing records delay nothing while no other record is ready. */
 void share_turns_count(struct share_turns *t, int64_t failing, int64_t others)
 {
     t->owed = MAX(MAX(t->owed, failing) - others, 0);

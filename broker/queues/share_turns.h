@@ -22,7 +22,7 @@ struct share_turns {
 
 /* The lowest offset of the highest priority, whether it is failing or not. */
 struct share_span *share_turns_oldest(const struct share_spans *s);
-/* The same among the spans that are not failing. */
+/* Like share_turns_oldest(), but ignores failing spans. */
 struct share_span *share_turns_healthy(const struct share_spans *s);
 /* The next failing span of the round that has at least this priority. */
 struct share_span *share_turns_failing(const struct share_turns *t, const struct share_spans *s,

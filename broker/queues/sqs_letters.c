@@ -1,6 +1,6 @@
 /* broker/queues/sqs_letters.c: the headers of a dead letter for an SQS queue.
  *
- * A record from a Kafka producer has neither id nor sent time in its headers. Both follow from its place, which the letter does not share.
+ * A record from a Kafka producer has neither id nor sent time in its headers. Both derive from its offset and timestamp, which differ in the dead letter.
  */
 #include "broker/queues/sqs_letters.h"
 
@@ -18,7 +18,7 @@ bool sqs_letter_keeps(const struct image *image, struct bytes source,
     if (bytes_equal(header->key, BYTES(SQS_HEADER_SENDER))) {
         const struct sqs_queue_record *queue = image_sqs_queue(image, source);
 
-        return queue != NULL && !queue->adopted; /* otherwise it may not have been checked */
+        return queue != NULL && !queue->adopted; /* an adopted topic may have unchecked senders */
     }
     return !bytes_starts_with(header->key, BYTES(QUEUE_HEADER_PREFIX));
 }
@@ -52,6 +52,6 @@ enum err sqs_letter_identify(const struct record *original, const struct sqs_rec
     if (!has_time) {
         TRY(add_header(headers, count, BYTES(SQS_HEADER_SENT), time_text));
     }
-    /* Not the message's id: a message that is moved back and fails again is no duplicate. */
+    /* The message's own id would make a message that is redriven and fails again look like a duplicate. */
     return deduplicates ? add_header(headers, count, BYTES(QUEUE_HEADER_ID), derived) : OK;
 }

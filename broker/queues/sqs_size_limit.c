@@ -30,7 +30,7 @@ static int64_t exceeded_limit(const struct share_leader *l)
                : -1;
 }
 
-/* Is it the group of the topic's queue, or of one of its subscriptions? */
+/* Returns whether the group belongs to the topic's SQS queue, or to one of its SNS subscriptions. */
 static bool is_own_group(const struct partition *p, struct bytes group)
 {
     const struct sqs_queue_record *queue = image_sqs_queue_of_group(p->core->image, group);

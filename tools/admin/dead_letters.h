@@ -49,7 +49,7 @@ int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
 /* CLI_NOT_FOUND if the group has no dead-letter topic. */
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
 
-/* Sets *out if this user may do that with the topic. */
+/* Sets *out to whether this user has the permission on the topic. */
 int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operation operation,
                              bool *out);
 

@@ -15,7 +15,7 @@
 enum {
     SCAN_US = 5 * US_PER_S,
     SOON_US = 100 * US_PER_MS,
-    /* Every metadata change causes a scan, so this bounds their share of the CPU time. */
+    /* Every metadata change causes a scan, so this delay limits the CPU time that scans take. */
     WAKE_US_PER_GROUP = 5 * US_PER_MS,
     PROBES_MAX = 16,
     PROBE_ARENA_BYTES = 64 << 20,

@@ -223,7 +223,7 @@ static struct share_sessions *sessions_of(struct core *c)
     return c->share_sessions;
 }
 
-/* The member may have opened another session during a move. The newer one stays. */
+/* The member may have opened another session while this one moved between cores. The newer session is kept. */
 static void session_arrive(struct share_session *s, struct core *c)
 {
     struct share_session *other = share_session_find(c, s->group, s->member);
@@ -247,7 +247,7 @@ static void connection_moved(struct core *to, struct close_watch *w)
         return;
     }
     session_unlist(s);
-    fetches_end(s); /* those of other connections */
+    fetches_end(s); /* the fetches of other connections */
     s->core->groups_memory.bytes -= session_bytes(s);
     s->core = NULL;
 }

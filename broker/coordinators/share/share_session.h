@@ -27,7 +27,7 @@ struct share_session {
     int32_t count;
 
     /* Private to share_session.c. */
-    struct core *core; /* NULL during a move */
+    struct core *core; /* NULL while the session moves between cores */
     uint64_t opened_us;
     struct bytes group, member;
     int32_t lock_ms;      /* 0: not known yet */

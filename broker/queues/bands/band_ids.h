@@ -26,7 +26,7 @@ struct band_id_rules {
 
 struct band_id band_id_of(struct bytes id, int64_t timestamp_ms);
 bool band_ids_repeat(const struct band_ids *ids, const struct band_id *id, int64_t window_ms);
-/* With keeps_window, makes sure that so many ids can be added without a lack of memory evicting others. May return ERR_NOMEM. */
+/* With keeps_window, allocates room for `more` ids, so that adding them evicts no other id. May return ERR_NOMEM. */
 enum err band_ids_reserve(struct band_ids *ids, uint32_t more, const struct band_id_rules *rules);
 /* True if the newest count_max ids are all inside their window at rules->now_ms. */
 bool band_ids_are_full(const struct band_ids *ids, const struct band_id_rules *rules);

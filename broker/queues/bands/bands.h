@@ -102,7 +102,7 @@ void bands_take(struct bands_reader *r, const struct bands_run *run, int64_t cou
 int64_t bands_now_ms(const struct partition *p);
 
 enum bands_index_state {
-    BANDS_INDEX_READY,  /* also if the reader needs no index */
+    BANDS_INDEX_READY,  /* includes a reader that needs no index */
     BANDS_INDEX_BEHIND, /* the index is being loaded, or has not reached the reader's position yet */
     BANDS_INDEX_FAILED, /* indexing of new records has failed, and is being retried */
 };

@@ -12,7 +12,7 @@ struct counting {
     struct bands_backlog sum;
 };
 
-/* Counts the offsets from `from` to `to`; those below the band's offset only if they were skipped. */
+/* Counts the offsets from `from` to `to`. An offset below the band's offset counts only if the band has skipped it. */
 static void count_exactly(struct counting *c, const struct band_detail *d, int64_t from, int64_t to)
 {
     const struct band_position *at = &c->reader->position.bands[c->band];

@@ -76,7 +76,7 @@ static inline struct band_key band_point(const struct band_position *at)
     return (struct band_key){at->due_ms, at->due_offset};
 }
 
-/* Does a band at this position still have to yield this record? This defines what a position means. */
+/* Returns whether a band at this position has not yielded the record yet. This function defines the meaning of a position. */
 static inline bool band_is_pending(const struct band_position *at, struct band_key key)
 {
     return key.offset >= at->offset ||
