@@ -239,8 +239,8 @@ enum err schedule_holds_add(struct schedule_holds *h, struct schedule_file *f,
 /* Returns the fence of the page that holds the run's last entry before `e`. Returns NULL if that entry cannot have the key of `e`. */
 static const struct fence *fence_for(const struct schedule_run *run, const struct schedule_entry *e)
 {
-    size_t low = LOWER_BOUND(
-        i, fence_count(run), is_before(fence_at(run, i)->key_hash, fence_at(run, i)->offset, e));
+    size_t low = LOWER_BOUND(i, fence_count(run),
+                             is_before(fence_at(run, i)->key_hash, fence_at(run, i)->offset, e));
 
     for (int which = 0; low > 0 && which < 2; which++) {
         uint32_t bit = filter_bit(e->key_hash, which);
