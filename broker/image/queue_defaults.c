@@ -33,7 +33,7 @@ static bool takes_dead_letters(const struct image_topic *topic)
     return sets(topic, TOPIC_CONFIG_ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, BYTES("true"));
 }
 
-bool topic_protects_dead_letters(const struct image_topic *topic)
+static bool protects_dead_letters(const struct image_topic *topic)
 {
     return takes_dead_letters(topic) &&
            !sets(topic, TOPIC_CONFIG_WEIR_DEAD_LETTERS_PROTECT, BYTES("false"));
@@ -53,6 +53,8 @@ static void keep_messages(struct image_topic *topic, const struct sqs_queue_reco
     const int64_t seconds = queue != NULL ? queue->retention_seconds : SNS_RETENTION_SECONDS;
     const int32_t bytes = queue != NULL ? SQS_QUEUE_BATCH_BYTES : SQS_TOPIC_BATCH_BYTES;
 
+    s->queue.keeps_dedup_window =
+        s->queue.dedup_ms > 0; /* SQS and SNS promise the whole window at any rate */
     s->retention_bytes = -1;
     s->relaxed = s->relaxed && !inherits(topic, TOPIC_CONFIG_WEIR_DURABILITY);
     s->unclean_election =
@@ -75,15 +77,16 @@ static void keep_messages(struct image_topic *topic, const struct sqs_queue_reco
 
 void queue_defaults_apply(const struct image *image, struct image_topic *topic)
 {
+    topic->settings.queue.takes_dead_letters = takes_dead_letters(topic);
     if (image_topic_has_messages(image, topic)) {
         keep_messages(topic, image_sqs_queue(image, topic->name));
     } else if ((topic->settings.queue.enabled || keeps_dead_letters(topic)) &&
                inherits(topic, TOPIC_CONFIG_RETENTION_BYTES)) {
         topic->settings.retention_bytes = -1;
     }
-    if (topic_protects_dead_letters(topic) && inherits(topic, TOPIC_CONFIG_CLEANUP_POLICY)) {
-        topic->settings.cleanup &=
-            CLEANUP_DELETE; /* not `=`, which would start to delete old letters */
+    if (protects_dead_letters(topic)) {
+        /* Only compaction is turned off. Turning deletion on would remove old dead letters. */
+        topic->settings.cleanup &= CLEANUP_DELETE;
     }
 }
 

@@ -141,7 +141,7 @@ void mirror_fetcher_remove(struct mirror_partition *m)
 
     m->confirmed_us = mirror_confirmed_us(m);
     mirror_marks_confirm(m);
-    mirror_overlap_end(m);
+    mirror_overlap_restart(m);
     f->must_reset = f->must_reset || m->is_sent;
     m->is_sent = m->is_answered = m->is_out_of_range = false;
     if (list_linked(&m->dirty_link)) {
@@ -252,9 +252,21 @@ static void take_response(struct mirror_fetcher *f)
                            : f->session_epoch == INT32_MAX ? 1
                                                            : f->session_epoch + 1;
         f->cursor = (struct mirror_cursor){0};
-        f->has_records = false;
+        f->has_records = f->has_compared = false;
         f->state = FETCHER_APPENDING;
     }
+}
+
+/* The source may have been replaced between two fetches. */
+static void note_connection(struct mirror_fetcher *f)
+{
+    if (f->connection_id != 0 && f->connection_id != f->call.connection_id) {
+        list_for_each (&f->partitions, link) {
+            CONTAINER_OF(link, struct mirror_partition, place)->is_reconnected = true;
+        }
+        f->must_reset = true;
+    }
+    f->connection_id = f->call.connection_id;
 }
 
 static void fetched(struct outbound_call *call, enum err e)
@@ -263,6 +275,7 @@ static void fetched(struct outbound_call *call, enum err e)
 
     f->state = FETCHER_IDLE;
     if (e == OK) {
+        note_connection(f);
         take_response(f);
     } else if (e == ERR_LIMIT && call->response_bytes > f->frame.max) {
         too_large(f, f->client->mirrors->large == f);

@@ -275,7 +275,8 @@ static void copy_ended(void *owner, enum schema_copy_result result, const char *
     }
     /* A Weir source refuses only ids that exist. A named registry may refuse the login itself. */
     settle(s,
-           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url)));
+           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url) &&
+                                        !missing_schema_may_collide(&s->field)));
     if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &s->field)) {
         log_missing(s, s->subject->name, reason);
     }
@@ -484,9 +485,13 @@ enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition 
 const char *mirror_schemas_warning(const struct mirror_partition *m)
 {
     const struct partition *p = m->partition;
+    const struct link_record *link = link_with_schemas(m);
+    const struct schema_store *store = image_schemas(p->core->image);
+    char name[MISSING_SCHEMA_SCOPE_BYTES];
 
-    return link_with_schemas(m) != NULL &&
-                   missing_schemas_of_topic(image_schemas(p->core->image), p->topic) > 0
+    return link != NULL &&
+                   (missing_schemas_of_topic(store, p->topic) > 0 ||
+                    missing_schemas_of_subject(store, missing_schema_link_subject(name, link)) > 0)
                ? " (Schemas of this topic are missing or differ here.)"
                : "";
 }

@@ -1,6 +1,6 @@
 /* broker/queues/sqs_letters.c: the headers of a dead letter for an SQS queue.
  *
- * A record from a Kafka producer has neither id nor sent time in its headers. Both follow from its place, which the letter does not share.
+ * A record from a Kafka producer has neither id nor sent time in its headers. Both derive from its offset and timestamp, which differ in the dead letter.
  */
 #include "broker/queues/sqs_letters.h"
 
@@ -12,21 +12,13 @@
 
 enum { NUMBER_BYTES = 24 };
 
-bool sqs_letters_apply(const struct image *image, struct bytes group, struct bytes target)
-{
-    const struct sqs_queue_record *source = image_sqs_queue_of_group(image, group);
-
-    return source != NULL && bytes_equal(source->dead_letter_queue, target) &&
-           image_sqs_queue(image, target) != NULL;
-}
-
 bool sqs_letter_keeps(const struct image *image, struct bytes source,
                       const struct record_header *header)
 {
     if (bytes_equal(header->key, BYTES(SQS_HEADER_SENDER))) {
         const struct sqs_queue_record *queue = image_sqs_queue(image, source);
 
-        return queue != NULL && !queue->adopted; /* otherwise it may not have been checked */
+        return queue != NULL && !queue->adopted; /* an adopted topic may have unchecked senders */
     }
     return !bytes_starts_with(header->key, BYTES(QUEUE_HEADER_PREFIX));
 }
@@ -42,17 +34,17 @@ enum err sqs_letter_identify(const struct record *original, const struct sqs_rec
 {
     struct bytes rest = original == NULL ? BYTES_NULL : original->headers;
     bool has_id = false, has_time = original == NULL;
-    char derived[SQS_UUID_TEXT_BYTES + 1], time_text[NUMBER_BYTES];
+    char derived[UUID_DASHED_BYTES + 1], time_text[NUMBER_BYTES];
     struct record_header h;
     struct uuid id;
 
     while (record_header_next(&rest, &h)) {
         has_id =
-            has_id || (bytes_equal(h.key, BYTES(SQS_HEADER_ID)) && sqs_uuid_parse(h.value, &id));
+            has_id || (bytes_equal(h.key, BYTES(SQS_HEADER_ID)) && uuid_dashed_parse(h.value, &id));
         has_time = has_time || bytes_equal(h.key, BYTES(SQS_HEADER_SENT));
     }
     TRY(sqs_derived_id(place, &id));
-    sqs_uuid_text(id, derived);
+    (void)uuid_dashed_text(id, derived);
     snprintf(time_text, sizeof(time_text), "%" PRId64, place->timestamp_ms);
     if (!has_id) {
         TRY(add_header(headers, count, BYTES(SQS_HEADER_ID), derived));
@@ -60,6 +52,6 @@ enum err sqs_letter_identify(const struct record *original, const struct sqs_rec
     if (!has_time) {
         TRY(add_header(headers, count, BYTES(SQS_HEADER_SENT), time_text));
     }
-    /* Not the message's id: a message that is moved back and fails again is no duplicate. */
+    /* The message's own id would make a message that is redriven and fails again look like a duplicate. */
     return deduplicates ? add_header(headers, count, BYTES(QUEUE_HEADER_ID), derived) : OK;
 }

@@ -58,6 +58,8 @@ def older_records_are_kept_or_saved(folder):
         weir(east.at, "topic", "add-partitions", "short", "2")
         assert "add-partitions" in weir(east.at, *reverse(west.at, folder), expect=REFUSED)[1]
         weir(west.at, "topic", "add-partitions", "short", "2")
+        plan = rows(east.at, *reverse(west.at, folder), "--dry-run")
+        assert (by_topic(plan, "method")["rewritten"], by_topic(plan, "older_records")["rewritten"]) == ("empty", 1), plan
         said = weir(east.at, *reverse(west.at, folder))[1]
         assert "will have a gap" in said and "short keeps records that the new cluster deletes" in said, said
         catch_up(east.at, "dr")
@@ -167,7 +169,7 @@ def readers_that_would_skip_or_repeat_records_are_named(folder):
         start_at_end(west, "local", "table")
         weir(east.at, "topic", "trim", "jobs", "--to", "1", "--yes")
         until(lambda: "erased the records" in pathlib.Path(east.data, "log").read_text(encoding="utf-8"))
-        assert "lose the offsets of group workers" in weir(east.at, *reverse(west.at, folder), "--groups", ".*", expect=PARTLY)[1]
+        assert "loses the offsets of group workers" in weir(east.at, *reverse(west.at, folder), "--groups", ".*", expect=REFUSED)[1]
         weir(east.at, "acl", "add", "other", "--operation", "Read", "--group", "secret")
         weir(east.at, *reverse(west.at, folder), "--force")
         until(lambda: values(east.at, "table") == ["b"])
@@ -262,7 +264,11 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
         listed_cluster(nodes)
         east = nodes.at(1)
         produce(east, "orders", "a")
-        follow(west.at, east)
+        produce(east, "spare", "a")
+        produce(west.at, "side", "a")
+        retry(east, "link", "create", "side", "--source", west.at, "--topics", "side")
+        catch_up(east, "side")
+        follow(west.at, east, "--exclude-topics", "side")
         weir(west.at, *PROMOTE)
         produce(west.at, "orders", "b")
         nodes[3].end(signal.SIGKILL)
@@ -277,7 +283,16 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
             nodes[number].begin().wait()
         nodes.wait_for(1, 2, 3)
         until(lambda: any("has lost a reversal" in nodes.log(number) for number in (1, 2, 3)))
+        until(lambda: "2 topic(s), such as" in attempt(east, "cluster", "health").stdout)
+        assert "read-only mirror" in attempt(east, "produce", "orders", "split").stderr
+        assert "spare has lost its link" in weir(east, "link", "failover", "dr", "--dry-run")[1]
+        weir(east, "link", "failover", "gone", "spare", "--yes")
+        produce(east, "spare", "b")
+        weir(east, "link", "delete", "side", "--failover", "--yes")
+        retry(east, "produce", "side", "b")
+        assert "1 topic(s), such as orders" in attempt(east, "cluster", "health").stdout
         until(lambda: attempt(east, *reverse(west.at, folder)).returncode == 0)
+        assert "lost their link" not in attempt(east, "cluster", "health").stdout
         produce(west.at, "orders", "c")
         weir(east, *PROMOTE)
         produce(east, "orders", "d")

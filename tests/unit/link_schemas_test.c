@@ -281,6 +281,20 @@ TEST(link_schemas_hold_records_only_for_a_while_if_the_registry_is_down)
     link_stage_free(&s);
 }
 
+TEST(link_schemas_list_every_id_that_passes_while_the_registry_is_down)
+{
+    struct link_stage s;
+
+    start_without_source_controller(&s, arena);
+    for (int32_t i = 0; i <= MISSING_SCHEMAS_PER_SUBJECT_MAX; i++) {
+        (void)produce_id(&s.source, (i + 1) * CODEC_COUNT);
+    }
+    AWAIT(&s.target, text_has(link_mirror(&s.target, "jobs").partitions.at[0].message, "too many"));
+    CHECK_EQ(missing_count(&s.target), MISSING_SCHEMAS_PER_SUBJECT_MAX);
+    CHECK(mirror_end(&s.target, "jobs") <= MISSING_SCHEMAS_PER_SUBJECT_MAX);
+    link_stage_free(&s);
+}
+
 TEST(link_schemas_hold_an_id_that_cannot_be_compared)
 {
     struct link_stage s;
@@ -346,6 +360,33 @@ TEST(link_schemas_of_records_that_were_copied_unchecked_are_compared)
     (void)rest(t, "DELETE", "/subjects/stock-value", "");
     (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
     AWAIT(t, resolves(t, 62, "int") && !step_says(t, " "));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_of_unchecked_records_are_compared_under_record_names_too)
+{
+    struct create_link_request link = link_request(SOURCE_ADDRESS);
+    struct alter_link_request alteration = link_alteration();
+    struct bytes step = BYTES("schemas"), check = BYTES("record-name-check");
+    struct link_stage s;
+    struct trio *t = &s.target;
+
+    link.skipped_steps = (struct string_array){&step, 1};
+    link_stage_start(&s, arena, 1, NULL);
+    (void)add(t, "stock-value", SCHEMA("~long~"));
+    link_jobs(&s, link);
+    copy_id(&s, add(&s.source, "shop.Job", SCHEMA("~int~")));
+    for (int32_t i = 0; i < 3; i++) {
+        alteration.skipped_steps = (struct string_array){&check, i % 2};
+        CHECK_EQ(link_alter(t, NULL, alteration), KAFKA_NONE);
+        AWAIT(t, step_says(t, "id 1, of a subject that names no topic") == (i % 2 == 0));
+    }
+    trio_down(&s.source, 0);
+    AWAIT(t, text_has(link_mirror(t, "jobs").partitions.at[0].message, "differ here"));
+    trio_up(&s.source, 0);
+    (void)rest(t, "DELETE", "/subjects/stock-value", "");
+    (void)rest(t, "DELETE", "/subjects/stock-value?permanent=true", "");
+    AWAIT(t, resolves(t, 1, "int") && !step_says(t, " "));
     link_stage_free(&s);
 }
 

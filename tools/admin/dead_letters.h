@@ -49,7 +49,7 @@ int dead_letters_topic(struct cli *c, struct bytes group, struct bytes *out);
 /* CLI_NOT_FOUND if the group has no dead-letter topic. */
 int dead_letters_open(struct cli *c, struct bytes group, struct dead_letters *out);
 
-/* Sets *out if this user may do that with the topic. */
+/* Sets *out to whether this user has the permission on the topic. */
 int dead_letters_check_right(struct cli *c, struct bytes topic, enum acl_operation operation,
                              bool *out);
 
@@ -80,7 +80,7 @@ int dead_letters_read(struct cli *c, struct dead_letters *d, const struct dead_l
 
 /* Prints that a dead letter cannot be redriven, where it is, where it came from, and the reason. */
 void dead_letters_report(const struct cli *c, const struct dead_letters *d,
-                         const struct consumed *record, const char *format, ...) PRINTF_LIKE(4, 5);
+                         const struct consumed *record, struct bytes why);
 
 /* Stores `at` as the first pending offset of each partition. */
 int dead_letters_commit(struct cli *c, const struct dead_letters *d);
