@@ -8,18 +8,18 @@
 
 #include "broker/core/node.h"
 #include "broker/links/link_access.h"
-#include "broker/links/link_survey.h"
 #include "broker/links/local_logs.h"
+#include "broker/links/status_query.h"
 #include "broker/outbound/outbound_settings.h"
 
 struct description {
-    struct link_survey survey;
+    struct status_query status;
     struct request *rq;
     const struct link_record *link;
     struct describe_links_response_link *out;
 };
 
-static void describe_partition(const struct surveyed_mirror *m, int32_t index,
+static void describe_partition(const struct reported_mirror *m, int32_t index,
                                struct describe_links_response_partition *out)
 {
     const struct link_status_response_partition *status = m->partitions[index].status;
@@ -52,7 +52,7 @@ static void describe_partition(const struct surveyed_mirror *m, int32_t index,
     }
 }
 
-static struct bytes mirror_message(const struct description *d, const struct surveyed_mirror *m)
+static struct bytes mirror_message(const struct description *d, const struct reported_mirror *m)
 {
     const struct request *rq = d->rq;
 
@@ -75,10 +75,10 @@ static void describe_mirrors(const struct description *d)
     struct arena *arena = d->rq->arena;
     struct describe_links_response_mirrors *mirrors = &d->out->mirrors;
 
-    *mirrors = describe_links_response_mirrors_new(arena, d->survey.mirror_count);
+    *mirrors = describe_links_response_mirrors_new(arena, d->status.mirror_count);
     mirrors->len = 0;
-    for (int32_t i = 0; i < d->survey.mirror_count && !arena->exhausted; i++) {
-        const struct surveyed_mirror *m = &d->survey.mirrors[i];
+    for (int32_t i = 0; i < d->status.mirror_count && !arena->exhausted; i++) {
+        const struct reported_mirror *m = &d->status.mirrors[i];
 
         if (!access_visible(d->rq, ACL_DESCRIBE, ACL_TOPIC, m->topic->name)) {
             continue;
@@ -101,7 +101,7 @@ static void describe_mirrors(const struct description *d)
 
 static void describe_steps(const struct description *d)
 {
-    const struct link_status_response *task = d->survey.task;
+    const struct link_status_response *task = d->status.task;
     const bool shows_notes = access_whole_cluster(d->rq, ACL_ALTER);
 
     d->out->steps =
@@ -120,14 +120,14 @@ static void describe_steps(const struct description *d)
 
 static void describe_state(const struct description *d)
 {
-    const struct link_status_response *task = d->survey.task;
+    const struct link_status_response *task = d->status.task;
     const char *missing =
         link_missing_right(d->rq->core->config, d->rq->image, d->link, BYTES_NULL);
     struct describe_links_response_link *out = d->out;
     bool has_ended = d->link->ended;
 
-    for (int32_t i = 0; i < d->survey.mirror_count; i++) {
-        has_ended = has_ended && !mirror_is_copying(d->link, d->survey.mirrors[i].record);
+    for (int32_t i = 0; i < d->status.mirror_count; i++) {
+        has_ended = has_ended && !mirror_is_copying(d->link, d->status.mirrors[i].record);
     }
     if (has_ended) {
         out->state = BYTES("ended");
@@ -171,26 +171,26 @@ static void describe_link(const struct description *d)
         .paused = link->paused,
         .ended = link->ended,
         .message = BYTES(""),
-        .task_broker = d->survey.task_broker};
+        .task_broker = d->status.task_broker};
     describe_state(d);
     describe_steps(d);
     describe_mirrors(d);
 }
 
-static void surveyed(struct link_survey *s)
+static void leaders_responded(struct status_query *s)
 {
-    struct description *d = CONTAINER_OF(s, struct description, survey);
+    struct description *d = CONTAINER_OF(s, struct description, status);
 
     describe_link(d);
     request_release(d->rq);
 }
 
-static void cancel_surveys(struct request *rq)
+static void cancel_queries(struct request *rq)
 {
     struct description *all = rq->handler_state;
 
     for (int32_t i = 0; i < ((const struct describe_links_response *)rq->out)->links.len; i++) {
-        link_survey_cancel(&all[i].survey);
+        status_query_cancel(&all[i].status);
     }
 }
 
@@ -220,17 +220,17 @@ void handle_describe_links(struct request *rq, const struct describe_links_reque
         return;
     }
     rq->handler_state = all;
-    rq->sent = cancel_surveys;
+    rq->sent = cancel_queries;
     for (int32_t i = 0; i < count; i++) {
         struct description *d = &all[i];
 
         d->rq = rq;
         d->link = named != NULL ? named : image_record_at(rq->image, RECORDS_LINK, i);
         d->out = &out->links.at[i];
-        link_survey_init(&d->survey, rq->core, rq->image, d->link, rq->arena);
+        status_query_init(&d->status, rq->core, rq->image, d->link, rq->arena);
         if (in->include_status) {
             request_hold(rq);
-            link_survey_start(&d->survey, surveyed);
+            status_query_start(&d->status, leaders_responded);
         } else {
             describe_link(d);
         }

@@ -22,7 +22,7 @@ struct link_plan {
     /* Holds the source's responses, so that they cannot exhaust the request's arena. */
     struct arena arena;
     struct source_query query;
-    struct link_runner runner;
+    struct link_steps steps;
     struct timer deadline;
 };
 
@@ -32,7 +32,7 @@ static void tear_down(struct request *rq)
 
     rq->sent = NULL;
     timer_wheel_cancel(&rq->core->timers, &p->deadline);
-    link_runner_deinit(&p->runner);
+    link_steps_deinit(&p->steps);
     source_query_cancel(&p->query);
     outbound_free(p->query.client);
     link_filter_deinit(&p->filter);
@@ -54,22 +54,22 @@ static void timed_out(struct timer *t)
            "The source did not respond in time. Check its address, or allow more time.");
 }
 
-static void steps_done(struct link_runner *r)
+static void steps_done(struct link_steps *r)
 {
-    struct link_plan *p = CONTAINER_OF(r, struct link_plan, runner);
+    struct link_plan *p = CONTAINER_OF(r, struct link_plan, steps);
     struct arena *arena = p->rq->arena;
 
     p->out->steps = plan_link_response_steps_new(arena, LINK_STEPS_MAX);
     p->out->steps.len = 0;
-    for (int i = 0; link_steps[i] != NULL && !arena->exhausted; i++) {
-        const struct link_report *report = &r->states[i].report;
+    for (int i = 0; link_step_table[i] != NULL && !arena->exhausted; i++) {
+        const struct step_report *report = &r->states[i].report;
 
         if (report->succeeded_ms >= 0 || report->failure[0] != '\0') {
             p->out->steps.at[p->out->steps.len++] = (struct plan_link_response_step){
-                .name = bytes_of(link_steps[i]->name),
+                .name = bytes_of(link_step_table[i]->name),
                 .count = report->count,
                 .failure = arena_copy(arena, bytes_of(report->failure)),
-                .notes = link_report_notes(report, arena)};
+                .notes = step_report_notes(report, arena)};
         }
     }
     finish(p, KAFKA_NONE, NULL);
@@ -149,18 +149,18 @@ static void measured(struct source_query *q)
                "The broker has too little memory for the topics of the source.");
         return;
     }
-    link_runner_start(&p->runner,
-                      &(struct link_run){.core = rq->core,
-                                         .image = rq->image,
-                                         .link = &p->link,
-                                         .owner = rq->caller,
-                                         .source = q->client,
-                                         .source_brokers = q->brokers,
-                                         .source_broker_count = q->broker_count,
-                                         .topics = topics,
-                                         .topic_count = count,
-                                         .is_dry_run = true},
-                      &p->filter, steps_done);
+    link_steps_start(&p->steps,
+                     &(struct step_context){.core = rq->core,
+                                            .image = rq->image,
+                                            .link = &p->link,
+                                            .owner = rq->caller,
+                                            .source = q->client,
+                                            .source_brokers = q->brokers,
+                                            .source_broker_count = q->broker_count,
+                                            .topics = topics,
+                                            .topic_count = count,
+                                            .is_dry_run = true},
+                     &p->filter, steps_done);
 }
 
 static void listed(struct source_query *q)
@@ -196,7 +196,7 @@ static void start(struct link_plan *p)
     struct request *rq = p->rq;
 
     arena_init(&p->arena, link_arena_bytes_max(rq->core));
-    link_runner_init(&p->runner, rq->core);
+    link_steps_init(&p->steps, rq->core);
     p->query = (struct source_query){.arena = &p->arena, .asks_rights = !p->in->connect_only};
     rq->handler_state = p;
     rq->sent = tear_down;

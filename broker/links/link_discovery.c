@@ -8,20 +8,19 @@
 #include "base/limits.h"
 #include "broker/links/new_mirror.h"
 
-#include <stdio.h>
-
 enum { CREATIONS_MAX = 250 }; /* in one round */
 
-static void review_mirror(struct link_task *t, const struct surveyed_mirror *m)
+static void review_mirror(struct link_task *t, const struct reported_mirror *m)
 {
     const struct source_topic *listed = source_topic_named(&t->query, m->topic->name);
     const struct uuid expected = m->record->source_topic_id;
 
-    if (listed == NULL || !mirror_is_copying(t->round.link, m->record)) {
+    if (listed == NULL || !mirror_is_copying(t->source_round.link, m->record)) {
         return;
     }
     if (!uuid_is_zero(expected) && !uuid_is_zero(listed->id) && !uuid_equal(listed->id, expected)) {
-        struct update_mirrors_request_change *change = link_pass_change(&t->round, m->record);
+        struct update_mirrors_request_change *change =
+            link_round_change(&t->source_round, m->record);
 
         change->state = MIRROR_STOPPED;
         change->stop_reason = MIRROR_STOP_SOURCE_RECREATED;
@@ -29,8 +28,8 @@ static void review_mirror(struct link_task *t, const struct surveyed_mirror *m)
             "The source's topic was deleted and created again. Delete the mirror to copy the new "
             "topic, or fail over to keep the old records.");
     } else if (listed->partition_count > m->topic->partition_count &&
-               link_round_source_of(t, m) != NULL) {
-        link_pass_change(&t->round, m->record)->partition_count = listed->partition_count;
+               source_round_topic(t, m) != NULL) {
+        link_round_change(&t->source_round, m->record)->partition_count = listed->partition_count;
         t->unmirrored++;
     }
 }
@@ -38,21 +37,21 @@ static void review_mirror(struct link_task *t, const struct surveyed_mirror *m)
 /* Returns true if the topic can be created now. Notes why a wanted topic cannot. */
 static bool is_new(struct link_task *t, const struct source_topic *topic)
 {
-    const struct link_pass *p = &t->round;
-    const struct image_topic *local = image_topic_by_name(p->image, topic->name);
-    const struct mirror_record *mirror = local == NULL ? NULL : image_mirror(p->image, local->id);
+    const struct link_round *r = &t->source_round;
+    const struct image_topic *local = image_topic_by_name(r->image, topic->name);
+    const struct mirror_record *mirror = local == NULL ? NULL : image_mirror(r->image, local->id);
 
     if ((mirror != NULL && uuid_equal(mirror->link_id, t->link_id)) ||
         !link_filter_wants_topic(&t->filter, topic->name)) {
         return false;
     }
-    const char *problem = new_mirror_problem(p->image, &p->owner, topic->name);
+    const char *problem = new_mirror_problem(r->image, &r->owner, topic->name);
     t->unmirrored++;
     if (problem == NULL && topic->partition_count == 0) {
         problem = "The source does not know its partitions yet.";
     }
     if (problem != NULL) {
-        link_report_note(&t->topics_run, "Topic %.*s is not mirrored. %s", BYTES_ARG(topic->name),
+        step_report_note(&t->topics_draft, "Topic %.*s is not mirrored. %s", BYTES_ARG(topic->name),
                          problem);
     }
     return problem == NULL;
@@ -83,38 +82,27 @@ static void select_new_topics(struct link_task *t)
     }
 }
 
-static void stored(struct link_pass *p, const char *failure)
+void link_discovery_select(struct link_task *t)
 {
-    struct link_task *t = p->task;
-    const int32_t refused = failure == NULL ? p->updated.refusals.len : 0;
-
-    for (int32_t i = 0; i < refused; i++) {
-        const struct update_mirrors_response_refusal *r = &p->updated.refusals.at[i];
-
-        link_report_note(&t->topics_run, "Topic %.*s is not mirrored completely. %.*s",
-                         BYTES_ARG(r->name), BYTES_ARG(r->error_message));
+    t->unmirrored = 0;
+    for (int32_t i = 0; i < t->source_round.status.mirror_count; i++) {
+        review_mirror(t, &t->source_round.status.mirrors[i]);
     }
-    t->topics_run.count = p->survey.mirror_count;
-    if (failure != NULL) {
-        p->updated.change_count = 0;
-    } else if (t->unmirrored > 0 && p->updated.change_count == 0) {
-        (void)snprintf(p->failure, sizeof(p->failure),
-                       "%d topic(s) of the source are not mirrored completely yet.", t->unmirrored);
-        failure = p->failure;
+    if (!t->source_round.link->ended) {
+        select_new_topics(t);
     }
-    link_round_discovered(t, failure);
 }
 
-static void described(struct source_query *q)
+void link_discovery_create(struct link_task *t)
 {
-    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
-    struct link_pass *p = &t->round;
-    struct update_mirrors_request_creations *creations = &p->update.creations;
+    const struct source_query *q = &t->query;
+    struct link_round *r = &t->source_round;
+    struct update_mirrors_request_creations *creations = &r->update.creations;
 
     *creations =
-        update_mirrors_request_creations_new(&p->arena, t->unmirrored == 0 ? 0 : CREATIONS_MAX);
+        update_mirrors_request_creations_new(r->task.arena, t->unmirrored == 0 ? 0 : CREATIONS_MAX);
     creations->len = 0;
-    for (int32_t i = 0; i < q->topic_count && !p->arena.exhausted; i++) {
+    for (int32_t i = 0; i < q->topic_count && !r->task.arena->exhausted; i++) {
         struct source_topic *topic = &q->topics[i];
 
         if (!topic->is_selected) {
@@ -124,8 +112,8 @@ static void described(struct source_query *q)
         if (topic->configs == NULL ||
             (topic->configs->error_code != KAFKA_NONE &&
              topic->configs->error_code != KAFKA_TOPIC_AUTHORIZATION_FAILED)) {
-            link_report_note(
-                &t->topics_run,
+            step_report_note(
+                &t->topics_draft,
                 "Topic %.*s is not mirrored. The source did not describe its settings.",
                 BYTES_ARG(topic->name));
             continue;
@@ -134,21 +122,29 @@ static void described(struct source_query *q)
             .name = topic->name,
             .source_topic_id = topic->id,
             .partition_count = topic->partition_count,
-            .replication_factor = new_mirror_replication_factor(p->image, p->link, topic),
-            .configs = new_mirror_configs(t->core->config, p->image, topic, &p->arena)};
+            .replication_factor = new_mirror_replication_factor(r->image, r->link, topic),
+            .configs = new_mirror_configs(t->core->config, r->image, topic, r->task.arena)};
     }
-    link_pass_store(p, stored);
 }
 
-void link_discovery_start(struct link_task *t)
+bool link_discovery_finish(struct link_task *t)
 {
-    t->unmirrored = 0;
-    for (int32_t i = 0; i < t->round.survey.mirror_count; i++) {
-        review_mirror(t, &t->round.survey.mirrors[i]);
+    struct link_round *r = &t->source_round;
+    const bool was_stored = link_round_was_stored(r);
+    const bool has_changed = was_stored && r->updated.change_count > 0;
+
+    for (int32_t i = 0; was_stored && i < r->updated.refusals.len; i++) {
+        const struct update_mirrors_response_refusal *refusal = &r->updated.refusals.at[i];
+
+        step_report_note(&t->topics_draft, "Topic %.*s is not mirrored completely. %.*s",
+                         BYTES_ARG(refusal->name), BYTES_ARG(refusal->error_message));
     }
-    if (!t->round.link->ended) {
-        select_new_topics(t);
+    if (t->unmirrored > 0 && !has_changed) {
+        task_fail(&r->task, "%d topic(s) of the source are not mirrored completely yet.",
+                  t->unmirrored);
     }
-    source_describe_configs(&t->query);
-    source_query_wait(&t->query, described);
+    t->topics_draft.count = r->status.mirror_count;
+    step_report_finish(&t->topics, &t->topics_draft, task_failure(&r->task), t->core->wall_ms);
+    t->core->stats.link_steps_failed += task_failure(&r->task) != NULL;
+    return has_changed;
 }

@@ -1,20 +1,18 @@
-/* broker/links/link_promotion.c: the last part of a round, which promotes the mirrors that are ready.
+/* broker/links/link_promotion.c: decides when mirrors are promoted.
  *
  * READY    The mirror ends where the source does, the source has no open transaction, and its ends have not moved for quiet_ms.
  * TOGETHER The topics of one request are promoted in one change, when all are ready. An application's output may pause while it still
  *          works on its input, and a transaction may span the topics. A promotion of all topics also waits for those that it cannot
  *          promote, because it ends the link.
- * FLOW     list the source's ends -> run all steps for the ready topics -> list the ends again -> store the new state
  */
 #include "broker/links/link_task_internal.h"
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { RETRY_US = 1000 * 1000 }; /* after a step has failed */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -23,7 +21,7 @@ static int compare_ids(const void *a, const void *b)
 }
 
 /* Returns NULL if the mirror is not being promoted. */
-static struct promotion_wait *wait_of(const struct link_task *t, const struct surveyed_mirror *m)
+static struct promotion_wait *wait_of(const struct link_task *t, const struct reported_mirror *m)
 {
     const struct uuid id = m->record->topic_id;
 
@@ -44,7 +42,7 @@ PRINTF_LIKE(2, 3) static void wait_for(struct promotion_wait *w, const char *for
 /* Makes t->waits list the mirrors that are being promoted. Returns false if out of memory. */
 static bool renew_waits(struct link_task *t)
 {
-    const struct link_survey *s = &t->round.survey;
+    const struct status_query *s = &t->source_round.status;
     int32_t count = 0;
 
     for (int32_t i = 0; i < s->mirror_count; i++) {
@@ -55,7 +53,7 @@ static bool renew_waits(struct link_task *t)
         return false;
     }
     for (int32_t i = 0, k = 0; k < count; i++) {
-        const struct surveyed_mirror *m = &s->mirrors[i];
+        const struct reported_mirror *m = &s->mirrors[i];
 
         if (m->record->state == MIRROR_PROMOTING) {
             const struct promotion_wait *old = wait_of(t, m);
@@ -70,6 +68,23 @@ static bool renew_waits(struct link_task *t)
     mem_free(t->waits);
     t->waits = waits;
     t->wait_count = count;
+    return true;
+}
+
+bool link_promotion_select(struct link_task *t)
+{
+    const struct status_query *s = &t->source_round.status;
+
+    if (!renew_waits(t) || (t->wait_count == 0 && t->source_round.link->promotion_ms == 0)) {
+        return false;
+    }
+    for (int32_t i = 0; i < s->mirror_count; i++) {
+        struct source_topic *source = source_round_topic(t, &s->mirrors[i]);
+
+        if (source != NULL) {
+            source->is_selected = s->mirrors[i].record->state == MIRROR_PROMOTING;
+        }
+    }
     return true;
 }
 
@@ -88,7 +103,7 @@ static uint64_t hash_of_ends(const struct source_topic *source)
                           0);
 }
 
-static void check_partitions(struct promotion_wait *w, const struct surveyed_mirror *m,
+static void check_partitions(struct promotion_wait *w, const struct reported_mirror *m,
                              const struct source_topic *source)
 {
     uint64_t missing = 0;
@@ -115,9 +130,9 @@ static void check_partitions(struct promotion_wait *w, const struct surveyed_mir
 }
 
 static void check_mirror(struct link_task *t, struct promotion_wait *w,
-                         const struct surveyed_mirror *m)
+                         const struct reported_mirror *m)
 {
-    const struct source_topic *source = link_round_source_of(t, m);
+    const struct source_topic *source = source_round_topic(t, m);
     const uint64_t hash = source == NULL ? 0 : hash_of_ends(source);
 
     w->message[0] = '\0';
@@ -143,16 +158,16 @@ static void check_mirror(struct link_task *t, struct promotion_wait *w,
 
 static int compare_requests(const void *a, const void *b)
 {
-    const int64_t x = ((const struct surveyed_mirror *)a)->record->state_ms;
-    const int64_t y = ((const struct surveyed_mirror *)b)->record->state_ms;
+    const int64_t x = ((const struct reported_mirror *)a)->record->state_ms;
+    const int64_t y = ((const struct reported_mirror *)b)->record->state_ms;
 
-    return (x > y) - (x < y);
+    return COMPARE(x, y);
 }
 
 /* Returns NULL if a promotion of all topics would leave none behind. */
 static const char *why_incomplete(const struct link_task *t)
 {
-    const struct link_survey *s = &t->round.survey;
+    const struct status_query *s = &t->source_round.status;
 
     for (int32_t i = 0; i < s->mirror_count; i++) {
         const struct mirror_record *record = s->mirrors[i].record;
@@ -166,19 +181,20 @@ static const char *why_incomplete(const struct link_task *t)
 }
 
 /* Selects the source topics of one request's mirrors if all are ready, and returns true then. */
-static bool select_together(struct link_task *t, const struct surveyed_mirror *mirrors,
+static bool select_together(struct link_task *t, const struct reported_mirror *mirrors,
                             int32_t count)
 {
-    const char *incomplete =
-        mirrors[0].record->state_ms == t->round.link->promotion_ms ? why_incomplete(t) : NULL;
-    const struct surveyed_mirror *late = NULL;
+    const char *incomplete = mirrors[0].record->state_ms == t->source_round.link->promotion_ms
+                                 ? why_incomplete(t)
+                                 : NULL;
+    const struct reported_mirror *late = NULL;
 
     for (int32_t i = 0; late == NULL && i < count; i++) {
         late = wait_of(t, &mirrors[i])->message[0] == '\0' ? NULL : &mirrors[i];
     }
     for (int32_t i = 0; i < count; i++) {
         struct promotion_wait *w = wait_of(t, &mirrors[i]);
-        struct source_topic *source = link_round_source_of(t, &mirrors[i]);
+        struct source_topic *source = source_round_topic(t, &mirrors[i]);
 
         if (w->message[0] == '\0' && late != NULL) {
             wait_for(w, "It is promoted together with %.*s, which is not ready.",
@@ -190,30 +206,34 @@ static bool select_together(struct link_task *t, const struct surveyed_mirror *m
             source->is_selected = w->message[0] == '\0';
         }
     }
+    if (late != NULL) {
+        log_debug("a promotion waits", "topic=%.*s: %s", BYTES_ARG(late->topic->name),
+                  wait_of(t, late)->message);
+    }
     return late == NULL && incomplete == NULL;
 }
 
-/* Leaves only the ready topics selected. Returns true if there is something to promote or the link can end. */
-static bool select_ready(struct link_task *t)
+bool link_promotion_select_ready(struct link_task *t)
 {
-    struct link_pass *p = &t->round;
-    struct surveyed_mirror *sorted = ARENA_ARRAY(&p->arena, struct surveyed_mirror, t->wait_count);
+    struct link_round *r = &t->source_round;
+    struct reported_mirror *sorted =
+        ARENA_ARRAY(r->task.arena, struct reported_mirror, t->wait_count);
     int32_t count = 0;
     bool has_ready = false;
 
     if (sorted == NULL) {
         return false;
     }
-    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
-        struct promotion_wait *w = wait_of(t, &p->survey.mirrors[i]);
+    for (int32_t i = 0; i < r->status.mirror_count; i++) {
+        struct promotion_wait *w = wait_of(t, &r->status.mirrors[i]);
 
         if (w != NULL) {
-            check_mirror(t, w, &p->survey.mirrors[i]);
-            sorted[count++] = p->survey.mirrors[i];
+            check_mirror(t, w, &r->status.mirrors[i]);
+            sorted[count++] = r->status.mirrors[i];
         }
     }
     qsort(sorted, (size_t)count, sizeof(*sorted), compare_requests);
-    t->ends_link = p->link->promotion_ms != 0 && t->unmirrored == 0;
+    t->ends_link = r->link->promotion_ms != 0 && t->unmirrored == 0;
     for (int32_t first = 0, end = 0; first < count; first = end) {
         while (end < count && compare_requests(&sorted[first], &sorted[end]) == 0) {
             end++;
@@ -225,84 +245,40 @@ static bool select_ready(struct link_task *t)
     return has_ready || t->ends_link;
 }
 
-static void stored(struct link_pass *p, const char *failure)
+void link_promotion_note_failed_step(struct link_task *t)
 {
-    link_round_end(p->task, failure == NULL ? LINK_PROGRESS_US : RETRY_US);
+    const struct link_step_state *failed = t->steps.failed;
+
+    for (int32_t i = 0; i < t->wait_count; i++) {
+        if (t->waits[i].message[0] == '\0') {
+            wait_for(&t->waits[i], "The step '%s' must succeed or be skipped. %s",
+                     link_step_table[failed - t->steps.states]->name, failed->report.failure);
+        }
+    }
 }
 
-static void ends_confirmed(struct source_query *q)
+bool link_promotion_confirm(struct link_task *t)
 {
-    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
-    struct link_pass *p = &t->round;
+    struct link_round *r = &t->source_round;
 
-    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
-        const struct surveyed_mirror *m = &p->survey.mirrors[i];
-        const struct source_topic *source = link_round_source_of(t, m);
+    for (int32_t i = 0; i < r->status.mirror_count; i++) {
+        const struct reported_mirror *m = &r->status.mirrors[i];
+        const struct source_topic *source = source_round_topic(t, m);
 
         if (source == NULL || !source->is_selected) {
             continue;
         }
         if (hash_of_ends(source) != wait_of(t, m)->ends_hash) {
-            link_round_end(t, LINK_PROGRESS_US);
-            return;
+            return false;
         }
         ASSERT(m->record->state == MIRROR_PROMOTING && !mirror_is_truncating(m->record));
         ASSERT(wait_of(t, m)->message[0] == '\0' && wait_of(t, m)->ends_hash != 0);
         ASSERT(source->partition_count == m->topic->partition_count);
-        link_pass_change(p, m->record)->state = MIRROR_PROMOTED;
+        link_round_change(r, m->record)->state = MIRROR_PROMOTED;
     }
-    ASSERT(!t->ends_link || (t->unmirrored == 0 && p->update.changes.len >= t->wait_count));
-    p->update.ended_promotion_ms = t->ends_link ? p->link->promotion_ms : 0;
-    log_info("promoting mirror topics", "link=%.*s topics=%d", BYTES_ARG(p->link->name),
-             p->update.changes.len);
-    link_pass_store(p, stored);
-}
-
-static void steps_done(struct link_runner *r)
-{
-    struct link_task *t = CONTAINER_OF(r, struct link_task, runner);
-
-    if (r->failed == NULL) {
-        source_list_offsets(&t->query, SOURCE_END);
-        source_query_wait(&t->query, ends_confirmed);
-        return;
-    }
-    for (int32_t i = 0; i < t->wait_count; i++) {
-        if (t->waits[i].message[0] == '\0') {
-            wait_for(&t->waits[i], "The step '%s' must succeed or be skipped. %s",
-                     link_steps[r->failed - r->states]->name, r->failed->report.failure);
-        }
-    }
-    link_round_end(t, MIN(t->interval_us, (uint64_t)RETRY_US));
-}
-
-static void ends_listed(struct source_query *q)
-{
-    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
-
-    if (select_ready(t)) {
-        link_round_run_steps(t, true, steps_done);
-    } else {
-        link_round_end(t, MIN(t->interval_us, (uint64_t)LINK_PROGRESS_US));
-    }
-}
-
-void link_promotion_start(struct link_task *t)
-{
-    const struct link_survey *s = &t->round.survey;
-
-    if (!renew_waits(t) || (t->wait_count == 0 && t->round.link->promotion_ms == 0)) {
-        link_round_end(t, t->interval_us);
-        return;
-    }
-    for (int32_t i = 0; i < s->mirror_count; i++) {
-        struct source_topic *source = link_round_source_of(t, &s->mirrors[i]);
-
-        if (source != NULL) {
-            source->is_selected = s->mirrors[i].record->state == MIRROR_PROMOTING;
-        }
-    }
-    source_list_offsets(&t->query, SOURCE_STABLE);
-    source_list_offsets(&t->query, SOURCE_END);
-    source_query_wait(&t->query, ends_listed);
+    ASSERT(!t->ends_link || (t->unmirrored == 0 && r->update.changes.len >= t->wait_count));
+    r->update.ended_promotion_ms = t->ends_link ? r->link->promotion_ms : 0;
+    log_info("promoting mirror topics", "link=%.*s topics=%d", BYTES_ARG(r->link->name),
+             r->update.changes.len);
+    return true;
 }

@@ -1,201 +1,147 @@
-/* broker/links/link_round.c: one round of a link's task.
+/* broker/links/link_round.c: what the source round and the local round share: their pauses, their image, and their updates.
  *
- * FLOW  list the source's topics -> discovery -> ask the local leaders -> the steps that are due -> promotion
- *       If discovery has changed the mirrors, the round ends there, and the next one begins with the new image.
+ * The controller ignores a change whose mirror has changed since the round's image. So a round with an old image, or on a broker that no
+ * longer has the task, does no harm.
  */
 #include "broker/links/link_task_internal.h"
 
 #include "base/log.h"
 #include "broker/links/link_access.h"
+#include "schema/apis.h"
 
-#include <stdio.h>
-
-void link_round_end(struct link_task *t, uint64_t pause_us)
+void link_round_init(struct link_round *r, struct link_task *parent, task_step *start)
 {
-    link_runner_cancel(&t->runner);
-    source_query_cancel(&t->query);
-    link_filter_deinit(&t->filter);
-    link_report_deinit(&t->topics_run);
-    link_report_init(&t->topics_run);
-    link_pass_end(&t->round, pause_us);
+    *r = (struct link_round){.parent = parent, .start = start};
+    task_init(&r->task, parent->core, link_arena_bytes_max(parent->core));
+    r->task.caller = &r->owner;
+    link_round_wake(r);
 }
 
-struct source_topic *link_round_source_of(const struct link_task *t,
-                                          const struct surveyed_mirror *m)
+void link_round_deinit(struct link_round *r)
 {
-    const struct link_pass *p = &t->round;
-    struct source_topic *source = source_topic_named(&t->query, m->topic->name);
-
-    if (source == NULL || source->partition_count == 0 || !mirror_is_copying(p->link, m->record) ||
-        (!uuid_is_zero(m->record->source_topic_id) &&
-         !uuid_equal(source->id, m->record->source_topic_id)) ||
-        link_missing_right(t->core->config, p->image, p->link, m->topic->name) != NULL) {
-        return NULL;
-    }
-    return source;
+    r->is_wanted = false;
+    link_round_end(r, LINK_IDLE);
+    task_deinit(&r->task);
 }
 
-static const int64_t *local_ends(const struct surveyed_mirror *m, struct arena *arena)
+bool link_round_begin(struct link_round *r)
 {
-    int64_t *ends = ARENA_ARRAY(arena, int64_t, m->topic->partition_count);
+    struct core *c = r->parent->core;
 
-    for (int32_t i = 0; ends != NULL && i < m->topic->partition_count; i++) {
-        const struct link_status_response_partition *status = m->partitions[i].status;
-
-        /* A writable leader has a newer image than this round. */
-        ends[i] = status == NULL || status->is_writable ? -1 : status->end_offset;
+    ASSERT(r->state == ROUND_IDLE);
+    r->is_wanted = false;
+    r->image = image_ref(c->image);
+    r->link = image_link_by_id(r->image, r->parent->link_id);
+    ASSERT(r->link != NULL);
+    owner_of(c->config, r->link->owner, &r->owner);
+    status_query_init(&r->status, c, r->image, r->link, r->task.arena);
+    r->update = (struct update_mirrors_request){
+        .link_id = r->link->link_id,
+        .source_cluster_id = r->link->source_cluster_id,
+        .changes = update_mirrors_request_changes_new(r->task.arena, r->status.mirror_count)};
+    r->update.changes.len = 0;
+    if (r->task.arena->exhausted ||
+        link_missing_right(c->config, r->image, r->link, BYTES_NULL) != NULL) {
+        log_debug("a link skips a round", "link=%.*s lacks=%s", BYTES_ARG(r->link->name),
+                  r->task.arena->exhausted ? "memory" : "rights");
+        link_round_end(r, r->parent->interval_us);
+        return false;
     }
-    return ends;
+    return true;
 }
 
-void link_round_run_steps(struct link_task *t, bool is_final, void (*done)(struct link_runner *r))
+void link_round_enter(struct link_round *r, enum round_state state)
 {
-    struct link_pass *p = &t->round;
-    struct link_topic *topics = ARENA_ARRAY(&p->arena, struct link_topic, p->survey.mirror_count);
-    int32_t count = 0;
+    static const char *const names[ROUND_STORING + 1] = {"idle",
+                                                         "listing-topics",
+                                                         "describing-topics",
+                                                         "creating-mirrors",
+                                                         "asking-leaders",
+                                                         "running-steps",
+                                                         "listing-ends",
+                                                         "running-final-steps",
+                                                         "confirming-ends",
+                                                         "storing"};
 
-    for (int32_t i = 0; topics != NULL && i < p->survey.mirror_count; i++) {
-        const struct surveyed_mirror *m = &p->survey.mirrors[i];
-        const struct source_topic *source = link_round_source_of(t, m);
+    ASSERT(state > r->state);
+    r->state = state;
+    log_debug("a round of a link advances", "link=%.*s round=%s state=%s", BYTES_ARG(r->link->name),
+              r == &r->parent->local_round ? "local" : "source", names[state]);
+}
 
-        if (source != NULL && (!is_final || source->is_selected)) {
-            topics[count++] = (struct link_topic){.name = m->topic->name,
-                                                  .source_id = source->id,
-                                                  .partition_count = source->partition_count,
-                                                  .local = m->topic,
-                                                  .local_ends = local_ends(m, &p->arena)};
-        }
-    }
-    if (p->arena.exhausted) {
-        link_report_finish(&t->topics, &t->topics_run,
-                           "The broker has too little memory for the mirrors of this link.", 0);
-        link_round_end(t, t->interval_us);
+struct update_mirrors_request_change *link_round_change(struct link_round *r,
+                                                        const struct mirror_record *mirror)
+{
+    ASSERT(r->update.changes.len < r->status.mirror_count);
+    struct update_mirrors_request_change *change = &r->update.changes.at[r->update.changes.len++];
+
+    *change = (struct update_mirrors_request_change){.topic_id = mirror->topic_id,
+                                                     .revision = mirror->revision,
+                                                     .state = mirror->state,
+                                                     .stop_reason = mirror->stop_reason,
+                                                     .message = mirror->message,
+                                                     .accepts_loss = mirror->accepts_loss,
+                                                     .partitions.len = -1};
+    return change;
+}
+
+void link_round_store(struct link_round *r, task_step *stored)
+{
+    struct update_mirrors_request *update = &r->update;
+
+    r->updated = (struct update_mirrors_response){0};
+    r->task.err = OK;
+    r->task.failure[0] = '\0';
+    if (update->changes.len == 0 && update->creations.len == 0 && update->ended_promotion_ms == 0 &&
+        bytes_equal(update->source_cluster_id, r->link->source_cluster_id)) {
+        stored(&r->task);
         return;
     }
-    link_runner_start(&t->runner,
-                      &(struct link_run){.core = t->core,
-                                         .image = p->image,
-                                         .link = p->link,
-                                         .owner = p->owner,
-                                         .source = t->source,
-                                         .source_brokers = t->query.brokers,
-                                         .source_broker_count = t->query.broker_count,
-                                         .topics = topics,
-                                         .topic_count = count,
-                                         .is_final = is_final},
-                      &t->filter, done);
+    task_call(
+        &r->task,
+        (struct task_call){
+            .to = task_controller(), .api = API_UPDATE_MIRRORS, .in = update, .out = &r->updated},
+        stored);
+    update->changes.len = update->creations.len = 0;
 }
 
-static void steps_done(struct link_runner *r)
+bool link_round_was_stored(struct link_round *r)
 {
-    link_promotion_start(CONTAINER_OF(r, struct link_task, runner));
-}
+    const struct bytes message = r->updated.error_message;
 
-static void surveyed(struct link_survey *s)
-{
-    link_round_run_steps(CONTAINER_OF(s, struct link_pass, survey)->task, false, steps_done);
-}
-
-void link_round_discovered(struct link_task *t, const char *failure)
-{
-    link_report_finish(&t->topics, &t->topics_run, failure, t->core->wall_ms);
-    t->core->stats.link_steps_failed += failure != NULL;
-    if (t->round.updated.change_count > 0) {
-        link_round_end(t, LINK_PROGRESS_US);
+    if (r->task.err != OK) {
+        task_fail(&r->task, "The controller did not respond.");
+    } else if (r->updated.error_code != KAFKA_NONE) {
+        task_fail(&r->task, "The controller responded with %s. %.*s",
+                  kafka_error_info(r->updated.error_code)->name,
+                  BYTES_ARG(message.at == NULL ? BYTES("") : message));
     } else {
-        link_survey_start(&t->round.survey, surveyed);
+        return true;
+    }
+    log_debug("a link cannot update its mirrors", "link=%.*s: %s", BYTES_ARG(r->link->name),
+              r->task.failure);
+    return false;
+}
+
+void link_round_end(struct link_round *r, uint64_t pause_us)
+{
+    status_query_cancel(&r->status);
+    task_reset(&r->task);
+    image_unref(r->image);
+    r->image = NULL;
+    r->link = NULL;
+    r->state = ROUND_IDLE;
+    if (r->is_wanted || pause_us != LINK_IDLE) {
+        task_sleep(&r->task, r->is_wanted ? LINK_SOON_US : pause_us, r->start);
     }
 }
 
-/* `failure` is NULL if the source has responded. */
-static void note_contact(struct link_task *t, const char *failure)
+void link_round_wake(struct link_round *r)
 {
-    const struct bytes name = t->round.link->name;
+    const bool was_wanted = r->is_wanted;
 
-    if (failure != NULL && t->source_failure[0] == '\0') {
-        log_warn("cannot reach the source of a link", "link=%.*s reason=\"%s\"", BYTES_ARG(name),
-                 failure);
-    } else if (failure == NULL && t->source_failure[0] != '\0') {
-        log_info("the source of a link responds again", "link=%.*s", BYTES_ARG(name));
+    r->is_wanted = true;
+    if (r->state == ROUND_IDLE && !was_wanted) {
+        link_round_end(r, LINK_SOON_US);
     }
-    t->has_tried_source = true;
-    (void)snprintf(t->source_failure, sizeof(t->source_failure), "%s",
-                   failure == NULL ? "" : failure);
-}
-
-static void listed(struct source_query *q)
-{
-    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
-    const char *failure =
-        q->failure != NULL ? q->failure : source_check_is_another(q, t->round.image);
-
-    note_contact(t, failure);
-    if (failure != NULL) {
-        t->core->stats.link_steps_failed++;
-        link_round_end(t, t->interval_us);
-        return;
-    }
-    t->round.update.source_cluster_id = outbound_cluster_id(t->source);
-    link_discovery_start(t);
-}
-
-static bool has_work(const struct link_pass *p)
-{
-    bool is_copying = !p->link->ended && !p->link->paused;
-
-    for (int32_t i = 0; !is_copying && i < p->survey.mirror_count; i++) {
-        is_copying = mirror_is_copying(p->link, p->survey.mirrors[i].record);
-    }
-    return is_copying;
-}
-
-static void disconnect(struct link_task *t)
-{
-    outbound_free(t->source);
-    t->source = NULL;
-}
-
-static enum err prepare(struct link_task *t)
-{
-    const struct link_record *link = t->round.link;
-
-    if (t->source != NULL && link->source_cluster_id.len > 0 &&
-        !bytes_equal(outbound_cluster_id(t->source), link->source_cluster_id)) {
-        disconnect(t); /* a task on another broker has stored the id */
-    }
-    if (t->source == NULL) {
-        TRY(outbound_new(t->core,
-                         &(struct outbound_options){.bootstrap = link->bootstrap_servers,
-                                                    .properties = link->properties,
-                                                    .cluster_id = link->source_cluster_id,
-                                                    .client_id = LINK_CLIENT_ID},
-                         &t->source));
-    }
-    return link_filter_init(&t->filter, link);
-}
-
-void link_round_start(struct timer *timer)
-{
-    struct link_task *t = CONTAINER_OF(timer, struct link_pass, timer)->task;
-
-    if (!link_pass_begin(&t->round)) {
-        disconnect(t);
-        return;
-    }
-    if (!has_work(&t->round)) {
-        disconnect(t);
-        t->has_tried_source = false;
-        t->source_failure[0] = '\0';
-        link_round_end(t, LINK_IDLE);
-        return;
-    }
-    enum err e = prepare(t);
-    if (e != OK) {
-        note_contact(t, err_cause(e));
-        link_round_end(t, t->interval_us);
-        return;
-    }
-    t->query = (struct source_query){.client = t->source, .arena = &t->round.arena};
-    source_list_topics(&t->query);
-    source_query_wait(&t->query, listed);
 }

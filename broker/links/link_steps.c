@@ -5,13 +5,13 @@
  */
 #include "broker/links/link_steps.h"
 
+#include "base/log.h"
 #include "broker/config/config.h"
 #include "broker/core/memory_held.h"
-#include "broker/links/link_sync.h"
 
 enum { ARENA_BYTES_MAX = 256 << 20, FAILURE_PAUSE_FACTOR = 4 };
 
-const struct link_step *const link_steps[LINK_STEPS_MAX + 1] = {
+const struct link_step *const link_step_table[LINK_STEPS_MAX + 1] = {
     &link_sync_settings, &link_sync_group_settings, &link_sync_offsets, &link_sync_acls,
     &link_sync_quotas,   &link_sync_users,          &link_sync_schemas};
 const struct link_step link_tombstone_check = {.name = "tombstone-check"};
@@ -19,9 +19,9 @@ const struct link_step link_record_name_check = {.name = "record-name-check"};
 
 const struct link_step *link_step_named(struct bytes name)
 {
-    for (int i = 0; link_steps[i] != NULL; i++) {
-        if (bytes_equal(bytes_of(link_steps[i]->name), name)) {
-            return link_steps[i];
+    for (int i = 0; link_step_table[i] != NULL; i++) {
+        if (bytes_equal(bytes_of(link_step_table[i]->name), name)) {
+            return link_step_table[i];
         }
     }
     return NULL;
@@ -37,6 +37,11 @@ bool link_skips_step(const struct link_record *link, const struct link_step *ste
     return false;
 }
 
+uint64_t link_interval_us(const struct core *c)
+{
+    return (uint64_t)config_i64(c->config, CONFIG_WEIR_LINK_SYNC_INTERVAL_MS) * US_PER_MS;
+}
+
 size_t link_arena_bytes_max(const struct core *c)
 {
     return MIN(memory_shares_beside(c->node, 0).frame_bytes, (size_t)ARENA_BYTES_MAX);
@@ -44,130 +49,171 @@ size_t link_arena_bytes_max(const struct core *c)
 
 /* ---- for the steps ---- */
 
-void link_run_note(struct link_run *run, const char *format, ...)
+void step_note(struct step_context *context, const char *format, ...)
 {
     va_list arguments;
 
     va_start(arguments, format);
-    link_report_note_list(&CONTAINER_OF(run, struct link_runner, run)->report, format, arguments);
+    step_report_note_list(&CONTAINER_OF(context, struct link_steps, context)->report, format,
+                          arguments);
     va_end(arguments);
 }
 
-bool link_run_wants_group(struct link_run *run, struct bytes group)
+bool step_wants_group(struct step_context *context, struct bytes group)
 {
-    return link_filter_wants_group(CONTAINER_OF(run, struct link_runner, run)->filter, group);
-}
-
-void link_run_finish(struct link_run *run, const char *failure)
-{
-    struct link_runner *r = CONTAINER_OF(run, struct link_runner, run);
-    struct link_step_state *state = &r->states[r->at];
-    struct core *c = run->core;
-    const uint64_t interval_us =
-        (uint64_t)config_i64(c->config, CONFIG_WEIR_LINK_SYNC_INTERVAL_MS) * US_PER_MS;
-
-    ASSERT(r->is_running);
-    r->is_running = false;
-    r->report.count = failure == NULL ? run->count : -1;
-    link_report_finish(&state->report, &r->report, failure, c->wall_ms);
-    state->kept = run->kept;
-    if (failure == NULL) {
-        state->due_us = r->round_us + interval_us * (uint64_t)link_steps[r->at]->every;
-    } else {
-        state->due_us = MAX(r->round_us + interval_us,
-                            c->now_us + (c->now_us - r->began_us) * FAILURE_PAUSE_FACTOR);
-        r->failed = r->failed != NULL ? r->failed : state;
-        c->stats.link_steps_failed += !run->is_dry_run;
-    }
-    r->at++;
-    core_timer(c, &r->timer, 0);
+    return link_filter_wants_group(CONTAINER_OF(context, struct link_steps, context)->filter,
+                                   group);
 }
 
 /* ---- running ---- */
 
-static bool is_due(const struct link_runner *r)
+static bool is_due(const struct link_steps *r)
 {
-    const struct link_step *step = link_steps[r->at];
+    const struct link_step *step = link_step_table[r->at];
 
-    if (link_skips_step(r->run.link, step) || (r->run.topic_count == 0 && !step->is_cluster_wide)) {
+    if (link_skips_step(r->context.link, step) ||
+        (r->context.topic_count == 0 && !step->is_cluster_wide)) {
         return false;
     }
-    return r->run.is_dry_run || r->run.is_final || r->round_us >= r->states[r->at].due_us;
+    return r->context.is_dry_run || r->context.is_final || r->round_us >= r->states[r->at].due_us;
 }
 
-static void run_next(struct timer *t)
-{
-    struct link_runner *r = CONTAINER_OF(t, struct link_runner, timer);
+static void start_next(struct task *t);
 
-    arena_reset(&r->arena);
-    while (link_steps[r->at] != NULL && !is_due(r)) {
-        r->at++;
-    }
-    if (link_steps[r->at] == NULL) {
-        r->done(r);
-        return;
-    }
-    r->run.count = 0;
-    r->run.current = NULL;
-    r->run.kept = r->states[r->at].kept;
-    r->began_us = r->run.core->now_us;
-    r->is_running = true;
-    link_steps[r->at]->start(&r->run);
-}
-
-void link_runner_start(struct link_runner *r, const struct link_run *run,
-                       struct link_filter *filter, void (*done)(struct link_runner *r))
+void link_steps_start(struct link_steps *r, const struct step_context *context,
+                      struct link_filter *filter, void (*done)(struct link_steps *r))
 {
-    ASSERT(!r->is_running && run->core == r->run.core);
-    r->run = *run;
-    r->run.arena = &r->arena;
+    ASSERT(r->state == STEPS_IDLE && context->core == r->task.core);
+    r->context = *context;
+    r->context.arena = r->task.arena;
     r->filter = filter;
     r->done = done;
     r->failed = NULL;
     r->at = 0;
-    r->round_us = run->core->now_us;
-    core_timer(run->core, &r->timer, 0);
+    r->round_us = context->core->now_us;
+    r->state = STEPS_BETWEEN;
+    task_sleep(&r->task, 0, start_next);
 }
 
-void link_runner_cancel(struct link_runner *r)
+/* Stores the outcome of the current step, and when the step is due again. */
+static void conclude(struct link_steps *r, const char *failure)
 {
-    timer_wheel_cancel(&r->run.core->timers, &r->timer);
-    if (r->is_running) {
-        r->is_running = false;
-        link_steps[r->at]->cancel(&r->run);
-        r->states[r->at].kept = r->run.kept;
-        link_report_deinit(&r->report);
-        link_report_init(&r->report);
+    struct link_step_state *state = &r->states[r->at];
+    struct core *c = r->task.core;
+    const uint64_t interval_us = link_interval_us(c), took_us = c->now_us - r->began_us;
+
+    r->report.count = failure == NULL ? r->context.count : -1;
+    step_report_finish(&state->report, &r->report, failure, c->wall_ms);
+    log_debug("a step of a link has ended", "link=%.*s step=%s ms=%" PRIu64 " failure=\"%s\"",
+              BYTES_ARG(r->context.link->name), link_step_table[r->at]->name, took_us / US_PER_MS,
+              state->report.failure);
+    if (failure == NULL) {
+        state->due_us = r->round_us + interval_us * (uint64_t)link_step_table[r->at]->every;
+    } else {
+        state->due_us = MAX(r->round_us + interval_us, c->now_us + took_us * FAILURE_PAUSE_FACTOR);
+        r->failed = r->failed != NULL ? r->failed : state;
+        c->stats.link_steps_failed += !r->context.is_dry_run;
     }
-    arena_reset(&r->arena);
+    r->at++;
+    r->state = STEPS_BETWEEN;
+    task_sleep(&r->task, 0, start_next);
 }
 
-void link_runner_hurry(struct link_runner *r)
+static void start_next(struct task *t)
+{
+    struct link_steps *r = CONTAINER_OF(t, struct link_steps, task);
+
+    ASSERT(r->state == STEPS_BETWEEN);
+    arena_reset(t->arena);
+    while (link_step_table[r->at] != NULL && !is_due(r)) {
+        r->at++;
+    }
+    const struct link_step *step = link_step_table[r->at];
+
+    if (step == NULL) {
+        r->state = STEPS_IDLE;
+        r->done(r);
+        return;
+    }
+    struct step_task *main_task = arena_alloc(t->arena, step->state_bytes);
+
+    r->began_us = t->core->now_us;
+    if (main_task == NULL) {
+        conclude(r, STEP_NO_MEMORY);
+        return;
+    }
+    log_debug("a step of a link begins", "link=%.*s step=%s final=%d",
+              BYTES_ARG(r->context.link->name), step->name, r->context.is_final);
+    r->context.count = 0;
+    r->context.state = main_task;
+    r->context.kept = r->states[r->at].kept;
+    r->state = STEPS_RUNNING;
+    step_task_init(main_task, &r->context, step_finish);
+    step->start(&main_task->task);
+}
+
+static void release_step(struct link_steps *r)
+{
+    struct step_task *main_task = r->context.state;
+
+    ASSERT(r->state == STEPS_RUNNING);
+    task_cancel(&main_task->task);
+    if (link_step_table[r->at]->release != NULL) {
+        link_step_table[r->at]->release(&main_task->task);
+    }
+    task_deinit(&main_task->task);
+    r->states[r->at].kept = r->context.kept;
+}
+
+void step_finish(struct task *t)
+{
+    struct link_steps *r = CONTAINER_OF(context_of(t), struct link_steps, context);
+
+    ASSERT(step_task_of(t) == r->context.state);
+    if (t->arena->exhausted) {
+        task_fail(t, STEP_NO_MEMORY);
+    }
+    release_step(r);
+    conclude(r, task_failure(t));
+}
+
+void link_steps_cancel(struct link_steps *r)
+{
+    if (r->state == STEPS_RUNNING) {
+        release_step(r);
+        step_report_deinit(&r->report);
+        step_report_init(&r->report);
+    }
+    r->state = STEPS_IDLE;
+    task_reset(&r->task);
+}
+
+void link_steps_hurry(struct link_steps *r)
 {
     for (int i = 0; i < LINK_STEPS_MAX; i++) {
         r->states[i].due_us = 0;
     }
 }
 
-void link_runner_init(struct link_runner *r, struct core *c)
+void link_steps_init(struct link_steps *r, struct core *c)
 {
-    *r = (struct link_runner){.run.core = c, .timer.fire = run_next};
-    arena_init(&r->arena, link_arena_bytes_max(c));
-    link_report_init(&r->report);
+    *r = (struct link_steps){0};
+    task_init(&r->task, c, link_arena_bytes_max(c));
+    step_report_init(&r->report);
     for (int i = 0; i < LINK_STEPS_MAX; i++) {
-        link_report_init(&r->states[i].report);
+        step_report_init(&r->states[i].report);
     }
 }
 
-void link_runner_deinit(struct link_runner *r)
+void link_steps_deinit(struct link_steps *r)
 {
-    link_runner_cancel(r);
-    for (int i = 0; link_steps[i] != NULL; i++) {
-        if (r->states[i].kept != NULL && link_steps[i]->free != NULL) {
-            link_steps[i]->free(r->states[i].kept);
+    link_steps_cancel(r);
+    for (int i = 0; link_step_table[i] != NULL; i++) {
+        if (r->states[i].kept != NULL && link_step_table[i]->free != NULL) {
+            link_step_table[i]->free(r->states[i].kept);
         }
-        link_report_deinit(&r->states[i].report);
+        step_report_deinit(&r->states[i].report);
     }
-    link_report_deinit(&r->report);
-    arena_deinit(&r->arena);
+    step_report_deinit(&r->report);
+    task_deinit(&r->task);
 }

@@ -5,7 +5,6 @@
 #include "broker/links/link_task.h"
 
 #include "base/mem.h"
-#include "broker/config/config.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
 #include "broker/links/link_task_internal.h"
@@ -42,25 +41,25 @@ static bool task_start(struct core *c, const struct link_record *link)
     t->core = c;
     t->link_id = link->link_id;
     t->connection_epoch = link->connection_epoch;
-    t->interval_us = (uint64_t)config_i64(c->config, CONFIG_WEIR_LINK_SYNC_INTERVAL_MS) * US_PER_MS;
-    link_report_init(&t->topics);
-    link_report_init(&t->topics_run);
-    link_runner_init(&t->runner, c);
-    link_pass_init(&t->watch, t, link_watch_start);
-    link_pass_init(&t->round, t, link_round_start);
+    t->interval_us = link_interval_us(c);
+    step_report_init(&t->topics);
+    step_report_init(&t->topics_draft);
+    link_steps_init(&t->steps, c);
+    link_round_init(&t->local_round, t, local_round_start);
+    link_round_init(&t->source_round, t, source_round_start);
     list_add_last(&c->link_tasks->all, &t->in_tasks);
     return true;
 }
 
 static void task_free(struct link_task *t)
 {
-    link_round_end(t, LINK_IDLE);
-    link_pass_deinit(&t->round);
-    link_pass_deinit(&t->watch);
-    link_runner_deinit(&t->runner);
+    source_round_end(t, LINK_IDLE);
+    link_round_deinit(&t->source_round);
+    link_round_deinit(&t->local_round);
+    link_steps_deinit(&t->steps);
     outbound_free(t->source);
-    link_report_deinit(&t->topics);
-    link_report_deinit(&t->topics_run);
+    step_report_deinit(&t->topics);
+    step_report_deinit(&t->topics_draft);
     list_remove(&t->core->link_tasks->all, &t->in_tasks);
     mem_free(t->waits);
     mem_free(t);
@@ -97,12 +96,12 @@ static void reconcile(struct core *c)
 
 static void restart(struct link_task *t)
 {
-    link_pass_wake(&t->watch);
-    link_pass_wake(&t->round);
-    if (t->round.image != NULL) {
-        link_round_end(t, LINK_SOON_US);
+    link_round_wake(&t->local_round);
+    link_round_wake(&t->source_round);
+    if (t->source_round.state != ROUND_IDLE) {
+        source_round_end(t, LINK_SOON_US);
     }
-    link_runner_hurry(&t->runner);
+    link_steps_hurry(&t->steps);
 }
 
 static void link_changed(void *core, const void *old, const void *now)
@@ -127,7 +126,7 @@ static void mirror_changed(void *core, const void *old, const void *now)
         before->state_ms != after->state_ms) {
         restart(t);
     } else {
-        link_pass_wake(&t->watch);
+        link_round_wake(&t->local_round);
     }
 }
 
@@ -178,7 +177,7 @@ void link_tasks_stop(struct core *c)
 
 /* ---- status ---- */
 
-static void describe_step(const char *name, const struct link_report *report, struct arena *arena,
+static void describe_step(const char *name, const struct step_report *report, struct arena *arena,
                           struct link_status_response_steps *out)
 {
     out->at[out->len++] =
@@ -186,7 +185,7 @@ static void describe_step(const char *name, const struct link_report *report, st
                                            .succeeded_ms = report->succeeded_ms,
                                            .count = report->count,
                                            .failure = arena_copy(arena, bytes_of(report->failure)),
-                                           .notes = link_report_notes(report, arena)};
+                                           .notes = step_report_notes(report, arena)};
 }
 
 void link_task_describe(const struct core *zero, struct uuid link_id, struct arena *arena,
@@ -206,10 +205,10 @@ void link_task_describe(const struct core *zero, struct uuid link_id, struct are
     out->source_failure =
         t->has_tried_source ? arena_copy(arena, bytes_of(t->source_failure)) : BYTES_NULL;
     out->steps.len = 0;
-    describe_step(LINK_DISCOVERY_NAME, &t->topics, arena, &out->steps);
-    for (int i = 0; link_steps[i] != NULL; i++) {
-        if (!link_skips_step(image_link_by_id(zero->image, link_id), link_steps[i])) {
-            describe_step(link_steps[i]->name, &t->runner.states[i].report, arena, &out->steps);
+    describe_step("topics", &t->topics, arena, &out->steps);
+    for (int i = 0; link_step_table[i] != NULL; i++) {
+        if (!link_skips_step(image_link_by_id(zero->image, link_id), link_step_table[i])) {
+            describe_step(link_step_table[i]->name, &t->steps.states[i].report, arena, &out->steps);
         }
     }
     for (int32_t i = 0; i < t->wait_count; i++) {

@@ -1,14 +1,16 @@
 /* broker/links/link_task_internal.h: the state of a link's task, for the files that implement it.
  *
- * A task has two loops. The round talks to the source. The watch talks only to this cluster, so a lost source does not delay it.
- * Neither keeps anything that matters: a task on another broker continues from the image.
+ * TASK   Does the work of one link that no partition leader does. A task on another broker can continue from the image alone.
+ * ROUND  Takes one image, collects facts, and sends its changes of mirrors to the controller. The task repeats two kinds independently.
+ *        The *source round* creates mirrors, runs the steps and promotes. The *local round* stores what the partition leaders report; it
+ *        never contacts the source, so an outage does not delay it.
+ * STEP   A part of the source round that copies one kind of thing (step.h).
  */
 #pragma once
 
-#include "broker/calls/broker_call.h"
 #include "broker/links/link_steps.h"
-#include "broker/links/link_survey.h"
 #include "broker/links/source_query.h"
+#include "broker/links/status_query.h"
 #include "schema/update_mirrors.h"
 
 enum {
@@ -17,24 +19,37 @@ enum {
     LINK_WAIT_TEXT_BYTES = 320,
 };
 
+/* As a pause: until link_round_wake() is called. */
 #define LINK_IDLE UINT64_MAX
 
-/* One iteration of either loop. */
-struct link_pass {
-    struct link_task *task;
-    struct timer timer; /* starts the next one */
-    bool is_wanted;     /* the next one is to start soon after this one */
-    /* The rest is valid while the pass runs. */
-    const struct image *image; /* NULL between passes */
+/* What a round waits for, in order. A local round has only ROUND_ASKING_LEADERS and ROUND_STORING. */
+enum round_state {
+    ROUND_IDLE,
+    ROUND_LISTING_TOPICS,
+    ROUND_DESCRIBING_TOPICS,
+    ROUND_CREATING_MIRRORS,
+    ROUND_ASKING_LEADERS,
+    ROUND_RUNNING_STEPS,
+    ROUND_LISTING_ENDS, /* a source round gets here only during a promotion */
+    ROUND_RUNNING_FINAL_STEPS,
+    ROUND_CONFIRMING_ENDS,
+    ROUND_STORING,
+};
+
+struct link_round {
+    struct task task; /* sleeps between rounds, calls the controller, and has the round's arena */
+    struct link_task *parent;
+    task_step *start;
+    enum round_state state;
+    bool is_wanted; /* the next round is to start soon */
+
+    /* The rest is valid from link_round_begin() to link_round_end(). */
+    const struct image *image;
     const struct link_record *link;
     struct caller owner;
-    struct arena arena;
-    struct link_survey survey;
+    struct status_query status;
     struct update_mirrors_request update;
     struct update_mirrors_response updated;
-    struct broker_call call;
-    void (*stored)(struct link_pass *p, const char *failure);
-    char failure[LINK_TEXT_BYTES];
 };
 
 /* A topic that is being promoted. */
@@ -42,7 +57,7 @@ struct promotion_wait {
     struct uuid topic_id;
     uint64_t ends_hash; /* of the source's end offsets; 0: they were never known */
     uint64_t quiet_since_us;
-    char message[LINK_WAIT_TEXT_BYTES]; /* empty: it is ready */
+    char message[LINK_WAIT_TEXT_BYTES]; /* what the topic waits for; empty: it is ready */
 };
 
 struct link_task {
@@ -52,18 +67,18 @@ struct link_task {
     int64_t connection_epoch;
     uint64_t interval_us;
 
-    struct link_pass watch;
-    uint64_t watch_pause_us;
+    struct link_round local_round;
+    uint64_t local_pause_us;
 
-    struct link_pass round;
+    struct link_round source_round;
     struct outbound *source; /* NULL until needed */
     bool has_tried_source;
     char source_failure[LINK_TEXT_BYTES]; /* empty: the source responds */
     struct link_filter filter;
     struct source_query query;
-    struct link_runner runner;
+    struct link_steps steps;
 
-    struct link_report topics, topics_run; /* of discovery: the last run and the current one */
+    struct step_report topics, topics_draft; /* of discovery, in the last round and in this one */
     int32_t first_creation; /* where in the source's list the search for new topics begins */
     int32_t unmirrored;     /* wanted topics or partitions that have no mirror yet, in this round */
 
@@ -72,41 +87,49 @@ struct link_task {
     bool ends_link; /* this round completes the promotion of all topics */
 };
 
-/* ---- link_pass.c ---- */
-
-void link_pass_init(struct link_pass *p, struct link_task *task, void (*start)(struct timer *t));
-void link_pass_deinit(struct link_pass *p);
-/* Takes the core's image and lists the mirrors. Returns false, with the pass ended, if it cannot run now. */
-bool link_pass_begin(struct link_pass *p);
-/* Cancels the pass's calls, and starts the next one after the pause, or only after link_pass_wake() for LINK_IDLE. */
-void link_pass_end(struct link_pass *p, uint64_t pause_us);
-void link_pass_wake(struct link_pass *p);
-/* Adds a change that keeps the mirror as it is, for the caller to modify. At most one for each mirror between two link_pass_store(). */
-struct update_mirrors_request_change *link_pass_change(struct link_pass *p,
-                                                       const struct mirror_record *mirror);
-/* Sends p->update to the controller, and then empties it. `failure` is NULL if p->updated has the response. If the update is empty,
- * stored() is called at once. */
-void link_pass_store(struct link_pass *p, void (*stored)(struct link_pass *p, const char *failure));
-
-/* ---- link_watch.c ---- */
-
-void link_watch_start(struct timer *timer);
-
 /* ---- link_round.c ---- */
 
-void link_round_start(struct timer *timer);
-/* Ends or cancels the round. */
-void link_round_end(struct link_task *t, uint64_t pause_us);
-/* Called by discovery when it is done. */
-void link_round_discovered(struct link_task *t, const char *failure);
+void link_round_init(struct link_round *r, struct link_task *parent, task_step *start);
+void link_round_deinit(struct link_round *r);
+/* Takes the core's image and lists the mirrors. Returns false, with the round ended, if memory or the owner's rights are missing. */
+bool link_round_begin(struct link_round *r);
+/* Moves on to a later state, and logs it at the debug level. */
+void link_round_enter(struct link_round *r, enum round_state state);
+/* Adds a change that keeps the mirror as it is, for the caller to modify. An update may have one change for each mirror. */
+struct update_mirrors_request_change *link_round_change(struct link_round *r,
+                                                        const struct mirror_record *mirror);
+/* Sends r->update to the controller, and then empties it. If the update is empty, stored() is called at once. */
+void link_round_store(struct link_round *r, task_step *stored);
+/* For stored(). Returns true if r->updated has the controller's response. Otherwise sets the failure of r->task. */
+bool link_round_was_stored(struct link_round *r);
+/* Cancels the round's requests to this cluster, and starts the next round after the pause. */
+void link_round_end(struct link_round *r, uint64_t pause_us);
+/* Makes the next round start soon. A running round finishes first. */
+void link_round_wake(struct link_round *r);
+
+/* ---- local_round.c and source_round.c ---- */
+
+void local_round_start(struct task *task);
+void source_round_start(struct task *task);
+/* Like link_round_end(), and also cancels the steps and the requests to the source. */
+void source_round_end(struct link_task *t, uint64_t pause_us);
 /* Returns the source's topic that the mirror copies now, or NULL. */
-struct source_topic *link_round_source_of(const struct link_task *t,
-                                          const struct surveyed_mirror *m);
-/* Runs the steps. A final run covers only the mirrors whose source topics are selected. */
-void link_round_run_steps(struct link_task *t, bool is_final, void (*done)(struct link_runner *r));
+struct source_topic *source_round_topic(const struct link_task *t, const struct reported_mirror *m);
 
-/* ---- link_discovery.c and link_promotion.c: parts of a round ---- */
+/* ---- link_discovery.c and link_promotion.c: the decisions of a source round, in order. None of them waits. ---- */
 
-void link_discovery_start(struct link_task *t);
-/* Ends the round. */
-void link_promotion_start(struct link_task *t);
+/* Adds the changes of existing mirrors to the update, and selects the source's topics that get a mirror now. */
+void link_discovery_select(struct link_task *t);
+/* Adds the selected topics to the update, once the source has described their settings. */
+void link_discovery_create(struct link_task *t);
+/* Reports the outcome of the update as that of a step. Returns true if the controller has changed a mirror. */
+bool link_discovery_finish(struct link_task *t);
+
+/* Selects the source's topics whose mirrors are being promoted. Returns false if there is no promotion. */
+bool link_promotion_select(struct link_task *t);
+/* Leaves only the ready topics selected. Returns true if there is something to promote, or the link can end. */
+bool link_promotion_select_ready(struct link_task *t);
+/* Reports that the ready topics wait for the step that has failed. */
+void link_promotion_note_failed_step(struct link_task *t);
+/* Adds the promotion of the selected topics to the update. Returns false if the source's ends have moved since they were selected. */
+bool link_promotion_confirm(struct link_task *t);

@@ -127,7 +127,7 @@ struct mirror_mark mirror_marks_due(const struct mirror_partition *m)
 
 /* ---- in the link's task ---- */
 
-static struct mirror_mark reported(const struct surveyed_mirror *m, int32_t partition)
+static struct mirror_mark reported(const struct reported_mirror *m, int32_t partition)
 {
     const struct link_status_response_partition *status = m->partitions[partition].status;
 
@@ -136,7 +136,7 @@ static struct mirror_mark reported(const struct surveyed_mirror *m, int32_t part
                : (struct mirror_mark){.offset = status->mark_offset, .wall_ms = status->mark_ms};
 }
 
-void mirror_marks_store(struct link_pass *p, const struct surveyed_mirror *m)
+void mirror_marks_store(struct link_round *r, const struct reported_mirror *m)
 {
     bool is_due = false;
 
@@ -146,9 +146,9 @@ void mirror_marks_store(struct link_pass *p, const struct surveyed_mirror *m)
     if (!is_due || m->record->state != MIRROR_COPYING) { /* a change would delay a promotion */
         return;
     }
-    struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+    struct update_mirrors_request_change *change = link_round_change(r, m->record);
 
-    change->marks = update_mirrors_request_marks_new(&p->arena, m->topic->partition_count);
+    change->marks = update_mirrors_request_marks_new(r->task.arena, m->topic->partition_count);
     for (int32_t i = 0; i < change->marks.len; i++) {
         const struct mirror_mark mark =
             reported(m, i).wall_ms > 0 ? reported(m, i) : stored_in(m->record, i);

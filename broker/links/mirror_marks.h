@@ -12,9 +12,9 @@
 
 #include "broker/image/cluster_links.h"
 
-struct link_pass;
+struct link_round;
 struct mirror_partition;
-struct surveyed_mirror;
+struct reported_mirror;
 
 struct mirror_mark {
     int64_t offset;
@@ -39,5 +39,5 @@ int64_t mirror_marks_age_ms(const struct mirror_partition *m);
 /* The mark that the link's task should store now. Zeroed if none is due. */
 struct mirror_mark mirror_marks_due(const struct mirror_partition *m);
 
-/* For the link's task: adds a change of the mirror record to the pass, if a leader has reported a mark. */
-void mirror_marks_store(struct link_pass *p, const struct surveyed_mirror *m);
+/* For the link's task: adds a change of the mirror record to the round, if a leader has reported a mark. */
+void mirror_marks_store(struct link_round *r, const struct reported_mirror *m);

@@ -4,7 +4,6 @@
  * start bounds the mirror instead. Followers get their start from the leader. If the link copies no settings, the limit is the operator's.
  */
 #include "broker/links/link_steps.h"
-#include "broker/links/link_sync.h"
 #include "broker/links/mirror_internal.h"
 #include "broker/partition/remote_log.h"
 #include "storage/retention.h"

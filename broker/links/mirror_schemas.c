@@ -1,35 +1,41 @@
 /* broker/links/mirror_schemas.c: finds the schema ids in fetched records, and copies the unknown ones, one at a time.
  *
- * KNOWN   The source is asked once for each id, even if it resolves here, because both clusters may have counted from 1. A confirmed id
- *         is remembered as long as the client lives, so an outage of the registry stops no record that has it.
- * BINARY  Other data can look like an id, with a new one in every record. After several misses in a row, the topic's unknown ids are
- *         ignored for a while, which grows unless the topic has a subject.
+ * The source is asked once for each id, even if the id has a schema here, because both clusters may have counted from 1. An id is:
+ *
+ * ADMITTED   Its records pass without a request, for up to ADMITTED_US.
+ * CONFIRMED  It means the same on both clusters. That is remembered as long as the client lives, so a registry's outage does not matter.
+ * HELD       Its records wait, and the source is asked again after HELD_US.
+ * SUSPECT    It has a schema here, and nothing suggests that this schema came from the source. It is held until it is confirmed.
+ * A MISS     The source has no schema for it. Binary data can look like a new id in every record. So after MISSES_MAX misses in a row, the
+ *            topic's unknown ids are ignored for a while. That time grows unless the topic has a subject.
  */
 #include "broker/links/mirror_schemas.h"
 
+#include "base/array.h"
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/image/schema_ids.h"
 #include "broker/links/link_steps.h"
-#include "broker/links/link_sync.h"
 #include "broker/links/missing_schemas.h"
 #include "broker/links/schema_copy.h"
 #include "protocol/batch_copy.h"
-#include "protocol/wire.h"
 
 #include <stdio.h>
 
 enum {
     SUBJECT_BYTES = 256 + sizeof("-value"),
-    SETTLED_MAX = 1 << 16, /* of one topic's keys, or of its values */
-    SETTLED_US = 600 * US_PER_S,
+    ADMITTED_MAX = 1 << 16, /* of one topic's keys, or of its values */
+    ADMITTED_US = 600 * US_PER_S,
     MISSES_MAX = 16,
     IGNORE_US = 10 * US_PER_S,
     IGNORE_DOUBLINGS = 8,
-    SUBJECTS_PER_PARTITION_MAX = 4, /* beyond that, most belong to topics that have left */
+    SUBJECTS_PER_PARTITION_MAX =
+        4, /* with more, most subjects are of topics that this core no longer copies */
     RETRY_US = 200 * US_PER_MS,
-    FAILING_US_MAX = 15 * US_PER_S,
-    FAILURE_US_MAX = 5 * US_PER_S, /* what one attempt adds to that */
+    FAILING_US_MAX = 15 * US_PER_S, /* after failing for so long, copies give up for SUSPENDED_US */
+    FAILURE_US_MAX = 5 * US_PER_S,  /* the most that one attempt counts towards FAILING_US_MAX */
     SUSPENDED_US = 60 * US_PER_S,
     HELD_US = 3 * US_PER_S,
     HELD_REASON_BYTES = 256,
@@ -37,29 +43,48 @@ enum {
     LOG_INTERVAL_US = 60 * US_PER_S,
 };
 
+/* Sorted. A numeric id is its own hash. */
+struct id_set {
+    ARRAY_OF(uint64_t) hashes;
+};
+
 /* The keys or the values of one topic. */
 struct subject_state {
     struct map_link link;
-    struct buf settled;   /* the sorted hashes of the ids whose records may pass */
-    struct buf confirmed; /* likewise, of those that were compared; it does not expire */
-    uint64_t settled_until_us, ignored_until_us;
+    struct id_set admitted, confirmed;
+    uint64_t admitted_until_us, ignored_until_us;
     uint32_t misses;
-    uint64_t held_hash, held_until_us; /* the last id whose records may not */
+    uint64_t held_hash, held_until_us; /* the last id that was held */
     char held_reason[HELD_REASON_BYTES];
     char name[SUBJECT_BYTES];
 };
 
+/* An id in a record, and what this cluster's registry says about it. */
+struct found_id {
+    struct subject_state *subject;
+    struct wire_field field; /* without its data */
+    uint64_t hash;
+    bool resolves;  /* the id has a schema here */
+    bool is_own;    /* that schema is a version of `subject` */
+    bool is_unique; /* no two clusters give out this id */
+    bool is_listed; /* as missing or conflicting */
+    bool is_suspect;
+};
+
 struct mirror_schemas {
+    enum { SCHEMAS_IDLE, SCHEMAS_PROBING, SCHEMAS_COPYING } state;
     struct core *core;
     struct map subjects;
-    uint64_t retry_us, failing_us, suspended_until_us, log_us;
+    uint64_t retry_us, log_us; /* the earliest times of the next request and the next warning */
+    uint64_t failing_us, suspended_until_us; /* see FAILING_US_MAX */
 
-    struct schema_copy *copy; /* NULL: none; the next group of fields describes it */
-    struct subject_state *subject;
-    struct wire_field field;
-    uint64_t hash, began_us;
-    bool is_suspect, is_unique, gives_up, has_url;
+    /* For SCHEMAS_COPYING. */
+    struct schema_copy *copy;
+    struct found_id id;
+    uint64_t began_us;
+    bool gives_up, has_url;
 
+    /* For SCHEMAS_PROBING, which finds out whether the source has a built-in registry. */
     enum { SOURCE_UNKNOWN, SOURCE_WEIR, SOURCE_OTHER } source;
     struct outbound_call probe;
     struct api_versions_request probe_request;
@@ -67,7 +92,7 @@ struct mirror_schemas {
     struct arena arena;
 };
 
-/* Of one batch. */
+/* The search for ids in one batch. */
 struct scan {
     struct batch_copy_visitor visitor;
     const struct mirror_partition *mirror;
@@ -94,8 +119,8 @@ static void forget_subjects(struct mirror_schemas *s)
         struct subject_state *subject = CONTAINER_OF(link, struct subject_state, link);
 
         map_remove(&s->subjects, link);
-        buf_deinit(&subject->settled);
-        buf_deinit(&subject->confirmed);
+        mem_free(subject->admitted.hashes.at);
+        mem_free(subject->confirmed.hashes.at);
         mem_free(subject);
     }
 }
@@ -127,57 +152,38 @@ static struct subject_state *subject_of(const struct mirror_partition *m, bool i
 
     if (subject != NULL) {
         memcpy(subject->name, name, SUBJECT_BYTES);
-        buf_init(&subject->settled, SETTLED_MAX * sizeof(uint64_t));
-        buf_init(&subject->confirmed, SETTLED_MAX * sizeof(uint64_t));
         map_add(&s->subjects, hash, &subject->link);
     }
     return subject;
 }
 
-/* The byte position of the hash, or where it belongs. */
-static size_t position_of(const struct buf *all, uint64_t hash)
+static bool has_hash(const struct id_set *set, uint64_t hash)
 {
-    size_t low = 0, high = all->len / sizeof(hash);
+    const int32_t at = LOWER_BOUND(i, set->hashes.len, set->hashes.at[i] < hash);
 
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-
-        if (wire_load_u64(all->at + middle * sizeof(hash)) < hash) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low * sizeof(hash);
+    return at < set->hashes.len && set->hashes.at[at] == hash;
 }
 
-static bool has_hash(const struct buf *all, uint64_t hash)
+/* A set that is full is emptied instead. */
+static void add_hash(struct id_set *set, uint64_t hash)
 {
-    const size_t at = position_of(all, hash);
+    const int32_t len = set->hashes.len, at = LOWER_BOUND(i, len, set->hashes.at[i] < hash);
 
-    return at < all->len && wire_load_u64(all->at + at) == hash;
-}
-
-static void add_hash(struct buf *all, uint64_t hash)
-{
-    const size_t at = position_of(all, hash);
-
-    if (buf_reserve(all, sizeof(hash)) != OK) {
-        buf_reset(all);
+    if (len == ADMITTED_MAX || ARRAY_ADD(ARRAY_HEAP, &set->hashes) == NULL) {
+        set->hashes.len = 0;
         return;
     }
-    memmove(all->at + at + sizeof(hash), all->at + at, all->len - at);
-    wire_store_u64(all->at + at, hash);
-    all->len += sizeof(hash);
+    memmove(set->hashes.at + at + 1, set->hashes.at + at, (size_t)(len - at) * sizeof(hash));
+    set->hashes.at[at] = hash;
 }
 
-static bool is_settled(struct subject_state *subject, uint64_t hash, uint64_t now_us)
+static bool is_admitted(struct subject_state *subject, uint64_t hash, uint64_t now_us)
 {
-    if (now_us >= subject->settled_until_us) {
-        buf_reset(&subject->settled);
-        subject->settled_until_us = now_us + SETTLED_US;
+    if (now_us >= subject->admitted_until_us) {
+        subject->admitted.hashes.len = 0;
+        subject->admitted_until_us = now_us + ADMITTED_US;
     }
-    return has_hash(&subject->settled, hash);
+    return has_hash(&subject->admitted, hash);
 }
 
 static bool is_registered(const struct core *c, const char *subject, const struct wire_field *field)
@@ -201,18 +207,18 @@ static void log_missing(struct mirror_schemas *s, const char *subject, const cha
     }
 }
 
-static void settle(struct mirror_schemas *s, bool is_miss)
+static void admit(struct mirror_schemas *s, bool is_miss)
 {
-    struct subject_state *subject = s->subject;
+    struct subject_state *subject = s->id.subject;
     const struct schema_range versions =
         schema_store_versions(image_schemas(s->core->image), bytes_of(subject->name));
     const uint32_t doublings_max = versions.first < versions.end ? 0 : IGNORE_DOUBLINGS;
 
     subject->misses = is_miss ? MIN(subject->misses + 1, MISSES_MAX + doublings_max) : 0;
-    add_hash(&subject->settled, s->hash);
+    add_hash(&subject->admitted, s->id.hash);
     if (subject->misses >= MISSES_MAX) {
         subject->ignored_until_us =
-            s->core->now_us + ((uint64_t)IGNORE_US << (subject->misses - MISSES_MAX));
+            s->core->now_us + backoff(IGNORE_US, UINT64_MAX, subject->misses - MISSES_MAX);
     }
 }
 
@@ -229,16 +235,16 @@ static void count_failure(struct mirror_schemas *s)
 /* The cause comes last, because the text may be cut. */
 static void hold(struct mirror_schemas *s, enum schema_copy_result result, const char *cause)
 {
-    char *text = s->subject->held_reason;
+    char *text = s->id.subject->held_reason;
 
-    s->subject->held_hash = s->hash;
-    s->subject->held_until_us = s->core->now_us + HELD_US;
+    s->id.subject->held_hash = s->id.hash;
+    s->id.subject->held_until_us = s->core->now_us + HELD_US;
     if (result == SCHEMA_CONFLICT) {
         (void)snprintf(text, HELD_REASON_BYTES,
                        "The next records have schema id %d, which means another schema here. Use a "
                        "cluster without that schema. If the mirror's consumers use the source's "
                        "registry, alter the link with --skip schemas.",
-                       s->field.id);
+                       s->id.field.id);
     } else if (result == SCHEMA_UNANSWERED) {
         (void)snprintf(
             text, HELD_REASON_BYTES,
@@ -249,48 +255,80 @@ static void hold(struct mirror_schemas *s, enum schema_copy_result result, const
             text, HELD_REASON_BYTES,
             "Schema id %d may mean another schema here (--skip schemas copies its records "
             "anyway): %.155s",
-            s->field.id, cause);
+            s->id.field.id, cause);
     }
+}
+
+static bool must_hold(const struct mirror_schemas *s, enum schema_copy_result result)
+{
+    /* Another link may have stored a schema with this id during the copy. */
+    const bool is_ambiguous = !s->id.is_unique && schema_copy_resolves(s->core, &s->id.field);
+
+    return result == SCHEMA_CONFLICT || result == SCHEMA_UNANSWERED ||
+           (result != SCHEMA_COPIED && s->id.is_suspect) ||
+           (result == SCHEMA_REFUSED && is_ambiguous);
 }
 
 static void copy_ended(void *owner, enum schema_copy_result result, const char *reason)
 {
     struct mirror_schemas *s = owner;
+    const struct found_id *id = &s->id;
 
+    ASSERT(s->state == SCHEMAS_COPYING);
+    s->state = SCHEMAS_IDLE;
     s->copy = NULL;
-    if (result == SCHEMA_COPIED && !has_hash(&s->subject->confirmed, s->hash)) {
-        add_hash(&s->subject->confirmed, s->hash);
+    if (result == SCHEMA_COPIED && !has_hash(&id->subject->confirmed, id->hash)) {
+        add_hash(&id->subject->confirmed, id->hash);
     }
     if (result == SCHEMA_UNANSWERED && !s->gives_up) {
         count_failure(s);
         return;
     }
     s->failing_us = s->gives_up ? s->failing_us : 0;
-    if (result == SCHEMA_CONFLICT || result == SCHEMA_UNANSWERED ||
-        (result != SCHEMA_COPIED && s->is_suspect) ||
-        (result == SCHEMA_REFUSED && !s->is_unique && schema_copy_resolves(s->core, &s->field))) {
+    if (must_hold(s, result)) {
         s->suspended_until_us = 0; /* giving up does not help these records */
         hold(s, result, reason);
         return;
     }
     /* A Weir source refuses only ids that exist. A named registry may refuse the login itself. */
-    settle(s,
-           result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && (s->gives_up || s->has_url) &&
-                                        !missing_schema_may_collide(&s->field)));
-    if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &s->field)) {
-        log_missing(s, s->subject->name, reason);
+    const bool may_be_binary =
+        (s->gives_up || s->has_url) && !missing_schema_may_collide(&id->field);
+
+    admit(s, result == SCHEMA_UNKNOWN || (result == SCHEMA_REFUSED && may_be_binary));
+    if (result == SCHEMA_REFUSED && !schema_copy_resolves(s->core, &id->field)) {
+        log_missing(s, id->subject->name, reason);
     }
 }
 
-static bool is_busy(const struct mirror_schemas *s)
+static void start_copy(const struct mirror_fetcher *f, const struct found_id *id, bool has_url)
 {
-    return s->copy != NULL || outbound_is_pending(&s->probe) || s->core->now_us < s->retry_us;
+    struct mirror_schemas *s = f->client->schemas;
+
+    s->id = *id;
+    s->has_url = has_url;
+    s->began_us = s->core->now_us;
+    s->gives_up = s->core->now_us < s->suspended_until_us;
+    s->copy =
+        schema_copy_start(&(struct schema_copy_options){.core = s->core,
+                                                        .link_id = f->client->link_id,
+                                                        .source = f->client->source,
+                                                        .broker = f->broker,
+                                                        .subject = bytes_of(id->subject->name),
+                                                        .field = id->field,
+                                                        .gives_up = s->gives_up,
+                                                        .done = copy_ended,
+                                                        .owner = s});
+    s->state = s->copy != NULL ? SCHEMAS_COPYING : SCHEMAS_IDLE;
 }
+
+/* ---- probing ---- */
 
 static void probe_ended(struct outbound_call *call, enum err e)
 {
     struct mirror_schemas *s = CONTAINER_OF(call, struct mirror_schemas, probe);
 
+    ASSERT(s->state == SCHEMAS_PROBING);
+    s->state = SCHEMAS_IDLE;
     if (e == OK || e == ERR_UNSUPPORTED) {
         s->source =
             e == OK && schema_source_is_weir(&s->probe_response) ? SOURCE_WEIR : SOURCE_OTHER;
@@ -300,11 +338,12 @@ static void probe_ended(struct outbound_call *call, enum err e)
     arena_reset(&s->arena);
 }
 
-/* The fetcher's connection is idle now. */
+/* Uses the fetcher's connection, which is idle while its response waits. */
 static void start_probe(const struct mirror_fetcher *f)
 {
     struct mirror_schemas *s = f->client->schemas;
 
+    s->state = SCHEMAS_PROBING;
     s->probe = schema_source_probe(&s->probe_request, &s->probe_response);
     s->probe.channel = f->channel;
     s->probe.arena = &s->arena;
@@ -312,64 +351,60 @@ static void start_probe(const struct mirror_fetcher *f)
     outbound_start(f->client->source, f->broker, &s->probe);
 }
 
-static void start_copy(const struct mirror_fetcher *f, struct subject_state *subject,
-                       const struct wire_field *field, uint64_t hash)
-{
-    struct mirror_schemas *s = f->client->schemas;
-
-    s->subject = subject;
-    s->field =
-        (struct wire_field){.has_guid = field->has_guid, .id = field->id, .guid = field->guid};
-    s->hash = hash;
-    s->began_us = s->core->now_us;
-    s->gives_up = s->core->now_us < s->suspended_until_us;
-    s->copy = schema_copy_start(&(struct schema_copy_options){.core = s->core,
-                                                              .link_id = f->client->link_id,
-                                                              .source = f->client->source,
-                                                              .broker = f->broker,
-                                                              .subject = bytes_of(subject->name),
-                                                              .field = s->field,
-                                                              .gives_up = s->gives_up,
-                                                              .done = copy_ended,
-                                                              .owner = s});
-}
-
 /* ---- scanning ---- */
 
-/* For an id that is not settled. A *suspect* id resolves here, and nothing suggests that it came from the source; it passes only if the
- * source confirms it. Other ids that resolve here also pass if the source answers that it has no such schema. */
-static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field *field,
-                         uint64_t hash)
+static bool is_busy(const struct mirror_schemas *s)
+{
+    return s->state != SCHEMAS_IDLE || s->core->now_us < s->retry_us;
+}
+
+static struct found_id look_up(const struct scan *scan, bool is_key, const struct wire_field *field,
+                               uint64_t hash)
+{
+    const struct core *c = scan->mirror->partition->core;
+    const bool may_be_number = is_key && field->data.len + WIRE_FORMAT_ID_BYTES == sizeof(int64_t);
+    struct found_id id = {
+        .subject = scan->sides[is_key].subject,
+        .field = {.has_guid = field->has_guid, .id = field->id, .guid = field->guid},
+        .hash = hash,
+        .resolves = schema_copy_resolves(c, field),
+        .is_unique = field->has_guid || schema_id_is_from_range(field->id)};
+
+    id.is_own = id.resolves && is_registered(c, id.subject->name, field);
+    id.is_listed =
+        missing_schema_is_listed(image_schemas(c->image), bytes_of(id.subject->name), field);
+    const bool is_explained = id.is_own || scan->link->registry_url.len > 0 || may_be_number;
+
+    id.is_suspect = id.resolves && !id.is_unique && (!is_explained || id.is_listed);
+    return id;
+}
+
+/* Decides about an id that is not admitted yet. Returns what mirror_schemas_await() does. */
+static enum err check_id(struct scan *scan, struct found_id id)
 {
     const struct mirror_partition *m = scan->mirror;
     struct mirror_schemas *s = m->client->schemas;
-    struct subject_state *subject = scan->sides[is_key].subject;
+    struct subject_state *subject = id.subject;
     const bool has_url = scan->link->registry_url.len > 0;
-    const bool resolves = schema_copy_resolves(s->core, field);
-    const bool is_own = resolves && is_registered(s->core, subject->name, field);
-    const bool is_unique = field->has_guid || schema_id_is_from_range(field->id);
-    const bool may_be_number = is_key && field->data.len + WIRE_FORMAT_ID_BYTES == sizeof(int64_t);
-    const bool is_listed =
-        missing_schema_is_listed(image_schemas(s->core->image), bytes_of(subject->name), field);
-    const bool is_suspect =
-        resolves && !is_unique && ((!is_own && !has_url && !may_be_number) || is_listed);
 
-    if (resolves && !is_listed && has_hash(&subject->confirmed, hash)) {
-        add_hash(&subject->settled, hash);
+    if (id.resolves && !id.is_listed && has_hash(&subject->confirmed, id.hash)) {
+        add_hash(&subject->admitted, id.hash);
         return OK;
     }
     if (!has_url && s->source == SOURCE_OTHER) {
-        return !is_suspect ? OK
-                           : fail(ERR_USAGE,
-                                  "Schema id %d may mean another schema here. Alter the link with "
-                                  "--source-registry to compare them, or with --skip schemas to "
-                                  "copy the records anyway.",
-                                  field->id);
+        return !id.is_suspect
+                   ? OK
+                   : fail(ERR_USAGE,
+                          "Schema id %d may mean another schema here. Alter the link with "
+                          "--source-registry to compare them, or with --skip schemas to "
+                          "copy the records anyway.",
+                          id.field.id);
     }
-    if (hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
+    if (id.hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
         return fail(ERR_USAGE, "%s", subject->held_reason);
     }
-    if ((!resolves && s->core->now_us < subject->ignored_until_us) || (is_own && is_unique)) {
+    if ((!id.resolves && s->core->now_us < subject->ignored_until_us) ||
+        (id.is_own && id.is_unique)) {
         return OK;
     }
     if (!scan->may_ask || is_busy(s)) {
@@ -377,17 +412,14 @@ static enum err admit_id(struct scan *scan, bool is_key, const struct wire_field
     }
     if (!has_url && s->source == SOURCE_UNKNOWN) {
         start_probe(m->fetcher);
-        return ERR_LIMIT;
+    } else {
+        scan->makes_progress = s->failing_us == 0 && id.hash != subject->held_hash;
+        start_copy(m->fetcher, &id, has_url);
     }
-    scan->makes_progress = s->failing_us == 0 && hash != subject->held_hash;
-    s->is_suspect = is_suspect;
-    s->is_unique = is_unique;
-    s->has_url = has_url;
-    start_copy(m->fetcher, subject, field, hash);
     return ERR_LIMIT;
 }
 
-static enum err admit_field(struct scan *scan, bool is_key, const struct wire_field *field)
+static enum err check_field(struct scan *scan, bool is_key, const struct wire_field *field)
 {
     const struct mirror_partition *m = scan->mirror;
     struct scanned_side *side = &scan->sides[is_key];
@@ -403,10 +435,10 @@ static enum err admit_field(struct scan *scan, bool is_key, const struct wire_fi
     if (side->subject == NULL && (side->subject = subject_of(m, is_key)) == NULL) {
         return ERR_LIMIT;
     }
-    side->passed = hash; /* otherwise the scan ends */
-    return is_settled(side->subject, hash, m->partition->core->now_us)
+    side->passed = hash; /* if the id does not pass, the scan ends anyway */
+    return is_admitted(side->subject, hash, m->partition->core->now_us)
                ? OK
-               : admit_id(scan, is_key, field, hash);
+               : check_id(scan, look_up(scan, is_key, field, hash));
 }
 
 static void visit(struct batch_copy_visitor *visitor, const struct record *record)
@@ -416,11 +448,11 @@ static void visit(struct batch_copy_visitor *visitor, const struct record *recor
 
     if (scan->verdict == OK && wire_format_may_have_id(record, record->key) &&
         wire_format_find(record, true, &field)) {
-        scan->verdict = admit_field(scan, true, &field);
+        scan->verdict = check_field(scan, true, &field);
     }
     if (scan->verdict == OK && wire_format_may_have_id(record, record->value) &&
         wire_format_find(record, false, &field)) {
-        scan->verdict = admit_field(scan, false, &field);
+        scan->verdict = check_field(scan, false, &field);
     }
 }
 
@@ -463,7 +495,7 @@ enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition 
     if (s != NULL && at->awaits_schema && is_busy(s)) {
         return ERR_LIMIT;
     }
-    if (s != NULL && s->copy == NULL &&
+    if (s != NULL && s->state != SCHEMAS_COPYING &&
         s->subjects.len > SUBJECTS_PER_PARTITION_MAX * f->client->partitions.len) {
         forget_subjects(s);
     }

@@ -1,14 +1,11 @@
-/* broker/links/missing_schemas.h: the durable list of the schemas that mirrored records use, and that could not be copied.
+/* broker/links/missing_schemas.h: a link's use of the list of schemas that could not be copied (broker/image/schema_missing.h).
  *
- * schema_copy.h adds and removes the entries, and the step `schemas` tries them again.
- * FORMAT  An entry is the registry's configuration for the scope "weir-missing-schema/SUBJECT/ID", where ID is a number or a GUID. So
- *         every release with a registry can store it.
- * OWNER   Any core; a retry belongs to the core of its run.
+ * schema_copy.h adds and removes the entries, and the step `schemas` tries them again. Any core may read the list.
  */
 #pragma once
 
-#include "broker/image/schema_store.h"
-#include "broker/links/sync_call.h"
+#include "broker/image/schema_missing.h"
+#include "broker/links/step.h"
 #include "protocol/registry/wire_format.h"
 
 enum { MISSING_SCHEMA_SCOPE_BYTES = 320, MISSING_SCHEMAS_PER_SUBJECT_MAX = 1024 };
@@ -26,27 +23,26 @@ struct bytes missing_schema_link_subject(char out[MISSING_SCHEMA_SCOPE_BYTES],
                                          const struct link_record *link);
 /* Could another registry count up to this id? Binary data that only looks like an id is usually far larger. */
 bool missing_schema_may_collide(const struct wire_field *field);
-/* Empty for any other kind of subject. */
+/* Returns TOPIC, or an empty name for any other kind of subject. */
 struct bytes missing_schema_topic(struct bytes subject);
 
-/* May the link store a schema with this id in the default context? ERR_USAGE, with a reason, if the id is free here and listed for a
- * topic from another source, whose records would then be decoded with that schema. It reads the whole list. */
+/* schema_missing_check_id() for an id in the default context. A controller of an older release does not make that check itself. */
 enum err missing_schemas_check_id(const struct image *image, const struct link_record *link,
                                   int32_t id);
 /* Fails the step with the message for SCHEMA_CONFLICT. */
-void missing_schemas_report_conflict(struct sync_call *call, struct bytes subject, int32_t id);
+void missing_schemas_report_conflict(struct task *t, struct bytes subject, int32_t id);
 
 struct missing_schemas_retry {
-    struct sync_call *call;
-    struct schema_copy *copy; /* the step's cancel() passes it to schema_copy_cancel() */
+    struct task *task;
+    struct schema_copy *copy; /* the step's release() passes it to schema_copy_cancel() */
 
     /* Private from here on. */
     struct schema_range entries;
     int32_t first, visited, failures;
     uint64_t until_us;
-    struct bytes subject, id;
+    struct schema_missing entry;
     struct wire_field field;
 };
 
-/* Copies the listed schemas of the run's topics, and finishes the run, which fails if any is left. */
-void missing_schemas_retry(struct missing_schemas_retry *r, struct sync_call *call);
+/* Copies the listed schemas of the step's topics, and finishes the step, which fails if any is left. */
+void missing_schemas_retry(struct missing_schemas_retry *r, struct task *t);

@@ -1,8 +1,8 @@
 /* broker/links/schema_audit.h: finds the ids that mirrored records may use, and that mean other schemas here than on a Weir source.
  *
  * Records may have arrived unchecked: under an older release, or while the step `schemas` was skipped. A conflict is listed
- * (missing_schemas.h), so it is still known when the source is lost. A link that names a registry has schema_pass.h instead.
- * OWNER: the core of the run.
+ * (missing_schemas.h), so it is still known when the source is lost. A link that names a registry has registry_job.h instead.
+ * OWNER: the core of the step.
  */
 #pragma once
 
@@ -11,18 +11,18 @@
 #include "schema/api_versions.h"
 #include "schema/registry_request.h"
 
-/* Kept between runs, because a large registry takes several. Zeroed at first. */
+/* Kept between rounds, because a large registry takes several. Zeroed at first. */
 struct schema_audit_progress {
     int64_t offset;  /* in the source's list of versions */
     uint64_t due_us; /* 0 until the list has been read once */
 };
 
 struct schema_audit {
-    struct sync_call call;
-    struct schema_copy *copy; /* the step's cancel() passes it to schema_copy_cancel() */
+    struct step_task step;
+    struct schema_copy *copy; /* the step's release() passes it to schema_copy_cancel() */
 
     /* Private from here on. */
-    sync_next *done;
+    task_step *done;
     struct schema_audit_progress *progress, final;
     uint64_t until_us;
     struct api_versions_request probe_request;
@@ -35,6 +35,6 @@ struct schema_audit {
     char link_subject[MISSING_SCHEMA_SCOPE_BYTES];
 };
 
-/* a->call must be initialized. done() gets it, now or later, with a failure if an id conflicts or was not compared. */
-void schema_audit_run(struct schema_audit *a, struct schema_audit_progress *progress,
-                      sync_next *done);
+/* a->step must be initialized. done() gets its task, now or later, with a failure if an id conflicts or was not compared. */
+void schema_audit_start(struct schema_audit *a, struct schema_audit_progress *progress,
+                        task_step *done);

@@ -1,21 +1,21 @@
 /* broker/links/schema_copy.c: the requests that copy one schema.
  *
- * FLOW  GUID -> id -> subject and version -> each reference, depth first -> write -> update the list of missing schemas
- *       A reference is read even if this cluster has a version of that number, because that may be another schema.
+ * ROOT   The version, of some subject on the source, that has the wanted id.
+ * STACK  The root and the references that are being followed, depth first. A version is written after all its references. A reference is
+ *        read even if this cluster has a version of that number, because that may be another schema.
  */
 #include "broker/links/schema_copy.h"
 
+#include "base/log.h"
 #include "base/mem.h"
-#include "broker/calls/broker_call.h"
 #include "broker/image/features.h"
 #include "broker/image/schema_ids.h"
 #include "broker/image/schema_missing.h"
 #include "broker/links/link_steps.h"
 #include "broker/links/missing_schemas.h"
-#include "broker/links/schema_pass.h"
+#include "broker/links/registry_job.h"
 #include "broker/security/owner.h"
 #include "protocol/registry/client/registry_call.h"
-#include "protocol/wire.h"
 #include "schema/apis.h"
 #include "schema/registry_request.h"
 #include "schema/registry_write.h"
@@ -23,26 +23,38 @@
 #include <stdio.h>
 
 enum {
-    CHANNEL = 12, /* no fetcher's, because a fetch waits on the source */
+    CHANNEL = 12, /* no fetcher uses this connection, so no waiting fetch delays it */
     READS_MAX = 4 * SCHEMA_REFERENCED_MAX,
     WRITE_US = 5 * US_PER_S,
     TOO_MANY_REQUESTS = 429,
     PROBE_VERSION = 4, /* the first that lists Weir's feature */
 };
 
-typedef void copy_next(struct schema_copy *c);
+/* The reply that the copy waits for, in order. */
+enum copy_state {
+    COPY_STARTING,
+    COPY_CHECKING_GUID, /* the GUID's ids alone would not tell an unknown GUID from one that the link may not read */
+    COPY_READING_GUID_IDS,
+    COPY_READING_ID,
+    COPY_READING_USES,    /* the subjects and versions that have the id */
+    COPY_READING_VERSION, /* this state and the next two repeat for each version on the stack */
+    COPY_WRITING_VERSION,
+    COPY_DELETING_VERSION, /* softly, as on the source */
+    COPY_UPDATING_LIST,    /* of missing schemas */
+};
 
 /* A version that waits for its references. */
 struct pending_version {
-    struct pending_version *referrer, *older;
+    struct pending_version *referrer; /* below it on the stack */
+    struct pending_version *older;    /* the version that was read before it */
     struct registry_version v;
     int32_t links_done;
-    bool is_stored; /* only its soft delete is left */
 };
 
 struct schema_copy {
     struct schema_copy_options options;
-    struct arena arena;
+    struct task task;
+    enum copy_state state;
     struct pending_version *top, *root, *newest;
     struct bytes query; /* selects the context of `id` */
     int32_t id;
@@ -50,29 +62,14 @@ struct schema_copy {
     bool has_written;
     enum schema_copy_result result;
     char reason[OUTBOUND_REASON_BYTES];
-    struct timer timer;
-    copy_next *next;
     struct registry_call reply;
 
-    struct schema_pass *get; /* may be NULL */
+    struct registry_job *get; /* may be NULL */
     struct outbound_call read;
     struct registry_request_request read_request;
     struct registry_request_response read_response;
-    struct broker_call write;
     struct registry_write_response write_response;
 };
-
-void schema_copy_cancel(struct schema_copy *copy)
-{
-    if (copy != NULL) {
-        timer_wheel_cancel(&copy->options.core->timers, &copy->timer);
-        schema_pass_free(copy->get);
-        outbound_cancel(&copy->read);
-        broker_call_cancel(&copy->write);
-        arena_deinit(&copy->arena);
-        mem_free(copy);
-    }
-}
 
 struct outbound_call schema_source_probe(struct api_versions_request *in,
                                          struct api_versions_response *out)
@@ -114,33 +111,37 @@ bool schema_copy_resolves(const struct core *c, const struct wire_field *field)
 
 static void report(struct schema_copy *c)
 {
-    c->options.done(c->options.owner, c->arena.exhausted ? SCHEMA_UNANSWERED : c->result,
-                    c->arena.exhausted ? "the broker has too little memory" : c->reason);
+    log_debug("a link has tried to copy a schema", "subject=%.*s id=%d copied=%d",
+              BYTES_ARG(c->options.subject), c->id, c->result == SCHEMA_COPIED);
+    c->options.done(c->options.owner, c->task.arena->exhausted ? SCHEMA_UNANSWERED : c->result,
+                    c->task.arena->exhausted ? "the broker has too little memory" : c->reason);
     schema_copy_cancel(c);
 }
 
-/* `caller` NULL: this node. */
+/* `caller` is NULL for this node itself. */
 static void start_write(struct schema_copy *c, const struct caller *caller,
-                        struct registry_write_request in,
-                        void (*done)(struct broker_call *call, enum err e))
+                        struct registry_write_request in, task_step *next)
 {
     in.copied = true;
-    c->write = (struct broker_call){.caller = caller,
-                                    .api = API_REGISTRY_WRITE,
-                                    .in = &in,
-                                    .out = &c->write_response,
-                                    .arena = &c->arena,
-                                    .timeout_us = WRITE_US,
-                                    .done = done};
-    broker_call_start(c->options.core, image_controller_id(c->options.core->image), &c->write);
+    c->task.caller = caller;
+    task_call(&c->task,
+              (struct task_call){.to = task_node(image_controller_id(c->task.core->image)),
+                                 .api = API_REGISTRY_WRITE,
+                                 .in = &in,
+                                 .out = &c->write_response,
+                                 .timeout_us = WRITE_US},
+              next);
+    c->task.caller = NULL;
 }
 
-static void list_updated(struct broker_call *call, enum err e)
+static void list_updated(struct task *t)
 {
-    struct schema_copy *c = CONTAINER_OF(call, struct schema_copy, write);
+    struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
 
-    if (c->result == SCHEMA_REFUSED && (e != OK || c->write_response.error_code != KAFKA_NONE ||
-                                        c->write_response.status != REGISTRY_OK)) {
+    ASSERT(c->state == COPY_UPDATING_LIST);
+    if (c->result == SCHEMA_REFUSED &&
+        (t->err != OK || c->write_response.error_code != KAFKA_NONE ||
+         c->write_response.status != REGISTRY_OK)) {
         c->result = SCHEMA_UNANSWERED;
         (void)snprintf(c->reason, sizeof(c->reason),
                        "this cluster's registry is full, or its controller does not respond");
@@ -148,7 +149,7 @@ static void list_updated(struct broker_call *call, enum err e)
     report(c);
 }
 
-/* The list is the link's status. The node writes it, because the owner's rights may be what is missing. */
+/* Updates the list of missing schemas, and reports. The node writes the list, because the owner's rights may be what is missing. */
 static void finish(struct schema_copy *c, enum schema_copy_result result, const char *reason)
 {
     const struct schema_copy_options *o = &c->options;
@@ -162,7 +163,7 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
     char scope[MISSING_SCHEMA_SCOPE_BYTES];
     const struct registry_write_request in = {
         .method = is_listed ? BYTES("DELETE") : BYTES("PUT"),
-        .target = registry_target(&c->arena, "/config/",
+        .target = registry_target(c->task.arena, "/config/",
                                   missing_schema_scope(scope, o->subject, &o->field),
                                   result == SCHEMA_REFUSED ? "?weirUnlessTaken=true" : ""),
         .body = is_listed ? BYTES("") : BYTES("{\"normalize\":false}")};
@@ -174,14 +175,15 @@ static void finish(struct schema_copy *c, enum schema_copy_result result, const 
     }
     c->result = result;
     (void)snprintf(c->reason, sizeof(c->reason), "%s", reason);
-    if (changes && !c->arena.exhausted) {
+    if (changes && !c->task.arena->exhausted) {
+        c->state = COPY_UPDATING_LIST;
         start_write(c, NULL, in, list_updated);
     } else {
         report(c);
     }
 }
 
-/* What matters then is which schema a consumer gets instead. Equal texts may have different references. */
+/* Ends a copy that cannot be made. The result depends on the schema that a consumer would get for the id here. */
 static void refuse(struct schema_copy *c, const char *reason)
 {
     const struct schema_store *store = image_schemas(c->options.core->image);
@@ -201,14 +203,16 @@ static void refuse(struct schema_copy *c, const char *reason)
 
 /* ---- requests ---- */
 
+static void handle_reply(struct schema_copy *c);
+
 static void take_reply(struct schema_copy *c, int status, struct bytes body, const char *whose)
 {
     char reason[OUTBOUND_REASON_BYTES];
 
     c->reply = (struct registry_call){.status = status, .text = body};
-    (void)registry_take_reply(&c->arena, &c->reply);
-    if (status == REGISTRY_OK && registry_parse_reply(&c->arena, &c->reply) == OK) {
-        c->next(c);
+    (void)registry_take_reply(c->task.arena, &c->reply);
+    if (status == REGISTRY_OK && registry_parse_reply(c->task.arena, &c->reply) == OK) {
+        handle_reply(c);
         return;
     }
     (void)snprintf(reason, sizeof(reason), "%s registry responds with status %d: %.*s", whose,
@@ -226,77 +230,97 @@ static void source_responded(struct outbound_call *call, enum err e)
 {
     struct schema_copy *c = CONTAINER_OF(call, struct schema_copy, read);
 
-    if (e == OK) {
-        take_reply(c, c->read_response.status, c->read_response.body, "the source's");
-    } else {
-        finish(c, SCHEMA_UNANSWERED, call->reason);
+    if (e != OK) {
+        task_fail(&c->task, "%s", call->reason);
     }
+    task_end_step(&c->task, e);
 }
 
-static void registry_responded(struct schema_pass *get)
+static void registry_responded(struct registry_job *get)
 {
     struct schema_copy *c = get->owner;
 
+    c->read_response = (struct registry_request_response){
+        .status = (int16_t)get->status, .body = arena_copy(c->task.arena, get->reply)};
+    task_fail(&c->task, "%s", get->failure);
+    registry_job_free(get);
     c->get = NULL;
-    if (get->failure[0] == 0) {
-        take_reply(c, get->status, arena_copy(&c->arena, get->reply), "the source's");
-    } else {
-        finish(c, SCHEMA_UNANSWERED, get->failure);
-    }
-    schema_pass_free(get);
+    task_end_step(&c->task, task_failure(&c->task) == NULL ? OK : ERR_IO);
 }
 
-static void read_source(struct schema_copy *c, struct bytes target, copy_next *next)
+static void cancel_read(struct task *t)
 {
-    const struct link_record *link = image_link_by_id(c->options.core->image, c->options.link_id);
+    struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
 
-    c->next = next;
+    registry_job_free(c->get);
+    outbound_cancel(&c->read);
+}
+
+static void read_ended(struct task *t)
+{
+    struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
+
+    ASSERT(c->state > COPY_STARTING && c->state <= COPY_READING_VERSION);
+    if (t->err == OK) {
+        take_reply(c, c->read_response.status, c->read_response.body, "the source's");
+    } else {
+        finish(c, SCHEMA_UNANSWERED, t->failure);
+    }
+}
+
+/* Sends a GET to the registry that the link names, or else to the source's built-in one. */
+static void read_source(struct schema_copy *c, struct bytes target, enum copy_state state)
+{
+    const struct link_record *link = image_link_by_id(c->task.core->image, c->options.link_id);
+
+    c->state = state;
     c->reads++;
-    if (link == NULL || c->arena.exhausted) {
-        finish(c, SCHEMA_UNANSWERED, "the link was deleted");
+    if (!task_begin_step(&c->task, cancel_read, read_ended)) {
         return;
     }
-    if (link->registry_url.len > 0) {
-        if (schema_pass_get(c->options.core, link, target, &c->get) != OK) {
-            finish(c, SCHEMA_UNANSWERED, err_reason());
-            return;
-        }
+    if (link != NULL && link->registry_url.len == 0) {
+        c->read_request = (struct registry_request_request){
+            .method = BYTES("GET"), .target = bytes_slice(target, 0, INT16_MAX), .body = BYTES("")};
+        c->read = (struct outbound_call){.api = API_REGISTRY_REQUEST,
+                                         .channel = CHANNEL,
+                                         .in = &c->read_request,
+                                         .out = &c->read_response,
+                                         .arena = c->task.arena,
+                                         .done = source_responded};
+        outbound_start(c->options.source, c->options.broker, &c->read);
+    } else if (link != NULL && registry_job_get(c->task.core, link, target, &c->get) == OK) {
         c->get->done = registry_responded;
         c->get->owner = c;
-        return;
+    } else {
+        task_fail(&c->task, "%s", link == NULL ? "the link was deleted" : err_reason());
+        task_end_step(&c->task, ERR_CLOSED);
     }
-    c->read_request = (struct registry_request_request){
-        .method = BYTES("GET"), .target = bytes_slice(target, 0, INT16_MAX), .body = BYTES("")};
-    c->read = (struct outbound_call){.api = API_REGISTRY_REQUEST,
-                                     .channel = CHANNEL,
-                                     .in = &c->read_request,
-                                     .out = &c->read_response,
-                                     .arena = &c->arena,
-                                     .done = source_responded};
-    outbound_start(c->options.source, c->options.broker, &c->read);
 }
 
-static void write_responded(struct broker_call *call, enum err e)
+static void write_responded(struct task *t)
 {
-    struct schema_copy *c = CONTAINER_OF(call, struct schema_copy, write);
+    struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
     const struct registry_write_response *r = &c->write_response;
 
-    if (e != OK || r->error_code != KAFKA_NONE) {
+    ASSERT(c->state == COPY_WRITING_VERSION || c->state == COPY_DELETING_VERSION);
+    if (t->err != OK || r->error_code != KAFKA_NONE) {
         finish(c, SCHEMA_UNANSWERED, "this cluster's controller does not respond");
-    } else if (c->top->is_stored) { /* the id resolves even if the soft delete failed */
-        c->next(c);
+    } else if (c->state ==
+               COPY_DELETING_VERSION) { /* the id resolves even if the soft delete failed */
+        handle_reply(c);
     } else {
         take_reply(c, r->status, r->body, "this cluster's");
     }
 }
 
-static void write_here(struct schema_copy *c, struct registry_write_request in, copy_next *next)
+static void write_here(struct schema_copy *c, struct registry_write_request in,
+                       enum copy_state state)
 {
     struct core *core = c->options.core;
     const struct link_record *link = image_link_by_id(core->image, c->options.link_id);
     struct caller owner;
 
-    if (link == NULL || c->arena.exhausted || in.target.len > INT16_MAX) {
+    if (link == NULL || c->task.arena->exhausted || in.target.len > INT16_MAX) {
         finish(c, SCHEMA_REFUSED, "the link was deleted, or the subject is too long");
         return;
     }
@@ -312,70 +336,109 @@ static void write_here(struct schema_copy *c, struct registry_write_request in, 
         return;
     }
     owner_of(core->config, link->owner, &owner);
-    c->next = next;
+    c->state = state;
     c->has_written = true;
     start_write(c, &owner, in, write_responded);
 }
 
-/* ---- writing a version ---- */
-
-static void advance(struct schema_copy *c);
-
-static void version_done(struct schema_copy *c)
+static void read_guid(struct schema_copy *c, const char *suffix, enum copy_state state)
 {
-    c->top = c->top->referrer;
-    advance(c);
+    char guid[UUID_DASHED_BYTES + 1];
+
+    (void)uuid_dashed_text(c->options.field.guid, guid);
+    read_source(c, arena_format(c->task.arena, "/schemas/guids/%s%s", guid, suffix), state);
 }
 
-static void version_written(struct schema_copy *c)
+static void read_id(struct schema_copy *c, int32_t id, struct bytes subject)
 {
-    const struct registry_version *v = &c->top->v;
+    c->id = id;
+    c->query = registry_escape(c->task.arena, subject);
+    read_source(
+        c, arena_format(c->task.arena, "/schemas/ids/%d?subject=%.*s", id, BYTES_ARG(c->query)),
+        COPY_READING_ID);
+}
 
-    if (!v->is_deleted) {
-        version_done(c);
+static void read_version(struct schema_copy *c, struct bytes subject, int32_t version)
+{
+    read_source(c, registry_version_target(c->task.arena, subject, version, "?deleted=true"),
+                COPY_READING_VERSION);
+}
+
+/* ---- finding the root ---- */
+
+static void begin(struct task *t)
+{
+    struct schema_copy *c = CONTAINER_OF(t, struct schema_copy, task);
+
+    ASSERT(c->state == COPY_STARTING);
+    if (c->options.gives_up) {
+        refuse(c, "a registry does not respond");
+    } else if (c->options.field.has_guid) {
+        read_guid(c, "", COPY_CHECKING_GUID);
+    } else {
+        read_id(c, c->options.field.id, c->options.subject);
+    }
+}
+
+static void guid_found(struct schema_copy *c)
+{
+    read_guid(c, "/ids", COPY_READING_GUID_IDS);
+}
+
+static void guid_read(struct schema_copy *c)
+{
+    const struct json_node *list = c->reply.json;
+    const struct json_node *first =
+        list->kind == JSON_KIND_ARRAY && list->count > 0 ? list->items : NULL;
+    const struct bytes context = json_tree_string(json_tree_get(first, "context"));
+    int32_t id = 0;
+
+    if (!registry_json_number(json_tree_get(first, "id"), 0, &id)) {
+        refuse(c, "the source's registry names no id for it");
         return;
     }
-    c->top->is_stored = true;
-    write_here(c,
-               (struct registry_write_request){
-                   .method = BYTES("DELETE"),
-                   .target = registry_version_target(&c->arena, v->subject, v->version, ""),
-                   .body = BYTES("")},
-               version_done);
+    read_id(c, id,
+            arena_format(c->task.arena, ":%.*s:%.*s", BYTES_ARG(context),
+                         BYTES_ARG(c->options.subject)));
 }
 
-/* A link that names no registry leaves a subject alone that may be unrelated to the source's of the same name. */
-static bool may_renumber(const struct schema_copy *c, const struct registry_version *v)
+/* Only some registries name a subject and a version in this reply. */
+static void id_read(struct schema_copy *c)
 {
-    const struct image *image = c->options.core->image;
-    const struct link_record *link = image_link_by_id(image, c->options.link_id);
-    struct stored_version here;
+    const struct bytes subject = json_tree_string(json_tree_get(c->reply.json, "subject"));
+    int32_t version = 0;
 
-    return link != NULL && link_is_only_schema_source(image, link) &&
-           (link->registry_url.len > 0 || bytes_equal(v->subject, c->options.subject) ||
-            schema_id_is_from_range(v->id) ||
-            (schema_store_version(image_schemas(image), v->subject, v->version, &here) &&
-             schema_id_is_from_range(here.id)));
+    if (subject.len > 0 &&
+        registry_json_number(json_tree_get(c->reply.json, "version"), 1, &version)) {
+        read_version(c, subject, version);
+    } else {
+        read_source(c,
+                    arena_format(c->task.arena,
+                                 "/schemas/ids/%d/versions?deleted=true&subject=%.*s", c->id,
+                                 BYTES_ARG(c->query)),
+                    COPY_READING_USES);
+    }
 }
 
-static void write_version(struct schema_copy *c)
+/* Prefers the last version of the topic's own subject. */
+static void uses_read(struct schema_copy *c)
 {
-    struct registry_version v = c->top->v;
-    const struct bytes target =
-        registry_target(&c->arena, "/subjects/", v.subject,
-                        may_renumber(c, &v) ? "/versions?renumber=true" : "/versions");
+    const struct json_node *list = c->reply.json, *chosen = NULL;
+    int32_t version = 0;
 
-    v.subject = BYTES_NULL;
-    v.is_deleted = false;
-    write_here(c,
-               (struct registry_write_request){
-                   .method = BYTES("POST"),
-                   .target = schema_missing_link_target(&c->arena, target, c->options.link_id),
-                   .body = registry_version_json(&c->arena, &v)},
-               version_written);
+    for (size_t i = 0; list->kind == JSON_KIND_ARRAY && i < (size_t)list->count; i++) {
+        const struct bytes subject = json_tree_string(json_tree_get(&list->items[i], "subject"));
+
+        chosen = i == 0 || bytes_equal(subject, c->options.subject) ? &list->items[i] : chosen;
+    }
+    if (registry_json_number(json_tree_get(chosen, "version"), 1, &version)) {
+        read_version(c, json_tree_string(json_tree_get(chosen, "subject")), version);
+    } else {
+        refuse(c, "the source's registry names no subject that has it");
+    }
 }
 
-/* ---- reading ---- */
+/* ---- working through the stack ---- */
 
 static bool has_same_references(const struct stored_schema *s, const struct registry_version *v)
 {
@@ -388,7 +451,7 @@ static bool has_same_references(const struct stored_schema *s, const struct regi
     return is_same;
 }
 
-/* If the id means another schema here, the write says so. */
+/* Does this cluster have exactly this version? If not, it is written, and the registry reports any conflict. */
 static bool is_here(const struct schema_copy *c, const struct registry_version *v)
 {
     const struct schema_store *store = image_schemas(c->options.core->image);
@@ -413,32 +476,6 @@ static bool is_shadowed(const struct schema_copy *c, const struct registry_versi
            !bytes_equal(schema.text, v->text);
 }
 
-static void version_read(struct schema_copy *c)
-{
-    struct pending_version *p = ARENA_NEW(&c->arena, struct pending_version);
-
-    if (p == NULL || registry_version_read(&c->arena, c->reply.json, &p->v) != OK ||
-        p->v.subject.len == 0 || p->v.version <= 0 || p->v.id < 0 || c->reads > READS_MAX) {
-        refuse(c, "the source sent an invalid schema, or too many references");
-        return;
-    }
-    if (c->root == NULL && is_shadowed(c, &p->v)) {
-        finish(c, SCHEMA_CONFLICT, "the default context has another schema with that id here");
-        return;
-    }
-    p->referrer = c->top;
-    p->older = c->newest;
-    c->top = c->newest = p;
-    c->root = c->root == NULL ? p : c->root;
-    advance(c);
-}
-
-static void read_version(struct schema_copy *c, struct bytes subject, int32_t version)
-{
-    read_source(c, registry_version_target(&c->arena, subject, version, "?deleted=true"),
-                version_read);
-}
-
 static bool was_read(const struct schema_copy *c, struct bytes subject, int32_t version)
 {
     const struct pending_version *p = c->newest;
@@ -449,6 +486,37 @@ static bool was_read(const struct schema_copy *c, struct bytes subject, int32_t 
     return p != NULL;
 }
 
+/* A link that names no registry leaves a subject alone that may be unrelated to the source's of the same name. */
+static bool may_renumber(const struct schema_copy *c, const struct registry_version *v)
+{
+    const struct image *image = c->options.core->image;
+    const struct link_record *link = image_link_by_id(image, c->options.link_id);
+    struct stored_version here;
+
+    return link != NULL && link_is_only_schema_source(image, link) &&
+           (link->registry_url.len > 0 || bytes_equal(v->subject, c->options.subject) ||
+            schema_id_is_from_range(v->id) ||
+            (schema_store_version(image_schemas(image), v->subject, v->version, &here) &&
+             schema_id_is_from_range(here.id)));
+}
+
+static void write_version(struct schema_copy *c)
+{
+    struct registry_version v = c->top->v;
+    const struct bytes target =
+        registry_target(c->task.arena, "/subjects/", v.subject,
+                        may_renumber(c, &v) ? "/versions?renumber=true" : "/versions");
+
+    v.subject = BYTES_NULL;
+    v.is_deleted = false;
+    write_here(c,
+               (struct registry_write_request){
+                   .method = BYTES("POST"),
+                   .target = schema_missing_link_target(c->task.arena, target, c->options.link_id),
+                   .body = registry_version_json(c->task.arena, &v)},
+               COPY_WRITING_VERSION);
+}
+
 static void advance(struct schema_copy *c)
 {
     for (; c->top != NULL; c->top = c->top->referrer) {
@@ -457,7 +525,7 @@ static void advance(struct schema_copy *c)
         while (p->links_done < p->v.link_count) {
             const struct schema_link *link = &p->v.links[p->links_done++];
             const struct bytes subject =
-                registry_qualify(&c->arena, registry_context_of(p->v.subject), link->subject);
+                registry_qualify(c->task.arena, registry_context_of(p->v.subject), link->subject);
 
             if (!was_read(c, subject, link->version)) {
                 read_version(c, subject, link->version);
@@ -473,95 +541,58 @@ static void advance(struct schema_copy *c)
     finish(c, SCHEMA_COPIED, "");
 }
 
-/* Prefers the last version of the topic's own subject. */
-static void uses_read(struct schema_copy *c)
+static void version_read(struct schema_copy *c)
 {
-    const struct json_node *list = c->reply.json, *chosen = NULL;
-    int32_t version = 0;
+    struct pending_version *p = ARENA_NEW(c->task.arena, struct pending_version);
 
-    for (size_t i = 0; list->kind == JSON_KIND_ARRAY && i < (size_t)list->count; i++) {
-        const struct bytes subject = json_tree_string(json_tree_get(&list->items[i], "subject"));
-
-        chosen = i == 0 || bytes_equal(subject, c->options.subject) ? &list->items[i] : chosen;
-    }
-    if (registry_json_number(json_tree_get(chosen, "version"), 1, &version)) {
-        read_version(c, json_tree_string(json_tree_get(chosen, "subject")), version);
-    } else {
-        refuse(c, "the source's registry names no subject that has it");
-    }
-}
-
-/* Only some registries name a subject and a version in this reply. */
-static void id_read(struct schema_copy *c)
-{
-    const struct bytes subject = json_tree_string(json_tree_get(c->reply.json, "subject"));
-    int32_t version = 0;
-
-    if (subject.len > 0 &&
-        registry_json_number(json_tree_get(c->reply.json, "version"), 1, &version)) {
-        read_version(c, subject, version);
-    } else {
-        read_source(c,
-                    arena_format(&c->arena, "/schemas/ids/%d/versions?deleted=true&subject=%.*s",
-                                 c->id, BYTES_ARG(c->query)),
-                    uses_read);
-    }
-}
-
-static void read_id(struct schema_copy *c, int32_t id, struct bytes subject)
-{
-    c->id = id;
-    c->query = registry_escape(&c->arena, subject);
-    read_source(c, arena_format(&c->arena, "/schemas/ids/%d?subject=%.*s", id, BYTES_ARG(c->query)),
-                id_read);
-}
-
-static void guid_read(struct schema_copy *c)
-{
-    const struct json_node *list = c->reply.json;
-    const struct json_node *first =
-        list->kind == JSON_KIND_ARRAY && list->count > 0 ? list->items : NULL;
-    const struct bytes context = json_tree_string(json_tree_get(first, "context"));
-    int32_t id = 0;
-
-    if (!registry_json_number(json_tree_get(first, "id"), 0, &id)) {
-        refuse(c, "the source's registry names no id for it");
+    if (p == NULL || registry_version_read(c->task.arena, c->reply.json, &p->v) != OK ||
+        p->v.subject.len == 0 || p->v.version <= 0 || p->v.id < 0 || c->reads > READS_MAX) {
+        refuse(c, "the source sent an invalid schema, or too many references");
         return;
     }
-    read_id(
-        c, id,
-        arena_format(&c->arena, ":%.*s:%.*s", BYTES_ARG(context), BYTES_ARG(c->options.subject)));
-}
-
-static void read_guid(struct schema_copy *c, const char *suffix, copy_next *next)
-{
-    const uint8_t *g = c->options.field.guid.at;
-
-    read_source(c,
-                arena_format(&c->arena, "/schemas/guids/%08x-%04x-%04x-%04x-%04x%08x%s",
-                             wire_load_u32(g), wire_load_u16(g + 4), wire_load_u16(g + 6),
-                             wire_load_u16(g + 8), wire_load_u16(g + 10), wire_load_u32(g + 12),
-                             suffix),
-                next);
-}
-
-/* The list of ids alone would not tell an unknown GUID from one that the link may not read. */
-static void guid_found(struct schema_copy *c)
-{
-    read_guid(c, "/ids", guid_read);
-}
-
-static void begin(struct timer *timer)
-{
-    struct schema_copy *c = CONTAINER_OF(timer, struct schema_copy, timer);
-
-    if (c->options.gives_up) {
-        refuse(c, "a registry does not respond");
-    } else if (c->options.field.has_guid) {
-        read_guid(c, "", guid_found);
-    } else {
-        read_id(c, c->options.field.id, c->options.subject);
+    if (c->root == NULL && is_shadowed(c, &p->v)) {
+        finish(c, SCHEMA_CONFLICT, "the default context has another schema with that id here");
+        return;
     }
+    p->referrer = c->top;
+    p->older = c->newest;
+    c->top = c->newest = p;
+    c->root = c->root == NULL ? p : c->root;
+    advance(c);
+}
+
+static void version_done(struct schema_copy *c)
+{
+    c->top = c->top->referrer;
+    advance(c);
+}
+
+static void version_written(struct schema_copy *c)
+{
+    const struct registry_version *v = &c->top->v;
+
+    if (!v->is_deleted) {
+        version_done(c);
+        return;
+    }
+    write_here(c,
+               (struct registry_write_request){
+                   .method = BYTES("DELETE"),
+                   .target = registry_version_target(c->task.arena, v->subject, v->version, ""),
+                   .body = BYTES("")},
+               COPY_DELETING_VERSION);
+}
+
+static void handle_reply(struct schema_copy *c)
+{
+    static void (*const handlers[])(struct schema_copy *) = {
+        [COPY_CHECKING_GUID] = guid_found,     [COPY_READING_GUID_IDS] = guid_read,
+        [COPY_READING_ID] = id_read,           [COPY_READING_USES] = uses_read,
+        [COPY_READING_VERSION] = version_read, [COPY_WRITING_VERSION] = version_written,
+        [COPY_DELETING_VERSION] = version_done};
+
+    ASSERT(c->state > COPY_STARTING && c->state < COPY_UPDATING_LIST);
+    handlers[c->state](c);
 }
 
 struct schema_copy *schema_copy_start(const struct schema_copy_options *options)
@@ -569,11 +600,18 @@ struct schema_copy *schema_copy_start(const struct schema_copy_options *options)
     struct schema_copy *c = mem_zalloc(1, sizeof(*c));
 
     if (c != NULL) {
-        arena_init(&c->arena, link_arena_bytes_max(options->core));
+        task_init(&c->task, options->core, link_arena_bytes_max(options->core));
         c->options = *options;
-        c->options.subject = arena_copy(&c->arena, options->subject);
-        c->timer.fire = begin;
-        core_timer(options->core, &c->timer, 0);
+        c->options.subject = arena_copy(c->task.arena, options->subject);
+        task_sleep(&c->task, 0, begin);
     }
     return c;
+}
+
+void schema_copy_cancel(struct schema_copy *copy)
+{
+    if (copy != NULL) {
+        task_deinit(&copy->task);
+        mem_free(copy);
+    }
 }

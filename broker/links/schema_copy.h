@@ -1,6 +1,6 @@
 /* broker/links/schema_copy.h: copies one schema, and those that it refers to, or lists it as missing (missing_schemas.h).
  *
- * It reads the registry that the link names. Without one, the source must be Weir, and is read over the Kafka connection. It writes as
+ * A copy reads the registry that the link names. Without one, the source must be Weir, and is read over the Kafka connection. It writes as
  * the link's owner. It may be repeated, and may run on many cores at once.
  * OWNER: the core that started it.
  */
@@ -11,11 +11,11 @@
 #include "schema/api_versions.h"
 
 enum schema_copy_result {
-    SCHEMA_COPIED,     /* it is committed here, or was here already */
+    SCHEMA_COPIED,     /* the schema is committed here, or was here already */
     SCHEMA_UNKNOWN,    /* the source has no such schema */
-    SCHEMA_REFUSED,    /* it is listed as missing, unless its id resolves here */
+    SCHEMA_REFUSED,    /* the schema is listed as missing, unless its id resolves here */
     SCHEMA_CONFLICT,   /* its id resolves to another schema here */
-    SCHEMA_UNANSWERED, /* it is not listed; another attempt may succeed */
+    SCHEMA_UNANSWERED, /* the schema is not listed; another attempt may succeed */
 };
 
 struct schema_copy_options {
@@ -33,7 +33,7 @@ struct schema_copy_options {
 
 struct schema_copy;
 
-/* A request whose response tells whether the source is Weir. Another broker would close the connection at a request of Weir's own. */
+/* A request whose response tells whether the source is Weir. Kafka would close the connection at a request of Weir's own. */
 struct outbound_call schema_source_probe(struct api_versions_request *in,
                                          struct api_versions_response *out);
 bool schema_source_is_weir(const struct api_versions_response *response);

@@ -1,11 +1,11 @@
 /* broker/links/sync_group.h: copies the offsets of one group, for broker/links/sync_offsets.c.
  *
- * Only offsets of the run's topics are copied, and never one beyond the end of its mirror. Nothing is written to a group that has
+ * Only offsets of the step's topics are copied, and never one beyond the end of its mirror. Nothing is written to a group that has
  * members on this cluster, or for a topic that is writable here. An offset that a client has committed here is never lowered.
  */
 #pragma once
 
-#include "broker/links/sync_call.h"
+#include "broker/links/step.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/offset_commit.h"
@@ -18,12 +18,12 @@ struct source_group {
 };
 
 struct group_sync {
-    struct sync_call call; /* initialized by the owner; a failure stays in it */
+    struct step_task step; /* initialized by the owner; its task keeps the failure */
     struct source_group group;
     uint64_t retry_until_us; /* set by the owner: how long it waits for a local coordinator */
 
     /* Private from here on. */
-    sync_next *send; /* the local request to repeat */
+    task_step *send; /* the local request to repeat */
     bool lacks_end;  /* an offset was left out, because the end of its mirror is unknown */
     int64_t
         acknowledged; /* offsets that a share group has finished above the start offsets that are copied */
@@ -45,6 +45,6 @@ struct group_sync {
     };
 };
 
-/* Copies the offsets of g->group, and counts the group in the run if it has any. g->call.failed is called at the end, with or without
+/* Copies the offsets of g->group, and counts the group if it has any. g->step.failed is called at the end, with or without
  * a failure, and never inside this function. */
 void group_sync_start(struct group_sync *g);

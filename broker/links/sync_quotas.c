@@ -1,12 +1,11 @@
 /* broker/links/sync_quotas.c: copies the source's client quotas.
  *
  * A copied quota is marked with its source cluster, and is removed when the source no longer has it. This cluster's own quotas are never
- * removed. Below feature level 5 there is no mark, so the step remembers what its previous run saw, until the task moves.
+ * removed. Below feature level 5 there is no mark, so the step remembers the previous round's quotas, until the task moves.
  */
-#include "broker/links/link_sync.h"
+#include "broker/links/link_steps.h"
 
 #include "base/mem.h"
-#include "broker/links/sync_call.h"
 #include "broker/security/quota_rules.h"
 #include "protocol/acl_origin.h"
 #include "schema/alter_client_quotas.h"
@@ -25,7 +24,7 @@ struct quotas {
     double values[QUOTA_KIND_COUNT]; /* 0: none */
 };
 
-/* The source's quotas, sorted by entity. It is also what the step keeps. */
+/* The source's quotas, sorted by entity. The step keeps this list for the next round. */
 struct quota_list {
     struct arena arena;
     struct quotas *at;
@@ -33,7 +32,7 @@ struct quota_list {
 };
 
 struct quota_sync {
-    struct sync_call call;
+    struct step_task step;
     struct describe_client_quotas_request describe;
     struct describe_client_quotas_response described;
     struct alter_client_quotas_response altered;
@@ -64,46 +63,13 @@ static void free_list(void *list)
     }
 }
 
-static void cancel(struct link_run *run)
-{
-    free_list(((struct quota_sync *)run->current)->now);
-    sync_cancel(run);
-}
-
-/* After a failure the older list is kept, so that its removals are tried again. */
-static void finish(struct sync_call *call)
-{
-    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
-
-    if (s->now != NULL && call->failure[0] == 0 && !call->arena.exhausted &&
-        !call->run->is_dry_run) {
-        free_list(call->run->kept);
-        call->run->kept = s->now;
-    } else {
-        free_list(s->now);
-    }
-    sync_finish(call);
-}
-
-/* ---- this cluster ---- */
-
-static bool is_same(double a, double b)
-{
-    return !(a < b) && !(a > b);
-}
-
-static bool lacks_mark(const struct link_run *run, const struct client_quota_record *local)
-{
-    return image_allows(run->core->image, FEATURE_LEVEL_5) && uuid_is_zero(local->weir_origin);
-}
-
 /* Returns an empty list with room for `count` entities, or NULL if out of memory. */
-static struct quota_list *new_list(const struct sync_call *call, int32_t count)
+static struct quota_list *new_list(const struct task *t, int32_t count)
 {
     struct quota_list *list = mem_zalloc(1, sizeof(*list));
 
     if (list != NULL) {
-        arena_init(&list->arena, call->arena.bytes_max);
+        arena_init(&list->arena, t->arena->bytes_max);
         list->at = ARENA_ARRAY(&list->arena, struct quotas, count);
     }
     if (list != NULL && list->at == NULL) {
@@ -113,12 +79,82 @@ static struct quota_list *new_list(const struct sync_call *call, int32_t count)
     return list;
 }
 
-/* Replaces the list of the previous run with the quotas that have the source's mark. Returns false if out of memory. */
-static bool recall_copies(struct sync_call *call)
+static task_step described, alter_next, altered, finish;
+
+/* ---- reading the source ---- */
+
+static void start(struct task *t)
 {
-    const struct image *image = call->run->core->image;
-    const struct uuid origin = acl_origin_of(outbound_cluster_id(call->run->source));
-    struct quota_list *list = new_list(call, image_record_count(image, RECORDS_QUOTA));
+    struct quota_sync *s = context_of(t)->state;
+
+    describe_client_quotas_request_init(&s->describe);
+    step_call_source(t, OUTBOUND_ANY_BROKER,
+                     (struct outbound_call){.api = API_DESCRIBE_CLIENT_QUOTAS,
+                                            .in = &s->describe,
+                                            .out = &s->described},
+                     described);
+}
+
+static void take_entry(struct quota_sync *s,
+                       const struct describe_client_quotas_response_entry *from)
+{
+    struct quotas *q = &s->now->at[s->now->len];
+
+    if (from->entity.len < 1 || from->entity.len > PARTS_MAX) {
+        step_note(s->step.context, "A quota is not copied, because its entity has %d parts.",
+                  from->entity.len);
+        return;
+    }
+    bool swaps = from->entity.len == PARTS_MAX &&
+                 bytes_equal(from->entity.at[0].entity_type, QUOTA_CLIENT_ID);
+    for (; q->part_count < from->entity.len; q->part_count++) {
+        const struct describe_client_quotas_response_entity *part =
+            &from->entity.at[swaps ? 1 - q->part_count : q->part_count];
+
+        q->parts[q->part_count].entity_type = arena_copy(&s->now->arena, part->entity_type);
+        q->parts[q->part_count].entity_name = arena_copy(&s->now->arena, part->entity_name);
+    }
+    for (int32_t i = 0; i < from->values.len; i++) {
+        enum quota_kind kind = quota_kind_find(from->values.at[i].key);
+        double value = from->values.at[i].value;
+
+        if (kind == QUOTA_KIND_COUNT || !isfinite(value) || value <= 0) {
+            step_note(s->step.context,
+                      "The quota %.*s of %g is not copied, because Weir does not support it.",
+                      SOURCE_TEXT(from->values.at[i].key), value);
+        } else {
+            q->values[kind] = value;
+            s->step.context->count++;
+        }
+    }
+    s->now->len++;
+}
+
+/* Returns false if there are too many. */
+static bool take_entries(struct quota_sync *s)
+{
+    int32_t count = MAX(s->described.entries.len, 0);
+
+    s->now = count > ENTITIES_MAX ? NULL : new_list(&s->step.task, count);
+    if (s->now == NULL) {
+        return false;
+    }
+    for (int32_t i = 0; i < count; i++) {
+        take_entry(s, &s->described.entries.at[i]);
+    }
+    if (s->now->arena.exhausted) {
+        return false;
+    }
+    qsort(s->now->at, (size_t)s->now->len, sizeof(*s->now->at), by_entity);
+    return true;
+}
+
+/* Replaces the list of the previous round with the quotas that have the source's mark. Returns false if out of memory. */
+static bool recall_copies(struct task *t)
+{
+    const struct image *image = t->core->image;
+    const struct uuid origin = acl_origin_of(outbound_cluster_id(context_of(t)->source));
+    struct quota_list *list = new_list(t, image_record_count(image, RECORDS_QUOTA));
 
     for (int32_t i = 0; list != NULL && i < image_record_count(image, RECORDS_QUOTA); i++) {
         const struct client_quota_record *r = image_record_at(image, RECORDS_QUOTA, i);
@@ -144,13 +180,43 @@ static bool recall_copies(struct sync_call *call)
         return false;
     }
     qsort(list->at, (size_t)list->len, sizeof(*list->at), by_entity);
-    free_list(call->run->kept);
-    call->run->kept = list;
+    free_list(context_of(t)->kept);
+    context_of(t)->kept = list;
     return true;
 }
 
+static void described(struct task *t)
+{
+    struct quota_sync *s = context_of(t)->state;
+
+    if (s->described.error_code != KAFKA_NONE) {
+        step_error(t, s->described.error_code, BYTES_NULL,
+                   "Cannot read the source's quotas, which needs DescribeConfigs on its cluster");
+    } else if (!take_entries(s) ||
+               (!context_of(t)->is_dry_run && image_allows(t->core->image, FEATURE_LEVEL_5) &&
+                !recall_copies(t))) {
+        task_fail(t, "The source has more quotas than this broker can compare.");
+    } else if (!context_of(t)->is_dry_run) {
+        alter_next(t);
+        return;
+    }
+    step_finish(t);
+}
+
+/* ---- changing this cluster ---- */
+
+static bool is_same(double a, double b)
+{
+    return !(a < b) && !(a > b);
+}
+
+static bool lacks_mark(const struct step_context *context, const struct client_quota_record *local)
+{
+    return image_allows(context->core->image, FEATURE_LEVEL_5) && uuid_is_zero(local->weir_origin);
+}
+
 /* Fills `out` with what must change. One of `before` and `now` may be NULL. */
-static void plan_entity(struct sync_call *call, struct quotas *before, struct quotas *now,
+static void plan_entity(struct task *t, struct quotas *before, struct quotas *now,
                         struct alter_client_quotas_request_entry *out)
 {
     struct quotas *q = now != NULL ? now : before;
@@ -161,19 +227,19 @@ static void plan_entity(struct sync_call *call, struct quotas *before, struct qu
         const struct client_quota_record probe = {.entity = {q->parts, q->part_count},
                                                   .key = bytes_of(quota_kind_name(kind))};
         const struct client_quota_record *local =
-            image_record_find(call->run->core->image, RECORDS_QUOTA, &probe);
+            image_record_find(t->core->image, RECORDS_QUOTA, &probe);
         double wanted = now == NULL ? 0 : now->values[kind];
 
         if (wanted > 0
-                ? local == NULL || !is_same(local->value, wanted) || lacks_mark(call->run, local)
+                ? local == NULL || !is_same(local->value, wanted) ||
+                      lacks_mark(context_of(t), local)
                 : local != NULL && before != NULL && is_same(local->value, before->values[kind])) {
             ops[count++] = (struct alter_client_quotas_request_op){
                 .key = probe.key, .value = wanted, .remove = wanted <= 0};
         }
     }
-    out->ops = alter_client_quotas_request_ops_new(&call->arena, count);
-    out->entity =
-        alter_client_quotas_request_entities_new(&call->arena, count > 0 ? q->part_count : 0);
+    out->ops = alter_client_quotas_request_ops_new(t->arena, count);
+    out->entity = alter_client_quotas_request_entities_new(t->arena, count > 0 ? q->part_count : 0);
     for (int32_t i = 0; i < out->ops.len; i++) {
         out->ops.at[i] = ops[i];
     }
@@ -183,38 +249,17 @@ static void plan_entity(struct sync_call *call, struct quotas *before, struct qu
     }
 }
 
-static void alter_next(struct sync_call *call);
-
-static void altered(struct sync_call *call)
+/* Walks through the previous and the current list together, and sends the next differences. */
+static void alter_next(struct task *t)
 {
-    const struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
-
-    for (int32_t i = 0; i < s->altered.entries.len; i++) {
-        const struct alter_client_quotas_response_entry *r = &s->altered.entries.at[i];
-
-        if (r->error_code != KAFKA_NONE && r->entity.len > 0) {
-            struct bytes name = r->entity.at[0].entity_name;
-
-            name = name.at == NULL ? BYTES("(default)") : name;
-            sync_report(call, r->error_code, r->error_message,
-                        "Cannot copy the quotas of %.*s %.*s",
-                        SYNC_NAME(r->entity.at[0].entity_type), SYNC_NAME(name));
-        }
-    }
-    alter_next(call);
-}
-
-/* Merges the two sorted lists. */
-static void alter_next(struct sync_call *call)
-{
-    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
-    const struct quota_list *kept = call->run->kept;
+    struct quota_sync *s = context_of(t)->state;
+    const struct quota_list *kept = context_of(t)->kept;
     struct alter_client_quotas_request in;
 
-    arena_reset(&call->arena);
+    arena_reset(t->arena);
     alter_client_quotas_request_init(&in);
-    in.weir_origin = acl_origin_of(outbound_cluster_id(call->run->source));
-    in.entries = alter_client_quotas_request_entries_new(&call->arena, ENTITIES_PER_REQUEST);
+    in.weir_origin = acl_origin_of(outbound_cluster_id(context_of(t)->source));
+    in.entries = alter_client_quotas_request_entries_new(t->arena, ENTITIES_PER_REQUEST);
     int32_t room = in.entries.len;
     for (in.entries.len = 0; in.entries.len < room;) {
         struct quotas *before =
@@ -225,114 +270,63 @@ static void alter_next(struct sync_call *call)
             break;
         }
         int order = before == NULL ? 1 : now == NULL ? -1 : by_entity(before, now);
-        plan_entity(call, order <= 0 ? before : NULL, order >= 0 ? now : NULL,
+        plan_entity(t, order <= 0 ? before : NULL, order >= 0 ? now : NULL,
                     &in.entries.at[in.entries.len]);
         in.entries.len += in.entries.at[in.entries.len].ops.len > 0;
         s->next_before += order <= 0;
         s->next_now += order >= 0;
     }
     if (in.entries.len == 0) {
-        finish(call);
+        finish(t);
         return;
     }
-    sync_ask_local(
-        call, BROKER_CALL_ANY,
-        (struct broker_call){.api = API_ALTER_CLIENT_QUOTAS, .in = &in, .out = &s->altered},
+    task_call(
+        t,
+        (struct task_call){
+            .to = task_controller(), .api = API_ALTER_CLIENT_QUOTAS, .in = &in, .out = &s->altered},
         altered);
 }
 
-/* ---- the source ---- */
-
-static void take_entry(struct quota_sync *s,
-                       const struct describe_client_quotas_response_entry *from)
+static void altered(struct task *t)
 {
-    struct quotas *q = &s->now->at[s->now->len];
+    const struct quota_sync *s = context_of(t)->state;
 
-    if (from->entity.len < 1 || from->entity.len > PARTS_MAX) {
-        link_run_note(s->call.run, "A quota is not copied, because its entity has %d parts.",
-                      from->entity.len);
-        return;
-    }
-    bool swaps = from->entity.len == PARTS_MAX &&
-                 bytes_equal(from->entity.at[0].entity_type, QUOTA_CLIENT_ID);
-    for (; q->part_count < from->entity.len; q->part_count++) {
-        const struct describe_client_quotas_response_entity *part =
-            &from->entity.at[swaps ? 1 - q->part_count : q->part_count];
+    for (int32_t i = 0; i < s->altered.entries.len; i++) {
+        const struct alter_client_quotas_response_entry *r = &s->altered.entries.at[i];
 
-        q->parts[q->part_count].entity_type = arena_copy(&s->now->arena, part->entity_type);
-        q->parts[q->part_count].entity_name = arena_copy(&s->now->arena, part->entity_name);
-    }
-    for (int32_t i = 0; i < from->values.len; i++) {
-        enum quota_kind kind = quota_kind_find(from->values.at[i].key);
-        double value = from->values.at[i].value;
+        if (r->error_code != KAFKA_NONE && r->entity.len > 0) {
+            struct bytes name = r->entity.at[0].entity_name;
 
-        if (kind == QUOTA_KIND_COUNT || !isfinite(value) || value <= 0) {
-            link_run_note(s->call.run,
-                          "The quota %.*s of %g is not copied, because Weir does not support it.",
-                          SYNC_NAME(from->values.at[i].key), value);
-        } else {
-            q->values[kind] = value;
-            s->call.run->count++;
+            name = name.at == NULL ? BYTES("(default)") : name;
+            step_error(t, r->error_code, r->error_message, "Cannot copy the quotas of %.*s %.*s",
+                       SOURCE_TEXT(r->entity.at[0].entity_type), SOURCE_TEXT(name));
         }
     }
-    s->now->len++;
+    alter_next(t);
 }
 
-/* Returns false if there are too many. */
-static bool take_entries(struct quota_sync *s)
+/* Keeps the source's list for the next round. After a failure the older list stays, so that its removals are tried again. */
+static void finish(struct task *t)
 {
-    int32_t count = MAX(s->described.entries.len, 0);
+    struct quota_sync *s = context_of(t)->state;
 
-    s->now = count > ENTITIES_MAX ? NULL : new_list(&s->call, count);
-    if (s->now == NULL) {
-        return false;
+    if (task_failure(t) == NULL && !t->arena->exhausted) {
+        free_list(context_of(t)->kept);
+        context_of(t)->kept = s->now;
+        s->now = NULL;
     }
-    for (int32_t i = 0; i < count; i++) {
-        take_entry(s, &s->described.entries.at[i]);
-    }
-    if (s->now->arena.exhausted) {
-        return false;
-    }
-    qsort(s->now->at, (size_t)s->now->len, sizeof(*s->now->at), by_entity);
-    return true;
+    step_finish(t);
 }
 
-static void described(struct sync_call *call)
+static void release(struct task *t)
 {
-    struct quota_sync *s = CONTAINER_OF(call, struct quota_sync, call);
-
-    if (s->described.error_code != KAFKA_NONE) {
-        sync_report(call, s->described.error_code, BYTES_NULL,
-                    "Cannot read the source's quotas, which needs DescribeConfigs on its cluster");
-    } else if (!take_entries(s) ||
-               (!call->run->is_dry_run && image_allows(call->run->core->image, FEATURE_LEVEL_5) &&
-                !recall_copies(call))) {
-        sync_fail(call, "The source has more quotas than this broker can compare.");
-    } else if (!call->run->is_dry_run) {
-        alter_next(call);
-        return;
-    }
-    finish(call);
-}
-
-static void start(struct link_run *run)
-{
-    struct quota_sync *s = sync_begin(run, sizeof(*s));
-
-    if (s != NULL) {
-        s->call.failed = finish;
-        describe_client_quotas_request_init(&s->describe);
-        sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
-                        (struct outbound_call){.api = API_DESCRIBE_CLIENT_QUOTAS,
-                                               .in = &s->describe,
-                                               .out = &s->described},
-                        described);
-    }
+    free_list(((struct quota_sync *)context_of(t)->state)->now);
 }
 
 const struct link_step link_sync_quotas = {.name = "quotas",
                                            .every = 6,
                                            .is_cluster_wide = true,
+                                           .state_bytes = sizeof(struct quota_sync),
                                            .start = start,
-                                           .cancel = cancel,
+                                           .release = release,
                                            .free = free_list};

@@ -1,19 +1,20 @@
-/* broker/links/sync_schemas.c: copies the source's schemas with their ids and version numbers.
+/* broker/links/sync_schemas.c: the step that copies the source's schemas with their ids and version numbers.
  *
- * Reading a large registry takes minutes, and must not delay the other steps. So a pass (schema_pass.h) outlives the run that started
- * it, and a later run makes its writes. Until then each run repeats the last outcome. A promotion and a dry run wait for a new pass.
+ * PLAN   If the link names a registry, a job reads it and plans the writes (registry_job.h). That can take minutes, so the job outlives the
+ *        step, and a later round makes the writes. Until then the step repeats its last outcome. A promotion and a dry run wait for the job.
+ * AUDIT  Without a named registry, the step only looks for conflicting ids (schema_audit.h).
+ * RETRY  In both cases it ends with the schemas that records lack (missing_schemas.h).
  *
  * The writes are marked as copied instead of switching the registry to IMPORT mode, which a crash would leave on.
  */
-#include "broker/links/link_sync.h"
+#include "broker/links/link_steps.h"
 
 #include "base/mem.h"
 #include "broker/image/schema_missing.h"
 #include "broker/links/missing_schemas.h"
+#include "broker/links/registry_job.h"
 #include "broker/links/schema_audit.h"
 #include "broker/links/schema_copy.h"
-#include "broker/links/schema_pass.h"
-#include "broker/links/sync_call.h"
 #include "protocol/registry/client/registry_call.h"
 #include "schema/apis.h"
 #include "schema/registry_write.h"
@@ -22,290 +23,307 @@
 
 enum {
     WRITES_AT_ONCE = 32,
-    PASS_WAIT_US = 1000 * US_PER_MS,
-    REST_FACTOR = 5, /* the source's registry rests so many times as long as a pass has read */
-    REST_MAX_US = 300 * 1000 * US_PER_MS,
-    SETTINGS_EVERY = 6, /* passes */
+    JOB_WAIT_US = 1000 * US_PER_MS,
+    PAUSE_FACTOR = 5, /* the pause after a job is this many times as long as the job */
+    PAUSE_MAX_US = 300 * 1000 * US_PER_MS,
+    SETTINGS_EVERY = 6, /* every sixth job also compares the settings */
     ALREADY_DELETED = 40406,
 };
 
-/* What the step keeps between runs. */
-struct schema_state {
+/* What the step keeps between rounds. */
+struct kept_plan {
     struct core *core;
-    struct schema_pass *pass; /* NULL: none */
-    bool has_plan;            /* the pass is done */
+    struct registry_job *job; /* NULL: none */
+    bool has_plan;            /* the job is done */
     int64_t connection_epoch;
-    uint64_t passes, began_us, rested_us;
-    struct schema_sync *waiting; /* the run that waits for the pass, or NULL */
+    uint64_t job_count, began_us, next_job_us;
+    struct schema_sync *waiting; /* the step that waits for the job, or NULL */
     struct schema_audit_progress audit;
     int64_t count;
-    char failure[SYNC_FAILURE_BYTES]; /* of the last pass that was written */
+    char failure[TASK_FAILURE_BYTES]; /* of the last job that was written */
 };
 
 struct schema_sync {
-    struct sync_call call;
-    struct schema_state *state; /* NULL during the retry, which ends the run */
+    struct step_task step;
+    enum { SCHEMAS_AUDITING, SCHEMAS_PLANNING, SCHEMAS_WRITING, SCHEMAS_RETRYING } state;
+    struct kept_plan *kept; /* NULL during the retry */
     struct missing_schemas_retry retry;
     struct schema_audit audit;
-    size_t next; /* in pass->writes */
-    int busy;
+    size_t next; /* in job->writes */
+    int busy;    /* how many of `writers` are pending */
     struct writer {
-        struct sync_call call;
+        struct step_task step;
         const struct schema_write *write;
         struct registry_write_response response;
     } writers[WRITES_AT_ONCE];
 };
 
-static void drop_pass(struct schema_state *state)
+static void drop_job(struct kept_plan *kept)
 {
-    schema_pass_free(state->pass);
-    state->pass = NULL;
-    state->has_plan = false;
+    registry_job_free(kept->job);
+    kept->job = NULL;
+    kept->has_plan = false;
 }
 
-static void free_state(void *state)
+static void free_kept(void *kept)
 {
-    drop_pass(state);
-    mem_free(state);
+    drop_job(kept);
+    mem_free(kept);
 }
 
-static void end_run(struct schema_sync *s)
+static struct kept_plan *kept_plan_of(struct step_context *context)
 {
+    struct kept_plan *kept = context->kept != NULL ? context->kept : mem_zalloc(1, sizeof(*kept));
+
+    if (kept != NULL && kept != context->kept) {
+        kept->core = context->core;
+        (void)snprintf(kept->failure, sizeof(kept->failure),
+                       "The source's schema registry is still being read.");
+        context->kept = context->is_dry_run ? NULL : kept;
+    }
+    return kept;
+}
+
+static task_step written, repeat_outcome, audited;
+static void planned(struct registry_job *job);
+static void write_stage(struct schema_sync *s);
+
+/* ---- planning ---- */
+
+static void begin_job(struct schema_sync *s)
+{
+    struct kept_plan *kept = s->kept;
+    const struct step_context *context = s->step.context;
+    bool with_settings = context->is_final || kept->job_count++ % SETTINGS_EVERY == 0;
+
+    drop_job(kept);
+    kept->connection_epoch = context->link->connection_epoch;
+    kept->began_us = context->core->now_us;
+    if (registry_job_plan(context->core, context->link, with_settings, &kept->job) != OK) {
+        (void)snprintf(kept->failure, sizeof(kept->failure),
+                       "Cannot read the source's schema registry: %s", err_reason());
+        return;
+    }
+    kept->job->done = planned;
+    kept->job->owner = kept;
+}
+
+static void start(struct task *t)
+{
+    struct step_context *context = context_of(t);
+    struct schema_sync *s = context->state;
+    struct kept_plan *kept = s->kept = kept_plan_of(context);
+
+    if (kept == NULL) {
+        task_fail(t, STEP_NO_MEMORY);
+        step_finish(t);
+        return;
+    }
+    if (context->link->registry_url.len == 0) {
+        s->state = SCHEMAS_AUDITING;
+        step_task_init(&s->audit.step, context, audited);
+        schema_audit_start(&s->audit, &kept->audit, audited);
+        return;
+    }
     for (int i = 0; i < WRITES_AT_ONCE; i++) {
-        sync_call_deinit(&s->writers[i].call);
+        step_task_init(&s->writers[i].step, context, written);
     }
-    schema_copy_cancel(s->audit.copy);
-    sync_call_deinit(&s->audit.call);
-    s->state->waiting = NULL;
-    if (s->call.run->is_dry_run) {
-        free_state(s->state);
-    } else if (s->state->has_plan) {
-        drop_pass(s->state);
+    if (context->is_final || kept->connection_epoch != context->link->connection_epoch ||
+        (kept->job == NULL && t->core->now_us >= kept->next_job_us)) {
+        begin_job(s);
     }
-    s->state = NULL;
+    s->state = SCHEMAS_PLANNING;
+    kept->waiting = s;
+    if (kept->job == NULL) {
+        repeat_outcome(t);
+    } else if (kept->has_plan) {
+        write_stage(s);
+    } else if (!context->is_final && !context->is_dry_run) {
+        task_sleep(t, JOB_WAIT_US, repeat_outcome);
+    }
 }
 
-static void cancel(struct link_run *run)
+static void planned(struct registry_job *job)
 {
-    struct schema_sync *s = run->current;
+    struct kept_plan *kept = job->owner;
+    const uint64_t now_us = kept->core->now_us;
 
-    if (s->state != NULL) {
-        end_run(s);
-    }
-    schema_copy_cancel(s->retry.copy);
-    sync_cancel(run);
-}
-
-static void repeat_outcome(struct sync_call *call)
-{
-    struct schema_sync *s = CONTAINER_OF(call, struct schema_sync, call);
-
-    call->run->count = s->state->count;
-    sync_fail(call, "%s", s->state->failure);
-    end_run(s);
-    if (call->failure[0] == 0) {
-        missing_schemas_retry(&s->retry, call);
-    } else {
-        sync_finish(call);
+    kept->has_plan = true;
+    kept->next_job_us =
+        now_us + MIN((now_us - kept->began_us) * PAUSE_FACTOR, (uint64_t)PAUSE_MAX_US);
+    if (kept->waiting != NULL) {
+        ASSERT(kept->waiting->state == SCHEMAS_PLANNING);
+        task_cancel(&kept->waiting->step.task);
+        write_stage(kept->waiting);
     }
 }
 
-static void audited(struct sync_call *call)
-{
-    struct schema_sync *s = call->run->current;
-
-    sync_fail(&s->call, "%s", call->failure);
-    end_run(s);
-    missing_schemas_retry(&s->retry, &s->call);
-}
-
-/* ---- writing a plan ---- */
+/* ---- writing ---- */
 
 /* Records with an id that means another schema here would be decoded wrongly, so a conflict also stops a promotion. */
 static void conclude(struct schema_sync *s)
 {
-    const struct schema_pass *pass = s->state->pass;
+    const struct registry_job *job = s->kept->job;
     size_t renumbered = 0;
 
-    sync_fail(&s->call, "%s", pass->failure);
-    for (size_t i = 0; i < MIN(pass->conflicts.count, (size_t)COPY_PROBLEMS_KEPT); i++) {
-        link_run_note(s->call.run, "A schema cannot be copied: %.*s.",
-                      SYNC_NAME(pass->conflicts.texts[i]));
+    task_fail(&s->step.task, "%s", job->failure);
+    for (size_t i = 0; i < MIN(job->conflicts.count, (size_t)COPY_PROBLEMS_KEPT); i++) {
+        step_note(s->step.context, "A schema cannot be copied: %.*s.",
+                  SOURCE_TEXT(job->conflicts.texts[i]));
     }
-    for (size_t i = 0; i < pass->write_count; i++) {
-        renumbered += pass->writes[i].renumbers;
+    for (size_t i = 0; i < job->write_count; i++) {
+        renumbered += job->writes[i].renumbers;
     }
     if (renumbered > 0) {
-        link_run_note(
-            s->call.run,
-            "%zu schema versions here give their numbers to the source's. They keep their "
-            "ids, and may be soft-deleted.",
-            renumbered);
+        step_note(s->step.context,
+                  "%zu schema versions here give their numbers to the source's. They keep their "
+                  "ids, and may be soft-deleted.",
+                  renumbered);
     }
-    if (pass->conflicts.count > 0 && !s->call.run->is_dry_run) {
-        sync_fail(
-            &s->call,
+    if (job->conflicts.count > 0 && !s->step.context->is_dry_run) {
+        task_fail(
+            &s->step.task,
             "%zu schema versions cannot keep their ids. For example, %.*s. Use a cluster without "
             "those "
             "schemas, or skip this step and let the mirrors' consumers use the source's registry.",
-            pass->conflicts.count, SYNC_NAME(pass->conflicts.texts[0]));
+            job->conflicts.count, SOURCE_TEXT(job->conflicts.texts[0]));
     }
-    s->state->count = pass->version_count;
-    memcpy(s->state->failure, s->call.failure, sizeof(s->state->failure));
-    repeat_outcome(&s->call);
-}
-
-static void write_stage(struct schema_sync *s);
-
-static void written(struct sync_call *call)
-{
-    struct writer *w = CONTAINER_OF(call, struct writer, call);
-    struct schema_sync *s = call->run->current;
-    struct registry_call reply = {.status = w->response.status, .text = w->response.body};
-
-    if (call->failure[0] == 0 && w->response.error_code != KAFKA_NONE) {
-        sync_fail(call, "Cannot copy a schema: %s", kafka_error_info(w->response.error_code)->text);
-    }
-    if (call->failure[0] != 0) {
-        s->next = s->state->pass->write_count;
-    } else if (reply.status != REGISTRY_OK) {
-        (void)registry_take_reply(&call->arena, &reply);
-        bool is_gone = strcmp(w->write->method, "DELETE") == 0 &&
-                       (reply.status == REGISTRY_NOT_FOUND || reply.error_code == ALREADY_DELETED);
-        if (!is_gone) {
-            sync_fail(call, "This cluster's registry refused %s %.*s: %.*s", w->write->method,
-                      SYNC_NAME(w->write->target), SYNC_NAME(reply.message));
-            /* The number still means another schema here, so nothing may refer to it or delete it. */
-            s->next = w->write->renumbers ? s->state->pass->write_count : s->next;
-        }
-    }
-    sync_fail(&s->call, "%s", call->failure);
-    if (--s->busy == 0) {
-        write_stage(s);
-    }
+    s->kept->count = job->version_count;
+    memcpy(s->kept->failure, s->step.task.failure, sizeof(s->kept->failure));
+    repeat_outcome(&s->step.task);
 }
 
 /* Starts the next writes that may run together. */
 static void write_stage(struct schema_sync *s)
 {
-    const struct schema_pass *pass = s->state->pass;
+    const struct registry_job *job = s->kept->job;
 
-    if (s->next == pass->write_count || pass->failure[0] != 0 || s->call.run->is_dry_run) {
+    s->state = SCHEMAS_WRITING;
+    if (s->next == job->write_count || job->failure[0] != 0 || s->step.context->is_dry_run) {
         conclude(s);
         return;
     }
-    for (int32_t stage = pass->writes[s->next].stage; s->busy < WRITES_AT_ONCE &&
-                                                      s->next < pass->write_count &&
-                                                      pass->writes[s->next].stage == stage;) {
+    for (int32_t stage = job->writes[s->next].stage; s->busy < WRITES_AT_ONCE &&
+                                                     s->next < job->write_count &&
+                                                     job->writes[s->next].stage == stage;) {
         struct writer *w = &s->writers[s->busy++];
 
-        w->write = &pass->writes[s->next++];
-        w->call.failure[0] = 0;
-        arena_reset(&w->call.arena);
-        if (missing_schemas_check_id(s->call.run->core->image, s->call.run->link, w->write->id) !=
-            OK) {
-            sync_fail(&w->call, "Cannot copy a schema, because %s", err_reason());
-            sync_wait(&w->call, 0, written);
+        w->write = &job->writes[s->next++];
+        w->step.task.failure[0] = 0;
+        arena_reset(w->step.task.arena);
+        if (missing_schemas_check_id(s->step.context->core->image, s->step.context->link,
+                                     w->write->id) != OK) {
+            task_fail(&w->step.task, "Cannot copy a schema, because %s", err_reason());
+            task_sleep(&w->step.task, 0, written);
             continue;
         }
         const struct registry_write_request in = {
             .method = bytes_of(w->write->method),
-            .target = schema_missing_link_target(&w->call.arena, w->write->target,
-                                                 s->call.run->link->link_id),
+            .target = schema_missing_link_target(w->step.task.arena, w->write->target,
+                                                 s->step.context->link->link_id),
             .body = w->write->body,
             .copied = true};
-        sync_ask_local(
-            &w->call, image_controller_id(s->call.run->core->image),
-            (struct broker_call){.api = API_REGISTRY_WRITE, .in = &in, .out = &w->response},
-            written);
+        task_call(&w->step.task,
+                  (struct task_call){.to = task_node(image_controller_id(s->step.task.core->image)),
+                                     .api = API_REGISTRY_WRITE,
+                                     .in = &in,
+                                     .out = &w->response},
+                  written);
     }
 }
 
-/* ---- passes ---- */
-
-static void planned(struct schema_pass *pass)
+static void written(struct task *t)
 {
-    struct schema_state *state = pass->owner;
-    uint64_t now_us = state->core->now_us;
+    struct writer *w = CONTAINER_OF(t, struct writer, step.task);
+    struct schema_sync *s = context_of(t)->state;
+    struct registry_call reply = {.status = w->response.status, .text = w->response.body};
 
-    state->has_plan = true;
-    state->rested_us =
-        now_us + MIN((now_us - state->began_us) * REST_FACTOR, (uint64_t)REST_MAX_US);
-    if (state->waiting != NULL) {
-        timer_wheel_cancel(&state->core->timers, &state->waiting->call.timer);
-        write_stage(state->waiting);
+    ASSERT(s->state == SCHEMAS_WRITING);
+    if (task_failure(t) == NULL && w->response.error_code != KAFKA_NONE) {
+        task_fail(t, "Cannot copy a schema: %s", kafka_error_info(w->response.error_code)->text);
     }
-}
-
-static void begin_pass(struct schema_sync *s)
-{
-    struct schema_state *state = s->state;
-    const struct link_run *run = s->call.run;
-    bool with_settings = run->is_final || state->passes++ % SETTINGS_EVERY == 0;
-
-    drop_pass(state);
-    state->connection_epoch = run->link->connection_epoch;
-    state->began_us = run->core->now_us;
-    if (schema_pass_start(run->core, run->link, with_settings, &state->pass) != OK) {
-        (void)snprintf(state->failure, sizeof(state->failure),
-                       "Cannot read the source's schema registry: %s", err_reason());
-        return;
+    if (task_failure(t) != NULL) {
+        s->next = s->kept->job->write_count;
+    } else if (reply.status != REGISTRY_OK) {
+        (void)registry_take_reply(t->arena, &reply);
+        bool is_gone = strcmp(w->write->method, "DELETE") == 0 &&
+                       (reply.status == REGISTRY_NOT_FOUND || reply.error_code == ALREADY_DELETED);
+        if (!is_gone) {
+            task_fail(t, "This cluster's registry refused %s %.*s: %.*s", w->write->method,
+                      SOURCE_TEXT(w->write->target), SOURCE_TEXT(reply.message));
+            /* The number still means another schema here, so nothing may refer to it or delete it. */
+            s->next = w->write->renumbers ? s->kept->job->write_count : s->next;
+        }
     }
-    state->pass->done = planned;
-    state->pass->owner = state;
-}
-
-static struct schema_state *state_of(struct link_run *run)
-{
-    struct schema_state *state = run->kept != NULL ? run->kept : mem_zalloc(1, sizeof(*state));
-
-    if (state != NULL && state != run->kept) {
-        state->core = run->core;
-        (void)snprintf(state->failure, sizeof(state->failure),
-                       "The source's schema registry is still being read.");
-        run->kept = run->is_dry_run ? NULL : state;
-    }
-    return state;
-}
-
-static void start(struct link_run *run)
-{
-    struct schema_sync *s = sync_begin(run, sizeof(*s));
-    if (s == NULL) {
-        return;
-    }
-    struct schema_state *state = s->state = state_of(run);
-    if (state == NULL) {
-        sync_fail(&s->call, "The broker has too little memory for this step.");
-        sync_finish(&s->call);
-        return;
-    }
-    for (int i = 0; i < WRITES_AT_ONCE; i++) {
-        sync_call_init(&s->writers[i].call, run);
-        s->writers[i].call.failed = written;
-    }
-    sync_call_init(&s->audit.call, run);
-    if (run->link->registry_url.len == 0) {
-        schema_audit_run(&s->audit, &state->audit, audited);
-        return;
-    }
-    if (run->is_final || state->connection_epoch != run->link->connection_epoch ||
-        (state->pass == NULL && run->core->now_us >= state->rested_us)) {
-        begin_pass(s);
-    }
-    state->waiting = s;
-    if (state->pass == NULL) {
-        repeat_outcome(&s->call);
-    } else if (state->has_plan) {
+    task_fail(&s->step.task, "%s", t->failure);
+    if (--s->busy == 0) {
         write_stage(s);
-    } else if (!run->is_final && !run->is_dry_run) {
-        sync_wait(&s->call, PASS_WAIT_US, repeat_outcome);
+    }
+}
+
+/* ---- retrying ---- */
+
+/* Drops a plan that this step has used. A job that is still running stays for a later round. */
+static void leave_plan(struct schema_sync *s)
+{
+    s->kept->waiting = NULL;
+    if (s->step.context->is_dry_run) {
+        free_kept(s->kept);
+    } else if (s->kept->has_plan) {
+        drop_job(s->kept);
+    }
+    s->kept = NULL;
+}
+
+static void retry_missing(struct schema_sync *s)
+{
+    s->state = SCHEMAS_RETRYING;
+    leave_plan(s);
+    missing_schemas_retry(&s->retry, &s->step.task);
+}
+
+static void repeat_outcome(struct task *t)
+{
+    struct schema_sync *s = context_of(t)->state;
+
+    ASSERT(s->state == SCHEMAS_PLANNING || s->state == SCHEMAS_WRITING);
+    context_of(t)->count = s->kept->count;
+    task_fail(t, "%s", s->kept->failure);
+    if (task_failure(t) == NULL) {
+        retry_missing(s);
+    } else {
+        step_finish(t);
+    }
+}
+
+static void audited(struct task *t)
+{
+    struct schema_sync *s = context_of(t)->state;
+
+    ASSERT(s->state == SCHEMAS_AUDITING);
+    task_fail(&s->step.task, "%s", t->failure);
+    retry_missing(s);
+}
+
+static void release(struct task *t)
+{
+    struct schema_sync *s = context_of(t)->state;
+
+    for (int i = 0; i < WRITES_AT_ONCE; i++) {
+        task_deinit(&s->writers[i].step.task);
+    }
+    schema_copy_cancel(s->audit.copy);
+    task_deinit(&s->audit.step.task);
+    schema_copy_cancel(s->retry.copy);
+    if (s->kept != NULL) {
+        leave_plan(s);
     }
 }
 
 const struct link_step link_sync_schemas = {.name = "schemas",
                                             .every = 1,
                                             .is_cluster_wide = true,
+                                            .state_bytes = sizeof(struct schema_sync),
                                             .start = start,
-                                            .cancel = cancel,
-                                            .free = free_state};
+                                            .release = release,
+                                            .free = free_kept};

@@ -1,33 +1,43 @@
-/* broker/links/sync_settings.c: makes the settings of each mirror follow those of its source topic.
+/* broker/links/sync_settings.c: makes the settings of mirrors and of groups follow those on the source.
  *
  * A setting that the source topic overrides is copied, and one that it no longer overrides is removed. The settings that decide which
  * records exist or are accepted are also copied if they are the source broker's defaults and differ from this cluster's. Settings about
  * replicas and storage belong to each cluster, and are left alone.
+ *
+ * Only groups that have settings of their own on the source are touched. Kafka can list those from version 4.1 on.
  */
-#include "broker/links/link_sync.h"
+#include "broker/links/link_steps.h"
 
 #include "broker/image/config_view.h"
-#include "broker/links/sync_call.h"
 #include "protocol/retention_settings.h"
 #include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/incremental_alter_configs.h"
+#include "schema/list_config_resources.h"
 
 enum {
-    TOPICS_PER_REQUEST = 200,
-    SOURCE_TOPIC = 1, /* the protocol's number */
+    NAMES_PER_REQUEST = 200,
+    LIST_TYPES_FROM = 1, /* the first version of ListConfigResources that lists groups */
+    SOURCE_TOPIC = 1,    /* config_source: the topic overrides the setting */
+    SOURCE_GROUP = 8,    /* config_source: the group overrides the setting */
     NOTED_NAMES_MAX = 64,
 };
 
 struct settings_sync {
-    struct sync_call call;
-    int32_t next; /* in run->topics */
+    struct step_task step;
+    int8_t type;          /* RESOURCE_TOPIC or RESOURCE_GROUP */
+    int32_t count, next;  /* of the context's topics, or of `groups` */
+    struct bytes *groups; /* in the context's arena */
+    struct list_config_resources_request list;
+    struct list_config_resources_response listed;
     struct describe_configs_request describe;
     struct describe_configs_response described;
     struct incremental_alter_configs_response altered;
     struct bytes noted[NOTED_NAMES_MAX]; /* each setting is noted for one topic only */
     int noted_count;
 };
+
+/* ---- which settings change ---- */
 
 static bool follows_source_default(enum topic_config_key key)
 {
@@ -54,17 +64,17 @@ static void note_once(struct settings_sync *s, const struct link_topic *topic, s
         }
     }
     if (s->noted_count < NOTED_NAMES_MAX) {
-        s->noted[s->noted_count++] = arena_copy(s->call.run->arena, name);
+        s->noted[s->noted_count++] = arena_copy(s->step.context->arena, name);
     }
-    link_run_note(s->call.run, "The setting %.*s is not copied, for example of topic %.*s: %.*s",
-                  SYNC_NAME(name), BYTES_ARG(topic->name), SYNC_NAME(why));
+    step_note(s->step.context, "The setting %.*s is not copied, for example of topic %.*s: %.*s",
+              SOURCE_TEXT(name), BYTES_ARG(topic->name), SOURCE_TEXT(why));
 }
 
 /* Sets *wanted to the value that the mirror should override, or to null for none. Returns false if the setting is left alone. */
 static bool decide(struct settings_sync *s, const struct link_topic *topic,
                    const struct describe_configs_response_config *from, struct bytes *wanted)
 {
-    const struct core *c = s->call.run->core;
+    const struct core *c = s->step.context->core;
     const struct config_view view = config_view_of(c->config, c->image);
     enum topic_config_key key = topic_config_find(from->name);
     bool is_override = from->config_source == SOURCE_TOPIC;
@@ -75,16 +85,16 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
         why = BYTES("Weir has no such setting.");
     } else if (setting_is_local(from->name)) {
         why = BYTES("each cluster has its own value.");
-        is_override &= s->call.run->is_dry_run;
+        is_override &= s->step.context->is_dry_run;
     } else if (!is_override &&
                (!follows_source_default(key) ||
                 bytes_equal(from->value,
-                            topic_config_default(&view, key, &s->call.arena, &level)))) {
+                            topic_config_default(&view, key, s->step.task.arena, &level)))) {
         *wanted = BYTES_NULL;
         return true;
     } else if (from->value.at == NULL) {
         why = BYTES("the source does not show its value.");
-    } else if (topic_config_check(key, from->value, &s->call.arena, &why) == OK) {
+    } else if (topic_config_check(key, from->value, s->step.task.arena, &why) == OK) {
         *wanted = from->value;
         return true;
     } else {
@@ -100,7 +110,7 @@ static bool decide(struct settings_sync *s, const struct link_topic *topic,
 static bool endangers_kept(struct settings_sync *s, const struct link_topic *topic,
                            const struct describe_configs_response_config *from, struct bytes own)
 {
-    const struct core *c = s->call.run->core;
+    const struct core *c = s->step.context->core;
     const struct config_view view = config_view_of(c->config, c->image);
     const struct mirror_record *mirror =
         topic->local == NULL ? NULL : image_mirror(c->image, topic->local->id);
@@ -110,7 +120,8 @@ static bool endangers_kept(struct settings_sync *s, const struct link_topic *top
         return false;
     }
     if (own.at == NULL) {
-        own = topic_config_default(&view, topic_config_find(from->name), &s->call.arena, &level);
+        own =
+            topic_config_default(&view, topic_config_find(from->name), s->step.task.arena, &level);
     }
     const bool deletes_more = setting_deletes_more(from->name, own, from->value);
 
@@ -125,110 +136,215 @@ static bool endangers_kept(struct settings_sync *s, const struct link_topic *top
     return false;
 }
 
-static void plan_topic(struct settings_sync *s, const struct link_topic *topic,
-                       const struct describe_configs_response_result *from,
-                       struct incremental_alter_configs_request_resource *out)
+/* Returns false, and notes why, if a group cannot have the source's value here. */
+static bool is_usable(struct task *t, struct bytes group,
+                      const struct describe_configs_response_config *from)
 {
-    const struct image_topic *local =
-        topic->local == NULL ? NULL : image_topic_by_id(s->call.run->core->image, topic->local->id);
-    const struct own_configs own = {local == NULL ? NULL : local->configs,
-                                    local == NULL ? 0 : local->config_count};
+    const struct config_view view = config_view_of(t->core->config, t->core->image);
+    enum group_config_key key = group_config_find(from->name);
+    struct bytes why = BYTES("Weir has no such setting, or the source hides its value.");
 
-    out->resource_type = RESOURCE_TOPIC;
-    out->resource_name = topic->name;
-    out->configs = incremental_alter_configs_request_configs_new(&s->call.arena, from->configs.len);
-    int32_t room = out->configs.len;
-    out->configs.len = 0;
-    for (int32_t i = 0; i < room; i++) {
-        struct bytes name = from->configs.at[i].name, wanted;
+    if (key != GROUP_CONFIG_KEY_COUNT && from->value.at != NULL &&
+        group_config_check(&view, key, from->value, t->arena, &why) == OK) {
+        return true;
+    }
+    step_note(context_of(t), "The setting %.*s of group %.*s is not copied: %.*s",
+              SOURCE_TEXT(from->name), SOURCE_TEXT(group), SOURCE_TEXT(why));
+    return false;
+}
 
-        if (decide(s, topic, &from->configs.at[i], &wanted) &&
-            !endangers_kept(s, topic, &from->configs.at[i], own_config(own, name))) {
-            sync_plan_setting(&out->configs, name, own_config(own, name), wanted);
-        }
+/* Adds a change if the two values differ. Null means that the setting is not overridden. */
+static void plan_setting(struct incremental_alter_configs_request_configs *configs,
+                         struct bytes name, struct bytes now, struct bytes wanted)
+{
+    enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
+
+    if ((wanted.at == NULL) != (now.at == NULL) || !bytes_equal(wanted, now)) {
+        configs->at[configs->len++] = (struct incremental_alter_configs_request_config){
+            .name = name,
+            .config_operation = wanted.at == NULL ? OPERATION_DELETE : OPERATION_SET,
+            .value = wanted};
     }
 }
 
-static void describe_next(struct sync_call *call);
-
-static void altered(struct sync_call *call)
+/* `topic` is NULL for a group. */
+static struct incremental_alter_configs_request_configs
+plan_changes(struct settings_sync *s, const struct link_topic *topic,
+             const struct describe_configs_response_result *from)
 {
-    const struct settings_sync *s = CONTAINER_OF(call, struct settings_sync, call);
+    struct task *t = &s->step.task;
+    const struct image_topic *local = topic == NULL || topic->local == NULL
+                                          ? NULL
+                                          : image_topic_by_id(t->core->image, topic->local->id);
+    struct incremental_alter_configs_request_configs changes =
+        incremental_alter_configs_request_configs_new(t->arena, from->configs.len);
+    const int32_t room = changes.len;
+    struct own_configs own = {0};
 
-    sync_report_settings(call, &s->altered, "topic");
-    describe_next(call);
+    if (topic == NULL) {
+        own.at = image_group_configs(t->core->image, from->resource_name, &own.len);
+    } else if (local != NULL) {
+        own = (struct own_configs){local->configs, local->config_count};
+    }
+    changes.len = 0;
+    for (int32_t i = 0; i < room; i++) {
+        const struct describe_configs_response_config *c = &from->configs.at[i];
+        const struct bytes now = own_config(own, c->name);
+        struct bytes wanted = c->config_source == SOURCE_GROUP ? c->value : BYTES_NULL;
+
+        if (topic != NULL
+                ? decide(s, topic, c, &wanted) && !endangers_kept(s, topic, c, now)
+                : c->config_source != SOURCE_GROUP || is_usable(t, from->resource_name, c)) {
+            plan_setting(&changes, c->name, now, wanted);
+        }
+    }
+    return changes;
 }
 
-static void described(struct sync_call *call)
+/* ---- the requests, in order ---- */
+
+static task_step listed, describe_next, described, altered;
+
+static void start_topics(struct task *t)
 {
-    struct settings_sync *s = CONTAINER_OF(call, struct settings_sync, call);
+    struct settings_sync *s = context_of(t)->state;
+
+    s->type = RESOURCE_TOPIC;
+    s->count = context_of(t)->topic_count;
+    describe_next(t);
+}
+
+static void start_groups(struct task *t)
+{
+    struct settings_sync *s = context_of(t)->state;
+
+    s->type = RESOURCE_GROUP;
+    s->list.resource_types = (struct int8_array){&s->type, 1};
+    step_call_source(t, OUTBOUND_ANY_BROKER,
+                     (struct outbound_call){.api = API_LIST_CONFIG_RESOURCES,
+                                            .version_min = LIST_TYPES_FROM,
+                                            .in = &s->list,
+                                            .out = &s->listed},
+                     listed);
+}
+
+static void listed(struct task *t)
+{
+    struct settings_sync *s = context_of(t)->state;
+    struct arena *arena = context_of(t)->arena;
+
+    if (s->listed.error_code != KAFKA_NONE) {
+        step_error(t, s->listed.error_code, BYTES_NULL,
+                   "Cannot list the source's group settings, which needs DescribeConfigs on its "
+                   "cluster");
+    }
+    s->groups = ARENA_ARRAY(arena, struct bytes, s->listed.config_resources.len);
+    for (int32_t i = 0; s->groups != NULL && i < s->listed.config_resources.len; i++) {
+        struct bytes name = s->listed.config_resources.at[i].resource_name;
+
+        if (step_wants_group(context_of(t), name)) {
+            s->groups[s->count++] = arena_copy(arena, name);
+        }
+    }
+    if (arena->exhausted) {
+        task_fail(t, "The source has more group settings than this broker can compare.");
+        s->count = 0;
+    }
+    describe_next(t);
+}
+
+static void describe_next(struct task *t)
+{
+    struct settings_sync *s = context_of(t)->state;
+    const int32_t count = MIN(s->count - s->next, NAMES_PER_REQUEST);
+
+    if (count == 0 || t->arena->exhausted) {
+        step_finish(t);
+        return;
+    }
+    arena_reset(t->arena);
+    describe_configs_request_init(&s->describe);
+    s->describe.resources = describe_configs_request_resources_new(t->arena, count);
+    for (int32_t i = 0; i < s->describe.resources.len; i++, s->next++) {
+        s->describe.resources.at[i].resource_type = s->type;
+        s->describe.resources.at[i].resource_name =
+            s->type == RESOURCE_TOPIC ? context_of(t)->topics[s->next].name : s->groups[s->next];
+        s->describe.resources.at[i].configuration_keys.len = -1;
+    }
+    step_call_source(t, OUTBOUND_ANY_BROKER,
+                     (struct outbound_call){
+                         .api = API_DESCRIBE_CONFIGS, .in = &s->describe, .out = &s->described},
+                     described);
+}
+
+static void described(struct task *t)
+{
+    struct step_context *context = context_of(t);
+    struct settings_sync *s = context->state;
+    const bool is_topic = s->type == RESOURCE_TOPIC;
     struct incremental_alter_configs_request in;
 
     incremental_alter_configs_request_init(&in);
     in.resources = incremental_alter_configs_request_resources_new(
-        &call->arena, MIN(s->described.results.len, s->describe.resources.len));
-    int32_t room = in.resources.len;
+        t->arena, MIN(s->described.results.len, s->describe.resources.len));
+    const int32_t room = in.resources.len;
+
     in.resources.len = 0;
     for (int32_t i = 0; i < room; i++) {
         const struct describe_configs_response_result *r = &s->described.results.at[i];
-        const struct link_topic *topic = sync_find_topic(call->run, r->resource_name);
+        const struct link_topic *topic =
+            is_topic ? step_find_mirror(context, r->resource_name) : NULL;
+        struct incremental_alter_configs_request_resource *out = &in.resources.at[in.resources.len];
 
-        if (topic == NULL || !sync_is_mirror(call->run, topic) ||
-            r->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        if (is_topic && (topic == NULL || r->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)) {
             continue;
         }
         if (r->error_code != KAFKA_NONE) {
-            sync_report(call, r->error_code, BYTES_NULL,
-                        "Cannot read the settings of topic %.*s on the source, which needs "
-                        "DescribeConfigs",
-                        BYTES_ARG(topic->name));
-            continue;
+            step_error(
+                t, r->error_code, BYTES_NULL,
+                "Cannot read the settings of %s %.*s on the source, which needs DescribeConfigs",
+                is_topic ? "topic" : "group", SOURCE_TEXT(r->resource_name));
+        } else if (is_topic || step_wants_group(context, r->resource_name)) {
+            context->count++;
+            out->resource_type = s->type;
+            out->resource_name = r->resource_name;
+            out->configs = plan_changes(s, topic, r);
+            in.resources.len += out->configs.len > 0;
         }
-        call->run->count++;
-        plan_topic(s, topic, r, &in.resources.at[in.resources.len]);
-        in.resources.len += in.resources.at[in.resources.len].configs.len > 0;
     }
-    if (in.resources.len == 0 || call->run->is_dry_run) {
-        describe_next(call);
+    if (in.resources.len == 0 || context->is_dry_run) {
+        describe_next(t);
         return;
     }
-    sync_ask_local(
-        call, BROKER_CALL_ANY,
-        (struct broker_call){.api = API_INCREMENTAL_ALTER_CONFIGS, .in = &in, .out = &s->altered},
-        altered);
+    task_call(t,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_INCREMENTAL_ALTER_CONFIGS,
+                                 .in = &in,
+                                 .out = &s->altered},
+              altered);
 }
 
-static void describe_next(struct sync_call *call)
+static void altered(struct task *t)
 {
-    struct settings_sync *s = CONTAINER_OF(call, struct settings_sync, call);
-    int32_t count = MIN(call->run->topic_count - s->next, TOPICS_PER_REQUEST);
+    const struct settings_sync *s = context_of(t)->state;
 
-    if (count == 0 || call->arena.exhausted) {
-        sync_finish(call);
-        return;
+    for (int32_t i = 0; i < s->altered.responses.len; i++) {
+        const struct incremental_alter_configs_response_resource *r = &s->altered.responses.at[i];
+
+        if (r->error_code != KAFKA_NONE) {
+            step_error(t, r->error_code, r->error_message, "Cannot change the settings of %s %.*s",
+                       s->type == RESOURCE_TOPIC ? "topic" : "group",
+                       SOURCE_TEXT(r->resource_name));
+        }
     }
-    arena_reset(&call->arena);
-    describe_configs_request_init(&s->describe);
-    s->describe.resources = describe_configs_request_resources_new(&call->arena, count);
-    for (int32_t i = 0; i < s->describe.resources.len; i++) {
-        s->describe.resources.at[i].resource_type = RESOURCE_TOPIC;
-        s->describe.resources.at[i].resource_name = call->run->topics[s->next++].name;
-        s->describe.resources.at[i].configuration_keys.len = -1;
-    }
-    sync_ask_source(call, OUTBOUND_ANY_BROKER,
-                    (struct outbound_call){
-                        .api = API_DESCRIBE_CONFIGS, .in = &s->describe, .out = &s->described},
-                    described);
+    describe_next(t);
 }
 
-static void start(struct link_run *run)
-{
-    struct settings_sync *s = sync_begin(run, sizeof(*s));
-
-    if (s != NULL) {
-        describe_next(&s->call);
-    }
-}
-
-const struct link_step link_sync_settings = {
-    .name = "settings", .every = 3, .start = start, .cancel = sync_cancel};
+const struct link_step link_sync_settings = {.name = "settings",
+                                             .every = 3,
+                                             .state_bytes = sizeof(struct settings_sync),
+                                             .start = start_topics};
+const struct link_step link_sync_group_settings = {.name = "group-settings",
+                                                   .every = 6,
+                                                   .state_bytes = sizeof(struct settings_sync),
+                                                   .start = start_groups};

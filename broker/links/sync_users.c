@@ -2,9 +2,8 @@
  *
  * The protocol never reveals a credential, so users cannot be copied. Their clients could not log in after a move.
  */
-#include "broker/links/link_sync.h"
+#include "broker/links/link_steps.h"
 
-#include "broker/links/sync_call.h"
 #include "protocol/sasl/mechanism.h"
 #include "schema/apis.h"
 #include "schema/describe_user_scram_credentials.h"
@@ -12,59 +11,60 @@
 enum { MECHANISM_SHA_256 = 1 }; /* the protocol's number */
 
 struct user_sync {
-    struct sync_call call;
+    struct step_task step;
     struct describe_user_scram_credentials_request describe;
     struct describe_user_scram_credentials_response described;
 };
 
-static void check_user(struct link_run *run,
+static void check_user(struct step_context *context,
                        const struct describe_user_scram_credentials_response_result *user)
 {
     for (int32_t i = 0; i < user->credential_infos.len; i++) {
         const struct user_scram_credential_record probe = {
             .name = user->user, .mechanism = user->credential_infos.at[i].mechanism};
 
-        if (image_record_find(run->image, RECORDS_SCRAM, &probe) == NULL) {
-            link_run_note(run,
-                          "User %.*s has no %s password on this cluster, and passwords cannot be "
-                          "copied. Set one with 'weir user'.",
-                          SYNC_NAME(user->user),
-                          sasl_mechanism_name(probe.mechanism == MECHANISM_SHA_256
-                                                  ? SASL_SCRAM_SHA_256
-                                                  : SASL_SCRAM_SHA_512));
+        if (image_record_find(context->image, RECORDS_SCRAM, &probe) == NULL) {
+            step_note(context,
+                      "User %.*s has no %s password on this cluster, and passwords cannot be "
+                      "copied. Set one with 'weir user'.",
+                      SOURCE_TEXT(user->user),
+                      sasl_mechanism_name(probe.mechanism == MECHANISM_SHA_256
+                                              ? SASL_SCRAM_SHA_256
+                                              : SASL_SCRAM_SHA_512));
         }
     }
 }
 
-static void described(struct sync_call *call)
+static void described(struct task *t)
 {
-    const struct user_sync *s = CONTAINER_OF(call, struct user_sync, call);
+    const struct user_sync *s = context_of(t)->state;
 
     if (s->described.error_code != KAFKA_NONE) {
-        sync_report(call, s->described.error_code, BYTES_NULL,
-                    "Cannot list the source's users, which needs Describe on its cluster");
+        step_error(t, s->described.error_code, BYTES_NULL,
+                   "Cannot list the source's users, which needs Describe on its cluster");
     }
     for (int32_t i = 0; i < s->described.results.len; i++) {
-        call->run->count++;
-        check_user(call->run, &s->described.results.at[i]);
+        context_of(t)->count++;
+        check_user(context_of(t), &s->described.results.at[i]);
     }
-    sync_finish(call);
+    step_finish(t);
 }
 
-static void start(struct link_run *run)
+static void start(struct task *t)
 {
-    struct user_sync *s = sync_begin(run, sizeof(*s));
+    struct user_sync *s = context_of(t)->state;
 
-    if (s != NULL) {
-        /* An empty list means all users. So does null, but Kafka never sends its refusal then. */
-        s->describe.users.len = 0;
-        sync_ask_source(&s->call, OUTBOUND_ANY_BROKER,
-                        (struct outbound_call){.api = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
-                                               .in = &s->describe,
-                                               .out = &s->described},
-                        described);
-    }
+    /* An empty list means all users. Null does too, but Kafka does not respond if it refuses a null list. */
+    s->describe.users.len = 0;
+    step_call_source(t, OUTBOUND_ANY_BROKER,
+                     (struct outbound_call){.api = API_DESCRIBE_USER_SCRAM_CREDENTIALS,
+                                            .in = &s->describe,
+                                            .out = &s->described},
+                     described);
 }
 
-const struct link_step link_sync_users = {
-    .name = "users", .every = 6, .is_cluster_wide = true, .start = start, .cancel = sync_cancel};
+const struct link_step link_sync_users = {.name = "users",
+                                          .every = 6,
+                                          .is_cluster_wide = true,
+                                          .state_bytes = sizeof(struct user_sync),
+                                          .start = start};

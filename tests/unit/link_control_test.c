@@ -2,7 +2,7 @@
 #include "tests/sim/link_stage.h"
 
 #include "broker/core/request.h"
-#include "broker/links/link_report.h"
+#include "broker/links/step_report.h"
 #include "broker/metadata/link_records.h"
 #include "broker/security/authorizer.h"
 #include "schema/create_acls.h"
@@ -228,7 +228,7 @@ TEST(link_mirrors_only_the_valid_topics_of_a_source_that_reports_nonsense)
     link_stage_free(&s);
 }
 
-TEST(link_reports_a_topic_that_the_controller_refuses)
+TEST(step_reports_a_topic_that_the_controller_refuses)
 {
     struct link_stage s;
     struct trio *t = &s.target;
@@ -249,17 +249,17 @@ TEST(link_reports_a_topic_that_the_controller_refuses)
 
 TEST(link_notes_are_bounded_and_have_no_control_characters)
 {
-    struct link_report report;
+    struct step_report report;
 
-    link_report_init(&report);
+    step_report_init(&report);
     for (int i = 0; i < LINK_NOTES_MAX + 3; i++) {
-        link_report_note(&report, "\x1b[2J%*d", 2 * LINK_TEXT_BYTES, i);
+        step_report_note(&report, "\x1b[2J%*d", 2 * LINK_TEXT_BYTES, i);
     }
-    const struct string_array notes = link_report_notes(&report, arena);
+    const struct string_array notes = step_report_notes(&report, arena);
 
     CHECK_EQ(notes.len, LINK_NOTES_MAX + 1);
     CHECK(notes.at[0].at[0] == '?' && text_has(notes.at[LINK_NOTES_MAX], "3 more"));
-    link_report_deinit(&report);
+    step_report_deinit(&report);
 }
 
 TEST(link_records_that_contradict_the_image_are_corrupt)

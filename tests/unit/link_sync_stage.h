@@ -2,7 +2,6 @@
 #pragma once
 
 #include "broker/links/link_steps.h"
-#include "broker/links/link_sync.h"
 #include "broker/security/owner.h"
 #include "tests/sim/link_stage.h"
 #include "tests/sim/share_requests.h"
@@ -12,7 +11,7 @@
 
 struct stage {
     struct trio source, target;
-    struct link_runner runner;
+    struct link_steps steps;
     struct link_filter filter;
     struct outbound *client;
     struct caller owner;
@@ -49,16 +48,16 @@ static inline struct stage *stage_new(struct arena *arena, const char *const *so
     stage_produce(&s->source, (struct stage_batch){.count = 100});
     stage_find_coordinator(&s->source);
     in.skipped_steps = string_array_new(arena, LINK_STEPS_MAX);
-    for (in.skipped_steps.len = 0; link_steps[in.skipped_steps.len] != NULL;
+    for (in.skipped_steps.len = 0; link_step_table[in.skipped_steps.len] != NULL;
          in.skipped_steps.len++) {
         in.skipped_steps.at[in.skipped_steps.len] =
-            bytes_of(link_steps[in.skipped_steps.len]->name);
+            bytes_of(link_step_table[in.skipped_steps.len]->name);
     }
     CHECK_EQ(link_create(&s->target, NULL, in).error_code, KAFKA_NONE);
     AWAIT(&s->target, stage_topic(&s->target, JOBS) != NULL);
     stage_run_ms(&s->target, 2000);
     struct core *c = trio_enter(&s->target, 0, 0);
-    link_runner_init(&s->runner, c);
+    link_steps_init(&s->steps, c);
     owner_of(c->config, image_link_by_name(c->image, LINK)->owner, &s->owner);
     s->owner.principal = arena_copy(arena, s->owner.principal);
     trio_leave(c);
@@ -71,16 +70,16 @@ static inline void stage_free(struct stage *s)
 {
     struct core *c = trio_enter(&s->target, 0, 0);
 
-    link_runner_deinit(&s->runner);
+    link_steps_deinit(&s->steps);
     outbound_free(s->client);
     trio_leave(c);
     trio_free(&s->target);
     trio_free(&s->source);
 }
 
-static inline void ran(struct link_runner *r)
+static inline void ran(struct link_steps *r)
 {
-    CONTAINER_OF(r, struct stage, runner)->is_done = true;
+    CONTAINER_OF(r, struct stage, steps)->is_done = true;
 }
 
 /* Returns the step's row, and in *image a reference to drop after the run. */
@@ -97,28 +96,29 @@ static inline int begin(struct stage *s, const struct link_step *step, const str
     link->link_id.at[0] ^= s->is_new_link;
     link->skipped_steps = string_array_new(arena, link->skipped_steps.len);
     for (int i = 0; i < link->skipped_steps.len; i++) {
-        link->skipped_steps.at[i] = bytes_of(link_steps[i] == step ? "" : link_steps[i]->name);
-        row = link_steps[i] == step ? i : row;
+        link->skipped_steps.at[i] =
+            bytes_of(link_step_table[i] == step ? "" : link_step_table[i]->name);
+        row = link_step_table[i] == step ? i : row;
     }
     *topic = (struct link_topic){.name = JOBS,
                                  .partition_count = 1,
                                  .local = s->is_dry_run ? NULL : image_topic_by_name(*image, JOBS),
                                  .local_ends = s->is_dry_run ? NULL : &s->end};
     s->is_done = false;
-    link_runner_hurry(&s->runner);
-    link_runner_start(&s->runner,
-                      &(struct link_run){.core = c,
-                                         .image = *image,
-                                         .link = link,
-                                         .owner = s->owner,
-                                         .source = s->client,
-                                         .source_brokers = &s->source_broker,
-                                         .source_broker_count = 1,
-                                         .topics = topic,
-                                         .topic_count = 1,
-                                         .is_dry_run = s->is_dry_run,
-                                         .is_final = s->is_final},
-                      &s->filter, ran);
+    link_steps_hurry(&s->steps);
+    link_steps_start(&s->steps,
+                     &(struct step_context){.core = c,
+                                            .image = *image,
+                                            .link = link,
+                                            .owner = s->owner,
+                                            .source = s->client,
+                                            .source_brokers = &s->source_broker,
+                                            .source_broker_count = 1,
+                                            .topics = topic,
+                                            .topic_count = 1,
+                                            .is_dry_run = s->is_dry_run,
+                                            .is_final = s->is_final},
+                     &s->filter, ran);
     trio_leave(c);
     return row;
 }
@@ -127,7 +127,7 @@ static inline int begin(struct stage *s, const struct link_step *step, const str
 static inline bool run(struct stage *s, const struct link_step *step)
 {
     const struct image *image;
-    const struct link_report *report = &s->runner.states[begin(s, step, &image)].report;
+    const struct step_report *report = &s->steps.states[begin(s, step, &image)].report;
 
     CHECK(sim_run_until(s->target.sim, trio_is_true, &s->is_done, 3 * (uint64_t)TRIO_PATIENCE_US));
     image_unref(image);

@@ -1,6 +1,6 @@
 /* tests/unit/link_sync_test.c: the steps that copy settings, offsets, ACLs and quotas. Each test runs a step by itself, so that it
  * chooses the moment and the ends of the mirrors. tests/clients/link_schemas_test.py covers schemas. */
-#include "broker/links/link_sync.h"
+#include "broker/links/link_steps.h"
 
 #include "broker/image/config_view.h"
 #include "broker/security/acl_index.h"
@@ -217,7 +217,7 @@ TEST(link_sync_copies_many_groups_and_leaves_an_active_one_alone)
             CHECK(sim_step(s->target.sim));
         }
         struct core *c = trio_enter(&s->target, 0, 0);
-        link_runner_cancel(&s->runner);
+        link_steps_cancel(&s->steps);
         trio_leave(c);
         image_unref(image);
     }

@@ -1,6 +1,6 @@
-/* broker/links/link_watch.c: stores in the metadata what the leaders of a link's mirrors report.
+/* broker/links/local_round.c: stores in the metadata what the leaders of a link's mirrors report.
  *
- * It stops a topic when one partition cannot go on, records lost ranges and where copying ended, and decides whether a reversed topic
+ * The round stops a topic when one partition cannot go on, records lost ranges and where copying ended, and decides whether a reversed topic
  * can be continued. A report counts only if its leader follows the same revision of the mirror's record.
  */
 #include "broker/links/link_task_internal.h"
@@ -9,10 +9,10 @@
 #include "broker/links/link_truncation.h"
 #include "broker/links/mirror_marks.h"
 
-enum { UPDATE_PARTITIONS_MAX = 5000 }; /* more wait for the next pass */
+enum { UPDATE_PARTITIONS_MAX = 5000 }; /* in one update; further mirrors wait for the next round */
 
 /* Returns the partition's report if it is about the current record, or NULL. */
-static const struct link_status_response_partition *report_of(const struct surveyed_mirror *m,
+static const struct link_status_response_partition *report_of(const struct reported_mirror *m,
                                                               int32_t partition)
 {
     const struct link_status_response_partition *status = m->partitions[partition].status;
@@ -20,8 +20,8 @@ static const struct link_status_response_partition *report_of(const struct surve
     return status != NULL && status->revision == m->record->revision ? status : NULL;
 }
 
-/* For a partition that is known to have one. */
-static const struct link_status_response_partition *known_report(const struct surveyed_mirror *m,
+/* Like report_of(), for a partition that is known to have a report. */
+static const struct link_status_response_partition *known_report(const struct reported_mirror *m,
                                                                  int32_t partition)
 {
     const struct link_status_response_partition *status = report_of(m, partition);
@@ -30,7 +30,7 @@ static const struct link_status_response_partition *known_report(const struct su
     return status;
 }
 
-static bool has_new_loss(const struct surveyed_mirror *m, int32_t partition)
+static bool has_new_loss(const struct reported_mirror *m, int32_t partition)
 {
     const struct link_status_response_partition *status = report_of(m, partition);
 
@@ -39,13 +39,13 @@ static bool has_new_loss(const struct surveyed_mirror *m, int32_t partition)
 }
 
 /* Adds a change with the stored offsets and the newly lost ranges. Its partitions are empty if the arena is exhausted. */
-static struct update_mirrors_request_change *change_with_offsets(struct link_pass *p,
-                                                                 const struct surveyed_mirror *m)
+static struct update_mirrors_request_change *change_with_offsets(struct link_round *r,
+                                                                 const struct reported_mirror *m)
 {
-    struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+    struct update_mirrors_request_change *change = link_round_change(r, m->record);
 
     change->partitions =
-        update_mirrors_request_partitions_new(&p->arena, m->topic->partition_count);
+        update_mirrors_request_partitions_new(r->task.arena, m->topic->partition_count);
     for (int32_t i = 0; i < change->partitions.len; i++) {
         const struct mirror_record_partition stored = mirror_partition_offsets(m->record, i);
         const bool is_new = has_new_loss(m, i);
@@ -59,22 +59,22 @@ static struct update_mirrors_request_change *change_with_offsets(struct link_pas
     return change;
 }
 
-static void stop(struct link_pass *p, const struct surveyed_mirror *m, int8_t reason,
+static void stop(struct link_round *r, const struct reported_mirror *m, int8_t reason,
                  struct bytes message)
 {
-    struct update_mirrors_request_change *change = change_with_offsets(p, m);
+    struct update_mirrors_request_change *change = change_with_offsets(r, m);
 
     change->state = MIRROR_STOPPED;
     change->stop_reason = reason;
     change->message = message;
     change->accepts_loss = false;
     log_warn("a mirror topic has stopped", "link=%.*s topic=%.*s reason=%s",
-             BYTES_ARG(p->link->name), BYTES_ARG(m->topic->name),
+             BYTES_ARG(r->link->name), BYTES_ARG(m->topic->name),
              mirror_stop_name((enum mirror_stop)reason));
 }
 
 /* Has the source responded since the operator accepted the loss, and is nothing left to skip? */
-static bool is_past_loss(const struct link_pass *p, const struct surveyed_mirror *m,
+static bool is_past_loss(const struct link_round *r, const struct reported_mirror *m,
                          int32_t partition)
 {
     const struct link_status_response_partition *status = report_of(m, partition);
@@ -85,13 +85,13 @@ static bool is_past_loss(const struct link_pass *p, const struct surveyed_mirror
         return false;
     }
     return status != NULL && status->lag_records >= 0 && status->contact_age_ms >= 0 &&
-           status->contact_age_ms < p->task->core->wall_ms - m->record->state_ms &&
+           status->contact_age_ms < r->parent->core->wall_ms - m->record->state_ms &&
            status->source_start_offset >= 0 && status->end_offset >= status->source_start_offset;
 }
 
-/* These three return true if they have to look again soon. */
+/* Each review_ function returns true if the next round should come soon. */
 
-static bool review_copying(struct link_pass *p, const struct surveyed_mirror *m)
+static bool review_copying(struct link_round *r, const struct reported_mirror *m)
 {
     bool has_loss = false, ends_loss = m->record->accepts_loss;
 
@@ -99,33 +99,35 @@ static bool review_copying(struct link_pass *p, const struct surveyed_mirror *m)
         const struct link_status_response_partition *status = report_of(m, i);
 
         if (status != NULL && status->stop_reason > 0 && status->stop_reason < MIRROR_STOP_COUNT) {
-            stop(p, m, status->stop_reason,
-                 arena_format(&p->arena, "Partition %d: %.*s", i, BYTES_ARG(status->message)));
+            stop(r, m, status->stop_reason,
+                 arena_format(r->task.arena, "Partition %d: %.*s", i, BYTES_ARG(status->message)));
             return false;
         }
         has_loss = has_loss || has_new_loss(m, i);
-        ends_loss = ends_loss && is_past_loss(p, m, i);
+        ends_loss = ends_loss && is_past_loss(r, m, i);
     }
     if (has_loss || ends_loss) {
-        change_with_offsets(p, m)->accepts_loss = m->record->accepts_loss && !ends_loss;
+        change_with_offsets(r, m)->accepts_loss = m->record->accepts_loss && !ends_loss;
     } else {
-        mirror_marks_store(p, m);
+        mirror_marks_store(r, m);
     }
     return m->record->accepts_loss;
 }
 
-static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *m)
+static bool review_reversing(struct link_round *r, const struct reported_mirror *m)
 {
     int32_t differing = -1;
 
     if (link_truncation_lacks_replica(m->topic, m->record)) {
-        (void)link_pass_change(p, m->record); /* the controller names another */
+        (void)link_round_change(r, m->record); /* the controller names another replica */
         return true;
     }
     for (int32_t i = m->topic->partition_count - 1; i >= 0; i--) {
         const struct link_status_response_partition *status = report_of(m, i);
 
         if (status == NULL || !status->is_read_only) {
+            log_debug("a reversal waits for a partition", "topic=%.*s partition=%d reported=%d",
+                      BYTES_ARG(m->topic->name), i, status != NULL);
             return true;
         }
         if (status->end_offset != mirror_partition_offsets(m->record, i).end_offset) {
@@ -133,7 +135,7 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
         }
     }
     if (differing < 0) {
-        struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+        struct update_mirrors_request_change *change = link_round_change(r, m->record);
 
         change->state = MIRROR_COPYING;
         change->message = BYTES("");
@@ -146,9 +148,9 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
             reason = MIRROR_STOP_EXTRA_RECORDS;
         }
     }
-    stop(p, m, reason,
+    stop(r, m, reason,
          arena_format(
-             &p->arena,
+             r->task.arena,
              "Partition %d ends at offset %" PRId64 ", but the other cluster copied it up "
              "to offset %" PRId64
              ". Run `weir link reverse` to save and remove the records that only this cluster has.",
@@ -159,11 +161,11 @@ static bool review_reversing(struct link_pass *p, const struct surveyed_mirror *
 
 /* A log is promoted only on the controller's order. If the record says otherwise, either it is outdated, and the controller ignores
  * this change, or a rebuild of the metadata quorum has lost that order. Producers may have written since, so the order is restored. */
-static bool restores_failover(struct link_pass *p, const struct surveyed_mirror *m)
+static bool restores_failover(struct link_round *r, const struct reported_mirror *m)
 {
     for (int32_t i = 0; !mirror_is_writable(m->record) && i < m->topic->partition_count; i++) {
         if (report_of(m, i) != NULL && report_of(m, i)->is_writable) {
-            struct update_mirrors_request_change *change = link_pass_change(p, m->record);
+            struct update_mirrors_request_change *change = link_round_change(r, m->record);
 
             change->state = MIRROR_FAILED_OVER;
             change->partitions.len = m->record->state == MIRROR_REVERSING ? 0 : -1;
@@ -178,14 +180,14 @@ static bool has_ends(const struct mirror_record *record)
     return record->partitions.len > 0 && record->partitions.at[0].end_offset >= 0;
 }
 
-static bool review_writable(struct link_pass *p, const struct surveyed_mirror *m)
+static bool review_writable(struct link_round *r, const struct reported_mirror *m)
 {
     for (int32_t i = 0; i < m->topic->partition_count; i++) {
         if (report_of(m, i) == NULL || !report_of(m, i)->is_writable) {
             return true;
         }
     }
-    struct update_mirrors_request_change *change = change_with_offsets(p, m);
+    struct update_mirrors_request_change *change = change_with_offsets(r, m);
 
     for (int32_t i = 0; i < change->partitions.len; i++) {
         const struct link_status_response_partition *status = known_report(m, i);
@@ -199,57 +201,69 @@ static bool review_writable(struct link_pass *p, const struct surveyed_mirror *m
     return false;
 }
 
-static bool is_watched(const struct link_record *link, const struct mirror_record *record)
+static bool needs_review(const struct link_record *link, const struct mirror_record *record)
 {
     return mirror_is_writable(record)
                ? !has_ends(record)
                : mirror_is_copying(link, record) || record->state == MIRROR_REVERSING;
 }
 
-static void stored(struct link_pass *p, const char *failure)
+/* ---- the states, in order ---- */
+
+static void leaders_responded(struct status_query *s);
+static void stored(struct task *task);
+
+void local_round_start(struct task *task)
 {
-    link_pass_end(p, failure == NULL ? p->task->watch_pause_us : p->task->interval_us);
-}
+    struct link_round *r = CONTAINER_OF(task, struct link_round, task);
 
-static void surveyed(struct link_survey *s)
-{
-    struct link_pass *p = CONTAINER_OF(s, struct link_pass, survey);
-    struct link_task *t = p->task;
-    int32_t partitions = 0;
-    bool is_urgent = false;
-
-    for (int32_t i = 0; i < s->mirror_count && partitions < UPDATE_PARTITIONS_MAX; i++) {
-        const struct surveyed_mirror *m = &s->mirrors[i];
-        const int32_t changes = p->update.changes.len;
-
-        if (!is_watched(p->link, m->record) || restores_failover(p, m)) {
-            continue;
-        }
-        is_urgent |= mirror_is_writable(m->record)          ? review_writable(p, m)
-                     : m->record->state == MIRROR_REVERSING ? review_reversing(p, m)
-                                                            : review_copying(p, m);
-        partitions += p->update.changes.len > changes ? m->topic->partition_count : 0;
+    if (r->is_wanted) {
+        r->parent->local_pause_us = LINK_SOON_US;
     }
-    t->watch_pause_us = is_urgent ? MIN(2 * t->watch_pause_us, t->interval_us) : t->interval_us;
-    link_pass_store(p, stored);
-}
-
-void link_watch_start(struct timer *timer)
-{
-    struct link_pass *p = CONTAINER_OF(timer, struct link_pass, timer);
-
-    if (p->is_wanted) {
-        p->task->watch_pause_us = LINK_SOON_US;
-    }
-    if (!link_pass_begin(p)) {
+    if (!link_round_begin(r)) {
         return;
     }
-    for (int32_t i = 0; i < p->survey.mirror_count; i++) {
-        if (is_watched(p->link, p->survey.mirrors[i].record)) {
-            p->survey.omits_steady = true;
-            link_survey_start(&p->survey, surveyed);
+    for (int32_t i = 0; i < r->status.mirror_count; i++) {
+        if (needs_review(r->link, r->status.mirrors[i].record)) {
+            r->status.omits_steady = true;
+            link_round_enter(r, ROUND_ASKING_LEADERS);
+            status_query_start(&r->status, leaders_responded);
             return;
         }
     }
-    link_pass_end(p, LINK_IDLE);
+    link_round_end(r, LINK_IDLE);
+}
+
+static void leaders_responded(struct status_query *s)
+{
+    struct link_round *r = CONTAINER_OF(s, struct link_round, status);
+    struct link_task *t = r->parent;
+    int32_t partitions = 0;
+    bool is_urgent = false;
+
+    ASSERT(r->state == ROUND_ASKING_LEADERS);
+    for (int32_t i = 0; i < s->mirror_count && partitions < UPDATE_PARTITIONS_MAX; i++) {
+        const struct reported_mirror *m = &s->mirrors[i];
+        const int32_t changes = r->update.changes.len;
+
+        if (!needs_review(r->link, m->record) || restores_failover(r, m)) {
+            continue;
+        }
+        is_urgent |= mirror_is_writable(m->record)          ? review_writable(r, m)
+                     : m->record->state == MIRROR_REVERSING ? review_reversing(r, m)
+                                                            : review_copying(r, m);
+        partitions += r->update.changes.len > changes ? m->topic->partition_count : 0;
+    }
+    t->local_pause_us = is_urgent ? MIN(2 * t->local_pause_us, t->interval_us) : t->interval_us;
+    link_round_enter(r, ROUND_STORING);
+    link_round_store(r, stored);
+}
+
+static void stored(struct task *task)
+{
+    struct link_round *r = CONTAINER_OF(task, struct link_round, task);
+
+    ASSERT(r->state == ROUND_STORING);
+    link_round_end(r,
+                   link_round_was_stored(r) ? r->parent->local_pause_us : r->parent->interval_us);
 }

@@ -1,13 +1,13 @@
-/* broker/links/schema_pass.c: plans a copy as `weir schema import` does, with two transports of its own.
+/* broker/links/registry_job.c: plans a copy as `weir schema import` does, with two transports of its own.
  *
  * The source is read over HTTP, one request at a time. This cluster's registry is read by calling the REST API on an immutable store.
  */
-#include "broker/links/schema_pass.h"
+#include "broker/links/registry_job.h"
 
 #include "base/mem.h"
 #include "broker/core/node.h"
+#include "broker/image/schema_missing.h"
 #include "broker/links/link_steps.h"
-#include "broker/links/link_sync.h"
 #include "broker/outbound/outbound_security.h"
 #include "broker/registry/api/registry_api.h"
 #include "protocol/registry/client/registry_read.h"
@@ -20,8 +20,8 @@ enum {
     PLACEHOLDER_WRITES = 5,
 };
 
-struct pass {
-    struct schema_pass result;
+struct job_state {
+    struct registry_job result;
     struct outbound_job job;
     size_t bytes_max;
     bool with_settings, renumbers, has_import_route;
@@ -30,8 +30,8 @@ struct pass {
     const struct schema_store *store;
     struct registry_client source, local;
     struct registry_server server;
-    struct bytes urls;   /* those that have not been tried */
-    struct bytes target; /* of schema_pass_get() */
+    struct bytes urls;   /* the registry's URLs that have not been tried */
+    struct bytes target; /* of registry_job_get() */
     struct buf body;
     struct registry_api_response response;
     struct registry_contents from, to;
@@ -40,9 +40,9 @@ struct pass {
 
 /* ---- transports ---- */
 
-static bool take_url(struct pass *p)
+static bool take_url(struct job_state *p)
 {
-    struct bytes url = bytes_trim(sasl_take_field(&p->urls, ','));
+    struct bytes url = bytes_trim(bytes_take_until(&p->urls, ','));
 
     while (url.len > 0 && url.at[url.len - 1] == '/') {
         url.len--;
@@ -54,7 +54,7 @@ static bool take_url(struct pass *p)
 static enum err send_to_source(struct registry_client *r, struct arena *arena,
                                struct registry_call *call)
 {
-    struct pass *p = CONTAINER_OF(r, struct pass, source);
+    struct job_state *p = CONTAINER_OF(r, struct job_state, source);
     enum err e;
 
     do {
@@ -69,7 +69,7 @@ static enum err send_to_source(struct registry_client *r, struct arena *arena,
 static enum err send_to_local(struct registry_client *r, struct arena *arena,
                               struct registry_call *call)
 {
-    struct pass *p = CONTAINER_OF(r, struct pass, local);
+    struct job_state *p = CONTAINER_OF(r, struct job_state, local);
     const struct registry_api_request request = {.method = bytes_of(call->method),
                                                  .target = call->target,
                                                  .body = BYTES(""),
@@ -101,8 +101,8 @@ static enum err send_item(struct registry_client *r, const struct registry_batch
 
 static enum err send_each(struct registry_client *r, const struct registry_batch *batch)
 {
-    const struct pass *p =
-        r->has_url ? CONTAINER_OF(r, struct pass, source) : CONTAINER_OF(r, struct pass, local);
+    const struct job_state *p = r->has_url ? CONTAINER_OF(r, struct job_state, source)
+                                           : CONTAINER_OF(r, struct job_state, local);
     struct arena arena;
     enum err e = OK;
 
@@ -116,13 +116,14 @@ static enum err send_each(struct registry_client *r, const struct registry_batch
 
 /* ---- from a plan to writes ---- */
 
-static void add_write(struct pass *p, const char *method, struct bytes target, struct bytes body)
+static void add_write(struct job_state *p, const char *method, struct bytes target,
+                      struct bytes body)
 {
     p->result.writes[p->result.write_count++] =
         (struct schema_write){method, target, body, p->stage, false, 0};
 }
 
-static void add_version(struct pass *p, struct registry_version v)
+static void add_version(struct job_state *p, struct registry_version v)
 {
     struct bytes target = registry_target(&p->arena, "/subjects/", v.subject,
                                           p->renumbers ? "/versions?renumber=true" : "/versions");
@@ -137,7 +138,7 @@ static void add_version(struct pass *p, struct registry_version v)
         existing != NULL && existing->v.id != v.id;
 }
 
-static void remove_subject(struct pass *p, struct bytes subject)
+static void remove_subject(struct job_state *p, struct bytes subject)
 {
     p->stage++;
     add_write(p, "DELETE", registry_target(&p->arena, "/subjects/", subject, ""), BYTES(""));
@@ -146,7 +147,7 @@ static void remove_subject(struct pass *p, struct bytes subject)
               BYTES(""));
 }
 
-static void reserve_id(struct pass *p, const struct copy_scope *s)
+static void reserve_id(struct job_state *p, const struct copy_scope *s)
 {
     const struct registry_version placeholder = copy_placeholder(&p->arena, s);
 
@@ -163,7 +164,7 @@ static void reserve_id(struct pass *p, const struct copy_scope *s)
 }
 
 /* A source is often made read-only or put in IMPORT mode for the move itself, so modes are not copied. */
-static enum err list_writes(struct pass *p, const struct copy_plan *plan)
+static enum err list_writes(struct job_state *p, const struct copy_plan *plan)
 {
     p->result.writes = ARENA_ARRAY(&p->arena, struct schema_write,
                                    plan->addition_count + plan->deletion_count +
@@ -199,7 +200,7 @@ static enum err list_writes(struct pass *p, const struct copy_plan *plan)
 
 /* ---- the job ---- */
 
-static enum err compare(struct pass *p)
+static enum err compare(struct job_state *p)
 {
     struct registry_reader local = {
         .registry = &p->local, .contents = &p->to, .bytes_max = p->bytes_max};
@@ -222,7 +223,7 @@ static enum err compare(struct pass *p)
 
 static void run(struct outbound_job *job)
 {
-    struct pass *p = CONTAINER_OF(job, struct pass, job);
+    struct job_state *p = CONTAINER_OF(job, struct job_state, job);
     struct registry_reader source = {
         .registry = &p->source, .contents = &p->from, .bytes_max = p->bytes_max};
     const char *what = "read the source's schema registry";
@@ -245,7 +246,7 @@ static void run(struct outbound_job *job)
 
 static void run_get(struct outbound_job *job)
 {
-    struct pass *p = CONTAINER_OF(job, struct pass, job);
+    struct job_state *p = CONTAINER_OF(job, struct job_state, job);
     struct registry_call call = {.method = "GET", .target = p->target};
     enum err e = http_client_open(&p->server.http);
 
@@ -264,14 +265,14 @@ static void run_get(struct outbound_job *job)
 
 static void done(struct outbound_job *job)
 {
-    struct pass *p = CONTAINER_OF(job, struct pass, job);
+    struct job_state *p = CONTAINER_OF(job, struct job_state, job);
 
     p->result.done(&p->result);
 }
 
 static void release(struct outbound_job *job)
 {
-    struct pass *p = CONTAINER_OF(job, struct pass, job);
+    struct job_state *p = CONTAINER_OF(job, struct job_state, job);
 
     registry_contents_deinit(&p->from);
     registry_contents_deinit(&p->to);
@@ -282,19 +283,12 @@ static void release(struct outbound_job *job)
     mem_free(p);
 }
 
-bool links_share_registry(const struct link_record *a, const struct link_record *b)
-{
-    return uuid_equal(a->link_id, b->link_id) ||
-           bytes_equal(a->source_cluster_id, b->source_cluster_id) ||
-           (a->registry_url.len > 0 && bytes_equal(a->registry_url, b->registry_url));
-}
-
 bool link_is_only_schema_source(const struct image *image, const struct link_record *link)
 {
     for (int32_t i = 0; i < image_record_count(image, RECORDS_LINK); i++) {
         const struct link_record *other = image_record_at(image, RECORDS_LINK, i);
 
-        if (!links_share_registry(link, other) && !other->ended &&
+        if (!schema_links_share_registry(link, other) && !other->ended &&
             !link_skips_step(other, &link_sync_schemas) &&
             (other->registry_url.len > 0 || link->registry_url.len == 0)) {
             return false;
@@ -303,12 +297,12 @@ bool link_is_only_schema_source(const struct image *image, const struct link_rec
     return true;
 }
 
-/* `target` is null for a whole pass. */
+/* `target` is null for a plan. */
 static enum err start(struct core *c, const struct link_record *link, bool with_settings,
-                      struct bytes target, struct schema_pass **out)
+                      struct bytes target, struct registry_job **out)
 {
     TRY(outbound_core_open(c));
-    struct pass *p = outbound_has_room(c) ? mem_zalloc(1, sizeof(*p)) : NULL;
+    struct job_state *p = outbound_has_room(c) ? mem_zalloc(1, sizeof(*p)) : NULL;
     if (p == NULL) {
         return fail(ERR_NOMEM, "out of memory");
     }
@@ -346,21 +340,21 @@ static enum err start(struct core *c, const struct link_record *link, bool with_
     return OK;
 }
 
-enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
-                           struct schema_pass **out)
+enum err registry_job_plan(struct core *c, const struct link_record *link, bool with_settings,
+                           struct registry_job **out)
 {
     return start(c, link, with_settings, BYTES_NULL, out);
 }
 
-enum err schema_pass_get(struct core *c, const struct link_record *link, struct bytes target,
-                         struct schema_pass **out)
+enum err registry_job_get(struct core *c, const struct link_record *link, struct bytes target,
+                          struct registry_job **out)
 {
     return start(c, link, false, target, out);
 }
 
-void schema_pass_free(struct schema_pass *pass)
+void registry_job_free(struct registry_job *job)
 {
-    if (pass != NULL) {
-        outbound_job_abandon(&CONTAINER_OF(pass, struct pass, result)->job);
+    if (job != NULL) {
+        outbound_job_abandon(&CONTAINER_OF(job, struct job_state, result)->job);
     }
 }

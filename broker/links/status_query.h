@@ -1,6 +1,6 @@
-/* broker/links/link_survey.h: lists the mirrors of a link, and asks all brokers what they know about them.
+/* broker/links/status_query.h: lists the mirrors of a link, and asks all brokers what they know about them.
  *
- * OWNER  One core. The image and the arena must outlive the survey.
+ * OWNER  One core. The image and the arena must outlive the query.
  */
 #pragma once
 
@@ -8,20 +8,20 @@
 #include "broker/image/cluster_links.h"
 #include "schema/link_status.h"
 
-struct surveyed_partition {
+struct reported_partition {
     const struct link_status_response_partition *status; /* NULL: no leader has reported it */
     int32_t leader;
 };
 
-struct surveyed_mirror {
+struct reported_mirror {
     const struct image_topic *topic;
     const struct mirror_record *record;
-    struct surveyed_partition *partitions; /* one for each partition of the topic */
+    struct reported_partition *partitions; /* one for each partition of the topic */
     struct bytes wait;                     /* what its promotion waits for; null: unknown */
 };
 
-struct link_survey {
-    struct surveyed_mirror *mirrors; /* sorted by name */
+struct status_query {
+    struct reported_mirror *mirrors; /* sorted by name */
     int32_t mirror_count;
     const struct link_status_response *task; /* from the broker with the task; NULL: unknown */
     int32_t task_broker;                     /* -1: no broker is alive */
@@ -33,16 +33,16 @@ struct link_survey {
     struct arena *arena;
     struct link_status_request request;
     struct list calls;
-    void (*done)(struct link_survey *s);
+    void (*done)(struct status_query *s);
 };
 
 /* Returns the broker that is to run the link's task, or -1. It changes only if that broker fails, or for some links if one joins. */
 int32_t link_task_broker(const struct image *image, struct uuid link_id);
 
 /* Lists the mirrors, with nothing known about them. If the arena is exhausted, the list is empty. */
-void link_survey_init(struct link_survey *s, struct core *c, const struct image *image,
-                      const struct link_record *link, struct arena *arena);
-/* Asks the brokers, and calls done() when all have responded or timed out, which may be at once. done() may free the survey. */
-void link_survey_start(struct link_survey *s, void (*done)(struct link_survey *s));
-/* Does nothing if the survey is zeroed or idle. */
-void link_survey_cancel(struct link_survey *s);
+void status_query_init(struct status_query *s, struct core *c, const struct image *image,
+                       const struct link_record *link, struct arena *arena);
+/* Asks the brokers, and calls done() when all have responded or timed out, which may be at once. done() may free the query. */
+void status_query_start(struct status_query *s, void (*done)(struct status_query *s));
+/* Does nothing if the query is zeroed or idle. */
+void status_query_cancel(struct status_query *s);

@@ -1,18 +1,18 @@
-/* broker/links/link_report.c: collects the notes of a run.
+/* broker/links/step_report.c: collects the notes of a step.
  *
  * Notes contain names that the source has chosen and are shown on terminals, so control characters are replaced.
  */
-#include "broker/links/link_report.h"
+#include "broker/links/step_report.h"
 
 #include <stdio.h>
 
-void link_report_init(struct link_report *r)
+void step_report_init(struct step_report *r)
 {
-    *r = (struct link_report){.succeeded_ms = -1, .count = -1};
+    *r = (struct step_report){.succeeded_ms = -1, .count = -1};
     buf_init(&r->notes, (size_t)LINK_NOTES_MAX * LINK_TEXT_BYTES);
 }
 
-void link_report_deinit(struct link_report *r)
+void step_report_deinit(struct step_report *r)
 {
     buf_deinit(&r->notes);
 }
@@ -24,7 +24,7 @@ static void replace_control_characters(char *text)
     }
 }
 
-void link_report_note_list(struct link_report *r, const char *format, va_list arguments)
+void step_report_note_list(struct step_report *r, const char *format, va_list arguments)
 {
     char text[LINK_TEXT_BYTES];
 
@@ -40,27 +40,27 @@ void link_report_note_list(struct link_report *r, const char *format, va_list ar
     r->notes_omitted += !is_added;
 }
 
-void link_report_note(struct link_report *r, const char *format, ...)
+void step_report_note(struct step_report *r, const char *format, ...)
 {
     va_list arguments;
 
     va_start(arguments, format);
-    link_report_note_list(r, format, arguments);
+    step_report_note_list(r, format, arguments);
     va_end(arguments);
 }
 
-void link_report_finish(struct link_report *r, struct link_report *run, const char *failure,
+void step_report_finish(struct step_report *r, struct step_report *draft, const char *failure,
                         int64_t wall_ms)
 {
-    run->succeeded_ms = failure == NULL ? wall_ms : r->succeeded_ms;
-    (void)snprintf(run->failure, sizeof(run->failure), "%s", failure == NULL ? "" : failure);
-    replace_control_characters(run->failure);
-    link_report_deinit(r);
-    *r = *run;
-    link_report_init(run);
+    draft->succeeded_ms = failure == NULL ? wall_ms : r->succeeded_ms;
+    (void)snprintf(draft->failure, sizeof(draft->failure), "%s", failure == NULL ? "" : failure);
+    replace_control_characters(draft->failure);
+    step_report_deinit(r);
+    *r = *draft;
+    step_report_init(draft);
 }
 
-struct string_array link_report_notes(const struct link_report *r, struct arena *arena)
+struct string_array step_report_notes(const struct step_report *r, struct arena *arena)
 {
     struct string_array notes =
         string_array_new(arena, (int32_t)r->note_count + (r->notes_omitted > 0));

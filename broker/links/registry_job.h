@@ -1,6 +1,6 @@
-/* broker/links/schema_pass.h: reads a link's source registry on a helper thread, and lists the writes that this cluster's registry needs.
+/* broker/links/registry_job.h: reads a link's source registry on a helper thread, and lists the writes that this cluster's registry needs.
  *
- * OWNER    The core that started it. The results may be read after done().
+ * OWNER    The core that started the job. The results may be read after done().
  */
 #pragma once
 
@@ -15,11 +15,11 @@ struct schema_write {
     struct bytes target, body;
     int32_t stage;  /* all writes of earlier stages must have ended; the list is in that order */
     bool renumbers; /* this cluster has another schema under the version's number */
-    int32_t id;     /* that it gives a meaning in the default context, or 0 */
+    int32_t id;     /* the schema id that the write defines in the default context, or 0 */
 };
 
-struct schema_pass {
-    void (*done)(struct schema_pass *pass); /* set by the caller, like `owner` */
+struct registry_job {
+    void (*done)(struct registry_job *job); /* set by the caller, like `owner` */
     void *owner;
 
     char failure[OUTBOUND_REASON_BYTES]; /* if not empty, the other results are not set */
@@ -28,21 +28,20 @@ struct schema_pass {
     struct schema_write *writes;
     size_t write_count;
 
-    int status; /* these two are the only results of schema_pass_get() */
+    int status; /* these two are the only results of registry_job_get() */
     struct bytes reply;
 };
 
-bool links_share_registry(const struct link_record *a, const struct link_record *b);
 /* False if another link may copy schemas from another registry. A link that names a registry has precedence over those that do not.
  * Only a sole source may renumber versions here, or two links would undo each other's work. */
 bool link_is_only_schema_source(const struct image *image, const struct link_record *link);
 
 /* Compares with the registry of c->image. Settings are compared only `with_settings`, because that doubles the requests. ERR_USAGE: the
  * link's settings for the registry are invalid. ERR_NOMEM. */
-enum err schema_pass_start(struct core *c, const struct link_record *link, bool with_settings,
-                           struct schema_pass **out);
-/* The same, but only sends one GET to the link's registry. `target` is copied. */
-enum err schema_pass_get(struct core *c, const struct link_record *link, struct bytes target,
-                         struct schema_pass **out);
-/* At any time; done() is then not called. `pass` may be NULL. */
-void schema_pass_free(struct schema_pass *pass);
+enum err registry_job_plan(struct core *c, const struct link_record *link, bool with_settings,
+                           struct registry_job **out);
+/* Like registry_job_plan(), but only sends one GET to the link's registry. `target` is copied. */
+enum err registry_job_get(struct core *c, const struct link_record *link, struct bytes target,
+                          struct registry_job **out);
+/* Frees the job. If it is still running, done() is not called. `job` may be NULL. */
+void registry_job_free(struct registry_job *job);

@@ -1,0 +1,295 @@
+/* broker/links/source_round.c: the requests of a source round, in the order of enum round_state.
+ *
+ * If discovery changes a mirror, the round ends there, and the next round begins with the new image. A promotion lists the source's ends
+ * before and after the final steps, so that no record can arrive unnoticed in between.
+ */
+#include "broker/links/link_task_internal.h"
+
+#include "base/log.h"
+#include "broker/links/link_access.h"
+
+#include <stdio.h>
+
+enum { RETRY_US = US_PER_S }; /* of a promotion, after a step or the controller has failed */
+
+struct source_topic *source_round_topic(const struct link_task *t, const struct reported_mirror *m)
+{
+    const struct link_round *r = &t->source_round;
+    struct source_topic *source = source_topic_named(&t->query, m->topic->name);
+
+    if (source == NULL || source->partition_count == 0 || !mirror_is_copying(r->link, m->record) ||
+        (!uuid_is_zero(m->record->source_topic_id) &&
+         !uuid_equal(source->id, m->record->source_topic_id)) ||
+        link_missing_right(t->core->config, r->image, r->link, m->topic->name) != NULL) {
+        return NULL;
+    }
+    return source;
+}
+
+static const int64_t *local_ends(const struct reported_mirror *m, struct arena *arena)
+{
+    int64_t *ends = ARENA_ARRAY(arena, int64_t, m->topic->partition_count);
+
+    for (int32_t i = 0; ends != NULL && i < m->topic->partition_count; i++) {
+        const struct link_status_response_partition *status = m->partitions[i].status;
+
+        /* A writable leader has a newer image than this round. */
+        ends[i] = status == NULL || status->is_writable ? -1 : status->end_offset;
+    }
+    return ends;
+}
+
+/* The final steps cover only the mirrors whose source topics are selected. */
+static void run_steps(struct link_task *t, bool is_final, void (*done)(struct link_steps *r))
+{
+    struct link_round *r = &t->source_round;
+    struct link_topic *topics =
+        ARENA_ARRAY(r->task.arena, struct link_topic, r->status.mirror_count);
+    int32_t count = 0;
+
+    for (int32_t i = 0; topics != NULL && i < r->status.mirror_count; i++) {
+        const struct reported_mirror *m = &r->status.mirrors[i];
+        const struct source_topic *source = source_round_topic(t, m);
+
+        if (source != NULL && (!is_final || source->is_selected)) {
+            topics[count++] = (struct link_topic){.name = m->topic->name,
+                                                  .source_id = source->id,
+                                                  .partition_count = source->partition_count,
+                                                  .local = m->topic,
+                                                  .local_ends = local_ends(m, r->task.arena)};
+        }
+    }
+    if (r->task.arena->exhausted) {
+        step_report_finish(&t->topics, &t->topics_draft,
+                           "The broker has too little memory for the mirrors of this link.", 0);
+        source_round_end(t, t->interval_us);
+        return;
+    }
+    link_round_enter(r, is_final ? ROUND_RUNNING_FINAL_STEPS : ROUND_RUNNING_STEPS);
+    link_steps_start(&t->steps,
+                     &(struct step_context){.core = t->core,
+                                            .image = r->image,
+                                            .link = r->link,
+                                            .owner = r->owner,
+                                            .source = t->source,
+                                            .source_brokers = t->query.brokers,
+                                            .source_broker_count = t->query.broker_count,
+                                            .topics = topics,
+                                            .topic_count = count,
+                                            .is_final = is_final},
+                     &t->filter, done);
+}
+
+/* `failure` is NULL if the source has responded. */
+static void note_contact(struct link_task *t, const char *failure)
+{
+    const struct bytes name = t->source_round.link->name;
+
+    if (failure != NULL && t->source_failure[0] == '\0') {
+        log_warn("cannot reach the source of a link", "link=%.*s reason=\"%s\"", BYTES_ARG(name),
+                 failure);
+    } else if (failure == NULL && t->source_failure[0] != '\0') {
+        log_info("the source of a link responds again", "link=%.*s", BYTES_ARG(name));
+    }
+    t->has_tried_source = true;
+    (void)snprintf(t->source_failure, sizeof(t->source_failure), "%s",
+                   failure == NULL ? "" : failure);
+}
+
+static bool has_work(const struct link_round *r)
+{
+    bool is_copying = !r->link->ended && !r->link->paused;
+
+    for (int32_t i = 0; !is_copying && i < r->status.mirror_count; i++) {
+        is_copying = mirror_is_copying(r->link, r->status.mirrors[i].record);
+    }
+    return is_copying;
+}
+
+static void disconnect(struct link_task *t)
+{
+    outbound_free(t->source);
+    t->source = NULL;
+}
+
+static enum err prepare(struct link_task *t)
+{
+    const struct link_record *link = t->source_round.link;
+
+    if (t->source != NULL && link->source_cluster_id.len > 0 &&
+        !bytes_equal(outbound_cluster_id(t->source), link->source_cluster_id)) {
+        disconnect(t); /* a task on another broker has stored the id */
+    }
+    if (t->source == NULL) {
+        TRY(outbound_new(t->core,
+                         &(struct outbound_options){.bootstrap = link->bootstrap_servers,
+                                                    .properties = link->properties,
+                                                    .cluster_id = link->source_cluster_id,
+                                                    .client_id = LINK_CLIENT_ID},
+                         &t->source));
+    }
+    return link_filter_init(&t->filter, link);
+}
+
+/* ---- the states, in order ---- */
+
+static void topics_listed(struct source_query *q);
+static void topics_described(struct source_query *q);
+static void mirrors_created(struct task *task);
+static void leaders_responded(struct status_query *s);
+static void steps_ended(struct link_steps *steps);
+static void ends_listed(struct source_query *q);
+static void final_steps_ended(struct link_steps *steps);
+static void ends_confirmed(struct source_query *q);
+static void promotion_stored(struct task *task);
+
+void source_round_start(struct task *task)
+{
+    struct link_task *t = CONTAINER_OF(task, struct link_task, source_round.task);
+
+    if (!link_round_begin(&t->source_round)) {
+        disconnect(t);
+        return;
+    }
+    if (!has_work(&t->source_round)) {
+        disconnect(t);
+        t->has_tried_source = false;
+        t->source_failure[0] = '\0';
+        source_round_end(t, LINK_IDLE);
+        return;
+    }
+    enum err e = prepare(t);
+    if (e != OK) {
+        note_contact(t, err_cause(e));
+        source_round_end(t, t->interval_us);
+        return;
+    }
+    t->query = (struct source_query){.client = t->source, .arena = task->arena};
+    link_round_enter(&t->source_round, ROUND_LISTING_TOPICS);
+    source_list_topics(&t->query);
+    source_query_wait(&t->query, topics_listed);
+}
+
+static void topics_listed(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+    const char *failure =
+        q->failure != NULL ? q->failure : source_check_is_another(q, t->source_round.image);
+
+    ASSERT(t->source_round.state == ROUND_LISTING_TOPICS);
+    note_contact(t, failure);
+    if (failure != NULL) {
+        t->core->stats.link_steps_failed++;
+        source_round_end(t, t->interval_us);
+        return;
+    }
+    t->source_round.update.source_cluster_id = outbound_cluster_id(t->source);
+    link_discovery_select(t);
+    link_round_enter(&t->source_round, ROUND_DESCRIBING_TOPICS);
+    source_describe_configs(q);
+    source_query_wait(q, topics_described);
+}
+
+static void topics_described(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+
+    ASSERT(t->source_round.state == ROUND_DESCRIBING_TOPICS);
+    link_discovery_create(t);
+    link_round_enter(&t->source_round, ROUND_CREATING_MIRRORS);
+    link_round_store(&t->source_round, mirrors_created);
+}
+
+static void mirrors_created(struct task *task)
+{
+    struct link_task *t = CONTAINER_OF(task, struct link_task, source_round.task);
+
+    ASSERT(t->source_round.state == ROUND_CREATING_MIRRORS);
+    if (link_discovery_finish(t)) {
+        source_round_end(t, LINK_PROGRESS_US);
+        return;
+    }
+    link_round_enter(&t->source_round, ROUND_ASKING_LEADERS);
+    status_query_start(&t->source_round.status, leaders_responded);
+}
+
+static void leaders_responded(struct status_query *s)
+{
+    struct link_task *t = CONTAINER_OF(s, struct link_task, source_round.status);
+
+    ASSERT(t->source_round.state == ROUND_ASKING_LEADERS);
+    run_steps(t, false, steps_ended);
+}
+
+static void steps_ended(struct link_steps *steps)
+{
+    struct link_task *t = CONTAINER_OF(steps, struct link_task, steps);
+
+    ASSERT(t->source_round.state == ROUND_RUNNING_STEPS);
+    if (!link_promotion_select(t)) {
+        source_round_end(t, t->interval_us);
+        return;
+    }
+    link_round_enter(&t->source_round, ROUND_LISTING_ENDS);
+    source_list_offsets(&t->query, SOURCE_STABLE);
+    source_list_offsets(&t->query, SOURCE_END);
+    source_query_wait(&t->query, ends_listed);
+}
+
+static void ends_listed(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+
+    ASSERT(t->source_round.state == ROUND_LISTING_ENDS);
+    if (!link_promotion_select_ready(t)) {
+        source_round_end(t, MIN(t->interval_us, (uint64_t)LINK_PROGRESS_US));
+        return;
+    }
+    run_steps(t, true, final_steps_ended);
+}
+
+static void final_steps_ended(struct link_steps *steps)
+{
+    struct link_task *t = CONTAINER_OF(steps, struct link_task, steps);
+
+    ASSERT(t->source_round.state == ROUND_RUNNING_FINAL_STEPS);
+    if (steps->failed != NULL) {
+        link_promotion_note_failed_step(t);
+        source_round_end(t, MIN(t->interval_us, (uint64_t)RETRY_US));
+        return;
+    }
+    link_round_enter(&t->source_round, ROUND_CONFIRMING_ENDS);
+    source_list_offsets(&t->query, SOURCE_END);
+    source_query_wait(&t->query, ends_confirmed);
+}
+
+static void ends_confirmed(struct source_query *q)
+{
+    struct link_task *t = CONTAINER_OF(q, struct link_task, query);
+
+    ASSERT(t->source_round.state == ROUND_CONFIRMING_ENDS);
+    if (!link_promotion_confirm(t)) {
+        source_round_end(t, LINK_PROGRESS_US);
+        return;
+    }
+    link_round_enter(&t->source_round, ROUND_STORING);
+    link_round_store(&t->source_round, promotion_stored);
+}
+
+static void promotion_stored(struct task *task)
+{
+    struct link_task *t = CONTAINER_OF(task, struct link_task, source_round.task);
+
+    ASSERT(t->source_round.state == ROUND_STORING);
+    source_round_end(t, link_round_was_stored(&t->source_round) ? LINK_PROGRESS_US : RETRY_US);
+}
+
+void source_round_end(struct link_task *t, uint64_t pause_us)
+{
+    link_steps_cancel(&t->steps);
+    source_query_cancel(&t->query);
+    link_filter_deinit(&t->filter);
+    step_report_deinit(&t->topics_draft);
+    step_report_init(&t->topics_draft);
+    link_round_end(&t->source_round, pause_us);
+}
