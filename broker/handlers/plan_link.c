@@ -203,12 +203,7 @@ static void start(struct link_plan *p)
     request_hold(rq);
 
     enum err e = link_filter_init(&p->filter, &p->link);
-    e = e != OK ? e
-                : outbound_new(rq->core,
-                               &(struct outbound_options){.bootstrap = p->link.bootstrap_servers,
-                                                          .properties = p->link.properties,
-                                                          .client_id = LINK_CLIENT_ID},
-                               &p->query.client);
+    e = e == OK ? link_open_source(rq->core, &p->link, &p->query.client) : e;
     if (e != OK) {
         finish(p, KAFKA_INVALID_REQUEST, err_cause(e));
         return;

@@ -8,7 +8,7 @@
 /* Returns null if the fields that a user chooses are valid, and otherwise what is wrong. The text has no secret. Any core. */
 struct bytes link_check(const struct image *image, const struct link_record *link,
                         struct arena *arena);
-/* The part of that check which keeps secrets out of the addresses. They are audited even if the outcome of a request is unknown, so
+/* The part of link_check() that keeps secrets out of the addresses. Addresses are audited even if the outcome of a request is unknown, so
  * check them before the change is submitted. Either may be null. */
 struct bytes link_check_addresses(struct bytes bootstrap_servers, struct bytes url);
 

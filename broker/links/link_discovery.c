@@ -57,7 +57,7 @@ static bool is_new(struct link_task *t, const struct source_topic *topic)
     return problem == NULL;
 }
 
-/* If there are too many for one round, the next round continues after them, so that refused topics do not block the rest. */
+/* If there are too many new topics for one round, the next round continues where this one stopped, so that refused topics do not block the rest. */
 static void select_new_topics(struct link_task *t)
 {
     const int32_t count = t->query.topic_count, first = t->first_creation;

@@ -14,6 +14,6 @@ struct link_filter {
 enum err link_filter_init(struct link_filter *f, const struct link_record *link);
 void link_filter_deinit(struct link_filter *f);
 
-/* These return false if there is no memory for the match. Internal topics are never wanted. */
+/* Both functions return false if there is no memory for the match. Internal topics are never wanted. */
 bool link_filter_wants_topic(struct link_filter *f, struct bytes name);
 bool link_filter_wants_group(struct link_filter *f, struct bytes name);

@@ -37,6 +37,16 @@ bool link_skips_step(const struct link_record *link, const struct link_step *ste
     return false;
 }
 
+enum err link_open_source(struct core *c, const struct link_record *link, struct outbound **out)
+{
+    const struct outbound_options options = {.bootstrap = link->bootstrap_servers,
+                                             .properties = link->properties,
+                                             .cluster_id = link->source_cluster_id,
+                                             .client_id = LINK_CLIENT_ID};
+
+    return outbound_new(c, &options, out);
+}
+
 uint64_t link_interval_us(const struct core *c)
 {
     return (uint64_t)config_i64(c->config, CONFIG_WEIR_LINK_SYNC_INTERVAL_MS) * US_PER_MS;

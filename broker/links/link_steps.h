@@ -24,6 +24,8 @@ extern const struct link_step link_record_name_check;
 /* NULL if there is no such step. */
 const struct link_step *link_step_named(struct bytes name);
 bool link_skips_step(const struct link_record *link, const struct link_step *step);
+/* outbound_new() with the link's address and login. */
+enum err link_open_source(struct core *c, const struct link_record *link, struct outbound **out);
 /* The usual pause between two rounds. */
 uint64_t link_interval_us(const struct core *c);
 /* The ceiling for each arena of a link's task. */

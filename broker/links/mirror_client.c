@@ -6,8 +6,10 @@
  */
 #include "broker/links/mirror_internal.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/links/link_steps.h"
 #include "broker/links/mirror_schemas.h"
 #include "schema/apis.h"
 #include "storage/plog_mirror.h"
@@ -115,9 +117,13 @@ void mirror_client_set_aside(struct mirror_partition *m)
 
 void mirror_client_retry(struct mirror_partition *m, const char *why)
 {
+    log_debug("a mirror partition will be fetched again",
+              "topic=%.*s partition=%d failures=%" PRIu32 ": %s", BYTES_ARG(m->partition->topic),
+              m->partition->key.partition, m->failures, why == NULL ? "" : why);
     mirror_error_set(m, why);
     mirror_client_set_aside(m);
-    wait_for_leader(m, (uint64_t)BACKOFF_FIRST_US << MIN(m->failures, (uint32_t)BACKOFF_DOUBLINGS));
+    wait_for_leader(m,
+                    backoff(BACKOFF_FIRST_US, BACKOFF_FIRST_US << BACKOFF_DOUBLINGS, m->failures));
     m->failures++;
 }
 
@@ -130,7 +136,7 @@ void mirror_client_retry_after(struct mirror_partition *m, enum kafka_error erro
             m, "The link's user may not read the topic on the source. Grant it Read there.");
         return;
     }
-    /* No reason to stop, because a replaced leader answers the same until it learns of its successor. */
+    /* The partition does not stop, because a replaced leader answers the same until it learns of its successor. */
     if (error == KAFKA_UNKNOWN_LEADER_EPOCH &&
         m->leader_epoch == plog_mirror_source_epoch(m->partition->log)) {
         mirror_client_retry(
@@ -165,7 +171,7 @@ static bool is_recreated(const struct mirror_partition *m, const struct metadata
            !uuid_equal(m->source_id, t->topic_id);
 }
 
-/* For a partition that the response gives no leader. */
+/* Retries or stops a partition for which the response names no leader. */
 static void refuse(struct mirror_partition *m, const struct metadata_response_topic *t)
 {
     if (t->error_code == KAFKA_NONE && is_recreated(m, t) && ++m->doubts >= RECREATED_DOUBTS) {
@@ -344,12 +350,7 @@ static enum err client_of(struct mirror_core *mirrors, const struct link_record 
     if (c == NULL) {
         return fail(ERR_NOMEM, "out of memory for the client of a link");
     }
-    enum err e = outbound_new(mirrors->core,
-                              &(struct outbound_options){.bootstrap = link->bootstrap_servers,
-                                                         .properties = link->properties,
-                                                         .cluster_id = link->source_cluster_id,
-                                                         .client_id = BYTES("weir-link")},
-                              &c->source);
+    enum err e = link_open_source(mirrors->core, link, &c->source);
     if (e != OK) {
         mem_free(c);
         return e;

@@ -1,7 +1,7 @@
 /* broker/links/mirror_core.c: makes the partitions of a core follow their mirror records.
  *
  * Hooks only mark a partition as due. The core's turn then compares it with the image: a leader begins, continues or ends the copying.
- * So nothing is appended inside a callback of the log, and a step that fails is simply repeated.
+ * So nothing is appended inside a callback of the log, and an attempt that fails is simply repeated.
  */
 #include "broker/links/mirror_core.h"
 
@@ -9,12 +9,14 @@
 #include "base/mem.h"
 #include "broker/core/node.h"
 #include "broker/links/link_access.h"
+#include "broker/links/link_steps.h"
 #include "broker/links/mirror_internal.h"
 #include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
 #include "broker/replica/replica_truncation.h"
 #include "storage/plog_raft.h"
+#include "storage/retention.h"
 
 enum {
     PARTITIONS_PER_TURN = 256,
@@ -238,7 +240,7 @@ static enum err lead(struct mirror_partition *m, const struct mirror_record *rec
         generation =
             plog_mirror(p->log, NULL).generation; /* this replica saw the link's deletion */
     }
-    if (generation == 0) { /* a later image may bring no change of this record */
+    if (generation == 0) { /* poll, because a newer image may not change this record */
         return plog_mirror(p->log, NULL).mode == MIRROR_LOG_COPYING ? ERR_AGAIN : OK;
     }
     TRY(mirror_log_end(p, generation));
@@ -307,10 +309,31 @@ static void closed(struct partition_observer *o)
     partition_state_free(CONTAINER_OF(o, struct mirror_partition, observer));
 }
 
+/* The same records can take more bytes here, so the source's retention.bytes could delete records that the source still has. The source's
+ * log start bounds the mirror instead. If the link copies no settings, the limit is the operator's, and applies. */
+static int64_t retention_bytes(const struct partition_observer *o)
+{
+    const struct mirror_partition *m = CONTAINER_OF(o, const struct mirror_partition, observer);
+    const struct partition *p = m->partition;
+    const int64_t bytes = p->settings.retention_bytes;
+    const struct mirror_record *record =
+        bytes < 0 ? NULL : image_mirror(p->core->image, p->key.topic_id);
+
+    if (mirror_is_writable(record) ||
+        link_skips_step(image_link_by_id(p->core->image, record->link_id), &link_sync_settings)) {
+        return bytes;
+    }
+    if (m->client == NULL || m->source_start <= partition_log_start_min(p)) {
+        return -1;
+    }
+    /* The log has records from before the source's start, and those may go. */
+    return MAX(bytes, (int64_t)plog_bytes_from(p->log, MAX(m->source_start, plog_start(p->log))));
+}
+
 static const struct partition_hooks hooks = {.moved = moved,
                                              .role_changed = role_changed,
                                              .closed = closed,
-                                             .retention_bytes = mirror_retention_bytes};
+                                             .retention_bytes = retention_bytes};
 
 struct mirror_partition *mirror_partition_of(const struct partition *p)
 {

@@ -17,12 +17,12 @@
 
 enum {
     CHANNELS_MAX = 8,
-    CHANNEL_BYTES_MIN = 4 << 20, /* of the core's memory for fetches */
+    CHANNEL_BYTES_MIN = 4 << 20, /* each channel needs this much of the core's fetch memory */
     FETCH_BYTES_MIN = 16 << 10,
     PARTITION_BYTES_MIN = 4 << 10,
     USUAL_BATCH_BYTES_MAX = (1 << 20) + (64 << 10),
     PARTITION_RESPONSE_BYTES = 400, /* without records, but with a topic name */
-    FRAME_KEPT_BYTES = 64 << 10,    /* by a fetcher that gets no records */
+    FRAME_KEPT_BYTES = 64 << 10,    /* an idle fetcher frees a larger buffer */
     ARENA_BYTES_MIN = 1 << 20,
     PARTITION_ARENA_BYTES = 2 << 10,
     FETCHES_PER_SECOND = 4, /* under a rate limit */
@@ -30,7 +30,7 @@ enum {
     THROTTLE_MS_MAX = 30 * 1000,
     BLOCKED_US = 1000,
     PAUSE_US = 20 * 1000,
-    VERSION_MIN = 10, /* zstd */
+    VERSION_MIN = 10, /* the first that supports zstd */
     VERSION_LAST_EPOCH = 12,
     VERSION_NAMES_MAX = 12,
     SESSION_NONE = -1,
@@ -95,7 +95,7 @@ static struct mirror_fetcher *fetcher_new(struct mirror_client *c, int32_t broke
     return f;
 }
 
-/* Channel 0 is left to the look-ups. */
+/* Fetchers use the channels from 1 on, because Metadata requests use channel 0. */
 enum err mirror_fetcher_add(struct mirror_partition *m, int32_t broker)
 {
     size_t channels =
@@ -224,7 +224,7 @@ static void charge(struct mirror_fetcher *f)
     struct mirror_client *c = f->client;
     uint64_t rate = mirror_client_rate(c);
 
-    /* A little of the transfer's time counts, but an idle link saves nothing up. */
+    /* Up to PAUSE_US of the transfer counts towards the delay. An idle link earns no credit. */
     if (rate > 0 && f->has_records) {
         c->free_us = MAX(c->free_us, core_of(f)->now_us -
                                          MIN(core_of(f)->now_us - f->sent_us, (uint64_t)PAUSE_US)) +

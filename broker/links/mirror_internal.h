@@ -21,7 +21,7 @@ struct mirror_core {
     struct list ready; /* struct mirror_fetcher: has work for this turn */
     size_t fetcher_count;
     struct mirror_fetcher *large; /* the one fetcher that may exceed its share of the memory */
-    struct timer rescan;          /* pending while a partition lacks its state for lack of memory */
+    struct timer rescan; /* retries after a struct mirror_partition could not be allocated */
     bool is_stopped;
 };
 
@@ -48,34 +48,35 @@ struct mirror_partition {
     struct mirror_fetcher *fetcher;
     struct list_link place;      /* in fetcher->partitions or client->waiting */
     struct list_link dirty_link; /* in fetcher->dirty */
-    uint64_t look_up_us;         /* while waiting: not before */
+    uint64_t look_up_us;         /* the earliest time of the next look-up */
     bool is_asked;               /* the pending Metadata request has its topic */
     uint32_t failures;           /* since the last good response */
     uint32_t doubts;             /* how often in a row a reason to stop was seen */
-    int32_t leader_epoch;        /* the source's */
-    bool is_blocked;             /* its log has taken nothing since a response gave up waiting */
+    int32_t leader_epoch;        /* of the source's partition */
+    bool
+        is_blocked; /* a response has timed out waiting for the log, and nothing was appended since */
 
-    bool is_reconnected; /* and not compared with the source since */
+    bool is_reconnected; /* the logs must be compared (mirror_overlap.c) */
     uint32_t overlap_failures;
-    struct mirror_overlap *overlap; /* that comparison; owned; may be NULL */
+    struct mirror_overlap *overlap; /* the running comparison; owned; may be NULL */
 
-    bool is_sent; /* the fetcher's session has it, at `sent` */
+    bool is_sent; /* the fetch session has the partition, at the position `sent` */
     struct mirror_position sent;
     bool is_out_of_range;
     int64_t listed_start; /* the answer to the first of the two ListOffsets requests, or -1 */
     int64_t skip_to; /* if above the log's end: fetch from here, because the source starts here */
 
     int64_t source_start, source_end, source_stable; /* -1: unknown */
-    bool
-        is_answered; /* by its current fetcher, whose responses then confirm source_end by leaving it out */
-    uint64_t confirmed_us; /* otherwise, when it was last confirmed; 0: never */
-    uint64_t complete_us;  /* everything that the source had then is committed here; 0: unknown */
+    /* The current fetcher has got a response for the partition. A later response that leaves it out confirms source_end. */
+    bool is_answered;
+    uint64_t confirmed_us; /* when source_end was last reported; 0: never */
+    uint64_t complete_us;  /* all that the source had at this time is committed here; 0: unknown */
     int64_t pending_end;   /* once this is committed, complete_us becomes pending_us */
     uint64_t pending_us;
     int64_t newest_ms; /* largest timestamp of the last batch that was copied, or -1 */
     struct mirror_marks marks;
     int64_t tombstone_ms;        /* the last result of mirror_query_retention() */
-    uint64_t tombstone_valid_us; /* until when that is used */
+    uint64_t tombstone_valid_us; /* when tombstone_ms expires */
     int64_t lost_from, lost_end;
     enum mirror_stop stop;
     char *error; /* owned; may be NULL */
@@ -113,7 +114,7 @@ struct mirror_cursor {
     bool has_begun;
     struct bytes rest;    /* of that partition's records; not checked yet */
     struct bytes checked; /* to be appended; in the frame or in `converted` */
-    uint64_t blocked_us;  /* since when the log takes nothing; 0: it does */
+    uint64_t blocked_us;  /* when the response began to wait; 0: it does not wait */
 
     struct bytes unscanned; /* the end of `checked` whose schemas may be missing here */
     bool awaits_schema;
@@ -129,8 +130,8 @@ struct mirror_fetcher {
     int32_t broker;
     uint8_t channel;
     enum { FETCHER_IDLE, FETCHER_FETCHING, FETCHER_APPENDING, FETCHER_LISTING } state;
-    struct list partitions; /* the one that got records last is last */
-    struct list dirty;      /* those whose position the session does not have */
+    struct list partitions; /* a partition moves to the end when it gets records */
+    struct list dirty;      /* partitions whose position has changed since it was sent */
     struct timer timer;
 
     uint64_t connection_id;            /* of the last fetch response; 0: none yet */
@@ -140,11 +141,11 @@ struct mirror_fetcher {
     bool has_out_of_range, has_records;
     bool has_compared; /* mirror_overlap_check() has worked on the current response */
     bool wants_large;  /* the last response exceeded its share of the memory */
-    size_t
-        isolated_left; /* so many more partitions are fetched alone, to find the one whose batch is too large */
-    uint64_t sent_us,
-        answered_us;  /* when the newest request, and the newest one with a response, was started */
-    uint64_t next_us; /* no request before this time */
+    /* This many more partitions are fetched alone, to find the one whose batch is too large. */
+    size_t isolated_left;
+    uint64_t sent_us;             /* when the newest request was started */
+    uint64_t answered_us;         /* when the newest answered request was started */
+    uint64_t next_us;             /* no request before this time */
     int64_t sent_ms, answered_ms; /* sent_us and answered_us on the wall clock */
 
     struct outbound_call call;
@@ -166,7 +167,7 @@ struct mirror_fetcher {
 struct mirror_partition *mirror_partition_of(const struct partition *p);
 /* Moves the log start to the source's, once the log has committed that far. */
 void mirror_follow_start(struct mirror_partition *m);
-/* Begins to move it to a committed offset. ERR_AGAIN, or an error of replica_start_set(): call again later. */
+/* Begins to move the log start to a committed offset. ERR_AGAIN, or an error of replica_start_set(): call again later. */
 enum err mirror_move_start(struct partition *p, int64_t offset);
 
 /* ---- mirror_status.c ---- */
@@ -184,19 +185,19 @@ void mirror_note_source(struct mirror_partition *m, const struct fetch_response_
 
 /* ---- mirror_client.c ---- */
 
-/* Starts copying, unless it has a client with the link's current connection settings. Errors as outbound_new(). */
+/* Starts copying, unless the partition has a client with the link's current connection settings. Errors as outbound_new(). */
 enum err mirror_client_join(struct mirror_partition *m, const struct link_record *link);
-/* Ends it, and frees a client that has no partitions left. So a client's or a fetcher's own code must not call it. */
+/* Stops copying, and frees a client that has no partitions left. So a client's or a fetcher's own code must not call it. */
 void mirror_client_leave(struct mirror_partition *m);
 /* Takes the partition out of its fetcher or the look-up. It keeps its client. */
 void mirror_client_set_aside(struct mirror_partition *m);
-/* The same, and it is looked up again after a pause. `why` is for the status, and may be NULL. */
+/* Sets the partition aside, and looks its leader up again after a pause. `why` is for the status, and may be NULL. */
 void mirror_client_retry(struct mirror_partition *m, const char *why);
 void mirror_client_retry_after(struct mirror_partition *m, enum kafka_error error);
 /* The partition that a response names by id or, if that is zero, by name. NULL if this client does not copy it. */
 struct mirror_partition *mirror_client_find(const struct mirror_client *c, struct uuid source_id,
                                             struct bytes name, int32_t index);
-/* Logs that a request has failed, but not often. */
+/* Logs that a request has failed, at most once a minute. */
 void mirror_client_log(struct mirror_client *c, const char *reason);
 /* This core's share of the link's rate limit, in bytes per second. 0: no limit. */
 uint64_t mirror_client_rate(struct mirror_client *c);
@@ -206,14 +207,14 @@ uint64_t mirror_client_rate(struct mirror_client *c);
 /* Adds the partition to a fetcher for this source broker. ERR_NOMEM. */
 enum err mirror_fetcher_add(struct mirror_partition *m, int32_t broker);
 void mirror_fetcher_remove(struct mirror_partition *m);
-/* It must have no partitions. */
+/* The fetcher must have no partitions. */
 void mirror_fetcher_free(struct mirror_fetcher *f);
-/* The partition's position may have changed. */
+/* Makes the next fetch send the partition's position. */
 void mirror_fetcher_touch(struct mirror_partition *m);
 struct mirror_position mirror_position_of(const struct mirror_partition *m);
-/* The fetcher's next step is taken in this core's turn, or after `delay_us`. */
+/* Schedules mirror_fetcher_run() in this core's turn, or after `delay_us`. */
 void mirror_fetcher_wake(struct mirror_fetcher *f, uint64_t delay_us);
-/* That step. It may free the fetcher. */
+/* Appends the response, or sends the next request. It may free the fetcher. */
 void mirror_fetcher_run(struct mirror_fetcher *f);
 /* A request has failed: all partitions are looked up again. */
 void mirror_fetcher_fail(struct mirror_fetcher *f, const char *reason);
@@ -226,9 +227,9 @@ enum mirror_progress { MIRROR_RESPONSE_DONE, MIRROR_RESPONSE_MORE, MIRROR_RESPON
 enum mirror_progress mirror_response_apply(struct mirror_fetcher *f);
 
 /* ---- mirror_gaps.c and mirror_markers.c ----
- * These are for the partition at its fetcher's cursor, and may stop it. Errors as in mirror_query.h and mirror_log.h. */
+ * These functions work on the partition at its fetcher's cursor, and may stop it. Errors as in mirror_query.h and mirror_log.h. */
 
-/* Sets *len to how many bytes of the cursor's `checked` may be appended. If that is 0, it has made other progress. */
+/* Sets *len to how many bytes of the cursor's `checked` may be appended. If *len is 0, a check has finished; call it again. */
 enum err mirror_gaps_admit(struct mirror_partition *m, size_t *len);
 /* Call it when the first batch in `checked` is empty or follows a gap. If it writes abort markers, it empties the cursor. */
 enum err mirror_markers_repair(struct mirror_partition *m, const struct batch_header *first);
@@ -248,11 +249,6 @@ void mirror_overlap_retry(struct mirror_partition *m, const char *cause);
 void mirror_overlap_restart(struct mirror_partition *m);
 /* Cancels the comparison, if there is one. */
 void mirror_overlap_end(struct mirror_partition *m);
-
-/* ---- mirror_retention.c ---- */
-
-/* The hook of that name in struct partition_hooks. */
-int64_t mirror_retention_bytes(const struct partition_observer *o);
 
 /* ---- mirror_range.c ---- */
 

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/partition/remote_log.h"
 #include "storage/retention.h"
@@ -113,7 +114,7 @@ static enum err search_source(struct mirror_partition *m, int64_t end, size_t co
 
 /* ---- aborting ---- */
 
-/* The marker gets no later time than the log has, because mirror_marks.c takes that for the source's. */
+/* The marker must not raise the log's largest timestamp, because mirror_marks.c treats that as the time of the source's last record. */
 static enum err append_abort(struct partition *p, const struct producer_view *producer,
                              int32_t source_epoch)
 {
@@ -181,9 +182,8 @@ static int most_room_first(const void *a, const void *b)
 {
     const struct suspect *x = a, *y = b;
 
-    return x->room != y->room ? (x->room < y->room) - (x->room > y->room)
-                              : (x->producer.begun_at < y->producer.begun_at) -
-                                    (x->producer.begun_at > y->producer.begun_at);
+    return x->room != y->room ? COMPARE(y->room, x->room)
+                              : COMPARE(y->producer.begun_at, x->producer.begun_at);
 }
 
 /* The suspects that do not fit in this gap are found again at the next one, which must come before their producers' next batches. */

@@ -23,10 +23,10 @@ struct mirror_mark {
 };
 
 struct mirror_marks {
-    int64_t generation;         /* of the mirror that they belong to */
-    int32_t term;               /* in which this replica last got a response */
-    struct mirror_mark reached; /* the newest whose offset the log has reached */
-    struct mirror_mark next;    /* the one that the log will reach next */
+    int64_t generation;         /* of the mirror that the marks belong to */
+    int32_t term;               /* the leader epoch in which this replica last got a response */
+    struct mirror_mark reached; /* the newest mark whose offset the log has reached */
+    struct mirror_mark next;    /* the mark that the log will reach next */
     struct mirror_mark latest;  /* from the source's last response */
 };
 

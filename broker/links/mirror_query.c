@@ -4,6 +4,7 @@
  */
 #include "broker/links/mirror_query.h"
 
+#include "base/backoff.h"
 #include "base/mem.h"
 #include "broker/config/config_value.h"
 #include "schema/apis.h"
@@ -17,7 +18,7 @@ enum {
     FAILURE_BYTES = 300,
     RETENTION_VALID_US = 10 * 1000 * 1000,
     FETCH_BYTES_FIRST = 1 << 10, /* usually the first batch gives the answer */
-    FETCH_DOUBLINGS_MAX = 10,
+    FETCH_BYTES_MAX = 1 << 20,
     FETCH_WAIT_MS = 1000, /* for batches in the source's object store */
     THROTTLED_FETCHES_MAX = 20,
 };
@@ -131,7 +132,7 @@ static struct bytes setting(const struct mirror_query *q, struct bytes name)
     return BYTES_NULL;
 }
 
-/* The source has gaps, so without a word on its policy the topic counts as compacted. */
+/* The source has gaps, so the topic counts as compacted unless the source reports another policy. */
 static void take_settings(const struct mirror_query *q, const struct partition *p)
 {
     const struct bytes policy = setting(q, q->keys[0]);
@@ -180,7 +181,7 @@ static enum err ask_batches(struct mirror_query *q, const struct mirror_partitio
     fetch_request_init(&q->fetch);
     q->fetch.min_bytes = 1;
     q->fetch.max_wait_ms = FETCH_WAIT_MS;
-    q->fetch.max_bytes = FETCH_BYTES_FIRST << MIN(q->fetches, (uint32_t)FETCH_DOUBLINGS_MAX);
+    q->fetch.max_bytes = (int32_t)backoff(FETCH_BYTES_FIRST, FETCH_BYTES_MAX, q->fetches);
     q->fetch.topics = fetch_request_topics_new(&q->arena, 1);
     q->fetches++;
     if (!q->arena.exhausted) {

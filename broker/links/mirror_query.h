@@ -8,7 +8,7 @@
 #include "broker/links/mirror_internal.h"
 
 /* Sets *out to how long the source keeps tombstones, in milliseconds. INT64_MAX: it does not compact the topic. If the mirror's own
- * settings give a shorter time, or the source refuses to describe its settings, the mirror's count. */
+ * settings give a shorter time, or the source refuses to describe its settings, the mirror's settings apply. */
 enum err mirror_query_retention(struct mirror_partition *m, int64_t *out);
 /* Sets *out to the source's batches from `offset` on. They are not checked, and are valid until the next query. */
 enum err mirror_query_batches(struct mirror_partition *m, int64_t offset, struct bytes *out);

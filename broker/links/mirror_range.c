@@ -14,10 +14,7 @@ enum { LATEST = -1, EARLIEST = -2, VERSION_MIN = 4, TIMEOUT_MS = 30 * 1000 };
 /* Kafka Streams deletes the records of these topics as soon as it has processed them, which is often before any mirror has them. */
 static bool is_repartition_topic(struct bytes name)
 {
-    const struct bytes suffix = BYTES("-repartition");
-
-    return name.len > suffix.len &&
-           bytes_equal(bytes_slice(name, name.len - suffix.len, SIZE_MAX), suffix);
+    return bytes_ends_with(bytes_slice(name, 1, SIZE_MAX), BYTES("-repartition"));
 }
 
 static bool may_skip(struct mirror_partition *m, int64_t start)

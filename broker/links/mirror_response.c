@@ -263,7 +263,7 @@ static void check_open_transactions(struct mirror_partition *m,
     m->source_stable = r->last_stable_offset;
 }
 
-/* After the last of its records. */
+/* Runs after all of the partition's records in the response were appended. */
 static enum err end_partition(struct mirror_partition *m, const struct fetch_response_partition *r)
 {
     struct partition *p = m->partition;
@@ -324,7 +324,7 @@ static bool begin_partition(struct mirror_fetcher *f, struct mirror_partition *m
     f->cursor.stable_end = r->last_stable_offset;
     mirror_marks_note(m, r->high_watermark, f->cursor.is_first);
     mirror_note_source(m, r);
-    /* The start is read before the records, so a valid one is not after the offset that was served. */
+    /* The start is read before the records, so a valid start is not after the offset that was served. */
     m->source_start = MIN(m->source_start, m->sent.offset);
     f->cursor.rest = r->records;
     f->cursor.has_begun = true;

@@ -1,7 +1,7 @@
 /* broker/links/mirror_schemas.h: holds back fetched records until this cluster has their schemas.
  *
- * Records matter more than their schemas. So they go on without one that a registry refuses, or does not deliver for 15 s, once it is
- * listed as missing (missing_schemas.h). They do not go on if consumers could decode them with another schema. OWNER: the fetcher's core.
+ * If a registry refuses a schema, or does not deliver it for 15 s, the schema is listed as missing (missing_schemas.h) and the records are
+ * copied anyway. Records are never copied if consumers could decode them with another schema. OWNER: the fetcher's core.
  */
 #pragma once
 
@@ -16,5 +16,5 @@ enum err mirror_schemas_check(const struct mirror_partition *m, const struct bat
 enum err mirror_schemas_await(struct mirror_fetcher *f, struct mirror_partition *m);
 /* A sentence to append to the partition's error, or "". The step `schemas` reports nothing while the source is unreachable. */
 const char *mirror_schemas_warning(const struct mirror_partition *m);
-/* Before the client's connection is freed. `s` may be NULL. */
+/* Call it before the client's connection is freed. `s` may be NULL. */
 void mirror_schemas_free(struct mirror_schemas *s);

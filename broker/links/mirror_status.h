@@ -13,14 +13,13 @@
 
 /* An offset or a time that is not known is -1. */
 struct mirror_status {
-    bool is_copying; /* the log is a mirror of the image's generation, and not promoted */
-    bool
-        is_promoted; /* the promotion of the image's generation is committed, and producers can write */
+    bool is_copying;  /* the log is a mirror of the image's generation, and not promoted */
+    bool is_promoted; /* the promotion is committed, and producers can write */
     int64_t ended_at; /* with is_promoted: the first offset that was not copied */
     int64_t end;      /* the records below this offset are committed here */
 
     int64_t source_start, source_end; /* the source's log start offset and high watermark */
-    int64_t source_age_ms;            /* since the source last confirmed these two */
+    int64_t source_age_ms;            /* since the source last confirmed both offsets */
     int64_t lag_records;              /* -1 if the source has not answered recently */
     int64_t lag_ms; /* the age of the oldest record that may be missing here; 0 without lag */
 
@@ -28,8 +27,7 @@ struct mirror_status {
     int64_t lost_from, lost_end;
     struct mirror_mark mark; /* from mirror_marks_due() */
 
-    enum mirror_stop
-        stop; /* the leader stays stopped until the state in the mirror record changes */
+    enum mirror_stop stop; /* stays until the mirror record changes */
     /* Why the partition is stopped, or why its last fetch failed. Empty if neither. Valid until the core's next event. */
     const char *error;
 };

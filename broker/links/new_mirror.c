@@ -1,4 +1,4 @@
-/* broker/links/new_mirror.c: the first shape of a mirror topic.
+/* broker/links/new_mirror.c: the replication factor and the settings with which a mirror topic is created.
  *
  * Copying begins as soon as the topic exists. With this cluster's defaults, retention or compaction could then remove records that
  * the source keeps. So the settings that delete records are part of the creation.

@@ -5,6 +5,7 @@
 #include "broker/links/source_query.h"
 
 #include "base/limits.h"
+#include "base/sort.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/replica/replica_id.h"
 #include "protocol/acl.h"
@@ -117,17 +118,11 @@ void source_query_cancel(struct source_query *q)
 
 /* ---- topics ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return bytes_compare(((const struct source_topic *)a)->name,
-                         ((const struct source_topic *)b)->name);
-}
-
 struct source_topic *source_topic_named(const struct source_query *q, struct bytes name)
 {
     return q->topic_count == 0 ? NULL
-                               : bsearch(&(struct source_topic){.name = name}, q->topics,
-                                         (size_t)q->topic_count, sizeof(*q->topics), compare_names);
+                               : bsearch(&name, q->topics, (size_t)q->topic_count,
+                                         sizeof(*q->topics), sort_compare_bytes);
 }
 
 const char *source_check_is_another(const struct source_query *q, const struct image *image)
@@ -214,7 +209,7 @@ static void take_topics(struct source_call *c)
             take_partitions(t, from, q->arena);
         }
     }
-    qsort(q->topics, (size_t)q->topic_count, sizeof(*q->topics), compare_names);
+    qsort(q->topics, (size_t)q->topic_count, sizeof(*q->topics), sort_compare_bytes);
     drop_duplicates(q);
 }
 

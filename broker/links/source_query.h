@@ -16,7 +16,7 @@
 enum source_offset { SOURCE_START, SOURCE_STABLE, SOURCE_END, SOURCE_OFFSET_KINDS };
 
 struct source_topic {
-    struct bytes name;       /* a valid topic name */
+    struct bytes name;       /* a valid topic name; the first member, for sort_compare_bytes() */
     struct uuid id;          /* zero if the source has no topic ids */
     int32_t partition_count; /* 0: the source could not describe the topic yet */
     int16_t replication_factor;
@@ -25,7 +25,7 @@ struct source_topic {
 
     bool is_selected;                      /* set by the caller: the queries below cover it */
     int64_t *offsets[SOURCE_OFFSET_KINDS]; /* by partition; -1: unknown */
-    int64_t *sizes;                        /* likewise, in bytes */
+    int64_t *sizes;                        /* by partition, in bytes; -1: unknown */
     const struct describe_configs_response_result *configs; /* NULL: unknown */
 };
 
@@ -38,7 +38,7 @@ struct source_query {
     const char *failure;
     /* After source_list_topics(). */
     int32_t *brokers, broker_count;
-    struct source_topic *topics; /* those that are not internal, sorted by name */
+    struct source_topic *topics; /* without internal topics, sorted by name */
     int32_t topic_count;
 
     /* Private from here on. */

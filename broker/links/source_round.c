@@ -121,12 +121,7 @@ static enum err prepare(struct link_task *t)
         disconnect(t); /* a task on another broker has stored the id */
     }
     if (t->source == NULL) {
-        TRY(outbound_new(t->core,
-                         &(struct outbound_options){.bootstrap = link->bootstrap_servers,
-                                                    .properties = link->properties,
-                                                    .cluster_id = link->source_cluster_id,
-                                                    .client_id = LINK_CLIENT_ID},
-                         &t->source));
+        TRY(link_open_source(t->core, link, &t->source));
     }
     return link_filter_init(&t->filter, link);
 }

@@ -23,10 +23,9 @@ struct group_sync {
     uint64_t retry_until_us; /* set by the owner: how long it waits for a local coordinator */
 
     /* Private from here on. */
-    task_step *send; /* the local request to repeat */
-    bool lacks_end;  /* an offset was left out, because the end of its mirror is unknown */
-    int64_t
-        acknowledged; /* offsets that a share group has finished above the start offsets that are copied */
+    task_step *send;      /* the local request to repeat */
+    bool lacks_end;       /* an offset was left out, because the end of its mirror is unknown */
+    int64_t acknowledged; /* how many offsets a share group has finished after its start offsets */
     union {
         struct {
             struct offset_fetch_request fetch;

@@ -130,7 +130,7 @@ static void take_entry(struct quota_sync *s,
     s->now->len++;
 }
 
-/* Returns false if there are too many. */
+/* Returns false if the source has too many quotas. */
 static bool take_entries(struct quota_sync *s)
 {
     int32_t count = MAX(s->described.entries.len, 0);

@@ -186,7 +186,7 @@ static enum err parse_bootstrap(struct bytes text, struct env_endpoint *out, uin
         if (*count == OUTBOUND_BOOTSTRAP_MAX) {
             return fail(ERR_USAGE, "give at most %d addresses", OUTBOUND_BOOTSTRAP_MAX);
         }
-        TRY(client_parse_address(bytes_trim(sasl_take_field(&text, ',')), &out[*count]));
+        TRY(client_parse_address(bytes_trim(bytes_take_until(&text, ',')), &out[*count]));
     }
     return OK;
 }

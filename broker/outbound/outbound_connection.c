@@ -7,6 +7,7 @@
  */
 #include "broker/outbound/outbound_internal.h"
 
+#include "base/backoff.h"
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/errors.h"
@@ -53,7 +54,7 @@ static void unwatch(struct outbound_connection *conn)
     }
 }
 
-/* Leaves the callers' calls where they are. */
+/* Closes the socket. The callers' calls stay in their lists. */
 static void close_connection(struct outbound_connection *conn)
 {
     unwatch(conn);
@@ -81,9 +82,10 @@ static void move_calls(struct list *from, struct list *to)
 
 static uint64_t backoff_us(const struct outbound_connection *conn)
 {
-    uint64_t us = conn->err == ERR_USAGE
-                      ? BACKOFF_REJECTED_US
-                      : (uint64_t)BACKOFF_FIRST_US << MIN(conn->failures, BACKOFF_DOUBLINGS);
+    uint64_t us =
+        conn->err == ERR_USAGE
+            ? BACKOFF_REJECTED_US
+            : backoff(BACKOFF_FIRST_US, BACKOFF_FIRST_US << BACKOFF_DOUBLINGS, conn->failures);
 
     return us - env_random(core_of(conn)->env) % (us / 4);
 }
@@ -101,7 +103,7 @@ static void fail_calls(struct outbound_connection *conn)
     }
 }
 
-/* What to check if a broker hangs up before its first response. */
+/* Returns advice for the user, if a broker hangs up before its first response. */
 static const char *hint(const struct outbound_connection *conn, enum err e)
 {
     const struct outbound *o = conn->client;

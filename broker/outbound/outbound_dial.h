@@ -17,14 +17,14 @@ struct outbound_dial;
 struct outbound_dialed {
     enum err err;               /* OK, ERR_USAGE, ERR_MALFORMED, ERR_NOMEM, or else ERR_CLOSED */
     const char *reason;         /* if err is not OK */
-    struct transport transport; /* if err is OK: the callback's, and not polled */
+    struct transport transport; /* if err is OK: the callback owns it, and must start polling it */
     struct tls_context *tls;    /* borrowed, for the next plan; may be NULL */
     int64_t session_ms;         /* lifetime of the SASL session; 0: unlimited */
 };
 
 struct outbound_dial_plan {
     struct env_endpoint to;
-    struct bytes properties; /* valid ones; copied */
+    struct bytes properties; /* must be valid; copied */
     struct tls_context *tls; /* of an earlier attempt; if NULL, it is loaded when needed */
     /* May be NULL. An open connection that only logs in again. It is not polled, and the attempt owns it once it has started. */
     const struct transport *open;

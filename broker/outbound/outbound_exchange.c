@@ -50,8 +50,8 @@ static void refuse(const struct outbound_connection *conn, struct outbound_call 
 static enum err choose_version(const struct outbound_connection *conn, struct outbound_call *call)
 {
     const struct api_info *api = api_find(call->api);
-    struct outbound_versions theirs = {api->first,
-                                       api->last_stable}; /* Weir lists none of its own */
+    struct outbound_versions theirs = {
+        api->first, api->last_stable}; /* ApiVersions leaves out Weir's own APIs */
 
     if (call->api < OUTBOUND_API_KEYS) {
         theirs = conn->versions[call->api];

@@ -93,9 +93,9 @@ struct outbound_connection {
     struct buf output;
     size_t output_sent;
     uint32_t request_count, response_count; /* they differ while responses are due */
-    int32_t wait_ms;                        /* the longest of the requests that are due */
+    int32_t wait_ms;                        /* the largest wait_ms of the unanswered requests */
     uint64_t progress_us;                   /* when the timeout last began */
-    size_t progress_bytes;                  /* received since then */
+    size_t progress_bytes;                  /* received since progress_us */
     uint8_t head[OUTBOUND_HEAD_BYTES];
     size_t head_len, frame_len, frame_got;
     uint8_t *frame; /* in the first sent call's memory; NULL: the response is discarded */

@@ -36,7 +36,7 @@ struct outbound_security {
 /* Errors as outbound_settings_check(). Call outbound_security_deinit() in any case. */
 enum err outbound_security_read(struct outbound_security *s, struct bytes properties);
 void outbound_security_deinit(struct outbound_security *s);
-/* Sets *authorization to that header for a schema registry, or to null. ERR_USAGE, ERR_NOMEM. */
+/* Sets *authorization to the Authorization header for a schema registry, or to null. ERR_USAGE, ERR_NOMEM. */
 enum err outbound_security_registry_login(struct outbound_security *s, struct bytes *authorization);
 
 /* Blocks. Errors as tls_client_new(). */

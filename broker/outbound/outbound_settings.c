@@ -148,7 +148,7 @@ static enum err read_sasl(struct outbound_security *s)
     return OK;
 }
 
-/* Everything but the content of the files. */
+/* Reads every setting except the content of the files. */
 static enum err read_settings(struct outbound_security *s, struct bytes properties)
 {
     struct sasl_lookup lookup = {find_setting, s};

@@ -374,10 +374,7 @@ static enum err compare_settings(struct reversal_plan *x, struct arena *arena, b
 /* Kafka Streams deletes the records of these topics when it has processed them, and nothing else ever would. */
 static bool is_repartition_topic(struct bytes name)
 {
-    const struct bytes suffix = BYTES("-repartition");
-
-    return name.len > suffix.len &&
-           bytes_equal(bytes_slice(name, name.len - suffix.len, SIZE_MAX), suffix);
+    return bytes_ends_with(bytes_slice(name, 1, SIZE_MAX), BYTES("-repartition"));
 }
 
 static void decide_kept(struct reversal_plan *x, int32_t i)
