@@ -55,13 +55,13 @@ static int alter_topics(struct cli *c, const struct alter_mirrors_request *rq)
 int command_link_pause(struct cli *c)
 {
     const struct alter_mirrors_request rq = link_mirrors_request(c, "pause");
-    int exit = link_connect(c);
 
-    if (exit != CLI_OK || c->argument_count > 1) {
-        return exit == CLI_OK ? alter_topics(c, &rq) : exit;
+    CLI_TRY(link_connect(c));
+    if (c->argument_count > 1) {
+        return alter_topics(c, &rq);
     }
-    exit = set_paused(c, true);
-    return exit == CLI_OK ? print_link_result(c, "paused") : exit;
+    CLI_TRY(set_paused(c, true));
+    return print_link_result(c, "paused");
 }
 
 int command_link_resume(struct cli *c)
@@ -69,25 +69,22 @@ int command_link_resume(struct cli *c)
     struct alter_mirrors_request rq = link_mirrors_request(c, "resume");
     struct alter_mirrors_response_topics done;
     struct describe_links_response rs;
-    int exit = link_connect(c);
 
+    CLI_TRY(link_connect(c));
     rq.accept_loss = cli_has(c, CLI_OPT_ACCEPT_LOSS);
-    if (exit == CLI_OK && c->argument_count > 1) {
+    if (c->argument_count > 1) {
         if (link_query(c, c->arena, rq.name, false, &rs) == OK && rs.links.len == 1 &&
             rs.links.at[0].paused) {
-            (void)cli_fail(c, CLI_OK,
-                           "warning: the whole link stays paused until 'weir link resume %.*s'",
-                           BYTES_ARG(rq.name));
+            cli_note(c, "warning: the whole link stays paused until 'weir link resume %.*s'",
+                     BYTES_ARG(rq.name));
         }
         return alter_topics(c, &rq);
     }
-    exit = exit == CLI_OK ? set_paused(c, false) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(set_paused(c, false));
     const bool is_whole = link_alter_mirrors(c, &rq, &done) == CLI_OK;
-    exit = print_link_result(c, "resumed");
-    return is_whole ? exit : CLI_PARTLY;
+    const int printed = print_link_result(c, "resumed");
+
+    return is_whole ? printed : CLI_PARTLY;
 }
 
 static int confirm_deletion(struct cli *c, const struct describe_links_response_link *link)
@@ -113,22 +110,22 @@ int command_link_delete(struct cli *c)
     struct describe_links_response_link link;
     struct describe_links_response found;
     struct delete_link_response rs = {0};
-    int exit = link_connect(c);
 
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_IF_EXISTS) &&
+    CLI_TRY(link_connect(c));
+    if (cli_has(c, CLI_OPT_IF_EXISTS) &&
         link_query(c, c->arena, c->arguments[0], false, &found) == OK &&
         found.error_code == KAFKA_RESOURCE_NOT_FOUND) {
         return print_link_result(c, "not found");
     }
-    exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
-    exit = exit == CLI_OK ? confirm_deletion(c, &link) : exit;
-    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
-        return exit == CLI_OK ? print_link_result(c, "would be deleted") : exit;
+    CLI_TRY(link_describe(c, c->arena, c->arguments[0], &link));
+    CLI_TRY(confirm_deletion(c, &link));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        return print_link_result(c, "would be deleted");
     }
     const struct delete_link_request rq = {
         .name = link.name, .link_id = link.link_id, .fail_over = cli_has(c, CLI_OPT_FAILOVER)};
-    exit = link_request(
+    CLI_TRY(link_request(
         c, (struct client_call){.api = API_DELETE_LINK, .request = &rq, .response = &rs},
-        &rs.error_code, &rs.error_message);
-    return exit == CLI_OK ? print_link_result(c, "deleted") : exit;
+        &rs.error_code, &rs.error_message));
+    return print_link_result(c, "deleted");
 }

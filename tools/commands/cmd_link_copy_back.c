@@ -259,7 +259,7 @@ static int copy_topics(struct cli *c, struct cli *source,
     const int exit = cli_table_end(table);
 
     if (cli_has(c, CLI_OPT_DRY_RUN)) {
-        (void)cli_fail(c, CLI_OK, "dry run: nothing was changed");
+        cli_note(c, "dry run: nothing was changed");
     }
     return failed == 0 ? exit
                        : cli_fail(c, CLI_PARTLY, "%d of %d topics cannot be copied back completely",

@@ -88,8 +88,7 @@ static int print_plan(struct cli *c, const struct plan_link_response *plan)
     }
     (void)fflush(cli_out(c));
     if (plan->topics.len == 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the source has no topic that the link selects and may describe");
+        cli_note(c, "warning: the source has no topic that the link selects and may describe");
     }
     return problems == 0 ? cli_fail(c, exit, "dry run: nothing was changed")
                          : cli_fail(c, CLI_CHECK,
@@ -127,18 +126,18 @@ static void await_link(struct cli *c)
 static int check_is_another_cluster(struct cli *c, struct bytes address, struct bytes source_id)
 {
     struct bytes own_id = BYTES_NULL;
-    const int exit = link_cluster_id(c, &own_id);
 
-    if (exit != CLI_OK || !bytes_equal(own_id, source_id)) {
-        return exit;
+    CLI_TRY(link_cluster_id(c, &own_id));
+    if (!bytes_equal(own_id, source_id)) {
+        return CLI_OK;
     }
-    return c->embedding == NULL && bytes_equal(address, cli_bootstrap(c))
-               ? cli_fail(
-                     c, CLI_USAGE,
-                     "--source is this cluster; name the cluster that receives the copy with -b")
-               : cli_fail(
-                     c, CLI_OK,
-                     "warning: the source has this cluster's id; check that it is another cluster");
+    if (c->embedding == NULL && bytes_equal(address, cli_bootstrap(c))) {
+        return cli_fail(
+            c, CLI_USAGE,
+            "--source is this cluster; name the cluster that receives the copy with -b");
+    }
+    cli_note(c, "warning: the source has this cluster's id; check that it is another cluster");
+    return CLI_OK;
 }
 
 int command_link_create(struct cli *c)
@@ -146,38 +145,30 @@ int command_link_create(struct cli *c)
     const bool is_dry_run = cli_has(c, CLI_OPT_DRY_RUN);
     struct link_options o;
     struct plan_link_response plan;
-    int exit = link_options_read(c, &o);
 
-    if (exit == CLI_OK && o.link.bootstrap_servers.len == 0) {
+    CLI_TRY(link_options_read(c, &o));
+    if (o.link.bootstrap_servers.len == 0) {
         return cli_fail(c, CLI_USAGE, "name the cluster to copy from with --source HOST:PORT");
     }
-    exit = exit == CLI_OK ? link_connect(c) : exit;
-    if (exit == CLI_OK && exists(c)) {
+    CLI_TRY(link_connect(c));
+    if (exists(c)) {
         return cli_has(c, CLI_OPT_IF_NOT_EXISTS)
                    ? print_result(c, "exists")
                    : cli_fail(c, CLI_REFUSED,
                               "link %.*s already exists\n  change it with 'weir link alter'",
                               BYTES_ARG(o.link.name));
     }
-    exit = exit == CLI_OK ? link_options_plan(c, &o, !is_dry_run, &plan) : exit;
-    exit = exit == CLI_OK
-               ? check_is_another_cluster(c, o.link.bootstrap_servers, plan.source_cluster_id)
-               : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(link_options_plan(c, &o, !is_dry_run, &plan));
+    CLI_TRY(check_is_another_cluster(c, o.link.bootstrap_servers, plan.source_cluster_id));
     if (o.link.registry_url.at == NULL &&
         client_settings_get(&(struct cli){.settings = o.source_settings}, "schema.registry.url")
                 .len > 0) {
-        (void)cli_fail(c, CLI_OK, "warning: schemas are copied only with --source-registry URL");
+        cli_note(c, "warning: schemas are copied only with --source-registry URL");
     }
     if (is_dry_run) {
         return print_plan(c, &plan);
     }
-    exit = link_options_create(c, &o, plan.source_cluster_id);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(link_options_create(c, &o, plan.source_cluster_id));
     await_link(c);
     return print_result(c, "created");
 }
@@ -196,10 +187,10 @@ static int check_connection(struct cli *c, const struct link_options *o)
     struct describe_links_response_link link;
     struct plan_link_response plan;
     struct link_options trial = *o;
-    int exit = link_describe(c, c->arena, o->link.name, &link);
 
-    if (exit != CLI_OK || (o->link.bootstrap_servers.at == NULL && o->link.properties.at == NULL)) {
-        return exit;
+    CLI_TRY(link_describe(c, c->arena, o->link.name, &link));
+    if (o->link.bootstrap_servers.at == NULL && o->link.properties.at == NULL) {
+        return CLI_OK;
     }
     if (o->link.properties.at == NULL && !bytes_equal(link.security, BYTES("PLAINTEXT"))) {
         return cli_fail(c, CLI_USAGE,
@@ -209,8 +200,8 @@ static int check_connection(struct cli *c, const struct link_options *o)
     if (o->link.bootstrap_servers.at == NULL) {
         trial.link.bootstrap_servers = link.bootstrap_servers;
     }
-    exit = link_options_plan(c, &trial, true, &plan);
-    if (exit == CLI_OK && link.source_cluster_id.len > 0 &&
+    CLI_TRY(link_options_plan(c, &trial, true, &plan));
+    if (link.source_cluster_id.len > 0 &&
         !bytes_equal(plan.source_cluster_id, link.source_cluster_id)) {
         return cli_fail(c, CLI_REFUSED,
                         "%.*s is cluster %.*s, but the link copies cluster %.*s\n  create another "
@@ -218,25 +209,25 @@ static int check_connection(struct cli *c, const struct link_options *o)
                         BYTES_ARG(trial.link.bootstrap_servers), BYTES_ARG(plan.source_cluster_id),
                         BYTES_ARG(link.source_cluster_id));
     }
-    return exit;
+    return CLI_OK;
 }
 
 int command_link_alter(struct cli *c)
 {
     struct link_options o;
-    int exit = link_options_read(c, &o);
 
-    if (exit == CLI_OK && !changes_something(&o.link)) {
+    CLI_TRY(link_options_read(c, &o));
+    if (!changes_something(&o.link)) {
         return cli_fail(c, CLI_USAGE, "nothing to change; see 'weir help link alter'");
     }
-    exit = exit == CLI_OK ? link_connect(c) : exit;
-    exit = exit == CLI_OK ? check_connection(c, &o) : exit;
-    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
-        return exit == CLI_OK ? print_result(c, "would be altered") : exit;
+    CLI_TRY(link_connect(c));
+    CLI_TRY(check_connection(c, &o));
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        return print_result(c, "would be altered");
     }
     if (o.link.bootstrap_servers.at != NULL && o.link.properties.at == NULL) {
         o.link.properties = BYTES("");
     }
-    exit = link_alter(c, &o.link);
-    return exit == CLI_OK ? print_result(c, "altered") : exit;
+    CLI_TRY(link_alter(c, &o.link));
+    return print_result(c, "altered");
 }

@@ -21,8 +21,7 @@ enum {
 struct cutover {
     struct link_wait wait;
     struct alter_mirrors_response_topics accepted;
-    bool
-        waits_for_link; /* until it has ended, because the source may have topics without a mirror */
+    bool waits_for_link; /* to end, because the source may have topics without a mirror */
     bool was_cancelled;
 };
 
@@ -138,13 +137,12 @@ static void print_notes(struct cli *c, const struct describe_links_response_link
         const struct describe_links_response_step *step = &link->steps.at[i];
 
         if (step->failure.len > 0) {
-            (void)cli_fail(c, CLI_OK, "warning: the step '%.*s' fails. %.*s",
-                           BYTES_ARG(cli_plain(c->arena, step->name)),
-                           BYTES_ARG(cli_plain(c->arena, step->failure)));
+            cli_note(c, "warning: the step '%.*s' fails. %.*s",
+                     BYTES_ARG(cli_plain(c->arena, step->name)),
+                     BYTES_ARG(cli_plain(c->arena, step->failure)));
         }
         for (int32_t k = 0; k < step->notes.len; k++) {
-            (void)cli_fail(c, CLI_OK, "warning: %.*s",
-                           BYTES_ARG(cli_plain(c->arena, step->notes.at[k])));
+            cli_note(c, "warning: %.*s", BYTES_ARG(cli_plain(c->arena, step->notes.at[k])));
         }
     }
 }
@@ -152,14 +150,11 @@ static void print_notes(struct cli *c, const struct describe_links_response_link
 /* Prints the topics that the command names, as they are now, and leaves only those in *link. */
 static int print_current(struct cli *c, struct describe_links_response_link *link)
 {
-    int exit = link_describe(c, c->arena, c->arguments[0], link);
-
-    exit = exit == CLI_OK ? link_select_mirrors(c, link) : exit;
-    exit = exit == CLI_OK ? print_topics(c, link) : exit;
-    if (exit == CLI_OK) {
-        print_notes(c, link);
-    }
-    return exit;
+    CLI_TRY(link_describe(c, c->arena, c->arguments[0], link));
+    CLI_TRY(link_select_mirrors(c, link));
+    CLI_TRY(print_topics(c, link));
+    print_notes(c, link);
+    return CLI_OK;
 }
 
 /* Returns null if a promotion needs only time and a quiet source. */
@@ -190,11 +185,8 @@ static struct bytes obstacle_of(struct cli *c, const struct describe_links_respo
 static int try_promotion(struct cli *c)
 {
     struct describe_links_response_link link;
-    const int exit = print_current(c, &link);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(print_current(c, &link));
     const struct bytes obstacle = obstacle_of(c, &link);
 
     return obstacle.at == NULL
@@ -255,11 +247,10 @@ static int check_source(struct cli *c)
 
     for (int64_t left_ms = c->embedding == NULL ? CONTACT_WAIT_MS : 0;;
          left_ms -= CONTACT_POLL_MS) {
-        const int exit = link_describe(c, c->arena, c->arguments[0], &link);
-
-        if (exit != CLI_OK || !(bytes_equal(link.state, BYTES("unreachable")) ||
-                                (left_ms > 0 && bytes_equal(link.state, BYTES("unknown"))))) {
-            return exit;
+        CLI_TRY(link_describe(c, c->arena, c->arguments[0], &link));
+        if (!(bytes_equal(link.state, BYTES("unreachable")) ||
+              (left_ms > 0 && bytes_equal(link.state, BYTES("unknown"))))) {
+            return CLI_OK;
         }
         if (left_ms <= 0 || !client_wait(c->client, CONTACT_POLL_MS)) {
             break;
@@ -268,7 +259,7 @@ static int check_source(struct cli *c)
     const struct bytes earlier = link_promotion_note(c->arena, &link);
 
     if (earlier.at != NULL) {
-        (void)cli_fail(c, CLI_OK, "warning: %.*s", BYTES_ARG(earlier));
+        cli_note(c, "warning: %.*s", BYTES_ARG(earlier));
     }
     return cli_fail(c, CLI_REFUSED,
                     "a promotion needs the source, which is unreachable: %.*s\n  if it is lost, "
@@ -291,20 +282,16 @@ int command_link_promote(struct cli *c)
         return cli_fail(c, CLI_USAGE, "--quiet-time can be at most 1h");
     }
     rq.quiet_ms = (int32_t)quiet_ms;
-    int exit = link_connect(c);
-    if (exit == CLI_OK) {
-        link_warn_late_starts(c);
+    CLI_TRY(link_connect(c));
+    link_warn_late_starts(c);
+    if (cli_has(c, CLI_OPT_DRY_RUN)) {
+        return try_promotion(c);
     }
-    if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
-        return exit == CLI_OK ? try_promotion(c) : exit;
-    }
-    if (!cli_has(c, CLI_OPT_FORCE) && (exit = check_source(c)) != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_has(c, CLI_OPT_FORCE) ? CLI_OK : check_source(c));
     if (c->embedding == NULL && env_linux_on_stop(c->env, client_poller(c->client)) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot install signal handlers: %s", err_reason());
     }
-    exit = request_and_wait(c, &rq, &u);
+    const int exit = request_and_wait(c, &rq, &u);
     if (exit == CLI_CHECK || exit == CLI_INTERRUPTED) {
         (void)cli_fail(c, exit,
                        "the cluster continues the promotion\n  run this command again to wait for "
@@ -340,10 +327,10 @@ int command_link_failover(struct cli *c)
     const int exit = request_and_wait(c, &rq, &u);
 
     if (exit == CLI_OK || exit == CLI_PARTLY || exit == CLI_CHECK) {
-        (void)cli_fail(c, CLI_OK,
-                       "records that the source received after the last contact are missing too, "
-                       "and transactions that were open are aborted\n  if the source is a Weir "
-                       "cluster and comes back, 'weir link reverse' saves them");
+        cli_note(c,
+                 "records that the source received after the last contact are missing too, "
+                 "and transactions that were open are aborted\n  if the source is a Weir "
+                 "cluster and comes back, 'weir link reverse' saves them");
     }
     return exit;
 }

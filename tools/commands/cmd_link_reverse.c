@@ -37,10 +37,10 @@ static bool add_row(const struct reversal *r, struct cli_table *table, struct by
                                                            : BYTES("delete"));
     link_cell_text(table, t->also_lost);
     if (t->action == REVERSAL_CONFLICT) {
-        (void)cli_fail(r->old, CLI_OK,
-                       "%.*s is not the topic that was copied, so it is left as it is\n  save "
-                       "and delete it, and the link copies the other cluster's topic",
-                       BYTES_ARG(name));
+        cli_note(r->old,
+                 "%.*s is not the topic that was copied, so it is left as it is\n  save "
+                 "and delete it, and the link copies the other cluster's topic",
+                 BYTES_ARG(name));
     }
     return t->action != REVERSAL_CONFLICT;
 }
@@ -88,13 +88,12 @@ static int confirm(const struct reversal *r)
         extra += extra_total(t);
         loses_more |= t->also_lost.len > 0;
         if (t->also_lost.len > 0) {
-            (void)cli_fail(c, CLI_OK, "%.*s loses %.*s", BYTES_ARG(t->mirror->name),
-                           BYTES_ARG(t->also_lost));
+            cli_note(c, "%.*s loses %.*s", BYTES_ARG(t->mirror->name), BYTES_ARG(t->also_lost));
         }
         if (t->action == REVERSAL_COPY_AGAIN || extra_total(t) > 0) {
-            (void)cli_fail(c, CLI_OK, "%.*s: %" PRId64 " record%s only on %.*s",
-                           BYTES_ARG(t->mirror->name), extra_total(t),
-                           extra_total(t) == 1 ? " is" : "s are", BYTES_ARG(cli_bootstrap(c)));
+            cli_note(c, "%.*s: %" PRId64 " record%s only on %.*s", BYTES_ARG(t->mirror->name),
+                     extra_total(t), extra_total(t) == 1 ? " is" : "s are",
+                     BYTES_ARG(cli_bootstrap(c)));
         }
     }
     if (loses_more && !cli_has(c, CLI_OPT_FORCE)) {
@@ -132,21 +131,21 @@ static int confirm(const struct reversal *r)
 static int reverse(struct reversal *r)
 {
     struct plan_link_response trial = {0};
-    int exit = reversal_load_links(r);
 
-    exit = exit == CLI_OK ? link_options_plan(r->old, &r->options, true, &trial) : exit;
-    if (exit == CLI_OK && !bytes_equal(trial.source_cluster_id, r->new_id)) {
+    CLI_TRY(reversal_load_links(r));
+    CLI_TRY(link_options_plan(r->old, &r->options, true, &trial));
+    if (!bytes_equal(trial.source_cluster_id, r->new_id)) {
         return cli_fail(r->old, CLI_REFUSED,
                         "the brokers reach another cluster at --source than this command does");
     }
     r->rights.user = trial.owner;
-    exit = exit == CLI_OK ? reversal_prepare(r) : exit;
-    if (exit == CLI_OK && cli_has(r->old, CLI_OPT_DRY_RUN)) {
+    CLI_TRY(reversal_prepare(r));
+    if (cli_has(r->old, CLI_OPT_DRY_RUN)) {
         return cli_fail(r->old, print_topics(r), "dry run: nothing was changed");
     }
-    exit = exit == CLI_OK ? confirm(r) : exit;
-    exit = exit == CLI_OK ? reversal_apply(r) : exit;
-    return exit == CLI_OK ? print_topics(r) : exit;
+    CLI_TRY(confirm(r));
+    CLI_TRY(reversal_apply(r));
+    return print_topics(r);
 }
 
 int command_link_reverse(struct cli *c)
@@ -154,13 +153,9 @@ int command_link_reverse(struct cli *c)
     struct reversal r = {.old = c, .new = ARENA_NEW(c->arena, struct cli)};
 
     if (r.new == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
-    int exit = link_options_read(c, &r.options);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(link_options_read(c, &r.options));
     if (r.options.link.bootstrap_servers.len == 0) {
         return cli_fail(c, CLI_USAGE,
                         "name the cluster that took over with --source, and the old cluster with "
@@ -169,7 +164,7 @@ int command_link_reverse(struct cli *c)
     }
     link_source_init(c, &r.options, r.options.link.bootstrap_servers, r.new);
     arena_init(&r.scratch, TOPIC_BYTES_MAX);
-    exit = reverse(&r);
+    const int exit = reverse(&r);
     arena_deinit(&r.scratch);
     link_source_close(r.new);
     return exit;

@@ -45,18 +45,11 @@ int command_link_list(struct cli *c)
         {"LAG", "lag", CLI_NUMBER},         {"LAG-TIME", "lag_ms", CLI_DURATION},
         {"MESSAGE", "message", CLI_TEXT}};
     struct describe_links_response rs;
-    int exit = link_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    enum err e = link_query(c, c->arena, BYTES_NULL, c->format != CLI_NAME, &rs);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot list the links");
-    }
-    if (rs.error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, BYTES("links"), rs.error_code, rs.error_message);
-    }
+    CLI_TRY(link_connect(c));
+    CLI_TRY(cli_check(c, link_query(c, c->arena, BYTES_NULL, c->format != CLI_NAME, &rs),
+                      "cannot list the links"));
+    CLI_TRY(cli_check_kafka(c, BYTES("links"), rs.error_code, rs.error_message));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
     for (int32_t i = 0; i < rs.links.len; i++) {
         add_link_row(c, t, &rs.links.at[i]);
@@ -193,14 +186,14 @@ static void warn_of_gaps(const struct cli *c, const struct describe_links_respon
         }
     }
     if (unknown > 0) {
-        (void)cli_fail(c, CLI_OK, "warning: the lag of %d partition%s is unknown", unknown,
-                       unknown == 1 ? "" : "s");
+        cli_note(c, "warning: the lag of %d partition%s is unknown", unknown,
+                 unknown == 1 ? "" : "s");
     }
     if (lossy > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the source deleted records of %d partition%s before they were "
-                       "copied; the status of a topic shows their offsets",
-                       lossy, lossy == 1 ? "" : "s");
+        cli_note(c,
+                 "warning: the source deleted records of %d partition%s before they were "
+                 "copied; the status of a topic shows their offsets",
+                 lossy, lossy == 1 ? "" : "s");
     }
 }
 
@@ -211,8 +204,8 @@ struct catching_up {
     struct cli *cli;
     bool has_stopped;
     bool has_records;  /* the mirrors have caught up */
-    int64_t listed_ms; /* when the step `topics` had last succeeded then */
-    int64_t round_ms;  /* when it succeeded next; 0: not yet */
+    int64_t listed_ms; /* when the step `topics` had last succeeded, as the mirrors caught up */
+    int64_t round_ms;  /* when that step succeeded next; 0: not yet */
 };
 
 /* Under load the lag is rarely zero, so it is enough that the records from before the wait have been copied. */
@@ -227,16 +220,6 @@ static bool has_caught_up(const struct describe_links_response_mirror *m, int64_
         }
     }
     return true;
-}
-
-static bool is_selected(const struct cli *c, struct bytes topic)
-{
-    for (int i = 1; i < c->argument_count; i++) {
-        if (bytes_equal(c->arguments[i], topic)) {
-            return true;
-        }
-    }
-    return c->argument_count == 1;
 }
 
 static struct bytes pending_step(struct arena *arena,
@@ -286,7 +269,7 @@ static struct bytes pending_copy(struct link_wait *w, struct arena *arena,
     for (int32_t i = 0; i < link->mirrors.len; i++) {
         const struct describe_links_response_mirror *m = &link->mirrors.at[i];
 
-        if (is_selected(u->cli, m->name) && !link_mirror_has_ended(m)) {
+        if (link_command_covers(u->cli, m->name) && !link_mirror_has_ended(m)) {
             u->has_stopped = u->has_stopped || link_mirror_is(m, "stopped");
             count += !has_caught_up(m, w->waited_ms);
             late = has_caught_up(m, w->waited_ms) ? late : m;
@@ -330,15 +313,14 @@ int command_link_status(struct cli *c)
     if (!cli_duration(c, CLI_OPT_WAIT, -1, &u.wait.limit_ms)) {
         return CLI_USAGE;
     }
-    int waited = link_connect(c);
-    if (waited == CLI_OK) {
-        waited = cli_has(c, CLI_OPT_WAIT) ? link_wait(c, &u.wait, &link)
-                                          : link_describe(c, c->arena, c->arguments[0], &link);
-    }
-    int exit = waited == CLI_OK || waited == CLI_CHECK ? link_select_mirrors(c, &link) : waited;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(link_connect(c));
+    const int waited = cli_has(c, CLI_OPT_WAIT)
+                           ? link_wait(c, &u.wait, &link)
+                           : link_describe(c, c->arena, c->arguments[0], &link);
+    int exit = CLI_OK;
+
+    CLI_TRY(waited == CLI_CHECK ? CLI_OK : waited);
+    CLI_TRY(link_select_mirrors(c, &link));
     if (c->format == CLI_JSON || c->format == CLI_JSONL) {
         link_json_print_status(cli_out(c), &link);
     } else {

@@ -53,9 +53,9 @@ static void show_progress(const struct comparison *x)
     const uint64_t now_us = env_now_us(x->cli->env);
 
     if (now_us - *x->shown_us >= PROGRESS_US) {
-        (void)cli_fail(x->cli, CLI_OK, "comparing %.*s: partition %d of %d, %" PRId64 " records",
-                       BYTES_ARG(x->mirror->name), x->partition + 1, x->mirror->partitions.len,
-                       x->compared);
+        cli_note(x->cli, "comparing %.*s: partition %d of %d, %" PRId64 " records",
+                 BYTES_ARG(x->mirror->name), x->partition + 1, x->mirror->partitions.len,
+                 x->compared);
         *x->shown_us = now_us;
     }
 }

@@ -4,6 +4,9 @@
  */
 #include "tools/links/extra_records.h"
 
+#include "base/array.h"
+#include "base/mem.h"
+#include "base/sort.h"
 #include "protocol/record_batch.h"
 #include "tools/links/saved_file.h"
 #include "tools/records/record_json.h"
@@ -24,9 +27,9 @@ struct marker {
 struct search {
     const struct reversal_plan *x;
     struct arena scratch;
-    int64_t stable;       /* the last stable offset of the old cluster's current partition */
-    struct buf markers;   /* those after it, by producer and offset */
-    int64_t copy_back_id; /* its records in that partition came from the new cluster */
+    int64_t stable; /* the last stable offset of the old cluster's current partition */
+    ARRAY_OF(struct marker) markers; /* after `stable`, sorted by producer and offset */
+    int64_t copy_back_id;            /* this producer's records came from the new cluster */
     int64_t counts[EXTRA_KINDS];
     struct saved_file file; /* zeroed: only count */
     enum extra_kind written;
@@ -53,53 +56,45 @@ static int compare_markers(const void *a, const void *b)
 {
     const struct marker *x = a, *y = b;
 
-    return x->producer_id != y->producer_id
-               ? (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id)
-               : (x->offset > y->offset) - (x->offset < y->offset);
+    return x->producer_id != y->producer_id ? COMPARE(x->producer_id, y->producer_id)
+                                            : COMPARE(x->offset, y->offset);
 }
 
-static enum err take_marker(void *markers, const struct consumed *old, const struct consumed *new)
+static enum err take_marker(void *search, const struct consumed *old, const struct consumed *new)
 {
+    struct search *s = search;
     const struct marker m = {old->batch->producer_id, old->offset,
                              bytes_equal(old->key, COMMIT_KEY)};
 
     (void)new;
-    return batch_is_control(old->batch) && (m.commits || bytes_equal(old->key, ABORT_KEY))
-               ? buf_add(markers, (struct bytes){(const uint8_t *)&m, sizeof(m)})
-               : OK;
+    const bool is_marker =
+        batch_is_control(old->batch) && (m.commits || bytes_equal(old->key, ABORT_KEY));
+
+    return !is_marker ||
+                   ARRAY_APPEND(ARRAY_HEAP, s->markers.at, s->markers.len, s->markers.capacity, m)
+               ? OK
+               : fail(ERR_NOMEM, "out of memory");
 }
 
 static enum err read_markers(struct search *s, int32_t partition, struct partition_cursor old)
 {
     old.reading = READ_EVERYTHING;
-    buf_reset(&s->markers);
-    TRY(partition_pair_walk(partition, old, (struct partition_cursor){0}, take_marker,
-                            &s->markers));
+    s->markers.len = 0;
+    TRY(partition_pair_walk(partition, old, (struct partition_cursor){0}, take_marker, s));
     if (s->markers.len > 0) {
-        qsort(s->markers.at, s->markers.len / sizeof(struct marker), sizeof(struct marker),
-              compare_markers);
+        qsort(s->markers.at, (size_t)s->markers.len, sizeof(struct marker), compare_markers);
     }
     return OK;
 }
 
-/* Returns the marker that ends the record's transaction, or NULL if it is open. */
+/* Returns the marker that ends the record's transaction, or NULL if the transaction is open. */
 static const struct marker *marker_of(const struct search *s, const struct consumed *record)
 {
-    const struct marker *all = (const void *)s->markers.at;
+    const struct marker *all = s->markers.at;
     const struct marker key = {.producer_id = record->batch->producer_id, .offset = record->offset};
-    const size_t count = s->markers.len / sizeof(*all);
-    size_t low = 0;
+    const int32_t at = LOWER_BOUND(i, s->markers.len, compare_markers(&all[i], &key) < 0);
 
-    for (size_t high = count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (compare_markers(&all[middle], &key) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < count && all[low].producer_id == key.producer_id ? &all[low] : NULL;
+    return at < s->markers.len && all[at].producer_id == key.producer_id ? &all[at] : NULL;
 }
 
 /* ---- the records ---- */
@@ -204,11 +199,10 @@ static enum err search_topic(struct search *s)
     enum err e = OK;
 
     arena_init(&s->scratch, SCRATCH_BYTES_MAX);
-    buf_init(&s->markers, SCRATCH_BYTES_MAX);
     for (int32_t i = 0; e == OK && i < s->x->old.topic.partitions.len; i++) {
         e = search_partition(s, i);
     }
-    buf_deinit(&s->markers);
+    mem_free(s->markers.at);
     arena_deinit(&s->scratch);
     return e;
 }
@@ -248,10 +242,9 @@ static enum err save_file(const struct reversal_plan *x, struct bytes directory,
         .fill = fill_file};
     TRY(saved_file_write(&s.file));
     if (s.file.has_others) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "warning: %.*s also has %s files of another failover; do not append those again",
-            BYTES_ARG(s.file.folder), suffixes[kind]);
+        cli_note(c,
+                 "warning: %.*s also has %s files of another failover; do not append those again",
+                 BYTES_ARG(s.file.folder), suffixes[kind]);
     }
     *count = s.counts[kind];
     *path = s.file.path;

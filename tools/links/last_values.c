@@ -1,7 +1,7 @@
 /* tools/links/last_values.c: a hash table with the last record of each key on both sides.
  *
  * MEMORY  A pass takes the keys of one range of hashes. When the table is full, the range is halved, and a later pass takes the rest.
- *         Two keys with the same 64-bit hash count as one. The seed is random, so they do not in the next run.
+ *         Two keys with the same 64-bit hash count as one. The seed is random, so the next run tells them apart.
  * TAILS   A side may lack a record because it has a newer one of that key after the compared range. So those records are read too.
  */
 #include "tools/links/last_values.h"

@@ -55,16 +55,16 @@ static void warn(struct cli *c, const struct describe_links_response_mirror *m,
         }
     }
     if (missing > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s starts later than its source, and lacks %" PRId64
-                       " offsets that the source still has\n  to copy them, delete the mirror "
-                       "before the promotion",
-                       BYTES_ARG(m->name), missing);
+        cli_note(c,
+                 "warning: %.*s starts later than its source, and lacks %" PRId64
+                 " offsets that the source still has\n  to copy them, delete the mirror "
+                 "before the promotion",
+                 BYTES_ARG(m->name), missing);
     } else if (!is_known) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: cannot tell whether %.*s starts later than its source; 'weir link "
-                       "verify' shows that",
-                       BYTES_ARG(m->name));
+        cli_note(c,
+                 "warning: cannot tell whether %.*s starts later than its source; 'weir link "
+                 "verify' shows that",
+                 BYTES_ARG(m->name));
     }
 }
 
@@ -80,11 +80,11 @@ static void warn_kept(struct cli *c, const struct describe_links_response_mirror
                     : MAX(m->partitions.at[i].source_start_offset - starts[i].offset, (int64_t)0);
     }
     if (kept > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s still has %" PRId64
-                       " offsets that its source has deleted\n  if they were erased on purpose, "
-                       "trim it here too",
-                       BYTES_ARG(m->name), kept);
+        cli_note(c,
+                 "warning: %.*s still has %" PRId64
+                 " offsets that its source has deleted\n  if they were erased on purpose, "
+                 "trim it here too",
+                 BYTES_ARG(m->name), kept);
     }
 }
 

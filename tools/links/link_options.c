@@ -49,9 +49,9 @@ static int parse_settings(struct cli *c, struct link_options *o)
                                              MAX(p.line, 1), err_reason());
     properties_close(&p);
     if (exit == CLI_OK && o->source_settings == NULL && o->link.properties.len > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the source's settings have nothing about the connection, such as "
-                       "security.protocol=SSL");
+        cli_note(c,
+                 "warning: the source's settings have nothing about the connection, such as "
+                 "security.protocol=SSL");
     }
     return exit;
 }
@@ -76,11 +76,11 @@ int link_options_read_source(struct cli *c, struct link_options *out)
         return cli_fail(c, CLI_USAGE,
                         "--source takes only HOST:PORT; put the login into --source-config FILE");
     }
-    int exit = out->link.properties.at == NULL ? CLI_OK : parse_settings(c, out);
+    CLI_TRY(out->link.properties.at == NULL ? CLI_OK : parse_settings(c, out));
     if (out->link.bootstrap_servers.at == NULL) {
         out->link.bootstrap_servers = source_setting(out, "bootstrap.servers");
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int embed_files(struct cli *c, struct bytes *properties)
@@ -149,10 +149,7 @@ static int read_registry(struct cli *c, struct link_options *o)
         o->link.registry_url = o->link.registry_properties = BYTES("");
         return CLI_OK;
     }
-    int exit = url.at == NULL ? CLI_OK : registry_address_of_urls(c, url, BYTES_NULL, &address);
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(url.at == NULL ? CLI_OK : registry_address_of_urls(c, url, BYTES_NULL, &address));
     if (address.url_count > 1) {
         return cli_fail(c, CLI_USAGE, "--source-registry takes one URL");
     }
@@ -178,21 +175,17 @@ static int read_skipped(struct cli *c, struct string_array *out)
             *out = (struct string_array){string_array_new(c->arena, SKIPPED_MAX).at, 0};
         }
         while (rest.len > 0 && out->at != NULL) {
-            const ptrdiff_t comma = bytes_find(rest, ',');
-            const size_t len = comma < 0 ? rest.len : (size_t)comma;
-
             if (out->len == SKIPPED_MAX) {
                 return cli_fail(c, CLI_USAGE, "--skip: too many names");
             }
-            out->at[out->len++] = bytes_trim(bytes_slice(rest, 0, len));
-            rest = bytes_slice(rest, len + 1, rest.len);
+            out->at[out->len++] = bytes_trim(bytes_take_until(&rest, ','));
         }
     }
     return CLI_OK;
 }
 
-/* Topic names have no commas, and "orders*" would not match "orders-eu", so both are almost certainly mistakes. Nobody writes a
- * backslash in a glob. */
+/* Topic names have no commas, and "orders*" would not match "orders-eu", so both are almost certainly mistakes. A pattern with a
+ * backslash is taken to be a regular expression. */
 static int read_topic_pattern(const struct cli *c, enum cli_option option, struct bytes *out)
 {
     struct bytes second;
@@ -235,18 +228,17 @@ static int read_numbers(struct cli *c, struct alter_link_request *link)
 int link_options_read(struct cli *c, struct link_options *out)
 {
     struct alter_link_request *link = &out->link;
-    int exit = link_options_read_source(c, out);
 
+    CLI_TRY(link_options_read_source(c, out));
     link->groups = cli_value(c, CLI_OPT_GROUPS);
     link->paused = cli_has(c, CLI_OPT_PAUSED) ? 1 : -1;
     link->take_ownership = cli_has(c, CLI_OPT_TAKE_OWNERSHIP);
-    exit = exit == CLI_OK ? embed_files(c, &link->properties) : exit;
-    exit = exit == CLI_OK ? read_registry(c, out) : exit;
-    exit = exit == CLI_OK ? read_topic_pattern(c, CLI_OPT_TOPICS, &link->topics) : exit;
-    exit = exit == CLI_OK ? read_topic_pattern(c, CLI_OPT_EXCLUDE_TOPICS, &link->excluded_topics)
-                          : exit;
-    exit = exit == CLI_OK ? read_skipped(c, &link->skipped_steps) : exit;
-    return exit == CLI_OK ? read_numbers(c, link) : exit;
+    CLI_TRY(embed_files(c, &link->properties));
+    CLI_TRY(read_registry(c, out));
+    CLI_TRY(read_topic_pattern(c, CLI_OPT_TOPICS, &link->topics));
+    CLI_TRY(read_topic_pattern(c, CLI_OPT_EXCLUDE_TOPICS, &link->excluded_topics));
+    CLI_TRY(read_skipped(c, &link->skipped_steps));
+    return read_numbers(c, link);
 }
 
 /* ---- requests ---- */
@@ -334,11 +326,8 @@ int link_cluster_id(struct cli *c, struct bytes *out)
 {
     const struct bytes none = BYTES_NULL;
     struct metadata_response m;
-    enum err e = client_metadata(c->client, c->arena, &none, 0, &m);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "metadata");
-    }
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, &none, 0, &m), "metadata"));
     *out = or_empty(m.cluster_id);
     return CLI_OK;
 }

@@ -24,13 +24,13 @@ static int connect_source(const struct cli *c, struct cli *source,
                         "this command reads the source itself; --source and --source-config say "
                         "how to reach it from here");
     }
-    exit = link_cluster_id(source, &id);
-    if (exit == CLI_OK && !bytes_equal(id, link->source_cluster_id)) {
+    CLI_TRY(link_cluster_id(source, &id));
+    if (!bytes_equal(id, link->source_cluster_id)) {
         return cli_fail(c, CLI_REFUSED, "%.*s is cluster %.*s, but the link copies cluster %.*s",
                         BYTES_ARG(cli_bootstrap(source)), BYTES_ARG(id),
                         BYTES_ARG(link->source_cluster_id));
     }
-    return exit;
+    return CLI_OK;
 }
 
 int link_with_source(struct cli *c, int (*run)(struct cli *c, struct cli *source,
@@ -41,16 +41,12 @@ int link_with_source(struct cli *c, int (*run)(struct cli *c, struct cli *source
     struct cli *source = ARENA_NEW(c->arena, struct cli);
 
     if (source == NULL) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
-    int exit = link_options_read_source(c, &o);
-
-    exit = exit == CLI_OK ? link_connect(c) : exit;
-    exit = exit == CLI_OK ? link_describe(c, c->arena, c->arguments[0], &link) : exit;
-    exit = exit == CLI_OK ? link_select_mirrors(c, &link) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(link_options_read_source(c, &o));
+    CLI_TRY(link_connect(c));
+    CLI_TRY(link_describe(c, c->arena, c->arguments[0], &link));
+    CLI_TRY(link_select_mirrors(c, &link));
     if (link.mirrors.len == 0) {
         return cli_fail(c, CLI_CHECK, "link %.*s has no topics, so nothing was compared",
                         BYTES_ARG(link.name));
@@ -58,7 +54,7 @@ int link_with_source(struct cli *c, int (*run)(struct cli *c, struct cli *source
     link_source_init(
         c, &o, o.link.bootstrap_servers.len > 0 ? o.link.bootstrap_servers : link.bootstrap_servers,
         source);
-    exit = connect_source(c, source, &link);
+    int exit = connect_source(c, source, &link);
     exit = exit == CLI_OK ? run(c, source, &link) : exit;
     link_source_close(source);
     return exit;

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-/* As ApiVersions reports them. */
+/* The feature and its levels, as ApiVersions reports them. */
 #define LEVEL_FEATURE BYTES("weir.feature.level")
 enum { LEVEL_WITH_LINKS = 3, LEVEL_WITH_TRUNCATION = 5 };
 
@@ -62,11 +62,8 @@ int link_connect(struct cli *c)
     struct client_retry retry = {0};
     bool is_supported, may_follow;
     enum err e;
-    int exit = cli_connect(c);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
     do {
         e = query_level(c, LEVEL_WITH_LINKS, &is_supported, &may_follow);
     } while ((e == ERR_CLOSED || (e == OK && !is_supported && may_follow)) &&
@@ -163,13 +160,10 @@ int link_request(struct cli *c, struct client_call call, const enum kafka_error 
 
     call.broker = CLIENT_ANY_BROKER;
     if (c->arena->exhausted) {
-        return cli_fail(c, CLI_REFUSED, "out of memory");
+        return cli_no_memory(c);
     }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(
-            c, e, cli_cstr(c->arena, arena_format(c->arena, "link %.*s", BYTES_ARG(name))));
-    }
+    CLI_TRY(cli_send(c, &call,
+                     cli_cstr(c->arena, arena_format(c->arena, "link %.*s", BYTES_ARG(name)))));
     return *error == KAFKA_NONE ? CLI_OK : report_refusal(c, name, *error, *message);
 }
 
@@ -207,9 +201,7 @@ int link_alter_mirrors(struct cli *c, const struct alter_mirrors_request *rq,
         &rs.error_code, &rs.error_message);
 
     *out = (struct alter_mirrors_response_topics){rs.topics.at, 0};
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(exit);
     for (int32_t i = 0; i < rs.topics.len; i++) {
         const struct alter_mirrors_response_topic topic = rs.topics.at[i];
 

@@ -11,7 +11,7 @@
 
 /* Does the connected cluster have the feature level for links? Kafka and older versions of Weir would close the connection. */
 enum err link_is_supported(struct cli *c, bool *out);
-/* Does it have the level for truncating a mirror? */
+/* Does the cluster have the level for truncating a mirror? */
 enum err link_can_truncate(struct cli *c, bool *out);
 /* Connects, and fails unless the cluster supports links. It waits for a cluster that has just started. */
 int link_connect(struct cli *c);
@@ -22,14 +22,14 @@ enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool 
 /* Describes a link that must exist, with its status. */
 int link_describe(struct cli *c, struct arena *arena, struct bytes name,
                   struct describe_links_response_link *out);
-/* Sends a request to any broker, and reports a failure or `*error` under the name of the link. The last two point into `response`. */
+/* Sends a request to any broker, and reports a failure or `*error` under the name of the link. `error` and `message` point into `response`. */
 int link_request(struct cli *c, struct client_call call, const enum kafka_error *error,
                  const struct bytes *message);
 int link_alter(struct cli *c, const struct alter_link_request *rq);
 
 /* An AlterMirrors request for the link and the topics in the command's arguments. Without topics it applies to all. */
 struct alter_mirrors_request link_mirrors_request(struct cli *c, const char *action);
-/* Sends it, and prints each refused topic. Only the accepted topics remain in *out. CLI_PARTLY: some were refused. */
+/* Sends the request, and prints each refused topic. Only the accepted topics remain in *out. CLI_PARTLY: some were refused. */
 int link_alter_mirrors(struct cli *c, const struct alter_mirrors_request *rq,
                        struct alter_mirrors_response_topics *out);
 
@@ -47,10 +47,10 @@ bool link_command_covers(const struct cli *c, struct bytes topic);
 int link_select_mirrors(const struct cli *c, struct describe_links_response_link *link);
 
 bool link_mirror_is(const struct describe_links_response_mirror *m, const char *state);
-/* Was it promoted or failed over? */
+/* Was the mirror promoted or failed over? */
 bool link_mirror_has_ended(const struct describe_links_response_mirror *m);
 
-/* Of a topic or a link. A figure is unknown if it is unknown for any partition. */
+/* The lag of a topic or a link. A figure is unknown if it is unknown for any partition. */
 struct link_lag {
     int64_t records;        /* the sum */
     int64_t ms;             /* the maximum */
@@ -58,7 +58,7 @@ struct link_lag {
 };
 
 struct link_lag link_mirror_lag(const struct describe_links_response_mirror *m);
-/* Of the mirrors that have not ended. */
+/* The lag of the mirrors that have not ended. */
 struct link_lag link_total_lag(const struct describe_links_response_link *link);
 /* The mirror's message, or else that of the first partition that has one. May be empty. */
 struct bytes link_mirror_message(struct arena *arena,

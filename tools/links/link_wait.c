@@ -50,14 +50,11 @@ static int poll_until_over(struct cli *c, struct link_wait *w, struct arena *are
 
         arena_reset(arena);
         w->waited_ms = (int64_t)((env_now_us(c->env) - began_us) / US_PER_MS);
-        int exit = link_describe(c, arena, c->arguments[0], &link);
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(link_describe(c, arena, c->arguments[0], &link));
         const struct bytes pending = w->pending(w, arena, &link);
         if (pending.at == NULL) {
             end_progress(c, w->waited_ms);
-            return arena->exhausted ? cli_fail(c, CLI_REFUSED, "out of memory") : CLI_OK;
+            return arena->exhausted ? cli_no_memory(c) : CLI_OK;
         }
         if (w->limit_ms >= 0 && w->waited_ms >= w->limit_ms) {
             end_progress(c, w->waited_ms);
@@ -82,6 +79,6 @@ int link_wait(struct cli *c, struct link_wait *w, struct describe_links_response
     if (waited != CLI_OK && waited != CLI_CHECK) {
         return waited;
     }
-    const int exit = link_describe(c, c->arena, c->arguments[0], out);
-    return exit == CLI_OK ? waited : exit;
+    CLI_TRY(link_describe(c, c->arena, c->arguments[0], out));
+    return waited;
 }

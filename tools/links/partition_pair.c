@@ -4,6 +4,7 @@
  */
 #include "tools/links/partition_pair.h"
 
+#include "base/sort.h"
 #include "protocol/record_batch.h"
 #include "tools/client/producer.h"
 
@@ -19,7 +20,7 @@ static int compare_partitions(const void *a, const void *b)
     const int32_t x = ((const struct metadata_response_partition *)a)->partition_index;
     const int32_t y = ((const struct metadata_response_partition *)b)->partition_index;
 
-    return (x > y) - (x < y);
+    return COMPARE(x, y);
 }
 
 static enum err list_offsets(const struct topic_side *s, struct arena *arena, int64_t at,

@@ -14,9 +14,9 @@ static int check_forward(struct reversal *r)
 {
     const struct describe_links_response_link *link = &r->forward;
     struct bytes old_id = BYTES_NULL;
-    int exit = link_cluster_id(r->old, &old_id);
 
-    if (exit == CLI_OK && !bytes_equal(old_id, link->source_cluster_id)) {
+    CLI_TRY(link_cluster_id(r->old, &old_id));
+    if (!bytes_equal(old_id, link->source_cluster_id)) {
         return cli_fail(r->old, CLI_REFUSED,
                         "link %.*s copied cluster %.*s, but %.*s is cluster %.*s\n  -b must name "
                         "the old cluster, and --source the one that took over",
@@ -28,7 +28,7 @@ static int check_forward(struct reversal *r)
         const struct describe_links_response_mirror *m = &link->mirrors.at[i];
 
         has_ended = has_ended && link_mirror_has_ended(m);
-        for (int32_t k = 0; has_ended && exit == CLI_OK && k < m->partitions.len; k++) {
+        for (int32_t k = 0; has_ended && k < m->partitions.len; k++) {
             if (m->partitions.at[k].copy_end_offset < 0 && !m->partitions.at[k].is_writable) {
                 return cli_fail(r->old, CLI_REFUSED,
                                 "%.*s[%d] has no writable leader on the new cluster; try again "
@@ -37,8 +37,8 @@ static int check_forward(struct reversal *r)
             }
         }
     }
-    return exit != CLI_OK || has_ended
-               ? exit
+    return has_ended
+               ? CLI_OK
                : cli_fail(r->old, CLI_REFUSED,
                           "link %.*s on %.*s is still copying\n  first run 'weir link promote' or "
                           "'weir link failover' there, for all topics",
@@ -87,12 +87,8 @@ static void inherit_options(struct reversal *r)
 
 int reversal_load_links(struct reversal *r)
 {
-    int exit = link_connect(r->old);
-
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    exit = link_connect(r->new);
+    CLI_TRY(link_connect(r->old));
+    int exit = link_connect(r->new);
     exit = exit == CLI_OK ? link_describe(r->new, r->old->arena, r->old->arguments[0], &r->forward)
                           : exit;
     if (exit != CLI_OK) {
@@ -102,9 +98,9 @@ int reversal_load_links(struct reversal *r)
     if (link_can_truncate(r->old, &r->can_truncate) != OK) {
         return cli_fail(r->old, CLI_NO_SERVER, "cannot read the feature level: %s", err_reason());
     }
-    exit = link_cluster_id(r->new, &r->new_id);
-    exit = exit == CLI_OK ? check_forward(r) : exit;
-    return exit == CLI_OK ? find_reverse(r) : exit;
+    CLI_TRY(link_cluster_id(r->new, &r->new_id));
+    CLI_TRY(check_forward(r));
+    return find_reverse(r);
 }
 
 /* ---- the plan ---- */
@@ -217,22 +213,22 @@ static void print_warnings(struct cli *c, const struct reversal_plan *x)
     const struct bytes name = x->mirror->name;
 
     if (x->has_gap) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s will have a gap, because the new cluster has deleted some of "
-                       "its own records",
-                       BYTES_ARG(name));
+        cli_note(c,
+                 "warning: %.*s will have a gap, because the new cluster has deleted some of "
+                 "its own records",
+                 BYTES_ARG(name));
     }
     if (x->emptied_count > 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: partitions of %.*s are emptied and copied again; until that is "
-                       "done, only the new cluster has their records",
-                       BYTES_ARG(name));
+        cli_note(c,
+                 "warning: partitions of %.*s are emptied and copied again; until that is "
+                 "done, only the new cluster has their records",
+                 BYTES_ARG(name));
     }
     if (x->kept_offsets > 0 || (x->can_truncate && x->shorter_setting.at != NULL)) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: %.*s keeps records that the new cluster deletes; to erase "
-                       "records, trim it on both clusters",
-                       BYTES_ARG(name));
+        cli_note(c,
+                 "warning: %.*s keeps records that the new cluster deletes; to erase "
+                 "records, trim it on both clusters",
+                 BYTES_ARG(name));
     }
 }
 
@@ -284,7 +280,7 @@ int reversal_prepare(struct reversal *r)
     }
     r->topics = ARENA_ARRAY(r->old->arena, struct reversed_topic, r->forward.mirrors.len + 1);
     if (r->topics == NULL) {
-        return cli_fail(r->old, CLI_REFUSED, "out of memory");
+        return cli_no_memory(r->old);
     }
     for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
         struct reversed_topic *t = &r->topics[i];

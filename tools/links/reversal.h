@@ -27,7 +27,7 @@ struct reversed_topic {
     int32_t emptied_count;
     struct int64_array kept_ends;
     int64_t kept_offsets;
-    int64_t stopped_ms;     /* of the state in which it was saved */
+    int64_t stopped_ms;     /* the mirror's state_ms when its records were saved */
     struct bytes also_lost; /* besides the saved records; may be empty */
     int64_t extra[EXTRA_KINDS];
     struct bytes files[EXTRA_KINDS];
@@ -67,7 +67,7 @@ int reversal_prepare(struct reversal *r);
 /* Carries out what was prepared. After a failure, a new run continues from there. */
 int reversal_apply(struct reversal *r);
 
-/* ---- one topic; reversal_apply() repeats these once it is read-only ---- */
+/* ---- one topic; reversal_apply() repeats these functions once the topic is read-only ---- */
 
 /* Reads the topic on both clusters into `x`, which is valid until the next call. ERR_NOT_FOUND: the old cluster lacks the topic. */
 enum err reversal_load_topic(struct reversal *r, const struct reversed_topic *t,

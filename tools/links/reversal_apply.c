@@ -18,9 +18,8 @@ static int put_link(struct reversal *r)
     link->paused = 1;
     if (r->forward.registry_url.len > 0 && link->registry_url.len == 0 &&
         r->reverse.registry_url.len == 0) {
-        (void)cli_fail(
-            r->old, CLI_OK,
-            "warning: schemas that no record uses are copied only with --source-registry URL");
+        cli_note(r->old,
+                 "warning: schemas that no record uses are copied only with --source-registry URL");
     }
     return r->reverse.name.at != NULL ? link_alter(r->old, link)
                                       : link_options_create(r->old, &r->options, r->new_id);
@@ -154,18 +153,16 @@ static int truncate_topic(struct reversal *r, struct reversed_topic *t,
     t->stopped_ms = topic.stopped_ms;
     rq.topics = (struct alter_mirrors_request_topics){&topic, 1};
     rq.accept_loss = x->has_gap;
-    const int exit = reversal_groups_rewind(x, &r->old_groups);
 
-    return exit == CLI_OK ? link_alter_mirrors(r->old, &rq, &accepted) : exit;
+    CLI_TRY(reversal_groups_rewind(x, &r->old_groups));
+    return link_alter_mirrors(r->old, &rq, &accepted);
 }
 
 /* Saves the topics with this action, and truncates those that need it. A later run skips a topic that continues, so its older records
  * are saved before it becomes a mirror. */
 static int save_topics(struct reversal *r, enum reversal_action action)
 {
-    int exit = CLI_OK;
-
-    for (int32_t i = 0; exit == CLI_OK && i < r->forward.mirrors.len; i++) {
+    for (int32_t i = 0; i < r->forward.mirrors.len; i++) {
         struct reversed_topic *t = &r->topics[i];
         struct reversal_plan x;
 
@@ -178,12 +175,13 @@ static int save_topics(struct reversal *r, enum reversal_action action)
         }
         for (enum extra_kind kind = 0; kind < EXTRA_KINDS; kind++) {
             if (t->files[kind].at != NULL) {
-                (void)cli_fail(r->old, CLI_OK, "saved %.*s", BYTES_ARG(t->files[kind]));
+                cli_note(r->old, "saved %.*s", BYTES_ARG(t->files[kind]));
             }
         }
-        exit = action == REVERSAL_COPY_AGAIN && r->can_truncate ? truncate_topic(r, t, &x) : CLI_OK;
+        CLI_TRY(action == REVERSAL_COPY_AGAIN && r->can_truncate ? truncate_topic(r, t, &x)
+                                                                 : CLI_OK);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int delete_topics(const struct reversal *r)
@@ -191,8 +189,6 @@ static int delete_topics(const struct reversal *r)
     struct cli *c = r->old;
     struct delete_topics_request rq;
     struct delete_topics_response rs;
-    struct client_call call = {
-        .broker = CLIENT_ANY_BROKER, .api = API_DELETE_TOPICS, .request = &rq, .response = &rs};
     int exit = CLI_OK;
 
     delete_topics_request_init(&rq);
@@ -208,10 +204,7 @@ static int delete_topics(const struct reversal *r)
     if (rq.topics.len == 0) {
         return CLI_OK;
     }
-    enum err e = client_do(c->client, &call, c->arena);
-    if (e != OK) {
-        return cli_fail_err(c, e, "cannot delete the topics");
-    }
+    CLI_TRY(cli_call(c, API_DELETE_TOPICS, &rq, &rs, "cannot delete the topics"));
     for (int32_t i = 0; i < rs.responses.len; i++) {
         const struct delete_topics_response_topic *topic = &rs.responses.at[i];
 
@@ -267,32 +260,30 @@ static int check_truncated(const struct reversal *r)
 static int execute(struct reversal *r)
 {
     struct alter_link_request resume;
-    int exit = make_read_only(r);
 
+    CLI_TRY(make_read_only(r));
     alter_link_request_init(&resume);
     resume.name = r->forward.name;
     resume.paused = 0;
     r->wait = (struct link_wait){.pending = pending_read_only, .limit_ms = WAIT_MS};
-    exit = exit == CLI_OK ? link_wait(r->old, &r->wait, &r->reverse) : exit;
-    exit = exit == CLI_OK ? check_plan(r) : exit;
-    r->has_old_groups = false; /* they may have read on since the plan was made */
-    exit = exit == CLI_OK ? save_topics(r, REVERSAL_COPY_AGAIN) : exit;
-    exit = exit == CLI_OK ? link_alter(r->old, &resume) : exit;
-    exit = exit == CLI_OK && !r->can_truncate ? delete_topics(r) : exit;
+    CLI_TRY(link_wait(r->old, &r->wait, &r->reverse));
+    CLI_TRY(check_plan(r));
+    r->has_old_groups = false; /* the groups may have advanced since the plan was made */
+    CLI_TRY(save_topics(r, REVERSAL_COPY_AGAIN));
+    CLI_TRY(link_alter(r->old, &resume));
+    CLI_TRY(r->can_truncate ? CLI_OK : delete_topics(r));
     r->wait.pending = pending_mirrors;
-    exit = exit == CLI_OK ? link_wait(r->old, &r->wait, &r->reverse) : exit;
-    exit = exit == CLI_OK ? check_truncated(r) : exit;
-    return exit == CLI_OK
-               ? CLI_OK
-               : cli_fail(r->old, CLI_PARTLY,
-                          "the reversal is not finished; run the command again to continue");
+    CLI_TRY(link_wait(r->old, &r->wait, &r->reverse));
+    return check_truncated(r);
 }
 
 int reversal_apply(struct reversal *r)
 {
-    int exit = save_topics(r, REVERSAL_CONTINUE);
-
-    exit = exit == CLI_OK ? reversal_rights_apply(r->old, r->new_id, &r->rights) : exit;
-    exit = exit == CLI_OK ? put_link(r) : exit;
-    return exit == CLI_OK ? execute(r) : exit;
+    CLI_TRY(save_topics(r, REVERSAL_CONTINUE));
+    CLI_TRY(reversal_rights_apply(r->old, r->new_id, &r->rights));
+    CLI_TRY(put_link(r));
+    return execute(r) == CLI_OK
+               ? CLI_OK
+               : cli_fail(r->old, CLI_PARTLY,
+                          "the reversal is not finished; run the command again to continue");
 }

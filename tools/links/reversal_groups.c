@@ -22,9 +22,7 @@ int reversal_groups_load(struct cli *c, struct group_view *out)
     int exit = group_view_load(c, GROUP_VIEW_OFFSETS, out);
 
     c->argument_count = argument_count;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(exit);
     bool has_failed = out->homeless || out->unsettled;
 
     for (int32_t i = 0; i < out->count; i++) {
@@ -84,8 +82,7 @@ static int rewind_group(const struct reversal_plan *x, const struct group_view_g
             return error == KAFKA_NONE ? CLI_OK : cli_fail_kafka(c, g->name, error, BYTES_NULL);
         }
         if (waited_ms == 0) {
-            (void)cli_fail(c, CLI_OK, "waiting for the members of group %.*s to leave",
-                           BYTES_ARG(g->name));
+            cli_note(c, "waiting for the members of group %.*s to leave", BYTES_ARG(g->name));
         }
         if (!client_wait(c->client, RETRY_MS)) {
             return CLI_INTERRUPTED;
@@ -99,12 +96,10 @@ static int rewind_group(const struct reversal_plan *x, const struct group_view_g
 
 int reversal_groups_rewind(const struct reversal_plan *x, const struct group_view *groups)
 {
-    int exit = CLI_OK;
-
-    for (int32_t i = 0; exit == CLI_OK && i < groups->count; i++) {
-        exit = rewind_group(x, &groups->groups[i]);
+    for (int32_t i = 0; i < groups->count; i++) {
+        CLI_TRY(rewind_group(x, &groups->groups[i]));
     }
-    return exit;
+    return CLI_OK;
 }
 
 static bool reads_topic(const struct group_view_group *g, struct bytes topic)

@@ -1,4 +1,4 @@
-/* tools/links/reversal_plan.c: finds the offset at which the two logs of each partition part.
+/* tools/links/reversal_plan.c: finds the offset at which the two logs of each partition diverge.
  *
  * Usually they are equal up to the offset at which copying ended. If the last copied record differs, or the mirror had stopped before,
  * nothing is assumed, and they are compared from their starts.
@@ -17,10 +17,10 @@
 enum {
     SCRATCH_BYTES_MAX = 1 << 30,
     FETCH_VERSION_WITH_NAMES = 12,
-    CATCH_UP_SHARE = 4, /* one part in so many of delete.retention.ms is left for the copying */
+    CATCH_UP_SHARE = 4, /* a quarter of delete.retention.ms is left for the copying */
 };
 
-/* ---- where the logs part ---- */
+/* ---- where the logs diverge ---- */
 
 static int64_t copy_end(const struct reversal_plan *x, int32_t partition)
 {
@@ -157,7 +157,7 @@ static enum err follow_transactions(void *context, const struct consumed *old,
 }
 
 /* Reads the old log to find the transactions that were open at the common end, because the new cluster may have no trace of them.
- * It may not have the markers of other transactions either, so differs_from is inside none. */
+ * It may not have the markers of other transactions either, so differs_from is set outside of every transaction. */
 static enum err scan_transactions(const struct reversal_plan *x, int32_t partition,
                                   struct arena *arena)
 {

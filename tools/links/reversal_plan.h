@@ -10,12 +10,13 @@ struct open_transaction {
 
 /* Offsets in a partition of the old cluster. */
 struct partition_reversal {
-    int64_t older_end;    /* before it, the new cluster may have deleted or skipped records */
-    int64_t differs_from; /* from it on, a consumer may see other records on the new cluster */
-    int64_t common_end;   /* a group that has read further must go back to it */
+    int64_t older_end; /* below this offset, the new cluster may have deleted or skipped records */
+    int64_t
+        differs_from; /* from this offset on, a consumer may see other records on the new cluster */
+    int64_t common_end;   /* a group that has read further must go back to this offset */
     int64_t new_end;      /* the log's end after the reversal; 0: it is emptied */
     int64_t removed_from; /* the first offset that the reversal may remove */
-    int64_t kept_end;     /* for AlterMirrors */
+    int64_t kept_end;     /* records below this offset stay, whatever the new cluster deletes */
     struct open_transaction *open; /* at common_end; NULL: not known */
     size_t open_count;
 };
@@ -24,10 +25,9 @@ struct reversal_plan {
     /* Set by the caller. */
     struct topic_side old, new;
     const struct describe_links_response_mirror *mirror; /* as the new cluster describes it */
-    const struct describe_links_response_mirror
-        *stopped; /* the old cluster's, if it has stopped; else NULL */
-    bool
-        can_truncate; /* the old cluster has feature level 5; otherwise a topic that differs is deleted */
+    /* The old cluster's mirror if it has stopped, and otherwise NULL. */
+    const struct describe_links_response_mirror *stopped;
+    bool can_truncate; /* feature level 5; otherwise a topic that differs is deleted */
 
     bool is_compacted; /* on the old cluster */
     bool can_continue; /* nothing is truncated or deleted */
@@ -36,11 +36,10 @@ struct reversal_plan {
         emptied_count; /* partitions that lose, from their start, records that both clusters have */
     bool rewinds;      /* some partition gets records again that both clusters have */
     int64_t tombstone_ms;         /* the lower delete.retention.ms of the two */
-    int64_t kept_offsets;         /* before older_end, that stay on the old cluster */
-    struct bytes shorter_setting; /* with which the new cluster keeps fewer records; may be null */
-    struct bytes
-        local_settings;      /* the old topic's overrides that no link copies, each after ", " */
-    int64_t *rewritten_ends; /* by partition; it can be truncated only above this offset */
+    int64_t kept_offsets;         /* how many offsets before older_end stay on the old cluster */
+    struct bytes shorter_setting; /* a setting by which the new cluster keeps less; may be null */
+    struct bytes local_settings;  /* overrides that no link copies, each after ", " */
+    int64_t *rewritten_ends;      /* by partition; it can be truncated only above this offset */
     struct partition_reversal *partitions;
 };
 

@@ -19,12 +19,12 @@ static bool was_incomplete(const struct describe_links_response_link *forward, c
 
 static void print_outcome(struct cli *c, struct bytes what, bool is_removed, const char *doubt)
 {
-    (void)cli_fail(c, CLI_OK, "%s%.*s is not on the new cluster, %s%s",
-                   is_removed ? "" : "warning: ", BYTES_ARG(cli_plain(c->arena, what)),
-                   is_removed      ? "so it is removed here"
-                   : doubt != NULL ? "and needs a decision: "
-                                   : "but stays here; delete it if it was removed on purpose",
-                   doubt != NULL ? doubt : "");
+    cli_note(c, "%s%.*s is not on the new cluster, %s%s",
+             is_removed ? "" : "warning: ", BYTES_ARG(cli_plain(c->arena, what)),
+             is_removed      ? "so it is removed here"
+             : doubt != NULL ? "and needs a decision: "
+                             : "but stays here; delete it if it was removed on purpose",
+             doubt != NULL ? doubt : "");
 }
 
 /* ---- ACLs ---- */
@@ -44,11 +44,11 @@ static const char *doubt_about(const struct acl_entry *acl, struct bytes user)
 static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reversal_rights *out)
 {
     struct acl_entries own = {0}, other = {0};
-    int exit = acls_load_if_enabled(old, &own);
 
-    exit = exit == CLI_OK && own.len > 0 ? acls_load_if_enabled(new, &other) : exit;
-    if (exit != CLI_OK || other.at == NULL) {
-        return exit;
+    CLI_TRY(acls_load_if_enabled(old, &own));
+    CLI_TRY(own.len > 0 ? acls_load_if_enabled(new, &other) : CLI_OK);
+    if (other.at == NULL) {
+        return CLI_OK;
     }
     out->shared.at = ARENA_ARRAY(old->arena, struct acl_entry, own.len);
     out->revoked.at = ARENA_ARRAY(old->arena, struct acl_entry, own.len);
@@ -84,18 +84,9 @@ static int plan_acls(struct cli *old, struct cli *new, bool removes, struct reve
 static int load_quotas(struct cli *c, struct describe_client_quotas_response *out)
 {
     const struct describe_client_quotas_request rq = {0};
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_DESCRIBE_CLIENT_QUOTAS,
-                               .request = &rq,
-                               .response = out};
-    enum err e = client_do(c->client, &call, c->arena);
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "list quotas");
-    }
-    return out->error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("list quotas"), out->error_code, out->error_message);
+    CLI_TRY(cli_call(c, API_DESCRIBE_CLIENT_QUOTAS, &rq, out, "list quotas"));
+    return cli_check_kafka(c, BYTES("list quotas"), out->error_code, out->error_message);
 }
 
 /* Both clusters are Weir, so the parts of an entity have the same order. */
@@ -164,12 +155,12 @@ static int plan_quotas(struct cli *old, struct cli *new, bool removes,
                        struct alter_client_quotas_request_entries *out)
 {
     struct describe_client_quotas_response own = {0}, other = {0};
-    int exit = load_quotas(old, &own);
 
-    exit = exit == CLI_OK && own.entries.len > 0 ? load_quotas(new, &other) : exit;
-    if (exit != CLI_OK || own.entries.len <= 0) {
-        return exit;
+    CLI_TRY(load_quotas(old, &own));
+    if (own.entries.len <= 0) {
+        return CLI_OK;
     }
+    CLI_TRY(load_quotas(new, &other));
     *out = alter_client_quotas_request_entries_new(old->arena, own.entries.len);
     out->len = 0;
     for (int32_t i = 0; i < own.entries.len && !old->arena->exhausted; i++) {
@@ -184,19 +175,13 @@ static int alter_quotas(struct cli *c, struct alter_client_quotas_request_entrie
 {
     const struct alter_client_quotas_request rq = {.entries = entries, .weir_origin = origin};
     struct alter_client_quotas_response rs;
-    struct client_call call = {.broker = CLIENT_ANY_BROKER,
-                               .api = API_ALTER_CLIENT_QUOTAS,
-                               .request = &rq,
-                               .response = &rs};
-    enum err e = client_do(c->client, &call, c->arena);
 
-    for (int32_t i = 0; e == OK && i < rs.entries.len; i++) {
-        if (rs.entries.at[i].error_code != KAFKA_NONE) {
-            return cli_fail_kafka(c, BYTES("update quotas"), rs.entries.at[i].error_code,
-                                  rs.entries.at[i].error_message);
-        }
+    CLI_TRY(cli_call(c, API_ALTER_CLIENT_QUOTAS, &rq, &rs, "update quotas"));
+    for (int32_t i = 0; i < rs.entries.len; i++) {
+        CLI_TRY(cli_check_kafka(c, BYTES("update quotas"), rs.entries.at[i].error_code,
+                                rs.entries.at[i].error_message));
     }
-    return e == OK ? CLI_OK : cli_fail_err(c, e, "update quotas");
+    return CLI_OK;
 }
 
 int reversal_rights_plan(struct cli *old, struct cli *new,
@@ -218,15 +203,15 @@ int reversal_rights_plan(struct cli *old, struct cli *new,
                         "cannot compare the ACLs and quotas of both clusters; to do without, use "
                         "--skip acls or --skip quotas");
     }
-    return old->arena->exhausted ? cli_fail(old, CLI_REFUSED, "out of memory") : CLI_OK;
+    return old->arena->exhausted ? cli_no_memory(old) : CLI_OK;
 }
 
 int reversal_rights_apply(struct cli *old, struct bytes new_cluster_id,
                           struct reversal_rights *rights)
 {
     const struct uuid origin = acl_origin_of(new_cluster_id);
-    int exit = rights->quotas.len > 0 ? alter_quotas(old, rights->quotas, origin) : CLI_OK;
 
-    exit = exit == CLI_OK ? acls_adopt(old, &rights->shared, origin) : exit;
-    return exit == CLI_OK ? acls_delete(old, &rights->revoked) : exit;
+    CLI_TRY(rights->quotas.len > 0 ? alter_quotas(old, rights->quotas, origin) : CLI_OK);
+    CLI_TRY(acls_adopt(old, &rights->shared, origin));
+    return acls_delete(old, &rights->revoked);
 }

@@ -1,6 +1,6 @@
 /* tools/links/saved_file.c: recognises the lines of earlier files by a hash of 128 bits.
  *
- * Offsets would not do, because a truncated partition uses them again.
+ * Offsets cannot identify a record, because a truncated partition uses them again.
  */
 #include "tools/links/saved_file.h"
 
@@ -77,7 +77,7 @@ static enum err read_if_in_series(struct saved_file *f, struct bytes name)
     struct cli *c = f->cli;
     int64_t number = 0;
 
-    if (!bytes_equal(bytes_slice(name, stem.len, SIZE_MAX), f->suffix)) {
+    if (!bytes_ends_with(name, f->suffix)) {
         return OK;
     }
     if (!bytes_starts_with(stem, f->prefix) ||
