@@ -288,6 +288,7 @@ def a_reversal_that_a_quorum_rebuild_has_lost_can_be_repeated(folder):
         assert "spare has lost its link" in weir(east, "link", "failover", "dr", "--dry-run")[1]
         weir(east, "link", "failover", "gone", "spare", "--yes")
         produce(east, "spare", "b")
+        assert "orders has lost its link" in weir(east, "link", "failover", "gone", "orders", "--dry-run")[1]
         weir(east, "link", "delete", "side", "--failover", "--yes")
         retry(east, "produce", "side", "b")
         assert "1 topic(s), such as orders" in attempt(east, "cluster", "health").stdout

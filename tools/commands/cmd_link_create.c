@@ -108,20 +108,6 @@ static int print_result(struct cli *c, const char *result)
     return cli_table_end(t);
 }
 
-static bool exists(struct cli *c)
-{
-    struct describe_links_response rs;
-
-    return link_query(c, c->arena, c->arguments[0], false, &rs) == OK && rs.links.len == 1;
-}
-
-/* Waits until the broker knows the link, so that the next command finds it. */
-static void await_link(struct cli *c)
-{
-    while (!exists(c) && client_settle(c->client)) {
-    }
-}
-
 /* Two clusters can have the same id, as containers often do, so an id alone is no proof. */
 static int check_is_another_cluster(struct cli *c, struct bytes address, struct bytes source_id)
 {
@@ -151,7 +137,7 @@ int command_link_create(struct cli *c)
         return cli_fail(c, CLI_USAGE, "name the cluster to copy from with --source HOST:PORT");
     }
     CLI_TRY(link_connect(c));
-    if (exists(c)) {
+    if (link_exists(c)) {
         return cli_has(c, CLI_OPT_IF_NOT_EXISTS)
                    ? print_result(c, "exists")
                    : cli_fail(c, CLI_REFUSED,
@@ -169,7 +155,7 @@ int command_link_create(struct cli *c)
         return print_plan(c, &plan);
     }
     CLI_TRY(link_options_create(c, &o, plan.source_cluster_id));
-    await_link(c);
+    link_await(c);
     return print_result(c, "created");
 }
 

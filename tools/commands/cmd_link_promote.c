@@ -309,9 +309,10 @@ int command_link_failover(struct cli *c)
     struct alter_mirrors_request release;
 
     CLI_TRY(link_connect(c));
-    const bool has_link = orphan_topics_plan_release(c, &release);
-
-    if (has_link && (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
+    orphan_topics_plan_release(c, &release);
+    /* The link of an orphan may be missing, or may lack the topic. */
+    if (release.topics.len == 0 &&
+        (cli_has(c, CLI_OPT_DRY_RUN) || (c->terminal_in && !cli_has(c, CLI_OPT_YES)))) {
         CLI_TRY(print_current(c, &link));
     }
     cli_note(c, "schemas that the link has not copied will be missing");
@@ -323,6 +324,7 @@ int command_link_failover(struct cli *c)
                         "that are not copied yet"));
     if (release.topics.len > 0) {
         CLI_TRY(link_alter_mirrors(c, &release, &u.accepted));
+        link_await(c);
     }
     const int exit = request_and_wait(c, &rq, &u);
 

@@ -115,6 +115,19 @@ enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool 
     return OK;
 }
 
+bool link_exists(struct cli *c)
+{
+    struct describe_links_response rs;
+
+    return link_query(c, c->arena, c->arguments[0], false, &rs) == OK && rs.links.len == 1;
+}
+
+void link_await(struct cli *c)
+{
+    while (!link_exists(c) && client_settle(c->client)) {
+    }
+}
+
 static int report_refusal(struct cli *c, struct bytes name, enum kafka_error error,
                           struct bytes message)
 {

@@ -19,6 +19,10 @@ int link_connect(struct cli *c);
 /* Describes one link, or all if `name` is null. Prints nothing. A refusal is in out->error_code. */
 enum err link_query(struct cli *c, struct arena *arena, struct bytes name, bool with_status,
                     struct describe_links_response *out);
+/* Does the link exist that the command's first argument names? */
+bool link_exists(struct cli *c);
+/* Waits until the broker knows a link that was just created, so that the next request finds it. */
+void link_await(struct cli *c);
 /* Describes a link that must exist, with its status. */
 int link_describe(struct cli *c, struct arena *arena, struct bytes name,
                   struct describe_links_response_link *out);

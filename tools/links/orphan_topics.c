@@ -33,7 +33,7 @@ enum err orphan_topics_list(struct cli *c, struct string_array *out)
     return first_error;
 }
 
-bool orphan_topics_plan_release(struct cli *c, struct alter_mirrors_request *out)
+void orphan_topics_plan_release(struct cli *c, struct alter_mirrors_request *out)
 {
     struct describe_links_response rs;
     struct string_array orphans = {0};
@@ -55,5 +55,4 @@ bool orphan_topics_plan_release(struct cli *c, struct alter_mirrors_request *out
                      BYTES_ARG(orphans.at[i]));
         }
     }
-    return out->topics.len == 0 || rs.links.len == 1;
 }

@@ -8,5 +8,5 @@
 enum err orphan_topics_list(struct cli *c, struct string_array *out);
 
 /* Fills in the request that makes the orphans writable which `weir link failover` covers, and prints their names. If the command names no
- * topic, it covers all orphans, unless its link is still copying. Returns false if there are orphans and the link does not exist. */
-bool orphan_topics_plan_release(struct cli *c, struct alter_mirrors_request *out);
+ * topic, it covers all orphans, unless its link is still copying. */
+void orphan_topics_plan_release(struct cli *c, struct alter_mirrors_request *out);
