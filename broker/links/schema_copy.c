@@ -27,7 +27,8 @@ enum {
     READS_MAX = 4 * SCHEMA_REFERENCED_MAX,
     WRITE_US = 5 * US_PER_S,
     TOO_MANY_REQUESTS = 429,
-    PROBE_VERSION = 4, /* the first that lists Weir's feature */
+    ID_IS_TAKEN = 42205, /* the registry's error code */
+    PROBE_VERSION = 4,   /* the first that lists Weir's feature */
 };
 
 /* The reply that the copy waits for, in order. */
@@ -142,9 +143,15 @@ static void list_updated(struct task *t)
     if (c->result == SCHEMA_REFUSED &&
         (t->err != OK || c->write_response.error_code != KAFKA_NONE ||
          c->write_response.status != REGISTRY_OK)) {
+        struct registry_call reply = {.status = c->write_response.status,
+                                      .text = t->err == OK ? c->write_response.body : BYTES("")};
+
+        (void)registry_take_reply(t->arena, &reply);
         c->result = SCHEMA_UNANSWERED;
-        (void)snprintf(c->reason, sizeof(c->reason),
-                       "this cluster's registry is full, or its controller does not respond");
+        (void)snprintf(c->reason, sizeof(c->reason), "%s",
+                       reply.error_code == ID_IS_TAKEN
+                           ? "its id has a schema here, which cannot be compared"
+                           : "this cluster's registry is full, or its controller does not respond");
     }
     report(c);
 }

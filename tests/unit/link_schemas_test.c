@@ -295,6 +295,18 @@ TEST(link_schemas_list_every_id_that_passes_while_the_registry_is_down)
     link_stage_free(&s);
 }
 
+TEST(link_schemas_name_an_id_that_another_context_has)
+{
+    struct link_stage s;
+
+    start_without_source_controller(&s, arena);
+    (void)rest(&s.target, "PUT", "/mode/:.team:jobs-value", "{'mode':'IMPORT'}");
+    CHECK_EQ(add(&s.target, ":.team:jobs-value", "{'schema':'~int~','id':7,'version':1}"), 7);
+    (void)produce_id(&s.source, 7);
+    await_hold(&s.target, "cannot be compared");
+    link_stage_free(&s);
+}
+
 TEST(link_schemas_hold_an_id_that_cannot_be_compared)
 {
     struct link_stage s;
