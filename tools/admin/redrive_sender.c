@@ -71,7 +71,11 @@ static int find_mark(struct redrive_sender *s, const struct redrive_item *item, 
         return CLI_OK;
     }
     CLI_TRY(redrive_marks_require_known(&s->marks, &q, *out, &item->letter));
-    (void)dead_letter_parse(&item->letter, &origin);
+    if (item->action == REDRIVE_SEND) {
+        origin = (struct dead_letter){.topic = item->to->topic.name, .partition = item->partition};
+    } else {
+        (void)dead_letter_parse(&item->letter, &origin);
+    }
     q.topic = origin.topic;
     q.partition = origin.partition;
     q.will_write = item->action == REDRIVE_SEND;
