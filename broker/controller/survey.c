@@ -39,15 +39,26 @@ static bool has_majority(const struct replica_state *candidate, size_t set,
     return 2 * votes > candidate->voter_count[set];
 }
 
+static bool is_voter(const struct replica_state *s)
+{
+    for (int i = 0; i < s->voter_count[0]; i++) {
+        if (s->voters[0][i] == s->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_usable(const struct replica_state *s)
+{
+    return s->condition == REPLICA_READY || s->condition == REPLICA_DAMAGED;
+}
+
 static bool can_lead(const struct image_partition *p, const struct replica_state *s,
                      const struct replica_state *const states[])
 {
     const struct takeover_request request = {s->id, (int32_t)s->term, (int32_t)s->last.term};
-    bool is_voter = false;
 
-    for (int i = 0; i < s->voter_count[0]; i++) {
-        is_voter = is_voter || s->voters[0][i] == s->id;
-    }
     if (s->condition != REPLICA_READY) {
         return s->condition == REPLICA_STARTING;
     }
@@ -55,8 +66,32 @@ static bool can_lead(const struct image_partition *p, const struct replica_state
         return true; /* a forced recovery is under way */
     }
     return (s->is_essential && takeover_is_allowed(p, &request)) ||
-           (is_voter && has_majority(s, 0, states, p->replica_count) &&
+           (is_voter(s) && has_majority(s, 0, states, p->replica_count) &&
             (s->voter_count[1] == 0 || has_majority(s, 1, states, p->replica_count)));
+}
+
+/* True if the replica has caught up at least once. A new replica becomes a voter before the metadata says so. */
+static bool was_filled(const struct image_partition *p, int32_t at, const struct replica_state *s)
+{
+    const bool is_new =
+        p->memberships != NULL && (p->memberships[at].joins || p->memberships[at].unfinished);
+
+    return (s->last.term > 0 || s->end_offset > 0) && (!is_new || is_voter(s));
+}
+
+static bool is_unfilled(const struct image_partition *p, const struct replica_state *survivor,
+                        const struct replica_state *const states[])
+{
+    bool better_may_return = false;
+
+    for (int32_t i = 0; i < p->replica_count; i++) {
+        if (is_usable(states[i]) && was_filled(p, i, states[i])) {
+            return false;
+        }
+        better_may_return |=
+            states[i]->condition == REPLICA_UNREACHABLE || is_more_complete(states[i], survivor);
+    }
+    return better_may_return;
 }
 
 void survey_evaluate(struct survey_row *row, const struct replica_state *const states[])
@@ -69,14 +104,13 @@ void survey_evaluate(struct survey_row *row, const struct replica_state *const s
     for (int32_t i = 0; i < p->replica_count; i++) {
         const struct replica_state *s = states[i];
         bool answered = s->condition != REPLICA_UNREACHABLE;
-        bool usable = s->condition == REPLICA_READY || s->condition == REPLICA_DAMAGED;
 
         row->replicas[i] = (struct survey_replica){
             s->condition, answered ? (int32_t)s->last.term : -1, answered ? s->end_offset : -1};
         row->term_seen = MAX(row->term_seen, MAX(s->term, s->last.term));
         has_leader = has_leader || s->condition == REPLICA_LEADING;
         elects = elects || can_lead(p, s, states);
-        if (usable && (row->survivor < 0 || is_better_survivor(s, states[row->survivor]))) {
+        if (is_usable(s) && (row->survivor < 0 || is_better_survivor(s, states[row->survivor]))) {
             row->survivor = i;
         }
     }
@@ -86,6 +120,7 @@ void survey_evaluate(struct survey_row *row, const struct replica_state *const s
     } else {
         row->outcome = row->survivor >= 0 ? SURVEY_NEEDS_FORCE : SURVEY_NO_SURVIVOR;
     }
+    row->is_unfilled = row->survivor >= 0 && is_unfilled(p, states[row->survivor], states);
 }
 
 /* ---- requests ---- */

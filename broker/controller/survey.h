@@ -32,6 +32,8 @@ struct survey_row {
     enum survey_outcome outcome;
     int32_t survivor; /* index of the replica to recover from, or -1 */
     uint32_t term_seen;
+    /* Only new replicas that have not caught up are usable, and a replica that may have all records is unavailable. */
+    bool is_unfilled;
 };
 
 /* One survey, about 50 KiB in size. Embed it in the object that waits for the result. */

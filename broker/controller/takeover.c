@@ -9,8 +9,7 @@
 #include "base/log.h"
 #include "broker/image/leaders.h"
 #include "broker/replica/replica_id.h"
-
-enum { FORCED_TERM_GAP = 1000 };
+#include "protocol/election_type.h"
 
 bool takeover_is_assigned(const struct image_partition *p, uint64_t replica_id)
 {

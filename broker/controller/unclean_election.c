@@ -6,10 +6,10 @@
  */
 #include "broker/controller/unclean_election.h"
 
-#include "broker/controller/election_type.h"
 #include "broker/controller/survey.h"
 #include "broker/controller/takeover.h"
 #include "broker/image/leaders.h"
+#include "protocol/election_type.h"
 
 enum { LOOK_US = 20 * 1000, WAIT_MS_MAX = 10 * 1000 };
 
@@ -157,7 +157,8 @@ static void describe(struct arena *arena, const struct survey_row *row,
     }
 }
 
-static void check_outcome(const struct survey_row *row, const struct unclean_row *u)
+static void check_outcome(const struct survey_row *row, const struct unclean_row *u,
+                          bool accepts_unfilled)
 {
     const struct image_partition *p = &row->topic->partitions[row->partition];
 
@@ -172,6 +173,11 @@ static void check_outcome(const struct survey_row *row, const struct unclean_row
     } else if (u->confirmed >= 0 && u->confirmed != p->replicas[row->survivor]) {
         refuse(u->out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
                "The most complete replica is no longer the one in the plan. Make a new plan.");
+    } else if (row->is_unfilled && !accepts_unfilled) {
+        refuse(
+            u->out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+            "Only an empty or partly copied replica is running. Start the other replicas' nodes. "
+            "If their data is lost for good, run 'weir partition recover --force'.");
     }
 }
 
@@ -183,7 +189,7 @@ static void surveyed(struct survey *s)
     for (int32_t i = 0; i < s->row_count; i++) {
         const struct unclean_row *u = &e->rows[i];
 
-        check_outcome(&s->rows[i], u);
+        check_outcome(&s->rows[i], u, e->in->election_type == ELECTION_UNCLEAN_EVEN_UNFILLED);
         any = any || u->out->error_code == KAFKA_NONE;
         if (is_plan && s->rows[i].outcome != SURVEY_HAS_LEADER) {
             describe(e->rq->arena, &s->rows[i], u->out);

@@ -1,4 +1,4 @@
-/* broker/controller/unclean_election.h: ElectLeaders with one of the unclean types (election_type.h).
+/* broker/controller/unclean_election.h: ElectLeaders with one of the unclean types (protocol/election_type.h).
  *
  * The replicas are surveyed (survey.h), and a partition that cannot get a leader otherwise gets a forced recovery (takeover.h).
  * The answer waits until the new leaders serve, or until the request's timeout.

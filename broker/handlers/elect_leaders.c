@@ -7,11 +7,11 @@
 #include "schema/elect_leaders.h"
 #include "broker/handlers/handler.h"
 
-#include "broker/controller/election_type.h"
 #include "broker/controller/unclean_election.h"
 #include "broker/image/leaders.h"
 #include "broker/metadata/metadata.h"
 #include "broker/partition/leadership.h"
+#include "protocol/election_type.h"
 
 enum { LOOK_US = 20 * 1000 };
 
@@ -239,7 +239,8 @@ void handle_elect_leaders(struct request *rq, const struct elect_leaders_request
         return;
     }
     if (in->election_type == ELECTION_UNCLEAN || in->election_type == ELECTION_UNCLEAN_PLAN ||
-        in->election_type == ELECTION_UNCLEAN_IF_ENABLED) {
+        in->election_type == ELECTION_UNCLEAN_IF_ENABLED ||
+        in->election_type == ELECTION_UNCLEAN_EVEN_UNFILLED) {
         unclean_election(rq, in, out, leave_out_unchanged);
         return;
     }

@@ -16,11 +16,11 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/controller_call.h"
-#include "broker/controller/election_type.h"
 #include "broker/controller/reassignment_complete.h"
 #include "broker/controller/takeover.h"
 #include "broker/core/node.h"
 #include "broker/replica/replica_takeover.h"
+#include "protocol/election_type.h"
 
 enum {
     LOOK_US = 100 * 1000,

@@ -6,8 +6,8 @@
  */
 #include "tests/sim/takeover_stage.h"
 
-#include "broker/controller/election_type.h"
 #include "broker/partition/partition.h"
+#include "protocol/election_type.h"
 #include "schema/elect_leaders.h"
 #include "tests/sim/kafka_link.h"
 
@@ -355,7 +355,9 @@ SCENARIO(forced_recovery_follows_the_loss_of_the_only_copy, SIM_FEW_SEEDS)
     b.term = term;
     SCENARIO_CHECK((b.end == 0) == (which == IS_LOST_TOO), "the survivor has %lld records",
                    (long long)b.end);
-    check_refused(&s, survivor, ELECTION_UNCLEAN, survivor, KAFKA_NONE);
+    check_refused(&s, survivor,
+                  which == IS_LOST_TOO ? ELECTION_UNCLEAN_EVEN_UNFILLED : ELECTION_UNCLEAN,
+                  survivor, KAFKA_NONE);
     check_recovered(&s, which == IS_LEAVING ? target[0] : survivor, &b);
     if (which == IS_LOST_TOO) {
         takeover_power_on(&s, stale);

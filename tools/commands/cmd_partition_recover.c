@@ -7,12 +7,13 @@
  *            planned       a forced recovery from SURVIVOR is needed
  *            recovered     the forced recovery was carried out
  *            electing      the running replicas will elect a leader without help
- *            no survivor   no usable replica is running, or only an empty one while another may return
+ *            no survivor   no usable replica is running, or only an empty or partly copied one while another may return
  *            failed        the controller refused; standard error has the reason
  *          A table is printed before the confirmation. Other formats are printed once, at the end.
  */
 #include "tools/cli/cli_internal.h"
 
+#include "protocol/election_type.h"
 #include "schema/elect_leaders.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/partition_list.h"
@@ -20,8 +21,6 @@
 #include <stdio.h>
 
 enum {
-    ELECTION_UNCLEAN = 1,
-    ELECTION_UNCLEAN_PLAN = 100,
     LEADER_WAIT_MS = 5000,
     QUESTION_BYTES = 128,
 };
@@ -116,7 +115,8 @@ static int name_partitions(struct recovery *r, struct elect_leaders_request *rq)
                : cli_fail(c, CLI_NOT_FOUND, "no partition matches -p");
 }
 
-/* True if the survivor has never received anything, and another replica may only be restarting. */
+/* True if the survivor has never received anything, and another replica may only be restarting. Controllers of
+ * earlier versions do not check that. */
 static bool erases_all(const struct elect_leaders_response_partition *p)
 {
     bool is_blank = false, may_return = false;
@@ -141,8 +141,12 @@ static int add_row(struct recovery *r, struct bytes topic,
     }
     enum status status = not_needed ? ELECTING : NO_SURVIVOR;
 
-    status = p->error_code == KAFKA_NONE ? PLANNED : status;
-    if (status == PLANNED && erases_all(p) && !cli_has(r->cli, CLI_OPT_FORCE)) {
+    /* A plan that is refused names a survivor only if that replica has not been filled. */
+    const bool is_unfilled =
+        p->error_code == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE && p->weir_survivor >= 0;
+
+    status = p->error_code == KAFKA_NONE || is_unfilled ? PLANNED : status;
+    if (status == PLANNED && (is_unfilled || erases_all(p)) && !cli_has(r->cli, CLI_OPT_FORCE)) {
         status = NO_SURVIVOR;
         r->only_empty++;
     }
@@ -255,8 +259,9 @@ static void explain(const struct recovery *r)
     }
     if (r->only_empty > 0) {
         (void)fprintf(stderr,
-                      "%d partition%s only an empty replica running, so a recovery would delete "
-                      "all records.\n"
+                      "%d partition%s only an empty or partly copied replica running, so a "
+                      "recovery would delete "
+                      "all records from END on.\n"
                       "Start the UNAVAILABLE nodes. If their data is lost for good, add --force.\n",
                       r->only_empty, r->only_empty == 1 ? " has" : "s have");
     }
@@ -291,6 +296,9 @@ static void name_survivors(const struct recovery *r, struct elect_leaders_reques
             t->topic = r->rows[i].topic;
             t->partitions = partition;
             t->weir_survivors = survivor;
+            if (r->rows[i].plan->error_code != KAFKA_NONE) {
+                rq->election_type = ELECTION_UNCLEAN_EVEN_UNFILLED;
+            }
         }
     }
 }

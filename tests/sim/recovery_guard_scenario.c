@@ -1,0 +1,100 @@
+/* tests/sim/recovery_guard_scenario.c: recoveries that would destroy what a stopped node still has.
+ *
+ * Each scenario has three nodes, and a topic "t" with one partition on nodes 0 and 1.
+ */
+#include "protocol/election_type.h"
+#include "schema/elect_leaders.h"
+#include "tests/sim/operator/shell.h"
+#include "tests/sim/sim_disk_copy.h"
+
+enum { BATCHES = 12, BATCH_BYTES = 300 * 1000, SETTLE_MS = 8000, SCRATCH_BYTES = 64 << 20 };
+
+static struct site *begin(struct estate *e, struct scenario_run *run, const char *const *settings)
+{
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(run->sim, &calm);
+    *e = (struct estate){.run = run, .sim = run->sim, .desk = sim_node_add(run->sim, "10.0.6.1")};
+    arena_init(&e->scratch, SCRATCH_BYTES);
+    e->primary = site_new(
+        run, &(struct site_options){.count = 3, .settings = settings, .scratch = &e->scratch});
+    site_power_on(e->primary, SITE_ALL);
+    shell_await_health(e, e->primary);
+    script_create(
+        e->primary->client,
+        &(struct script_topic){.name = "t", .partitions = 1, .brokers = {0, 1}, .replicas = 2});
+    return e->primary;
+}
+
+static void end(struct estate *e)
+{
+    site_free(e->primary);
+    arena_deinit(&e->scratch);
+}
+
+/* Appends one record, and returns its offset. */
+static int64_t append(const struct site *s, size_t bytes)
+{
+    const struct script_ack ack = script_produce(s->client, script_leader(s->client, "t", 0),
+                                                 &(struct script_batch){"t", 0, -1, bytes, 1});
+
+    SCENARIO_CHECK(ack.error == KAFKA_NONE, "the write fails with error %d", ack.error);
+    return ack.offset;
+}
+
+static enum kafka_error elect_like_kafka(const struct site *s)
+{
+    struct elect_leaders_request_topic_partition topic = {.topic = BYTES("t"),
+                                                          .partitions = {&(int32_t){0}, 1}};
+    const struct elect_leaders_request rq = {.election_type = ELECTION_UNCLEAN,
+                                             .topic_partitions = {&topic, 1}};
+    struct elect_leaders_response rs;
+
+    SCENARIO_CHECK(script_call(s->client, 2, API_ELECT_LEADERS, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE,
+                   "ElectLeaders fails");
+    return rs.replica_election_results.at[0].partition_result.at[0].error_code;
+}
+
+static bool has_copied_some(void *site)
+{
+    const struct partition *p = script_replica(((struct site *)site)->client, 1, "t", 0);
+
+    return p != NULL && plog_end(p->log) > 0;
+}
+
+SCENARIO(recovery_guard_keeps_a_partly_copied_replica_from_leading, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"weir.fill.rate", "200000", "unclean.leader.election.enable",
+                                    run->seed / 2 % 2 ? "true" : "false", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    int64_t kept = BATCHES;
+
+    for (int i = 0; i < BATCHES; i++) {
+        (void)append(s, BATCH_BYTES);
+    }
+    site_power_off(s, 1);
+    sim_disk_remove(site_disk(s, 1), SITE_DATA);
+    site_power_on(s, 1);
+    SCENARIO_CHECK(sim_run_until(run->sim, has_copied_some, s, PATIENCE_US), "nothing is copied");
+    shell_await_voters(&e, s);
+    site_power_off(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    const int64_t copied = plog_end(script_replica(s->client, 1, "t", 0)->log);
+
+    SCENARIO_CHECK(copied < BATCHES, "the copy was too fast");
+    SCENARIO_CHECK(elect_like_kafka(s) == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                   "the partial copy leads");
+    const struct command_result r = shell_try(&e, s, "partition recover --yes");
+
+    SCENARIO_CHECK(r.status == 1 && strstr(r.err, "--force") != NULL, "no refusal: %s", r.err);
+    if (run->seed % 2) {
+        (void)shell_until(&e, s, "partition recover --yes --force");
+        kept = copied;
+    }
+    site_power_on(s, 0);
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(append(s, 1) == kept, "the log does not end at %" PRId64, kept);
+    end(&e);
+}
