@@ -81,8 +81,6 @@ static void describe(struct quorum_rebuild *r, const struct metadata_survey *sur
 
         for (int32_t k = 0; k < t->partition_count; k++) {
             r->plan.partitions_elsewhere += !has_replica(&t->partitions[k], r->id.node_id);
-            r->plan.unguarded_pairs +=
-                t->partitions[k].replica_count == 2 && !image_allows(image, FEATURE_LEVEL_5);
         }
     }
 }

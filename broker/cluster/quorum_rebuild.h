@@ -24,9 +24,7 @@ struct quorum_rebuild_plan {
     int32_t topic_count;
     int64_t partition_count;
     int64_t partitions_elsewhere; /* number of partitions that have no replica on this node */
-    /* Partitions with two replicas, if the feature level is too low for broker/image/unknown_takeovers.h. */
-    int64_t unguarded_pairs;
-    bool is_broker_only; /* the node last registered without the controller role */
+    bool is_broker_only;          /* the node last registered without the controller role */
 };
 
 /* Locks the directory and reads its metadata. Returns:

@@ -24,7 +24,7 @@
  *   During a change between two voters and more, no replica is essential. The holder then uses its grant for an election in which one
  *   of the two is enough (raft/tie_break.c).
  *
- * REBUILT QUORUM   Step 2 needs the last grant, which the recovered metadata may lack. From feature level 5 a rebuild therefore sets
+ * REBUILT QUORUM   Step 2 needs the last grant, which the recovered metadata may lack. A rebuild therefore sets
  *   every holder to TAKEOVER_UNKNOWN (broker/image/unknown_takeovers.h), and no takeover is allowed. The partition's next leader
  *   reports its term, which is recorded as a grant without a holder. A log with an entry of that term has every earlier takeover.
  *

@@ -1,6 +1,7 @@
 /* broker/image/unknown_takeovers.c: replaces the holder of each partition's grant.
  *
  * Partitions with three or more replicas are marked too, because a reassignment to two may be missing as well.
+ * Earlier versions read the mark as the grant of a replica that was removed, so it does not prevent a rollback.
  */
 #include "broker/image/unknown_takeovers.h"
 
@@ -30,7 +31,7 @@ enum err image_edit_forget_takeovers(struct image_edit *edit)
 {
     const struct image *image = image_edit_image(edit);
 
-    for (int32_t i = 0; image_allows(image, FEATURE_LEVEL_5) && i < image_topic_count(image); i++) {
+    for (int32_t i = 0; image_allows(image, FEATURE_LEVEL_1) && i < image_topic_count(image); i++) {
         TRY(forget_in_topic(edit, *image_topic_at(image, i)));
     }
     return OK;

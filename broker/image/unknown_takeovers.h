@@ -9,5 +9,5 @@
 /* A value of image_takeover.replica_id. No replica has this id. */
 #define TAKEOVER_UNKNOWN UINT64_MAX
 
-/* Marks every partition with more than one replica. Does nothing below feature level 5. May return ERR_NOMEM. */
+/* Marks every partition with more than one replica. Does nothing at feature level 0. May return ERR_NOMEM. */
 enum err image_edit_forget_takeovers(struct image_edit *edit);

@@ -7,7 +7,7 @@ import tempfile
 
 from all_features import FAST, AllFeatures, distinct
 from cli import retry, weir
-from cluster import NODES, Cluster, create, wait_for_replicas
+from cluster import NODES, create, wait_for_replicas
 from links import SMALL, catch_up, values
 from node import WEIR, Node, Tests, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL
@@ -26,8 +26,8 @@ def roll(features, binary, level):
         features.use()
 
 
-def has_level(cluster, level):
-    return f"(feature level {level})" in retry(cluster.at, "cluster", "status", "-o", "table")
+def has_level(features, level):
+    return f"(feature level {level})" in retry(features.at, "cluster", "status", "-o", "table")
 
 
 def an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished():
@@ -41,17 +41,6 @@ def an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished():
         until(lambda: has_level(features, LATEST_LEVEL), "the new feature level")
         features.use()
         retry(features.at, "cluster", "health")
-
-
-def a_quorum_rebuild_names_the_risk_of_an_old_feature_level():
-    for binary in LAST, WEIR:
-        with Cluster(binary) as cluster:
-            retry(cluster.at, "topic", "create", "pair", "-p", "1", "-r", "2")
-            wait_for_replicas(cluster, "pair", 2, 1)
-            until(lambda b=binary: has_level(cluster, LAST_LEVEL if b == LAST else LATEST_LEVEL), "the feature level")
-            cluster.members[0].stop()
-            _, preview = weir(None, "raft", "recover", "-d", cluster.members[0].data, "--dry-run")
-            assert ("with two replicas (1)" in preview) == (binary == LAST), preview
 
 
 def its_bucket_is_restored():
@@ -101,7 +90,6 @@ def a_link_fails_over_and_goes_back(primary_binary, standby_binary):
 tests = Tests()
 if LAST:
     tests.test(an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished)
-    tests.test(a_quorum_rebuild_names_the_risk_of_an_old_feature_level)
     tests.test(its_bucket_is_restored)
     tests.test(a_link_fails_over_and_goes_back, LAST, WEIR)
     tests.test(a_link_fails_over_and_goes_back, WEIR, LAST)

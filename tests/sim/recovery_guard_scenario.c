@@ -98,3 +98,33 @@ SCENARIO(recovery_guard_keeps_a_partly_copied_replica_from_leading, SIM_FEW_SEED
     SCENARIO_CHECK(append(s, 1) == kept, "the log does not end at %" PRId64, kept);
     end(&e);
 }
+
+/* Node 0 continues alone. The quorum is then rebuilt from a copy of node 2 that does not know that. */
+SCENARIO(recovery_guard_keeps_a_forgotten_takeover_from_being_reversed, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"weir.feature.level.max", "4", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+
+    (void)append(s, 1);
+    estate_sleep(&e, 1000);
+    sim_disk_copy(site_disk(s, 2), SITE_DATA, site_disk(s, 2), "/old");
+    site_power_off(s, 1);
+    estate_sleep(&e, SETTLE_MS);
+    (void)append(s, 1);
+    site_power_off(s, SITE_ALL);
+    sim_disk_copy(site_disk(s, 2), "/old", site_disk(s, 2), SITE_DATA);
+    shell_offline_step(&e, s, 2, "raft recover --yes");
+    sim_net_cut_both(s->stage.brokers[0].machine, s->stage.brokers[1].machine);
+    site_power_on(s, SITE_ALL);
+    estate_sleep(&e, 2 * SETTLE_MS);
+    SCENARIO_CHECK(!script_replica(s->client, 1, "t", 0)->replica.role.serving,
+                   "the stale replica leads");
+    sim_net_heal_all(run->sim);
+    estate_sleep(&e, SETTLE_MS);
+    shell_await_health(&e, s);
+    site_power_off(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    SCENARIO_CHECK(append(s, 1) == 2, "a record is lost");
+    end(&e);
+}

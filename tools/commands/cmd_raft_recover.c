@@ -58,14 +58,6 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
                       " of %" PRId64 "),\n    unless one of their nodes comes back.\n",
                       p->partitions_elsewhere, p->partition_count);
     }
-    if (p->unguarded_pairs > 0) {
-        (void)fprintf(stderr,
-                      "  - Recent records of partitions with two replicas (%" PRId64
-                      "), because the feature level is below 5.\n"
-                      "    To prevent that, keep both of their nodes running until the replicas "
-                      "are in sync.\n",
-                      p->unguarded_pairs);
-    }
     if (p->is_broker_only) {
         (void)fprintf(stderr,
                       "\nThis node is only a broker. Before you start it, add the controller "
