@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/cluster/copy_detection.h"
 #include "broker/cluster/history_file.h"
 #include "broker/cluster/identity_record.h"
 #include "broker/cluster/rejoin.h"
@@ -16,8 +17,6 @@
 #include "broker/replica/raft_group_restore.h"
 #include "protocol/wire.h"
 #include "storage/store.h"
-
-#include <stdio.h>
 
 /* How long a restored node that was contradicted waits to hear of a rebuilt quorum. */
 enum { RESTORE_PATIENCE_US = 15 * 1000 * 1000 };
@@ -364,32 +363,6 @@ static void drop_sightings_before(struct history_sightings *all, uint32_t quorum
     all->count = kept;
 }
 
-static bool is_copy(const struct node *n, const char *name)
-{
-    char path[ENV_PATH_BYTES];
-
-    return snprintf(path, sizeof(path), "%s/%s", n->data_dir, name) < (int)sizeof(path) &&
-           env_is_copy(n->env, path);
-}
-
-/* Every run replaces the clock file, so the finding is saved first. If the file that was just saved looks like a copy too, the file
- * system's times mean nothing. */
-static void notice_copy(struct history_keeper *k, const struct node *n)
-{
-    if (!is_copy(n, "clock")) {
-        return;
-    }
-    k->file.is_copied = true;
-    enum err e = history_file_write(n->env, n->data_dir, &k->file);
-
-    k->file.is_copied = e != OK || !is_copy(n, "history");
-    k->is_dirty = true;
-    if (k->file.is_copied) {
-        log_info("the data directory was copied, so new schema ids and producer ids may skip ahead",
-                 "path=%s", n->data_dir);
-    }
-}
-
 enum err history_keeper_load(struct node *n, uint32_t starts)
 {
     struct history_keeper *k = mem_zalloc(1, sizeof(*k));
@@ -408,7 +381,7 @@ enum err history_keeper_load(struct node *n, uint32_t starts)
         drop_sightings_before(&k->file.sightings, n->quorum_term);
         k->core->node->is_restoring = true;
     }
-    notice_copy(k, n);
+    k->is_dirty = copy_detect(n->env, n->data_dir, &k->file);
     k->shared.is_on_copy = n->is_restoring || k->file.is_copied;
     k->left_out = k->file.left_out;
     k->shared.earlier = k->file.runs;

@@ -88,11 +88,12 @@ def a_restore_skips_ids_once(node):
     assert SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
 
 
-def a_copy_skips_ids_once_without_a_command(node):
+def a_copy_skips_ids_once_without_a_command(node, copy_file=shutil.copy2):
     before, data = producer_id(node), f"{node.data}/data"
     node.stop()
     shutil.move(data, f"{data}.old")
-    shutil.copytree(f"{data}.old", data)
+    shutil.copytree(f"{data}.old", data, copy_function=copy_file)
+    shutil.rmtree(f"{data}.old")
     first = producer_id(node.start())
     node.stop()
     assert before + SKIPPED_IDS <= first < producer_id(node.start()) < first + SKIPPED_IDS
@@ -105,6 +106,7 @@ tests.test(commands_do_not_follow_a_fork_to_the_original)
 with Node() as single:
     tests.test(mistakes_are_refused, single)
     tests.test(a_restore_skips_ids_once, single)
+    tests.test(a_copy_skips_ids_once_without_a_command, single, shutil.copy)
     if int(run("stat", "-c", "%W", single.data)) > 0:
         tests.test(a_copy_skips_ids_once_without_a_command, single)
     else:

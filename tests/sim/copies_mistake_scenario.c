@@ -146,6 +146,9 @@ SCENARIO(copies_put_back_without_a_command_skip_ids_once, SIM_FEW_SEEDS)
     SCENARIO_CHECK(next_producer_id(&s) < SKIPPED_IDS, "the original has skipped ids");
     for (int i = 0; i < SITE_NODES; i++) { /* each starts once without a quorum */
         site_put_back(&s.home, i);
+        if (run->seed / 2 % 2) {
+            sim_disk_touch(sim_node_disk(s.home.at[i].machine));
+        }
         site_start(&s.home, i);
         copies_run(&s, copies_below(&s, SETTLE_US));
         site_crash(&s.home, i);

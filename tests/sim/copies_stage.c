@@ -322,6 +322,7 @@ static void site_init(struct copies_stage *s, struct site *t, int network)
         (void)snprintf(at->host, sizeof(at->host), "10.0.%d.%d", network, i + 1);
         p->machine = sim_node_add(s->run->sim, at->host);
         sim_node_kill(p->machine);
+        sim_disk_touch(sim_node_disk(p->machine));
         SCENARIO_CHECK(config_new(&p->config) == OK, "config");
         (void)snprintf(text, sizeof(text), "PLAINTEXT://%s:%d", at->host, PORT);
         set(p->config, "listeners", text);

@@ -39,6 +39,9 @@ void backup_unpack(struct estate *e, const struct site *to)
     for (int i = 0; i < to->stage.count; i++) {
         sim_disk_copy(sim_node_disk(e->desk), estate_text(e, "/backup/%d", i), site_disk(to, i),
                       SITE_DATA);
+        if (draw_option(e->run, "new_file_times", 40)) {
+            sim_disk_touch(site_disk(to, i));
+        }
     }
 }
 
