@@ -25,6 +25,7 @@ struct sizing {
     bool next_by_size, wants_next_deletion, wants_fault;
     struct bytes fault; /* null: the log is healthy */
     uint32_t queue_stops;
+    uint64_t replica_id;
     struct describe_log_dirs_response_partition *out;
 };
 
@@ -62,6 +63,7 @@ static void log_dir_at_owner(struct partition_op *op, struct partition *p)
                               ? tiering_next_deletion_ms(p, &s->next_by_size)
                               : INT64_MAX;
     s->fault = p != NULL && s->wants_fault ? fault_of(p) : BYTES_NULL;
+    s->replica_id = p != NULL && s->wants_fault ? p->replica.id : 0;
     s->queue_stops = s->wants_fault ? share_stops_of(p) : 0;
     partition_op_finish(op);
 }
@@ -87,6 +89,7 @@ static void log_dir_back_home(struct partition_op *op)
 
     s->out->partition_size = s->bytes;
     s->out->weir_fault = s->fault;
+    s->out->weir_replica_id = (int64_t)s->replica_id;
     if (s->queue_stops != 0) {
         s->out->weir_queue_stops = names_of_stops(s->rq->arena, s->queue_stops);
     }

@@ -87,8 +87,8 @@ def a_backup_during_a_reassignment_is_refused():
     with Machines() as machines:
         machines.start_cluster()
         (_, begin), _, (_, end) = runbook.steps("Back up a cluster")
-        machines.on("node1", "weir topic create single -p 3 -r 1")
-        machines.on("node1", begin + "weir partition move single --onto 1")
+        machines.on("node1", "weir topic create single -p 1 -r 1; weir partition move single --onto 1")
+        machines.on("node1", begin + "weir partition move single --onto 2; weir partition move single --onto 1")
         said = machines.on("node1", f"set +e; (set -e\n{end}); test ! -e /backup/last")
         assert "single" in said and "orders" not in said, said
 

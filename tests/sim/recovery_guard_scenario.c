@@ -128,3 +128,22 @@ SCENARIO(recovery_guard_keeps_a_forgotten_takeover_from_being_reversed, SIM_FEW_
     SCENARIO_CHECK(append(s, 1) == 2, "a record is lost");
     end(&e);
 }
+
+SCENARIO(recovery_guard_tells_a_returned_replica_from_a_restarted_one, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {NULL}, *const list = "partition replicas -o csv";
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    const char *before = shell_until(&e, s, list);
+
+    site_shut_down(s, 1);
+    SCENARIO_CHECK(shell_try(&e, s, list).status == 1, "an incomplete list passes");
+    site_power_on(s, 1);
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(strcmp(before, shell_until(&e, s, list)) == 0, "a restart changes the list");
+    (void)shell_until(&e, s, "partition move t --onto 0,2");
+    (void)shell_until(&e, s, "partition move t --onto 0,1");
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(strcmp(before, shell_until(&e, s, list)) != 0, "the moves leave no trace");
+    end(&e);
+}
