@@ -3,6 +3,7 @@
  * HOW      The controller makes the plan (ElectLeaders with Weir's plan type), and picks each partition's "survivor": the replica to
  *          recover from. After the user confirms, the request names those survivors. The controller refuses it if another replica has
  *          become the best choice meanwhile.
+ * ORDER    Internal topics are recovered first, because consumer groups must be moved back before their topics take writes again.
  * FORMAT   One row for each partition without a leader. STATUS is one of:
  *            planned       a forced recovery from SURVIVOR is needed
  *            recovered     the forced recovery was carried out
@@ -15,6 +16,7 @@
 
 #include "protocol/election_type.h"
 #include "schema/elect_leaders.h"
+#include "tools/admin/group_rewind.h"
 #include "tools/admin/nodes.h"
 #include "tools/cli/partition_list.h"
 
@@ -31,11 +33,14 @@ struct recovery_row {
     struct bytes topic;
     const struct elect_leaders_response_partition *plan;
     enum status status;
+    bool is_internal;
+    int32_t leader_epoch; /* the last one that the metadata knows */
 };
 
 struct recovery {
     struct cli *cli;
     struct partition_list partitions;
+    struct metadata_response_topics topics; /* in the order of the plan */
     struct recovery_row *rows;
     int32_t room, count, planned, stuck, only_empty; /* the last is a part of `stuck` */
 };
@@ -64,9 +69,7 @@ static int elect(struct cli *c, const struct elect_leaders_request *rq,
     if (rs->error_code == KAFKA_INVALID_REQUEST) {
         return cli_fail(c, CLI_REFUSED, "the cluster's controller does not support this command");
     }
-    return rs->error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("recover"), rs->error_code, BYTES_NULL);
+    return cli_check_kafka(c, BYTES("recover"), rs->error_code, BYTES_NULL);
 }
 
 static int fail_partition(struct cli *c, struct bytes topic,
@@ -84,21 +87,17 @@ static int name_partitions(struct recovery *r, struct elect_leaders_request *rq)
     struct cli *c = r->cli;
     struct metadata_response m;
     int32_t total = 0;
-    enum err e = client_metadata(c->client, c->arena, c->argument_count > 0 ? c->arguments : NULL,
-                                 c->argument_count, &m);
+    const struct bytes *names = c->argument_count > 0 ? c->arguments : NULL;
 
-    if (e != OK) {
-        return cli_fail_err(c, e, "metadata");
-    }
+    CLI_TRY(cli_check(c, client_metadata(c->client, c->arena, names, c->argument_count, &m),
+                      "metadata"));
     rq->topic_partitions = elect_leaders_request_topic_partitions_new(c->arena, m.topics.len);
     for (int32_t i = 0; i < rq->topic_partitions.len; i++) {
         const struct metadata_response_topic *topic = &m.topics.at[i];
         struct int32_array numbers = int32_array_new(c->arena, topic->partitions.len);
         int32_t count = 0;
 
-        if (topic->error_code != KAFKA_NONE) {
-            return cli_fail_kafka(c, topic->name, topic->error_code, BYTES_NULL);
-        }
+        CLI_TRY(cli_check_kafka(c, topic->name, topic->error_code, BYTES_NULL));
         for (int32_t k = 0; k < numbers.len; k++) {
             if (partition_list_has(&r->partitions, k)) {
                 numbers.at[count++] = k;
@@ -110,6 +109,7 @@ static int name_partitions(struct recovery *r, struct elect_leaders_request *rq)
     }
     r->rows = ARENA_ARRAY(c->arena, struct recovery_row, total);
     r->room = total;
+    r->topics = m.topics;
     return total > 0 || r->partitions.count == 0
                ? CLI_OK
                : cli_fail(c, CLI_NOT_FOUND, "no partition matches -p");
@@ -131,13 +131,13 @@ static bool erases_all(const struct elect_leaders_response_partition *p)
     return is_blank && may_return;
 }
 
-static int add_row(struct recovery *r, struct bytes topic,
+static int add_row(struct recovery *r, const struct metadata_response_topic *topic,
                    const struct elect_leaders_response_partition *p)
 {
     bool not_needed = p->error_code == KAFKA_ELECTION_NOT_NEEDED;
 
     if (p->weir_replicas.len <= 0 || r->count == r->room) {
-        return not_needed ? CLI_OK : fail_partition(r->cli, topic, p);
+        return not_needed ? CLI_OK : fail_partition(r->cli, topic->name, p);
     }
     enum status status = not_needed ? ELECTING : NO_SURVIVOR;
 
@@ -150,7 +150,11 @@ static int add_row(struct recovery *r, struct bytes topic,
         status = NO_SURVIVOR;
         r->only_empty++;
     }
-    r->rows[r->count++] = (struct recovery_row){topic, p, status};
+    const bool is_listed = p->partition_id >= 0 && p->partition_id < topic->partitions.len;
+
+    r->rows[r->count++] =
+        (struct recovery_row){topic->name, p, status, topic->is_internal,
+                              is_listed ? topic->partitions.at[p->partition_id].leader_epoch : -1};
     r->planned += status == PLANNED;
     r->stuck += status == NO_SURVIVOR;
     return CLI_OK;
@@ -163,17 +167,31 @@ static int plan(struct recovery *r)
 
     elect_leaders_request_init(&rq);
     rq.election_type = ELECTION_UNCLEAN_PLAN;
-    int exit = name_partitions(r, &rq);
-    exit = exit == CLI_OK ? elect(r->cli, &rq, &rs) : exit;
-    for (int32_t i = 0; exit == CLI_OK && i < rs.replica_election_results.len; i++) {
+    CLI_TRY(name_partitions(r, &rq));
+    CLI_TRY(elect(r->cli, &rq, &rs));
+    for (int32_t i = 0; i < rs.replica_election_results.len; i++) {
         const struct elect_leaders_response_replica_election_result *t =
             &rs.replica_election_results.at[i];
 
-        for (int32_t k = 0; exit == CLI_OK && k < t->partition_result.len; k++) {
-            exit = add_row(r, t->topic, &t->partition_result.at[k]);
+        if (i >= r->topics.len || !bytes_equal(t->topic, r->topics.at[i].name)) {
+            return cli_fail(r->cli, CLI_REFUSED, "the response does not match the request");
+        }
+        for (int32_t k = 0; k < t->partition_result.len; k++) {
+            CLI_TRY(add_row(r, &r->topics.at[i], &t->partition_result.at[k]));
         }
     }
-    return exit;
+    return CLI_OK;
+}
+
+/* NULL if the plan has none. */
+static const struct elect_leaders_response_replica *survivor_of(const struct recovery_row *row)
+{
+    for (int32_t i = 0; i < row->plan->weir_replicas.len; i++) {
+        if (row->plan->weir_replicas.at[i].broker_id == row->plan->weir_survivor) {
+            return &row->plan->weir_replicas.at[i];
+        }
+    }
+    return NULL;
 }
 
 /* ---- output ---- */
@@ -201,13 +219,8 @@ static void print_row(struct cli *c, struct cli_table *t, const struct recovery_
 {
     static const char *const statuses[] = {"planned", "recovered", "electing", "no survivor",
                                            "failed"};
-    const struct elect_leaders_response_replica *survivor = NULL;
+    const struct elect_leaders_response_replica *survivor = survivor_of(row);
 
-    for (int32_t i = 0; i < row->plan->weir_replicas.len; i++) {
-        const struct elect_leaders_response_replica *replica = &row->plan->weir_replicas.at[i];
-
-        survivor = replica->broker_id == row->plan->weir_survivor ? replica : survivor;
-    }
     cli_cell(t, row->topic);
     cli_cell_number(t, row->plan->partition_id);
     if (survivor != NULL) {
@@ -255,6 +268,7 @@ static void explain(const struct recovery *r)
             "Each survivor becomes the leader and keeps its records before offset END.\n"
             "Records that only the unavailable replicas have are lost, even if they were\n"
             "acknowledged. The other replicas delete their logs and copy the survivor's.\n"
+            "Consumer groups without members that have read past END are moved back.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
     }
     if (r->only_empty > 0) {
@@ -277,8 +291,9 @@ static void explain(const struct recovery *r)
 
 /* ---- recovering ---- */
 
-/* Adds one topic entry to the request for each planned row, in row order. */
-static void name_survivors(const struct recovery *r, struct elect_leaders_request *rq)
+/* Adds one topic entry to the request for each planned row of the internal topics or of the others, in row order. */
+static void name_survivors(const struct recovery *r, bool internal,
+                           struct elect_leaders_request *rq)
 {
     struct arena *arena = r->cli->arena;
     int32_t count = 0;
@@ -288,7 +303,8 @@ static void name_survivors(const struct recovery *r, struct elect_leaders_reques
         struct int32_array partition = int32_array_new(arena, 1);
         struct int32_array survivor = int32_array_new(arena, 1);
 
-        if (r->rows[i].status == PLANNED && !arena->exhausted) {
+        if (r->rows[i].status == PLANNED && r->rows[i].is_internal == internal &&
+            !arena->exhausted) {
             struct elect_leaders_request_topic_partition *t = &rq->topic_partitions.at[count++];
 
             partition.at[0] = r->rows[i].plan->partition_id;
@@ -301,10 +317,11 @@ static void name_survivors(const struct recovery *r, struct elect_leaders_reques
             }
         }
     }
+    rq->topic_partitions.len = count;
 }
 
-/* Sets the status of the planned rows, and counts the recovered ones. */
-static int recover(struct recovery *r, int32_t *recovered)
+/* Recovers the internal topics or the others. Sets the status of their planned rows, and counts the recovered ones. */
+static int recover(struct recovery *r, bool internal, int32_t *recovered)
 {
     struct elect_leaders_request rq;
     struct elect_leaders_response rs = {0};
@@ -313,12 +330,14 @@ static int recover(struct recovery *r, int32_t *recovered)
     elect_leaders_request_init(&rq);
     rq.election_type = ELECTION_UNCLEAN;
     rq.timeout_ms = LEADER_WAIT_MS;
-    name_survivors(r, &rq);
-    int exit = elect(r->cli, &rq, &rs);
-    for (int32_t i = 0; exit == CLI_OK && i < r->count; i++) {
+    name_survivors(r, internal, &rq);
+    if (rq.topic_partitions.len > 0) {
+        CLI_TRY(elect(r->cli, &rq, &rs));
+    }
+    for (int32_t i = 0; i < r->count; i++) {
         struct recovery_row *row = &r->rows[i];
 
-        if (row->status != PLANNED) {
+        if (row->status != PLANNED || row->is_internal != internal) {
             continue;
         }
         if (at >= rs.replica_election_results.len ||
@@ -333,7 +352,39 @@ static int recover(struct recovery *r, int32_t *recovered)
             (void)fail_partition(r->cli, row->topic, p);
         }
     }
-    return exit;
+    return CLI_OK;
+}
+
+static int recover_with_groups(struct recovery *r, int32_t *recovered)
+{
+    struct cli *c = r->cli;
+    struct group_rewind groups = {.points = ARENA_ARRAY(c->arena, struct rewind_point, r->planned)};
+
+    if (groups.points == NULL) {
+        return cli_no_memory(c);
+    }
+    CLI_TRY(recover(r, true, recovered));
+    for (int32_t i = 0; i < r->count; i++) {
+        const struct recovery_row *row = &r->rows[i];
+        const struct elect_leaders_response_replica *survivor = survivor_of(row);
+
+        if (row->status == PLANNED && survivor != NULL) {
+            groups.points[groups.point_count++] =
+                (struct rewind_point){{row->topic, row->plan->partition_id},
+                                      survivor->end_offset,
+                                      MAX(survivor->last_epoch, row->leader_epoch)};
+        }
+    }
+    if (group_rewind_before(c, &groups) != CLI_OK && !cli_has(c, CLI_OPT_ACCEPT_LOSS)) {
+        return cli_fail(
+            c, *recovered > 0 ? CLI_PARTLY : CLI_REFUSED,
+            "consumer groups could skip new records, because they cannot be moved back\n"
+            "  run 'weir partition recover __consumer_offsets' and try again, or add "
+            "--accept-loss");
+    }
+    CLI_TRY(recover(r, false, recovered));
+    group_rewind_after(c, &groups);
+    return CLI_OK;
 }
 
 static int confirm_and_recover(struct recovery *r, int32_t *recovered)
@@ -343,8 +394,9 @@ static int confirm_and_recover(struct recovery *r, int32_t *recovered)
     (void)snprintf(question, sizeof(question),
                    "Force the recovery of %d partition%s and accept the possible loss of records",
                    r->planned, r->planned == 1 ? "" : "s");
-    int exit = cli_confirm(r->cli, question);
-    exit = exit == CLI_OK ? recover(r, recovered) : exit;
+    CLI_TRY(cli_confirm(r->cli, question));
+    const int exit = recover_with_groups(r, recovered);
+
     if (*recovered > 0) {
         (void)fprintf(stderr,
                       "Recovered %d partition%s. If nodes are gone for good, reassign their "
@@ -365,18 +417,15 @@ int command_partition_recover(struct cli *c)
             return cli_fail(c, CLI_USAGE, "-p %.*s: %s", BYTES_ARG(text), err_reason());
         }
     }
-    int exit = cli_connect(c);
-    exit = exit == CLI_OK ? plan(&r) : exit;
-    if (exit == CLI_OK && c->format == CLI_TABLE && r.count > 0) {
-        exit = print(&r);
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(plan(&r));
+    if (c->format == CLI_TABLE && r.count > 0) {
+        CLI_TRY(print(&r));
         (void)fflush(stdout);
-    }
-    if (exit != CLI_OK) {
-        return exit;
     }
     explain(&r);
     bool acts = !cli_has(c, CLI_OPT_DRY_RUN);
-    exit = acts && r.planned > 0 ? confirm_and_recover(&r, &recovered) : CLI_OK;
+    int exit = acts && r.planned > 0 ? confirm_and_recover(&r, &recovered) : CLI_OK;
     int printed = c->format == CLI_TABLE ? CLI_OK : print(&r);
     if (exit == CLI_OK && acts && recovered < r.planned + r.stuck) {
         return recovered > 0 ? CLI_PARTLY : CLI_REFUSED;
