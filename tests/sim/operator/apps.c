@@ -9,6 +9,7 @@
 #include "schema/init_producer_id.h"
 #include "schema/registry_request.h"
 #include "tests/sim/command.h"
+#include "tests/sim/operator/consumer.h"
 #include "tests/sim/operator/model.h"
 #include "tests/sim/script_records.h"
 
@@ -20,6 +21,7 @@ enum {
     SCHEMA_PERCENT = 30,
     TOMBSTONE_PERCENT = 30,
     ABORT_PERCENT = 40,
+    CONSUME_PERCENT = 60,
     ACTIVE_KEYS = 5,
     HTTP_OK = 200,
 };
@@ -35,6 +37,7 @@ struct apps {
     struct app_producer idempotent, transactional;
     int32_t open_from, open_to; /* serial numbers of the open transaction */
     int32_t schema_id;          /* 0: none yet */
+    bool has_consumed;
     bool was_acknowledged[TOPIC_COUNT][PARTITIONS_MAX];
 };
 
@@ -247,6 +250,9 @@ static void work_once(struct estate *e)
         }
     }
     end_transaction(e);
+    if (e->has_group && estate_chance(e, CONSUME_PERCENT)) {
+        e->apps->has_consumed |= consumer_work(e);
+    }
 }
 
 void apps_work(struct estate *e, int ms)
@@ -270,19 +276,33 @@ static const char *unwritten(const struct estate *e)
             }
         }
     }
+    if (!e->apps->has_consumed) {
+        return "the consumer group";
+    }
     return e->has_schemas && e->apps->schema_id == 0 ? "the registry" : NULL;
 }
 
-void apps_must_work(struct estate *e)
+static void work_until_done(struct estate *e, bool must_consume)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
 
     memset(e->apps->was_acknowledged, 0, sizeof(e->apps->was_acknowledged));
+    e->apps->has_consumed = !must_consume;
     for (work_once(e); unwritten(e) != NULL; work_once(e)) {
         SCENARIO_CHECK(sim_now(e->sim) < end_us, "%s on the primary accepts no writes",
                        unwritten(e));
         estate_sleep(e, ROUND_MS);
     }
+}
+
+void apps_must_write(struct estate *e)
+{
+    work_until_done(e, false);
+}
+
+void apps_must_work(struct estate *e)
+{
+    work_until_done(e, e->has_group);
 }
 
 void apps_write_to_drill(struct estate *e, const struct site *drill)

@@ -1,4 +1,4 @@
-/* tests/sim/operator/apps.h: the applications: an idempotent and a transactional producer, which also register schemas.
+/* tests/sim/operator/apps.h: the applications: an idempotent and a transactional producer, which also register schemas, and a consumer.
  *
  * They tell the model what they send and what is acknowledged. They write only during these calls.
  */
@@ -11,6 +11,8 @@ void apps_restart(struct estate *e);
 /* Writes to all topics of the primary for about this long. Requests may fail. */
 void apps_work(struct estate *e, int ms);
 /* Writes until every partition has acknowledged a record. The seed fails if one does not. */
+void apps_must_write(struct estate *e);
+/* Also waits until the consumer group has read from every partition. */
 void apps_must_work(struct estate *e);
 /* Begins a transaction, which the next call of the two above commits or aborts. */
 void apps_begin_transaction(struct estate *e);

@@ -36,10 +36,12 @@ void backup_take(struct estate *e)
 
 void backup_unpack(struct estate *e, const struct site *to)
 {
+    const bool has_new_times = draw_option(e->run, "new_file_times", 40);
+
     for (int i = 0; i < to->stage.count; i++) {
         sim_disk_copy(sim_node_disk(e->desk), estate_text(e, "/backup/%d", i), site_disk(to, i),
                       SITE_DATA);
-        if (draw_option(e->run, "new_file_times", 40)) {
+        if (has_new_times) {
             sim_disk_touch(site_disk(to, i));
         }
     }

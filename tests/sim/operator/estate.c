@@ -47,12 +47,24 @@ static const char *const settings[] = {
 struct site *estate_add_site(struct estate *e, int node_count)
 {
     SCENARIO_CHECK(e->site_count < SITES_MAX, "too many clusters; use fewer steps");
-    return site_new(e->run, &(struct site_options){.number = e->site_count++,
-                                                   .count = node_count,
-                                                   .uses_seeds = e->uses_seeds,
-                                                   .settings = settings,
-                                                   .bucket = e->bucket,
-                                                   .scratch = &e->scratch});
+    struct site *s = site_new(e->run, &(struct site_options){.number = e->site_count++,
+                                                             .count = node_count,
+                                                             .uses_seeds = e->uses_seeds,
+                                                             .settings = settings,
+                                                             .bucket = e->bucket,
+                                                             .scratch = &e->scratch});
+
+    for (int i = 0; i < node_count; i++) {
+        if (e->has_acls) {
+            cluster_stage_configure(&s->stage, i, "authorizer.class.name",
+                                    "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+            cluster_stage_configure(&s->stage, i, "super.users", "User:ANONYMOUS");
+        }
+        if (e->is_level_4) {
+            cluster_stage_configure(&s->stage, i, "weir.feature.level.max", "4");
+        }
+    }
+    return s;
 }
 
 void estate_create_topics(struct estate *e)

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "tests/sim/bucket.h"
 #include "tests/sim/draws.h"
 #include "tests/sim/site.h"
 
@@ -14,6 +15,7 @@ enum {
     PATIENCE_US = 150 * SECOND_US, /* after two timeouts, a step of a link pauses for 80 s */
     PARTITIONS_MAX = 2,
     SITES_MAX = 14,
+    RIGHTS_COUNT = 4,
 };
 
 enum topic { PLAIN, TIERED, COMPACTED, TRANSACTIONAL, EXPIRING, TOPIC_COUNT };
@@ -36,10 +38,20 @@ struct estate {
         bool is_rolling;
     } backup;
 
+    struct rights {
+        uint32_t present, unknown;        /* one bit for each ACL of rights.h */
+        int32_t changed_at[RIGHTS_COUNT]; /* the model's record count at that time */
+    } rights;
+
+    struct bucket_faults store_faults; /* outside of outages */
+    struct sim_event *store_event;     /* begins or ends an outage; NULL: none is pending */
+    bool is_level_4;                   /* all clusters, until the procedure "upgrade" */
+
     /* Drawn for the whole seed. */
     bool has_topic[TOPIC_COUNT];
     int32_t partition_count;
-    bool uses_seeds, has_schemas, interrupts, crashes, repeats;
+    bool uses_seeds, has_schemas, has_group, has_acls, has_flaky_store, interrupts, crashes,
+        repeats;
 };
 
 struct procedure {

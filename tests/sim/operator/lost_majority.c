@@ -19,9 +19,11 @@ bool run_lost_majority(struct estate *e)
         site_power_off(s, survivor);
         apps_must_work(e);
     }
+    rights_change(e);
     apps_work(e, 1500);
     site_power_off(s, SITE_ALL);
     model_destroy(e, s, TOPIC_COUNT, mark);
+    rights_destroy(e, mark);
     shell_offline_step(e, s, survivor, "raft recover --yes");
     s->seed = survivor;
     site_power_on(s, survivor);

@@ -50,6 +50,19 @@ void model_reveal(struct estate *e, struct model_record *r)
     }
 }
 
+/* The primary need not serve the uploaded records of this record's partition that it had lost. */
+static void split_history(struct estate *e, const struct model_record *like)
+{
+    e->model->has_two_histories = true;
+    model_for_each(e, r)
+    {
+        if (is_in(r, TIERED, like->partition) && (r->places & model_place(e->primary)) == 0) {
+            r->places &= ~(uint32_t)IN_BUCKET;
+            r->trimmed_on |= IN_BUCKET;
+        }
+    }
+}
+
 void model_acknowledge(struct estate *e, struct model_record *r)
 {
     r->places |= model_place(e->primary);
@@ -58,10 +71,13 @@ void model_acknowledge(struct estate *e, struct model_record *r)
     }
     model_for_each(e, old)
     {
-        SCENARIO_CHECK((old->places & IN_BUCKET) == 0 || !is_in(old, TIERED, r->partition) ||
-                           old->offset != r->offset || old->may_go,
-                       "the bucket holds %s, and its offset was given out again",
-                       model_describe(e, old));
+        if ((old->places & IN_BUCKET) != 0 && is_in(old, TIERED, r->partition) &&
+            old->offset == r->offset && !old->may_go) {
+            SCENARIO_CHECK(e->has_flaky_store,
+                           "the bucket holds %s, and its offset was given out again",
+                           model_describe(e, old));
+            split_history(e, old);
+        }
     }
 }
 
@@ -159,6 +175,17 @@ void model_check(struct estate *e)
                        "the primary does not serve %s, which %s had", model_describe(e, r),
                        (r->places & primary) != 0 ? "it" : "the bucket");
         r->places = now;
+    }
+}
+
+void model_check_committed(struct estate *e, enum topic topic, int32_t partition, int64_t offset)
+{
+    model_for_each(e, r)
+    {
+        SCENARIO_CHECK(r->is_read || !is_in(r, topic, partition) || r->offset >= offset ||
+                           (r->places & model_place(e->primary)) == 0 || r->trimmed_on != 0 ||
+                           !is_needed(e, r),
+                       "the group's offset %" PRId64 " skips %s", offset, model_describe(e, r));
     }
 }
 

@@ -31,6 +31,7 @@ struct model_record {
     bool is_tombstone;
     bool is_hidden; /* no commit was requested, or it was written to a drill */
     bool may_go;    /* trimmed on the primary, or its key has a later record */
+    bool is_read;   /* by the consumer group */
     uint32_t places;
     uint32_t trimmed_on; /* mirrors that need not have it */
     uint32_t seen;       /* by the current survey */
@@ -39,6 +40,7 @@ struct model_record {
 struct model {
     struct model_record records[MODEL_RECORDS_MAX];
     int32_t count;
+    bool has_two_histories; /* uploaded offsets were reused during an outage of the store */
 };
 
 #define model_for_each(e_, r_)                              \
@@ -78,6 +80,8 @@ void model_trim(struct estate *e, const struct site *s, enum topic topic, int32_
 
 /* Reads the primary, the standby, the bucket and the files. Other clusters are assumed to have what they had. */
 void model_check(struct estate *e);
+/* The consumer group must have read what the primary has below this offset. */
+void model_check_committed(struct estate *e, enum topic topic, int32_t partition, int64_t offset);
 /* A drill must serve the records before the mark that are known to be in this place. */
 void model_check_drill(struct estate *e, const struct site *drill, uint32_t place, int32_t mark);
 /* After model_check(): NULL if consumers see the same on both clusters, and otherwise a difference. */

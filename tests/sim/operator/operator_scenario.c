@@ -24,19 +24,25 @@ static void begin(struct estate *e)
     }
     e->partition_count = (int32_t)draw_pick(run, "partitions", 1, 1, PARTITIONS_MAX);
     e->has_schemas = draw_option(run, "schemas", 50);
+    e->has_group = draw_option(run, "group", 50);
+    e->has_acls = draw_option(run, "acls", 40);
+    e->is_level_4 = draw_option(run, "level_4", 20);
+    e->has_flaky_store = e->has_topic[TIERED] && draw_option(run, "flaky_store", 25);
     e->uses_seeds = draw_option(run, "seeds", 40);
     e->interrupts = draw_option(run, "interrupts", 50);
     e->crashes = draw_option(run, "crashes", 35);
     e->repeats = draw_option(run, "repeats", 40);
     e->bucket = bucket_new(e->sim);
     bucket_watch(e->bucket, trace_object, e->sim);
+    e->store_faults = BUCKET_CALM;
     if (draw_option(run, "slow_store", 30)) {
-        bucket_faults_set(e->bucket, (struct bucket_faults){.latency_us_min = 1000,
-                                                            .latency_us_max = 100000,
-                                                            .busy_ppm = 20000,
-                                                            .lost_response_ppm = 20000,
-                                                            .short_page_ppm = 100000});
+        e->store_faults = (struct bucket_faults){.latency_us_min = 1000,
+                                                 .latency_us_max = 100000,
+                                                 .busy_ppm = 20000,
+                                                 .lost_response_ppm = 20000,
+                                                 .short_page_ppm = 100000};
     }
+    bucket_faults_set(e->bucket, e->store_faults);
     e->desk = sim_node_add(e->sim, "10.0.6.1");
     e->model = ARENA_NEW(run->arena, struct model);
     e->primary = estate_add_site(e, (int)draw_pick(run, "nodes", 1, 3, 3, 3));
@@ -50,11 +56,18 @@ static void begin(struct estate *e)
 static void check(struct estate *e)
 {
     apps_must_work(e);
+    store_outage_settle(e);
     shell_await_health(e, e->primary);
     if (e->standby != NULL) {
         standby_catch_up(e);
     } else {
         model_check(e);
+    }
+    if (e->has_acls) {
+        rights_check(e);
+        rights_change(e);
+        rights_check(e);
+        apps_work(e, 0); /* so that the next model_mark() is after the change */
     }
     arena_reset(&e->scratch);
 }
@@ -66,11 +79,16 @@ static bool try_procedure(struct estate *e, const struct procedure *p)
 
     draw_note(e->run, estate_text(e, ">%s", p->name));
     sim_note(e->sim, "procedure %s", p->name);
+    if (e->has_flaky_store) {
+        store_outage_soon(e);
+    }
     if (!p->run(e)) {
+        store_outage_end(e);
         e->run->drawn[len] = 0;
         return false;
     }
     check(e);
+    store_outage_end(e);
     return true;
 }
 

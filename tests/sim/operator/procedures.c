@@ -22,6 +22,8 @@ const struct procedure procedures[] = {
     {.name = "link_outage",     .percent = 30, .run = run_link_outage},
     {.name = "blackout",        .percent = 15, .run = run_blackout},
     {.name = "fifo_outage",     .percent = 8,  .run = run_fifo_outage},
+    {.name = "store_outage",    .percent = 15, .run = run_store_outage},
+    {.name = "upgrade",         .percent = 50, .run = run_upgrade},
     {.name = NULL},
 };
 /* clang-format on */

@@ -4,6 +4,7 @@
 #include "tests/sim/operator/apps.h"
 #include "tests/sim/operator/backup.h"
 #include "tests/sim/operator/model.h"
+#include "tests/sim/operator/rights.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/operator/standby.h"
 
@@ -23,6 +24,8 @@ bool run_trim(struct estate *e);
 bool run_link_outage(struct estate *e);
 bool run_blackout(struct estate *e);
 bool run_fifo_outage(struct estate *e);
+bool run_store_outage(struct estate *e);
+bool run_upgrade(struct estate *e);
 
 /* Trims a random partition of this topic, unless it is compacted. */
 void trim_somewhere(struct estate *e, struct site *s, enum topic topic);
@@ -30,3 +33,9 @@ void trim_somewhere(struct estate *e, struct site *s, enum topic topic);
 void drill_misuse(struct estate *e, const struct site *drill);
 /* Runs `weir partition recover` until all partitions of the primary have a leader. */
 void recover_partitions(struct estate *e);
+/* Schedules an outage of the object store, which begins and ends within seconds. */
+void store_outage_soon(struct estate *e);
+/* Ends or cancels that outage. */
+void store_outage_end(struct estate *e);
+/* If an outage has left a partition with two histories, health must report that. The operator then accepts the loss. */
+void store_outage_settle(struct estate *e);

@@ -7,10 +7,12 @@
 bool run_put_back(struct estate *e)
 {
     backup_take(e);
+    rights_change(e);
     /* After the backup's restart, uploads take a few seconds to resume. */
     apps_work(e, estate_is_tiered(e->primary) ? 5000 : 1500);
     site_power_off(e->primary, SITE_ALL);
     model_destroy(e, e->primary, TOPIC_COUNT, e->backup.mark);
+    rights_destroy(e, e->backup.mark);
     backup_unpack(e, e->primary);
     const bool is_unseen = e->standby != NULL && draw_option(e->run, "standby_away", 50);
 

@@ -6,7 +6,7 @@
 
 bool run_reclaim(struct estate *e)
 {
-    if (!estate_is_tiered(e->primary)) {
+    if (e->is_level_4 || !estate_is_tiered(e->primary)) {
         return false;
     }
     struct site *spare = estate_add_site(e, 1);

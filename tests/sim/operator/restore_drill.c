@@ -16,7 +16,7 @@ bool run_restore_drill(struct estate *e)
     }
     site_power_on(spare, SITE_ALL);
     shell_await_health(e, spare);
-    if (draw_option(e->run, "forgets_read_only", 40)) {
+    if (e->is_level_4 || draw_option(e->run, "forgets_read_only", 40)) {
         (void)shell_try(e, spare, "remote restore --all");
     } else {
         shell_step(e, spare, "remote restore --all --read-only");

@@ -112,6 +112,8 @@ void standby_reverse(struct estate *e, struct site *old)
     const char *line = estate_text(e, "link reverse dr --source %s", e->primary->addresses);
 
     (void)shell_until(e, old, estate_text(e, "%s --dry-run", line));
-    shell_step(e, old, estate_text(e, "%s --save-to " MODEL_SAVED " --yes", line));
+    shell_step(e, old,
+               estate_text(e, "%s --save-to " MODEL_SAVED " --yes%s", line,
+                           e->is_level_4 ? " --force" : ""));
     e->standby = old;
 }

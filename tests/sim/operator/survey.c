@@ -18,8 +18,7 @@ void survey_begin(struct estate *e)
     }
 }
 
-/* The record of the next label in the text; NULL if there is none. */
-static struct model_record *next_record(const struct estate *e, struct bytes *text)
+struct model_record *survey_next_record(const struct estate *e, struct bytes *text)
 {
     const uint8_t *at =
         text->len == 0 ? NULL : memmem(text->at, text->len, MODEL_LABEL, strlen(MODEL_LABEL));
@@ -50,7 +49,7 @@ static void take(void *context, const struct script_record *got)
     struct estate *e = reading->estate;
     const int cluster = reading->site->options.number;
     struct bytes label = script_record_header(got, MODEL_HEADER);
-    struct model_record *r = next_record(e, &label);
+    struct model_record *r = survey_next_record(e, &label);
 
     SCENARIO_CHECK(r != NULL, "cluster %d serves a record that was never sent", cluster);
     SCENARIO_CHECK(!r->is_hidden, "cluster %d serves %s, which was aborted or written to a drill",
@@ -120,7 +119,7 @@ static void search_object(struct estate *e, struct bytes folder, const struct re
     remote_key_add_entry(&key, entry);
     struct bytes content = bucket_read(e->bucket, remote_key_view(&key));
 
-    for (struct model_record *r; (r = next_record(e, &content)) != NULL;) {
+    for (struct model_record *r; (r = survey_next_record(e, &content)) != NULL;) {
         if (r->topic == TIERED && !r->is_hidden && (r->trimmed_on & IN_BUCKET) == 0 &&
             r->offset >= range->start && r->offset < MIN(entry->end, range->end)) {
             r->seen |= IN_BUCKET;
@@ -186,7 +185,7 @@ void survey_files(struct estate *e)
     }
     struct bytes text = buf_view(&content);
 
-    for (struct model_record *r; (r = next_record(e, &text)) != NULL;) {
+    for (struct model_record *r; (r = survey_next_record(e, &text)) != NULL;) {
         r->seen |= r->is_hidden ? 0 : IN_FILE;
     }
     buf_deinit(&content);

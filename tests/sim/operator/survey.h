@@ -10,3 +10,6 @@ void survey_site(struct estate *e, const struct site *s);
 /* Finds the records of the topic TIERED that a partition's newest manifest covers. It takes no time. */
 void survey_bucket(struct estate *e);
 void survey_files(struct estate *e);
+
+/* Returns the record of the next label in the text, and advances the text. NULL if there is none. */
+struct model_record *survey_next_record(const struct estate *e, struct bytes *text);

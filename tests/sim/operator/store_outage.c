@@ -1,0 +1,82 @@
+/* tests/sim/operator/store_outage.c: the object store is down, for longer than the local retention or during another procedure.
+ *
+ * Producers must keep working, also after a restart, and no record may be deleted before it is uploaded.
+ */
+#include "tests/sim/operator/procedures.h"
+
+enum { DELAY_US_MAX = 10 * SECOND_US, OUTAGE_US_MAX = 10 * SECOND_US };
+
+static void come_back(void *estate)
+{
+    struct estate *e = estate;
+
+    sim_note(e->sim, "the store is up");
+    e->store_event = NULL;
+    bucket_faults_set(e->bucket, e->store_faults);
+}
+
+static void go_down(struct estate *e)
+{
+    struct bucket_faults faults = e->store_faults;
+
+    sim_note(e->sim, "the store is down");
+    faults.is_down = true;
+    bucket_faults_set(e->bucket, faults);
+}
+
+static void go_down_briefly(void *estate)
+{
+    struct estate *e = estate;
+
+    go_down(e);
+    e->store_event = sim_after(e->sim, (uint64_t)estate_below(e, OUTAGE_US_MAX), come_back, e);
+}
+
+void store_outage_end(struct estate *e)
+{
+    if (e->store_event != NULL) {
+        sim_cancel(e->sim, e->store_event);
+        come_back(e);
+    }
+}
+
+void store_outage_soon(struct estate *e)
+{
+    ASSERT(e->store_event == NULL);
+    e->store_event = sim_after(e->sim, (uint64_t)estate_below(e, DELAY_US_MAX), go_down_briefly, e);
+}
+
+void store_outage_settle(struct estate *e)
+{
+    const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+
+    if (!e->model->has_two_histories) {
+        return;
+    }
+    while (strstr(shell_try(e, e->primary, "cluster health").out, "histor") == NULL) {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us,
+                       "offsets were given out again, and health does not report that");
+        estate_sleep(e, 1000);
+    }
+    do {
+        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the primary stays unhealthy:\n%s",
+                       shell_try(e, e->primary, "cluster health").out);
+        (void)shell_try(e, e->primary, "remote reclaim tiered --accept-loss");
+        estate_sleep(e, WINDOW_MS);
+    } while (shell_try(e, e->primary, "cluster health").status != 0);
+    e->model->has_two_histories = false;
+}
+
+bool run_store_outage(struct estate *e)
+{
+    if (!estate_is_tiered(e->primary)) {
+        return false;
+    }
+    store_outage_end(e);
+    go_down(e);
+    apps_work(e, WINDOW_MS);
+    site_power_cycle(e->primary, estate_below(e, e->primary->stage.count), SECOND_US);
+    apps_must_write(e);
+    come_back(e);
+    return true;
+}
