@@ -11,82 +11,25 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "broker/calls/broker_call.h"
-#include "broker/calls/metadata_sync.h"
-#include "broker/clients/admission.h"
 #include "broker/clients/connection.h"
-#include "broker/clients/forward.h"
 #include "broker/clients/listener.h"
-#include "broker/cluster/first_peer.h"
-#include "broker/cluster/formation.h"
 #include "broker/cluster/history_keeper.h"
 #include "broker/cluster/identity.h"
-#include "broker/cluster/identity_record.h"
-#include "broker/cluster/metadata_watch.h"
 #include "broker/cluster/rejoin.h"
 #include "broker/config/config.h"
 #include "broker/config/config_value.h"
-#include "broker/controller/auto_create.h"
-#include "broker/controller/broker_watch.h"
-#include "broker/controller/internal_growth.h"
-#include "broker/controller/readiness.h"
-#include "broker/controller/registration.h"
-#include "broker/coordinators/group_machine.h"
-#include "broker/coordinators/share/share_session.h"
-#include "broker/coordinators/transactions/marker_sender.h"
-#include "broker/coordinators/transactions/transaction_call.h"
-#include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/module.h"
 #include "broker/http/http_listeners.h"
 #include "broker/image/image.h"
 #include "broker/image/own_endpoints.h"
-#include "broker/image/peer_addresses.h"
-#include "broker/links/link_task.h"
-#include "broker/links/mirror_core.h"
-#include "broker/maps/durable_map.h"
-#include "broker/maps/durable_map_store.h"
-#include "broker/memory_follow.h"
-#include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata.h"
-#include "broker/metadata/metadata_fetch.h"
-#include "broker/metadata/metadata_repair.h"
+#include "broker/node_modules.h"
 #include "broker/objects/object_store.h"
-#include "broker/outbound/outbound.h"
-#include "broker/partition/fetch_part.h"
-#include "broker/partition/fetch_session.h"
-#include "broker/partition/leader_updates.h"
-#include "broker/partition/leadership.h"
-#include "broker/partition/machine.h"
 #include "broker/partition/maintenance.h"
-#include "broker/partition/marker_call.h"
-#include "broker/partition/reassignment_apply.h"
-#include "broker/partition/remote_cache.h"
-#include "broker/partition/remote_search.h"
-#include "broker/partition/takeover_watch.h"
-#include "broker/partition/throttle.h"
 #include "broker/peers/peers.h"
-#include "broker/queues/bands/band_index.h"
-#include "broker/queues/share_events.h"
-#include "broker/registry/registry_service.h"
-#include "broker/registry/validation/batch_validation.h"
 #include "broker/replica/raft_group.h"
-#include "broker/replica/raft_group_corruption.h"
-#include "broker/replica/raft_group_full_disk.h"
-#include "broker/replica/raft_group_rebuild.h"
-#include "broker/restore/cluster_backup.h"
-#include "broker/security/audit.h"
-#include "broker/security/credential_maintenance.h"
-#include "broker/security/entry.h"
-#include "broker/security/handshake.h"
-#include "broker/security/node_tls.h"
-#include "broker/security/peer_login.h"
-#include "broker/security/quota_buckets.h"
 #include "broker/security/sasl_server.h"
-#include "broker/sqs/forward/forwarders.h"
-#include "broker/sqs/route/router.h"
-#include "broker/telemetry/telemetry_core.h"
-#include "broker/tiering/tiering.h"
 #include "schema/dispatch.h"
 #include "storage/store.h"
 
@@ -96,204 +39,6 @@ enum {
     READ_LANE_WIDTH = 4,
     SLOW_LANE_WIDTH = 1,
 };
-
-/* ---- what there is ---- */
-
-static enum err level_open(struct core *c)
-{
-    c->feature_level =
-        c->image == NULL ? FEATURE_LEVEL_0 : (enum feature_level)image_feature_level(c->image);
-    return OK;
-}
-
-static void level_image_changed(struct core *c, const struct image *old)
-{
-    (void)old;
-    (void)level_open(c);
-}
-
-/* Every module that has a part in the life of a core. The order counts: requests give back what they borrowed from logs
- * (release) before these are closed, and partitions follow a new image before what lives on them hears of it. */
-static const struct core_module parts[] = {
-    {.open = level_open, .image_changed = level_image_changed},
-    {.open = object_store_open, .release = object_store_release, .free = object_store_free},
-    {.free = handshakes_free},
-    {.open = node_tls_open, .image_changed = node_tls_image_changed, .free = node_tls_free},
-    {.open = peer_login_open, .free = peer_login_free},
-    {.image_changed = listeners_image_changed, .stop_accepting = listeners_stop},
-    {.stop_accepting = http_listeners_stop, .release = http_listeners_stop},
-    {.image_changed = sqs_router_image_changed, .drain_done = sqs_router_drain_done},
-    {.image_changed = http_services_image_changed,
-     .stop = http_services_stop,
-     .release = http_services_stop},
-    {.turn_end = leader_updates_send, /* before what it sends by */
-     .image_changed = leader_updates_image_changed,
-     .free = leader_updates_free},
-    {.open = peer_addresses_open, .image_changed = peer_addresses_image_changed},
-    {.open = formation_open, .image_changed = formation_image_changed, .free = formation_free},
-    {.free = formation_state_free},
-    {.adopt = first_peer_adopt, .free = first_peer_free},
-    {.turn = peers_turn,
-     .turn_end = peers_turn_end,
-     .adopt = peers_adopt,
-     .release = peers_close,
-     .free = peers_free},
-    {.free = reassignment_apply_free},
-    {.free = throttle_free},
-    {.open = leadership_open,
-     .image_changed = leadership_image_changed,
-     .handover_done = leadership_transferred,
-     .free = leadership_free},
-    {.open = mirrors_open},
-    {.open = tiering_open},
-    {.open = forwarders_open},
-    {.open = partitions_open, .image_changed = partitions_image_changed, .free = partitions_close},
-    {.image_changed = takeover_watch_image_changed, .free = takeover_watch_free},
-    {.image_changed = machines_image_changed, .stop = machines_stop, .free = machines_close},
-    {.partition_configured = share_leader_configure,
-     .image_changed = share_leaders_image_changed,
-     .stop = share_leaders_stop,
-     .release = share_leaders_close,
-     .free = share_leaders_free},
-    {.partition_configured = forwarders_partition_configured,
-     .image_changed = forwarders_image_changed,
-     .stop = forwarders_stop,
-     .release = forwarders_release},
-    {.partition_configured = band_index_configure, .release = band_indexes_close},
-    {.partition_configured = mirrors_partition_configured,
-     .image_changed = mirrors_image_changed,
-     .turn = mirrors_turn,
-     .turn_end = mirrors_turn_end,
-     .stop = mirrors_stop,
-     .release = mirrors_stop,
-     .free = mirrors_free},
-    {.partition_configured = tiering_configure,
-     .image_changed = tiering_image_changed,
-     .release = tiering_release,
-     .free = tiering_free},
-    {.free = durable_maps_free},
-    {.free = markings_free},
-    {.free = remote_markers_free},
-    {.free = transaction_calls_free},
-    {.release = batch_validations_release, .free = validation_core_free}, /* before requests go */
-    {.release = forward_free},
-    {.open = audit_open,
-     .image_changed = audit_image_changed,
-     .handover_done = audit_is_flushed,
-     .release = audit_free},
-    {.open = credential_maintenance_open,
-     .image_changed = credential_maintenance_image_changed,
-     .release = credential_maintenance_close},
-    {.open = registry_open,
-     .image_changed = registry_image_changed,
-     .stop = registry_stop,
-     .release = registry_release},
-    {.open = metadata_syncs_open,
-     .image_changed = metadata_syncs_image_changed,
-     .stop = metadata_syncs_stop,
-     .release = metadata_syncs_stop},
-    {.open = link_tasks_open,
-     .image_changed = link_tasks_image_changed,
-     .stop = link_tasks_stop,
-     .release = link_tasks_stop},
-    {.open = cluster_backup_open,
-     .image_changed = cluster_backup_image_changed,
-     .release = cluster_backup_release},
-    {.release = broker_calls_free},
-    {.free = quota_buckets_free},
-    {.image_changed = telemetry_image_changed, .free = telemetry_free},
-    {.open = admission_open, .stop = admission_stop},
-    {.turn = connections_go_on,
-     .turn_end = connections_send,
-     .drain_done = connections_parted,
-     .stop = connections_stop,
-     .quiet = connections_quiet,
-     .release = connections_free},
-    {.stop = share_sessions_stop, .release = share_sessions_free},
-    {.turn_end = memory_follow},
-    {.release = fetch_data_drop},
-    {.release = remote_searches_release, .free = remote_searches_free},
-    {.free = remote_cache_free},
-    {.free = auto_creations_free},
-    {.open = registration_open,
-     .image_changed = registration_image_changed,
-     .free = registration_free},
-    {.open = readiness_open, .image_changed = readiness_image_changed},
-    {.image_changed = internal_growth_image_changed, .free = internal_growth_free},
-    {.image_changed = admission_image_changed}, /* once the rest of the core follows it */
-    {.image_changed = broker_watch_image_changed,
-     .drain_done = broker_watch_drain_done,
-     .stop = broker_watch_say_farewell,
-     .free = broker_watch_free},
-    {.image_changed = members_image_changed, .handover_done = members_leadership_transferred},
-    {.image_changed = rejoin_image_changed, .free = rejoin_free},
-    {.free = fetch_sessions_free},
-    {.free = metadata_close},
-    {.free = registry_free}, /* the metadata may still hold its change */
-    {.open = identity_record_open,
-     .image_changed = identity_record_image_changed,
-     .free = identity_record_free},
-    {.open = metadata_watch_open,
-     .image_changed = metadata_watch_image_changed,
-     .free = metadata_watch_free},
-    {.open = history_keeper_open,
-     .image_changed = history_keeper_image_changed,
-     .handover_done = history_keeper_handover_done,
-     .free = history_keeper_free},
-    {.free = listeners_free},
-    {.free = http_listeners_free},
-    {.free = sqs_router_free}, /* after everything that starts operations on queues */
-    {.free = outbound_core_free},
-    {.turn_end = replicas_turn_end, .free = replicas_free},
-    {.free = forwarders_free}, /* the mailbox may still link their messages */
-};
-
-/* In their place, in a start that only mends the metadata. */
-static const struct core_module repairing_parts[] = {
-    {.free = handshakes_free},
-    {.open = node_tls_open, .free = node_tls_free},
-    {.open = peer_login_open, .free = peer_login_free},
-    {.open = peer_addresses_open},
-    {.turn = peers_turn, .turn_end = peers_turn_end, .release = peers_close, .free = peers_free},
-    {.open = metadata_repair_open, .stop = metadata_repair_stop, .free = metadata_repair_stop},
-    {.free = metadata_close},
-    {.turn_end = replicas_turn_end, .free = replicas_free},
-    {.open = rejoin_open, .free = rejoin_free},
-    {.free = history_keeper_free},
-};
-
-static const struct machine_kind *const machines[] = {&group_machine, &transaction_machine,
-                                                      &share_state_machine, &remote_state_machine};
-
-static const struct peer_handler takers[] = {
-    {.kind = PEER_CONTROLLER,
-     .asked = forward_serve_controller,
-     .changed = broker_watch_peer_changed},
-    {.kind = PEER_FAREWELL, .take = broker_watch_take_farewell},
-    {.kind = PEER_HISTORY, .take = history_keeper_take, .changed = history_keeper_peer_changed},
-    {.kind = PEER_PRODUCE, .asked = forward_serve_produce},
-    {.kind = PEER_CALL, .asked = broker_call_serve_peer},
-    {.kind = PEER_STATS, .asked = broker_call_serve_old_stats},
-    {.kind = PEER_SNAPSHOT, .asked = metadata_snapshot_requested},
-    {.kind = PEER_RAFT, .take = raft_groups_take, .changed = raft_groups_peer_changed},
-    {.kind = PEER_FORMATION, .asked = formation_serve, .changed = formation_peer_changed},
-    {.kind = PEER_REST, .take = raft_groups_quiesce_take},
-    {.kind = PEER_REPAIR, .asked = raft_groups_repair_requested},
-    {.kind = PEER_REPLICA_STATE, .asked = takeover_watch_serve_peer},
-    {.kind = PEER_REBUILD,
-     .take = raft_groups_corruption_take,
-     .asked = raft_groups_rebuild_requested},
-    {.kind = PEER_DISK_FULL, .take = raft_groups_full_disk_take},
-    {.kind = PEER_DURABLE_MAP,
-     .asked = durable_map_store_serve_peer,
-     .changed = durable_maps_peer_changed},
-    {.kind = PEER_MARKER, .asked = marker_serve_peer},
-    {.kind = PEER_TRANSACTION, .asked = transaction_call_serve},
-    {.kind = PEER_LEADERSHIP, .take = leadership_requested, .changed = leadership_peer_changed},
-    {.kind = PEER_LEADERS, .take = leader_updates_take, .changed = leader_updates_peer_changed},
-};
-
-static const struct call_checks call_checks = {request_enter_call, request_finish_call};
 
 static uint64_t us_of_ms(int64_t ms)
 {
@@ -333,14 +78,7 @@ enum err node_new(const struct node_options *options, struct node **out)
         n->options.api_find = dispatch_find;
     }
     n->core_count = options->core_count;
-    n->parts = parts;
-    n->part_count = COUNT_OF(parts);
-    n->machines = machines;
-    n->machine_count = COUNT_OF(machines);
-    n->call_checks = &call_checks;
-    n->visit_clients = client_list_visit;
-    n->peer_takers = takers;
-    n->peer_handler_count = COUNT_OF(takers);
+    node_modules_install(n);
     n->broker_id = (int32_t)config_i64(options->config, CONFIG_NODE_ID);
     n->is_broker = config_list_has(config_text(n->config, CONFIG_PROCESS_ROLES), BYTES("broker"));
     n->is_controller =
@@ -494,9 +232,7 @@ static enum err logs_open(struct node *n)
     }
     TRY(metadata_open(zero, bytes_of(id.cluster_id)));
     if (n->repairs) {
-        n->parts = repairing_parts;
-        n->part_count = COUNT_OF(repairing_parts);
-        n->peer_handler_count = 0;
+        node_modules_install_repair(n);
         store_recover_keep_others(n->recovery);
     }
     if (n->options.clustered) {
