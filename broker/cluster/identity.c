@@ -43,12 +43,10 @@ static struct bytes value_of(struct bytes text, const char *key)
     struct bytes want = bytes_of(key);
 
     while (text.len > 0) {
-        ptrdiff_t end = bytes_find(text, '\n');
-        struct bytes line = end < 0 ? text : bytes_slice(text, 0, (size_t)end);
+        struct bytes line = bytes_take_until(&text, '\n');
         if (bytes_starts_with(line, want)) {
             return bytes_slice(line, want.len, line.len);
         }
-        text = bytes_slice(text, line.len + 1, text.len);
     }
     return BYTES_NULL;
 }

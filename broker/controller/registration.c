@@ -12,6 +12,7 @@
  */
 #include "broker/controller/registration.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
@@ -209,10 +210,11 @@ static void ended(struct registering *r, const char *why)
     if (r->failures % FAILURES_PER_LOG == FIRST_LOGGED_FAILURE) {
         log_warn("this broker is not registered yet", "reason=\"%s\"", why);
     }
-    int halvings = why == NULL ? 0 : MAX(QUICK_RETRIES + 1 - r->failures, 0);
+    const uint64_t wait_us =
+        why == NULL ? RETRY_US : backoff(RETRY_US >> QUICK_RETRIES, RETRY_US, r->failures - 1);
 
     r->retry.fire = retry_fired;
-    core_timer(r->core, &r->retry, (uint64_t)RETRY_US >> halvings);
+    core_timer(r->core, &r->retry, wait_us);
 }
 
 static const char *why_of(enum kafka_error error)

@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 
-#define FORK_PREFIX "fork-"
-
 enum { HALF = sizeof(struct uuid) / 2 };
 
 /* Zero if the cluster is not a fork. */
@@ -17,8 +15,8 @@ static struct uuid fork_of(struct bytes cluster_id)
 {
     struct uuid fork;
 
-    return bytes_starts_with(cluster_id, BYTES(FORK_PREFIX)) &&
-                   uuid_parse(bytes_slice(cluster_id, strlen(FORK_PREFIX), cluster_id.len),
+    return bytes_starts_with(cluster_id, BYTES(FORK_ID_PREFIX)) &&
+                   uuid_parse(bytes_slice(cluster_id, strlen(FORK_ID_PREFIX), cluster_id.len),
                               &fork) == OK
                ? fork
                : (struct uuid){{0}};
@@ -37,7 +35,7 @@ void cluster_id_of_fork(struct bytes cluster_id, struct bytes name, char out[FOR
     char text[UUID_TEXT_BYTES + 1];
 
     uuid_text(memcmp(now.at, next.at, HALF) == 0 ? now : next, text);
-    (void)snprintf(out, FORK_ID_BYTES, FORK_PREFIX "%s", text);
+    (void)snprintf(out, FORK_ID_BYTES, FORK_ID_PREFIX "%s", text);
 }
 
 struct uuid cluster_incarnation_id(struct bytes cluster_id, uint64_t incarnation)

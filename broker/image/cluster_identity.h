@@ -8,10 +8,11 @@
 #pragma once
 
 #include "broker/image/image_records.h"
+#include "protocol/fork_id.h"
 
 struct image_edit;
 
-enum { FORK_ID_BYTES = sizeof("fork-") + UUID_TEXT_BYTES };
+enum { FORK_ID_BYTES = sizeof(FORK_ID_PREFIX) + UUID_TEXT_BYTES };
 
 /* NULL until the cluster has an identity. Lives as long as the image. */
 const struct cluster_identity_record *image_cluster_identity(const struct image *i);

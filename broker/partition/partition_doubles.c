@@ -5,6 +5,8 @@
  */
 #include "broker/partition/partition_doubles.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 static int by_partition(const void *left, const void *right)
@@ -13,16 +15,16 @@ static int by_partition(const void *left, const void *right)
     int order = bytes_compare(a->topic, b->topic);
 
     if (order == 0) {
-        order = (a->partition > b->partition) - (a->partition < b->partition);
+        order = COMPARE(a->partition, b->partition);
     }
-    return order != 0 ? order : (a->at > b->at) - (a->at < b->at);
+    return order != 0 ? order : COMPARE(a->at, b->at);
 }
 
 static int by_place(const void *left, const void *right)
 {
     const struct partition_at *a = left, *b = right;
 
-    return (a->at > b->at) - (a->at < b->at);
+    return COMPARE(a->at, b->at);
 }
 
 static bool same(const struct partition_at *a, const struct partition_at *b)

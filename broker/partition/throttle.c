@@ -51,20 +51,14 @@ struct throttle_state {
 /* True if the list names this replica. The list has partition:broker pairs such as "0:1,0:2,1:2", or is "*" for all. */
 static bool is_named(struct bytes list, int32_t partition, int32_t broker)
 {
-    while (list.len > 0) {
-        ptrdiff_t comma = bytes_find(list, ',');
-        size_t len = comma < 0 ? list.len : (size_t)comma;
-        struct bytes word = bytes_trim(bytes_slice(list, 0, len));
-        ptrdiff_t colon = bytes_find(word, ':');
+    for (struct bytes word; bytes_take_item(&list, ',', &word);) {
         int64_t p, b;
 
         if (bytes_equal(word, BYTES("*")) ||
-            (colon > 0 && bytes_to_i64(bytes_slice(word, 0, (size_t)colon), &p) == OK &&
-             bytes_to_i64(bytes_slice(word, (size_t)colon + 1, word.len), &b) == OK &&
+            (bytes_to_i64(bytes_take_until(&word, ':'), &p) == OK && bytes_to_i64(word, &b) == OK &&
              p == partition && b == broker)) {
             return true;
         }
-        list = bytes_slice(list, len + 1, list.len);
     }
     return false;
 }

@@ -8,6 +8,7 @@
  *          not all reconnect at once. An inbound connection from the other node cancels the delay.
  * ERRORS   Nothing is queued for an unreachable node: messages are refused until the next attempt.
  */
+#include "base/backoff.h"
 #include "base/log.h"
 #include "broker/peers/peer_guard.h"
 #include "broker/peers/peers_internal.h"
@@ -15,7 +16,6 @@
 enum {
     CONTROL_BYTES_MAX = 2 << 20, /* enough for the heartbeats of 10,000 partitions at once */
     BULK_FRAME_CAPACITY = 64 << 10,
-    SHIFT_MAX = 4,
     REFUSALS_WRAP = 1 << 16,
 };
 
@@ -139,7 +139,7 @@ static void ended(struct peer_link *l, const char *why)
 {
     struct peer_line *line = line_of(l);
     struct peer_node *n = line->node;
-    int most = MIN(1 << MIN(line->failures, (int)SHIFT_MAX), (int)PEER_WAIT_BEATS_MAX);
+    int most = (int)backoff(1, PEER_WAIT_BEATS_MAX, line->failures);
 
     line->is_offered = false;
     if (line->wanted) {

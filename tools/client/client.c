@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "protocol/address.h"
+#include "protocol/fork_id.h"
 #include "protocol/frame.h"
 #include "tools/client/change_attempts.h"
 
@@ -69,7 +70,7 @@ enum err client_metadata(struct client *c, struct arena *arena, const struct byt
         e = request_metadata(c, arena, names, name_count, out);
     }
     TRY(e);
-    if (bytes_starts_with(out->cluster_id, BYTES("fork-"))) {
+    if (bytes_starts_with(out->cluster_id, BYTES(FORK_ID_PREFIX))) {
         (void)bytes_to_cstr(out->cluster_id, c->fork_id, sizeof(c->fork_id));
     }
     for (int32_t i = 0; i < out->brokers.len; i++) {

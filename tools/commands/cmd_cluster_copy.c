@@ -46,10 +46,7 @@ static int prepare(struct cli *c, const struct copied_directory *d, bool forks)
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit;
     }
-    exit = cli_confirm(c, forks ? "Fork this directory" : "Restore this directory");
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_confirm(c, forks ? "Fork this directory" : "Restore this directory"));
     if (copied_directory_commit(d) != OK) {
         return cli_fail(c, CLI_REFUSED, "the directory is not ready, so run the command again: %s",
                         err_reason());

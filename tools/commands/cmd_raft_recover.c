@@ -76,10 +76,7 @@ static int rebuild(struct cli *c, struct quorum_rebuild *r)
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit;
     }
-    exit = cli_confirm(c, "Rebuild the metadata quorum from this directory");
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_confirm(c, "Rebuild the metadata quorum from this directory"));
     if (quorum_rebuild_commit(r) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot rebuild the quorum: %s", err_reason());
     }
