@@ -7,7 +7,7 @@ import tempfile
 
 from all_features import FAST, AllFeatures, distinct
 from cli import retry, weir
-from cluster import NODES, create, wait_for_replicas
+from cluster import NODES, Cluster, create, wait_for_replicas
 from links import SMALL, catch_up, values
 from node import WEIR, Node, Tests, until
 from releases import LAST, LAST_LEVEL, LATEST_LEVEL
@@ -41,6 +41,27 @@ def an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished():
         until(lambda: has_level(features, LATEST_LEVEL), "the new feature level")
         features.use()
         retry(features.at, "cluster", "health")
+
+
+def a_rebuilt_quorum_is_rolled_back():
+    with Cluster(LAST) as cluster:
+        first, second, _ = cluster.members
+        retry(cluster.at, "topic", "create", "pair", "-p", "3", "-r", "2")
+        wait_for_replicas(cluster, "pair", 2, 3)
+        for member in cluster.members:
+            member.stop()
+        weir(None, "raft", "recover", "-d", first.data, "--yes")
+        first.binary = WEIR
+        first.set(f"weir.feature.level.max={LAST_LEVEL}")
+        first.start()
+        first.stop()
+        first.binary = LAST
+        cluster.start()
+        until(lambda: retry(cluster.at, "raft", "status", "-o", "csv").count(",voter,") == 2, "all voters")
+        retry(cluster.at, "cluster", "health")
+        second.stop()
+        for partition in "012":
+            retry(first.at, "produce", "pair", "-p", partition, "alone")
 
 
 def its_bucket_is_restored():
@@ -90,6 +111,7 @@ def a_link_fails_over_and_goes_back(primary_binary, standby_binary):
 tests = Tests()
 if LAST:
     tests.test(an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished)
+    tests.test(a_rebuilt_quorum_is_rolled_back)
     tests.test(its_bucket_is_restored)
     tests.test(a_link_fails_over_and_goes_back, LAST, WEIR)
     tests.test(a_link_fails_over_and_goes_back, WEIR, LAST)

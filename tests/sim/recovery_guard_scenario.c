@@ -3,6 +3,7 @@
  * Each scenario has three nodes, and a topic "t" with one partition on nodes 0 and 1.
  */
 #include "protocol/election_type.h"
+#include "schema/consumer_group_heartbeat.h"
 #include "schema/elect_leaders.h"
 #include "tests/sim/operator/shell.h"
 #include "tests/sim/sim_disk_copy.h"
@@ -15,9 +16,11 @@ static struct site *begin(struct estate *e, struct scenario_run *run, const char
 
     sim_profile_set(run->sim, &calm);
     *e = (struct estate){.run = run, .sim = run->sim, .desk = sim_node_add(run->sim, "10.0.6.1")};
+    e->bucket = bucket_new(run->sim);
     arena_init(&e->scratch, SCRATCH_BYTES);
     e->primary = site_new(
-        run, &(struct site_options){.count = 3, .settings = settings, .scratch = &e->scratch});
+        run, &(struct site_options){
+                 .count = 3, .settings = settings, .bucket = e->bucket, .scratch = &e->scratch});
     site_power_on(e->primary, SITE_ALL);
     shell_await_health(e, e->primary);
     script_create(
@@ -29,6 +32,7 @@ static struct site *begin(struct estate *e, struct scenario_run *run, const char
 static void end(struct estate *e)
 {
     site_free(e->primary);
+    bucket_free(e->bucket);
     arena_deinit(&e->scratch);
 }
 
@@ -145,5 +149,97 @@ SCENARIO(recovery_guard_tells_a_returned_replica_from_a_restarted_one, SIM_FEW_S
     (void)shell_until(&e, s, "partition move t --onto 0,1");
     shell_await_health(&e, s);
     SCENARIO_CHECK(strcmp(before, shell_until(&e, s, list)) != 0, "the moves leave no trace");
+    end(&e);
+}
+
+/* ---- consumer groups ---- */
+
+static const char *const group_settings[] = {"offsets.topic.num.partitions",
+                                             "1",
+                                             "weir.remote.url",
+                                             "file:///simulated",
+                                             "weir.remote.lag.max.ms",
+                                             "200",
+                                             NULL};
+
+/* Leaves node 1 with one record of three, and node 0 down. Group "g" has read two. */
+static void lose_what_the_group_has_read(struct estate *e, const char *offsets_nodes)
+{
+    struct site *s = e->primary;
+
+    (void)append(s, 1);
+    (void)shell_until(e, s, "group seek g -t t --to start --yes");
+    (void)shell_until(e, s,
+                      estate_text(e, "partition move __consumer_offsets --onto %s", offsets_nodes));
+    site_shut_down(s, 1);
+    estate_sleep(e, SETTLE_MS);
+    (void)append(s, 1);
+    (void)append(s, 1);
+    (void)shell_until(e, s, "group seek g --to 2 --yes");
+    estate_sleep(e, SETTLE_MS);
+    site_power_off(s, 0);
+    site_power_on(s, 1);
+    estate_sleep(e, 2 * SETTLE_MS);
+}
+
+static void expect(struct estate *e, const char *line, int status, const char *text)
+{
+    const struct command_result r = shell_try(e, e->primary, line);
+
+    SCENARIO_CHECK(r.status == status &&
+                       (strstr(r.out, text) != NULL || strstr(r.err, text) != NULL),
+                   "weir %s exits with status %d:\n%s%s", line, r.status, r.out, r.err);
+}
+
+SCENARIO(recovery_guard_moves_a_group_back_only_over_lost_records, SIM_FEW_SEEDS)
+{
+    const bool is_tiered = run->seed % 2;
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    if (is_tiered) {
+        (void)shell_until(&e, s, "topic alter t -c remote.storage.enable=true");
+    }
+    lose_what_the_group_has_read(&e, "2");
+    expect(&e, "partition recover --yes", 0, "moved group g back from offset 2 to 1");
+    expect(&e, "group lag g -o jsonl", 0, is_tiered ? "\"committed\":2" : "\"committed\":1");
+    end(&e);
+}
+
+SCENARIO(recovery_guard_waits_for_the_offsets_of_groups, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    lose_what_the_group_has_read(&e, "0");
+    expect(&e, "partition recover t --yes", 1, "--accept-loss");
+    expect(&e, "partition recover t --yes --accept-loss", 0, "Recovered 1 partition");
+    site_power_on(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    expect(&e, "group list -o csv", 0, ",past end\r\n");
+    expect(&e, "group seek g --shift 0 --yes", 0, "");
+    expect(&e, "group lag g -o jsonl", 0, "\"committed\":1");
+    end(&e);
+}
+
+SCENARIO(recovery_guard_names_a_group_that_has_members, SIM_FEW_SEEDS)
+{
+    struct bytes topic = BYTES("t");
+    struct consumer_group_heartbeat_request rq;
+    struct consumer_group_heartbeat_response rs;
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    lose_what_the_group_has_read(&e, "2");
+    consumer_group_heartbeat_request_init(&rq);
+    rq.group_id = BYTES("g");
+    rq.member_id = BYTES("m");
+    rq.rebalance_timeout_ms = SETTLE_MS;
+    rq.subscribed_topic_names = (struct string_array){&topic, 1};
+    rq.topic_partitions.len = 0;
+    SCENARIO_CHECK(script_call(s->client, 2, API_CONSUMER_GROUP_HEARTBEAT, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE,
+                   "the member cannot join");
+    expect(&e, "partition recover --yes", 0, "because it has members");
     end(&e);
 }

@@ -212,7 +212,9 @@ struct script_client *script_client_begin(struct cluster_stage *s)
 
     sim_profile_set(s->run->sim, &calm);
     cluster_stage_set(s);
-    SCENARIO_CHECK(cluster_stage_wait(s, cluster_stage_is_settled, WAIT_US), "no cluster forms");
+    SCENARIO_CHECK(
+        cluster_stage_wait(s, cluster_stage_is_settled, WAIT_US),
+        "no cluster forms, or an authorizer keeps the writers from creating their topic");
     sim_run_for(s->run->sim, CONNECTED_US);
     return script_client_new(s, "10.0.5.1", s->user);
 }

@@ -88,7 +88,6 @@ static bool try_procedure(struct estate *e, const struct procedure *p)
         return false;
     }
     check(e);
-    store_outage_end(e);
     return true;
 }
 

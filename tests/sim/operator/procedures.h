@@ -37,5 +37,5 @@ void recover_partitions(struct estate *e);
 void store_outage_soon(struct estate *e);
 /* Ends or cancels that outage. */
 void store_outage_end(struct estate *e);
-/* If an outage has left a partition with two histories, health must report that. The operator then accepts the loss. */
+/* Waits for the end of that outage. If a partition got two histories, health must report that, and the operator accepts the loss. */
 void store_outage_settle(struct estate *e);

@@ -4,7 +4,7 @@
  */
 #include "tests/sim/operator/procedures.h"
 
-enum { DELAY_US_MAX = 10 * SECOND_US, OUTAGE_US_MAX = 10 * SECOND_US };
+enum { DELAY_US_MAX = 10 * SECOND_US, OUTAGE_US_MAX = 10 * SECOND_US, SETTLED_SECONDS = 5 };
 
 static void come_back(void *estate)
 {
@@ -49,22 +49,24 @@ void store_outage_soon(struct estate *e)
 void store_outage_settle(struct estate *e)
 {
     const uint64_t end_us = sim_now(e->sim) + PATIENCE_US;
+    int healthy_seconds = 0;
 
-    if (!e->model->has_two_histories) {
-        return;
+    for (; e->has_flaky_store; estate_sleep(e, 1000)) {
+        const struct command_result health = shell_try(e, e->primary, "cluster health");
+
+        if (strstr(health.out, "two histories") != NULL) {
+            e->model->has_two_histories = false;
+            (void)shell_try(e, e->primary, "remote reclaim tiered --accept-loss");
+        }
+        const bool is_fine = health.status == 0 && !e->model->has_two_histories;
+
+        healthy_seconds = is_fine && e->store_event == NULL ? healthy_seconds + 1 : 0;
+        if (healthy_seconds == SETTLED_SECONDS) {
+            return;
+        }
+        SCENARIO_CHECK(is_fine || sim_now(e->sim) < end_us,
+                       "health fails, or hides reused offsets:\n%s", health.out);
     }
-    while (strstr(shell_try(e, e->primary, "cluster health").out, "histor") == NULL) {
-        SCENARIO_CHECK(sim_now(e->sim) < end_us,
-                       "offsets were given out again, and health does not report that");
-        estate_sleep(e, 1000);
-    }
-    do {
-        SCENARIO_CHECK(sim_now(e->sim) < end_us, "the primary stays unhealthy:\n%s",
-                       shell_try(e, e->primary, "cluster health").out);
-        (void)shell_try(e, e->primary, "remote reclaim tiered --accept-loss");
-        estate_sleep(e, WINDOW_MS);
-    } while (shell_try(e, e->primary, "cluster health").status != 0);
-    e->model->has_two_histories = false;
 }
 
 bool run_store_outage(struct estate *e)
