@@ -16,7 +16,9 @@ enum err copied_directory_open(struct env *env, const char *path, struct bytes f
     char lock[ENV_PATH_BYTES];
 
     *out = (struct copied_directory){.env = env, .path = path};
-    enum err e = identity_read(env, path, &out->found); /* before the lock file is created */
+    enum err e = identity_read(
+        env, path,
+        &out->found); /* read it first, so that no lock file is created in a wrong directory */
     if (e == ERR_NOT_FOUND) {
         return fail(e, "%s is not a data directory: it has no meta.properties", path);
     }
@@ -58,7 +60,7 @@ static enum err mark_restoring(const struct copied_directory *d)
 
 enum err copied_directory_commit(const struct copied_directory *d)
 {
-    /* Also if it is unchanged: a killed command may have left the file without a durable name. */
+    /* Write the identity even if it is unchanged: a killed command may have renamed the file without syncing the directory. */
     TRY(identity_write(d->env, d->path, &d->planned));
     return mark_restoring(d);
 }

@@ -7,7 +7,7 @@
 
 #include "broker/core/module.h"
 
-/* ---- module hooks for broker/node_life.c ---- */
+/* ---- module hooks for broker/node_modules.c ---- */
 
 bool first_peer_adopt(struct core *c, const struct core_handoff *s);
 void first_peer_free(struct core *c);

@@ -70,7 +70,7 @@ struct formation {
     struct other others[VOTER_COUNT_MAX + SEED_COUNT_MAX];
     int count;
     bool ready, founded, over;
-    /* `news` is telling the cores whether a cluster exists that this node is not in. */
+    /* True while the broadcast `news` tells the cores whether this node is outside an existing cluster. */
     bool outside, telling;
 
     struct core_broadcast news;

@@ -10,7 +10,7 @@
  *           the real founder is unreachable.
  * JOINING   A node without metadata never forms a cluster if one exists. It keeps polling until the controller adds it
  *           (broker/metadata/members_follow.h). So does a node that was removed while it was down.
- * OWNER     Core 0, through its module hooks (broker/node_life.c). A single node does none of this.
+ * OWNER     Core 0, through its module hooks (broker/node_modules.c). A single node does none of this.
  */
 #pragma once
 

@@ -361,8 +361,8 @@ static void admit_node(struct core *c, int32_t node, const struct formation_mess
     if ((metadata_decides(c) || is_expected) && formation_address(c, m, &at)) {
         formation_try_address(c, node, &at);
     }
-    if (!peers_has_other_identity(c,
-                                  node)) { /* a cluster that is forming has none to compare yet */
+    if (!peers_has_other_identity(
+            c, node)) { /* a cluster that is still forming has no identity to compare */
         members_request_join(c, replica_id_make(node, metadata_nonce(m->directory)));
     }
 }

@@ -7,14 +7,14 @@
 #include "base/env.h"
 #include "broker/peers/peer_history.h"
 
-/* The numbers are stored. */
+/* These values are stored on disk, so never change them. */
 enum history_state {
     HISTORY_CURRENT = 0,
     HISTORY_OLDER_COPY = 1, /* another node has seen a later state, so the node refuses to start */
     HISTORY_RESTORING = 2,  /* restored or forked; until the node and its replicas have rejoined */
 };
 
-/* The nodes without which a quorum has accepted this directory's state. What they saw before that no longer stops the node. */
+/* The nodes that were absent when a quorum accepted this directory's state. Their sightings of a later state no longer stop this node. */
 struct history_left_out {
     int count;
     int32_t nodes[HISTORY_SIGHTINGS_MAX];
@@ -22,14 +22,14 @@ struct history_left_out {
 
 struct history_file {
     enum history_state state;
-    bool is_copied; /* the files' times have shown that; until the node has rejoined */
+    bool is_copied; /* set by copy_detect(); cleared when the node has rejoined */
     struct history_runs runs;
     struct history_sightings sightings;
     struct history_left_out left_out;
 };
 
-/* A missing file is an empty history. A damaged file proves nothing: it is logged, and the directory's `starts` runs so far count as
- * forgotten. Returns disk errors. */
+/* Reads the file; a missing file is an empty history. If the file is damaged, logs that and marks the directory's first `starts` runs
+ * as forgotten, so that the node is not taken for a copy. Returns disk errors. */
 enum err history_file_read(struct env *env, const char *data_dir, uint32_t starts,
                            struct history_file *out);
 /* Replaces the file atomically and durably. Returns disk errors. */

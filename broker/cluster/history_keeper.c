@@ -18,7 +18,7 @@
 #include "protocol/wire.h"
 #include "storage/store.h"
 
-/* How long a restored node that was contradicted waits to hear of a rebuilt quorum. */
+/* If another node has seen a later state of a restored node, the restored node waits this long for a rebuilt quorum before it stops. */
 enum { RESTORE_PATIENCE_US = 15 * 1000 * 1000 };
 
 #define OLDER_COPY                                                                               \
@@ -38,10 +38,11 @@ struct history_keeper {
     struct env_lane *lane; /* NULL until needed */
     struct core_job job;
     enum err saved;
-    uint32_t step;                  /* of this run, in `file` */
-    uint64_t writes, writes_before; /* of all logs, in this round and in the last */
-    uint64_t contradicted_us;       /* 0: never */
-    bool restore_goes_on;           /* on some core, in this round */
+    uint32_t step; /* this run's last step in `file` */
+    uint64_t writes,
+        writes_before;        /* write count of all logs, in this round and the previous one */
+    uint64_t contradicted_us; /* when another node proved this directory to be older; 0: never */
+    bool restore_goes_on;     /* in this round, a core has not finished rejoining */
     bool in_round, wants_round, wants_step, is_dirty, is_stopping;
 };
 
@@ -125,7 +126,7 @@ static void announce(const struct history_keeper *k, int32_t node, bool has_riva
     history_mark_write(
         &w, (struct history_mark){n->incarnation, n->starts, k->core->node->history_step});
     wire_put_u8(&w, has_rival);
-    /* If this is lost, the hello of the next connection has the step. */
+    /* If the message is lost, the hello of the next connection carries the step. */
     (void)peers_send(
         k->core, PEER_CONTROL,
         &(struct peer_message){.node = node, .kind = PEER_HISTORY, .head = {head, sizeof(head)}});
@@ -271,7 +272,7 @@ static void begin_round(struct timer *t)
 
 /* ---- events ---- */
 
-/* The keeper, if this core has one that may begin a round. */
+/* Returns the keeper, or NULL if this core has none or must not begin a round. */
 static struct history_keeper *running(const struct core *c)
 {
     struct history_keeper *k = keeper_of(c);
@@ -350,7 +351,7 @@ bool history_keeper_handover_done(struct core *c)
 
 /* ---- startup and shutdown ---- */
 
-/* After a restore, what was seen before the quorum was rebuilt says nothing against the other copies. */
+/* Drops the sightings from before a quorum rebuild. After a restore they would make this node refuse the older copies of other nodes. */
 static void drop_sightings_before(struct history_sightings *all, uint32_t quorum_term)
 {
     int kept = 0;
@@ -396,7 +397,7 @@ enum err history_keeper_open(struct core *c)
     if (k == NULL) {
         return OK;
     }
-    if (takes_steps(k)) { /* now, so that the first hello has it */
+    if (takes_steps(k)) { /* save a step now, so that the first hello carries it */
         take_step(k);
         save(&k->job.job);
         (void)note_saved(k);

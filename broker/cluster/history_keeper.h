@@ -1,12 +1,12 @@
 /* broker/cluster/history_keeper.h: saves this node's history, announces it, and stops a node that runs on an older copy.
  *
  * STEPS    A node takes a step (broker/peers/peer_history.h) at startup, at a clean shutdown, every HISTORY_STEP_US while its logs
- *          are written, and when another node has met a second process of it. So an idle node writes nothing.
- * COPY     A node that learns that it is an older copy before it has registered records that, stops, and refuses to start again. The
+ *          are written, and when another node has met a second process with its id. So an idle node writes nothing.
+ * COPY     A witness is a node that has seen a later step. A node that meets one before registering stops for good, because the
  *          witness may be down next time. A registered node only refuses the witness, because a quorum has accepted its history.
  *          It remembers that witness, and the nodes that were absent from its restore, so that they cannot stop it after a restart.
  * LEVEL    Steps are taken from feature level 5 on, and never on a single node.
- * OWNER    Core 0, through its module hooks (broker/node_life.c).
+ * OWNER    Core 0, through its module hooks (broker/node_modules.c).
  */
 #pragma once
 

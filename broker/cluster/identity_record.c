@@ -1,6 +1,6 @@
 /* broker/cluster/identity_record.c: writes the ClusterIdentityRecord.
  *
- * A fork keeps the random number. Its cluster id already separates it, and its nodes apply the new record at different times.
+ * A fork keeps the original's random identity, because its nodes apply the new record at different times.
  */
 #include "broker/cluster/identity_record.h"
 
@@ -27,7 +27,7 @@ static bool is_due(const struct core *c, const struct image *image)
             (c->peers != NULL && image_cluster_identity(image) == NULL));
 }
 
-/* Any change makes a restored controller skip them, even an empty one. */
+/* True until a controller on a copied directory has made a metadata change. Even an empty change skips the ids. */
 static bool must_skip_ids(const struct core *c)
 {
     return c->node->history != NULL && c->node->history->is_on_copy &&

@@ -1,6 +1,6 @@
 /* broker/cluster/metadata_watch.c: polls the state of the metadata log.
  *
- * The controller cannot tell by itself: such a node still answers heartbeats, and may even replicate what it cannot apply.
+ * The controller cannot detect a node whose metadata has stopped, because that node still answers heartbeats and may still replicate.
  */
 #include "broker/cluster/metadata_watch.h"
 
@@ -16,9 +16,9 @@ enum { POLL_US = 1000 * 1000, STALLED_POLLS = METADATA_STALL_US / POLL_US };
 struct metadata_watch {
     struct core *core;
     struct timer timer;
-    int64_t failures; /* consecutive polls */
+    int64_t failures; /* consecutive polls that found the log failing */
     bool
-        has_stalled; /* ever; from then on each poll tells the other nodes, as messages can be lost */
+        has_stalled; /* once set, each poll sends the state to the other nodes, because messages can be lost */
 };
 
 static void poll_log(struct timer *t)

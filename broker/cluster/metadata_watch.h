@@ -5,7 +5,7 @@
  * | contradicts the controller's | stops with an error, because only an operator can repair that |
  * | cannot be written or applied for METADATA_STALL_US | has the controller fence it, until the log works again |
  *
- * OWNER    Core 0 of a cluster node, through its module hooks (broker/node_life.c).
+ * OWNER    Core 0 of a cluster node, through its module hooks (broker/node_modules.c).
  */
 #pragma once
 

@@ -10,7 +10,7 @@
  *
  * RESTART  The node stops itself and wakes node_options.owner. The owner calls node_stop(), which saves what was adopted, and
  *          starts a new node.
- * OWNER    Core 0, through its module hooks (broker/node_life.c).
+ * OWNER    Core 0, through its module hooks (broker/node_modules.c).
  */
 #pragma once
 
@@ -23,9 +23,9 @@ struct peer_refusal;
 void rejoin_refused(struct core *c, const struct peer_refusal *refusal);
 /* Stops the node because its data does not fit the cluster's. `why` must be a string constant. */
 void rejoin_give_up(struct core *zero, const char *why);
-/* Returns ERR_USAGE with the reason if the node has given up. node_stop() passes that on, and the owner starts no new node. */
+/* Returns ERR_USAGE with the reason after rejoin_give_up(). node_stop() returns that error, so the process does not restart the node. */
 enum err rejoin_outcome(const struct node *n);
-/* For a node that only repairs its metadata: the quorum that it waits for may be replaced meanwhile. */
+/* Handles refused handshakes on a node that only repairs its metadata, because the quorum may be rebuilt during the repair. */
 enum err rejoin_open(struct core *c);
 void rejoin_image_changed(struct core *c, const struct image *old);
 /* Blocks. Saves the adopted id or term, if the node stopped in order to rejoin. Call it after the cores have stopped, while the

@@ -18,7 +18,7 @@
 /* Asks the controller to fence this running node, or withdraws that. The message can be lost, so repeat the call. */
 void broker_watch_request_fence(struct core *zero, bool fenced);
 
-/* ---- hooks for broker/node_life.c ---- */
+/* ---- hooks for broker/node_modules.c ---- */
 
 void broker_watch_peer_changed(struct core *on, int32_t node, bool alive);
 void broker_watch_image_changed(struct core *c, const struct image *old);

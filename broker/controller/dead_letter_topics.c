@@ -1,4 +1,4 @@
-/* broker/controller/dead_letter_topics.c: compares the hazards of a dead-letter topic before and after a change.
+/* broker/controller/dead_letter_topics.c: checks whether a change gives a dead-letter topic a hazard: compaction or validation.
  *
  * COST     Groups and subscriptions are searched only for a topic that gains compaction or validation.
  * LIMITS   A default in a broker's configuration file is not a change that the controller sees. broker/image/queue_defaults.h covers it.
@@ -104,7 +104,7 @@ static uint32_t hazards_in(const struct config_view *view, struct own_configs ow
            (s.validation.keys || s.validation.values ? (uint32_t)VALIDATION : 0);
 }
 
-/* The same on any broker, because each can have its own default for cleanup.policy. */
+/* Returns the hazards that the topic has on any broker. Each broker can have its own default for cleanup.policy. */
 static uint32_t hazards_of(const struct dead_letter_check *c, struct own_configs own)
 {
     struct config_view view = cluster_view(c);

@@ -7,7 +7,7 @@
 
 #include "broker/metadata/metadata.h"
 
-/* Removes a topic of any kind. Returns true if that adds a name. */
+/* Removes a topic of any kind. Returns true if its name is now remembered as that of a deleted queue or SNS topic. */
 bool deleted_queues_remove_topic(struct metadata *m, const struct image_topic *topic);
 /* Forgets the oldest names beyond the limit. Call once, with the number of names that the decision has added. */
 void deleted_queues_trim(struct metadata *m, int32_t added);

@@ -162,7 +162,8 @@ static struct bytes min_isr_request(struct internal_growth *g, const struct imag
     return controller_frame(&g->arena, API_INCREMENTAL_ALTER_CONFIGS, &in);
 }
 
-/* A low value on a topic that has all its replicas is only reported, because an operator may have chosen it. */
+/* Logs a low min.insync.replicas on a topic that has all its replicas. The value is not raised, because an operator may have chosen
+ * it. */
 static void warn_about_min_isr(struct internal_growth *g, const struct internal_topic *t,
                                const struct image_topic *topic)
 {

@@ -4,7 +4,7 @@
  * factor (offsets.topic.replication.factor, for example). When a broker joins or comes back, the topic gets the missing replicas.
  * Replicas are never removed.
  *
- * OWNER    Core 0 of the live broker with the lowest id, through its module hooks (broker/node_life.c).
+ * OWNER    Core 0 of the live broker with the lowest id, through its module hooks (broker/node_modules.c).
  */
 #pragma once
 

@@ -25,7 +25,7 @@ void readiness_report(struct request *rq, const struct api_versions_request *in,
 /* Logs the line that Testcontainers waits for. A node that starts in a cluster logs the line automatically once it has joined. */
 void readiness_announce(void);
 
-/* ---- module hooks for broker/node_life.c ---- */
+/* ---- module hooks for broker/node_modules.c ---- */
 
 enum err readiness_open(struct core *c);
 void readiness_image_changed(struct core *c, const struct image *old);

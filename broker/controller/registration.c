@@ -312,7 +312,8 @@ static void look(struct registering *r)
     }
 }
 
-/* NULL if this core does not register, or if there is no memory, which the next image retries. */
+/* Returns the registration state, or NULL if this core does not register or memory is exhausted. The next image retries the
+ * allocation. */
 static struct registering *registering_of(struct core *c)
 {
     if (c->index == 0 && c->peers != NULL && c->registering == NULL) {

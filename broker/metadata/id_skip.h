@@ -8,11 +8,12 @@
 #include "broker/image/image_edit.h"
 #include "broker/metadata/metadata.h"
 
-/* The cluster's state may be old, or a copy. Schema ids and producer ids continue far ahead. */
+/* Makes schema ids and producer ids continue far ahead. Call it if the cluster's state may be old or a copy. */
 void metadata_skip_ids(struct metadata *m);
-/* The same for schema ids only. */
+/* Like metadata_skip_ids(), but only for schema ids. */
 void metadata_skip_schema_ids(struct metadata *m);
-/* The cluster has records of another cluster. Its schema ids come from a range from now on; it keeps one that it has. */
+/* Makes schema ids come from a range of this cluster's own, unless they already do. Call it when the cluster gets another cluster's
+ * records. */
 void metadata_require_schema_range(struct metadata *m);
 
 /* The two parts of metadata_skip_ids(), for metadata that is rewritten as a snapshot. */

@@ -24,7 +24,7 @@ void members_peer_changed(struct core *c);
 /* Returns false if `node` is not a member and there are already NODE_COUNT_MAX members, according to the local log. */
 bool members_have_room(const struct core *core_0, int32_t node);
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- for the tables of broker/node_modules.c ---- */
 
 /* At shutdown, transfers the controller role to another node. Returns true when there is nothing left to wait for. */
 bool members_leadership_transferred(struct core *c);

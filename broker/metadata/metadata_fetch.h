@@ -21,6 +21,6 @@ void metadata_adopt(struct metadata *m);
 /* Call after all cores and the helper thread have stopped. */
 void metadata_fetch_close(struct metadata *m);
 
-/* Handles a PEER_SNAPSHOT request. For the table in broker/node_life.c. */
+/* Handles a PEER_SNAPSHOT request. For the table in broker/node_modules.c. */
 void metadata_snapshot_requested(struct core *on, const struct peer_message *m,
                                  struct peer_request *q);

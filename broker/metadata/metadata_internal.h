@@ -52,7 +52,7 @@ struct metadata {
     int64_t published_version;     /* the version of `published` */
     /* This node is the active controller: its replica leads, and the draft includes all earlier records. */
     bool deciding;
-    bool has_skipped_ids;  /* in this term as the leader */
+    bool has_skipped_ids;  /* this leader has called metadata_skip_ids() in its current term */
     struct plog_read read; /* reads records written by other controllers */
     bool reading;
     bool cannot_apply; /* the last attempt to apply committed records failed */

@@ -3,7 +3,7 @@
  * TAIL     The source keeps records that it does not know to be committed: the lost voters may have acknowledged them.
  * IDS      The old quorum may have allocated producer ids and schema ids that the source never received. The new one skips ahead.
  * OFFSETS  Logs store metadata offsets as the generations of mirrors. The new log skips OFFSET_GAP, so that it is past all lost ones.
- * NODES    It may also have granted takeovers. So every node is marked as not registered since the rebuild (takeover_awaits_node()).
+ * NODES    The old quorum may have granted takeovers. So every node is marked as not registered yet (takeover_awaits_node()).
  */
 #include "broker/metadata/metadata_rebuild.h"
 
@@ -42,7 +42,8 @@ static enum err replay(struct metadata *m, int64_t end, struct metadata_survey *
                  "the metadata in this directory is damaged: rebuild from another node");
     }
     if (e == OK &&
-        !m->core->node->is_restoring) { /* restored replicas compare their logs instead */
+        !m->core->node
+             ->is_restoring) { /* after a restore, elections wait for all replicas anyway */
         e = image_edit_forget_takeovers(metadata_writer_edit(&m->writer));
     }
     if (e == OK) {

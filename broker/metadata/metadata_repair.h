@@ -3,7 +3,7 @@
  * Without complete metadata, a node cannot tell which partitions it hosts. So it starts in a mode that only repairs
  * (broker/node_life.h). Its image contains the records before the damage, and is used only to find other nodes.
  *
- * OWNER    Core 0, through the lifecycle table in broker/node_life.c.
+ * OWNER    Core 0, through the lifecycle table in broker/node_modules.c.
  */
 #pragma once
 

@@ -25,7 +25,7 @@ struct metadata_snapshots {
     struct plog *log;
     struct env_lane *lane;
     int64_t last;         /* end offset of the newest good snapshot; 0: none */
-    uint64_t last_bytes;  /* its size */
+    uint64_t last_bytes;  /* size of that snapshot */
     uint64_t grown_bytes; /* log growth since that snapshot or the last attempt */
     bool held;
     bool needs_repair; /* returned by metadata_snapshots_need_repair() */

@@ -5,5 +5,5 @@
 
 /* All producer ids that were allocated, as far as this node knows, are below the result. */
 int64_t metadata_producer_id_end(const struct metadata *m);
-/* Inside decide(): ids below `floor` are no longer allocated. */
+/* Makes sure that no id below `floor` is allocated from now on. Call it inside decide(). */
 void metadata_put_producer_id_floor(struct metadata *m, int64_t floor);

@@ -1,6 +1,6 @@
-/* broker/metadata/remote_folder_records.c: a folder's life in the metadata.
+/* broker/metadata/remote_folder_records.c: creates and deletes the record of a topic's folder in the object store.
  *
- * Each enabling gets a new folder, so emptying the previous one cannot touch new objects.
+ * A topic gets a new folder each time tiering is enabled, so emptying the previous one cannot touch new objects.
  */
 #include "broker/metadata/remote_folder_records.h"
 

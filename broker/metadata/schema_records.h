@@ -21,7 +21,8 @@ const struct message_info *schema_change_to_record(const struct schema_change *c
 
 /* Inside decide() on core 0: writes the change's record, as metadata_put_record() does. */
 void metadata_put_schema_change(struct metadata *m, const struct schema_change *change);
-/* Inside decide() on core 0: the store with all records written so far. The next record invalidates it, unless it is referenced. */
+/* Returns the schema store with all records written so far. The next record frees it, unless the caller holds a reference. Call it
+ * inside decide() on core 0. */
 const struct schema_store *metadata_pending_schemas(struct metadata *m);
 /* Inside decide() on core 0: the offset of the next record. An image with at least this version has all records written so far. */
 int64_t metadata_next_offset(const struct metadata *m);

@@ -32,7 +32,7 @@ static void remove_forwardings(struct image_edit *edit, struct uuid topic_id)
     }
 }
 
-/* The queue's move tasks go with it, even if its topic stays. */
+/* Removing a queue also removes its move tasks, even if its topic stays. */
 static void remove_queue(struct image_edit *edit, struct bytes name)
 {
     const struct sqs_queue_record *stored = image_sqs_queue(image_edit_image(edit), name);

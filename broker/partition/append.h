@@ -76,7 +76,7 @@ void append_submit(struct request *rq, struct append *a);
 /* Time is up: done() comes soon, with REQUEST_TIMED_OUT if it still waits. Not when it was answered. */
 void append_cancel(struct append *a);
 
-/* On the owner, called by broker/partition/partition.c. The log made progress, or what is not durable failed (e). */
+/* On the owner, called by partition_events.c. The log made progress, or what is not durable failed (e). */
 void appends_advance(struct partition *p, enum err e);
 /* This replica serves from now on, or does not any more. */
 void appends_follow_lead(struct partition *p);

@@ -87,5 +87,5 @@ void fetch_data_return(struct core *from, struct fetch_part *parts, int32_t coun
 /* No core runs any more and all connections are closed: frees what was being read or on its way back to this core. */
 void fetch_data_drop(struct core *c);
 
-/* On the owner, called by broker/partition/partition.c: the high watermark moved, or the partition changed. */
+/* On the owner, called by partition_events.c: the high watermark moved, or the partition changed. */
 void fetches_wake(struct partition *p);

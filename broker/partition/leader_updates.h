@@ -16,7 +16,7 @@ void leader_updates_announce(const struct partition *p);
 /* Call after every role change. If the partition stays leaderless, this node announces that it is not the leader. */
 void leader_updates_role_changed(struct partition *p);
 
-/* ---- for the tables in broker/node_life.c ---- */
+/* ---- for the tables in broker/node_modules.c ---- */
 
 bool leader_updates_send(struct core *c);
 void leader_updates_image_changed(struct core *c, const struct image *old);

@@ -18,7 +18,7 @@ enum { LEADS_NAMED_MS = 10 * 1000 };
 /* Applies the partition's entry of a new image, which may name a new leader. */
 void leadership_follow(struct partition *p, const struct image_partition *now);
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- for the tables of broker/node_modules.c ---- */
 
 enum err leadership_open(struct core *c);
 void leadership_image_changed(struct core *c, const struct image *old);

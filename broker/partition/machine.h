@@ -2,7 +2,7 @@
  *
  * A machine_kind names its topic, and each local partition of that topic gets a machine of that kind. The leader builds the state by
  * replaying the log. What the state appends is committed like a producer's batch. If the state and the log diverge, the state is
- * reloaded. The kinds are listed in broker/node_life.c.
+ * reloaded. The kinds are listed in broker/node_modules.c.
  *
  *     LOADING -> ACTIVE -> (appended records were lost) LOADING ...        any -> STOPPED at shutdown
  *
@@ -44,7 +44,7 @@ struct machine_kind {
 enum err machine_new(struct partition *p, const struct machine_kind *kind, struct machine **out);
 /* Frees the machine. `m` may be NULL. */
 void machine_free(struct machine *m);
-/* Called by partition.c when the log has advanced or, if `e` is an error, when uncommitted records were lost. */
+/* Called by partition_events.c when the log has advanced or, if `e` is an error, when uncommitted records were lost. */
 void machine_log_moved(struct machine *m, enum err e);
 /* Called by broker/partition/marker.c when a transaction marker in the machine's partition is committed. */
 void machine_transaction_ended(struct machine *m, const struct batch_end_transaction *end);

@@ -83,7 +83,8 @@ int64_t maintenance_next_deletion_ms(const struct partition *p, bool *by_size)
     return plog_retained_ms(p->log, &r, by_size);
 }
 
-/* Applies the retention of a tiered topic, and replaces *r with its local retention. Returns the offset below which that may delete. */
+/* Applies the retention of a tiered topic, and replaces *r with its local retention. Returns the offset below which local segments may
+ * be deleted. */
 static int64_t retain_tiered(struct partition *p, struct plog_retention *r)
 {
     struct partition_observer *o = observers_remote(p);

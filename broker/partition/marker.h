@@ -40,7 +40,7 @@ struct marker {
 
 void marker_submit(struct core *from, struct marker *m);
 
-/* Called by partition.c on the partition's core when the log has advanced. If `e` is an error, uncommitted markers fail. */
+/* Called by partition_events.c on the partition's core when the log has advanced. If `e` is an error, uncommitted markers fail. */
 void markers_advance(struct partition *p, enum err e);
 /* Fails all waiting markers. Called when the partition is deleted or this replica loses leadership. */
 void markers_refuse(struct partition *p, enum kafka_error error);

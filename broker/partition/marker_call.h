@@ -24,7 +24,7 @@ struct marker_call {
 /* Sends the marker to node `leader`, which is the partition's leader as far as this node knows. */
 void marker_call_start(struct core *c, int32_t leader, struct marker_call *m);
 
-/* Handles a marker request on the leader's node. Registered in the peer handler table of broker/node_life.c. */
+/* Handles a marker request on the leader's node. Registered in the peer handler table of broker/node_modules.c. */
 void marker_serve_peer(struct core *on, const struct peer_message *m, struct peer_request *q);
 /* At shutdown, when no core runs: frees the pending markers from other nodes. */
 void remote_markers_free(struct core *c);

@@ -39,10 +39,11 @@ struct partition_hooks {
     void (*start_may_move)(struct partition_observer *o, bool is_after);
     /* Returns the offset from which retention.ms must not delete, or INT64_MAX. Must not change the observers. */
     int64_t (*retained_from)(struct partition_observer *o);
-    /* Returns the limit that applies in place of retention.bytes; -1: none. At most one observer has it. */
+    /* Returns the limit that applies in place of retention.bytes; -1: none. At most one observer may have this hook. */
     int64_t (*retention_bytes)(const struct partition_observer *o);
-    /* Called repeatedly before committed records are truncated, until it returns true: the observer's files about them are durably
-     * gone, and it writes none until truncated(). Neither may change the observers. A change of the role is reported too. */
+    /* Called repeatedly before committed records are truncated. Returns true once the observer has durably deleted its files about
+     * those records; it must write no new ones until truncated(). These two hooks must not add or remove observers. A role change is
+     * reported too. */
     bool (*prepare_truncation)(struct partition_observer *o);
     void (*truncated)(struct partition_observer *o);
     /* An observer with OBSERVER_KNOWS_REMOTE_LOG has all of the next three; see remote_log.h. They must be cheap and change nothing.
@@ -50,9 +51,9 @@ struct partition_hooks {
     bool (*remote_log)(const struct partition_observer *o, struct remote_log *out);
     void (*remote_summary)(const struct partition_observer *o, size_t i,
                            struct remote_summary *out);
-    /* Writes at most OBJECT_KEY_BYTES_MAX and returns the length. A key is never used for two different contents. */
+    /* Writes an object's key, of at most OBJECT_KEY_BYTES_MAX, and returns its length. A key is never used for two different contents. */
     size_t (*remote_key)(const struct partition_observer *o, size_t i, char *key);
-    /* It also has these two. remote_retain() applies the topic's retention to both tiers, and returns the offset below which the
+    /* That observer has these too. remote_retain() applies the topic's retention to both tiers, and returns the offset below which the
      * local retention may delete. remote_trim() returns true if the log durably starts at `offset` or later. Otherwise it begins to
      * move the start, and calls trims_advance() or trims_refuse() later. */
     int64_t (*remote_retain)(struct partition_observer *o, const struct plog_retention *total,

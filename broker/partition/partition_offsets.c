@@ -19,7 +19,8 @@ int64_t partition_last_stable(const struct partition *p)
 {
     int64_t end = transactions_stable_end(partition_transactions(p), partition_high_watermark(p));
 
-    return MAX(end, plog_start(p->log)); /* a transaction may have begun before what is left */
+    return MAX(end,
+               plog_start(p->log)); /* an open transaction may have begun before the log start */
 }
 
 struct producer_fence partition_producer_fence(const struct partition *p, int64_t producer_id)
@@ -44,7 +45,8 @@ enum kafka_error partition_check_stand(const struct partition *p, int64_t produc
 
 enum kafka_error partition_check_reader(const struct partition *p, int32_t current_leader_epoch)
 {
-    if (!plog_is_known(p->log)) { /* "no such offset" would send a consumer elsewhere */
+    if (!plog_is_known(
+            p->log)) { /* an out-of-range error would make a consumer reset its position */
         return KAFKA_STORAGE_ERROR;
     }
     if (current_leader_epoch == -1 || current_leader_epoch == p->replica.role.epoch) {

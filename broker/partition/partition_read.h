@@ -3,21 +3,21 @@
 
 #include "broker/partition/remote_log.h"
 
-/* The caller fills the upper part, zeroes the rest, and keeps the struct and the partition alive until it releases the read. */
+/* One read. The caller sets the fields before the results, zeroes the rest, and keeps the struct and the partition alive until it
+ * releases the read. */
 struct partition_read {
-    /* Its offset, offset_end, bytes_max, first_whole and may_jump are the question, and its results are the answer. These errors differ:
+    /* The caller sets offset, offset_end, bytes_max, first_whole and may_jump. The results are those of a local read, except for:
      *   ERR_NOT_FOUND  the offset is outside of both tiers
      *   ERR_AGAIN      only without `waits`: the batches are being downloaded, or the remote log is not known yet
      *   ERR_IO         also if the object store fails, or an object is missing or corrupt */
     struct plog_read read;
     bool
         committed; /* list the aborted transactions, and lower offset_end so that the list stays short */
-    bool
-        lists_remote_aborted; /* even without `committed`, because the local log does not know them */
-    bool waits;               /* for the object store, without a time limit */
+    bool lists_remote_aborted; /* list remote aborted transactions even without `committed` */
+    bool waits;                /* wait for the object store, without a time limit */
     void (*done)(struct partition_read *r);
 
-    /* struct aborted_transaction: those among the batches, from the same tier. */
+    /* The aborted transactions that overlap the batches, as an array of struct aborted_transaction. */
     struct buf aborted;
     bool is_remote;
 
@@ -29,9 +29,9 @@ struct partition_read {
     uint8_t *copy;
 };
 
-/* True: finished now. False: done() will be called. */
+/* Starts the read. Returns true if it has finished, and false if done() will be called later. */
 bool partition_read_start(struct partition *p, struct partition_read *r);
-/* Also cancels a read that has not finished. */
+/* Releases the results, or cancels a read that has not finished. */
 void partition_read_release(struct partition_read *r);
 
 /* For a reader that got ERR_AGAIN. Returns true if `w` now waits, and false if the read is worth repeating at once. */

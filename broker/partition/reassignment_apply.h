@@ -17,6 +17,6 @@ void reassignment_apply_role_changed(struct partition *p);
 /* Call when the log has advanced, if p->reassigning is set. */
 void reassignment_apply_continue(struct partition *p);
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- for the tables of broker/node_modules.c ---- */
 
 void reassignment_apply_free(struct core *c);

@@ -13,7 +13,7 @@
 void takeover_watch_follow(struct partition *p, const struct image_partition *now);
 void takeover_watch_role_changed(struct partition *p);
 
-/* ---- for the tables of broker/node_life.c ---- */
+/* ---- for the tables of broker/node_modules.c ---- */
 
 void takeover_watch_image_changed(struct core *c, const struct image *old);
 /* Handles the controller's request for the state of a replica (broker/controller/survey.h). */

@@ -19,6 +19,6 @@ void throttle_follow(struct partition *p, const struct image_topic *topic);
 /* Implements the callback replica_config.throttle. */
 bool throttle_submit(const struct partition *p, struct replica_throttle *r);
 
-/* ---- for the table in broker/node_life.c ---- */
+/* ---- for the table in broker/node_modules.c ---- */
 
 void throttle_free(struct core *zero);

@@ -343,7 +343,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
         (void)bytes_to_cstr(bytes_slice(bytes_of(err_reason()), 0, sizeof(why) - 1), why,
                             sizeof(why));
         h.refusal = bytes_of(why);
-        /* A quorum that was rebuilt from a copy dials the original too, and must not fence it. */
+        /* A copy with a rebuilt quorum also dials the original's nodes, and must not make them discard their metadata. */
         if (zero->node->is_restoring && is_genuine && peer_identity_is_proven(&h, theirs)) {
             peers_report_refusal(p, theirs, NULL);
         }

@@ -38,15 +38,15 @@ enum peer_hello_flag {
 
 /* Where the sender's data comes from, and what it knows about the receiver's; see peer_identity.h. Zero means unknown. */
 struct peer_lineage {
-    struct uuid identity;             /* of the sender's cluster */
-    uint32_t start, step;             /* the sender's mark */
-    struct history_mark previous;     /* the end of its previous run */
-    struct uuid registered_directory; /* the receiver's, according to the sender's metadata */
-    struct uuid seen_directory;       /* the sender's sighting of the receiver */
+    struct uuid identity; /* of the sender's cluster */
+    uint32_t start, step; /* the sender's current position in its history (peer_history.h) */
+    struct history_mark previous;     /* the last mark of the sender's previous run */
+    struct uuid registered_directory; /* the receiver's directory id in the sender's metadata */
+    struct uuid seen_directory;       /* the receiver's directory id when the sender last saw it */
     struct history_mark seen;
     bool is_after_rebuild; /* a rebuilt quorum chose the identity */
     bool is_restoring;
-    bool is_older; /* in a reply: the sender lacks what the receiver has seen */
+    bool is_older; /* in a reply: the sender's directory is older than the receiver has seen it */
 };
 
 struct peer_hello {

@@ -15,7 +15,7 @@ enum { HISTORY_MARK_BYTES = 16, HISTORY_RUNS_MAX = 128, HISTORY_SIGHTINGS_MAX = 
 
 /* A point in the history of a directory. */
 struct history_mark {
-    uint64_t incarnation; /* of the run */
+    uint64_t incarnation; /* random id of the run's process */
     uint32_t start;       /* number of the run: node.starts */
     uint32_t step;        /* from 1; 0 if nothing of the run is saved */
 };
@@ -23,7 +23,7 @@ struct history_mark {
 /* The last mark at which another node's directory was seen. */
 struct history_sighting {
     int32_t node;
-    uint32_t quorum_term; /* at that time */
+    uint32_t quorum_term; /* the quorum's term when the mark was seen */
     struct uuid directory;
     struct history_mark mark;
 };
@@ -43,7 +43,8 @@ struct history_runs {
 struct peer_history {
     struct history_runs earlier;
     struct history_sightings at_startup;
-    /* Core 0 changes it. The directory was restored, forked or visibly copied, and the node has not fully rejoined. */
+    /* True if the directory was restored, forked or detected as a copy, and the node has not fully rejoined. Only core 0 changes this
+     * field. */
     bool is_on_copy;
 };
 

@@ -1,7 +1,7 @@
 /* broker/peers/peer_identity.c: the checks of a hello that need more than the two hellos.
  *
- * RESTART  After a power failure, the old process's connections look open. They count only until they have been silent for
- *          PEER_SILENT_BEATS, and the new process retries. It becomes a proven copy only after more echoes than can have been in flight.
+ * RESTART  After a power failure, the old process's connections look open. They block a new one until they have been silent for
+ *          PEER_SILENT_BEATS, and the new process retries. It counts as a copy once the old one echoes more than can have been in flight.
  * MUTUAL   Two nodes that each lack what the other has seen belong to clusters that have both moved on. Neither is taken for the copy.
  */
 #include "broker/peers/peer_identity.h"
@@ -74,7 +74,8 @@ bool peer_identity_is_proven(const struct peer_hello *mine, const struct peer_he
            (seen.incarnation == previous.incarnation && seen.step <= previous.step);
 }
 
-/* A hello has only two runs. If they decide nothing, its sender finds out from this node's hello, and closes the connection. */
+/* A hello describes only its sender's last two runs. If the sighting is older, the sender compares it with its full history when it
+ * gets this node's hello, and closes the connection itself. */
 static bool is_older(const struct peer_hello *mine, const struct peer_hello *theirs)
 {
     const struct peer_lineage *l = &theirs->lineage;
@@ -114,7 +115,7 @@ static enum err check_installation(const struct peers *p, const struct peer_hell
     const struct peer_lineage *own = &mine->lineage, *other = &theirs->lineage;
     char own_text[UUID_TEXT_BYTES + 1], other_text[UUID_TEXT_BYTES + 1];
 
-    /* The source of a rebuild may have missed the first identity. */
+    /* A rebuilt quorum may have chosen a second identity, because its source node had not received the first. */
     if (mine->quorum_term != theirs->quorum_term &&
         (mine->quorum_term > theirs->quorum_term ? own : other)->is_after_rebuild) {
         return OK;
@@ -127,7 +128,7 @@ static enum err check_installation(const struct peers *p, const struct peer_hell
                     "node an empty data directory",
                     mine->node, own_text, theirs->node, other_text);
     }
-    /* Metadata that has the identity also has every registration from before it. */
+    /* Metadata that contains the cluster's identity also contains all earlier registrations. */
     if (uuid_is_zero(own->identity) && !uuid_is_zero(other->identity) && !other->is_after_rebuild &&
         (dialled || theirs->wanted == mine->node) &&
         uuid_equal(origin_of(p, mine->node).directory, mine->directory_id) &&
@@ -162,7 +163,7 @@ bool peers_has_other_identity(const struct core *zero, int32_t node)
 {
     const struct uuid own = origin_of(zero->peers, node).identity;
     const uint32_t level = zero->peers->hello.features_in_use;
-    /* A cluster that is held at a level between these gets no identity. */
+    /* A cluster that is held below feature level 5 has no identity. */
     const bool will_check = level == FEATURE_LEVEL_0 || level >= FEATURE_LEVEL_5;
 
     list_for_each (&zero->peers->inbound, link) {
@@ -204,7 +205,7 @@ static bool is_other_process(const struct peer_inbound *g, const struct peer_hel
            g->incarnation != h->incarnation && uuid_equal(g->directory_id, h->directory_id);
 }
 
-/* True if another process with this directory sends heartbeats. `only` limits that to one incarnation, unless it is NULL. */
+/* True if another process with this directory id still sends heartbeats. If `only` is not NULL, only that incarnation is considered. */
 static bool other_process_beats(const struct peers *p, const struct peer_hello *h,
                                 const uint64_t *only)
 {
@@ -265,7 +266,8 @@ void peer_identity_reached(struct peer_node *n, const struct peer_hello *theirs)
     }
     n->incarnation = theirs->incarnation;
     n->directory_id = theirs->directory_id;
-    if (n->rival.incarnation == n->incarnation) { /* it was a restart */
+    if (n->rival.incarnation ==
+        n->incarnation) { /* the refused process was the node itself, after a restart */
         n->rival = (struct peer_rival){0};
     }
     list_for_each (&p->inbound, link) {

@@ -23,7 +23,7 @@ struct peer_link;
 struct peer_node;
 struct peers;
 
-/* This core's sightings. Call the following functions only after peers_join(). */
+/* Returns this core's sightings of other nodes. Call this function and the following ones only after peers_join(). */
 struct history_sightings *peers_sightings(const struct core *c);
 /* Records that the process at the node's address has reached `mark`. Ignores the mark of any other process. */
 void peers_note_mark(struct core *zero, int32_t node, struct history_mark mark);
@@ -41,17 +41,19 @@ bool peers_has_other_identity(const struct core *zero, int32_t node);
 /* Adds the lineage to this node's hello. `theirs` is the hello that it answers, or NULL if this node speaks first. */
 void peer_identity_describe(const struct peers *p, struct peer_hello *mine,
                             const struct peer_hello *theirs);
-/* Returns ERR_USAGE with the reason if the connection must be refused. `mine` was described with `theirs`. Call it before
- * peer_hello_check(), whose refusals can make a node discard its metadata. */
+/* Returns ERR_USAGE with the reason if the connection must be refused. `mine` must have the lineage that answers `theirs`. Call it
+ * before peer_hello_check(), whose refusals can make a node discard its metadata. */
 enum err peer_identity_check(struct peers *p, const struct peer_hello *mine,
                              const struct peer_hello *theirs, bool dialled);
-/* False if a hello does not show by itself that its sender has everything that this node has seen of it. */
+/* True if the hello proves that its sender's directory is at least as new as this node has seen it. */
 bool peer_identity_is_proven(const struct peer_hello *mine, const struct peer_hello *theirs);
 /* Records the process that has accepted a connection to `n`, and closes inbound connections from copies of it. */
 void peer_identity_reached(struct peer_node *n, const struct peer_hello *theirs);
-/* True if the other node has metadata from below feature level 5, and this node has no identity to show it either. */
+/* True if the two nodes cannot compare cluster identities: the other's metadata is from below feature level 5, and this node has no
+ * identity. */
 bool peer_identity_is_lacking(const struct peer_hello *mine, const struct peer_hello *theirs);
-/* True if such a connection comes from an unknown directory, and this node has an identity by now. */
+/* True if a connection that was accepted without comparing identities comes from an unknown directory, and this node now has an
+ * identity. */
 bool peer_identity_needs_new_hello(const struct peer_inbound *g);
-/* Returns why an open connection must be closed after all, or NULL. */
+/* Checks an open connection against what this node has learned since the hello. Returns why it must be closed, or NULL. */
 const char *peer_identity_objection(const struct peer_link *l);

@@ -21,7 +21,7 @@
 
 enum {
     BULK_MEMORY_PART = 16, /* one node's bulk queue gets 1/16 of the request memory */
-    LOAD_MEMORY_PART = 8,  /* received frames get 1/8 of it */
+    LOAD_MEMORY_PART = 8,  /* received frames get 1/8 of the request memory */
     BULK_BYTES_MIN = 256 << 10,
     BULK_BYTES_MAX = 8 << 20,
 };

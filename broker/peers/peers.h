@@ -96,7 +96,7 @@ struct peer_message {
 struct peer_origin {
     struct uuid identity;
     bool is_after_rebuild;
-    struct uuid directory; /* that the node has registered */
+    struct uuid directory; /* the directory id that the node has registered */
 };
 
 /* This node's identity, which it sends in every hello. */
@@ -114,7 +114,8 @@ struct peer_cluster {
 /* The identity that an incompatible node sent in its hello. Valid only during the callback. */
 struct peer_refusal {
     int32_t node;
-    bool knows_later_state; /* of this node's directory; the following fields are then not set */
+    bool
+        knows_later_state; /* the other node has seen a later state of this directory; the following fields are not set */
     struct bytes cluster_id;
     uint32_t quorum_term;
     const struct env_endpoint *
@@ -175,7 +176,7 @@ size_t peers_backlog_bytes_max(const struct core *c);
 
 struct peer_request;
 
-/* The handler for one kind of message: a row of the table in broker/node_life.c. Each callback may be NULL. */
+/* The handler for one kind of message: a row of the table in broker/node_modules.c. Each callback may be NULL. */
 struct peer_handler {
     enum peer_kind kind;
     /* Receives a one-way message, which is valid only during the call. */
@@ -216,7 +217,7 @@ void peers_call_cancel(struct core *c, struct peer_call *call);
 /* Sends the response and frees `q`. Call once, on the core that received the request. */
 void peers_respond(struct core *on, struct peer_request *q, struct bytes bytes);
 
-/* ---- core lifecycle hooks, for broker/node_life.c ---- */
+/* ---- core lifecycle hooks, for broker/node_modules.c ---- */
 
 void peers_turn(struct core *c);
 bool peers_turn_end(struct core *c);

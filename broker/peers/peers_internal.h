@@ -67,7 +67,7 @@ struct peer_naming {
 /* A second process that was refused for a node; see peer_identity.c. */
 struct peer_rival {
     uint64_t incarnation;
-    uint64_t echoes; /* of the first process since then */
+    uint64_t echoes; /* heartbeat echoes from the first process since the refusal */
     bool is_new;
 };
 
@@ -132,7 +132,7 @@ struct peers {
     void (*refused)(struct core *c, const struct peer_refusal *r);
     struct peer_origin (*origin)(const struct core *c, int32_t node);
     struct history_sightings sightings;
-    bool has_news; /* in `sightings` */
+    bool has_news; /* `sightings` has changed since peers_take_news() */
     struct list nodes, gone;
     struct list offers;
     struct timer tick;

@@ -220,8 +220,8 @@ static void see_start(struct raft_group *g)
     }
 }
 
-/* A log that was unreplicated at its start has no configuration there, but a snapshot needs one. Its only voter is a replica that does not
- * exist, so that no receiver can campaign before it has copied the first real configuration. */
+/* A snapshot needs a configuration, but a log that began unreplicated has none at its start. The substitute has one voter that does
+ * not exist, so that no receiver can campaign before it has copied the first real configuration. */
 static enum err configuration_of(const struct raft_group *g, const struct plog_origin *origin,
                                  struct raft_snapshot *s)
 {

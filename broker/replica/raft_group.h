@@ -34,7 +34,7 @@ struct raft_group_config {
     bool persists_commit;
     /* The log was unreplicated until now, in `epoch`. All of its entries are durable and committed. */
     bool was_alone;
-    int32_t epoch; /* a new group's terms are above it */
+    int32_t epoch; /* the terms of a new group start above this leader epoch */
 
     void (*moved)(void *context,
                   enum err e); /* the high watermark moved, or uncommitted entries were lost */
@@ -101,7 +101,7 @@ bool raft_group_is_handing_over(const struct raft_group *g);
 bool raft_group_leadership_is_pending(const struct raft_group *g);
 void raft_group_throttle_set(struct raft_group *g, bool throttled);
 
-/* ---- for the tables in broker/node_life.c ---- */
+/* ---- for the tables in broker/node_modules.c ---- */
 
 /* Continues the appends that wait for room in a log or in a follower's window. */
 bool replicas_turn_end(struct core *c);

@@ -342,7 +342,7 @@ static void leave_disk(struct timer *t)
             raft_group_leave_disk(g);
         }
     }
-    /* On a full disk, the logs of internal topics begin to refuse later than the others, and no event announces it. */
+    /* On a full disk, internal topics refuse appends later than other logs, and no event reports when they start to. */
     if (leads || store_is_full(c->store)) {
         core_timer(c, t, DISK_LOOK_US);
     }

@@ -45,7 +45,7 @@ struct raft_group_full_disks {
     uint32_t stuck_term;
     uint64_t stuck_match_sum, stuck_us;
 
-    /* As a follower. */
+    /* The following fields are used on a follower. */
     int32_t reported_to;
     uint64_t reported_us, needed_until_us;
     uint32_t matched_term; /* term and match index last reported to the leader */

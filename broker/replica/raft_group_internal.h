@@ -74,7 +74,7 @@ struct raft_group_clock {
     bool runs;
 };
 
-/* What a replica must still do for a truncation before Raft starts. The numbers are stored. */
+/* What a replica must still do for a truncation before Raft starts. These values are stored on disk. */
 enum truncation_duty {
     TRUNCATION_DONE = 0,
     TRUNCATION_FOLLOW = 1, /* truncate its log */
@@ -255,7 +255,8 @@ bool raft_group_disk_hangs(struct raft_group *g);
 void raft_group_stall_look(struct raft_group *g);
 
 /* replica_truncation.c */
-/* Returns true if the sender's last truncation is this replica's. If it is newer, stops Raft in order to truncate the log. */
+/* Returns true if the sender and this replica have the same last truncation. If the sender's is newer, stops Raft in order to truncate
+ * the log. */
 bool raft_group_truncation_matches(struct raft_group *g, uint64_t sender,
                                    const struct raft_truncation *theirs);
 /* Does the next step of g->truncation_duty. Raft must be stopped, and all writes durable. */

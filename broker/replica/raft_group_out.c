@@ -22,7 +22,7 @@ enum {
     NOTE_BYTES = 29,
     NOTE_CORRUPT_BYTES = 37, /* with the offset of a corrupt segment, which older versions ignore */
     NOTE_BYTES_MAX =
-        54, /* with that offset or -1, the last truncation, and what is left to do for it */
+        54, /* with the corrupt offset or -1, the last truncation, and the truncation_duty */
     CHOKES = 32,
 };
 

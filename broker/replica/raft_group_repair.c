@@ -105,7 +105,7 @@ static void request_from_next(struct raft_group *g)
     }
     wire_put_u64(&w, index);
     if (g->truncation.term !=
-        0) { /* a replica that has missed it has other entries at this index */
+        0) { /* a replica that has missed the truncation has other entries at this index */
         wire_put_u32(&w, g->truncation.term);
     }
     g->repairing = true;

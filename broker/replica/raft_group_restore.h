@@ -16,7 +16,7 @@ struct raft_message;
 /* Part of struct raft_group. */
 struct raft_group_restore {
     uint64_t granted;   /* bit i: Raft's peer i has granted a pre-vote */
-    uint64_t all_up_us; /* since when the nodes of all awaited voters are alive; 0: they are not */
+    uint64_t all_up_us; /* since when the nodes of all awaited voters are alive; 0: one is down */
     bool is_over;
     bool is_inconsistent; /* see replica_is_inconsistent() */
 };

@@ -13,8 +13,8 @@ enum { RAFT_WIRE_BYTES_MAX = 1024, RAFT_WIRE_SLOWDOWN_MAX = 10 };
 /* The last truncation of a group's committed entries (replica_truncation.h). Zeroes: there was none. Needs feature level 5. */
 struct raft_truncation {
     uint32_t term;          /* of the configuration entry with which the group continued */
-    uint32_t previous_term; /* of the truncation before it */
-    int64_t offset;         /* the records before it were kept */
+    uint32_t previous_term; /* term of the previous truncation */
+    int64_t offset;         /* the records below this offset were kept */
 };
 
 /* Fields that the broker adds to a message. The Raft core does not see them. All but the first are only for appends. */

@@ -7,7 +7,9 @@
 #include "storage/plog_mirror.h"
 #include "storage/plog_raft.h"
 
-enum { ENTRY_BYTES = BATCH_HEADER_BYTES + 2 * MIRROR_ENTRY_BYTES }; /* roughly, for flow control */
+enum {
+    ENTRY_BYTES = BATCH_HEADER_BYTES + 2 * MIRROR_ENTRY_BYTES
+}; /* approximate entry size, for flow control */
 
 static enum err may_append(const struct replica *r, bool has_records)
 {
@@ -18,7 +20,7 @@ static enum err may_append(const struct replica *r, bool has_records)
                               : fail(ERR_NOT_LEADER, "replicas are being added to this partition");
 }
 
-/* r->role follows the group only in a later callback. */
+/* Check the group itself, because r->role is updated only in a later callback. */
 static int32_t epoch_of(const struct replica *r)
 {
     return r->group == NULL ? r->role.epoch : raft_group_role(r->group).term;

@@ -1,4 +1,4 @@
-/* broker/replica/replica_restart.c: a new beginning for a log, before Raft has started on it.
+/* broker/replica/replica_restart.c: resets a log before Raft has started on it.
  *
  * WHY      No old entry is kept. The old configurations name the old voters, and two of them that had copied only a part of the log
  *          could elect each other.

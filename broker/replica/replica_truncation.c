@@ -1,6 +1,6 @@
 /* broker/replica/replica_truncation.c: the steps of a truncation on one replica.
  *
- * Every step may be repeated, because a crash or a failed write can undo any suffix of them.
+ * Every step may be repeated, because a crash or a failed write can undo the most recent steps.
  */
 #include "broker/replica/replica_truncation.h"
 
@@ -16,7 +16,7 @@ enum {
 
 struct replica_truncation {
     struct plog_discard discard;
-    /* Only on the replica that begins the truncation. */
+    /* The state of a truncation in progress. Only the replica that begins the truncation has it. */
     int64_t generation;
     struct raft_configuration members;
 };
@@ -49,7 +49,8 @@ static void finish(struct replica *r)
 
 /* ---- the replica that begins ---- */
 
-/* Its records are the only ones that are certain to be complete, so it keeps them all if it cannot truncate. */
+/* The replica that begins the truncation is the only one whose log is certain to be complete. So it keeps all records if it cannot
+ * truncate. */
 static enum err truncate_first(struct replica *r, int64_t offset, int32_t term)
 {
     enum err e = plog_discard_keeps_records(r->log, offset)
@@ -114,7 +115,7 @@ static enum err lead(struct replica *r)
     TRY(truncate_first(r, t->offset, members.term - 1));
     TRY(append_mirror_entry(r, members.term - 1));
     TRY(plog_append_internal(r->log, &members, &at));
-    return ERR_AGAIN; /* until they are durable */
+    return ERR_AGAIN; /* wait until the new entries are durable */
 }
 
 static void stop_for(struct raft_group *g, struct raft_truncation t, enum truncation_duty duty)
@@ -176,7 +177,7 @@ enum err replica_truncate(struct replica *r, const struct truncation_order *orde
         return ERR_AGAIN;
     }
     if (!has_begun && plog_end(r->log) <= order->offset) {
-        return r->role.serving ? OK : ERR_AGAIN; /* a follower may still get more */
+        return r->role.serving ? OK : ERR_AGAIN; /* a follower may still receive more entries */
     }
     TRY(state_get(r));
     r->truncation->generation = order->generation;

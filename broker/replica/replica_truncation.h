@@ -20,9 +20,9 @@
 
 /* Callbacks to the owner of each replica, which receive replica.context. */
 struct replica_truncation_hooks {
-    /* Called repeatedly until it returns true: nothing that was derived from the records is left on disk. */
+    /* Called repeatedly before the truncation. Returns true once the owner has deleted all files that were derived from the records. */
     bool (*prepare)(void *context);
-    /* The log has its new end. The owner of an unreplicated log must raise its epoch by one. */
+    /* Called after the truncation. The owner of an unreplicated log must raise its leader epoch by one. */
     void (*done)(void *context);
 };
 
@@ -39,8 +39,8 @@ struct truncation_order {
  * truncated there (storage/plog_discard.h), it gets the generation and keeps its records. ERR_AGAIN: the work is in progress, or the
  * replica is not an up-to-date voter yet. Can also fail with the errors of plog_append(). */
 enum err replica_truncate(struct replica *r, const struct truncation_order *order);
-/* The exception to rule 4 is a pair whose replicas have both taken over, one before and one after it was truncated. Returns true on
- * the first, given the term of the partition's last takeover. Its log must stay as it is until the other replica is back. */
+/* Detects the exception to rule 4: both replicas of a pair have taken over, and only the second has truncated its log. Returns true on
+ * the first replica, given the term of the partition's last takeover. That replica's log must not change until the other is back. */
 bool replica_may_have_missed_truncation(const struct replica *r, int32_t takeover_term);
-/* For replica.c, before the log is closed. */
+/* Frees the state of a truncation in progress. replica.c calls it before the log is closed. */
 void replica_truncation_free(struct replica *r);
