@@ -11,6 +11,7 @@ bool run_restore(struct estate *e)
     if (e->standby != NULL || !estate_is_tiered(lost)) {
         return false;
     }
+    rights_await_snapshot(e);
     apps_work(e, 1500);
     site_power_off(lost, SITE_ALL);
     model_destroy(e, lost, TOPIC_COUNT, 0);

@@ -4,10 +4,9 @@
  */
 #include "tests/sim/operator/rights.h"
 
-#include "tests/sim/operator/model.h"
-#include "tests/sim/operator/shell.h"
+#include "tests/sim/operator/procedures.h"
 
-enum { RETRY_MS = 500 };
+enum { RETRY_MS = 500, SNAPSHOT_MS = 8000 };
 
 /* Bit i is set if the cluster has ACL i. */
 static uint32_t list(struct estate *e, const struct site *s)
@@ -65,5 +64,13 @@ void rights_check(struct estate *e)
     }
     if (e->has_acls && e->standby != NULL) {
         await_rights(e, e->standby);
+    }
+}
+
+void rights_await_snapshot(struct estate *e)
+{
+    if (e->has_acls) {
+        store_outage_end(e);
+        estate_sleep(e, SNAPSHOT_MS);
     }
 }

@@ -12,3 +12,5 @@ void rights_change(struct estate *e);
 void rights_destroy(struct estate *e, int32_t mark);
 /* Waits until the primary and the standby have the expected ACLs. */
 void rights_check(struct estate *e);
+/* Gives the primary the time that it needs to save changed ACLs in the object store. */
+void rights_await_snapshot(struct estate *e);

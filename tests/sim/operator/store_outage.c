@@ -56,6 +56,7 @@ void store_outage_settle(struct estate *e)
 
         if (strstr(health.out, "two histories") != NULL) {
             e->model->has_two_histories = false;
+            (void)run_upgrade(e); /* the remedy needs feature level 5 */
             (void)shell_try(e, e->primary, "remote reclaim tiered --accept-loss");
         }
         const bool is_fine = health.status == 0 && !e->model->has_two_histories;

@@ -11,7 +11,7 @@ static void upgrade(struct estate *e, struct site *s)
         cluster_stage_configure(&s->stage, i, "weir.feature.level.max", "-1");
         site_power_on(s, i);
         apps_work(e, 500);
-        shell_await_health(e, s);
+        shell_await_voters(e, s);
     }
 }
 
