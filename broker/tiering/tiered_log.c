@@ -571,6 +571,12 @@ bool tiering_status(const struct partition *p, struct tiering_status *out)
     const struct tiered_session *s = t->session;
 
     describe_trouble(t, out);
+    if (tiered_gate_awaits_store(t) && t->troubles[WORK_LOAD].failures > 0) {
+        out->failure =
+            "clients wait for the store, which may have records that this recovered partition "
+            "lacks; to reuse their offsets instead, set remote.log.copy.disable=true, "
+            "local.retention.ms=-2 and local.retention.bytes=-2 on the topic";
+    }
     if (is_loaded(t)) {
         int64_t since_ms = s->unpublished_ms != 0 ? s->unpublished_ms : s->waiting_ms;
 

@@ -118,6 +118,7 @@ struct tiered_log {
     int64_t
         refreshed_base; /* of the last missing object for which a read-only list was imported again, plus 1 */
     bool may_be_old;     /* since startup or a forced recovery, and no leader has compared it yet */
+    bool is_known_old;   /* an operator has restored this node or forced a recovery */
     bool trusts_leader;  /* that is why the gate is GATE_BLIND */
     uint64_t probed_us;  /* when the probe last made progress */
     int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */
@@ -157,6 +158,8 @@ void tiered_gate_check_time(struct tiered_log *t);
 /* For GATE_PROBING, with a session. Returns true if remote_probe_job must start now. Otherwise the log is woken again. */
 bool tiered_gate_needs_probe(struct tiered_log *t);
 void tiered_gate_probe_failed(struct tiered_log *t);
+/* Returns true if clients are held until the store responds, because the log is known to be old. */
+bool tiered_gate_awaits_store(const struct tiered_log *t);
 
 /* ---- remote_store_check.c ---- */
 

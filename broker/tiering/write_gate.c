@@ -8,7 +8,8 @@
  *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
  * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.
  * BLIND  If the store does not respond, writes go ahead, and remote_import.c later keeps both histories. A core waits for that only once.
- *        The first leader after a forced recovery waits for the request's whole timeout.
+ *        The first leader after an unclean election waits for the request's whole timeout. After `weir cluster restore` or a recovery
+ *        that an operator has forced, clients wait until the store responds or the topic's uploads are paused.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -45,6 +46,11 @@ static bool awaits_markers(const struct tiered_log *t)
            (t->session == NULL || t->session->phase < TIERED_STORING);
 }
 
+bool tiered_gate_awaits_store(const struct tiered_log *t)
+{
+    return t->gate == GATE_PROBING && t->is_known_old && !t->partition->settings.remote.is_paused;
+}
+
 void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
 {
     struct partition *p = t->partition;
@@ -53,6 +59,7 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     t->gate = gate;
     t->trusts_leader = t->trusts_leader && (gate == GATE_BLIND || gate == GATE_PROBING);
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
+    t->is_known_old = t->is_known_old && gate == GATE_PROBING;
     p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_BLIND) ||
                                              is_resuming || awaits_markers(t));
 }
@@ -71,6 +78,9 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
     } else if (is_first || forced_term != t->forced_term ||
                folder->reclaim_term != t->reclaim_term) {
         t->may_be_old = true;
+        t->is_known_old |= is_first
+                               ? p->core->node->is_restoring
+                               : forced_term != t->forced_term && !p->settings.unclean_election;
         t->followed_ms = 0;
         t->trusts_leader = false;
         tiered_gate_set(t, GATE_PROBING);
@@ -168,7 +178,13 @@ bool tiered_gate_needs_probe(struct tiered_log *t)
         (all->failing_us != 0 && tiered_until_us(t, all->failing_us + PATIENCE_US) == 0)) {
         all->is_store_silent = true;
     }
-    if (all->is_store_silent && !is_forced && !t->trusts_leader) {
+    uint64_t backoff_us = tiered_until_us(t, t->troubles[WORK_LOAD].retry_us);
+
+    if (tiered_gate_awaits_store(t) && backoff_us > 0) {
+        tiered_log_wake(t, backoff_us);
+        return false;
+    }
+    if (all->is_store_silent && !is_forced && !t->trusts_leader && !tiered_gate_awaits_store(t)) {
         tiered_gate_set(t, GATE_BLIND);
     }
     tiered_log_wake(t, TURN_US);
@@ -180,7 +196,9 @@ void tiered_gate_probe_failed(struct tiered_log *t)
     struct tiering *all = t->partition->core->tiering;
 
     all->failing_us = all->failing_us != 0 ? all->failing_us : t->probed_us;
-    tiered_gate_set(t, GATE_BLIND);
+    if (!tiered_gate_awaits_store(t)) {
+        tiered_gate_set(t, GATE_BLIND);
+    }
 }
 
 /* ---- the probe ---- */

@@ -264,6 +264,35 @@ SCENARIO(tiering_interrupted_leader_leaves_the_catch_up_to_the_next, SIM_FEW_SEE
     end(s);
 }
 
+SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    const struct command offline = {.machine = s->cluster.brokers[0].machine, .arena = run->arena};
+
+    back_up(s);
+    archive(s, 3);
+    set_down(s, true);
+    put_back(s);
+    power_off(s, 0);
+    SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                   "the directory is not restored");
+    power_on(s, 0);
+    run_for(s, 20 * SECOND_US);
+    SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
+                   "uploaded offsets would be used again");
+    if (run->seed % 2 == 0) {
+        WAIT(s, tiered_alter(&s->model, TIERED_TOPIC,
+                             SETTINGS("remote.log.copy.disable", "true", "local.retention.ms",
+                                      "-2")) == KAFKA_NONE);
+        WAIT(s, accepts_writes(s));
+    }
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    write_batches(s, 1);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
 SCENARIO(tiering_reused_offsets_keep_both_histories, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);

@@ -145,6 +145,8 @@ static void verify(struct world *w, void *state)
     const struct command_result report = command_run(
         &how, "remote restore --all --force --skip acls -o jsonl -b %s", spare->addresses);
 
+    SCENARIO_CHECK(strstr(report.err, "no snapshot of its cluster") == NULL,
+                   "the bucket had a heartbeat before a snapshot: %s", report.err);
     for (size_t t = 0; t < COUNT_OF(topics); t++) {
         const int64_t end = compare(w, spare, topics[t], report, r->local_starts[t]);
 
