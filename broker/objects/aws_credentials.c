@@ -5,13 +5,13 @@
  */
 #include "broker/objects/aws_credentials.h"
 
+#include "base/calendar.h"
 #include "base/http_client.h"
 #include "base/log.h"
 #include "broker/objects/s3_xml.h"
 #include "protocol/sigv4.h"
 
 #include <jansson.h>
-#include <time.h>
 
 enum {
     ARENA_BYTES_MAX = 16 << 20,
@@ -67,20 +67,16 @@ static enum err set_keys(struct aws_credentials *out, struct bytes key_id, struc
 /* RFC 3339: 2026-01-31T23:59:59Z, also with a fraction or an offset. */
 static enum err set_expiry(struct aws_credentials *out, const char *text)
 {
-    struct tm t = {0};
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &t);
+    struct rfc3339_time time;
 
     out->expires_ms = 0;
     if (text[0] == 0) {
         return OK;
     }
-    rest = rest != NULL && rest[0] == '.' ? rest + strspn(rest, ".0123456789") : rest;
-    rest = rest == NULL ? NULL : strptime(rest, "%z", &t);
-    if (rest == NULL || rest[0] != 0) {
+    if (!rfc3339_parse(bytes_of(text), RFC3339_FULL | RFC3339_LENIENT, &time)) {
         return fail(ERR_MALFORMED, "the expiry time is invalid");
     }
-    int64_t offset_s = t.tm_gmtoff, utc_s = timegm(&t) - offset_s;
-    out->expires_ms = MAX(utc_s * MS_PER_S, 1);
+    out->expires_ms = MAX(time.seconds * MS_PER_S, 1);
     return OK;
 }
 

@@ -47,15 +47,6 @@ enum err aws_profile_read(struct env *env, struct arena *a, const struct aws_pro
     return read_if_present(env, a, files->config, &out->config);
 }
 
-static struct bytes take_line(struct bytes *text)
-{
-    ptrdiff_t end = bytes_find(*text, '\n');
-    struct bytes line = end < 0 ? *text : bytes_slice(*text, 0, (size_t)end);
-
-    *text = bytes_slice(*text, line.len + 1, text->len);
-    return line;
-}
-
 static bool names_profile(struct bytes line, struct bytes name, bool is_config)
 {
     ptrdiff_t end = bytes_find(line, ']');
@@ -74,7 +65,7 @@ static struct bytes find(struct bytes text, struct bytes name, bool is_config, s
     bool is_inside = false;
 
     while (text.len > 0) {
-        struct bytes whole = take_line(&text), line = bytes_trim(whole);
+        struct bytes whole = bytes_take_until(&text, '\n'), line = bytes_trim(whole);
         if (line.len == 0 || line.at[0] == '#' || line.at[0] == ';' ||
             (size_t)(line.at - whole.at) > key_indent) {
             continue;

@@ -4,6 +4,8 @@
  */
 #include "broker/objects/object_backend.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 enum { PAGE_BYTES_MAX = 4 << 20 };
@@ -89,16 +91,10 @@ enum err object_page_add(struct object_page *p, const struct object_request *r,
     return OK;
 }
 
-static int by_key(const void *a, const void *b)
-{
-    return bytes_compare(((const struct object_entry *)a)->key,
-                         ((const struct object_entry *)b)->key);
-}
-
 void object_page_publish(struct object_page *p, struct object_request *r)
 {
     if (p->count > 1) {
-        qsort(p->entries, p->count, sizeof(*p->entries), by_key);
+        qsort(p->entries, p->count, sizeof(*p->entries), sort_compare_bytes);
     }
     r->list.entries = p->entries;
     r->list.entry_count = p->count;

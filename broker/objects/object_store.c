@@ -7,6 +7,7 @@
  */
 #include "broker/objects/object_store.h"
 
+#include "base/backoff.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
@@ -125,7 +126,7 @@ static const char cancelled[] = "the request was cancelled";
 void object_attempt_end(struct object_request *r, enum err e, const char *why)
 {
     struct object_store *s = r->progress.store;
-    uint64_t backoff_us = (uint64_t)BACKOFF_FIRST_US << (r->attempts - 1);
+    uint64_t backoff_us = backoff(BACKOFF_FIRST_US, UINT64_MAX, r->attempts - 1);
 
     ASSERT(r->progress.state == RUNNING && !s->is_released);
     queue_of(r)->running--;

@@ -138,11 +138,7 @@ static enum err conclude_put(struct s3_exchange *x, const struct s3_response *re
 /* Reads the number before `separator`, and removes both from the text. */
 static bool take_number(struct bytes *text, uint8_t separator, int64_t *out)
 {
-    ptrdiff_t end = bytes_find(*text, separator);
-    struct bytes digits = end < 0 ? *text : bytes_slice(*text, 0, (size_t)end);
-
-    *text = bytes_slice(*text, digits.len + 1, text->len);
-    return bytes_to_i64(digits, out) == OK && *out >= 0;
+    return bytes_to_i64(bytes_take_until(text, separator), out) == OK && *out >= 0;
 }
 
 static enum err conclude_get(struct s3_exchange *x, const struct s3_response *response)

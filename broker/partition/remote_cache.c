@@ -7,6 +7,7 @@
 #include "broker/partition/remote_cache.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/core/node.h"
 #include "broker/partition/remote_cache_internal.h"
 
@@ -182,17 +183,8 @@ static uint32_t end_for(const struct cached_object *o, uint32_t from, size_t byt
 /* The first block boundary at or after `position`. */
 static uint32_t boundary_from(const struct remote_index *x, uint32_t position)
 {
-    uint32_t low = 0, high = x->block_count;
+    uint32_t low = LOWER_BOUND(i, x->block_count, remote_index_block(x, i).position < position);
 
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-
-        if (remote_index_block(x, middle).position >= position) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
     return low == x->block_count ? x->summary.data_bytes : remote_index_block(x, low).position;
 }
 

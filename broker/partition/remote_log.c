@@ -4,6 +4,7 @@
  */
 #include "broker/partition/remote_log.h"
 
+#include "base/sort.h"
 #include "broker/image/image_records.h"
 
 static const struct partition_observer *lister_of(const struct partition *p)
@@ -78,18 +79,7 @@ struct remote_object partition_remote_object(const struct partition *p, size_t i
 size_t partition_remote_find(const struct partition *p, const struct remote_log *log,
                              int64_t offset)
 {
-    size_t low = 0, high = log->object_count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (partition_remote_summary(p, middle).end_offset > offset) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, log->object_count, partition_remote_summary(p, i).end_offset <= offset);
 }
 
 enum err partition_remote_locate(const struct partition *p, const struct remote_log *log,
@@ -164,20 +154,18 @@ static size_t with_batches_before(const struct partition *p, size_t end)
     return end;
 }
 
+/* An object without batches has the epoch of the last object before it that has some. */
+static bool is_after_epoch(const struct partition *p, size_t object, int32_t epoch)
+{
+    size_t last = with_batches_before(p, object + 1);
+
+    return last > 0 && partition_remote_summary(p, last - 1).leader_epoch > epoch;
+}
+
 void partition_remote_epoch_end(const struct partition *p, const struct remote_log *log,
                                 int32_t epoch, int32_t *found_epoch, int64_t *end_offset)
 {
-    size_t low = 0, high = log->object_count; /* finds the first object of a later epoch */
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2, last = with_batches_before(p, middle + 1);
-
-        if (last > 0 && partition_remote_summary(p, last - 1).leader_epoch > epoch) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
+    size_t low = LOWER_BOUND(i, log->object_count, !is_after_epoch(p, i, epoch));
     size_t last = with_batches_before(p, low);
 
     *end_offset = log->start;
@@ -190,21 +178,12 @@ void partition_remote_epoch_end(const struct partition *p, const struct remote_l
 /* The smallest epoch of the local log that ends after `offset`. */
 static int32_t local_epoch_at(const struct partition *p, int64_t offset)
 {
-    int32_t low = 0, high = p->replica.role.epoch; /* `high` is never too low */
     int32_t epoch;
     int64_t end;
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (plog_epoch_end(p->log, middle, &epoch, &end) &&
-            (end > offset || epoch == plog_epoch(p->log))) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, p->replica.role.epoch,
+                       !plog_epoch_end(p->log, i, &epoch, &end) ||
+                           (end <= offset && epoch != plog_epoch(p->log)));
 }
 
 int32_t partition_epoch_at(const struct partition *p, int64_t offset)

@@ -51,7 +51,7 @@ int64_t cluster_backup_time(struct bytes key, enum backup_series series)
     int64_t ms;
 
     if (key.len < prefix.len + TIME_DIGITS ||
-        !bytes_starts_with(bytes_slice(key, key.len - TIME_DIGITS - prefix.len, key.len), prefix) ||
+        !bytes_ends_with(bytes_slice(key, 0, key.len - TIME_DIGITS), prefix) ||
         bytes_to_i64(bytes_slice(key, key.len - TIME_DIGITS, TIME_DIGITS), &ms) != OK) {
         return -1;
     }

@@ -4,6 +4,7 @@
  */
 #include "broker/restore/folder_reader.h"
 
+#include "base/hex.h"
 #include "broker/image/image_records.h"
 
 enum {
@@ -29,14 +30,12 @@ void folder_reader_serve(struct folder_reader *r, struct request *rq)
 bool folder_reader_select(struct folder_reader *r, struct bytes name)
 {
     struct remote_key again;
-    uint32_t id = 0;
 
     if (name.len <= SUFFIX_BYTES || !object_key_is_valid(name) || bytes_find(name, '/') >= 0) {
         return false;
     }
-    for (size_t i = name.len - FOLDER_ID_DIGITS; i < name.len; i++) {
-        id = id << 4 | (uint8_t)(name.at[i] >= 'a' ? name.at[i] - 'a' + 10 : name.at[i] - '0');
-    }
+    int64_t id = hex_number(name, name.len - FOLDER_ID_DIGITS, FOLDER_ID_DIGITS);
+
     r->folder = (struct remote_folder_record){
         .topic_name = bytes_slice(name, 0, name.len - SUFFIX_BYTES), .folder_id = (int32_t)id};
     if (uuid_parse(bytes_slice(name, r->folder.topic_name.len + 1, UUID_TEXT_BYTES),

@@ -4,6 +4,7 @@
  */
 #include "broker/restore/offsets_collector.h"
 
+#include "base/array.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
 #include "schema/apis.h"
@@ -70,7 +71,7 @@ static int offset_order(const void *a, const void *b)
 
 static void keep_group(struct offsets_collector *c, struct offsets_backup_group g)
 {
-    if (g.offsets.len == 0 || c->backup.groups.len >= c->group_room) {
+    if (g.offsets.len == 0) {
         return;
     }
     struct offsets_backup_offsets kept = offsets_backup_offsets_new(&c->task.arena, g.offsets.len);
@@ -81,7 +82,7 @@ static void keep_group(struct offsets_collector *c, struct offsets_backup_group 
     }
     g.offsets = kept;
     g.group_id = arena_copy(&c->task.arena, g.group_id);
-    c->backup.groups.at[c->backup.groups.len++] = g;
+    (void)ARRAY_APPEND(&c->task.arena, c->backup.groups.at, c->backup.groups.len, c->group_room, g);
 }
 
 /* A group may be deleted after it was listed. */
@@ -230,14 +231,6 @@ static void groups_listed(struct bucket_task *t)
         return;
     }
     if (c->listed.groups.len > 0) {
-        struct offsets_backup_groups old = c->backup.groups;
-
-        c->backup.groups = offsets_backup_groups_new(&t->arena, old.len + c->listed.groups.len);
-        c->group_room = c->backup.groups.len;
-        c->backup.groups.len = MIN(old.len, c->group_room);
-        for (int32_t i = 0; i < c->backup.groups.len; i++) {
-            c->backup.groups.at[i] = old.at[i];
-        }
         qsort(c->listed.groups.at, (size_t)c->listed.groups.len, sizeof(*c->listed.groups.at),
               share_groups_last);
     }

@@ -4,6 +4,7 @@
  */
 #include "broker/restore/other_clusters.h"
 
+#include "base/sort.h"
 #include "broker/tiering/remote_layout.h"
 
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
@@ -150,17 +151,9 @@ void other_clusters_watch(struct other_clusters *o, bucket_step *then)
 static const struct cluster_heartbeat_folder *find_folder(const struct cluster_heartbeat *h,
                                                           const struct remote_folder_record *folder)
 {
-    int32_t low = 0, high = h->folders.len;
+    int32_t low = LOWER_BOUND(i, h->folders.len,
+                              uuid_compare(h->folders.at[i].topic_id, folder->topic_id) < 0);
 
-    while (low < high) {
-        int32_t middle = low + (high - low) / 2;
-
-        if (uuid_compare(h->folders.at[middle].topic_id, folder->topic_id) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
     for (; low < h->folders.len && uuid_equal(h->folders.at[low].topic_id, folder->topic_id);
          low++) {
         if (h->folders.at[low].folder_id == folder->folder_id) {

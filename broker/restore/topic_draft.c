@@ -5,6 +5,7 @@
  */
 #include "broker/restore/topic_draft.h"
 
+#include "base/array.h"
 #include "broker/controller/topic_plan.h"
 #include "broker/partition/mirror_log.h"
 #include "broker/tiering/cut_transactions.h"
@@ -31,23 +32,9 @@ enum err topic_draft_grow(struct topic_draft *d, int64_t partition_count)
     }
     int32_t count = (int32_t)partition_count, had = d->partitions.len;
 
-    if (count > d->partition_room) {
-        int32_t room = MAX(count, 2 * d->partition_room);
-        struct restore_remote_topic_response_partition *shown =
-            restore_remote_topic_response_partitions_new(d->arena, room).at;
-        struct apply_restore_request_partition *stored =
-            apply_restore_request_partitions_new(d->arena, room).at;
-
-        if (d->arena->exhausted) {
-            return fail(ERR_NOMEM, "out of memory for %d partitions", count);
-        }
-        for (int32_t i = 0; i < had; i++) {
-            shown[i] = d->partitions.at[i];
-            stored[i] = d->request.partitions.at[i];
-        }
-        d->partitions.at = shown;
-        d->request.partitions.at = stored;
-        d->partition_room = room;
+    if (!ARRAY_RESERVE(d->arena, d->partitions.at, d->response_room, count, INT32_MAX) ||
+        !ARRAY_RESERVE(d->arena, d->request.partitions.at, d->request_room, count, INT32_MAX)) {
+        return fail(ERR_NOMEM, "out of memory for %d partitions", count);
     }
     d->partitions.len = d->request.partitions.len = MAX(had, count);
     return OK;

@@ -17,7 +17,7 @@ struct topic_draft {
 
     /* Private. */
     int64_t revision, producer_id_max;
-    int32_t partition_room, replica_count;
+    int32_t response_room, request_room, replica_count;
     int32_t limited_count; /* partitions for which cut_transactions_are_limited() holds */
 };
 

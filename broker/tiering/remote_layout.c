@@ -5,6 +5,7 @@
  */
 #include "broker/tiering/remote_layout.h"
 
+#include "base/hex.h"
 #include "protocol/wire.h"
 
 #include <stdarg.h>
@@ -89,9 +90,7 @@ static uint64_t take(struct bytes *rest, size_t digits)
     size_t at = rest->len > 0 && rest->at[0] == '-';
 
     for (; digits > 0 && at < rest->len; digits--, at++) {
-        uint8_t c = rest->at[at];
-
-        value = value * base + (uint8_t)(c >= 'a' ? c - 'a' + 10 : c - '0');
+        value = value * base + (uint8_t)hex_value(rest->at[at]);
     }
     *rest = bytes_slice(*rest, at, rest->len - at);
     return value;
@@ -153,8 +152,7 @@ struct remote_name remote_name_parse(struct bytes name)
         out.kind = REMOTE_NAME_MANIFEST;
     } else if (parse_entry(name, &out.entry)) {
         out.kind = REMOTE_NAME_ENTRY;
-    } else if (name.len > suffix.len &&
-               bytes_equal(bytes_slice(name, name.len - suffix.len, suffix.len), suffix)) {
+    } else if (name.len > suffix.len && bytes_ends_with(name, suffix)) {
         out.kind = REMOTE_NAME_PARTIAL;
     }
     return out;

@@ -6,6 +6,7 @@
 #include "broker/tiering/remote_list.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>
@@ -174,18 +175,7 @@ void remote_list_truncate(struct remote_list *l, int64_t end)
 
 size_t remote_list_find(const struct remote_list *l, int64_t offset)
 {
-    size_t low = 0, high = l->count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (l->at[middle].end > offset) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, l->count, l->at[i].end <= offset);
 }
 
 bool remote_list_has(const struct remote_list *l, const struct remote_entry *e)
@@ -221,7 +211,7 @@ struct bytes remote_page_put(const struct remote_list *l, uint64_t key,
 }
 
 struct loaded_entry {
-    uint64_t sequence;
+    uint64_t sequence; /* must be first, for sorting */
     struct remote_entry entry;
 };
 
@@ -244,13 +234,6 @@ enum err remote_pages_add(struct remote_pages *pages, uint64_t key, struct bytes
     return OK;
 }
 
-static int by_sequence(const void *a, const void *b)
-{
-    const struct loaded_entry *x = a, *y = b;
-
-    return (x->sequence > y->sequence) - (x->sequence < y->sequence);
-}
-
 enum err remote_list_load(struct remote_list *l, struct remote_pages *pages,
                           const struct remote_state *s)
 {
@@ -258,7 +241,7 @@ enum err remote_list_load(struct remote_list *l, struct remote_pages *pages,
     size_t count = pages->bytes.len / sizeof(*all);
 
     if (count > 0) {
-        qsort(all, count, sizeof(*all), by_sequence);
+        qsort(all, count, sizeof(*all), sort_compare_u64);
     }
     while (count > 0 && all[count - 1].sequence >= s->sequence) {
         count--;

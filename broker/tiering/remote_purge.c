@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/calls/broker_call.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
@@ -304,7 +305,7 @@ static int compare(const struct folder *f, const struct remote_folder_record *r)
 {
     int order = memcmp(f->topic_id.at, r->topic_id.at, sizeof(r->topic_id.at));
 
-    return order != 0 ? order : (f->generation > r->generation) - (f->generation < r->generation);
+    return order != 0 ? order : COMPARE(f->generation, r->generation);
 }
 
 static struct folder *first_folder(const struct remote_purge *purge)

@@ -4,6 +4,8 @@
  */
 #include "broker/tiering/remote_rebuild.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 /* The search for the object before `end`. */
@@ -16,7 +18,7 @@ static int by_id(const void *a, const void *b)
 {
     const struct remote_entry *x = a, *y = b;
 
-    return (x->id > y->id) - (x->id < y->id);
+    return COMPARE(x->id, y->id);
 }
 
 /* Prefers the entry that comes closest to the link, then its history, then the rewritten version, which is the smaller one. */
@@ -39,17 +41,8 @@ static const struct remote_entry *find(const struct remote_entry *found, size_t 
                                        struct link link)
 {
     const struct remote_entry *best = NULL;
-    size_t low = 0, high = count;
+    size_t low = LOWER_BOUND(i, count, found[i].id < link.id);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (found[middle].id >= link.id) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
     for (size_t i = low; i < count && found[i].id == link.id; i++) {
         best = is_better(&found[i], best, link) ? &found[i] : best;
     }

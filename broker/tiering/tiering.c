@@ -7,6 +7,7 @@
  */
 #include "broker/tiering/tiering.h"
 
+#include "base/backoff.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/controller/registration.h"
@@ -24,7 +25,7 @@ enum {
     SPARE_US = 2 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
     BACKOFF_US_MIN = 250 * 1000,
-    BACKOFF_DOUBLINGS_MAX = 10,
+    BACKOFF_US_MAX = 256 * 1000 * 1000,
     SECOND_SWEEP_TIMEOUTS = 2, /* a request has ended by then */
     FINAL_SWEEP_TIMEOUTS =
         20, /* for a process that was paused, or a request that was stuck in a proxy */
@@ -169,8 +170,8 @@ uint64_t tiering_timeout_us(const struct core *c)
 
 uint64_t tiering_backoff_us(struct core *c, uint32_t failures)
 {
-    uint64_t us = MIN((uint64_t)BACKOFF_US_MIN << MIN(failures, (uint32_t)BACKOFF_DOUBLINGS_MAX),
-                      tiering_timeout_us(c));
+    uint64_t us =
+        backoff(BACKOFF_US_MIN, MIN((uint64_t)BACKOFF_US_MAX, tiering_timeout_us(c)), failures);
 
     return us / 2 + env_random(c->env) % (us / 2);
 }

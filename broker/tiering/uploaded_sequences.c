@@ -8,6 +8,7 @@
 #include "broker/tiering/remote_import.h"
 
 #include "base/log.h"
+#include "base/sort.h"
 #include "broker/image/cluster_links.h"
 #include "broker/partition/mirror_log.h"
 #include "protocol/batch_copy_range.h"
@@ -28,16 +29,15 @@ static int by_offset(const void *a, const void *b)
 {
     const struct producer_batch *x = a, *y = b;
 
-    return (x->base_offset > y->base_offset) - (x->base_offset < y->base_offset);
+    return COMPARE(x->base_offset, y->base_offset);
 }
 
 static int by_producer(const void *a, const void *b)
 {
     const struct producer_batch *x = a, *y = b;
 
-    return x->producer_id != y->producer_id
-               ? (x->producer_id > y->producer_id) - (x->producer_id < y->producer_id)
-               : by_offset(a, b);
+    return x->producer_id != y->producer_id ? COMPARE(x->producer_id, y->producer_id)
+                                            : by_offset(a, b);
 }
 
 /* Keeps only the last batches of each producer, sorts them by offset, and returns their number. */

@@ -5,7 +5,7 @@
 #include "tools/admin/remote_logs.h"
 
 #include "tools/admin/health.h"
-#include "tools/records/json_text.h"
+#include "tools/records/json_file.h"
 
 #define STATE_TOPIC BYTES("__remote_log_state")
 
@@ -119,35 +119,27 @@ int remote_logs_print(struct cli *c, const struct describe_remote_logs_response_
     for (int32_t i = 0; i < count; i++) {
         if (logs[i].failure.at != NULL &&
             (i == 0 || !bytes_equal(logs[i].failure, logs[i - 1].failure))) {
-            (void)cli_fail(c, CLI_OK, "warning: partition %d: %.*s", i, BYTES_ARG(logs[i].failure));
+            cli_note(c, "warning: partition %d: %.*s", i, BYTES_ARG(logs[i].failure));
         }
     }
     return exit;
 }
 
-static void print_nullable(FILE *out, struct bytes text)
-{
-    if (text.at == NULL) {
-        (void)fputs("null", out);
-    } else {
-        json_text_print(out, text);
-    }
-}
-
 void remote_log_print_json(FILE *out, const struct describe_remote_logs_response_partition *log)
 {
-    (void)fputs("{\"state\":", out);
-    print_nullable(out, log->state);
-    (void)fputs(",\"failure\":", out);
-    print_nullable(out, log->failure);
+    struct json_out o = json_file(out);
+
+    json_out_open(&o, NULL, '{');
+    json_out_nullable_member(&o, "state", log->state);
+    json_out_nullable_member(&o, "failure", log->failure);
     for (int k = 1; k < NUMBER_COLUMNS; k++) {
         if (number_at(log, k) >= 0) {
-            (void)fprintf(out, ",\"%s\":%" PRId64, columns[k].key, number_at(log, k));
+            json_out_int_member(&o, columns[k].key, number_at(log, k));
         } else {
-            (void)fprintf(out, ",\"%s\":null", columns[k].key);
+            json_out_null_member(&o, columns[k].key);
         }
     }
-    (void)fputc('}', out);
+    json_out_close(&o, '}');
 }
 
 /* ---- health ---- */

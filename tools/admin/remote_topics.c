@@ -4,6 +4,8 @@
  */
 #include "tools/admin/remote_topics.h"
 
+#include "base/array.h"
+
 enum { STORE_WAIT_MS = 10 * 60 * 1000 };
 
 int remote_call(struct cli *c, int16_t api, const void *request, void *response)
@@ -24,27 +26,6 @@ int remote_call(struct cli *c, int16_t api, const void *request, void *response)
     return e == OK ? CLI_OK : cli_fail_err(c, e, "reading the object store");
 }
 
-static void append(struct arena *arena, struct list_remote_topics_response_topics *all,
-                   int32_t *room, const struct list_remote_topics_response_topics *page)
-{
-    if (all->len + page->len > *room) {
-        struct list_remote_topics_response_topics larger =
-            list_remote_topics_response_topics_new(arena, 2 * *room + page->len);
-
-        if (arena->exhausted) {
-            return;
-        }
-        for (int32_t i = 0; i < all->len; i++) {
-            larger.at[i] = all->at[i];
-        }
-        all->at = larger.at;
-        *room = larger.len;
-    }
-    for (int32_t i = 0; i < page->len; i++) {
-        all->at[all->len++] = page->at[i];
-    }
-}
-
 int remote_topics_load(struct cli *c, struct string_array names,
                        struct list_remote_topics_response *out)
 {
@@ -53,15 +34,12 @@ int remote_topics_load(struct cli *c, struct string_array names,
     int32_t room = 0, hidden_count = 0;
 
     do {
-        int exit = remote_call(c, API_LIST_REMOTE_TOPICS, &request, out);
 
-        if (exit != CLI_OK) {
-            return exit;
+        CLI_TRY(remote_call(c, API_LIST_REMOTE_TOPICS, &request, out));
+        CLI_TRY(cli_check_kafka(c, BYTES("object store"), out->error_code, out->error_message));
+        for (int32_t i = 0; i < out->topics.len; i++) {
+            (void)ARRAY_APPEND(c->arena, all.at, all.len, room, out->topics.at[i]);
         }
-        if (out->error_code != KAFKA_NONE) {
-            return cli_fail_kafka(c, BYTES("object store"), out->error_code, out->error_message);
-        }
-        append(c->arena, &all, &room, &out->topics);
         hidden_count += out->hidden_count;
         request.after = out->next;
     } while (out->next.at != NULL && !c->arena->exhausted);

@@ -24,14 +24,9 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
                                                       .skips_acls = cli_has(c, CLI_OPT_SKIP),
                                                       .validate_only =
                                                           reads_offsets || r->is_dry_run};
-    int exit = remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, out);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    if (out->error_code != KAFKA_NONE) {
-        return cli_fail_kafka(c, bytes_of(what), out->error_code, out->error_message);
-    }
+    CLI_TRY(remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, out));
+    CLI_TRY(cli_check_kafka(c, bytes_of(what), out->error_code, out->error_message));
     if (out->corrupt_count > 0) {
         restore_report_count(r, cli_fail(c, CLI_PARTLY, "the newest %d snapshots of %s are corrupt",
                                          out->corrupt_count, what));
@@ -44,31 +39,62 @@ static int ask(struct restore_report *r, struct bytes cluster, bool reads_offset
     return CLI_OK;
 }
 
+static struct restore_remote_snapshot_response_kind
+schemas_of(const struct restore_remote_snapshot_response *response)
+{
+    for (int32_t i = 0; i < response->kinds.len; i++) {
+        if (bytes_equal(response->kinds.at[i].name, BYTES("schemas"))) {
+            return response->kinds.at[i];
+        }
+    }
+    return (struct restore_remote_snapshot_response_kind){0};
+}
+
+int restore_check_schemas(struct cli *c, struct bytes cluster)
+{
+    struct restore_remote_snapshot_request request = {
+        .cluster = cluster, .skips_acls = true, .validate_only = true};
+    struct restore_remote_snapshot_response response;
+
+    CLI_TRY(remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, &response));
+    CLI_TRY(cli_check_kafka(c, BYTES("checking the old cluster's schemas"), response.error_code,
+                            response.error_message));
+    struct bytes refusal = schemas_of(&response).refusal;
+
+    if (refusal.at == NULL) {
+        return CLI_OK;
+    }
+    if (bytes_starts_with(refusal, BYTES("An id is reserved"))) {
+        return cli_fail(c, CLI_REFUSED, "nothing was restored: %.*s", BYTES_ARG(refusal));
+    }
+    return cli_fail(c, CLI_REFUSED,
+                    "nothing was restored: this cluster has other schemas under the ids or "
+                    "versions of cluster %.*s, so records could be decoded with the wrong "
+                    "schema\n  restore into a cluster without those schemas; if the topics "
+                    "do not use this registry, add --accept-schema-conflicts",
+                    BYTES_ARG(cluster));
+}
+
 /* `is_restored`: the snapshot was applied, or would be. */
 static void warn_about_schemas(struct cli *c,
                                const struct restore_remote_snapshot_response *response,
                                bool is_restored)
 {
-    struct restore_remote_snapshot_response_kind schemas = {0};
+    struct restore_remote_snapshot_response_kind schemas = schemas_of(response);
 
-    for (int32_t i = 0; i < response->kinds.len; i++) {
-        schemas = bytes_equal(response->kinds.at[i].name, BYTES("schemas")) ? response->kinds.at[i]
-                                                                            : schemas;
-    }
     if (schemas.refusal.at != NULL) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: this cluster's schemas conflict with the old cluster's, so "
-                       "restored records may be decoded with the wrong schema");
+        cli_note(c,
+                 "warning: this cluster's schemas conflict with the old cluster's, so "
+                 "restored records may be decoded with the wrong schema");
     } else if (!is_restored && schemas.added > 0) {
-        (void)cli_fail(
-            c, CLI_OK,
-            "warning: this cluster lacks %d schemas of the old cluster; --all restores them",
-            schemas.added);
+        cli_note(c,
+                 "warning: this cluster lacks %d schemas of the old cluster; --all restores them",
+                 schemas.added);
     } else {
-        (void)cli_fail(c, CLI_OK, "%s",
-                       response->written_ms < 0
-                           ? "without a snapshot, any schemas are missing"
-                           : "any schemas that were registered after the snapshot are missing");
+        cli_note(c, "%s",
+                 response->written_ms < 0
+                     ? "without a snapshot, any schemas are missing"
+                     : "any schemas that were registered after the snapshot are missing");
     }
 }
 
@@ -76,21 +102,15 @@ int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapsho
 {
     struct restore_remote_snapshot_request request = {.cluster = cluster, .validate_only = true};
     struct restore_remote_snapshot_response response;
-    int exit = remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, &response);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(remote_call(c, API_RESTORE_REMOTE_SNAPSHOT, &request, &response));
+    CLI_TRY(cli_check_kafka(c, BYTES("checking the old cluster's ACLs"), response.error_code,
+                            response.error_message));
     out->protections = response.protections;
     out->exists = response.written_ms >= 0;
     out->has_acls = out->exists && response.corrupt_count == 0;
-    if (response.error_code == KAFKA_NONE) {
-        warn_about_schemas(c, &response, false);
-    }
-    return response.error_code == KAFKA_NONE
-               ? CLI_OK
-               : cli_fail_kafka(c, BYTES("checking the old cluster's ACLs"), response.error_code,
-                                response.error_message);
+    warn_about_schemas(c, &response, false);
+    return CLI_OK;
 }
 
 bool restore_metadata(struct restore_report *r, struct bytes cluster, struct snapshot_findings *out)
@@ -110,10 +130,10 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster, struct sna
 
         row.is_refused = kind->refusal.at != NULL;
         if (kind->left_out > 0) {
-            (void)cli_fail(r->cli, CLI_OK,
-                           "%d %.*s of the snapshot are left out, because they may have been "
-                           "deleted since an earlier restore; --again adds them",
-                           kind->left_out, BYTES_ARG(kind->name));
+            cli_note(r->cli,
+                     "%d %.*s of the snapshot are left out, because they may have been "
+                     "deleted since an earlier restore; --again adds them",
+                     kind->left_out, BYTES_ARG(kind->name));
         }
         if ((row.is_refused || kind->left_out > 0) && bytes_equal(kind->name, BYTES("acls"))) {
             out->protections = response.protections;

@@ -13,6 +13,8 @@ struct snapshot_findings {
         has_acls; /* false if it is missing, or if a newer one is corrupt and the user was not told */
 };
 
+/* Fails if a schema id or version of that cluster means another schema here. Changes nothing; returns an exit status. */
+int restore_check_schemas(struct cli *c, struct bytes cluster);
 /* Reads the snapshot, and warns about missing schemas. Changes nothing; returns an exit status. */
 int restore_inspect_metadata(struct cli *c, struct bytes cluster, struct snapshot_findings *out);
 /* Restores ACLs, quotas, group settings and schemas, and fills *out, which must be zeroed. Returns false if no topic may be restored,

@@ -5,6 +5,7 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "base/sort.h"
 #include "schema/check_object_store.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/nodes.h"
@@ -12,7 +13,7 @@
 #include <stdlib.h>
 
 struct trial {
-    int32_t broker;
+    int32_t broker; /* must be first, for sorting */
     int64_t took_ms;
     struct check_object_store_response result;
 };
@@ -48,18 +49,16 @@ static int ask(struct cli *c, struct trial *t, struct check_object_store_request
 
 static int try_each(struct cli *c, struct trial *trials, int32_t count)
 {
-    int exit = CLI_OK;
-
-    for (int32_t i = 0; i < count && exit == CLI_OK; i++) {
+    for (int32_t i = 0; i < count; i++) {
         uint64_t began_us = env_now_us(c->env);
-        exit = ask(c, &trials[i],
-                   (struct check_object_store_request){.probe_id = (int64_t)env_random(c->env),
-                                                       .writes = true,
-                                                       .reads = true,
-                                                       .deletes = true});
+        CLI_TRY(ask(c, &trials[i],
+                    (struct check_object_store_request){.probe_id = (int64_t)env_random(c->env),
+                                                        .writes = true,
+                                                        .reads = true,
+                                                        .deletes = true}));
         trials[i].took_ms = (int64_t)((env_now_us(c->env) - began_us) / US_PER_MS);
     }
-    return exit;
+    return CLI_OK;
 }
 
 static int try_together(struct cli *c, struct trial *trials, int32_t count)
@@ -73,22 +72,19 @@ static int try_together(struct cli *c, struct trial *trials, int32_t count)
     if (end - writer < 2) {
         return CLI_OK;
     }
-    int exit = ask(c, writer, (struct check_object_store_request){.probe_id = id, .writes = true});
-    for (struct trial *t = writer + 1; t < end && exit == CLI_OK && has_passed(writer); t++) {
+    CLI_TRY(ask(c, writer, (struct check_object_store_request){.probe_id = id, .writes = true}));
+    for (struct trial *t = writer + 1; t < end && has_passed(writer); t++) {
         if (!has_passed(t)) {
             continue;
         }
-        exit = ask(c, t, (struct check_object_store_request){.probe_id = id, .reads = true});
+        CLI_TRY(ask(c, t, (struct check_object_store_request){.probe_id = id, .reads = true}));
         if (t->result.is_missing) {
             t->result.problem = arena_format(
                 c->arena, "it does not see what broker %d wrote: give all brokers the same store",
                 writer->broker);
         }
     }
-    return exit == CLI_OK
-               ? ask(c, writer,
-                     (struct check_object_store_request){.probe_id = id, .deletes = true})
-               : exit;
+    return ask(c, writer, (struct check_object_store_request){.probe_id = id, .deletes = true});
 }
 
 static int print(struct cli *c, const struct trial *trials, int32_t count)
@@ -114,26 +110,16 @@ static int print(struct cli *c, const struct trial *trials, int32_t count)
             cli_cell(table, t->result.problem);
         }
     }
-    int exit = cli_table_end(table);
-    return exit == CLI_OK && !all_passed ? CLI_CHECK : exit;
-}
-
-static int by_broker(const void *a, const void *b)
-{
-    const struct trial *x = a, *y = b;
-
-    return (x->broker > y->broker) - (x->broker < y->broker);
+    CLI_TRY(cli_table_end(table));
+    return all_passed ? CLI_OK : CLI_CHECK;
 }
 
 int command_remote_check(struct cli *c)
 {
     struct metadata_response m = {0};
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? cluster_topics(c, c->arena, &BYTES_NULL, 0, &m) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(cluster_topics(c, c->arena, &BYTES_NULL, 0, &m));
     struct trial *trials = ARENA_ARRAY(c->arena, struct trial, m.brokers.len);
     if (trials == NULL || m.brokers.len == 0) {
         return cli_fail(c, CLI_REFUSED, "%s",
@@ -142,12 +128,10 @@ int command_remote_check(struct cli *c)
     for (int32_t i = 0; i < m.brokers.len; i++) {
         trials[i].broker = m.brokers.at[i].node_id;
     }
-    qsort(trials, (size_t)m.brokers.len, sizeof(*trials), by_broker);
-    exit = try_each(c, trials, m.brokers.len);
-    exit = exit == CLI_OK ? try_together(c, trials, m.brokers.len) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    exit = print(c, trials, m.brokers.len);
+    qsort(trials, (size_t)m.brokers.len, sizeof(*trials), sort_compare_i32);
+    CLI_TRY(try_each(c, trials, m.brokers.len));
+    CLI_TRY(try_together(c, trials, m.brokers.len));
+    int exit = print(c, trials, m.brokers.len);
+
     return cluster_report_fenced(c) > 0 && exit == CLI_OK ? CLI_PARTLY : exit;
 }

@@ -25,12 +25,9 @@ int command_remote_list(struct cli *c)
         {"CLUSTER", "cluster", CLI_TEXT}, {"FOLDER", "folder", CLI_TEXT},
     };
     struct list_remote_topics_response list;
-    int exit = cli_connect(c);
 
-    exit = exit == CLI_OK ? remote_topics_load(c, (struct string_array){NULL, -1}, &list) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(remote_topics_load(c, (struct string_array){NULL, -1}, &list));
     struct cli_table *t = cli_table_begin(c, columns, COUNT_OF(columns));
 
     for (int32_t i = 0; i < list.topics.len; i++) {
@@ -45,9 +42,9 @@ int command_remote_list(struct cli *c)
             cli_cell(t, topic->folder);
         }
     }
-    exit = cli_table_end(t);
-    if (exit == CLI_OK && remote_topics_report_hidden(c, &list) != CLI_OK) {
+    CLI_TRY(cli_table_end(t));
+    if (remote_topics_report_hidden(c, &list) != CLI_OK) {
         return list.topics.len > 0 ? CLI_PARTLY : CLI_DENIED;
     }
-    return exit;
+    return CLI_OK;
 }

@@ -38,18 +38,13 @@ int command_remote_reclaim(struct cli *c)
     if (cli_has(c, CLI_OPT_ALL) == (c->argument_count > 0)) {
         return cli_fail(c, CLI_USAGE, "name the topics to reclaim, or use --all");
     }
-    int exit = cli_connect(c);
-
-    if (exit == CLI_OK && !request.ignores_heartbeat && !request.validate_only) {
+    CLI_TRY(cli_connect(c));
+    if (!request.ignores_heartbeat && !request.validate_only) {
         (void)fputs("checking that no running cluster uses the objects, which can take a minute\n",
                     cli_err(c));
     }
-    exit = exit == CLI_OK ? remote_call(c, API_RECLAIM_REMOTE_TOPICS, &request, &response) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
-    return response.error_code == KAFKA_NONE
-               ? print_topics(c, &response.topics)
-               : cli_fail_kafka(c, BYTES("cannot reclaim"), response.error_code,
-                                response.error_message);
+    CLI_TRY(remote_call(c, API_RECLAIM_REMOTE_TOPICS, &request, &response));
+    CLI_TRY(
+        cli_check_kafka(c, BYTES("cannot reclaim"), response.error_code, response.error_message));
+    return print_topics(c, &response.topics);
 }

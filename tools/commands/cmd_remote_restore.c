@@ -6,15 +6,13 @@
  */
 #include "tools/cli/cli_internal.h"
 
+#include "base/hex.h"
 #include "schema/restore_remote_topic.h"
 #include "tools/admin/acls.h"
 #include "tools/admin/cluster.h"
 #include "tools/admin/remote_logs.h"
 #include "tools/admin/remote_topics.h"
-#include "tools/admin/restore_schemas.h"
 #include "tools/admin/restore_snapshot.h"
-
-#include <ctype.h>
 
 enum { HEARTBEAT_POLL_MS = 500, MS_PER_SECOND = 1000, READ_ONLY_VERSION = 1 };
 
@@ -90,12 +88,10 @@ static int choose_named(struct restore *r, struct bytes name)
 static void mention_left_out(struct restore *r, const struct list_remote_topics_response_topic *t)
 {
     if (is(t, "deleted") && is_from(r, t)) {
-        (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because it was deleted",
-                       BYTES_ARG(t->name));
+        cli_note(r->cli, "%.*s is left out, because it was deleted", BYTES_ARG(t->name));
     } else if (!is_unusable(t) && !is_restored(t)) {
-        (void)cli_fail(r->cli, CLI_OK, "%.*s is left out, because its cluster is %.*s",
-                       BYTES_ARG(t->name),
-                       BYTES_ARG(t->cluster.len > 0 ? t->cluster : BYTES("unknown")));
+        cli_note(r->cli, "%.*s is left out, because its cluster is %.*s", BYTES_ARG(t->name),
+                 BYTES_ARG(t->cluster.len > 0 ? t->cluster : BYTES("unknown")));
     }
 }
 
@@ -144,12 +140,12 @@ static int await_expiry(struct cli *c, const struct list_remote_topics_response_
             return CLI_INTERRUPTED;
         }
         is_last = env_now_us(c->env) >= until_us;
-        int exit = remote_topics_load(c, (struct string_array){NULL, 0}, &list);
+        CLI_TRY(remote_topics_load(c, (struct string_array){NULL, 0}, &list));
         const struct list_remote_topics_response_cluster *now =
-            exit == CLI_OK ? remote_cluster_find(&list, first->name) : NULL;
+            remote_cluster_find(&list, first->name);
 
         if (now == NULL) {
-            return exit;
+            return CLI_OK;
         }
         if (now->heartbeat_ms != first->heartbeat_ms) {
             return cli_fail(
@@ -164,10 +160,7 @@ static int await_expiry(struct cli *c, const struct list_remote_topics_response_
 
 static int check_clusters(struct restore *r)
 {
-    int exit = CLI_OK;
-
-    for (int32_t k = 0;
-         k < r->list.clusters.len && exit == CLI_OK && !cli_has(r->cli, CLI_OPT_FORCE); k++) {
+    for (int32_t k = 0; k < r->list.clusters.len && !cli_has(r->cli, CLI_OPT_FORCE); k++) {
         const struct list_remote_topics_response_cluster *cluster = &r->list.clusters.at[k];
         bool is_used = false;
 
@@ -176,15 +169,29 @@ static int check_clusters(struct restore *r)
                                   bytes_equal(r->chosen[i].cluster, cluster->name));
         }
         if (is_used && cli_has(r->cli, CLI_OPT_DRY_RUN) && cluster->alive_ms > 0) {
-            (void)cli_fail(
-                r->cli, CLI_OK,
-                "warning: cluster %.*s ran a moment ago; a restore is refused while it runs",
-                BYTES_ARG(cluster->name));
+            cli_note(r->cli,
+                     "warning: cluster %.*s ran a moment ago; a restore is refused while it runs",
+                     BYTES_ARG(cluster->name));
         } else if (is_used && !cli_has(r->cli, CLI_OPT_DRY_RUN)) {
-            exit = await_expiry(r->cli, cluster);
+            CLI_TRY(await_expiry(r->cli, cluster));
         }
     }
-    return exit;
+    return CLI_OK;
+}
+
+/* Topics that this cluster has already are not checked, so a command that was overridden once can be repeated. */
+static int check_schemas(struct restore *r)
+{
+    for (int32_t k = 0; k < r->list.clusters.len; k++) {
+        bool is_used = false;
+
+        for (int32_t i = 0; i < r->count; i++) {
+            is_used |= bytes_equal(r->chosen[i].cluster, r->list.clusters.at[k].name) &&
+                       !is_restored(&r->chosen[i]) && !is(&r->chosen[i], "local");
+        }
+        CLI_TRY(is_used ? restore_check_schemas(r->cli, r->list.clusters.at[k].name) : CLI_OK);
+    }
+    return CLI_OK;
 }
 
 /* ---- topics ---- */
@@ -198,13 +205,12 @@ static void report_gaps(struct cli *c, struct bytes topic, int32_t index,
         const struct restore_remote_topic_response_gap *gap = &p->gaps.at[i];
 
         left -= gap->end_offset - gap->start_offset;
-        (void)cli_fail(c, CLI_OK,
-                       "%.*s[%d]: the offsets from %" PRId64 " to %" PRId64 " have no object",
-                       BYTES_ARG(topic), index, gap->start_offset, gap->end_offset - 1);
+        cli_note(c, "%.*s[%d]: the offsets from %" PRId64 " to %" PRId64 " have no object",
+                 BYTES_ARG(topic), index, gap->start_offset, gap->end_offset - 1);
     }
     if (left > 0) {
-        (void)cli_fail(c, CLI_OK, "%.*s[%d]: %" PRId64 " later offsets have no object",
-                       BYTES_ARG(topic), index, left);
+        cli_note(c, "%.*s[%d]: %" PRId64 " later offsets have no object", BYTES_ARG(topic), index,
+                 left);
     }
     (void)fprintf(cli_err(c), "  %s\n",
                   cli_has(c, CLI_OPT_ACCEPT_LOSS)
@@ -229,8 +235,7 @@ static void report_partitions(struct restore *r, struct bytes topic,
         }
     }
     for (int32_t i = 0; response->error_code == KAFKA_NONE && i < response->notes.len; i++) {
-        (void)cli_fail(c, CLI_OK, "warning: %.*s: %.*s", BYTES_ARG(topic),
-                       BYTES_ARG(response->notes.at[i]));
+        cli_note(c, "warning: %.*s: %.*s", BYTES_ARG(topic), BYTES_ARG(response->notes.at[i]));
     }
 }
 
@@ -249,10 +254,10 @@ static int check_unknown_acls(struct restore *r, const struct list_remote_topics
     const struct list_remote_topics_response_cluster *source =
         remote_cluster_find(&r->list, t->cluster);
     struct acl_entries acls = {0};
-    int exit = acls_load_if_enabled(r->cli, &acls);
 
-    if (exit != CLI_OK || (acls.at == NULL && (source == NULL || source->has_no_authorizer))) {
-        return exit;
+    CLI_TRY(acls_load_if_enabled(r->cli, &acls));
+    if (acls.at == NULL && (source == NULL || source->has_no_authorizer)) {
+        return CLI_OK;
     }
     return cli_fail(r->cli, CLI_REFUSED,
                     "%.*s is not restored, because the ACLs that protected it are unknown\n  add "
@@ -291,18 +296,14 @@ static int check_metadata(struct restore *r, const struct list_remote_topics_res
         return CLI_OK;
     }
     if (t->cluster.len == 0) {
-        (void)cli_fail(c, CLI_OK,
-                       "warning: the cluster of %.*s is unknown, so no schemas are restored for it",
-                       BYTES_ARG(t->name));
+        cli_note(c, "warning: the cluster of %.*s is unknown, so no schemas are restored for it",
+                 BYTES_ARG(t->name));
         return cli_has(c, CLI_OPT_SKIP) ? CLI_OK : check_unknown_acls(r, t);
     }
     if (!cli_has(c, CLI_OPT_ALL) && !bytes_equal(t->cluster, r->checked_cluster)) {
         r->checked_cluster = BYTES_NULL;
-        int exit = restore_inspect_metadata(c, t->cluster, &r->snapshot);
 
-        if (exit != CLI_OK) {
-            return exit;
-        }
+        CLI_TRY(restore_inspect_metadata(c, t->cluster, &r->snapshot));
         r->checked_cluster = t->cluster;
     }
     if (!r->snapshot.exists && !cli_has(c, CLI_OPT_ACCEPT_LOSS)) {
@@ -337,15 +338,11 @@ static int restore_topic(struct restore *r, const struct list_remote_topics_resp
         return report_refused(r, t->name, exit);
     }
     do {
-        exit = remote_call(c, API_RESTORE_REMOTE_TOPIC, &request, &response);
-    } while (exit == CLI_OK &&
-             (response.error_code == KAFKA_COORDINATOR_NOT_AVAILABLE ||
+        CLI_TRY(remote_call(c, API_RESTORE_REMOTE_TOPIC, &request, &response));
+    } while ((response.error_code == KAFKA_COORDINATOR_NOT_AVAILABLE ||
               response.error_code == KAFKA_NOT_CONTROLLER ||
               response.error_code == KAFKA_REQUEST_TIMED_OUT) &&
              client_retry(c->client, &retry));
-    if (exit != CLI_OK) {
-        return exit;
-    }
     report_partitions(r, t->name, &response);
     if (response.error_code == KAFKA_NONE) {
         return CLI_OK;
@@ -364,13 +361,13 @@ static int await_readable(struct cli *c, struct bytes name)
 
     cluster_await_topic(c, name);
     do {
-        int exit = cluster_topic(c, c->arena, name, &topic);
+        CLI_TRY(cluster_topic(c, c->arena, name, &topic));
         const struct describe_remote_logs_response_partition *logs =
-            exit == CLI_OK ? remote_logs_of_topic(c, &topic) : NULL;
+            remote_logs_of_topic(c, &topic);
         int32_t loaded = 0;
 
         if (logs == NULL) {
-            return exit != CLI_OK ? exit : cli_fail(c, CLI_REFUSED, "out of memory");
+            return cli_no_memory(c);
         }
         cause = BYTES("its leaders are still loading the lists of objects");
         for (int32_t i = 0; i < topic.partitions.len; i++) {
@@ -415,32 +412,25 @@ static void restore_topics(struct restore *r)
 static int choose(struct restore *r, struct bytes *cluster)
 {
     struct cli *c = r->cli;
-    int exit = remote_topics_load(c, (struct string_array){NULL, -1}, &r->list);
 
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(remote_topics_load(c, (struct string_array){NULL, -1}, &r->list));
     r->chosen = ARENA_ARRAY(c->arena, struct list_remote_topics_response_topic,
                             r->list.topics.len + c->argument_count);
     if (r->chosen == NULL) {
         return cli_fail(c, CLI_REFUSED, "out of memory for the list of topics");
     }
-    for (int i = 0; i < c->argument_count && exit == CLI_OK; i++) {
-        exit = choose_named(r, c->arguments[i]);
+    for (int i = 0; i < c->argument_count; i++) {
+        CLI_TRY(choose_named(r, c->arguments[i]));
     }
-    return c->argument_count == 0 ? choose_all(r, cluster) : exit;
+    return c->argument_count == 0 ? choose_all(r, cluster) : CLI_OK;
 }
 
 static bool parse_history(struct bytes text, uint32_t *out)
 {
-    for (size_t i = 0; i < text.len; i++) {
-        if (!isxdigit(text.at[i])) {
-            return false;
-        }
-        *out = *out << 4 |
-               (uint32_t)(isdigit(text.at[i]) ? text.at[i] - '0' : tolower(text.at[i]) - 'a' + 10);
-    }
-    return text.len == 2 * sizeof(*out) && *out != 0;
+    int64_t id = text.len == 2 * sizeof(*out) ? hex_number(text, 0, text.len) : -1;
+
+    *out = (uint32_t)id;
+    return id > 0;
 }
 
 int command_remote_restore(struct cli *c)
@@ -466,19 +456,15 @@ int command_remote_restore(struct cli *c)
         return cli_fail(c, CLI_USAGE,
                         "--history needs 8 hexadecimal digits, one topic and --read-only");
     }
-    int exit = cli_connect(c);
-
-    exit = exit == CLI_OK ? choose(&r, &cluster) : exit;
-    if (exit == CLI_OK && cli_has(c, CLI_OPT_READ_ONLY) &&
+    CLI_TRY(cli_connect(c));
+    CLI_TRY(choose(&r, &cluster));
+    if (cli_has(c, CLI_OPT_READ_ONLY) &&
         client_version(c->client, CLIENT_ANY_BROKER, API_RESTORE_REMOTE_TOPIC) <
             READ_ONLY_VERSION) {
         return cli_fail(c, CLI_REFUSED, "this broker does not support --read-only; upgrade it");
     }
-    exit = exit == CLI_OK && !cli_has(c, CLI_OPT_READ_ONLY) ? check_clusters(&r) : exit;
-    exit = exit == CLI_OK ? restore_check_schemas(c, &r.list, r.chosen, r.count) : exit;
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_has(c, CLI_OPT_READ_ONLY) ? CLI_OK : check_clusters(&r));
+    CLI_TRY(cli_has(c, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) ? CLI_OK : check_schemas(&r));
     restore_report_begin(&r.report, c);
     if (cli_has(c, CLI_OPT_ALL) && r.list.hidden_count > 0) {
         restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));
