@@ -21,17 +21,17 @@ struct listing {
     struct bytes folder;
 };
 
-static struct listing *listing_of(struct bucket_task *t)
+static struct listing *listing_of(struct task *t)
 {
     return CONTAINER_OF(folder_reader_of(t), struct listing, reader);
 }
 
-static void respond(struct bucket_task *t)
+static void respond(struct task *t)
 {
     struct listing *l = listing_of(t);
 
-    l->out->error_code = bucket_task_error(t, &l->out->error_message);
-    bucket_task_respond(t);
+    l->out->error_code = store_task_error(t, &l->out->error_message);
+    store_task_respond(t);
 }
 
 /* A long name is incomplete in its folder's name, so until the manifest is read, a match of the beginning must do. */
@@ -66,7 +66,7 @@ static bool is_visible(struct listing *l, struct bytes name)
 static struct list_remote_topics_response_topic describe(struct listing *l)
 {
     const struct folder_reader *r = &l->reader;
-    struct bucket_task *t = &l->reader.clusters.task;
+    struct task *t = &l->reader.clusters.store.task;
     const struct remote_folder_record *own = own_folder(l);
     const struct restored_topic_record *restored =
         image_restored_topic(l->rq->image, r->folder.topic_id);
@@ -74,7 +74,7 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
         &r->clusters, &r->folder, r->owner, r->has_manifest ? r->manifest.cluster_id : BYTES_NULL);
     struct list_remote_topics_response_topic out = {
         .name =
-            r->has_manifest ? arena_copy(&t->arena, r->manifest.topic_name) : r->folder.topic_name,
+            r->has_manifest ? arena_copy(t->arena, r->manifest.topic_name) : r->folder.topic_name,
         .folder = l->folder,
         .is_unlisted = user.cluster != NULL && !other_cluster_uses(user.cluster, &r->folder),
         .cluster = user.cluster == NULL ? BYTES("") : user.cluster->name,
@@ -100,31 +100,65 @@ static struct list_remote_topics_response_topic describe(struct listing *l)
     return out;
 }
 
-static void manifest_read(struct bucket_task *t);
+static task_step clusters_read, folders_listed, owner_read, manifest_read;
 static void read_next(struct listing *l);
 
-static void owner_read(struct bucket_task *t)
+void handle_list_remote_topics(struct request *rq, const struct list_remote_topics_request *in,
+                               struct list_remote_topics_response *out)
 {
-    if (t->err == OK && bytes_equal(folder_reader_of(t)->owner, REMOTE_OWNER_NOBODY)) {
-        read_next(listing_of(t));
-    } else if (t->err == OK) {
-        folder_reader_read(folder_reader_of(t), 0, false, manifest_read);
-    } else {
-        respond(t);
+    struct listing *l = ARENA_NEW(rq->arena, struct listing);
+
+    if (l != NULL) {
+        l->rq = rq;
+        l->in = in;
+        l->out = out;
+        folder_reader_serve(&l->reader, rq);
+        other_clusters_read(&l->reader.clusters, clusters_read);
     }
+}
+
+static void clusters_read(struct task *t)
+{
+    struct listing *l = listing_of(t);
+    const struct other_clusters *all = &l->reader.clusters;
+
+    if (t->err != OK) {
+        respond(t);
+        return;
+    }
+    l->out->clusters = list_remote_topics_response_clusters_new(t->arena, all->count);
+    for (int32_t i = 0; i < l->out->clusters.len; i++) {
+        l->out->clusters.at[i] = (struct list_remote_topics_response_cluster){
+            .name = all->at[i].name,
+            .heartbeat_ms = all->at[i].has_heartbeat ? all->at[i].heartbeat.written_ms : -1,
+            .has_no_authorizer = all->at[i].has_heartbeat && all->at[i].heartbeat.has_no_authorizer,
+            .watch_ms = other_cluster_watch_ms(&all->at[i]),
+            .alive_ms = other_cluster_alive_ms(&all->at[i], t->core->wall_ms)};
+    }
+    l->out->topics.at = list_remote_topics_response_topics_new(t->arena, PAGE_TOPICS).at;
+    if (l->in->names.len == 0) {
+        respond(t);
+    } else {
+        store_task_list(t, BYTES(REMOTE_TOPICS_FOLDER), folders_listed);
+    }
+}
+
+static void folders_listed(struct task *t)
+{
+    read_next(listing_of(t));
 }
 
 static void read_next(struct listing *l)
 {
-    struct bucket_task *t = &l->reader.clusters.task;
+    struct task *t = &l->reader.clusters.store.task;
     size_t prefix_len = BYTES(REMOTE_TOPICS_FOLDER).len;
 
-    while (t->err == OK && !t->arena.exhausted && l->entry_at < t->entry_count &&
+    while (t->err == OK && !t->arena->exhausted && l->entry_at < store_task_of(t)->entry_count &&
            !request_abandoned(l->rq)) {
-        struct bytes key = t->entries[l->entry_at++].key;
+        struct bytes key = store_task_of(t)->entries[l->entry_at++].key;
 
         if (l->read_count == PAGE_TOPICS) {
-            l->out->next = t->entries[l->entry_at - 2].key;
+            l->out->next = store_task_of(t)->entries[l->entry_at - 2].key;
             break;
         }
         l->folder = bytes_slice(key, prefix_len, key.len - prefix_len - 1);
@@ -140,7 +174,18 @@ static void read_next(struct listing *l)
     respond(t);
 }
 
-static void manifest_read(struct bucket_task *t)
+static void owner_read(struct task *t)
+{
+    if (t->err == OK && bytes_equal(folder_reader_of(t)->owner, REMOTE_OWNER_NOBODY)) {
+        read_next(listing_of(t));
+    } else if (t->err == OK) {
+        folder_reader_read(folder_reader_of(t), 0, false, manifest_read);
+    } else {
+        respond(t);
+    }
+}
+
+static void manifest_read(struct task *t)
 {
     struct listing *l = listing_of(t);
 
@@ -153,49 +198,4 @@ static void manifest_read(struct bucket_task *t)
         }
     }
     read_next(l);
-}
-
-static void folders_listed(struct bucket_task *t)
-{
-    read_next(listing_of(t));
-}
-
-static void clusters_read(struct bucket_task *t)
-{
-    struct listing *l = listing_of(t);
-    const struct other_clusters *all = &l->reader.clusters;
-
-    if (t->err != OK) {
-        respond(t);
-        return;
-    }
-    l->out->clusters = list_remote_topics_response_clusters_new(&t->arena, all->count);
-    for (int32_t i = 0; i < l->out->clusters.len; i++) {
-        l->out->clusters.at[i] = (struct list_remote_topics_response_cluster){
-            .name = all->at[i].name,
-            .heartbeat_ms = all->at[i].has_heartbeat ? all->at[i].heartbeat.written_ms : -1,
-            .has_no_authorizer = all->at[i].has_heartbeat && all->at[i].heartbeat.has_no_authorizer,
-            .watch_ms = other_cluster_watch_ms(&all->at[i]),
-            .alive_ms = other_cluster_alive_ms(&all->at[i], t->core->wall_ms)};
-    }
-    l->out->topics.at = list_remote_topics_response_topics_new(&t->arena, PAGE_TOPICS).at;
-    if (l->in->names.len == 0) {
-        respond(t);
-    } else {
-        bucket_task_list(t, BYTES(REMOTE_TOPICS_FOLDER), folders_listed);
-    }
-}
-
-void handle_list_remote_topics(struct request *rq, const struct list_remote_topics_request *in,
-                               struct list_remote_topics_response *out)
-{
-    struct listing *l = ARENA_NEW(rq->arena, struct listing);
-
-    if (l != NULL) {
-        l->rq = rq;
-        l->in = in;
-        l->out = out;
-        folder_reader_serve(&l->reader, rq);
-        other_clusters_read(&l->reader.clusters, clusters_read);
-    }
 }

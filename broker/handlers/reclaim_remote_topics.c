@@ -24,7 +24,7 @@ struct reclaim {
     char owner[REMOTE_OWNER_BYTES + 1];
 };
 
-static struct reclaim *reclaim_of(struct bucket_task *t)
+static struct reclaim *reclaim_of(struct task *t)
 {
     return CONTAINER_OF(folder_reader_of(t), struct reclaim, reader);
 }
@@ -33,15 +33,15 @@ static void respond(struct reclaim *r, enum kafka_error error, struct bytes mess
 {
     r->out->error_code = error;
     r->out->error_message = message;
-    bucket_task_respond(&r->reader.clusters.task);
+    store_task_respond(&r->reader.clusters.store.task);
 }
 
 /* Responds if the last step has failed, or the client has left. */
-static bool has_ended(struct bucket_task *t)
+static bool has_ended(struct task *t)
 {
     struct bytes message = BYTES_NULL;
     enum kafka_error error = request_abandoned(reclaim_of(t)->rq) ? KAFKA_REQUEST_TIMED_OUT
-                                                                  : bucket_task_error(t, &message);
+                                                                  : store_task_error(t, &message);
 
     if (error != KAFKA_NONE) {
         respond(reclaim_of(t), error, message);
@@ -52,122 +52,6 @@ static bool has_ended(struct bucket_task *t)
 static const struct remote_folder_record *current_folder(const struct reclaim *r)
 {
     return remote_folder_of(r->rq->image, r->change.reclaimed_topics.at[r->at]);
-}
-
-static void recorded(struct bucket_task *t)
-{
-    if (!has_ended(t)) {
-        respond(reclaim_of(t), reclaim_of(t)->changed.error_code, BYTES_NULL);
-    }
-}
-
-static void write_owners(struct bucket_task *t)
-{
-    struct reclaim *r = reclaim_of(t);
-
-    if (has_ended(t)) {
-        return;
-    }
-    if (r->at-- > 0) {
-        remote_owner_key(current_folder(r), &r->key);
-        bucket_task_put(t, remote_key_view(&r->key),
-                        remote_owner_text(r->change.owner_id, r->owner), write_owners);
-    } else {
-        bucket_task_call(t, BROKER_CALL_ANY,
-                         (struct broker_call){
-                             .api = API_ALTER_REMOTE_FOLDERS, .in = &r->change, .out = &r->changed},
-                         recorded);
-    }
-}
-
-static void watched(struct bucket_task *t)
-{
-    struct reclaim *r = reclaim_of(t);
-    const struct other_clusters *all = &r->reader.clusters;
-
-    if (has_ended(t)) {
-        return;
-    }
-    for (int32_t i = 0; i < all->count; i++) {
-        bool is_self =
-            bytes_equal(all->at[i].name, r->own_name) && store_access(t->core) == STORE_GRANTED;
-
-        if (all->at[i].is_running && !is_self) {
-            respond(r, KAFKA_POLICY_VIOLATION,
-                    arena_format(&t->arena,
-                                 "Another cluster, %.*s, is running and uses these objects. Stop "
-                                 "it first; --force ends its uploads.",
-                                 BYTES_ARG(all->at[i].name)));
-            return;
-        }
-    }
-    write_owners(t);
-}
-
-static void owner_read(struct bucket_task *t);
-
-static void read_owners(struct reclaim *r)
-{
-    if (r->at < r->out->topics.len) {
-        r->reader.folder = *current_folder(r);
-        folder_reader_read_owner(&r->reader, owner_read);
-    } else if (r->in->validate_only) {
-        respond(r, KAFKA_NONE, BYTES_NULL);
-    } else if (r->in->ignores_heartbeat) {
-        write_owners(&r->reader.clusters.task);
-    } else {
-        other_clusters_watch(&r->reader.clusters, watched);
-    }
-}
-
-static void owner_read(struct bucket_task *t)
-{
-    struct reclaim *r = reclaim_of(t);
-    const struct remote_folder_record *folder = &r->reader.folder;
-    struct reclaim_remote_topics_response_topic *out = &r->out->topics.at[r->at++];
-    bool is_owned = remote_folder_is_owned(r->rq->image, folder);
-    bool is_taken = r->reader.owner.at != NULL &&
-                    !cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
-
-    if (has_ended(t)) {
-        return;
-    }
-    out->state = !is_owned ? BYTES("read-only") : is_taken ? BYTES("taken") : BYTES("local");
-    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
-        struct other_cluster *c = &r->reader.clusters.at[i];
-
-        if (bytes_equal(c->name, r->own_name)
-                ? store_access(t->core) != STORE_GRANTED
-                : (!is_owned || is_taken) && other_cluster_uses(c, folder)) {
-            c->is_watched = true;
-            out->cluster = c->name;
-        }
-    }
-    read_owners(r);
-}
-
-static void clusters_read(struct bucket_task *t)
-{
-    struct reclaim *r = reclaim_of(t);
-
-    if (has_ended(t)) {
-        return;
-    }
-    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
-        const struct other_cluster *c = &r->reader.clusters.at[i];
-
-        if (c->has_heartbeat && bytes_equal(c->name, r->own_name)) {
-            r->change.reclaim_term = c->heartbeat.reclaim_term;
-        }
-    }
-    r->change.owner_id = cluster_name_id(r->own_name);
-    r->change.accepts_loss = r->in->accepts_loss;
-    r->change.forgets_store = store_access(t->core) == STORE_WRONG;
-    if (r->change.forgets_store && (!r->in->accepts_loss || r->in->names.len >= 0)) {
-        respond(r, KAFKA_POLICY_VIOLATION, bytes_of(store_access_failure(STORE_WRONG)));
-    } else {
-        read_owners(r);
-    }
 }
 
 /* Returns false after it has set an error. */
@@ -199,6 +83,9 @@ static bool choose_topics(struct reclaim *r)
     return !rq->arena->exhausted;
 }
 
+static task_step clusters_read, owner_read, watched, write_owners, recorded;
+static void read_owners(struct reclaim *r);
+
 void handle_reclaim_remote_topics(struct request *rq,
                                   const struct reclaim_remote_topics_request *in,
                                   struct reclaim_remote_topics_response *out)
@@ -222,5 +109,121 @@ void handle_reclaim_remote_topics(struct request *rq,
         folder_reader_serve(&r->reader, rq);
         r->reader.clusters.includes_own = true;
         other_clusters_read(&r->reader.clusters, clusters_read);
+    }
+}
+
+static void clusters_read(struct task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
+        const struct other_cluster *c = &r->reader.clusters.at[i];
+
+        if (c->has_heartbeat && bytes_equal(c->name, r->own_name)) {
+            r->change.reclaim_term = c->heartbeat.reclaim_term;
+        }
+    }
+    r->change.owner_id = cluster_name_id(r->own_name);
+    r->change.accepts_loss = r->in->accepts_loss;
+    r->change.forgets_store = store_access(t->core) == STORE_WRONG;
+    if (r->change.forgets_store && (!r->in->accepts_loss || r->in->names.len >= 0)) {
+        respond(r, KAFKA_POLICY_VIOLATION, bytes_of(store_access_failure(STORE_WRONG)));
+    } else {
+        read_owners(r);
+    }
+}
+
+static void read_owners(struct reclaim *r)
+{
+    if (r->at < r->out->topics.len) {
+        r->reader.folder = *current_folder(r);
+        folder_reader_read_owner(&r->reader, owner_read);
+    } else if (r->in->validate_only) {
+        respond(r, KAFKA_NONE, BYTES_NULL);
+    } else if (r->in->ignores_heartbeat) {
+        write_owners(&r->reader.clusters.store.task);
+    } else {
+        other_clusters_watch(&r->reader.clusters, watched);
+    }
+}
+
+static void owner_read(struct task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+    const struct remote_folder_record *folder = &r->reader.folder;
+    struct reclaim_remote_topics_response_topic *out = &r->out->topics.at[r->at++];
+    bool is_owned = remote_folder_is_owned(r->rq->image, folder);
+    bool is_taken = r->reader.owner.at != NULL &&
+                    !cluster_is_owner(r->rq->image, folder->owner_id, r->reader.owner);
+
+    if (has_ended(t)) {
+        return;
+    }
+    out->state = !is_owned ? BYTES("read-only") : is_taken ? BYTES("taken") : BYTES("local");
+    for (int32_t i = 0; i < r->reader.clusters.count; i++) {
+        struct other_cluster *c = &r->reader.clusters.at[i];
+
+        if (bytes_equal(c->name, r->own_name)
+                ? store_access(t->core) != STORE_GRANTED
+                : (!is_owned || is_taken) && other_cluster_uses(c, folder)) {
+            c->is_watched = true;
+            out->cluster = c->name;
+        }
+    }
+    read_owners(r);
+}
+
+static void watched(struct task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+    const struct other_clusters *all = &r->reader.clusters;
+
+    if (has_ended(t)) {
+        return;
+    }
+    for (int32_t i = 0; i < all->count; i++) {
+        bool is_self =
+            bytes_equal(all->at[i].name, r->own_name) && store_access(t->core) == STORE_GRANTED;
+
+        if (all->at[i].is_running && !is_self) {
+            respond(r, KAFKA_POLICY_VIOLATION,
+                    arena_format(t->arena,
+                                 "Another cluster, %.*s, is running and uses these objects. Stop "
+                                 "it first; --force ends its uploads.",
+                                 BYTES_ARG(all->at[i].name)));
+            return;
+        }
+    }
+    write_owners(t);
+}
+
+static void write_owners(struct task *t)
+{
+    struct reclaim *r = reclaim_of(t);
+
+    if (has_ended(t)) {
+        return;
+    }
+    if (r->at-- > 0) {
+        remote_owner_key(current_folder(r), &r->key);
+        store_task_put(t, remote_key_view(&r->key), remote_owner_text(r->change.owner_id, r->owner),
+                       write_owners);
+    } else {
+        task_call(t,
+                  (struct task_call){.to = task_controller(),
+                                     .api = API_ALTER_REMOTE_FOLDERS,
+                                     .in = &r->change,
+                                     .out = &r->changed},
+                  recorded);
+    }
+}
+
+static void recorded(struct task *t)
+{
+    if (!has_ended(t)) {
+        respond(reclaim_of(t), reclaim_of(t)->changed.error_code, BYTES_NULL);
     }
 }

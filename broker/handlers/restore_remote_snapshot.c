@@ -10,8 +10,8 @@
 #include "broker/image/restored_topics.h"
 #include "broker/image/schema_missing.h"
 #include "broker/restore/backup_records.h"
-#include "broker/restore/bucket_task.h"
 #include "broker/restore/cluster_files.h"
+#include "broker/restore/store_task.h"
 #include "broker/security/acl_lockout.h"
 #include "broker/security/peer_login.h"
 #include "schema/apply_restore.h"
@@ -19,11 +19,11 @@
 enum { CHUNK_BYTES = 512 << 10, RECORD_ARENA_BYTES = 16 << 20 };
 
 struct snapshot_restore {
-    struct bucket_task task;
+    struct store_task store;
     struct request *rq;
     const struct restore_remote_snapshot_request *in;
     struct restore_remote_snapshot_response *out;
-    uint32_t entry_at; /* counts down */
+    uint32_t entry_at; /* the listing is read from its end */
     bool is_second_read;
     bool is_recorded;
     int32_t earlier_kinds; /* bits of the kinds that an earlier restore has completed */
@@ -32,19 +32,19 @@ struct snapshot_restore {
     struct apply_restore_response applied;
 };
 
-static struct snapshot_restore *restore_of(struct bucket_task *t)
+static struct snapshot_restore *restore_of(struct task *t)
 {
-    return CONTAINER_OF(t, struct snapshot_restore, task);
+    return CONTAINER_OF(t, struct snapshot_restore, store.task);
 }
 
-static void respond(struct bucket_task *t)
+static void respond(struct task *t)
 {
     struct restore_remote_snapshot_response *out = restore_of(t)->out;
 
     if (t->err != OK) {
-        out->error_code = bucket_task_error(t, &out->error_message);
+        out->error_code = store_task_error(t, &out->error_message);
     }
-    bucket_task_respond(t);
+    store_task_respond(t);
 }
 
 static enum err next_record(struct snapshot_restore *s, struct bytes *rest,
@@ -61,7 +61,8 @@ static bool is_skipped(const struct snapshot_restore *s, const struct backup_rec
     return r->kind == BACKUP_ACLS && s->in->skips_acls;
 }
 
-/* What is missing of these kinds was deleted on purpose. A newer snapshot may add schemas and settings, but no rights. */
+/* Returns the kinds that an earlier restore has completed; their missing records were deleted on purpose. A newer snapshot may add
+ * schemas and settings again, but no ACLs. */
 static int32_t earlier_kinds(const struct snapshot_restore *s)
 {
     const struct restored_snapshot_record *r =
@@ -95,46 +96,6 @@ static bool describe_completion(struct snapshot_restore *s, struct apply_restore
         }
     }
     return in->completed_kinds != s->earlier_kinds;
-}
-
-/* Sends a run of records, and skips the kinds that were refused. */
-static void send_chunk(struct bucket_task *t)
-{
-    struct snapshot_restore *s = restore_of(t);
-    struct apply_restore_request in;
-    struct backup_record r;
-
-    if (t->err != OK || s->applied.error_code != KAFKA_NONE) {
-        s->out->error_code = s->applied.error_code;
-        s->out->error_message = s->applied.error_message;
-        respond(t);
-        return;
-    }
-    apply_restore_request_init(&in);
-    for (struct bytes rest = s->rest; rest.len > 0 && in.records.len < CHUNK_BYTES;
-         s->rest = rest) {
-        if (next_record(s, &rest, &r) != OK) {
-            bucket_task_fail(t, ERR_NOMEM, "out of memory for a record of the snapshot");
-            respond(t);
-            return;
-        }
-        if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r) &&
-            !is_left_out(s, (int)r.kind)) {
-            in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
-                                        in.records.len + r.encoded.len};
-        } else if (in.records.len > 0) {
-            break;
-        }
-    }
-    if (in.records.len == 0 && !describe_completion(s, &in)) {
-        respond(t);
-    } else {
-        bucket_task_call(
-            t, BROKER_CALL_ANY,
-            (struct broker_call){
-                .api = API_APPLY_RESTORE, .in = &in, .out = &s->applied, .arena = &s->scratch},
-            send_chunk);
-    }
 }
 
 /* A snapshot of this cluster itself has the right schemas for the ids that are missing here. */
@@ -174,7 +135,7 @@ static void count_record(struct snapshot_restore *s, const struct backup_record 
 static void add_protection(struct snapshot_restore *s,
                            const struct access_control_entry_record *acl)
 {
-    const struct config *config = s->task.core->config;
+    const struct config *config = s->store.task.core->config;
     struct restore_remote_snapshot_response_protections *all = &s->out->protections;
 
     if (acl->resource_type == ACL_TOPIC &&
@@ -213,13 +174,13 @@ static struct bytes describe_lockout(const struct acl_lockout *l, struct arena *
 static enum err check_acls(struct snapshot_restore *s, struct bytes rest)
 {
     struct restore_remote_snapshot_response_kind *kind = &s->out->kinds.at[BACKUP_ACLS];
-    const struct core *c = s->task.core;
+    const struct core *c = s->store.task.core;
     struct acl_lockout lockout = {
         .local = acl_index_of(s->rq->image),
         .user = &s->rq->caller,
         .nodes_use_default = node_has_others(c->node) && !peer_login_is_super_user(c) &&
                              config_bool(c->config, CONFIG_ALLOW_EVERYONE_IF_NO_ACL_FOUND)};
-    struct arena *arena = &s->task.arena;
+    struct arena *arena = s->store.task.arena;
     struct backup_record r;
 
     s->out->protections.at =
@@ -250,14 +211,16 @@ static enum err read_metadata(struct snapshot_restore *s)
     struct metadata_backup backup;
     struct backup_record r;
 
-    s->out->kinds = restore_remote_snapshot_response_kinds_new(&s->task.arena, BACKUP_KIND_COUNT);
-    if (s->task.arena.exhausted) {
+    s->out->kinds =
+        restore_remote_snapshot_response_kinds_new(s->store.task.arena, BACKUP_KIND_COUNT);
+    if (s->store.task.arena->exhausted) {
         return fail(ERR_NOMEM, "out of memory");
     }
     for (int i = 0; i < BACKUP_KIND_COUNT; i++) {
         s->out->kinds.at[i].name = bytes_of(names[i]);
     }
-    TRY(cluster_file_read(s->task.content, &s->task.arena, &metadata_backup_message, &backup));
+    TRY(cluster_file_read(s->store.content, s->store.task.arena, &metadata_backup_message,
+                          &backup));
     for (struct bytes rest = backup.records; rest.len > 0;) {
         TRY(next_record(s, &rest, &r));
         if (!is_skipped(s, &r)) {
@@ -288,7 +251,7 @@ static enum err read_offsets(struct snapshot_restore *s)
 {
     struct offsets_backup backup;
 
-    TRY(cluster_file_read(s->task.content, &s->task.arena, &offsets_backup_message, &backup));
+    TRY(cluster_file_read(s->store.content, s->store.task.arena, &offsets_backup_message, &backup));
     for (int32_t i = 0; i < backup.groups.len; i++) {
         struct offsets_backup_offsets *offsets = &backup.groups.at[i].offsets;
         int32_t kept = 0;
@@ -296,7 +259,7 @@ static enum err read_offsets(struct snapshot_restore *s)
         for (int32_t k = 0; k < offsets->len; k++) {
             struct offsets_backup_offset o = offsets->at[k];
             const struct restored_topic_record *topic =
-                image_restored_topic(s->task.core->image, o.topic_id);
+                image_restored_topic(s->store.task.core->image, o.topic_id);
 
             if (topic != NULL && bytes_equal(topic->source, s->in->cluster) &&
                 o.partition_index >= 0 && o.partition_index < topic->partitions.len) {
@@ -306,60 +269,19 @@ static enum err read_offsets(struct snapshot_restore *s)
         }
         offsets->len = kept;
     }
-    s->out->offsets = message_bytes(&s->task.arena, &offsets_backup_message, 0, &backup);
+    s->out->offsets = message_bytes(s->store.task.arena, &offsets_backup_message, 0, &backup);
     return OK;
 }
 
-/* ---- finding the snapshot ---- */
+/* ---- the steps ---- */
 
-static void snapshot_read(struct bucket_task *t);
-
-static void read_newest(struct snapshot_restore *s)
-{
-    struct bucket_task *t = &s->task;
-
-    for (; t->err == OK && s->entry_at > 0; s->entry_at--) {
-        s->out->written_ms =
-            cluster_backup_time(t->entries[s->entry_at - 1].key,
-                                s->in->reads_offsets ? BACKUP_OFFSETS : BACKUP_METADATA);
-        if (s->out->written_ms >= 0) {
-            bucket_task_get_listed(t, t->entries[s->entry_at - 1], snapshot_read);
-            return;
-        }
-    }
-    s->out->written_ms = -1;
-    s->out->kinds.len = 0;
-    respond(t);
-}
-
-static void snapshot_read(struct bucket_task *t)
-{
-    struct snapshot_restore *s = restore_of(t);
-    enum err e = t->err != OK ? OK : s->in->reads_offsets ? read_offsets(s) : read_metadata(s);
-
-    if (e == ERR_CORRUPT) {
-        s->is_second_read = !s->is_second_read; /* the network may have caused it */
-        s->out->corrupt_count += !s->is_second_read;
-        s->entry_at -= !s->is_second_read;
-        read_newest(s);
-        return;
-    }
-    if (e != OK) {
-        bucket_task_fail(t, e, "the snapshot cannot be read: %s", err_cause(e));
-    }
-    send_chunk(t);
-}
-
-static void listed(struct bucket_task *t)
-{
-    restore_of(t)->entry_at = t->entry_count;
-    read_newest(restore_of(t));
-}
-
-static void deinit(struct bucket_task *t)
+static void deinit(struct task *t)
 {
     arena_deinit(&restore_of(t)->scratch);
 }
+
+static task_step listed, snapshot_read, send_chunk;
+static void read_newest(struct snapshot_restore *s);
 
 void handle_restore_remote_snapshot(struct request *rq,
                                     const struct restore_remote_snapshot_request *in,
@@ -375,7 +297,91 @@ void handle_restore_remote_snapshot(struct request *rq,
     } else if (s != NULL) {
         *s = (struct snapshot_restore){.rq = rq, .in = in, .out = out};
         arena_init(&s->scratch, RECORD_ARENA_BYTES);
-        bucket_task_serve(&s->task, rq, deinit);
-        bucket_task_list(&s->task, cluster_folder(&s->task.arena, in->cluster), listed);
+        store_task_serve(&s->store, rq, deinit);
+        store_task_list(&s->store.task, cluster_folder(s->store.task.arena, in->cluster), listed);
+    }
+}
+
+static void listed(struct task *t)
+{
+    restore_of(t)->entry_at = store_task_of(t)->entry_count;
+    read_newest(restore_of(t));
+}
+
+static void read_newest(struct snapshot_restore *s)
+{
+    struct task *t = &s->store.task;
+
+    for (; t->err == OK && s->entry_at > 0; s->entry_at--) {
+        s->out->written_ms =
+            cluster_backup_time(store_task_of(t)->entries[s->entry_at - 1].key,
+                                s->in->reads_offsets ? BACKUP_OFFSETS : BACKUP_METADATA);
+        if (s->out->written_ms >= 0) {
+            store_task_get_listed(t, store_task_of(t)->entries[s->entry_at - 1], snapshot_read);
+            return;
+        }
+    }
+    s->out->written_ms = -1;
+    s->out->kinds.len = 0;
+    respond(t);
+}
+
+static void snapshot_read(struct task *t)
+{
+    struct snapshot_restore *s = restore_of(t);
+    enum err e = t->err != OK ? OK : s->in->reads_offsets ? read_offsets(s) : read_metadata(s);
+
+    if (e == ERR_CORRUPT) {
+        s->is_second_read = !s->is_second_read; /* the download may have been damaged */
+        s->out->corrupt_count += !s->is_second_read;
+        s->entry_at -= !s->is_second_read;
+        read_newest(s);
+        return;
+    }
+    if (e != OK) {
+        store_task_fail(t, e, "the snapshot cannot be read: %s", err_cause(e));
+    }
+    send_chunk(t);
+}
+
+/* Sends a run of records, and skips the kinds that were refused. */
+static void send_chunk(struct task *t)
+{
+    struct snapshot_restore *s = restore_of(t);
+    struct apply_restore_request in;
+    struct backup_record r;
+
+    if (t->err != OK || s->applied.error_code != KAFKA_NONE) {
+        s->out->error_code = s->applied.error_code;
+        s->out->error_message = s->applied.error_message;
+        respond(t);
+        return;
+    }
+    apply_restore_request_init(&in);
+    for (struct bytes rest = s->rest; rest.len > 0 && in.records.len < CHUNK_BYTES;
+         s->rest = rest) {
+        if (next_record(s, &rest, &r) != OK) {
+            store_task_fail(t, ERR_NOMEM, "out of memory for a record of the snapshot");
+            respond(t);
+            return;
+        }
+        if (s->out->kinds.at[r.kind].refusal.at == NULL && !is_skipped(s, &r) &&
+            !is_left_out(s, (int)r.kind)) {
+            in.records = (struct bytes){in.records.len == 0 ? r.encoded.at : in.records.at,
+                                        in.records.len + r.encoded.len};
+        } else if (in.records.len > 0) {
+            break;
+        }
+    }
+    if (in.records.len == 0 && !describe_completion(s, &in)) {
+        respond(t);
+    } else {
+        task_call(t,
+                  (struct task_call){.to = task_controller(),
+                                     .api = API_APPLY_RESTORE,
+                                     .in = &in,
+                                     .out = &s->applied,
+                                     .arena = &s->scratch},
+                  send_chunk);
     }
 }

@@ -7,6 +7,7 @@
 #include "schema/restore_remote_topic.h"
 #include "broker/handlers/handler.h"
 
+#include "base/log.h"
 #include "broker/controller/auto_create.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/remote_folders.h"
@@ -20,13 +21,13 @@ struct restore {
     struct restore_remote_topic_response *out;
     struct topic_draft draft;
     int32_t partition;
-    bool has_history; /* the one that the request names */
+    bool has_history; /* some partition has the history that the request names */
     struct remote_key key;
     char owner[REMOTE_OWNER_BYTES + 1];
     struct apply_restore_response applied;
 };
 
-static struct restore *restore_of(struct bucket_task *t)
+static struct restore *restore_of(struct task *t)
 {
     return CONTAINER_OF(folder_reader_of(t), struct restore, reader);
 }
@@ -35,18 +36,18 @@ static void respond(struct restore *r, enum kafka_error error, struct bytes mess
 {
     r->out->error_code = error;
     r->out->error_message = message;
-    bucket_task_respond(&r->reader.clusters.task);
+    store_task_respond(&r->reader.clusters.store.task);
 }
 
 /* Responds if the last step has failed, or if `e` is an error. */
-static bool has_failed(struct bucket_task *t, enum err e)
+static bool has_failed(struct task *t, enum err e)
 {
     struct bytes message = BYTES_NULL;
 
     if (t->err == OK && e != OK) {
-        bucket_task_fail(t, e, "%s", err_cause(e));
+        store_task_fail(t, e, "%s", err_cause(e));
     }
-    enum kafka_error error = bucket_task_error(t, &message);
+    enum kafka_error error = store_task_error(t, &message);
 
     if (error != KAFKA_NONE) {
         respond(restore_of(t), error, message);
@@ -54,52 +55,20 @@ static bool has_failed(struct bucket_task *t, enum err e)
     return error != KAFKA_NONE;
 }
 
-static void apply(struct bucket_task *t, bool validate_only, bucket_step *then)
+static void apply(struct task *t, bool validate_only, task_step *done)
 {
     struct restore *r = restore_of(t);
 
     r->draft.request.validate_only = validate_only;
-    bucket_task_call(
-        t, BROKER_CALL_ANY,
-        (struct broker_call){.api = API_APPLY_RESTORE, .in = &r->draft.request, .out = &r->applied},
-        then);
+    task_call(t,
+              (struct task_call){.to = task_controller(),
+                                 .api = API_APPLY_RESTORE,
+                                 .in = &r->draft.request,
+                                 .out = &r->applied},
+              done);
 }
 
-static void created(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-
-    if (!has_failed(t, OK)) {
-        respond(r, r->applied.error_code, r->applied.error_message);
-    }
-}
-
-static void owner_written(struct bucket_task *t)
-{
-    if (!has_failed(t, OK)) {
-        apply(t, false, created);
-    }
-}
-
-static void validated(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-
-    if (t->err != OK || r->applied.error_code != KAFKA_NONE || r->in->validate_only) {
-        created(t);
-        return;
-    }
-    if (r->in->is_read_only) {
-        apply(t, false, created);
-        return;
-    }
-    r->draft.request.owner_id = cluster_owner_id(r->rq->image, &t->arena);
-    remote_owner_key(&r->reader.folder, &r->key);
-    bucket_task_put(t, remote_key_view(&r->key),
-                    remote_owner_text(r->draft.request.owner_id, r->owner), owner_written);
-}
-
-/* Responds if that is not possible. */
+/* Takes the topic's name from its folder. Responds and returns false if the topic cannot be restored without a manifest. */
 static bool do_without_manifest(struct restore *r)
 {
     if (r->draft.guessed_count == 0 || !folder_reader_has_whole_name(&r->reader)) {
@@ -129,121 +98,19 @@ static bool may_be_running(const struct restore *r, const struct other_cluster *
                : other_cluster_alive_ms(cluster, r->rq->core->wall_ms) > 0;
 }
 
-static void folder_read(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-    struct topic_draft *d = &r->draft;
-    struct folder_user user =
-        other_clusters_user(&r->reader.clusters, &r->reader.folder, r->reader.owner, d->cluster_id);
-
-    if (has_failed(t, OK)) {
-        return;
-    }
-    if (r->in->history != 0 && !r->has_history) {
-        respond(r, KAFKA_INVALID_REQUEST,
-                BYTES("No partition of the topic has this history. Copy its id from 'weir cluster "
-                      "health'."));
-        return;
-    }
-    if (user.has_deleted || bytes_equal(r->reader.owner, REMOTE_OWNER_NOBODY) ||
-        folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
-        respond(r, KAFKA_POLICY_VIOLATION,
-                BYTES("The topic was deleted, or its tiering was disabled."));
-        return;
-    }
-    if (may_be_running(r, user.cluster)) {
-        respond(r, KAFKA_POLICY_VIOLATION,
-                arena_format(&t->arena,
-                             "The cluster %.*s is running and uses this topic. Stop it first, or "
-                             "use --read-only.",
-                             BYTES_ARG(user.cluster->name)));
-        return;
-    }
-    if (d->cluster_id.at == NULL && !do_without_manifest(r)) {
-        return;
-    }
-    r->out->partitions = d->partitions;
-    if (d->missing_offsets > 0 && !r->in->accepts_loss) {
-        respond(r, KAFKA_STORAGE_ERROR,
-                arena_format(&t->arena,
-                             "The objects of %" PRId64 " offsets are missing or incomplete.",
-                             d->missing_offsets));
-        return;
-    }
-    d->request.topic_id = r->reader.folder.topic_id;
-    d->request.folder_id = r->reader.folder.folder_id;
-    topic_draft_finish(d, t->core, user.cluster, r->in->replication_factor);
-    d->request.records = BYTES("");
-    d->request.is_read_only = r->in->is_read_only;
-    d->request.history = r->in->history;
-    r->out->notes = d->notes;
-    apply(t, true, validated);
-}
-
-static void partition_read(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-
-    if (has_failed(t, t->err != OK ? OK : topic_draft_add(&r->draft, &r->reader, r->partition))) {
-        return;
-    }
-    r->has_history |=
-        r->reader.has_manifest && r->reader.manifest.range.history == r->reader.history;
-    if (request_abandoned(r->rq)) {
-        bucket_task_respond(t);
-    } else if (++r->partition < r->draft.partitions.len) {
-        folder_reader_read(&r->reader, r->partition, true, partition_read);
-    } else {
-        folder_reader_read_owner(&r->reader, folder_read);
-    }
-}
-
-/* A partition that was just added may have objects that no manifest knows of. */
-static void folder_listed(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-    int64_t count = 1, number;
-
-    for (uint32_t i = 0; t->err == OK && i < t->entry_count; i++) {
-        struct bytes name = bytes_slice(t->entries[i].key, r->key.len, t->entries[i].key.len);
-
-        if (name.len > 1 && name.at[name.len - 1] == '/' &&
-            bytes_to_i64(bytes_slice(name, 0, name.len - 1), &number) == OK) {
-            count = MAX(count, MIN(number, INT32_MAX) + 1);
-        }
-    }
-    if (!has_failed(t, topic_draft_grow(&r->draft, count))) {
-        folder_reader_read(&r->reader, 0, true, partition_read);
-    }
-}
-
-static void clusters_read(struct bucket_task *t)
-{
-    struct restore *r = restore_of(t);
-
-    if (has_failed(t, OK)) {
-        return;
-    }
-    if (!r->in->validate_only && access_checked_topic(r->rq->image, REMOTE_STATE_TOPIC) == NULL) {
-        topic_auto_create(t->core, REMOTE_STATE_TOPIC);
-        respond(r, KAFKA_COORDINATOR_NOT_AVAILABLE,
-                BYTES("The topic __remote_log_state does not exist yet."));
-        return;
-    }
-    remote_topic_folder(&r->reader.folder, &r->key);
-    bucket_task_list(t, remote_key_view(&r->key), folder_listed);
-}
-
 static void describe_restored(struct restore *r, const struct restored_topic_record *record)
 {
     r->out->existed = true;
     r->out->partitions = restore_remote_topic_response_partitions_new(
-        &r->reader.clusters.task.arena, record->partitions.len);
+        r->reader.clusters.store.task.arena, record->partitions.len);
     for (int32_t i = 0; i < r->out->partitions.len; i++) {
         r->out->partitions.at[i].end_offset = record->partitions.at[i].end_offset;
     }
     respond(r, KAFKA_NONE, BYTES_NULL);
 }
+
+static task_step clusters_read, folder_listed, partition_read, folder_read, validated,
+    owner_written, created;
 
 void handle_restore_remote_topic(struct request *rq, const struct restore_remote_topic_request *in,
                                  struct restore_remote_topic_response *out)
@@ -258,7 +125,7 @@ void handle_restore_remote_topic(struct request *rq, const struct restore_remote
     r->out = out;
     folder_reader_serve(&r->reader, rq);
     r->reader.history = (uint32_t)in->history;
-    r->draft.arena = &r->reader.clusters.task.arena;
+    r->draft.arena = r->reader.clusters.store.task.arena;
     if (!folder_reader_select(&r->reader, in->folder)) {
         respond(r, KAFKA_INVALID_REQUEST, BYTES("This is not the name of a topic's folder."));
         return;
@@ -292,5 +159,149 @@ void handle_restore_remote_topic(struct request *rq, const struct restore_remote
                       "objects, run 'weir remote reclaim'."));
     } else {
         other_clusters_read(&r->reader.clusters, clusters_read);
+    }
+}
+
+static void clusters_read(struct task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (has_failed(t, OK)) {
+        return;
+    }
+    if (!r->in->validate_only && access_checked_topic(r->rq->image, REMOTE_STATE_TOPIC) == NULL) {
+        topic_auto_create(t->core, REMOTE_STATE_TOPIC);
+        respond(r, KAFKA_COORDINATOR_NOT_AVAILABLE,
+                BYTES("The topic __remote_log_state does not exist yet."));
+        return;
+    }
+    remote_topic_folder(&r->reader.folder, &r->key);
+    store_task_list(t, remote_key_view(&r->key), folder_listed);
+}
+
+/* A partition that was just added may have objects that no manifest knows of. */
+static void folder_listed(struct task *t)
+{
+    struct restore *r = restore_of(t);
+    int64_t count = 1, number;
+
+    for (uint32_t i = 0; t->err == OK && i < store_task_of(t)->entry_count; i++) {
+        struct bytes name = bytes_slice(store_task_of(t)->entries[i].key, r->key.len,
+                                        store_task_of(t)->entries[i].key.len);
+
+        if (name.len > 1 && name.at[name.len - 1] == '/' &&
+            bytes_to_i64(bytes_slice(name, 0, name.len - 1), &number) == OK) {
+            count = MAX(count, MIN(number, INT32_MAX) + 1);
+        }
+    }
+    if (!has_failed(t, topic_draft_grow(&r->draft, count))) {
+        folder_reader_read(&r->reader, 0, true, partition_read);
+    }
+}
+
+static void partition_read(struct task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (has_failed(t, t->err != OK ? OK : topic_draft_add(&r->draft, &r->reader, r->partition))) {
+        return;
+    }
+    log_debug("restore has read a partition",
+              "folder=%.*s partition=%d has_manifest=%d end=%" PRId64, BYTES_ARG(r->in->folder),
+              r->partition, r->reader.has_manifest,
+              r->draft.partitions.at[r->partition].end_offset);
+    r->has_history |=
+        r->reader.has_manifest && r->reader.manifest.range.history == r->reader.history;
+    if (request_abandoned(r->rq)) {
+        store_task_respond(t);
+    } else if (++r->partition < r->draft.partitions.len) {
+        folder_reader_read(&r->reader, r->partition, true, partition_read);
+    } else {
+        folder_reader_read_owner(&r->reader, folder_read);
+    }
+}
+
+static void folder_read(struct task *t)
+{
+    struct restore *r = restore_of(t);
+    struct topic_draft *d = &r->draft;
+    struct folder_user user =
+        other_clusters_user(&r->reader.clusters, &r->reader.folder, r->reader.owner, d->cluster_id);
+
+    if (has_failed(t, OK)) {
+        return;
+    }
+    if (r->in->history != 0 && !r->has_history) {
+        respond(r, KAFKA_INVALID_REQUEST,
+                BYTES("No partition of the topic has this history. Copy its id from 'weir cluster "
+                      "health'."));
+        return;
+    }
+    if (user.has_deleted || bytes_equal(r->reader.owner, REMOTE_OWNER_NOBODY) ||
+        folder_is_deleted_here(r->rq->image, &r->reader.folder)) {
+        respond(r, KAFKA_POLICY_VIOLATION,
+                BYTES("The topic was deleted, or its tiering was disabled."));
+        return;
+    }
+    if (may_be_running(r, user.cluster)) {
+        respond(r, KAFKA_POLICY_VIOLATION,
+                arena_format(t->arena,
+                             "The cluster %.*s is running and uses this topic. Stop it first, or "
+                             "use --read-only.",
+                             BYTES_ARG(user.cluster->name)));
+        return;
+    }
+    if (d->cluster_id.at == NULL && !do_without_manifest(r)) {
+        return;
+    }
+    r->out->partitions = d->partitions;
+    if (d->missing_offsets > 0 && !r->in->accepts_loss) {
+        respond(r, KAFKA_STORAGE_ERROR,
+                arena_format(t->arena,
+                             "The objects of %" PRId64 " offsets are missing or incomplete.",
+                             d->missing_offsets));
+        return;
+    }
+    d->request.topic_id = r->reader.folder.topic_id;
+    d->request.folder_id = r->reader.folder.folder_id;
+    topic_draft_finish(d, t->core, user.cluster, r->in->replication_factor);
+    d->request.records = BYTES("");
+    d->request.is_read_only = r->in->is_read_only;
+    d->request.history = r->in->history;
+    r->out->notes = d->notes;
+    apply(t, true, validated);
+}
+
+static void validated(struct task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (t->err != OK || r->applied.error_code != KAFKA_NONE || r->in->validate_only) {
+        created(t);
+        return;
+    }
+    if (r->in->is_read_only) {
+        apply(t, false, created);
+        return;
+    }
+    r->draft.request.owner_id = cluster_owner_id(r->rq->image, t->arena);
+    remote_owner_key(&r->reader.folder, &r->key);
+    store_task_put(t, remote_key_view(&r->key),
+                   remote_owner_text(r->draft.request.owner_id, r->owner), owner_written);
+}
+
+static void owner_written(struct task *t)
+{
+    if (!has_failed(t, OK)) {
+        apply(t, false, created);
+    }
+}
+
+static void created(struct task *t)
+{
+    struct restore *r = restore_of(t);
+
+    if (!has_failed(t, OK)) {
+        respond(r, r->applied.error_code, r->applied.error_message);
     }
 }

@@ -8,6 +8,7 @@
 #include "broker/objects/object_store.h"
 
 #include "base/backoff.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
@@ -56,6 +57,16 @@ static void set_result(struct object_request *r, enum err e, const char *why)
 
 static void finish(struct object_request *r)
 {
+    static const char *const verbs[] = {[OBJECT_PUT] = "PUT",
+                                        [OBJECT_GET] = "GET",
+                                        [OBJECT_DELETE] = "DELETE",
+                                        [OBJECT_LIST] = "LIST"};
+    struct bytes key = r->verb == OBJECT_DELETE ? r->remove.keys[0] : r->key;
+
+    log_debug("object store request ended",
+              "verb=%s key=%.*s attempts=%u ms=%" PRIu64 " error=\"%s\"", verbs[r->verb],
+              BYTES_ARG(key), r->attempts,
+              (r->progress.store->core->now_us - r->progress.submitted_us) / US_PER_MS, r->why);
     r->progress.state = IDLE;
     r->done(r->progress.store->core, r);
 }

@@ -35,11 +35,12 @@ struct remote_log {
 bool partition_is_tiered(const struct partition *p);
 /* Returns false if the remote log is unknown. A partition that is not tiered has no objects, and starts at its local start. */
 bool partition_remote_log(const struct partition *p, struct remote_log *out);
-/* The same for a reader. ERR_AGAIN: it is unknown, and `w` waits unless it is NULL. ERR_CLOSED: the partition is deleted. ERR_NOMEM. */
+/* Like partition_remote_log(), for a reader. ERR_AGAIN: the list is not loaded, and `w` waits unless it is NULL. ERR_CLOSED: the
+ * partition is deleted. ERR_NOMEM. */
 enum err partition_remote_await(struct partition *p, struct remote_wait *w, struct remote_log *out);
 /* i < object_count. */
 struct remote_summary partition_remote_summary(const struct partition *p, size_t i);
-/* The same with the key, which is written into `key`. That must have room for OBJECT_KEY_BYTES_MAX. */
+/* Like partition_remote_summary(), and also writes the object's key into `key`, which must have room for OBJECT_KEY_BYTES_MAX. */
 struct remote_object partition_remote_object(const struct partition *p, size_t i, char *key);
 /* Returns the first object that ends after `offset`, or object_count if there is none. */
 size_t partition_remote_find(const struct partition *p, const struct remote_log *log,

@@ -1,8 +1,9 @@
 /* broker/restore/cluster_backup.c: two independent cycles, so that a slow snapshot never delays a heartbeat.
  *
- *     heartbeat    on every node: read it and check the claim (store_claim.h); on the writer: put
- *     snapshot     for each series: encode, and if the content has changed, put, list, and delete the older generations
+ *     heartbeat    every node reads and checks it (store_claim.h); the writer then replaces it
+ *     snapshot     for each series, the writer encodes a snapshot; if that has changed, it is put and the old generations are deleted
  *
+ * A series is one kind of snapshot: metadata or group offsets. A generation is one snapshot of a series.
  * When the last tiered topic is gone, the snapshot cycle empties the cluster's folder. No step needs fencing: a deposed writer can only
  * add a slightly older snapshot, and never deletes one of the newest.
  */
@@ -12,7 +13,6 @@
 #include "base/mem.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
-#include "broker/image/config_view.h"
 #include "broker/image/image_records.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/leaders.h"
@@ -24,6 +24,7 @@
 #include "broker/restore/folder_release.h"
 #include "broker/restore/offsets_collector.h"
 #include "broker/restore/store_claim.h"
+#include "broker/tiering/tiering.h"
 
 #include <stdio.h>
 
@@ -41,22 +42,29 @@ enum {
 struct cycle {
     struct timer timer;
     uint64_t due_us;
-    bool is_running, is_outdated;   /* outdated: the metadata has changed while it ran */
+    enum {
+        CYCLE_IDLE,
+        CYCLE_RUNNING,
+        CYCLE_OUTDATED, /* running, but the metadata has changed, so the next run follows soon */
+    } state;
     char failure[OBJECT_WHY_BYTES]; /* empty: the last run succeeded */
 };
 
 struct cluster_backup {
     struct core *core;
     struct cycle heartbeat, snapshot;
-    struct store_claim claim;     /* its task serves the heartbeat cycle */
-    uint64_t read_us, written_us; /* of the heartbeat; 0: that is due */
+    struct store_claim claim; /* its task serves the heartbeat cycle */
+    uint64_t read_us,
+        written_us; /* when the heartbeat was last read and written; 0 makes that due */
     struct folder_release release;
     struct offsets_collector collector; /* its task serves the whole snapshot cycle */
 
     const struct image *image; /* of the running snapshot */
     struct bytes name;
     enum backup_series series;
-    uint64_t hash, written_hashes[BACKUP_SERIES_COUNT]; /* 0: unknown */
+    uint64_t hash,
+        written_hashes
+            [BACKUP_SERIES_COUNT]; /* of the running write, and the last of each series; 0: unknown */
     size_t metadata_bytes;
     bool is_metadata_current;
     bool is_folder_empty;
@@ -76,13 +84,22 @@ static bool is_writer(const struct core *c)
     return state != NULL && leader_of(state, 0).broker == c->node->broker_id;
 }
 
+/* Returns the owner of a task whose cycle must be running. */
+static struct cluster_backup *running_backup(struct task *t)
+{
+    struct cluster_backup *b = t->core->cluster_backup;
+
+    ASSERT((t == &b->claim.store.task ? b->heartbeat.state : b->snapshot.state) != CYCLE_IDLE);
+    return b;
+}
+
 static void schedule(struct cluster_backup *b, struct cycle *cycle, int64_t ms)
 {
     struct core *c = b->core;
     uint64_t us = (uint64_t)ms * US_PER_MS;
 
-    if (cycle->is_running) {
-        cycle->is_outdated = true;
+    if (cycle->state != CYCLE_IDLE) {
+        cycle->state = CYCLE_OUTDATED;
     } else if (!timer_pending(&cycle->timer) || c->now_us + us < cycle->due_us) {
         timer_wheel_cancel(&c->timers, &cycle->timer);
         cycle->due_us = c->now_us + us;
@@ -90,43 +107,41 @@ static void schedule(struct cluster_backup *b, struct cycle *cycle, int64_t ms)
     }
 }
 
-static void end_run(struct cluster_backup *b, struct cycle *cycle, struct bucket_task *t,
-                    int64_t ms)
+static void end_run(struct cluster_backup *b, struct cycle *cycle, struct task *t, int64_t ms)
 {
-    bool has_failed = t->err != OK;
+    bool has_failed = t->err != OK, is_outdated = cycle->state == CYCLE_OUTDATED;
 
     if (has_failed && cycle->failure[0] == '\0') {
         log_warn("cannot back up the cluster's state to the object store, retrying", "cause=\"%s\"",
-                 t->why);
+                 t->failure);
     }
-    (void)snprintf(cycle->failure, sizeof(cycle->failure), "%s", has_failed ? t->why : "");
-    bucket_task_clear(t);
-    cycle->is_running = false;
+    (void)snprintf(cycle->failure, sizeof(cycle->failure), "%s", has_failed ? t->failure : "");
+    store_task_clear(t);
+    cycle->state = CYCLE_IDLE;
     if (has_failed || !is_writer(b->core) ||
-        store_access(b->core) != STORE_GRANTED) { /* a change of leader does not change the image */
+        store_access(b->core) != STORE_GRANTED) { /* poll: leader changes are not in the image */
         ms = MIN(ms, has_failed ? RETRY_MS : WRITER_CHECK_MS);
     }
-    if (has_failed || cycle->is_outdated || has_folders(b->core->image)) {
-        schedule(b, cycle, cycle->is_outdated ? MIN(ms, SOON_MS) : ms);
+    if (has_failed || is_outdated || has_folders(b->core->image)) {
+        schedule(b, cycle, is_outdated ? MIN(ms, SOON_MS) : ms);
     }
-    cycle->is_outdated = false;
 }
 
 /* Returns a metadata snapshot in the task's arena. On failure the arena is marked as exhausted. */
-static struct bytes encode_metadata(struct bucket_task *t, const struct image *image)
+static struct bytes encode_metadata(struct task *t, const struct image *image)
 {
     struct bytes file = BYTES_NULL;
     struct buf records;
 
-    buf_init(&records, t->arena.bytes_max);
+    buf_init(&records, t->arena->bytes_max);
     if (backup_records_write(image, &records) == OK) {
         struct metadata_backup m = {.records = records.len == 0 ? BYTES("") : buf_view(&records)};
 
-        file = cluster_file_write(&t->arena, &metadata_backup_message, &m);
+        file = cluster_file_write(t->arena, &metadata_backup_message, &m);
     }
     t->core->cluster_backup->metadata_bytes = records.len;
     buf_deinit(&records);
-    t->arena.exhausted = t->arena.exhausted || file.at == NULL;
+    t->arena->exhausted = t->arena->exhausted || file.at == NULL;
     return file;
 }
 
@@ -139,7 +154,105 @@ static int64_t until_due_ms(const struct cluster_backup *b, uint64_t last_us)
     return last_us == 0 ? 0 : MAX(ms - (int64_t)((b->core->now_us - last_us) / US_PER_MS), 0);
 }
 
-static void end_heartbeat(struct bucket_task *t)
+static task_step claim_checked, first_snapshot_written, write_heartbeat, heartbeat_written,
+    end_heartbeat;
+
+static void check_heartbeat(struct timer *timer)
+{
+    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
+    struct core *c = b->core;
+    bool is_granted = store_access(c) == STORE_GRANTED;
+
+    if (is_granted) {
+        folder_release_poll(&b->release);
+    }
+    if (!has_folders(c->image) || registration_is_awaited(c) ||
+        (is_granted && until_due_ms(b, is_writer(c) ? b->written_us : b->read_us) > 0)) {
+        end_heartbeat(&b->claim.store.task);
+        return;
+    }
+    b->heartbeat.state = CYCLE_RUNNING;
+    b->read_us = c->now_us;
+    store_claim_check(&b->claim, is_writer(c), claim_checked);
+}
+
+/* Uploads wait for the first heartbeat. A snapshot precedes it, so that the store never has records without their ACLs and schemas. */
+static void claim_checked(struct task *t)
+{
+    struct core *c = t->core;
+    struct cluster_backup *b = running_backup(t);
+
+    if (b->claim.exists || !b->claim.may_write || !b->claim.is_writer || !has_folders(c->image)) {
+        write_heartbeat(t);
+        return;
+    }
+    b->written_ms = MAX(b->written_ms + 1, c->wall_ms);
+    b->is_folder_empty = false;
+    struct bytes key = cluster_backup_key(t->arena, cluster_own_name(c->image, t->arena),
+                                          BACKUP_METADATA, b->written_ms);
+
+    store_task_put(t, key, encode_metadata(t, c->image), first_snapshot_written);
+}
+
+static void first_snapshot_written(struct task *t)
+{
+    if (t->err == OK ||
+        t->err == ERR_NOMEM) { /* a snapshot that is too large must not stop uploads */
+        store_task_clear(t);
+        write_heartbeat(t);
+    } else {
+        end_heartbeat(t);
+    }
+}
+
+static void write_heartbeat(struct task *t)
+{
+    struct core *c = t->core;
+    struct cluster_backup *b = running_backup(t);
+    struct retention_limits defaults = retention_defaults(c, c->image);
+
+    if (!b->claim.may_write || !b->claim.is_writer || !has_folders(c->image) ||
+        (b->claim.is_current && until_due_ms(b, b->written_us) > 0)) {
+        end_heartbeat(t);
+        return;
+    }
+    struct cluster_heartbeat h = {
+        .written_ms = c->wall_ms,
+        .interval_ms = (int32_t)config_i64(c->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS),
+        .cluster_id = image_cluster_id(c->image),
+        .next_producer_id = metadata_producer_id_end(c->metadata),
+        .retention_ms = defaults.ms,
+        .retention_bytes = defaults.bytes,
+        .folders = cluster_heartbeat_folders_new(t->arena,
+                                                 remote_folders_summarize(c->image).owned_count)};
+
+    for (int32_t i = 0, count = 0; count < h.folders.len; i++) {
+        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
+
+        if (remote_folder_is_owned(c->image, r)) {
+            h.folders.at[count++] = (struct cluster_heartbeat_folder){
+                .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
+        }
+    }
+    store_claim_sign(&b->claim, &h);
+    b->written_us = c->now_us;
+    b->is_folder_empty = false;
+    store_task_put(t, cluster_heartbeat_key(t->arena, cluster_own_name(c->image, t->arena)),
+                   cluster_file_write(t->arena, &cluster_heartbeat_message, &h), heartbeat_written);
+}
+
+/* Access is granted only when the heartbeat has been read back. */
+static void heartbeat_written(struct task *t)
+{
+    if (t->err == OK && store_access(t->core) != STORE_GRANTED &&
+        !registration_is_awaited(t->core)) {
+        store_claim_check(&running_backup(t)->claim, true, end_heartbeat);
+    } else {
+        end_heartbeat(t);
+    }
+}
+
+static void end_heartbeat(struct task *t)
 {
     struct cluster_backup *b = t->core->cluster_backup;
     int64_t ms = until_due_ms(b, b->core->now_us), due_ms = until_due_ms(b, b->written_us);
@@ -158,104 +271,6 @@ static void end_heartbeat(struct bucket_task *t)
     end_run(b, &b->heartbeat, t, MIN(due_ms > 0 ? MIN(ms, due_ms) : ms, WRITER_CHECK_MS));
 }
 
-/* Access is granted only when the heartbeat has been read back. */
-static void heartbeat_written(struct bucket_task *t)
-{
-    if (t->err == OK && store_access(t->core) != STORE_GRANTED &&
-        !registration_is_awaited(t->core)) {
-        store_claim_check(&t->core->cluster_backup->claim, true, end_heartbeat);
-    } else {
-        end_heartbeat(t);
-    }
-}
-
-static void write_heartbeat(struct bucket_task *t)
-{
-    struct core *c = t->core;
-    struct cluster_backup *b = c->cluster_backup;
-    struct config_view view = config_view_of(c->config, c->image);
-    struct topic_settings defaults;
-
-    if (!b->claim.may_write || !b->claim.is_writer || !has_folders(c->image) ||
-        (b->claim.is_current && until_due_ms(b, b->written_us) > 0)) {
-        end_heartbeat(t);
-        return;
-    }
-    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &defaults);
-    struct cluster_heartbeat h = {
-        .written_ms = c->wall_ms,
-        .interval_ms = (int32_t)config_i64(c->config, CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS),
-        .cluster_id = image_cluster_id(c->image),
-        .next_producer_id = metadata_producer_id_end(c->metadata),
-        .retention_ms = defaults.retention_ms,
-        .retention_bytes = defaults.retention_bytes,
-        .folders = cluster_heartbeat_folders_new(&t->arena,
-                                                 remote_folders_summarize(c->image).owned_count)};
-
-    for (int32_t i = 0, count = 0; count < h.folders.len; i++) {
-        const struct remote_folder_record *r = image_record_at(c->image, RECORDS_REMOTE_FOLDER, i);
-
-        if (remote_folder_is_owned(c->image, r)) {
-            h.folders.at[count++] = (struct cluster_heartbeat_folder){
-                .topic_id = r->topic_id, .folder_id = r->folder_id, .deleted = r->deleted};
-        }
-    }
-    store_claim_sign(&b->claim, &h);
-    b->written_us = c->now_us;
-    b->is_folder_empty = false;
-    bucket_task_put(t, cluster_heartbeat_key(&t->arena, cluster_own_name(c->image, &t->arena)),
-                    cluster_file_write(&t->arena, &cluster_heartbeat_message, &h),
-                    heartbeat_written);
-}
-
-static void first_snapshot_written(struct bucket_task *t)
-{
-    if (t->err == OK ||
-        t->err == ERR_NOMEM) { /* a snapshot that is too large must not stop uploads */
-        bucket_task_clear(t);
-        write_heartbeat(t);
-    } else {
-        end_heartbeat(t);
-    }
-}
-
-/* Uploads wait for the first heartbeat. A snapshot precedes it, so that the store never has records without their ACLs and schemas. */
-static void claim_checked(struct bucket_task *t)
-{
-    struct core *c = t->core;
-    struct cluster_backup *b = c->cluster_backup;
-
-    if (b->claim.exists || !b->claim.may_write || !b->claim.is_writer || !has_folders(c->image)) {
-        write_heartbeat(t);
-        return;
-    }
-    b->written_ms = MAX(b->written_ms + 1, c->wall_ms);
-    b->is_folder_empty = false;
-    struct bytes key = cluster_backup_key(&t->arena, cluster_own_name(c->image, &t->arena),
-                                          BACKUP_METADATA, b->written_ms);
-
-    bucket_task_put(t, key, encode_metadata(t, c->image), first_snapshot_written);
-}
-
-static void check_heartbeat(struct timer *timer)
-{
-    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, heartbeat.timer);
-    struct core *c = b->core;
-    bool is_granted = store_access(c) == STORE_GRANTED;
-
-    if (is_granted) {
-        folder_release_poll(&b->release);
-    }
-    if (!has_folders(c->image) || registration_is_awaited(c) ||
-        (is_granted && until_due_ms(b, is_writer(c) ? b->written_us : b->read_us) > 0)) {
-        end_heartbeat(&b->claim.task);
-        return;
-    }
-    b->heartbeat.is_running = true;
-    b->read_us = c->now_us;
-    store_claim_check(&b->claim, is_writer(c), claim_checked);
-}
-
 static bool has_other_processes(const struct image *old, const struct image *now)
 {
     bool differs = image_broker_count(old) != image_broker_count(now);
@@ -267,29 +282,136 @@ static bool has_other_processes(const struct image *old, const struct image *now
     return differs;
 }
 
-static bool has_other_retention(const struct core *c, const struct image *old)
-{
-    struct config_view before = config_view_of(c->config, old),
-                       now = config_view_of(c->config, c->image);
-    struct topic_settings a, b;
-
-    topic_settings_resolve(&before, (struct own_configs){NULL, 0}, &a);
-    topic_settings_resolve(&now, (struct own_configs){NULL, 0}, &b);
-    return a.retention_ms != b.retention_ms || a.retention_bytes != b.retention_bytes;
-}
-
 /* ---- snapshots ---- */
 
-/* Uploaded records may refer to a new schema, whose id a restored cluster would otherwise give to another one. */
+/* Schedules an early snapshot after a metadata change, because uploaded records may need a new schema or ACL. */
 static void hurry_if_changed(struct cluster_backup *b)
 {
-    if (!b->is_metadata_current && !b->snapshot.is_running && has_folders(b->core->image)) {
+    if (!b->is_metadata_current && b->snapshot.state == CYCLE_IDLE && has_folders(b->core->image)) {
         schedule(b, &b->snapshot,
                  MAX(METADATA_MS, (int64_t)(b->metadata_bytes / METADATA_BYTES_PER_MS)));
     }
 }
 
-static void end_snapshot(struct bucket_task *t)
+static task_step offsets_collected, backup_written, delete_old, series_done, end_snapshot;
+static void write_if_changed(struct cluster_backup *b, enum backup_series series,
+                             struct bytes file);
+
+static void take_snapshot(struct timer *timer)
+{
+    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, snapshot.timer);
+    struct task *t = &b->collector.store.task;
+    struct core *c = b->core;
+    bool may_write = is_writer(c) && store_access(c) == STORE_GRANTED &&
+                     !remote_folders_summarize(c->image).is_copy;
+
+    if (!may_write || !has_folders(c->image)) { /* the stored snapshots may change */
+        memset(b->written_hashes, 0, sizeof(b->written_hashes));
+        b->is_metadata_current = false;
+    }
+    if (!may_write || (!has_folders(c->image) && b->is_folder_empty)) {
+        end_snapshot(t);
+        return;
+    }
+    b->snapshot.state = CYCLE_RUNNING;
+    b->image = image_ref(c->image);
+    b->name = cluster_own_name(b->image, t->arena);
+    b->is_folder_empty = !has_folders(b->image) && b->heartbeat.state == CYCLE_IDLE;
+    if (!has_folders(b->image)) {
+        b->series = BACKUP_OFFSETS; /* so that series_done() ends the run */
+        b->snapshot.state = b->heartbeat.state == CYCLE_IDLE ? CYCLE_RUNNING : CYCLE_OUTDATED;
+        store_task_list(t, cluster_folder(t->arena, b->name), delete_old);
+    } else if (b->is_metadata_current) {
+        offsets_collect(&b->collector, b->image, offsets_collected);
+    } else {
+        b->is_metadata_current = true;
+        write_if_changed(b, BACKUP_METADATA, encode_metadata(t, b->image));
+    }
+}
+
+static void offsets_collected(struct task *t)
+{
+    struct cluster_backup *b = running_backup(t);
+
+    if (t->err == OK) {
+        write_if_changed(
+            b, BACKUP_OFFSETS,
+            cluster_file_write(t->arena, &offsets_backup_message, &b->collector.backup));
+    } else {
+        end_snapshot(t);
+    }
+}
+
+static void write_if_changed(struct cluster_backup *b, enum backup_series series, struct bytes file)
+{
+    struct task *t = &b->collector.store.task;
+
+    b->series = series;
+    b->hash = file.at == NULL ? 0 : bytes_hash(file, 0);
+    if (b->hash != 0 && b->hash == b->written_hashes[series]) {
+        series_done(t);
+        return;
+    }
+    b->written_ms = MAX(b->written_ms + 1, b->core->wall_ms);
+    store_task_put(t, cluster_backup_key(t->arena, b->name, series, b->written_ms), file,
+                   backup_written);
+}
+
+static void backup_written(struct task *t)
+{
+    struct cluster_backup *b = running_backup(t);
+
+    b->written_hashes[b->series] = t->err == OK ? b->hash : 0;
+    if (t->err == OK) {
+        store_task_list(t, cluster_folder(t->arena, b->name), delete_old);
+    } else {
+        end_snapshot(t);
+    }
+}
+
+/* Deletes the listed objects, except the newest generations and the heartbeat while there are tiered topics. */
+static void delete_old(struct task *t)
+{
+    struct cluster_backup *b = running_backup(t);
+    struct bytes *keys = ARENA_ARRAY(t->arena, struct bytes, OBJECT_DELETE_KEYS_MAX);
+    bool keeps = has_folders(b->image);
+    uint32_t count = 0, seen = 0;
+
+    for (uint32_t i = b->collector.store.entry_count;
+         t->err == OK && keys != NULL && i > 0 && count < OBJECT_DELETE_KEYS_MAX; i--) {
+        struct bytes key = b->collector.store.entries[i - 1].key;
+        int64_t ms = cluster_backup_time(key, b->series);
+
+        if (ms > b->written_ms) { /* a clock was ahead; the next key must sort after this one */
+            b->written_ms = ms;
+            b->written_hashes[b->series] = 0;
+            b->is_metadata_current = false;
+        }
+        if (object_key_is_valid(key) && (!keeps || (ms >= 0 && ++seen > GENERATIONS))) {
+            keys[count++] = key;
+        }
+    }
+    if (count > 0) {
+        store_task_delete(t, keys, count, series_done);
+    } else {
+        series_done(t);
+    }
+}
+
+static void series_done(struct task *t)
+{
+    struct cluster_backup *b = running_backup(t);
+
+    if (t->err == OK && b->series == BACKUP_METADATA) {
+        arena_reset(t->arena); /* each series may use the whole arena */
+        b->name = cluster_own_name(b->image, t->arena);
+        offsets_collect(&b->collector, b->image, offsets_collected);
+    } else {
+        end_snapshot(t);
+    }
+}
+
+static void end_snapshot(struct task *t)
 {
     struct cluster_backup *b = t->core->cluster_backup;
 
@@ -303,124 +425,6 @@ static void end_snapshot(struct bucket_task *t)
     end_run(b, &b->snapshot, t,
             config_i64(b->core->config, CONFIG_WEIR_REMOTE_SNAPSHOT_INTERVAL_MS));
     hurry_if_changed(b);
-}
-
-static void offsets_collected(struct bucket_task *t);
-
-static void series_done(struct bucket_task *t)
-{
-    struct cluster_backup *b = t->core->cluster_backup;
-
-    if (t->err == OK && b->series == BACKUP_METADATA) {
-        arena_reset(&t->arena); /* so that each series has the whole of it */
-        b->name = cluster_own_name(b->image, &t->arena);
-        offsets_collect(&b->collector, b->image, offsets_collected);
-    } else {
-        end_snapshot(t);
-    }
-}
-
-/* Deletes the listed objects, except the newest generations and the heartbeat while there are tiered topics. */
-static void delete_old(struct bucket_task *t)
-{
-    struct cluster_backup *b = t->core->cluster_backup;
-    struct bytes *keys = ARENA_ARRAY(&t->arena, struct bytes, OBJECT_DELETE_KEYS_MAX);
-    bool keeps = has_folders(b->image);
-    uint32_t count = 0, seen = 0;
-
-    for (uint32_t i = t->entry_count;
-         t->err == OK && keys != NULL && i > 0 && count < OBJECT_DELETE_KEYS_MAX; i--) {
-        struct bytes key = t->entries[i - 1].key;
-        int64_t ms = cluster_backup_time(key, b->series);
-
-        if (ms >
-            b->written_ms) { /* from a clock that was ahead; the next generation must sort after it */
-            b->written_ms = ms;
-            b->written_hashes[b->series] = 0;
-            b->is_metadata_current = false;
-        }
-        if (object_key_is_valid(key) && (!keeps || (ms >= 0 && ++seen > GENERATIONS))) {
-            keys[count++] = key;
-        }
-    }
-    if (count > 0) {
-        bucket_task_delete(t, keys, count, series_done);
-    } else {
-        series_done(t);
-    }
-}
-
-static void backup_written(struct bucket_task *t)
-{
-    struct cluster_backup *b = t->core->cluster_backup;
-
-    b->written_hashes[b->series] = t->err == OK ? b->hash : 0;
-    if (t->err == OK) {
-        bucket_task_list(t, cluster_folder(&t->arena, b->name), delete_old);
-    } else {
-        end_snapshot(t);
-    }
-}
-
-static void write_if_changed(struct cluster_backup *b, enum backup_series series, struct bytes file)
-{
-    struct bucket_task *t = &b->collector.task;
-
-    b->series = series;
-    b->hash = file.at == NULL ? 0 : bytes_hash(file, 0);
-    if (b->hash != 0 && b->hash == b->written_hashes[series]) {
-        series_done(t);
-        return;
-    }
-    b->written_ms = MAX(b->written_ms + 1, b->core->wall_ms);
-    bucket_task_put(t, cluster_backup_key(&t->arena, b->name, series, b->written_ms), file,
-                    backup_written);
-}
-
-static void offsets_collected(struct bucket_task *t)
-{
-    struct cluster_backup *b = t->core->cluster_backup;
-
-    if (t->err == OK) {
-        write_if_changed(
-            b, BACKUP_OFFSETS,
-            cluster_file_write(&t->arena, &offsets_backup_message, &b->collector.backup));
-    } else {
-        end_snapshot(t);
-    }
-}
-
-static void take_snapshot(struct timer *timer)
-{
-    struct cluster_backup *b = CONTAINER_OF(timer, struct cluster_backup, snapshot.timer);
-    struct bucket_task *t = &b->collector.task;
-    struct core *c = b->core;
-    bool may_write = is_writer(c) && store_access(c) == STORE_GRANTED &&
-                     !remote_folders_summarize(c->image).is_copy;
-
-    if (!may_write ||
-        !has_folders(c->image)) { /* the next writer, or the deletion below, outdates them */
-        memset(b->written_hashes, 0, sizeof(b->written_hashes));
-        b->is_metadata_current = false;
-    }
-    if (!may_write || (!has_folders(c->image) && b->is_folder_empty)) {
-        end_snapshot(t);
-        return;
-    }
-    b->snapshot.is_running = true;
-    b->image = image_ref(c->image);
-    b->name = cluster_own_name(b->image, &t->arena);
-    b->is_folder_empty = !has_folders(b->image) && !b->heartbeat.is_running;
-    if (!has_folders(b->image)) {
-        b->series = BACKUP_OFFSETS; /* the last one */
-        b->snapshot.is_outdated = b->heartbeat.is_running;
-        bucket_task_list(t, cluster_folder(&t->arena, b->name), delete_old);
-    } else if (b->is_metadata_current) {
-        offsets_collect(&b->collector, b->image, offsets_collected);
-    } else {
-        b->is_metadata_current = true;
-        write_if_changed(b, BACKUP_METADATA, encode_metadata(t, b->image));
-    }
 }
 
 /* ---- hooks ---- */
@@ -457,7 +461,7 @@ void cluster_backup_image_changed(struct core *c, const struct image *old)
         b->read_us = b->written_us = 0;
         schedule(b, &b->heartbeat, old == NULL ? 0 : SOON_MS);
     }
-    if (old != NULL && has_other_retention(c, old)) {
+    if (old != NULL && retention_defaults_differ(c, old, c->image)) {
         b->written_us = 0;
         schedule(b, &b->heartbeat, 0);
     }
@@ -481,9 +485,9 @@ enum err cluster_backup_open(struct core *c)
     b->core = c;
     b->heartbeat.timer.fire = check_heartbeat;
     b->snapshot.timer.fire = take_snapshot;
-    bucket_task_init(&b->claim.task, c);
-    bucket_task_init(&b->release.clusters.task, c);
-    bucket_task_init(&b->collector.task, c);
+    store_task_init(&b->claim.store, c);
+    store_task_init(&b->release.clusters.store, c);
+    store_task_init(&b->collector.store, c);
     c->cluster_backup = b;
     cluster_backup_image_changed(c, NULL);
     return OK;
@@ -496,7 +500,7 @@ void cluster_backup_release(struct core *c)
     if (b != NULL) {
         timer_wheel_cancel(&c->timers, &b->heartbeat.timer);
         timer_wheel_cancel(&c->timers, &b->snapshot.timer);
-        bucket_task_clear(&b->claim.task);
+        store_task_clear(&b->claim.store.task);
         folder_release_deinit(&b->release);
         offsets_collector_deinit(&b->collector);
         if (b->image != NULL) {

@@ -15,11 +15,11 @@
 
 enum backup_series { BACKUP_METADATA, BACKUP_OFFSETS, BACKUP_SERIES_COUNT };
 
-/* The id with which this cluster takes over folders. It is derived from the cluster, so a late write of an owner file is harmless.
- * __remote_log_state must exist. Check the arena. */
+/* Returns the id that this cluster writes into owner files. The id never changes, so a late write is harmless. __remote_log_state
+ * must exist. The result is invalid if the arena is exhausted. */
 int64_t cluster_owner_id(const struct image *image, struct arena *arena);
 
-/* The id below feature level 5, from a cluster's name. Returns false if Weir does not write such names. */
+/* Derives from a cluster's name the owner id that it uses below feature level 5. Returns false if the name is invalid. */
 bool cluster_owner_id_of(struct bytes name, int64_t *out);
 
 struct bytes cluster_folder(struct arena *arena, struct bytes name);

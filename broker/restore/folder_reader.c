@@ -14,7 +14,7 @@ enum {
     SUFFIX_BYTES = 1 + UUID_TEXT_BYTES + 1 + FOLDER_ID_DIGITS,
 };
 
-static void deinit(struct bucket_task *t)
+static void deinit(struct task *t)
 {
     buf_deinit(&folder_reader_of(t)->entries);
     arena_deinit(&folder_reader_of(t)->manifest_arena);
@@ -22,8 +22,8 @@ static void deinit(struct bucket_task *t)
 
 void folder_reader_serve(struct folder_reader *r, struct request *rq)
 {
-    bucket_task_serve(&r->clusters.task, rq, deinit);
-    buf_init(&r->entries, r->clusters.task.arena.bytes_max);
+    store_task_serve(&r->clusters.store, rq, deinit);
+    buf_init(&r->entries, r->clusters.store.task.arena->bytes_max);
     arena_init(&r->manifest_arena, MANIFEST_ARENA_BYTES);
 }
 
@@ -50,73 +50,38 @@ bool folder_reader_select(struct folder_reader *r, struct bytes name)
                name, bytes_slice(remote_key_view(&again), prefix_len, again.len - prefix_len - 1));
 }
 
-/* It is if a longer name would give a longer folder name. */
+/* The name is complete if a longer name would give a longer folder name. */
 bool folder_reader_has_whole_name(const struct folder_reader *r)
 {
     struct remote_folder_record longer = r->folder;
     struct remote_key own, other;
 
-    longer.topic_name.len++; /* the dash that follows it in the folder's name */
+    longer.topic_name.len++; /* includes the dash after the topic's name */
     remote_topic_folder(&r->folder, &own);
     remote_topic_folder(&longer, &other);
     return other.len > own.len;
 }
 
-static void owner_read(struct bucket_task *t)
+static void owner_read(struct task *t)
 {
     struct folder_reader *r = folder_reader_of(t);
 
-    r->owner = t->err == OK ? arena_copy(&t->arena, bytes_slice(t->content, 0, REMOTE_OWNER_BYTES))
-                            : BYTES_NULL;
+    r->owner =
+        t->err == OK
+            ? arena_copy(t->arena, bytes_slice(r->clusters.store.content, 0, REMOTE_OWNER_BYTES))
+            : BYTES_NULL;
     t->err = t->err == ERR_NOT_FOUND ? OK : t->err;
-    r->then(t);
+    r->done(t);
 }
 
-void folder_reader_read_owner(struct folder_reader *r, bucket_step *then)
+void folder_reader_read_owner(struct folder_reader *r, task_step *done)
 {
-    r->then = then;
+    r->done = done;
     remote_owner_key(&r->folder, &r->key);
-    bucket_task_get(&r->clusters.task, remote_key_view(&r->key), owner_read);
+    store_task_get(&r->clusters.store.task, remote_key_view(&r->key), owner_read);
 }
 
-static void list(struct folder_reader *r);
-
-static void manifest_read(struct bucket_task *t)
-{
-    struct folder_reader *r = folder_reader_of(t);
-    const struct remote_manifest *m = &r->manifest;
-
-    if (t->err != OK && t->err != ERR_NOT_FOUND) {
-        r->then(t);
-        return;
-    }
-    arena_reset(&r->manifest_arena);
-    enum err e = t->err != OK
-                     ? fail(ERR_AGAIN, "the manifest is replaced faster than it can be read")
-                     : remote_manifest_parse(t->content, &r->manifest_arena, &r->manifest);
-
-    if (e == OK &&
-        (!uuid_equal(m->topic_id, r->folder.topic_id) || m->folder_id != r->folder.folder_id ||
-         m->partition != r->partition || m->revision != r->newest.revision ||
-         !bytes_starts_with(m->topic_name, r->folder.topic_name))) {
-        e = fail(ERR_CORRUPT, "the manifest belongs to another partition");
-    }
-    if (e != OK && ++r->attempts < ATTEMPTS_MAX) {
-        list(r);
-        return;
-    }
-    r->has_manifest = e == OK;
-    if (e != OK) {
-        bucket_task_fail(
-            t, e, "partition %d: %s%s", r->partition, err_cause(e),
-            e == ERR_CORRUPT
-                ? "; delete its newest manifest from the store to restore it from the objects alone"
-                : "");
-    }
-    r->then(t);
-}
-
-static void visit(struct bucket_task *t, const struct object_entry *entry)
+static void visit(struct task *t, const struct object_entry *entry)
 {
     struct folder_reader *r = folder_reader_of(t);
     struct remote_name name =
@@ -132,43 +97,82 @@ static void visit(struct bucket_task *t, const struct object_entry *entry)
                entry->bytes == remote_object_bytes(&name.entry.summary) &&
                buf_add(&r->entries,
                        (struct bytes){(const uint8_t *)&name.entry, sizeof(name.entry)}) != OK) {
-        t->arena.exhausted = true;
+        t->arena->exhausted = true;
     }
 }
 
-static void listed(struct bucket_task *t)
+static task_step listed, manifest_read;
+static void list_partition(struct folder_reader *r);
+
+void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
+                        task_step *done)
 {
-    struct folder_reader *r = folder_reader_of(t);
-
-    if (t->err != OK || r->newest.revision == 0) {
-        r->then(t);
-        return;
-    }
-    remote_key_add_manifest(&r->key, r->newest);
-    bucket_task_get_listed(t, (struct object_entry){remote_key_view(&r->key), r->newest_bytes},
-                           manifest_read);
+    r->partition = partition;
+    r->wants_entries = wants_entries;
+    r->done = done;
+    r->has_manifest = false;
+    r->attempts = 0;
+    list_partition(r);
 }
 
-static void list(struct folder_reader *r)
+static void list_partition(struct folder_reader *r)
 {
     buf_reset(&r->entries);
     r->newest = (struct remote_manifest_name){0};
     remote_partition_folder(&r->folder, r->partition, &r->key);
     r->after = r->key;
     remote_key_add_offset(&r->after, INT64_MAX);
-    bucket_task_scan(&r->clusters.task, remote_key_view(&r->key),
-                     r->wants_entries ? BYTES("") : remote_key_view(&r->after), visit, listed);
+    store_task_scan(&r->clusters.store.task, remote_key_view(&r->key),
+                    r->wants_entries ? BYTES("") : remote_key_view(&r->after), visit, listed);
 }
 
-void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
-                        bucket_step *then)
+static void listed(struct task *t)
 {
-    r->partition = partition;
-    r->wants_entries = wants_entries;
-    r->then = then;
-    r->has_manifest = false;
-    r->attempts = 0;
-    list(r);
+    struct folder_reader *r = folder_reader_of(t);
+
+    if (t->err != OK || r->newest.revision == 0) {
+        r->done(t);
+        return;
+    }
+    remote_key_add_manifest(&r->key, r->newest);
+    store_task_get_listed(t, (struct object_entry){remote_key_view(&r->key), r->newest_bytes},
+                          manifest_read);
+}
+
+static void manifest_read(struct task *t)
+{
+    struct folder_reader *r = folder_reader_of(t);
+    const struct remote_manifest *m = &r->manifest;
+
+    if (t->err != OK && t->err != ERR_NOT_FOUND) {
+        r->done(t);
+        return;
+    }
+    arena_reset(&r->manifest_arena);
+    enum err e =
+        t->err != OK
+            ? fail(ERR_AGAIN, "the manifest is replaced faster than it can be read")
+            : remote_manifest_parse(r->clusters.store.content, &r->manifest_arena, &r->manifest);
+
+    if (e == OK &&
+        (!uuid_equal(m->topic_id, r->folder.topic_id) || m->folder_id != r->folder.folder_id ||
+         m->partition != r->partition || m->revision != r->newest.revision ||
+         !bytes_starts_with(m->topic_name, r->folder.topic_name))) {
+        e = fail(ERR_CORRUPT, "the manifest belongs to another partition");
+    }
+    if (e != OK && ++r->attempts < ATTEMPTS_MAX) {
+        list_partition(r);
+        return;
+    }
+    r->has_manifest = e == OK;
+    if (e != OK) {
+        store_task_fail(
+            t, e, "partition %d: %s%s", r->partition, err_cause(e),
+            e == ERR_CORRUPT
+                ? "; delete its newest manifest from the store to restore it from the objects alone"
+                : "");
+    }
+    r->done(t);
 }
 
 bool folder_is_deleted_here(const struct image *image, const struct remote_folder_record *folder)

@@ -18,7 +18,7 @@ struct folder_reader {
     struct buf entries; /* struct remote_entry */
 
     /* Private. */
-    bucket_step *then;
+    task_step *done;
     int32_t partition;
     struct remote_key key, after;
     struct remote_manifest_name newest;
@@ -28,22 +28,22 @@ struct folder_reader {
     int attempts;
 };
 
-static inline struct folder_reader *folder_reader_of(struct bucket_task *t)
+static inline struct folder_reader *folder_reader_of(struct task *t)
 {
-    return CONTAINER_OF(t, struct folder_reader, clusters.task);
+    return CONTAINER_OF(t, struct folder_reader, clusters.store.task);
 }
 
-/* As bucket_task_serve(). `r` is zeroed. */
+/* Initializes a zeroed reader for a request, like store_task_serve(). */
 void folder_reader_serve(struct folder_reader *r, struct request *rq);
-/* Sets r->folder from a folder's name, which has no slashes and must stay valid. A long topic name is incomplete in it. Returns false if
- * Weir does not write such names. */
+/* Parses a folder's name, which must stay valid, into r->folder. A long topic name is truncated there. Returns false if the name is
+ * invalid. */
 bool folder_reader_select(struct folder_reader *r, struct bytes name);
 /* Sets r->owner. */
-void folder_reader_read_owner(struct folder_reader *r, bucket_step *then);
+void folder_reader_read_owner(struct folder_reader *r, task_step *done);
 /* Reads the partition's newest manifest, and if `wants_entries`, the names of all its objects. The task fails with ERR_CORRUPT or
  * ERR_UNSUPPORTED if that manifest cannot be used. */
 void folder_reader_read(struct folder_reader *r, int32_t partition, bool wants_entries,
-                        bucket_step *then);
+                        task_step *done);
 /* Is the topic's name in r->folder certain to be complete? */
 bool folder_reader_has_whole_name(const struct folder_reader *r);
 /* Has this cluster deleted the folder's topic, and not yet emptied the folder? */

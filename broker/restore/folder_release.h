@@ -1,6 +1,6 @@
 /* broker/restore/folder_release.h: before the folder of a deleted topic is emptied, checks that no running cluster still has the topic.
  *
- * That can only be so if the folder has changed its owner. It is then given back to that cluster, with all its objects. Core 0.
+ * Another cluster can have the topic only if the folder has changed its owner. That cluster then gets the folder back. Core 0.
  */
 #pragma once
 
@@ -12,7 +12,7 @@ struct folder_release {
     struct other_clusters clusters;
 
     /* Private. */
-    const struct image *image; /* NULL unless it runs */
+    const struct image *image; /* NULL unless a check is running */
     int32_t at;
     struct remote_key key;
     char owner[REMOTE_OWNER_BYTES + 1];

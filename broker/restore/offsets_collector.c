@@ -13,28 +13,25 @@
 
 enum { GROUPS_PER_REQUEST = 100 };
 
-static void next_broker(struct offsets_collector *c);
-static void next_groups(struct offsets_collector *c);
-
-static struct offsets_collector *collector_of(struct bucket_task *t)
+static struct offsets_collector *collector_of(struct task *t)
 {
-    return CONTAINER_OF(t, struct offsets_collector, task);
+    return CONTAINER_OF(t, struct offsets_collector, store.task);
 }
 
 static void finish(struct offsets_collector *c)
 {
     arena_deinit(&c->scratch);
-    c->then(&c->task);
+    c->done(&c->store.task);
 }
 
 /* Ends the collection if the last step or the response has an error. */
 static bool has_failed(struct offsets_collector *c, enum kafka_error error)
 {
-    if (c->task.err == OK && error != KAFKA_NONE) {
-        bucket_task_fail(&c->task, ERR_AGAIN, "the offsets of a group are unavailable: %s",
-                         kafka_error_info(error)->name);
+    if (c->store.task.err == OK && error != KAFKA_NONE) {
+        store_task_fail(&c->store.task, ERR_AGAIN, "the offsets of a group are unavailable: %s",
+                        kafka_error_info(error)->name);
     }
-    if (c->task.err == OK) {
+    if (c->store.task.err == OK) {
         return false;
     }
     finish(c);
@@ -56,7 +53,7 @@ static void add_offset(struct offsets_collector *c, struct offsets_backup_group 
     const struct image_topic *topic = image_topic_by_id(c->image, o.topic_id);
 
     if (!c->scratch.exhausted && topic != NULL && topic->settings.remote.enabled && o.offset >= 0) {
-        o.metadata = o.metadata.len == 0 ? BYTES("") : arena_copy(&c->task.arena, o.metadata);
+        o.metadata = o.metadata.len == 0 ? BYTES("") : arena_copy(c->store.task.arena, o.metadata);
         g->offsets.at[g->offsets.len++] = o;
     }
 }
@@ -74,15 +71,17 @@ static void keep_group(struct offsets_collector *c, struct offsets_backup_group 
     if (g.offsets.len == 0) {
         return;
     }
-    struct offsets_backup_offsets kept = offsets_backup_offsets_new(&c->task.arena, g.offsets.len);
+    struct offsets_backup_offsets kept =
+        offsets_backup_offsets_new(c->store.task.arena, g.offsets.len);
 
     qsort(g.offsets.at, (size_t)g.offsets.len, sizeof(*g.offsets.at), offset_order);
     for (int32_t i = 0; i < kept.len; i++) {
         kept.at[i] = g.offsets.at[i];
     }
     g.offsets = kept;
-    g.group_id = arena_copy(&c->task.arena, g.group_id);
-    (void)ARRAY_APPEND(&c->task.arena, c->backup.groups.at, c->backup.groups.len, c->group_room, g);
+    g.group_id = arena_copy(c->store.task.arena, g.group_id);
+    (void)ARRAY_APPEND(c->store.task.arena, c->backup.groups.at, c->backup.groups.len,
+                       c->group_room, g);
 }
 
 /* A group may be deleted after it was listed. */
@@ -149,26 +148,95 @@ add_share_group(struct offsets_collector *c,
     return error;
 }
 
-static void offsets_received(struct bucket_task *t)
-{
-    struct offsets_collector *c = collector_of(t);
-    enum kafka_error error = KAFKA_NONE;
-
-    for (int32_t i = 0; t->err == OK && error == KAFKA_NONE && i < c->fetched.groups.len; i++) {
-        error = add_consumer_group(c, &c->fetched.groups.at[i]);
-    }
-    for (int32_t i = 0; t->err == OK && error == KAFKA_NONE && i < c->described.groups.len; i++) {
-        error = add_share_group(c, &c->described.groups.at[i]);
-    }
-    t->arena.exhausted = t->arena.exhausted || c->scratch.exhausted;
-    if (!has_failed(c, error)) {
-        next_groups(c);
-    }
-}
-
 static bool is_share(const struct list_groups_response_group *g)
 {
     return bytes_equal_ignoring_case(g->group_type, BYTES("share"));
+}
+
+static int share_groups_last(const void *a, const void *b)
+{
+    return (int)is_share(a) - (int)is_share(b);
+}
+
+static int group_order(const void *a, const void *b)
+{
+    const struct offsets_backup_group *x = a, *y = b;
+
+    return bytes_compare(x->group_id, y->group_id);
+}
+
+/* No broker lists the groups of a partition that has no leader. */
+static bool all_groups_have_coordinators(const struct image *image)
+{
+    const struct image_topic *topic = image_topic_by_name(image, OFFSETS_TOPIC);
+
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        const struct image_broker *b = image_broker_find(image, leader_of(topic, i).broker);
+
+        if (b == NULL || !image_broker_is_live(b)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static task_step groups_listed, offsets_received;
+static void next_broker(struct offsets_collector *c);
+static void next_groups(struct offsets_collector *c);
+
+void offsets_collect(struct offsets_collector *c, const struct image *image, task_step *done)
+{
+    message_init(&offsets_backup_message, &c->backup);
+    c->done = done;
+    c->image = image;
+    c->broker_at = c->group_room = 0;
+    c->store.task.err = OK;
+    arena_init(&c->scratch, c->store.task.arena->bytes_max);
+    next_broker(c);
+}
+
+static void next_broker(struct offsets_collector *c)
+{
+    struct list_groups_request in;
+
+    if (has_failed(c, all_groups_have_coordinators(c->image) ? KAFKA_NONE
+                                                             : KAFKA_COORDINATOR_NOT_AVAILABLE)) {
+        return;
+    }
+    while (c->broker_at < image_broker_count(c->image) &&
+           !image_broker_is_live(image_broker_at(c->image, c->broker_at))) {
+        c->broker_at++;
+    }
+    if (c->broker_at == image_broker_count(c->image)) {
+        if (c->backup.groups.len > 0) {
+            qsort(c->backup.groups.at, (size_t)c->backup.groups.len, sizeof(*c->backup.groups.at),
+                  group_order);
+        }
+        finish(c);
+        return;
+    }
+    list_groups_request_init(&in);
+    task_call(&c->store.task,
+              (struct task_call){.to = task_node(image_broker_at(c->image, c->broker_at)->id),
+                                 .api = API_LIST_GROUPS,
+                                 .in = &in,
+                                 .out = &c->listed},
+              groups_listed);
+}
+
+static void groups_listed(struct task *t)
+{
+    struct offsets_collector *c = collector_of(t);
+
+    if (has_failed(c, t->err == OK ? c->listed.error_code : KAFKA_NONE)) {
+        return;
+    }
+    if (c->listed.groups.len > 0) {
+        qsort(c->listed.groups.at, (size_t)c->listed.groups.len, sizeof(*c->listed.groups.at),
+              share_groups_last);
+    }
+    c->group_at = 0;
+    next_groups(c);
 }
 
 /* Requests a run of groups that are all share groups, or all not. */
@@ -204,101 +272,39 @@ static void next_groups(struct offsets_collector *c)
         describe.groups.at[i].group_id = first[i].group_id;
         describe.groups.at[i].topics.len = -1;
     }
-    c->task.arena.exhausted = c->task.arena.exhausted || c->scratch.exhausted;
+    c->store.task.arena->exhausted = c->store.task.arena->exhausted || c->scratch.exhausted;
     c->fetched.groups.len = c->described.groups.len = 0;
-    bucket_task_call(&c->task, node,
-                     is_share(first) ? (struct broker_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
-                                                            .in = &describe,
-                                                            .out = &c->described,
-                                                            .arena = &c->scratch}
-                                     : (struct broker_call){.api = API_OFFSET_FETCH,
-                                                            .in = &fetch,
-                                                            .out = &c->fetched,
-                                                            .arena = &c->scratch},
-                     offsets_received);
+    struct task_call call =
+        is_share(first)
+            ? (struct task_call){.api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                 .in = &describe,
+                                 .out = &c->described}
+            : (struct task_call){.api = API_OFFSET_FETCH, .in = &fetch, .out = &c->fetched};
+
+    call.to = task_node(node);
+    call.arena = &c->scratch;
+    task_call(&c->store.task, call, offsets_received);
 }
 
-static int share_groups_last(const void *a, const void *b)
-{
-    return (int)is_share(a) - (int)is_share(b);
-}
-
-static void groups_listed(struct bucket_task *t)
+static void offsets_received(struct task *t)
 {
     struct offsets_collector *c = collector_of(t);
+    enum kafka_error error = KAFKA_NONE;
 
-    if (has_failed(c, t->err == OK ? c->listed.error_code : KAFKA_NONE)) {
-        return;
+    for (int32_t i = 0; t->err == OK && error == KAFKA_NONE && i < c->fetched.groups.len; i++) {
+        error = add_consumer_group(c, &c->fetched.groups.at[i]);
     }
-    if (c->listed.groups.len > 0) {
-        qsort(c->listed.groups.at, (size_t)c->listed.groups.len, sizeof(*c->listed.groups.at),
-              share_groups_last);
+    for (int32_t i = 0; t->err == OK && error == KAFKA_NONE && i < c->described.groups.len; i++) {
+        error = add_share_group(c, &c->described.groups.at[i]);
     }
-    c->group_at = 0;
-    next_groups(c);
-}
-
-static int group_order(const void *a, const void *b)
-{
-    const struct offsets_backup_group *x = a, *y = b;
-
-    return bytes_compare(x->group_id, y->group_id);
-}
-
-/* No broker lists the groups of a partition that has no leader. */
-static bool all_groups_have_coordinators(const struct image *image)
-{
-    const struct image_topic *topic = image_topic_by_name(image, OFFSETS_TOPIC);
-
-    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
-        const struct image_broker *b = image_broker_find(image, leader_of(topic, i).broker);
-
-        if (b == NULL || !image_broker_is_live(b)) {
-            return false;
-        }
+    t->arena->exhausted = t->arena->exhausted || c->scratch.exhausted;
+    if (!has_failed(c, error)) {
+        next_groups(c);
     }
-    return true;
-}
-
-static void next_broker(struct offsets_collector *c)
-{
-    struct list_groups_request in;
-
-    if (has_failed(c, all_groups_have_coordinators(c->image) ? KAFKA_NONE
-                                                             : KAFKA_COORDINATOR_NOT_AVAILABLE)) {
-        return;
-    }
-    while (c->broker_at < image_broker_count(c->image) &&
-           !image_broker_is_live(image_broker_at(c->image, c->broker_at))) {
-        c->broker_at++;
-    }
-    if (c->broker_at == image_broker_count(c->image)) {
-        if (c->backup.groups.len > 0) {
-            qsort(c->backup.groups.at, (size_t)c->backup.groups.len, sizeof(*c->backup.groups.at),
-                  group_order);
-        }
-        finish(c);
-        return;
-    }
-    list_groups_request_init(&in);
-    bucket_task_call(&c->task, image_broker_at(c->image, c->broker_at)->id,
-                     (struct broker_call){.api = API_LIST_GROUPS, .in = &in, .out = &c->listed},
-                     groups_listed);
-}
-
-void offsets_collect(struct offsets_collector *c, const struct image *image, bucket_step *then)
-{
-    message_init(&offsets_backup_message, &c->backup);
-    c->then = then;
-    c->image = image;
-    c->broker_at = c->group_room = 0;
-    c->task.err = OK;
-    arena_init(&c->scratch, c->task.arena.bytes_max);
-    next_broker(c);
 }
 
 void offsets_collector_deinit(struct offsets_collector *c)
 {
-    bucket_task_clear(&c->task);
+    store_task_clear(&c->store.task);
     arena_deinit(&c->scratch);
 }

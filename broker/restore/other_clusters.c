@@ -4,49 +4,73 @@
  */
 #include "broker/restore/other_clusters.h"
 
+#include "base/log.h"
 #include "base/sort.h"
 #include "broker/tiering/remote_layout.h"
 
 /* A cluster counts as running for two and a half intervals, so it may miss one heartbeat and be late with the next. */
 enum { ALIVE_HALF_INTERVALS = 5, POLLS = 10 };
 
-static struct other_clusters *clusters_of(struct bucket_task *t)
+static struct other_clusters *clusters_of(struct task *t)
 {
-    return CONTAINER_OF(t, struct other_clusters, task);
+    return CONTAINER_OF(t, struct other_clusters, store.task);
 }
 
-static void heartbeat_read(struct bucket_task *t);
+static task_step listed, heartbeat_read;
+static void read_next(struct other_clusters *o);
+
+void other_clusters_read(struct other_clusters *o, task_step *done)
+{
+    o->done = done;
+    o->count = 0;
+    o->entry_at = 0;
+    if (object_store_exists(o->store.task.core->node)) {
+        store_task_list(&o->store.task, CLUSTERS_FOLDER, listed);
+    } else {
+        store_task_fail(&o->store.task, ERR_USAGE,
+                        "This broker has no object store. Set weir.remote.url, and restart it.");
+        done(&o->store.task);
+    }
+}
+
+static void listed(struct task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+
+    o->at = t->err == OK ? ARENA_ARRAY(t->arena, struct other_cluster, o->store.entry_count) : NULL;
+    read_next(o);
+}
 
 static void read_next(struct other_clusters *o)
 {
-    struct bucket_task *t = &o->task;
-    struct bytes own = cluster_own_name(t->core->image, &t->arena);
+    struct task *t = &o->store.task;
+    struct bytes own = cluster_own_name(t->core->image, t->arena);
 
-    for (; o->at != NULL && o->entry_at < t->entry_count; o->entry_at++) {
-        struct bytes key = t->entries[o->entry_at].key;
+    for (; o->at != NULL && o->entry_at < o->store.entry_count; o->entry_at++) {
+        struct bytes key = o->store.entries[o->entry_at].key;
         struct bytes name =
             bytes_slice(key, CLUSTERS_FOLDER.len, key.len - CLUSTERS_FOLDER.len - 1);
 
         if (key.at[key.len - 1] == '/' && (o->includes_own || !bytes_equal(name, own))) {
             o->at[o->count].name = name;
-            bucket_task_get(t, cluster_heartbeat_key(&t->arena, name), heartbeat_read);
+            store_task_get(t, cluster_heartbeat_key(t->arena, name), heartbeat_read);
             return;
         }
     }
-    o->then(t);
+    o->done(t);
 }
 
-static void heartbeat_read(struct bucket_task *t)
+static void heartbeat_read(struct task *t)
 {
     struct other_clusters *o = clusters_of(t);
     struct other_cluster *c = &o->at[o->count];
 
     if (t->err != OK && t->err != ERR_NOT_FOUND) {
-        o->then(t);
+        o->done(t);
         return;
     }
     c->has_heartbeat =
-        t->err == OK && cluster_file_read(arena_copy(&t->arena, t->content), &t->arena,
+        t->err == OK && cluster_file_read(arena_copy(t->arena, o->store.content), t->arena,
                                           &cluster_heartbeat_message, &c->heartbeat) == OK;
     o->is_second_read = t->err == OK && !c->has_heartbeat && !o->is_second_read;
     if (!o->is_second_read) {
@@ -55,28 +79,6 @@ static void heartbeat_read(struct bucket_task *t)
     }
     t->err = OK;
     read_next(o);
-}
-
-static void listed(struct bucket_task *t)
-{
-    struct other_clusters *o = clusters_of(t);
-
-    o->at = t->err == OK ? ARENA_ARRAY(&t->arena, struct other_cluster, t->entry_count) : NULL;
-    read_next(o);
-}
-
-void other_clusters_read(struct other_clusters *o, bucket_step *then)
-{
-    o->then = then;
-    o->count = 0;
-    o->entry_at = 0;
-    if (object_store_exists(o->task.core->node)) {
-        bucket_task_list(&o->task, CLUSTERS_FOLDER, listed);
-    } else {
-        bucket_task_fail(&o->task, ERR_USAGE,
-                         "This broker has no object store. Set weir.remote.url, and restart it.");
-        then(&o->task);
-    }
 }
 
 int64_t other_cluster_alive_ms(const struct other_cluster *cluster, int64_t now_ms)
@@ -98,9 +100,31 @@ int64_t other_cluster_watch_ms(const struct other_cluster *cluster)
 
 /* ---- watching ---- */
 
-static void watch_next(struct bucket_task *t);
+static task_step watch_next, watched_read;
 
-static void watched_read(struct bucket_task *t)
+void other_clusters_watch(struct other_clusters *o, task_step *done)
+{
+    o->done = done;
+    o->entry_at = 0;
+    o->watched_us = o->store.task.core->now_us;
+    watch_next(&o->store.task);
+}
+
+static void watch_next(struct task *t)
+{
+    struct other_clusters *o = clusters_of(t);
+
+    for (; o->entry_at < (uint32_t)o->count; o->entry_at++) {
+        if (o->at[o->entry_at].is_watched) {
+            store_task_get(t, cluster_heartbeat_key(t->arena, o->at[o->entry_at].name),
+                           watched_read);
+            return;
+        }
+    }
+    o->done(t);
+}
+
+static void watched_read(struct task *t)
 {
     struct other_clusters *o = clusters_of(t);
     struct other_cluster *c = &o->at[o->entry_at];
@@ -108,42 +132,22 @@ static void watched_read(struct bucket_task *t)
     struct cluster_heartbeat now;
 
     if (t->err != OK && t->err != ERR_NOT_FOUND) {
-        o->then(t);
+        o->done(t);
         return;
     }
     c->is_running =
         t->err == OK &&
-        cluster_file_read(t->content, &t->arena, &cluster_heartbeat_message, &now) == OK &&
+        cluster_file_read(o->store.content, t->arena, &cluster_heartbeat_message, &now) == OK &&
         now.written_ms != c->heartbeat.written_ms;
     t->err = OK;
+    log_debug("watching another cluster's heartbeat", "cluster=%.*s has_changed=%d",
+              BYTES_ARG(c->name), c->is_running);
     if (c->is_running || t->core->now_us - o->watched_us >= watch_us) {
         o->entry_at++;
         watch_next(t);
     } else {
-        bucket_task_sleep(t, watch_us / POLLS, watch_next);
+        task_sleep(t, watch_us / POLLS, watch_next);
     }
-}
-
-static void watch_next(struct bucket_task *t)
-{
-    struct other_clusters *o = clusters_of(t);
-
-    for (; o->entry_at < (uint32_t)o->count; o->entry_at++) {
-        if (o->at[o->entry_at].is_watched) {
-            bucket_task_get(t, cluster_heartbeat_key(&t->arena, o->at[o->entry_at].name),
-                            watched_read);
-            return;
-        }
-    }
-    o->then(t);
-}
-
-void other_clusters_watch(struct other_clusters *o, bucket_step *then)
-{
-    o->then = then;
-    o->entry_at = 0;
-    o->watched_us = o->task.core->now_us;
-    watch_next(&o->task);
 }
 
 /* ---- folders ---- */

@@ -1,12 +1,16 @@
 /* broker/restore/store_claim.c: one check of the heartbeat.
  *
+ *     read the heartbeat -> if the store looks wrong, list its topics -> decide whose heartbeat it is
+ *         own:      grant access, and record the store id
+ *         missing:  let the writer write one; also if this cluster outranks the heartbeat's author
+ *         foreign:  watch it; record that this cluster is a copy, or that its metadata is old
+ *
  * A write of a process that has died may arrive late. So one change only prolongs the watch, and it takes several to prove a copy.
  */
 #include "broker/restore/store_claim.h"
 
 #include "base/log.h"
 #include "broker/controller/registration.h"
-#include "broker/image/config_view.h"
 #include "broker/image/remote_folders.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
@@ -22,12 +26,16 @@ enum {
     REPORT_US = 10 * 1000 * 1000,
 };
 
-static struct store_claim *claim_of(struct bucket_task *t)
+/* Returns the claim of a task that must be at this step. */
+static struct store_claim *claim_at(struct task *t, enum claim_step step)
 {
-    return CONTAINER_OF(t, struct store_claim, task);
+    struct store_claim *claim = CONTAINER_OF(t, struct store_claim, store.task);
+
+    ASSERT(claim->step == step);
+    return claim;
 }
 
-static bool lists(const struct cluster_heartbeat *h, int64_t process)
+static bool lists_process(const struct cluster_heartbeat *h, int64_t process)
 {
     for (int32_t i = 0; i < h->processes.len; i++) {
         if (h->processes.at[i] == process) {
@@ -51,7 +59,7 @@ static bool has_other_broker(const struct core *c)
 
 static void set_access(struct store_claim *claim, enum store_access access)
 {
-    struct core *c = claim->task.core;
+    struct core *c = claim->store.task.core;
 
     if (access == STORE_GRANTED) {
         claim->waiting_us = 0;
@@ -61,10 +69,10 @@ static void set_access(struct store_claim *claim, enum store_access access)
     store_access_set(c, access);
 }
 
-/* Access that was granted stays. A wait that takes too long is reported. */
+/* Sets STORE_CHECKING, or STORE_UNCONFIRMED after `patience_us`. Does not withdraw access that was granted. */
 static void keep_waiting(struct store_claim *claim, uint64_t patience_us)
 {
-    const struct core *c = claim->task.core;
+    const struct core *c = claim->store.task.core;
 
     if (store_access(c) != STORE_GRANTED) {
         set_access(claim, claim->waiting_us != 0 && c->now_us - claim->waiting_us > patience_us
@@ -75,96 +83,30 @@ static void keep_waiting(struct store_claim *claim, uint64_t patience_us)
 
 static void finish(struct store_claim *claim)
 {
-    claim->then(&claim->task);
-}
+    const struct core *c = claim->store.task.core;
 
-static void schemas_added(struct bucket_task *t)
-{
-    struct store_claim *claim = claim_of(t);
+    if (store_access(c) != STORE_GRANTED) {
+        const char *why = store_access_failure(store_access(c));
 
-    claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
-    t->err = OK;
-    finish(claim);
-}
-
-/* The uploaded records may need schemas that only the newer snapshots have, and this cluster's snapshots will replace those. */
-static void add_newer_schemas(struct store_claim *claim)
-{
-    struct bucket_task *t = &claim->task;
-    struct restore_remote_snapshot_request request = {
-        .cluster = cluster_own_name(t->core->image, &t->arena), .skips_acls = true};
-
-    bucket_task_call(t, t->core->node->broker_id,
-                     (struct broker_call){.api = API_RESTORE_REMOTE_SNAPSHOT,
-                                          .in = &request,
-                                          .out = &claim->restored},
-                     schemas_added);
-}
-
-/* The next check repeats a request that has failed. */
-static void recorded(struct bucket_task *t)
-{
-    struct store_claim *claim = claim_of(t);
-
-    claim->has_reported_old |=
-        claim->watch.is_old && t->err == OK && claim->response.error_code == KAFKA_NONE;
-    t->err = OK;
-    finish(claim);
-}
-
-static void record(struct store_claim *claim, struct alter_remote_folders_request request)
-{
-    if (image_allows(claim->task.core->image, FEATURE_LEVEL_5)) {
-        bucket_task_call(&claim->task, BROKER_CALL_ANY,
-                         (struct broker_call){.api = API_ALTER_REMOTE_FOLDERS,
-                                              .in = &request,
-                                              .out = &claim->response},
-                         recorded);
-    } else {
-        finish(claim);
+        log_debug(
+            "no write access to the object store yet",
+            "is_writer=%d has_heartbeat=%d heartbeat_changes=%d is_metadata_old=%d cause=\"%s\"",
+            claim->is_writer, claim->exists, claim->watch.changes, claim->watch.is_old,
+            why == NULL ? "the heartbeat is being watched" : why);
     }
+    claim->step = CLAIM_IDLE;
+    claim->done(&claim->store.task);
 }
-
-/* ---- this cluster's heartbeat ---- */
 
 static bool is_own(const struct store_claim *claim)
 {
-    const struct core *c = claim->task.core;
+    const struct core *c = claim->store.task.core;
 
     if (claim->read.processes.len > 0) {
-        return lists(&claim->read, (int64_t)c->node->incarnation);
+        return lists_process(&claim->read, (int64_t)c->node->incarnation);
     }
     return claim->is_readable && claim->holds;
 }
-
-static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
-{
-    const struct core *c = claim->task.core;
-    const struct cluster_heartbeat *h = &claim->read;
-    bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
-    bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
-
-    claim->holds = claim->may_write = claim->is_current = true;
-    claim->reclaim_term = h->reclaim_term;
-    claim->takeovers = h->takeovers;
-    claim->watch = (struct claim_watch){0};
-    for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
-        claim->is_current &= lists(h, store_process_of(c, image_broker_at(c->image, i)));
-    }
-    if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
-        set_access(claim, STORE_GRANTED);
-    } else {
-        keep_waiting(claim, REPORT_US);
-    }
-    if (h->store_id != 0 && folders->lacks_store_id &&
-        (folders->store_id == 0 ? is_witness : claim->is_writer)) {
-        record(claim, (struct alter_remote_folders_request){.store_id = h->store_id});
-    } else {
-        finish(claim);
-    }
-}
-
-/* ---- the heartbeat of other processes ---- */
 
 static bool outranks(const struct store_claim *claim, const struct remote_folders_summary *folders)
 {
@@ -182,7 +124,7 @@ static bool outranks(const struct store_claim *claim, const struct remote_folder
 static uint64_t watch_us(const struct store_claim *claim, int half_intervals)
 {
     int64_t ms = claim->is_readable ? MAX(claim->read.interval_ms, 0)
-                                    : config_i64(claim->task.core->config,
+                                    : config_i64(claim->store.task.core->config,
                                                  CONFIG_WEIR_REMOTE_HEARTBEAT_INTERVAL_MS);
 
     return (uint64_t)(ms * half_intervals / 2) * US_PER_MS + WATCH_SLACK_US;
@@ -190,9 +132,9 @@ static uint64_t watch_us(const struct store_claim *claim, int half_intervals)
 
 static void observe(struct store_claim *claim)
 {
-    const struct core *c = claim->task.core;
+    const struct core *c = claim->store.task.core;
     struct claim_watch *w = &claim->watch;
-    uint64_t hash = bytes_hash(claim->task.content, 0);
+    uint64_t hash = bytes_hash(claim->store.content, 0);
 
     if (claim->is_readable ? claim->read.written_ms != w->written_ms || w->since_us == 0
                            : w->written_ms == 0 && hash != w->hash) {
@@ -201,51 +143,34 @@ static void observe(struct store_claim *claim)
         w->hash = hash;
         w->since_us = c->now_us;
     }
-    /* This cluster's own metadata has listed this process ever since its registration. */
+    /* A heartbeat that this cluster wrote after this process had registered would list the process. */
     w->is_old |= claim->read.metadata_offset > tiering_startup_version(c);
     for (int32_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         int64_t process = store_process_of(c, b);
 
-        /* The same holds for the others, so all nodes come to one result. */
+        /* Apply that test to every broker's process, so that all nodes get the same result. */
         w->is_old |= b->epoch >= 0 && b->epoch < claim->read.metadata_offset && process != 0 &&
-                     !lists(&claim->read, process);
+                     !lists_process(&claim->read, process);
     }
-}
-
-static bool is_longer(int64_t limit, int64_t own)
-{
-    return own >= 0 && (limit < 0 || limit > own);
-}
-
-/* Returns true if the metadata does not override the default retention of the node's configuration. */
-static bool is_retention_static(const struct core *c)
-{
-    struct config_view with = config_view_of(c->config, c->image), without = {.config = c->config};
-    struct topic_settings a, b;
-
-    topic_settings_resolve(&with, (struct own_configs){NULL, 0}, &a);
-    topic_settings_resolve(&without, (struct own_configs){NULL, 0}, &b);
-    return a.retention_ms == b.retention_ms && a.retention_bytes == b.retention_bytes;
 }
 
 /* Returns true if the takeover must wait, because the heartbeat has a longer default retention. Old metadata is not always recognized,
  * so a shorter default is accepted only if the configuration file has caused it. */
-static bool check_retention(struct store_claim *claim)
+static bool pause_for_retention(struct store_claim *claim)
 {
-    const struct core *c = claim->task.core;
+    const struct core *c = claim->store.task.core;
     const struct cluster_heartbeat *h = &claim->read;
-    struct config_view view = config_view_of(c->config, c->image);
-    struct topic_settings own;
+    struct retention_limits own = retention_defaults(c, c->image);
 
     if (!claim->is_readable) {
         return store_access(c) == STORE_KEEPS_MORE;
     }
-    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &own);
-    bool is_intended = !claim->watch.is_old && h->is_retention_static && is_retention_static(c);
+    bool is_intended = !claim->watch.is_old && h->is_retention_static &&
+                       !retention_defaults_differ(c, c->image, NULL);
 
-    if (is_intended || (!is_longer(h->retention_ms, own.retention_ms) &&
-                        !is_longer(h->retention_bytes, own.retention_bytes))) {
+    if (is_intended || !retention_keeps_more(
+                           (struct retention_limits){h->retention_ms, h->retention_bytes}, own)) {
         return false;
     }
     if (store_access(c) != STORE_KEEPS_MORE) {
@@ -257,108 +182,9 @@ static bool check_retention(struct store_claim *claim)
     return true;
 }
 
-static void watch_other(struct store_claim *claim)
+static void visit_folder(struct task *t, const struct object_entry *entry)
 {
-    const struct core *c = claim->task.core;
-    const struct claim_watch *w = &claim->watch;
-
-    observe(claim);
-    claim->holds = false;
-    if (w->changes == COPY_CHANGES) {
-        if (store_access(c) != STORE_USED_BY_OTHER) {
-            log_error(
-                "another running cluster has this one's identity; the object store is only read",
-                "cluster=%.*s", BYTES_ARG(image_cluster_id(c->image)));
-        }
-        set_access(claim, STORE_USED_BY_OTHER);
-        record(claim, (struct alter_remote_folders_request){
-                          .is_copy = true, .reclaim_term = claim->read.reclaim_term});
-        return;
-    }
-    bool keeps_more = check_retention(claim);
-
-    if (!keeps_more) {
-        set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
-        keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
-    }
-    if (!keeps_more && (claim->is_readable || w->written_ms == 0) &&
-        c->now_us - w->since_us >= watch_us(claim, w->is_old || w->changes > 0
-                                                       ? OLD_WATCH_HALF_INTERVALS
-                                                       : WATCH_HALF_INTERVALS)) {
-        claim->may_write = true;
-        claim->reclaim_term = claim->read.reclaim_term;
-        claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
-    }
-    if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
-        record(claim, (struct alter_remote_folders_request){.is_old = true});
-    } else if (claim->has_reported_old && !claim->has_newer_schemas && !claim->may_write) {
-        add_newer_schemas(claim);
-    } else {
-        finish(claim);
-    }
-}
-
-static void member_answered(struct bucket_task *t)
-{
-    struct store_claim *claim = claim_of(t);
-    struct remote_folders_summary folders = remote_folders_summarize(t->core->image);
-    bool has_access =
-        t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
-
-    t->err = OK;
-    if (has_access) {
-        accept_own(claim, &folders);
-    } else {
-        watch_other(claim);
-    }
-}
-
-/* A heartbeat without ids is this cluster's if another of its brokers has access. Each check asks the next one. */
-static void ask_member(struct store_claim *claim)
-{
-    const struct core *c = claim->task.core;
-    int32_t count = image_broker_count(c->image);
-    struct describe_remote_logs_request request = {.topics.len = 0};
-
-    for (int32_t i = 0; i < count; i++) {
-        claim->member_at = (claim->member_at + 1) % count;
-        const struct image_broker *b = image_broker_at(c->image, claim->member_at);
-
-        if (b->id != c->node->broker_id && !b->only_controls && peers_is_alive(c, b->id)) {
-            bucket_task_call(&claim->task, b->id,
-                             (struct broker_call){.api = API_DESCRIBE_REMOTE_LOGS,
-                                                  .in = &request,
-                                                  .out = &claim->member},
-                             member_answered);
-            return;
-        }
-    }
-    watch_other(claim);
-}
-
-static void decide(struct store_claim *claim)
-{
-    struct remote_folders_summary folders = remote_folders_summarize(claim->task.core->image);
-
-    claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
-    if (is_own(claim)) {
-        accept_own(claim, &folders);
-    } else if (!claim->exists || outranks(claim, &folders)) {
-        claim->may_write = true;
-        keep_waiting(claim, REPORT_US);
-        finish(claim);
-    } else if (claim->is_readable && claim->read.processes.len <= 0) {
-        ask_member(claim);
-    } else {
-        watch_other(claim);
-    }
-}
-
-/* ---- is it the right store? ---- */
-
-static void visit_folder(struct bucket_task *t, const struct object_entry *entry)
-{
-    struct store_claim *claim = claim_of(t);
+    struct store_claim *claim = claim_at(t, CLAIM_LISTING);
     const struct image *image = t->core->image;
 
     for (int32_t i = 0;
@@ -373,29 +199,38 @@ static void visit_folder(struct bucket_task *t, const struct object_entry *entry
 
 static void fail_to_read(struct store_claim *claim)
 {
-    if (store_access(claim->task.core) == STORE_CHECKING) {
+    if (store_access(claim->store.task.core) == STORE_CHECKING) {
         set_access(claim, STORE_UNREACHABLE);
     }
     finish(claim);
 }
 
-static void folders_listed(struct bucket_task *t)
-{
-    struct store_claim *claim = claim_of(t);
+/* ---- the steps ---- */
 
-    if (t->err != OK) {
-        fail_to_read(claim);
-    } else if (claim->has_found_folder) {
-        decide(claim);
-    } else {
-        set_access(claim, STORE_WRONG);
-        finish(claim);
-    }
+static task_step heartbeat_read, folders_listed, broker_answered, recorded, schemas_added;
+static void decide(struct store_claim *claim);
+static void ask_broker(struct store_claim *claim);
+static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders);
+static void watch_foreign(struct store_claim *claim);
+static void tell_controller(struct store_claim *claim, struct alter_remote_folders_request request);
+static void add_newer_schemas(struct store_claim *claim);
+
+void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done)
+{
+    struct task *t = &claim->store.task;
+
+    ASSERT(claim->step == CLAIM_IDLE && !registration_is_awaited(t->core));
+    claim->done = done;
+    claim->is_writer = is_writer;
+    claim->may_write = claim->is_current = false;
+    claim->step = CLAIM_READING;
+    store_task_get(t, cluster_heartbeat_key(t->arena, cluster_own_name(t->core->image, t->arena)),
+                   heartbeat_read);
 }
 
-static void heartbeat_read(struct bucket_task *t)
+static void heartbeat_read(struct task *t)
 {
-    struct store_claim *claim = claim_of(t);
+    struct store_claim *claim = claim_at(t, CLAIM_READING);
     int64_t store_id = remote_folders_summarize(t->core->image).store_id;
 
     if (t->err != OK && t->err != ERR_NOT_FOUND) {
@@ -410,8 +245,8 @@ static void heartbeat_read(struct bucket_task *t)
     }
     claim->exists = t->err == OK;
     claim->is_readable =
-        claim->exists &&
-        cluster_file_read(t->content, &t->arena, &cluster_heartbeat_message, &claim->read) == OK;
+        claim->exists && cluster_file_read(claim->store.content, t->arena,
+                                           &cluster_heartbeat_message, &claim->read) == OK;
     t->err = OK;
     if (!claim->is_readable) {
         claim->read = (struct cluster_heartbeat){0};
@@ -419,28 +254,207 @@ static void heartbeat_read(struct bucket_task *t)
     if (store_id != 0 &&
         (!claim->exists || (claim->read.store_id != 0 && claim->read.store_id != store_id))) {
         claim->has_found_folder = false;
-        bucket_task_scan(t, BYTES(REMOTE_TOPICS_FOLDER), BYTES(""), visit_folder, folders_listed);
+        claim->step = CLAIM_LISTING;
+        store_task_scan(t, BYTES(REMOTE_TOPICS_FOLDER), BYTES(""), visit_folder, folders_listed);
     } else {
         decide(claim);
     }
 }
 
-void store_claim_check(struct store_claim *claim, bool is_writer, bucket_step *then)
+static void folders_listed(struct task *t)
 {
-    struct bucket_task *t = &claim->task;
+    struct store_claim *claim = claim_at(t, CLAIM_LISTING);
 
-    ASSERT(!registration_is_awaited(t->core));
-    claim->then = then;
-    claim->is_writer = is_writer;
-    claim->may_write = claim->is_current = false;
-    bucket_task_get(t,
-                    cluster_heartbeat_key(&t->arena, cluster_own_name(t->core->image, &t->arena)),
-                    heartbeat_read);
+    if (t->err != OK) {
+        fail_to_read(claim);
+    } else if (claim->has_found_folder) {
+        decide(claim);
+    } else {
+        set_access(claim, STORE_WRONG);
+        finish(claim);
+    }
+}
+
+static void decide(struct store_claim *claim)
+{
+    struct remote_folders_summary folders = remote_folders_summarize(claim->store.task.core->image);
+
+    claim->store_id = claim->read.store_id != 0 ? claim->read.store_id : claim->store_id;
+    if (is_own(claim)) {
+        accept_own(claim, &folders);
+    } else if (!claim->exists || outranks(claim, &folders)) {
+        claim->may_write = true;
+        keep_waiting(claim, REPORT_US);
+        finish(claim);
+    } else if (claim->is_readable && claim->read.processes.len <= 0) {
+        ask_broker(claim);
+    } else {
+        watch_foreign(claim);
+    }
+}
+
+/* A heartbeat without ids is this cluster's if another of its brokers has access. Each check asks the next one. */
+static void ask_broker(struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+    int32_t count = image_broker_count(c->image);
+    struct describe_remote_logs_request request = {.topics.len = 0};
+
+    for (int32_t i = 0; i < count; i++) {
+        claim->member_at = (claim->member_at + 1) % count;
+        const struct image_broker *b = image_broker_at(c->image, claim->member_at);
+
+        if (b->id != c->node->broker_id && !b->only_controls && peers_is_alive(c, b->id)) {
+            claim->step = CLAIM_ASKING;
+            task_call(&claim->store.task,
+                      (struct task_call){.to = task_node(b->id),
+                                         .api = API_DESCRIBE_REMOTE_LOGS,
+                                         .in = &request,
+                                         .out = &claim->member},
+                      broker_answered);
+            return;
+        }
+    }
+    watch_foreign(claim);
+}
+
+static void broker_answered(struct task *t)
+{
+    struct store_claim *claim = claim_at(t, CLAIM_ASKING);
+    struct remote_folders_summary folders = remote_folders_summarize(t->core->image);
+    bool has_access =
+        t->err == OK && claim->member.has_store && claim->member.backup_failure.at == NULL;
+
+    t->err = OK;
+    if (has_access) {
+        accept_own(claim, &folders);
+    } else {
+        watch_foreign(claim);
+    }
+}
+
+static void accept_own(struct store_claim *claim, const struct remote_folders_summary *folders)
+{
+    const struct core *c = claim->store.task.core;
+    const struct cluster_heartbeat *h = &claim->read;
+    bool is_witness = h->writer_id != c->node->broker_id || !has_other_broker(c);
+    bool has_ids = image_allows(c->image, FEATURE_LEVEL_5);
+
+    claim->holds = claim->may_write = claim->is_current = true;
+    claim->reclaim_term = h->reclaim_term;
+    claim->takeovers = h->takeovers;
+    claim->watch = (struct claim_watch){0};
+    for (int32_t i = 0; has_ids && i < image_broker_count(c->image); i++) {
+        claim->is_current &= lists_process(h, store_process_of(c, image_broker_at(c->image, i)));
+    }
+    if (!has_ids || folders->store_id != 0 || !has_other_broker(c)) {
+        set_access(claim, STORE_GRANTED);
+    } else {
+        keep_waiting(claim, REPORT_US);
+    }
+    if (h->store_id != 0 && folders->lacks_store_id &&
+        (folders->store_id == 0 ? is_witness : claim->is_writer)) {
+        tell_controller(claim, (struct alter_remote_folders_request){.store_id = h->store_id});
+    } else {
+        finish(claim);
+    }
+}
+
+static void watch_foreign(struct store_claim *claim)
+{
+    const struct core *c = claim->store.task.core;
+    const struct claim_watch *w = &claim->watch;
+
+    observe(claim);
+    claim->holds = false;
+    if (w->changes == COPY_CHANGES) {
+        if (store_access(c) != STORE_USED_BY_OTHER) {
+            log_error(
+                "another running cluster has this one's identity; the object store is only read",
+                "cluster=%.*s", BYTES_ARG(image_cluster_id(c->image)));
+        }
+        set_access(claim, STORE_USED_BY_OTHER);
+        tell_controller(claim, (struct alter_remote_folders_request){
+                                   .is_copy = true, .reclaim_term = claim->read.reclaim_term});
+        return;
+    }
+    bool keeps_more = pause_for_retention(claim);
+
+    if (!keeps_more) {
+        set_access(claim, store_access(c) == STORE_GRANTED ? STORE_CHECKING : store_access(c));
+        keep_waiting(claim, watch_us(claim, 2 * OLD_WATCH_HALF_INTERVALS) + REPORT_US);
+    }
+    if (!keeps_more && (claim->is_readable || w->written_ms == 0) &&
+        c->now_us - w->since_us >= watch_us(claim, w->is_old || w->changes > 0
+                                                       ? OLD_WATCH_HALF_INTERVALS
+                                                       : WATCH_HALF_INTERVALS)) {
+        claim->may_write = true;
+        claim->reclaim_term = claim->read.reclaim_term;
+        claim->takeovers = MIN(claim->read.takeovers, INT32_MAX - 1) + 1;
+    }
+    if (w->is_old && claim->is_writer && !claim->has_reported_old && !claim->may_write) {
+        tell_controller(claim, (struct alter_remote_folders_request){.is_old = true});
+    } else if (claim->has_reported_old && !claim->has_newer_schemas && !claim->may_write) {
+        add_newer_schemas(claim);
+    } else {
+        finish(claim);
+    }
+}
+
+static void tell_controller(struct store_claim *claim, struct alter_remote_folders_request request)
+{
+    if (image_allows(claim->store.task.core->image, FEATURE_LEVEL_5)) {
+        claim->step = CLAIM_RECORDING;
+        task_call(&claim->store.task,
+                  (struct task_call){.to = task_controller(),
+                                     .api = API_ALTER_REMOTE_FOLDERS,
+                                     .in = &request,
+                                     .out = &claim->response},
+                  recorded);
+    } else {
+        finish(claim);
+    }
+}
+
+/* The next check repeats a request that has failed. */
+static void recorded(struct task *t)
+{
+    struct store_claim *claim = claim_at(t, CLAIM_RECORDING);
+
+    claim->has_reported_old |=
+        claim->watch.is_old && t->err == OK && claim->response.error_code == KAFKA_NONE;
+    t->err = OK;
+    finish(claim);
+}
+
+/* The uploaded records may need schemas that only the newer snapshots have, and this cluster's snapshots will replace those. */
+static void add_newer_schemas(struct store_claim *claim)
+{
+    struct task *t = &claim->store.task;
+    struct restore_remote_snapshot_request request = {
+        .cluster = cluster_own_name(t->core->image, t->arena), .skips_acls = true};
+
+    claim->step = CLAIM_RESTORING;
+    task_call(t,
+              (struct task_call){.to = task_node(t->core->node->broker_id),
+                                 .api = API_RESTORE_REMOTE_SNAPSHOT,
+                                 .in = &request,
+                                 .out = &claim->restored},
+              schemas_added);
+}
+
+static void schemas_added(struct task *t)
+{
+    struct store_claim *claim = claim_at(t, CLAIM_RESTORING);
+
+    claim->has_newer_schemas = t->err == OK && claim->restored.error_code == KAFKA_NONE;
+    t->err = OK;
+    finish(claim);
 }
 
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
 {
-    const struct core *c = claim->task.core;
+    const struct core *c = claim->store.task.core;
     struct remote_folders_summary folders = remote_folders_summarize(c->image);
 
     ASSERT(claim->may_write && claim->is_writer);
@@ -458,9 +472,9 @@ void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h)
     h->takeovers = claim->takeovers;
     h->writer_id = c->node->broker_id;
     h->has_no_authorizer = !access_is_enabled(c->config);
-    h->is_retention_static = is_retention_static(c);
+    h->is_retention_static = !retention_defaults_differ(c, c->image, NULL);
     h->metadata_offset = image_version(c->image);
-    h->processes = int64_array_new(&claim->task.arena, image_broker_count(c->image));
+    h->processes = int64_array_new(claim->store.task.arena, image_broker_count(c->image));
     for (int32_t i = 0; i < h->processes.len; i++) {
         h->processes.at[i] = store_process_of(c, image_broker_at(c->image, i));
     }

@@ -1,39 +1,50 @@
 /* broker/restore/store_claim.h: decides from the cluster's heartbeat whether this node may change the object store.
  *
- * A copy of the disks has the original's metadata, and so its heartbeat key. But it has other processes. So a heartbeat lists the random
- * ids of the brokers' processes, and a node may change the store once it has read its own id there.
+ * A copy of the disks has the original's metadata, and so the same heartbeat key. But it has other processes. So a heartbeat lists the
+ * random ids of the brokers' processes, and a node may change the store once it has read its own id there.
  *
- * TAKEOVER  If the heartbeat lists other processes, the writer watches it. If it stands still, the writer replaces it. If it keeps
+ * WRITER    The one node that writes the heartbeat: the leader of partition 0 of __remote_log_state.
+ * TAKEOVER  The writer watches a heartbeat that lists other processes, and replaces it if it stops changing. If the heartbeat keeps
  *           changing, this cluster is a copy, and its folders become read-only until an operator reclaims them.
- * RANK      If two clusters both write, as after an outage of one, the later reclaim wins, and then the one with fewer takeovers.
- * STORE     The first heartbeat has a random store id. A second broker that reads it has it recorded in the metadata. From then on a
- *           store with neither that id nor one of the cluster's folders is the wrong one, also for the writer.
- * OLD       If the heartbeat knows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
+ * RANK      If two clusters both write, the one that was reclaimed later wins, or else the one with fewer takeovers.
+ * STORE ID  A random number in the first heartbeat. A second broker that reads it has it recorded in the metadata. From then on, a
+ *           store with neither that id nor one of the cluster's folders is the wrong store.
+ * OLD       If the heartbeat shows newer metadata, schema and producer ids skip ahead, and the newest snapshot's schemas are added.
  * RETENTION If the heartbeat has a longer default retention, the takeover waits for the operator.
  * LEVEL     Below feature level 5 a heartbeat has no ids, so a node asks the other brokers whether they have access.
  *
- * It runs on core 0, and publishes the result in broker/tiering/store_access.h.
+ * The check runs on core 0, and publishes its result with store_access_set().
  */
 #pragma once
 
-#include "broker/restore/bucket_task.h"
 #include "broker/restore/cluster_files.h"
+#include "broker/restore/store_task.h"
 #include "broker/tiering/store_access.h"
 #include "schema/alter_remote_folders.h"
 #include "schema/describe_remote_logs.h"
 #include "schema/restore_remote_snapshot.h"
 
+enum claim_step {
+    CLAIM_IDLE,
+    CLAIM_READING, /* downloads the heartbeat */
+    CLAIM_LISTING, /* looks for the cluster's folders, because the store id is missing or differs */
+    CLAIM_ASKING,  /* asks another broker whether it has access */
+    CLAIM_RECORDING, /* reports a finding to the controller */
+    CLAIM_RESTORING, /* adds the schemas of a newer snapshot */
+};
+
 /* Initially zero, apart from the task. */
 struct store_claim {
-    struct bucket_task task;
+    struct store_task store;
     bool is_writer;  /* as passed to store_claim_check() */
-    bool may_write;  /* the result of store_claim_check() for the writer */
+    bool may_write;  /* the result: the writer may replace the heartbeat */
     bool exists;     /* the store has a heartbeat under this cluster's name */
     bool is_current; /* the heartbeat that was read is this cluster's, and lists all its brokers */
-    uint64_t waiting_us; /* since when access has not been granted; 0: it is */
+    uint64_t waiting_us; /* since when the node has waited for access; 0 if it has access */
 
     /* Private. */
-    bucket_step *then;
+    enum claim_step step;
+    task_step *done;
     bool is_readable;
     struct cluster_heartbeat read;
     bool
@@ -53,7 +64,7 @@ struct store_claim {
     struct restore_remote_snapshot_response restored;
 };
 
-/* Reads the heartbeat, and updates the node's access. `then` finds a failure in the task. The image must have __remote_log_state. */
-void store_claim_check(struct store_claim *claim, bool is_writer, bucket_step *then);
-/* Adds the claim to a heartbeat that is about to be written, after `may_write`. Uses the task's arena. */
+/* Reads the heartbeat, and updates the node's access. `done` finds a failure in the task. The image must have __remote_log_state. */
+void store_claim_check(struct store_claim *claim, bool is_writer, task_step *done);
+/* Fills in the process ids, store id and rank of a new heartbeat. `may_write` must be true. Uses the task's arena. */
 void store_claim_sign(struct store_claim *claim, struct cluster_heartbeat *h);

@@ -10,6 +10,7 @@
 #include "broker/partition/mirror_log.h"
 #include "broker/tiering/cut_transactions.h"
 #include "broker/tiering/remote_rebuild.h"
+#include "broker/tiering/tiering.h"
 
 enum {
     EPOCH_GAP = 10000,
@@ -99,7 +100,7 @@ enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t
     if (r->has_manifest) {
         range = r->manifest.range;
         /* An older broker would import only what the manifest names. */
-        if (image_allows(r->clusters.task.core->image, FEATURE_LEVEL_5)) {
+        if (image_allows(r->clusters.store.task.core->image, FEATURE_LEVEL_5)) {
             remote_rebuild_extend(found, count, INT64_MAX, &range);
         }
         TRY(topic_draft_grow(d, r->manifest.partition_count));
@@ -208,8 +209,7 @@ static void assume_settings(struct topic_draft *d, const struct image *image)
 void topic_draft_finish(struct topic_draft *d, const struct core *c,
                         const struct other_cluster *source, int16_t replication_factor)
 {
-    struct config_view view = config_view_of(c->config, c->image);
-    struct topic_settings here;
+    struct retention_limits here = retention_defaults(c, c->image);
     const struct remote_folder_record folder = {.topic_id = d->request.topic_id,
                                                 .folder_id = d->request.folder_id};
     /* A heartbeat that does not list the topic may come from an older backup, with other defaults. */
@@ -219,11 +219,10 @@ void topic_draft_finish(struct topic_draft *d, const struct core *c,
     if (d->cluster_id.at == NULL) {
         assume_settings(d, c->image);
     }
-    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &here);
     keep_retention(d, BYTES("retention.ms"), knows_defaults ? source->heartbeat.retention_ms : -1,
-                   here.retention_ms);
+                   here.ms);
     keep_retention(d, BYTES("retention.bytes"),
-                   knows_defaults ? source->heartbeat.retention_bytes : -1, here.retention_bytes);
+                   knows_defaults ? source->heartbeat.retention_bytes : -1, here.bytes);
     if (find_config(d, BYTES("remote.storage.enable")) == NULL) {
         add_config(d, BYTES("remote.storage.enable"), BYTES("true"));
     }

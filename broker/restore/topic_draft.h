@@ -11,7 +11,7 @@ struct topic_draft {
     struct apply_restore_request request;
     struct restore_remote_topic_response_partitions partitions;
     struct string_array notes;
-    struct bytes cluster_id; /* that wrote the newest manifest; null if there is none */
+    struct bytes cluster_id; /* from the newest manifest; null if there is none */
     int64_t missing_offsets;
     int32_t guessed_count; /* partitions that have objects but no manifest */
 
@@ -26,6 +26,6 @@ enum err topic_draft_grow(struct topic_draft *d, int64_t partition_count);
 /* Adds the reader's last result, and reorders its entries. ERR_NOMEM, ERR_LIMIT. */
 enum err topic_draft_add(struct topic_draft *d, struct folder_reader *r, int32_t partition);
 /* Adapts the topic to this cluster. First set the request's topic_id and folder_id, and its topic_name if there was no manifest.
- * `source` may be NULL. `replication_factor` is -1 unless the user chose one. Check the arena. */
+ * `source` may be NULL. `replication_factor` is -1 unless the user chose one. The draft is incomplete if the arena is exhausted. */
 void topic_draft_finish(struct topic_draft *d, const struct core *c,
                         const struct other_cluster *source, int16_t replication_factor);

@@ -5,7 +5,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/restore/backup_records.h"
 
-/* Can this version be moved? Only one that this cluster registered in its current range of ids. */
+/* Returns true if the version can be renumbered, because this cluster registered it in its current range of ids. */
 bool version_clash_is_solvable(const struct schema_store *s, struct stored_version own);
 /* Inside decide(), before a record whose verdict is BACKUP_MISSING is written. A version that it would replace becomes the latest of its
  * subject, with the same id. Returns false if the arena is exhausted; the record must not be written then. */

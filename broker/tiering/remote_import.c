@@ -199,14 +199,12 @@ static void compare(struct remote_import *im, const struct remote_range *range)
     log_match_start(im, matched);
 }
 
-static bool keeps_more(const struct remote_manifest *m, struct bytes name, int64_t by_default,
-                       int64_t own)
+/* Returns the limit that a setting of a manifest gives. An invalid value counts as the shortest limit. */
+static int64_t limit_of(struct bytes text, int64_t by_default)
 {
-    struct bytes text = own_config((struct own_configs){m->configs, m->config_count}, name);
     int64_t limit = by_default;
 
-    return own >= 0 && (text.at == NULL || config_number(CONFIG_LONG, text, &limit)) &&
-           (limit < 0 || limit > own);
+    return text.at == NULL || config_number(CONFIG_LONG, text, &limit) ? limit : 0;
 }
 
 /* The topic's settings have gone back in time together with its state. */
@@ -215,19 +213,15 @@ static void check_settings(struct remote_import *im, const struct remote_manifes
     const struct remote_job *j = &im->scan.job;
     const struct tiered_log *t = j->owner;
     const struct image_topic *topic = image_topic_by_id(j->image, m->topic_id);
-    struct config_view view = config_view_of(j->core->config, j->image);
-    struct topic_settings defaults;
+    struct own_configs configs = {m->configs, m->config_count};
+    struct bytes ms = own_config(configs, BYTES("retention.ms"));
+    struct bytes size = own_config(configs, BYTES("retention.bytes"));
+    struct retention_limits defaults = retention_defaults(j->core, j->image);
+    struct retention_limits stored = {limit_of(ms, defaults.ms), limit_of(size, defaults.bytes)};
+    struct retention_limits own = {topic->settings.retention_ms, topic->settings.retention_bytes};
 
-    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &defaults);
-    if (t->session->has_state && (m->partition_count > topic->partition_count ||
-                                  keeps_more(m, BYTES("retention.ms"), defaults.retention_ms,
-                                             topic->settings.retention_ms) ||
-                                  keeps_more(m, BYTES("retention.bytes"), defaults.retention_bytes,
-                                             topic->settings.retention_bytes))) {
-        struct own_configs configs = {m->configs, m->config_count};
-        struct bytes ms = own_config(configs, BYTES("retention.ms")),
-                     size = own_config(configs, BYTES("retention.bytes"));
-
+    if (t->session->has_state &&
+        (m->partition_count > topic->partition_count || retention_keeps_more(stored, own))) {
         log_warn("the store has newer settings for the topic; retention is paused",
                  "topic=%.*s partitions=%d retention.ms=%.*s retention.bytes=%.*s",
                  BYTES_ARG(topic->name), m->partition_count,

@@ -14,6 +14,28 @@
 
 enum { TRIM_US = 20 * 1000 * 1000 };
 
+struct retention_limits retention_defaults(const struct core *c, const struct image *image)
+{
+    struct config_view view = config_view_of(c->config, image);
+    struct topic_settings s;
+
+    topic_settings_resolve(&view, (struct own_configs){NULL, 0}, &s);
+    return (struct retention_limits){s.retention_ms, s.retention_bytes};
+}
+
+bool retention_defaults_differ(const struct core *c, const struct image *a, const struct image *b)
+{
+    struct retention_limits x = retention_defaults(c, a), y = retention_defaults(c, b);
+
+    return x.ms != y.ms || x.bytes != y.bytes;
+}
+
+bool retention_keeps_more(struct retention_limits a, struct retention_limits b)
+{
+    return (b.ms >= 0 && (a.ms < 0 || a.ms > b.ms)) ||
+           (b.bytes >= 0 && (a.bytes < 0 || a.bytes > b.bytes));
+}
+
 static void move_start(struct tiered_log *t, int64_t offset)
 {
     struct remote_range *range = &t->session->next.range;

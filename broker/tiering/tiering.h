@@ -40,6 +40,17 @@ int64_t tiering_startup_version(const struct core *c);
 /* Is an upload or deletion running, or a sweep planned? For tests, on any core. */
 bool tiering_is_busy(const struct core *c);
 
+/* retention.ms and retention.bytes. A negative value means no limit. */
+struct retention_limits {
+    int64_t ms, bytes;
+};
+
+/* Returns the limits of a topic that sets none. If `image` is NULL, only the node's configuration counts. Any core. */
+struct retention_limits retention_defaults(const struct core *c, const struct image *image);
+bool retention_defaults_differ(const struct core *c, const struct image *a, const struct image *b);
+/* Returns true if `a` may keep records that `b` deletes. */
+bool retention_keeps_more(struct retention_limits a, struct retention_limits b);
+
 /* The hooks of broker/core/module.h. tiering_free() comes after partitions_close(). */
 enum err tiering_open(struct core *c);
 void tiering_configure(struct partition *p);
