@@ -11,13 +11,7 @@
 
 enum { KNOWN_BYTES_MAX = 1 << 30, UNKNOWN_BYTES_MAX = 64 << 20, UNKNOWN_OBJECTS_MAX = 64 };
 
-static struct batch_end_transaction *open_of(const struct remote_import *im, size_t *count)
-{
-    *count = im->open.len / sizeof(struct batch_end_transaction);
-    return (struct batch_end_transaction *)(void *)im->open.at;
-}
-
-/* Only a marker at or after `end` matters, and those are the last ones of the index. */
+/* Returns true if the producer has a transaction that began before `end` and was aborted at or after `end`. */
 static bool is_aborted_after(const struct remote_index *index, int64_t producer_id, int64_t end)
 {
     for (uint32_t i = index->aborted_count; i > 0; i--) {
@@ -31,59 +25,6 @@ static bool is_aborted_after(const struct remote_index *index, int64_t producer_
         }
     }
     return false;
-}
-
-static bool visit(struct remote_scan *scan, const struct batch *b)
-{
-    struct remote_import *im = (struct remote_import *)scan;
-    const struct batch_header *h = &b->header;
-    size_t count, i = 0;
-    struct batch_end_transaction *open = open_of(im, &count);
-
-    if (!batch_is_transactional(h) || h->base_offset >= im->list.at[im->entry - 1].end) {
-        return true;
-    }
-    while (i < count && open[i].producer_id != h->producer_id) {
-        i++;
-    }
-    if (i < count) {
-        open[i] = open[count - 1];
-        im->open.len -= sizeof(*open);
-    }
-    if (!batch_is_control(h)) {
-        struct batch_end_transaction marker = {
-            .commit = !is_aborted_after(&scan->index, h->producer_id, im->state.range.end),
-            .producer_id = h->producer_id,
-            .producer_epoch = h->producer_epoch,
-            .timestamp_ms = scan->job.core->wall_ms};
-
-        im->err = buf_add(&im->open, (struct bytes){(const uint8_t *)&marker, sizeof(marker)});
-    }
-    return im->err == OK;
-}
-
-/* An object that cannot be read is skipped, because it stops every reader anyway. */
-static void scan_next(struct remote_job *j)
-{
-    struct remote_import *im = (struct remote_import *)j;
-    struct buf *markers = &((struct tiered_log *)j->owner)->session->markers;
-    size_t count;
-    const struct batch_end_transaction *open = open_of(im, &count);
-
-    if (im->err == OK && im->entry < im->list.count) {
-        remote_scan_start(&im->scan, &im->list.at[im->entry++], im->state.range.closed_end, visit,
-                          scan_next);
-        return;
-    }
-    buf_reset(markers);
-    for (size_t i = 0; i < count && im->err == OK; i++) {
-        im->err = batch_end_transaction_build(markers, &open[i]);
-    }
-    if (im->err == OK) {
-        im->after_step(j);
-    } else {
-        remote_job_fail(j, "out of memory for the open transactions");
-    }
 }
 
 static size_t first_entry(const struct remote_list *l, int64_t closed_end)
@@ -105,15 +46,72 @@ bool cut_transactions_are_limited(const struct remote_list *l, const struct remo
            first_entry(l, range->closed_end) > remote_list_find(l, range->closed_end);
 }
 
+static void scan_next(struct remote_job *j);
+static bool visit(struct remote_scan *scan, const struct batch *b);
+
 void cut_transactions_find(struct remote_import *im, remote_step *done)
 {
-    const struct partition *p = ((struct tiered_log *)im->scan.job.owner)->partition;
+    const struct partition *p = im->scan.job.log->partition;
 
     if (cut_transactions_are_limited(&im->list, &im->state.range)) {
         log_warn(CUT_TRANSACTIONS_LIMITED, "topic=%.*s partition=%d", BYTES_ARG(p->topic),
                  p->key.partition);
     }
+    im->step = IMPORT_FINDING_MARKERS;
     im->after_step = done;
     im->entry = first_entry(&im->list, im->state.range.closed_end);
     scan_next(&im->scan.job);
+}
+
+/* An object that cannot be read is skipped, because it stops every reader anyway. */
+static void scan_next(struct remote_job *j)
+{
+    struct remote_import *im = import_at(j, IMPORT_FINDING_MARKERS);
+    struct buf *markers = &j->log->session->markers;
+
+    if (im->err == OK && im->entry < im->list.count) {
+        remote_scan_start(&im->scan, &im->list.at[im->entry++], im->state.range.closed_end, visit,
+                          scan_next);
+        return;
+    }
+    buf_reset(markers);
+    for (int32_t i = 0; i < im->open.len && im->err == OK; i++) {
+        im->err = batch_end_transaction_build(markers, &im->open.at[i]);
+    }
+    if (im->err == OK) {
+        im->after_step(j);
+    } else {
+        remote_job_fail(j, "out of memory for the open transactions");
+    }
+}
+
+static bool visit(struct remote_scan *scan, const struct batch *b)
+{
+    struct remote_import *im = import_at(&scan->job, IMPORT_FINDING_MARKERS);
+    const struct batch_header *h = &b->header;
+    int32_t i = 0;
+
+    if (!batch_is_transactional(h) || h->base_offset >= im->list.at[im->entry - 1].end) {
+        return true;
+    }
+    while (i < im->open.len && im->open.at[i].producer_id != h->producer_id) {
+        i++;
+    }
+    if (i < im->open.len) {
+        im->open.at[i] = im->open.at[--im->open.len];
+    }
+    if (!batch_is_control(h)) {
+        struct batch_end_transaction *marker = ARRAY_ADD(ARRAY_HEAP, &im->open);
+
+        if (marker == NULL) {
+            im->err = ERR_NOMEM;
+            return false;
+        }
+        *marker = (struct batch_end_transaction){
+            .commit = !is_aborted_after(&scan->index, h->producer_id, im->state.range.end),
+            .producer_id = h->producer_id,
+            .producer_epoch = h->producer_epoch,
+            .timestamp_ms = scan->job.core->wall_ms};
+    }
+    return true;
 }

@@ -7,5 +7,5 @@
     "only the newest objects are searched for transactions that lack a marker; an older one " \
     "would not affect consumers, but would stop a link that copies the topic"
 
-/* True if such a transaction may have all its records in objects that are not searched. */
+/* Returns true if a transaction without a marker may have all its records in objects that are not searched. */
 bool cut_transactions_are_limited(const struct remote_list *l, const struct remote_range *range);

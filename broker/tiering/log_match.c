@@ -18,33 +18,17 @@ static const struct remote_entry *entry_with(const struct remote_list *l, int64_
     return i < l->count && l->at[i].summary.base_offset <= offset ? &l->at[i] : NULL;
 }
 
-/* A trim rewrites the batch that contains the log start. */
-static bool compare_batch(struct remote_scan *scan, const struct batch *b)
-{
-    struct remote_import *im = (struct remote_import *)scan;
-    const struct batch_header *own = &im->local, *other = &b->header;
-    bool is_trimmed = own->record_count != other->record_count &&
-                      own->max_timestamp == other->max_timestamp &&
-                      own->base_offset < im->state.range.start;
-
-    if (batch_next_offset(own) == batch_next_offset(other) &&
-        (own->crc == other->crc || is_trimmed)) {
-        im->match = LOG_MATCHES;
-    }
-    return false;
-}
-
 /* The bucket's log start has passed the whole local log. Those records have expired, unless they were written later. */
 static bool is_expired(const struct remote_import *im)
 {
-    const struct tiered_log *t = im->scan.job.owner;
+    const struct tiered_log *t = im->scan.job.log;
 
     return im->common_end <= MIN(t->session->next.range.end, t->session->valid_end) ||
            plog_stamp_at(t->partition->log, im->common_end - 1).append_ms <
                im->newest.name.revision;
 }
 
-/* The local records give way to the objects, so those must have them all. */
+/* Returns true if the objects lack an offset between `from` and common_end. They cannot replace the local log then. */
 static bool has_hole(const struct remote_import *im, int64_t from)
 {
     for (int64_t at = MAX(from, im->state.range.start); at < im->common_end;) {
@@ -58,21 +42,44 @@ static bool has_hole(const struct remote_import *im, int64_t from)
     return false;
 }
 
-void log_match_release(struct remote_job *j)
+/* Compares the map's list with the bucket's, for offsets that are no longer on disk. */
+static bool lists_match(const struct remote_import *im)
 {
-    struct remote_import *im = (struct remote_import *)j;
+    const struct tiered_session *s = im->scan.job.log->session;
+    int64_t last = MIN(im->common_end, s->next.range.end) - 1;
+    const struct remote_entry *own = entry_with(&s->list, last),
+                              *other = entry_with(&im->list, last);
 
-    if (im->has_read) {
-        plog_read_release(&im->read);
-        im->has_read = false;
-    }
+    return own == NULL || other == NULL || own->id == other->id;
 }
 
-static void local_read(struct plog_read *r)
+static void local_read(struct remote_job *j);
+static bool compare_batch(struct remote_scan *scan, const struct batch *b);
+
+void log_match_start(struct remote_import *im, remote_step *done)
 {
-    struct remote_import *im = r->context;
-    struct remote_job *j = &im->scan.job;
-    const struct tiered_log *t = j->owner;
+    struct plog *log = im->scan.job.log->partition->log;
+
+    im->step = IMPORT_MATCHING_LOG;
+    im->after_step = done;
+    im->common_end = MIN(plog_end(log), im->state.range.end);
+    if (im->common_end <= plog_start(log)) {
+        conclude(im, lists_match(im));
+        return;
+    }
+    im->scan.job.read = (struct plog_read){.log = log,
+                                           .offset = im->common_end - 1,
+                                           .offset_end = plog_end(log),
+                                           .bytes_max = 1,
+                                           .first_whole = true};
+    remote_job_read_log(&im->scan.job, local_read);
+}
+
+static void local_read(struct remote_job *j)
+{
+    struct remote_import *im = import_at(j, IMPORT_MATCHING_LOG);
+    const struct plog_read *r = &j->read;
+    const struct tiered_log *t = j->log;
     int64_t last = im->common_end - 1;
 
     if (r->err != OK || r->next_offset <= last) {
@@ -82,7 +89,7 @@ static void local_read(struct plog_read *r)
     bool has_batch = r->range_count > 0 && batch_header_read(r->ranges[0].at, &im->local) == OK &&
                      im->local.base_offset <= last && im->local.record_count > 0;
 
-    log_match_release(j);
+    plog_read_release(&j->read);
     if (has_hole(im, plog_start(t->partition->log)) && !tiered_log_is_blank(t)) {
         conclude(im, false);
     } else if (!has_batch) {
@@ -97,36 +104,18 @@ static void local_read(struct plog_read *r)
     }
 }
 
-/* For offsets that are no longer on disk. */
-static bool lists_match(const struct remote_import *im)
+/* Compares the uploaded batch with the local one. Their checksums may differ if a trim has rewritten one of them. */
+static bool compare_batch(struct remote_scan *scan, const struct batch *b)
 {
-    const struct tiered_session *s = ((struct tiered_log *)im->scan.job.owner)->session;
-    int64_t last = MIN(im->common_end, s->next.range.end) - 1;
-    const struct remote_entry *own = entry_with(&s->list, last),
-                              *other = entry_with(&im->list, last);
+    struct remote_import *im = import_at(&scan->job, IMPORT_MATCHING_LOG);
+    const struct batch_header *own = &im->local, *other = &b->header;
+    bool is_trimmed = own->record_count != other->record_count &&
+                      own->max_timestamp == other->max_timestamp &&
+                      own->base_offset < im->state.range.start;
 
-    return own == NULL || other == NULL || own->id == other->id;
-}
-
-void log_match_start(struct remote_import *im, remote_step *done)
-{
-    struct plog *log = ((struct tiered_log *)im->scan.job.owner)->partition->log;
-
-    im->after_step = done;
-    im->common_end = MIN(plog_end(log), im->state.range.end);
-    if (im->common_end <= plog_start(log)) {
-        conclude(im, lists_match(im));
-        return;
+    if (batch_next_offset(own) == batch_next_offset(other) &&
+        (own->crc == other->crc || is_trimmed)) {
+        im->match = LOG_MATCHES;
     }
-    im->has_read = true;
-    im->read = (struct plog_read){.log = log,
-                                  .offset = im->common_end - 1,
-                                  .offset_end = plog_end(log),
-                                  .bytes_max = 1,
-                                  .first_whole = true,
-                                  .done = local_read,
-                                  .context = im};
-    if (plog_read_start(&im->read)) {
-        local_read(&im->read);
-    }
+    return false;
 }

@@ -1,43 +1,55 @@
 /* broker/tiering/remote_import.h: the import job, and its steps that download records. Only their files include it. */
 #pragma once
 
-#include "broker/tiering/manifest_download.h"
+#include "base/array.h"
 #include "broker/tiering/remote_scan.h"
 
 enum log_match {
     LOG_MATCHES,    /* the objects have the log's records, as far as both reach */
-    LOG_WAS_FILLED, /* an interrupted TIERED_RESUMING has found that before */
-    LOG_DIFFERS,    /* or it is unknown */
+    LOG_WAS_FILLED, /* the log has the empty batches of an interrupted catch-up */
+    LOG_DIFFERS,    /* the log has other records, or the comparison failed */
+};
+
+/* In the order in which they run. The last two run only if the log must catch up. */
+enum import_step {
+    IMPORT_LISTING,
+    IMPORT_READING_MANIFEST,
+    IMPORT_MATCHING_LOG,      /* log_match.c */
+    IMPORT_FINDING_MARKERS,   /* cut_transactions.c */
+    IMPORT_FINDING_PRODUCERS, /* uploaded_sequences.c */
 };
 
 struct remote_import {
     struct remote_scan scan;
-    struct buf found; /* struct remote_entry */
-    struct manifest_download
-        newest; /* of the history that the folder record names, if it has one */
+    enum import_step step;
+    ARRAY_OF(struct remote_entry) found; /* all objects in the folder */
+    struct listed_manifest newest; /* of the history that the folder record names, if it has one */
     struct remote_state state;
-    struct remote_list list; /* of `state` */
-    remote_step *after_step;
+    struct remote_list list; /* the objects of state.range */
+    remote_step *after_step; /* the `done` of the three functions below */
 
     /* log_match.c */
     enum log_match match;
-    int64_t common_end;
-    struct plog_read read;
-    bool has_read;
-    struct batch_header local;
+    int64_t common_end;        /* the end of the log or of the objects, whichever is lower */
+    struct batch_header local; /* the log's last batch before common_end */
 
     /* cut_transactions.c and uploaded_sequences.c */
     struct buf last_batches; /* struct producer_batch */
     int64_t sequences_from;  /* the offset from which objects are searched for them */
-    struct buf open;         /* struct batch_end_transaction */
-    size_t entry;
+    ARRAY_OF(struct batch_end_transaction) open; /* the transactions without a marker so far */
+    size_t entry; /* the index in `list` of the next object to search */
     enum err err;
 };
 
+/* Returns the import of a job that must be at this step. */
+static inline struct remote_import *import_at(struct remote_job *j, enum import_step step)
+{
+    ASSERT(((struct remote_import *)j)->step == step);
+    return (struct remote_import *)j;
+}
+
 /* Compares the local log with im->list, and sets im->match. */
 void log_match_start(struct remote_import *im, remote_step *done);
-/* Releases its read of the log, if there is one. */
-void log_match_release(struct remote_job *j);
 /* Fills the session's `markers` for the transactions that have records in im->list, but no marker. */
 void cut_transactions_find(struct remote_import *im, remote_step *done);
 /* Fills the session's `sequences` for a log that ends at im->common_end. */

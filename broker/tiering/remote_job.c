@@ -10,12 +10,15 @@
 #include "broker/tiering/cluster_name.h"
 #include "broker/tiering/tiering_core.h"
 
+enum { ARENA_BYTES = 4 << 20 };
+
 struct remote_job *remote_job_new(struct core *c, const struct remote_job_kind *kind,
                                   const struct remote_folder_record *folder)
 {
     struct remote_job *j = mem_zalloc(1, kind->bytes);
 
     if (j != NULL) {
+        task_init(&j->task, c, ARENA_BYTES);
         j->kind = kind;
         j->core = c;
         j->image = image_ref(c->image);
@@ -34,6 +37,7 @@ static void job_free(struct remote_job *j)
     }
     list_remove(&c->tiering->jobs, &j->link);
     c->tiering->reserved_bytes -= j->reserved_bytes;
+    task_deinit(&j->task);
     image_unref(j->image);
     mem_free(j);
     tiering_wake_waiter(c);
@@ -41,17 +45,15 @@ static void job_free(struct remote_job *j)
 
 static void detach(struct remote_job *j)
 {
-    timer_wheel_cancel(&j->core->timers, &j->timer);
-    if (j->kind->abandon != NULL) {
-        j->kind->abandon(j);
-    }
+    task_cancel(&j->task);
+    plog_read_release(&j->read);
 }
 
 void remote_job_abandon(struct remote_job *j)
 {
     detach(j);
-    j->owner = NULL;
-    if (j->is_submitted) {
+    j->log = NULL;
+    if (j->state == JOB_AWAITS_STORE) {
         object_store_cancel(j->core, &j->request);
     } else {
         job_free(j);
@@ -60,7 +62,7 @@ void remote_job_abandon(struct remote_job *j)
 
 void remote_job_fail(struct remote_job *j, const char *why)
 {
-    ASSERT(!j->is_submitted);
+    ASSERT(j->state == JOB_RUNNING);
     detach(j);
     j->ended(j, why);
     job_free(j);
@@ -80,6 +82,54 @@ void remote_jobs_free(struct core *c)
 
 /* ---- waiting ---- */
 
+static void wait_ended(struct task *t)
+{
+    struct remote_job *j = CONTAINER_OF(t, struct remote_job, task);
+
+    j->state = JOB_RUNNING;
+    j->next(j);
+}
+
+static void enter(struct remote_job *j, enum remote_job_state state, remote_step *next)
+{
+    /* A step that exhausts the arena ends the job. */
+    ASSERT(j->state == JOB_RUNNING && !j->task.arena->exhausted);
+    j->state = state;
+    j->next = next;
+}
+
+void remote_job_wait(struct remote_job *j, enum remote_job_state state, remote_step *next)
+{
+    enter(j, state, next);
+    (void)task_begin_step(&j->task, NULL, wait_ended);
+}
+
+void remote_job_resume(struct remote_job *j, enum remote_job_state state)
+{
+    ASSERT(j->state == state);
+    task_end_step(&j->task, OK);
+}
+
+void remote_job_call(struct remote_job *j, struct task_call call, remote_step *next)
+{
+    enter(j, JOB_AWAITS_CONTROLLER, next);
+    task_call(&j->task, call, wait_ended);
+}
+
+static void log_read(struct plog_read *r)
+{
+    remote_job_resume(CONTAINER_OF(r, struct remote_job, read), JOB_AWAITS_LOG);
+}
+
+void remote_job_read_log(struct remote_job *j, remote_step *next)
+{
+    remote_job_wait(j, JOB_AWAITS_LOG, next);
+    j->read.done = log_read;
+    if (plog_read_start(&j->read)) {
+        log_read(&j->read);
+    }
+}
+
 static void count(struct core_stats *s, const struct object_request *r)
 {
     bool has_failed = r->err != OK && r->err != ERR_NOT_FOUND && r->err != ERR_CLOSED;
@@ -97,35 +147,35 @@ static void count(struct core_stats *s, const struct object_request *r)
     }
 }
 
+static void request_failed(struct remote_job *j)
+{
+    remote_job_fail(j, j->request.err != OK ? j->request.why
+                                            : "the store has returned a key that is too long");
+}
+
 static void request_done(struct core *c, struct object_request *r)
 {
     struct remote_job *j = CONTAINER_OF(r, struct remote_job, request);
 
-    j->is_submitted = false;
     count(&c->stats, r);
     if (r->err == OK || r->err == ERR_NOT_FOUND) {
         c->tiering->is_store_silent = false;
         c->tiering->failing_us = 0;
     }
-    if (j->owner == NULL) {
+    if (!task_is_pending(&j->task)) { /* abandoned */
         job_free(j);
         return;
     }
-    if (r->err != OK && r->err != ERR_NOT_FOUND) {
-        remote_job_fail(j, r->why);
-        return;
-    }
-    if (r->verb == OBJECT_LIST) {
-        if (r->list.next.len >= sizeof(j->after.at)) {
-            remote_job_fail(j, "the store has returned a key that is too long");
-            return;
-        }
+    if ((r->err != OK && r->err != ERR_NOT_FOUND) ||
+        (r->verb == OBJECT_LIST && r->list.next.len >= sizeof(j->after.at))) {
+        j->next = request_failed;
+    } else if (r->verb == OBJECT_LIST) {
         j->after.len = r->list.next.len;
         if (j->after.len > 0) {
             memmove(j->after.at, r->list.next.at, j->after.len);
         }
     }
-    j->next(j);
+    remote_job_resume(j, JOB_AWAITS_STORE);
 }
 
 void remote_job_submit(struct remote_job *j, remote_step *next)
@@ -138,25 +188,16 @@ void remote_job_submit(struct remote_job *j, remote_step *next)
             return;
         }
     }
-    j->next = next;
-    j->is_submitted = true;
+    remote_job_wait(j, JOB_AWAITS_STORE, next);
     j->request.key = remote_key_view(&j->key);
     j->request.done = request_done;
     object_store_submit(j->core, &j->request);
 }
 
-static void woken(struct timer *timer)
-{
-    struct remote_job *j = CONTAINER_OF(timer, struct remote_job, timer);
-
-    j->next(j);
-}
-
 void remote_job_sleep(struct remote_job *j, uint64_t us, remote_step *next)
 {
-    j->next = next;
-    j->timer.fire = woken;
-    core_timer(j->core, &j->timer, us);
+    enter(j, JOB_SLEEPING, next);
+    task_sleep(&j->task, us, wait_ended);
 }
 
 void remote_job_list(struct remote_job *j, uint32_t entry_max, remote_step *next)
@@ -228,69 +269,77 @@ void remote_job_check_owner(struct remote_job *j, remote_step *next)
 
 void remote_job_find_heartbeat(struct remote_job *j, remote_step *next)
 {
-    enum { ARENA_BYTES = 16 << 10 };
-    struct arena arena;
-
     if (!store_has_heartbeats(j->core)) {
         j->request.err = OK;
         next(j);
         return;
     }
-    arena_init(&arena, ARENA_BYTES);
-    struct bytes name = cluster_own_name(j->core->image, &arena);
-    struct bytes key = name.at == NULL ? name : cluster_heartbeat_key(&arena, name);
+    struct bytes name = cluster_own_name(j->core->image, j->task.arena);
+    struct bytes key = name.at == NULL ? name : cluster_heartbeat_key(j->task.arena, name);
 
-    j->key.len = key.len;
-    if (key.at != NULL) {
-        memcpy(j->key.at, key.at, key.len);
-    }
-    arena_deinit(&arena);
-    if (j->key.len == 0) {
+    if (key.at == NULL) {
         remote_job_fail(j, "out of memory, or __remote_log_state is not known yet");
         return;
     }
+    j->key.len = key.len;
+    memcpy(j->key.at, key.at, key.len);
     j->request =
         (struct object_request){.verb = OBJECT_GET, .get = {.len = 1, .to = j->owner_text}};
     remote_job_submit(j, next);
 }
 
-/* ---- deleting ---- */
+/* ---- manifests ---- */
 
-void remote_keys_deinit(struct remote_keys *keys)
+void remote_job_get_manifest(struct remote_job *j, int32_t partition, struct listed_manifest m,
+                             remote_step *next)
 {
-    mem_free(keys->at);
-    *keys = (struct remote_keys){0};
+    size_t len = (size_t)MIN(m.bytes, (uint64_t)REMOTE_MANIFEST_BYTES_MAX) + 1;
+
+    arena_reset(j->task.arena);
+    j->request = (struct object_request){
+        .verb = OBJECT_GET, .get = {.len = len, .to = arena_alloc(j->task.arena, len)}};
+    if (j->task.arena->exhausted) {
+        remote_job_fail(j, "out of memory");
+        return;
+    }
+    remote_partition_folder(j->folder, partition, &j->key);
+    remote_key_add_manifest(&j->key, m.name);
+    remote_job_submit(j, next);
 }
+
+enum err remote_job_parse_manifest(struct remote_job *j, struct remote_manifest *out)
+{
+    struct remote_key key;
+
+    if (j->request.err != OK) {
+        return fail(ERR_NOT_FOUND, "the manifest was replaced while it was read");
+    }
+    TRY(remote_manifest_parse((struct bytes){j->request.get.to, j->request.get.got}, j->task.arena,
+                              out));
+    remote_partition_folder(j->folder, out->partition, &key);
+    remote_key_add_manifest(&key, (struct remote_manifest_name){out->revision, out->range.history});
+    return uuid_equal(out->topic_id, j->folder->topic_id) &&
+                   bytes_equal(remote_key_view(&key), remote_key_view(&j->key))
+               ? OK
+               : fail(ERR_CORRUPT, "the manifest belongs to another partition");
+}
+
+/* ---- deleting ---- */
 
 enum err remote_keys_select(struct remote_keys *keys, struct remote_job *j,
                             bool (*wanted)(struct remote_job *j, struct bytes key))
 {
     const struct object_list *page = &j->request.list;
-    size_t bytes = page->entry_count * sizeof(*keys->at);
+    struct arena *arena = j->task.arena;
 
-    remote_keys_deinit(keys);
-    if (page->entry_count == 0) {
-        return OK;
-    }
-    for (uint32_t i = 0; i < page->entry_count; i++) {
-        bytes += page->entries[i].key.len;
-    }
-    keys->at = mem_alloc(bytes);
-    if (keys->at == NULL) {
-        return fail(ERR_NOMEM, "out of memory for a listing");
-    }
-    uint8_t *text = (uint8_t *)(keys->at + page->entry_count);
-
-    for (uint32_t i = 0; i < page->entry_count; i++) {
-        struct bytes key = page->entries[i].key;
-
-        if (wanted == NULL || wanted(j, key)) {
-            memcpy(text, key.at, key.len);
-            keys->at[keys->count++] = (struct bytes){text, key.len};
-            text += key.len;
+    arena_reset(arena);
+    *keys = (struct remote_keys){ARENA_ARRAY(arena, struct bytes, page->entry_count), 0};
+    for (uint32_t i = 0; i < page->entry_count && !arena->exhausted; i++) {
+        if (wanted(j, page->entries[i].key)) {
+            keys->at[keys->count++] = arena_copy(arena, page->entries[i].key);
         }
     }
-    return OK;
+    return arena->exhausted ? fail(ERR_NOMEM, "out of memory for a listing") : OK;
 }
 
 void remote_job_delete(struct remote_job *j, const struct remote_keys *keys, remote_step *next)

@@ -19,8 +19,7 @@
 /* One object of a partition. */
 struct remote_entry {
     struct remote_summary summary;
-    int64_t
-        end; /* summary.end_offset, or less if the later records do not count; not part of the key */
+    int64_t end;          /* summary.end_offset, or less after a truncation; not in the key */
     int64_t append_ms;    /* none of its records was appended later */
     uint32_t history;     /* random; a partition gets a new one when its offsets may be reused */
     uint32_t id;          /* random; a rewritten object keeps it */

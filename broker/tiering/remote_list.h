@@ -22,25 +22,24 @@ enum {
 struct remote_state {
     struct remote_range range;
     uint64_t sequence; /* of the next entry */
-    int64_t revision;  /* the highest that a manifest may have */
+    int64_t revision;  /* no manifest of this cluster has a higher revision */
     /* The newest manifest that is known to exist. Its revision is 0 if there is none. */
     struct remote_published {
         struct remote_manifest_name name;
         int64_t start, end;
         uint32_t topic_crc;
     } published;
-    int64_t cleaned_start; /* the objects that end at or before it have been deleted */
-    int64_t
-        sweep_from; /* unreferenced objects that begin at or after it, and old manifests, may exist */
-    bool is_taken; /* by another cluster, until the folder is reclaimed */
+    int64_t cleaned_start; /* the objects that end at or before this offset are deleted */
+    /* The intention: old manifests, and unreferenced objects that begin at or after this offset, may exist. */
+    int64_t sweep_from;
+    bool is_taken; /* the owner file named another cluster; a reclaim clears this */
 
     /* The rest, and range.closed_end, are stored only from feature level 5 on. */
     int32_t reclaim_term, accepted_term; /* of the folder record, as far as they were applied */
     struct remote_warnings {
-        int64_t
-            other_end; /* another history has other records at some offsets before it; 0: none */
+        int64_t other_end; /* the end offset of a conflicting history; 0: none */
         uint32_t other_history;
-        uint32_t old_topic_crc; /* a newer manifest kept more than these settings do; 0: none */
+        uint32_t old_topic_crc; /* retention is paused while the settings have this checksum */
     } warnings;
 };
 
@@ -57,7 +56,7 @@ struct remote_list {
     size_t count;
     uint64_t first_sequence;
     uint64_t data_bytes;         /* of all entries */
-    int64_t offsets;             /* that they cover */
+    int64_t offsets;             /* the number of offsets in all entries */
     struct remote_entry *memory; /* private, like `cap` */
     size_t cap;
 };
@@ -72,7 +71,7 @@ void remote_list_remove_before(struct remote_list *l, int64_t start);
 void remote_list_truncate(struct remote_list *l, int64_t end);
 /* Returns the first entry that ends after `offset`, or l->count. */
 size_t remote_list_find(const struct remote_list *l, int64_t offset);
-/* Is this very upload in the list? */
+/* Returns true if the list has this object, and not just another upload of the same offsets. */
 bool remote_list_has(const struct remote_list *l, const struct remote_entry *e);
 /* The number of offsets of the range that no entry covers. The list must have no entry outside the range. */
 int64_t remote_list_missing(const struct remote_list *l, const struct remote_range *range);
@@ -90,11 +89,11 @@ struct bytes remote_page_put(const struct remote_list *l, uint64_t key,
 /* Collects the pages of a map, which arrive in any order. Initialize `bytes` with buf_init(). */
 struct remote_pages {
     struct buf bytes;
-    uint64_t key_min, key_max; /* 0: there is none */
+    uint64_t key_min, key_max; /* 0 if there is no page */
 };
 
 /* ERR_CORRUPT, ERR_NOMEM or ERR_LIMIT. */
 enum err remote_pages_add(struct remote_pages *pages, uint64_t key, struct bytes value);
-/* Fills the empty list with the entries that count. ERR_NOMEM, or ERR_CORRUPT if they do not match the state. */
+/* Fills the empty list with the entries that the state includes. ERR_NOMEM, or ERR_CORRUPT if they do not match the state. */
 enum err remote_list_load(struct remote_list *l, struct remote_pages *pages,
                           const struct remote_state *s);

@@ -20,7 +20,7 @@ struct remote_range {
     int64_t producer_id_max; /* the highest in any object so far, or BATCH_NO_PRODUCER_ID */
     uint32_t last_id;        /* of the last object */
     uint32_t history;
-    /* Every transaction that began before it has its marker before `end`. 0: unknown, as always below feature level 5. */
+    /* Every transaction that began before this offset has its marker before `end`. 0: unknown, as always below feature level 5. */
     int64_t closed_end;
 };
 
@@ -52,7 +52,7 @@ enum { REMOTE_RANGE_BYTES = 40 };
 
 struct wire_reader;
 struct wire_writer;
-/* These two leave out closed_end. */
+/* Both functions leave out closed_end. */
 void remote_range_put(struct wire_writer *w, const struct remote_range *range);
 /* Returns false if the range is impossible. */
 bool remote_range_read(struct wire_reader *r, struct remote_range *out);

@@ -14,6 +14,7 @@ struct publication {
     struct buf manifest;
     struct bytes content;
     struct remote_published published;
+    struct remote_manifest_name previous;
 };
 
 uint64_t remote_publish_due_us(const struct tiered_log *t)
@@ -29,40 +30,6 @@ uint64_t remote_publish_due_us(const struct tiered_log *t)
         return TIERED_NEVER;
     }
     return s->published_us == 0 ? 0 : tiered_until_us(t, s->published_us + INTERVAL_US);
-}
-
-static void delete_previous(struct remote_job *j)
-{
-    struct publication *pub = (struct publication *)j;
-    struct tiered_log *t = j->owner;
-
-    j->key = t->session->folder;
-    remote_key_add_manifest(&j->key, pub->published.name);
-    pub->content = remote_key_view(&j->key);
-    t->session->work = WORK_SWEEP; /* a failure from here on must not delay uploads */
-    tiered_log_note(t, WORK_WRITE, NULL, NULL);
-    remote_job_delete(j, &(struct remote_keys){&pub->content, 1}, tiered_job_finish);
-}
-
-static void written(struct remote_job *j)
-{
-    struct publication *pub = (struct publication *)j;
-    struct tiered_log *t = j->owner;
-    struct tiered_session *s = t->session;
-    struct remote_published previous = s->next.published;
-
-    if (j->request.attempts > 1) {
-        tiered_log_incident(t);
-    }
-    s->next.published = pub->published;
-    s->published_us = j->core->now_us;
-    s->unpublished_ms = 0;
-    pub->published = previous;
-    if (previous.name.revision != 0 && previous.name.history == s->next.range.history) {
-        tiered_job_commit(j, delete_previous);
-    } else {
-        tiered_job_finish(j);
-    }
 }
 
 /* Adds the partition's producers to the manifest, and encodes it. */
@@ -81,10 +48,44 @@ static enum err encode(const struct partition *p, struct remote_manifest m, stru
     return e;
 }
 
+static bool is_retry(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    const struct remote_published *last = &s->attempted;
+
+    return s->sent_mark == 0 && last->name.revision > s->next.published.name.revision &&
+           last->start == s->next.range.start && last->end == s->next.range.end &&
+           last->topic_crc == t->topic_crc;
+}
+
+static remote_step compare, intend, write_manifest, written, delete_previous;
+
+static void start(struct remote_job *j)
+{
+    buf_init(&((struct publication *)j)->manifest, REMOTE_MANIFEST_BYTES_MAX);
+    remote_job_check_owner(j, compare);
+}
+
+static void compare(struct remote_job *j)
+{
+    tiered_job_compare(j, intend);
+}
+
+static void intend(struct remote_job *j)
+{
+    struct tiered_session *s = j->log->session;
+
+    s->is_owner_checked = true;
+    if (!is_retry(j->log)) {
+        s->next.revision = MAX(s->next.revision + 1, j->core->wall_ms);
+    }
+    tiered_job_intend(j, REMOTE_SWEEP_MANIFESTS, write_manifest);
+}
+
 static void write_manifest(struct remote_job *j)
 {
     struct publication *pub = (struct publication *)j;
-    struct tiered_log *t = j->owner;
+    struct tiered_log *t = j->log;
     const struct partition *p = t->partition;
     const struct remote_state *s = &t->session->state;
     const struct image_topic *topic = image_topic_by_id(j->image, p->key.topic_id);
@@ -116,36 +117,37 @@ static void write_manifest(struct remote_job *j)
     remote_job_submit(j, written);
 }
 
-static bool is_retry(const struct tiered_log *t)
+static void written(struct remote_job *j)
 {
-    const struct tiered_session *s = t->session;
-    const struct remote_published *last = &s->attempted;
+    struct publication *pub = (struct publication *)j;
+    struct tiered_log *t = j->log;
+    struct tiered_session *s = t->session;
 
-    return s->sent_mark == 0 && last->name.revision > s->next.published.name.revision &&
-           last->start == s->next.range.start && last->end == s->next.range.end &&
-           last->topic_crc == t->topic_crc;
-}
-
-static void intend(struct remote_job *j)
-{
-    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
-
-    s->is_owner_checked = true;
-    if (!is_retry(j->owner)) {
-        s->next.revision = MAX(s->next.revision + 1, j->core->wall_ms);
+    if (j->request.attempts > 1) {
+        tiered_log_plan_sweeps(t);
     }
-    tiered_job_intend(j, REMOTE_SWEEP_MANIFESTS, write_manifest);
+    pub->previous = s->next.published.name;
+    s->next.published = pub->published;
+    s->published_us = j->core->now_us;
+    s->unpublished_ms = 0;
+    if (pub->previous.revision != 0 && pub->previous.history == s->next.range.history) {
+        tiered_job_commit(j, delete_previous);
+    } else {
+        tiered_job_finish(j);
+    }
 }
 
-static void compare(struct remote_job *j)
+static void delete_previous(struct remote_job *j)
 {
-    tiered_job_compare(j, intend);
-}
+    struct publication *pub = (struct publication *)j;
+    struct tiered_log *t = j->log;
 
-static void start(struct remote_job *j)
-{
-    buf_init(&((struct publication *)j)->manifest, REMOTE_MANIFEST_BYTES_MAX);
-    remote_job_check_owner(j, compare);
+    j->key = t->session->folder;
+    remote_key_add_manifest(&j->key, pub->previous);
+    pub->content = remote_key_view(&j->key);
+    t->session->work = WORK_SWEEP; /* a failure from here on must not delay uploads */
+    tiered_log_report(t, WORK_WRITE, NULL, NULL);
+    remote_job_delete(j, &(struct remote_keys){&pub->content, 1}, tiered_job_finish);
 }
 
 static void deinit(struct remote_job *j)
@@ -154,4 +156,4 @@ static void deinit(struct remote_job *j)
 }
 
 const struct remote_job_kind remote_publish_job = {"update the manifest",
-                                                   sizeof(struct publication), start, NULL, deinit};
+                                                   sizeof(struct publication), start, deinit};

@@ -1,18 +1,17 @@
 /* broker/tiering/remote_purge.c: empties each deleted folder several times, and then has the controller remove its record.
  *
- * WHO    The live broker with the lowest id. Every other node with a store joins in when that broker should long have finished, because
- *        it may have no store. Doing the work twice does no harm.
- * AGAIN  Leaders may still be uploading when the deletion is committed, so the folder is emptied as after any incident.
- * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder has the record removed only if its
- *        store has the cluster's heartbeat. It may have written that itself, so it also waits until the other brokers have had their turn.
- * OTHERS A folder that this cluster only reads is forgotten at once. An owner file is not deleted, but finally names no cluster.
+ * NODE   The live broker with the lowest id does the work. That broker may have no store, so the other nodes join in after
+ *        BACKUP_TIMEOUTS request timeouts. Doing the work twice does no harm.
+ * REPEAT Leaders may still be uploading when the deletion is committed, so the folder is emptied on the schedule of an incident.
+ * STORE  In a wrong store every folder is empty. So a node that has never seen a key in the folder removes the record only if its store
+ *        has the cluster's heartbeat. The node may have written that heartbeat itself, so it also lets the other brokers try first.
+ * OWNER  The record of a read-only folder is removed at once. An owner file is overwritten with REMOTE_OWNER_NOBODY.
  */
 #include "broker/tiering/remote_purge.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
-#include "broker/calls/broker_call.h"
 #include "broker/core/node.h"
 #include "broker/image/internal_topics.h"
 #include "broker/image/remote_folders.h"
@@ -24,7 +23,7 @@
 
 #include <stdio.h>
 
-enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ARENA_BYTES = 16 << 10, ACCESS_US = 500 * 1000 };
+enum { BACKUP_TIMEOUTS = 40, UNSEEN_TIMEOUTS = 60, ACCESS_US = 500 * 1000 };
 
 struct folder {
     struct list_link link; /* in the order of the records */
@@ -33,7 +32,11 @@ struct folder {
     uint64_t seen_us, due_us;
     uint32_t failures;
     bool has_had_keys;
-    bool is_awaiting, is_allowed; /* tiering_purge_awaits() */
+    enum { /* the check for other users of the folder; see tiering_purge_awaits() */
+           RELEASE_NOT_REQUESTED,
+           RELEASE_AWAITED,
+           RELEASE_GRANTED,
+    } release;
 };
 
 struct remote_purge {
@@ -41,87 +44,77 @@ struct remote_purge {
     struct list folders;
     struct timer timer;
     struct remote_job *job;
-    struct folder *current; /* the job's */
+    struct folder *current; /* the folder of the running job */
     uint64_t begun_us;
     char failure[TIERING_FAILURE_BYTES];
 };
 
-struct emptying {
+struct purge_job {
     struct remote_job job;
     struct remote_keys keys;
     struct bytes content;
-    struct broker_call call;
-    struct arena arena;
     struct remove_remote_folder_response response;
 };
 
 /* ---- one folder ---- */
 
-static void removed(struct broker_call *call, enum err e)
+static bool is_not_owner_file(struct remote_job *j, struct bytes key)
 {
-    struct emptying *em = CONTAINER_OF(call, struct emptying, call);
+    struct remote_key owner;
 
-    remote_job_fail(&em->job, e == OK && em->response.error_code == KAFKA_NONE
-                                  ? NULL
-                                  : "the controller does not respond");
+    remote_owner_key(j->folder, &owner);
+    return !bytes_equal(key, remote_key_view(&owner));
 }
 
-static void remove_record(struct remote_job *j)
+static remote_step listed, delete_page, list_more, emptied, heartbeat_read, remove_record, removed;
+
+static void start(struct remote_job *j)
 {
-    struct emptying *em = (struct emptying *)j;
-    struct remove_remote_folder_request request = {.topic_id = j->folder->topic_id,
-                                                   .generation = j->folder->generation};
+    const char *refusal = store_access_failure(store_access(j->core));
 
-    if (j->is_foreign) {
-        log_warn("the objects of a deleted topic are kept, because another cluster has restored it",
-                 "topic=%.*s", BYTES_ARG(j->folder->topic_name));
-    }
-    em->call = (struct broker_call){.api = API_REMOVE_REMOTE_FOLDER,
-                                    .in = &request,
-                                    .out = &em->response,
-                                    .arena = &em->arena,
-                                    .done = removed};
-    broker_call_start(j->core, BROKER_CALL_ANY, &em->call);
-}
-
-static void heartbeat_read(struct remote_job *j)
-{
-    const struct remote_purge *purge = j->owner;
-    const struct core *c = j->core;
-
-    if (j->request.err != OK) {
-        remote_job_fail(j, REMOTE_NO_HEARTBEAT);
-    } else if (c->peers != NULL && image_broker_count(c->image) > 1 &&
-               purge->begun_us <
-                   purge->current->seen_us + UNSEEN_TIMEOUTS * tiering_timeout_us(c)) {
-        remote_job_succeed(j); /* it runs again after a request timeout */
-    } else {
+    if (!remote_folder_is_owned(j->image, j->folder)) {
         remove_record(j);
-    }
-}
-
-static void emptied(struct remote_job *j)
-{
-    const struct remote_purge *purge = j->owner;
-
-    if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
-        remote_job_succeed(j);
-    } else if (j->has_owner_file && !j->is_foreign) {
-        struct emptying *em = (struct emptying *)j;
-
-        em->content = REMOTE_OWNER_NOBODY;
-        remote_owner_key(j->folder, &j->key);
-        j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&em->content, 1}};
-        remote_job_submit(j, remove_record);
-    } else if (purge->current->has_had_keys ||
-               image_topic_by_name(j->core->image, REMOTE_STATE_TOPIC) == NULL) {
-        remove_record(j); /* without that topic, nothing was uploaded */
+    } else if (refusal != NULL) {
+        remote_job_fail(j, refusal);
     } else {
-        remote_job_find_heartbeat(j, heartbeat_read);
+        remote_topic_folder(j->folder, &j->key);
+        remote_job_list(j, 0, listed);
     }
 }
 
-static void listed(struct remote_job *j);
+static void listed(struct remote_job *j)
+{
+    struct purge_job *job = (struct purge_job *)j;
+    enum err e = remote_keys_select(&job->keys, j, is_not_owner_file);
+
+    if (e != OK) {
+        remote_job_fail(j, err_cause(e));
+    } else if (j->request.list.entry_count > 0) {
+        j->purge->current->has_had_keys = true;
+        remote_job_read_owner(j, delete_page);
+    } else {
+        list_more(j);
+    }
+}
+
+static void delete_page(struct remote_job *j)
+{
+    const struct remote_keys *keys = &((struct purge_job *)j)->keys;
+    struct folder *f = j->purge->current;
+
+    ASSERT(j->folder->deleted);
+    if (j->is_foreign) {
+        emptied(j);
+    } else if (j->has_owner_file && f->release != RELEASE_GRANTED &&
+               store_has_heartbeats(j->core)) {
+        f->release = RELEASE_AWAITED;
+        remote_job_succeed(j);
+    } else if (keys->count > 0) {
+        remote_job_delete(j, keys, list_more);
+    } else {
+        list_more(j);
+    }
+}
 
 static void list_more(struct remote_job *j)
 {
@@ -133,75 +126,72 @@ static void list_more(struct remote_job *j)
     }
 }
 
-static void delete_page(struct remote_job *j)
+static void emptied(struct remote_job *j)
 {
-    const struct remote_keys *keys = &((struct emptying *)j)->keys;
-    struct folder *f = ((struct remote_purge *)j->owner)->current;
+    const struct remote_purge *purge = j->purge;
 
-    ASSERT(j->folder->deleted);
-    if (j->is_foreign) {
-        emptied(j);
-    } else if (j->has_owner_file && !f->is_allowed && store_has_heartbeats(j->core)) {
-        f->is_awaiting = true;
+    if (tiering_next_sweep_us(j->core, purge->current->seen_us, purge->begun_us) != 0) {
         remote_job_succeed(j);
-    } else if (keys->count > 0) {
-        remote_job_delete(j, keys, list_more);
+    } else if (j->has_owner_file && !j->is_foreign) {
+        struct purge_job *job = (struct purge_job *)j;
+
+        job->content = REMOTE_OWNER_NOBODY;
+        remote_owner_key(j->folder, &j->key);
+        j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&job->content, 1}};
+        remote_job_submit(j, remove_record);
+    } else if (purge->current->has_had_keys ||
+               image_topic_by_name(j->core->image, REMOTE_STATE_TOPIC) == NULL) {
+        remove_record(j); /* without that topic, nothing was uploaded */
     } else {
-        list_more(j);
+        remote_job_find_heartbeat(j, heartbeat_read);
     }
 }
 
-static bool is_not_owner_file(struct remote_job *j, struct bytes key)
+static void heartbeat_read(struct remote_job *j)
 {
-    struct remote_key owner;
+    const struct remote_purge *purge = j->purge;
+    const struct core *c = j->core;
 
-    remote_owner_key(j->folder, &owner);
-    return !bytes_equal(key, remote_key_view(&owner));
-}
-
-static void listed(struct remote_job *j)
-{
-    struct emptying *em = (struct emptying *)j;
-    enum err e = remote_keys_select(&em->keys, j, is_not_owner_file);
-
-    if (e != OK) {
-        remote_job_fail(j, err_cause(e));
-    } else if (j->request.list.entry_count > 0) {
-        ((struct remote_purge *)j->owner)->current->has_had_keys = true;
-        remote_job_read_owner(j, delete_page);
+    if (j->request.err != OK) {
+        remote_job_fail(j, REMOTE_NO_HEARTBEAT);
+    } else if (c->peers != NULL && image_broker_count(c->image) > 1 &&
+               purge->begun_us <
+                   purge->current->seen_us + UNSEEN_TIMEOUTS * tiering_timeout_us(c)) {
+        remote_job_succeed(j); /* the job runs again after a request timeout */
     } else {
-        list_more(j);
-    }
-}
-
-static void start(struct remote_job *j)
-{
-    const char *refusal = store_access_failure(store_access(j->core));
-
-    arena_init(&((struct emptying *)j)->arena, ARENA_BYTES);
-    if (!remote_folder_is_owned(j->image, j->folder)) {
         remove_record(j);
-    } else if (refusal != NULL) {
-        remote_job_fail(j, refusal);
-    } else {
-        remote_topic_folder(j->folder, &j->key);
-        remote_job_list(j, 0, listed);
     }
 }
 
-static void abandon(struct remote_job *j)
+static void remove_record(struct remote_job *j)
 {
-    broker_call_cancel(&((struct emptying *)j)->call);
+    struct purge_job *job = (struct purge_job *)j;
+    struct remove_remote_folder_request request = {.topic_id = j->folder->topic_id,
+                                                   .generation = j->folder->generation};
+
+    if (j->is_foreign) {
+        log_warn("the objects of a deleted topic are kept, because another cluster has restored it",
+                 "topic=%.*s", BYTES_ARG(j->folder->topic_name));
+    }
+    remote_job_call(j,
+                    (struct task_call){.to = task_controller(),
+                                       .api = API_REMOVE_REMOTE_FOLDER,
+                                       .in = &request,
+                                       .out = &job->response},
+                    removed);
 }
 
-static void deinit(struct remote_job *j)
+static void removed(struct remote_job *j)
 {
-    remote_keys_deinit(&((struct emptying *)j)->keys);
-    arena_deinit(&((struct emptying *)j)->arena);
+    const struct purge_job *job = (struct purge_job *)j;
+
+    remote_job_fail(j, j->task.err == OK && job->response.error_code == KAFKA_NONE
+                           ? NULL
+                           : "the controller does not respond");
 }
 
-static const struct remote_job_kind emptying_job = {"delete objects", sizeof(struct emptying),
-                                                    start, abandon, deinit};
+static const struct remote_job_kind purge_job_kind = {"delete objects", sizeof(struct purge_job),
+                                                      start, NULL};
 
 /* ---- all folders ---- */
 
@@ -213,7 +203,7 @@ static void wake(struct remote_purge *purge, uint64_t delay_us)
 
 static void ended(struct remote_job *j, const char *failure)
 {
-    struct remote_purge *purge = j->owner;
+    struct remote_purge *purge = j->purge;
     struct folder *f = purge->current;
     struct core *c = purge->core;
 
@@ -279,14 +269,14 @@ static void step(struct timer *timer)
     }
     purge->job = due_us > c->now_us || record == NULL || !record->deleted
                      ? NULL
-                     : remote_job_new(c, &emptying_job, record);
+                     : remote_job_new(c, &purge_job_kind, record);
     if (purge->job == NULL) {
         wake(purge, due_us > c->now_us ? due_us - c->now_us : tiering_backoff_us(c, 0));
         return;
     }
     purge->current = first;
     purge->begun_us = c->now_us;
-    purge->job->owner = purge;
+    purge->job->purge = purge;
     purge->job->ended = ended;
     start(purge->job);
 }
@@ -303,7 +293,7 @@ static void forget(struct remote_purge *purge, struct folder *f)
 
 static int compare(const struct folder *f, const struct remote_folder_record *r)
 {
-    int order = memcmp(f->topic_id.at, r->topic_id.at, sizeof(r->topic_id.at));
+    int order = uuid_compare(f->topic_id, r->topic_id);
 
     return order != 0 ? order : COMPARE(f->generation, r->generation);
 }
@@ -316,7 +306,7 @@ static struct folder *first_folder(const struct remote_purge *purge)
     return CONTAINER_OF(first, struct folder, link);
 }
 
-/* Rotates the list once, dropping and adding folders on the way. */
+/* Makes the list match the image's deleted folders. Both are sorted, so one rotation of the list is enough. */
 static enum err merge(struct remote_purge *purge)
 {
     const struct core *c = purge->core;
@@ -376,7 +366,7 @@ static struct folder *find_awaiting(const struct core *c, const struct remote_fo
         list_for_each (&c->tiering->purge->folders, link) {
             struct folder *f = CONTAINER_OF(link, struct folder, link);
 
-            if (f->is_awaiting && compare(f, r) == 0) {
+            if (f->release == RELEASE_AWAITED && compare(f, r) == 0) {
                 return f;
             }
         }
@@ -394,8 +384,7 @@ void tiering_purge_allow(struct core *c, const struct remote_folder_record *fold
     struct folder *f = find_awaiting(c, folder);
 
     if (f != NULL) {
-        f->is_awaiting = false;
-        f->is_allowed = true;
+        f->release = RELEASE_GRANTED;
         f->due_us = 0;
         wake(c->tiering->purge, 0);
     }

@@ -10,58 +10,14 @@ enum { QUOTA_CHECK_US = 1000 * 1000, INDEX_PART = 256, INDEX_BYTES_MIN = 1024 };
 enum err remote_put_init(struct remote_put *put, int64_t base_offset, size_t bytes_max,
                          size_t bytes)
 {
-    const struct partition *p = ((struct tiered_log *)put->job.owner)->partition;
+    const struct partition *p = put->job.log->partition;
 
     remote_writer_init(&put->writer, p->key.topic_id, p->key.partition, base_offset, bytes_max);
     tiering_reuse_buffer(put->job.core, bytes, &put->writer.bytes);
     return buf_reserve(&put->writer.bytes, bytes + bytes / INDEX_PART + INDEX_BYTES_MIN);
 }
 
-static void written(struct remote_job *j)
-{
-    if (j->request.attempts > 1) {
-        tiered_log_incident(
-            j->owner); /* an earlier attempt may bring the object back after its deletion */
-    }
-    ((struct remote_put *)j)->done(j);
-}
-
-static void write_object(struct remote_job *j)
-{
-    struct remote_put *put = (struct remote_put *)j;
-
-    put->content = buf_view(&put->writer.bytes);
-    j->key = ((struct tiered_log *)j->owner)->session->folder;
-    remote_key_add_entry(&j->key, &put->entry);
-    j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&put->content, 1}};
-    remote_job_submit(j, written);
-}
-
-static void intend(struct remote_job *j)
-{
-    ((struct tiered_log *)j->owner)->session->is_owner_checked = true;
-    tiered_job_intend(j, ((struct remote_put *)j)->entry.summary.base_offset, write_object);
-}
-
-static void await_quota(struct remote_job *j)
-{
-    struct remote_put *put = (struct remote_put *)j;
-    struct tiered_log *t = j->owner;
-    int64_t rate = tiering_copy_rate(j->core);
-
-    if (rate != put->rate) {
-        put->rate = rate;
-        put->until_us = j->core->now_us + tiering_charge(j->core, put->writer.bytes.len);
-    }
-    if (tiered_until_us(t, put->until_us) > 0) {
-        remote_job_sleep(j, MIN(tiered_until_us(t, put->until_us), (uint64_t)QUOTA_CHECK_US),
-                         await_quota);
-    } else if (t->session->is_owner_checked) {
-        intend(j);
-    } else {
-        remote_job_check_owner(j, intend);
-    }
-}
+static remote_step await_quota, intend, write_object, written;
 
 void remote_put_start(struct remote_put *put, const struct buf *aborted, remote_step *done)
 {
@@ -75,7 +31,54 @@ void remote_put_start(struct remote_put *put, const struct buf *aborted, remote_
     put->done = done;
     put->entry.summary = put->writer.summary;
     put->entry.end = put->writer.summary.end_offset;
-    put->entry.history = ((struct tiered_log *)j->owner)->session->next.range.history;
+    put->entry.history = j->log->session->next.range.history;
     put->entry.nonce = (uint32_t)env_random(j->core->env);
     await_quota(j);
+}
+
+static void await_quota(struct remote_job *j)
+{
+    struct remote_put *put = (struct remote_put *)j;
+    struct tiered_log *t = j->log;
+    int64_t rate = tiering_copy_rate(j->core);
+
+    if (rate != put->rate) {
+        put->rate = rate;
+        put->until_us = j->core->now_us + tiering_charge(j->core, put->writer.bytes.len);
+    }
+    if (tiered_until_us(t, put->until_us) > 0) {
+        tiered_log_debug(t, "waits for the upload quota", j->kind->what);
+        remote_job_sleep(j, MIN(tiered_until_us(t, put->until_us), (uint64_t)QUOTA_CHECK_US),
+                         await_quota);
+    } else if (t->session->is_owner_checked) {
+        intend(j);
+    } else {
+        remote_job_check_owner(j, intend);
+    }
+}
+
+static void intend(struct remote_job *j)
+{
+    j->log->session->is_owner_checked = true;
+    tiered_job_intend(j, ((struct remote_put *)j)->entry.summary.base_offset, write_object);
+}
+
+static void write_object(struct remote_job *j)
+{
+    struct remote_put *put = (struct remote_put *)j;
+
+    put->content = buf_view(&put->writer.bytes);
+    j->key = j->log->session->folder;
+    remote_key_add_entry(&j->key, &put->entry);
+    j->request = (struct object_request){.verb = OBJECT_PUT, .put = {&put->content, 1}};
+    remote_job_submit(j, written);
+}
+
+static void written(struct remote_job *j)
+{
+    /* An earlier attempt may take effect late, and bring the object back after its deletion. */
+    if (j->request.attempts > 1) {
+        tiered_log_plan_sweeps(j->log);
+    }
+    ((struct remote_put *)j)->done(j);
 }

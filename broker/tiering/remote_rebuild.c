@@ -21,7 +21,7 @@ static int by_id(const void *a, const void *b)
     return COMPARE(x->id, y->id);
 }
 
-/* Prefers the entry that comes closest to the link, then its history, then the rewritten version, which is the smaller one. */
+/* Prefers the entry that ends closest to link.end, then one of the link's history, then the smaller, rewritten version. */
 static bool is_better(const struct remote_entry *e, const struct remote_entry *best,
                       struct link link)
 {
@@ -46,7 +46,7 @@ static const struct remote_entry *find(const struct remote_entry *found, size_t 
     for (size_t i = low; i < count && found[i].id == link.id; i++) {
         best = is_better(&found[i], best, link) ? &found[i] : best;
     }
-    /* Offsets may mean other records in another history, so only the chain may lead into one. */
+    /* If the predecessor is missing, another upload may replace it, but only one of the same history. */
     for (size_t i = best == NULL ? 0 : count; i < count; i++) {
         best =
             found[i].history == link.history && is_better(&found[i], best, link) ? &found[i] : best;

@@ -140,13 +140,13 @@ static int64_t retained_start(const struct tiered_log *t, const struct plog_rete
     if (i < l->count && l->at[i].end <= plog_start(p->log)) {
         return start;
     }
-    /* The rest is also local, or only local. A store that is down does not keep expired records. */
+    /* The remaining records are all on disk. They expire even if they could not be uploaded. */
     int64_t local = plog_retained_from(p->log, r, partition_high_watermark(p));
 
     return local > plog_start(p->log) ? MAX(start, local) : start;
 }
 
-/* Old state may have a shorter retention than the topic had later. */
+/* Returns false while the retention settings may come from a backup, and be shorter than the latest ones. */
 static bool may_expire(const struct tiered_log *t)
 {
     const struct tiered_session *s = t->session;
@@ -157,7 +157,7 @@ static bool may_expire(const struct tiered_log *t)
         return false;
     }
     return s->next.warnings.old_topic_crc != t->topic_crc && !s->must_close &&
-           (!t->may_be_old || t->troubles[WORK_LOAD].failures > 0);
+           (!t->may_be_old || t->retries[WORK_LOAD].failures > 0);
 }
 
 /* A default limit may come from a backup. So it applies only after the node has compared it with the cluster's heartbeat. */
@@ -207,7 +207,7 @@ int64_t tiered_log_retain(struct tiered_log *t, const struct plog_retention *tot
 bool tiered_log_trim(struct tiered_log *t, int64_t offset)
 {
     struct tiered_session *s = t->session;
-    bool is_loaded = s != NULL && s->phase == TIERED_LOADED;
+    bool is_loaded = tiered_log_is_loaded(t);
 
     if (t->generation == 0 || (is_loaded && s->state.range.start >= offset)) {
         return true;
@@ -231,7 +231,7 @@ void tiered_log_follow_start(struct tiered_log *t)
     if (t->session->next.range.start == t->session->state.range.start) {
         timer_wheel_cancel(&p->core->timers, &t->trim_timer);
     }
-    trims_advance(p, OK); /* they move the local start themselves, and wait until that is durable */
+    trims_advance(p, OK); /* a trim moves the local start itself, and waits until that is durable */
     if (start > plog_start(p->log)) {
         observers_start_may_move(p, false);
         (void)replica_start_set(&p->replica, start, &mark); /* the next retention check retries */

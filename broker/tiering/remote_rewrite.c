@@ -53,24 +53,6 @@ uint64_t remote_rewrite_due_us(struct tiered_log *t, size_t *bytes)
     return e == NULL ? TIERED_NEVER : wait_us;
 }
 
-static void written(struct remote_job *j)
-{
-    struct rewrite *w = (struct rewrite *)j;
-    struct tiered_log *t = j->owner;
-    struct tiered_session *s = t->session;
-
-    /* Otherwise the log start has passed both versions meanwhile. */
-    if (remote_list_has(&s->list, &w->old)) {
-        size_t i = remote_list_find(&s->list, w->old.summary.base_offset);
-
-        remote_list_replace(&s->list, i, &w->put.entry);
-        tiered_log_save_entry(t, i);
-    }
-    s->next.sweep_from = MIN(s->next.sweep_from, w->old.summary.base_offset);
-    s->sweep_due_us = MAX(j->core->now_us, 1u);
-    tiered_job_finish(j);
-}
-
 static enum err copy_block(struct rewrite *w)
 {
     struct remote_block block = remote_index_block(&w->index, w->block);
@@ -86,6 +68,47 @@ static enum err copy_block(struct rewrite *w)
         }
     }
     return OK;
+}
+
+static remote_step downloaded, copy_some, written;
+
+static void start(struct remote_job *j)
+{
+    struct rewrite *w = (struct rewrite *)j;
+    struct tiered_log *t = j->log;
+    uint64_t wait_us;
+
+    w->put.entry = w->old = *next_entry(t, &wait_us);
+    size_t bytes = remote_object_bytes(&w->old.summary);
+    int64_t from = MAX(w->old.summary.base_offset, t->session->state.published.start);
+
+    w->bytes = mem_alloc(bytes);
+    /* The copy may be larger, because its first batch is compressed again. */
+    if (w->bytes == NULL || remote_put_init(&w->put, from, REMOTE_OBJECT_BYTES_MAX, bytes) != OK) {
+        remote_job_fail(j, "out of memory");
+        return;
+    }
+    j->key = t->session->folder;
+    remote_key_add_entry(&j->key, &w->old);
+    j->request = (struct object_request){.verb = OBJECT_GET, .get = {.len = bytes, .to = w->bytes}};
+    remote_job_submit(j, downloaded);
+}
+
+static void downloaded(struct remote_job *j)
+{
+    struct rewrite *w = (struct rewrite *)j;
+    const struct remote_summary *s = &w->old.summary;
+
+    if (j->request.err != OK) {
+        remote_job_fail(j, "the object is missing; trim the partition past it");
+    } else if (j->request.get.got != remote_object_bytes(s) ||
+               remote_index_parse((struct bytes){w->bytes, remote_object_bytes(s)}, &w->index) !=
+                   OK ||
+               !remote_summary_equal(&w->index.summary, s)) {
+        remote_job_fail(j, "the object is corrupt; trim the partition past it");
+    } else {
+        copy_some(j);
+    }
 }
 
 static void copy_some(struct remote_job *j)
@@ -115,43 +138,22 @@ static void copy_some(struct remote_job *j)
     buf_deinit(&aborted);
 }
 
-static void downloaded(struct remote_job *j)
+static void written(struct remote_job *j)
 {
     struct rewrite *w = (struct rewrite *)j;
-    const struct remote_summary *s = &w->old.summary;
+    struct tiered_log *t = j->log;
+    struct tiered_session *s = t->session;
 
-    if (j->request.err != OK) {
-        remote_job_fail(j, "the object is missing; trim the partition past it");
-    } else if (j->request.get.got != remote_object_bytes(s) ||
-               remote_index_parse((struct bytes){w->bytes, remote_object_bytes(s)}, &w->index) !=
-                   OK ||
-               !remote_summary_equal(&w->index.summary, s)) {
-        remote_job_fail(j, "the object is corrupt; trim the partition past it");
-    } else {
-        copy_some(j);
+    /* The log start may have passed both versions meanwhile. */
+    if (remote_list_has(&s->list, &w->old)) {
+        size_t i = remote_list_find(&s->list, w->old.summary.base_offset);
+
+        remote_list_replace(&s->list, i, &w->put.entry);
+        tiered_log_save_entry(t, i);
     }
-}
-
-static void start(struct remote_job *j)
-{
-    struct rewrite *w = (struct rewrite *)j;
-    struct tiered_log *t = j->owner;
-    uint64_t wait_us;
-
-    w->put.entry = w->old = *next_entry(t, &wait_us);
-    size_t bytes = remote_object_bytes(&w->old.summary);
-    int64_t from = MAX(w->old.summary.base_offset, t->session->state.published.start);
-
-    w->bytes = mem_alloc(bytes);
-    /* The copy may be larger, because its first batch is compressed again. */
-    if (w->bytes == NULL || remote_put_init(&w->put, from, REMOTE_OBJECT_BYTES_MAX, bytes) != OK) {
-        remote_job_fail(j, "out of memory");
-        return;
-    }
-    j->key = t->session->folder;
-    remote_key_add_entry(&j->key, &w->old);
-    j->request = (struct object_request){.verb = OBJECT_GET, .get = {.len = bytes, .to = w->bytes}};
-    remote_job_submit(j, downloaded);
+    s->next.sweep_from = MIN(s->next.sweep_from, w->old.summary.base_offset);
+    s->sweep_due_us = MAX(j->core->now_us, 1u);
+    tiered_job_finish(j);
 }
 
 static void deinit(struct remote_job *j)
@@ -163,4 +165,4 @@ static void deinit(struct remote_job *j)
 }
 
 const struct remote_job_kind remote_rewrite_job = {"erase deleted records from an object",
-                                                   sizeof(struct rewrite), start, NULL, deinit};
+                                                   sizeof(struct rewrite), start, deinit};

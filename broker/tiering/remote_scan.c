@@ -34,39 +34,45 @@ static bool is_complete(const struct remote_job *j)
     return j->request.err == OK && j->request.get.got == j->request.get.len;
 }
 
-static void repeat(struct remote_scan *scan)
+static void repeat(struct remote_scan *scan, remote_step *next)
 {
     if (++scan->attempts < ATTEMPTS_MAX) {
-        remote_job_submit(&scan->job, scan->job.next);
+        remote_job_submit(&scan->job, next);
     } else {
         scan->is_unreadable = true;
         scan->done(&scan->job);
     }
 }
 
+static remote_step index_read, run_read;
 static void read_run(struct remote_scan *scan);
 
-static void run_read(struct remote_job *j)
+void remote_scan_start(struct remote_scan *scan, const struct remote_entry *entry, int64_t from,
+                       bool (*visit)(struct remote_scan *scan, const struct batch *b),
+                       remote_step *done)
+{
+    scan->visit = visit;
+    scan->done = done;
+    scan->summary = entry->summary;
+    scan->from = from;
+    scan->is_unreadable = false;
+    scan->job.key = scan->job.log->session->folder;
+    remote_key_add_entry(&scan->job.key, entry);
+    download(scan, &scan->tail, entry->summary.data_bytes, entry->summary.index_bytes, index_read);
+}
+
+static void index_read(struct remote_job *j)
 {
     struct remote_scan *scan = (struct remote_scan *)j;
 
-    for (; scan->block < scan->block_end; scan->block++) {
-        struct remote_block block = remote_index_block(&scan->index, scan->block);
-        struct bytes rest = {scan->data + (block.position - j->request.get.position),
-                             block.end_position - block.position};
-        struct batch b;
-
-        if (!is_complete(j) || remote_block_verify(&scan->index, scan->block, rest) != OK) {
-            repeat(scan);
-            return;
-        }
-        while (batch_next(&rest, &b) == OK) {
-            if (batch_next_offset(&b.header) > scan->from && !scan->visit(scan, &b)) {
-                scan->done(j);
-                return;
-            }
-        }
+    if (!is_complete(j) ||
+        remote_index_parse((struct bytes){scan->tail, scan->summary.index_bytes}, &scan->index) !=
+            OK ||
+        !remote_summary_equal(&scan->index.summary, &scan->summary)) {
+        repeat(scan, index_read);
+        return;
     }
+    scan->block = remote_index_find(&scan->index, scan->from);
     read_run(scan);
 }
 
@@ -85,31 +91,26 @@ static void read_run(struct remote_scan *scan)
     download(scan, &scan->data, from, len, run_read);
 }
 
-static void index_read(struct remote_job *j)
+static void run_read(struct remote_job *j)
 {
     struct remote_scan *scan = (struct remote_scan *)j;
 
-    if (!is_complete(j) ||
-        remote_index_parse((struct bytes){scan->tail, scan->summary.index_bytes}, &scan->index) !=
-            OK ||
-        !remote_summary_equal(&scan->index.summary, &scan->summary)) {
-        repeat(scan);
-        return;
-    }
-    scan->block = remote_index_find(&scan->index, scan->from);
-    read_run(scan);
-}
+    for (; scan->block < scan->block_end; scan->block++) {
+        struct remote_block block = remote_index_block(&scan->index, scan->block);
+        struct bytes rest = {scan->data + (block.position - j->request.get.position),
+                             block.end_position - block.position};
+        struct batch b;
 
-void remote_scan_start(struct remote_scan *scan, const struct remote_entry *entry, int64_t from,
-                       bool (*visit)(struct remote_scan *scan, const struct batch *b),
-                       remote_step *done)
-{
-    scan->visit = visit;
-    scan->done = done;
-    scan->summary = entry->summary;
-    scan->from = from;
-    scan->is_unreadable = false;
-    scan->job.key = ((struct tiered_log *)scan->job.owner)->session->folder;
-    remote_key_add_entry(&scan->job.key, entry);
-    download(scan, &scan->tail, entry->summary.data_bytes, entry->summary.index_bytes, index_read);
+        if (!is_complete(j) || remote_block_verify(&scan->index, scan->block, rest) != OK) {
+            repeat(scan, run_read);
+            return;
+        }
+        while (batch_next(&rest, &b) == OK) {
+            if (batch_next_offset(&b.header) > scan->from && !scan->visit(scan, &b)) {
+                scan->done(j);
+                return;
+            }
+        }
+    }
+    read_run(scan);
 }

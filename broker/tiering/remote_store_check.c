@@ -13,49 +13,15 @@
 
 static void reload(struct remote_job *j, enum tiered_reload why)
 {
-    struct tiered_log *t = j->owner;
+    struct tiered_log *t = j->log;
 
     t->reload = why;
     t->session->must_close = true;
     remote_job_succeed(j);
 }
 
-static void import(struct remote_job *j)
-{
-    struct tiered_log *t = j->owner;
-
-    tiered_gate_set(t, t->gate == GATE_COMPARING ? GATE_BEHIND : t->gate);
-    reload(j, RELOAD_IMPORT);
-}
-
-/* In a store that was never confirmed, the records that are also on disk must be given up too, because the store may be the wrong one. */
-static void heartbeat_read(struct remote_job *j)
-{
-    const struct tiered_log *t = j->owner;
-    const struct remote_state *s = &t->session->state;
-    bool is_confirmed = store_has_heartbeats(j->core) && j->folder->store_id != 0;
-    int64_t lost_end = MAX(plog_start(t->partition->log), is_confirmed ? 0 : s->published.end);
-    char text[TIERING_FAILURE_BYTES];
-
-    if (j->request.err != OK || store_access(j->core) != STORE_GRANTED) {
-        remote_job_fail(j, TIERED_WRONG_STORE);
-    } else if (s->range.start >= lost_end && s->range.start == plog_start(t->partition->log)) {
-        reload(j, RELOAD_AFRESH);
-    } else {
-        (void)snprintf(text, sizeof(text),
-                       TIERED_WRONG_STORE
-                       ", or give them up by trimming partition %d to offset %" PRId64,
-                       t->partition->key.partition, lost_end);
-        remote_job_fail(j, text);
-    }
-}
-
-static void folder_lost(struct remote_job *j)
-{
-    remote_job_find_heartbeat(j, heartbeat_read);
-}
-
-/* An earlier leader's unfinished upload has an intention, and its records are in the log. */
+/* Returns true if an object after the list's end is not just an earlier leader's unfinished upload. Such an upload has an intention,
+ * and its records are in the log. */
 static bool is_unexplained(const struct tiered_log *t, const struct remote_entry *e)
 {
     const struct remote_state *s = &t->session->next;
@@ -63,12 +29,26 @@ static bool is_unexplained(const struct tiered_log *t, const struct remote_entry
     return !t->session->is_store_checked && e->history == s->range.history &&
            e->end > s->range.end &&
            (e->summary.base_offset < s->sweep_from || e->end > plog_end(t->partition->log) ||
-            t->gate == GATE_BLIND);
+            t->gate == GATE_UNCHECKED);
+}
+
+static remote_step listed, import, folder_lost, heartbeat_read;
+
+void tiered_job_compare(struct remote_job *j, remote_step *next)
+{
+    struct tiered_session *s = j->log->session;
+
+    s->comparison.next = next;
+    s->comparison.has_own = s->next.published.name.revision == 0 && s->list.count == 0;
+    s->comparison.has_newer = s->comparison.is_whole = false;
+    j->key = j->after = s->folder;
+    remote_key_add_offset(&j->after, s->is_store_checked ? INT64_MAX : s->next.range.end);
+    remote_job_list(j, 0, listed);
 }
 
 static void listed(struct remote_job *j)
 {
-    const struct tiered_log *t = j->owner;
+    const struct tiered_log *t = j->log;
     struct tiered_session *s = t->session;
 
     for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
@@ -100,21 +80,52 @@ static void listed(struct remote_job *j)
     }
 }
 
-void tiered_job_compare(struct remote_job *j, remote_step *next)
+static void import(struct remote_job *j)
 {
-    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+    struct tiered_log *t = j->log;
 
-    s->comparison.next = next;
-    s->comparison.has_own = s->next.published.name.revision == 0 && s->list.count == 0;
-    s->comparison.has_newer = s->comparison.is_whole = false;
-    j->key = j->after = s->folder;
-    remote_key_add_offset(&j->after, s->is_store_checked ? INT64_MAX : s->next.range.end);
-    remote_job_list(j, 0, listed);
+    tiered_gate_set(t, t->gate == GATE_COMPARING ? GATE_BEHIND : t->gate);
+    reload(j, RELOAD_IMPORT);
+}
+
+static void folder_lost(struct remote_job *j)
+{
+    remote_job_find_heartbeat(j, heartbeat_read);
+}
+
+/* Starts over if no record depends on the lost folder. An unconfirmed store may be the wrong one, so there the operator must trim
+ * all published records first, even those that are still on disk. */
+static void heartbeat_read(struct remote_job *j)
+{
+    const struct tiered_log *t = j->log;
+    const struct remote_state *s = &t->session->state;
+    bool is_confirmed = store_has_heartbeats(j->core) && j->folder->store_id != 0;
+    int64_t lost_end = MAX(plog_start(t->partition->log), is_confirmed ? 0 : s->published.end);
+    char text[TIERING_FAILURE_BYTES];
+
+    if (j->request.err != OK || store_access(j->core) != STORE_GRANTED) {
+        remote_job_fail(j, TIERED_WRONG_STORE);
+    } else if (s->range.start >= lost_end && s->range.start == plog_start(t->partition->log)) {
+        reload(j, RELOAD_EMPTY);
+    } else {
+        (void)snprintf(text, sizeof(text),
+                       TIERED_WRONG_STORE
+                       ", or give them up by trimming partition %d to offset %" PRId64,
+                       t->partition->key.partition, lost_end);
+        remote_job_fail(j, text);
+    }
+}
+
+static void pass(struct remote_job *j);
+
+static void start(struct remote_job *j)
+{
+    tiered_job_compare(j, pass);
 }
 
 static void pass(struct remote_job *j)
 {
-    struct tiered_log *t = j->owner;
+    struct tiered_log *t = j->log;
 
     t->session->is_store_checked = true;
     if (!t->session->must_close) {
@@ -124,10 +135,5 @@ static void pass(struct remote_job *j)
     remote_job_succeed(j);
 }
 
-static void start(struct remote_job *j)
-{
-    tiered_job_compare(j, pass);
-}
-
-const struct remote_job_kind remote_store_check_job = {
-    "use the object store", sizeof(struct remote_job), start, NULL, NULL};
+const struct remote_job_kind remote_store_check_job = {"use the object store",
+                                                       sizeof(struct remote_job), start, NULL};

@@ -1,8 +1,8 @@
 /* broker/tiering/remote_sweep.c: deletes a partition's expired objects, and what its failed writes have left.
  *
- * REASON   An object goes only if the published log start has passed it, or if a committed intention covers it and its records are
- *          elsewhere. That the list lacks it is never enough, because the list may be old.
- * LISTING  Expired objects are found by listing too, so whatever a crash has left goes with them at the latest.
+ * REASON   An object is deleted only if the published log start has passed it, or if a committed intention covers it and its records
+ *          are elsewhere. Absence from the list is not enough, because the list may be old.
+ * LISTING  Expired objects are found by listing too, so any object that a crash has left is deleted when the log start passes it.
  * FENCE    Each page is listed, then a write to the map is committed, and only then is the page deleted. The commit proves that no
  *          later leader existed when the page was listed, so none of its objects can be in it. Earlier leaders can commit nothing
  *          more, and this leader uploads nothing during a sweep.
@@ -19,9 +19,11 @@ struct sweep {
     struct remote_job job;
     struct remote_keys keys;
     struct remote_key after; /* where the next page begins */
-    bool
-        is_of_incident; /* it goes from sweep_from to the end; otherwise from the beginning to `start` */
-    int64_t start;
+    enum {
+        SWEEP_EXPIRED,  /* lists the objects that begin before `start` */
+        SWEEP_INCIDENT, /* lists everything from sweep_from on */
+    } kind;
+    int64_t start; /* the published log start */
     uint64_t begun_us;
     bool is_done;
 };
@@ -50,7 +52,7 @@ uint64_t remote_sweep_due_us(struct tiered_log *t)
 
     if (s->awaits_replica && !has_absent_replica(t->partition)) {
         s->awaits_replica = false;
-        tiered_log_incident(t);
+        tiered_log_plan_sweeps(t);
     }
     if (has_expired_objects(s)) {
         return 0;
@@ -73,7 +75,7 @@ static bool is_garbage_entry(const struct tiered_log *t, const struct remote_ent
         return true;
     }
     if (e->end <= s->state.range.start || e->history != s->state.range.history) {
-        return false; /* the manifest still has it, or it may be the only copy of records that the log has lost */
+        return false; /* still in the manifest, or possibly the only copy of its records */
     }
     size_t i = remote_list_find(&s->list, e->summary.base_offset);
     bool is_trimmed = e->summary.base_offset < s->state.published.start && i < s->list.count &&
@@ -83,7 +85,7 @@ static bool is_garbage_entry(const struct tiered_log *t, const struct remote_ent
         e->end > plog_end(t->partition->log)) {
         return false;
     }
-    /* Its records must be elsewhere. */
+    /* The object's records must be in the local log or in other objects. */
     return e->summary.base_offset >= local_start ||
            (s->missing_offsets == 0 && s->state.range.end >= local_start);
 }
@@ -91,7 +93,7 @@ static bool is_garbage_entry(const struct tiered_log *t, const struct remote_ent
 static bool is_garbage(struct remote_job *j, struct bytes key)
 {
     struct sweep *w = (struct sweep *)j;
-    const struct tiered_log *t = j->owner;
+    const struct tiered_log *t = j->log;
     const struct remote_state *s = &t->session->state;
     size_t folder_len = t->session->folder.len;
     struct remote_name name = remote_name_parse(bytes_slice(key, folder_len, key.len - folder_len));
@@ -99,7 +101,7 @@ static bool is_garbage(struct remote_job *j, struct bytes key)
     switch (name.kind) {
     case REMOTE_NAME_ENTRY:
         w->is_done =
-            w->is_done || (!w->is_of_incident && name.entry.summary.base_offset >= w->start);
+            w->is_done || (w->kind == SWEEP_EXPIRED && name.entry.summary.base_offset >= w->start);
         return is_garbage_entry(t, &name.entry);
     case REMOTE_NAME_MANIFEST:
         return name.manifest.history == s->range.history &&
@@ -112,39 +114,70 @@ static bool is_garbage(struct remote_job *j, struct bytes key)
     return false;
 }
 
-static void finish(struct sweep *w)
+static uint64_t hash_of(const struct remote_keys *keys)
 {
-    struct remote_job *j = &w->job;
-    struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+    uint64_t hash = 0;
 
-    if (w->is_of_incident) {
-        s->sweep_due_us =
-            s->incident_us == 0 ? 0 : tiering_next_sweep_us(j->core, s->incident_us, w->begun_us);
-    } else {
-        s->next.cleaned_start = w->start;
+    for (uint32_t i = 0; i < keys->count; i++) {
+        hash = bytes_hash(keys->at[i], hash);
     }
-    tiered_job_finish(j);
+    return hash;
 }
 
-static void listed(struct remote_job *j);
+static remote_step listed, fenced, compare, delete_page, list_more;
+static void finish(struct sweep *w);
 
-static void list_more(struct remote_job *j)
+static void start(struct remote_job *j)
 {
     struct sweep *w = (struct sweep *)j;
+    const struct tiered_log *t = j->log;
+    struct tiered_session *s = t->session;
+    bool is_due = s->sweep_due_us != 0 && tiered_until_us(t, s->sweep_due_us) == 0;
 
-    j->after = w->after;
-    if (w->is_done || j->after.len == 0) {
-        finish(w);
-    } else {
-        j->key = ((struct tiered_log *)j->owner)->session->folder;
-        remote_job_list(j, 0, listed);
+    w->kind = is_due || !has_expired_objects(s) ? SWEEP_INCIDENT : SWEEP_EXPIRED;
+    w->start = s->state.published.start;
+    w->begun_us = j->core->now_us;
+    j->key = s->folder;
+    if (w->kind == SWEEP_INCIDENT) {
+        s->awaits_replica |= has_absent_replica(t->partition);
+        j->after = s->folder;
+        remote_key_add_offset(&j->after, s->next.sweep_from);
     }
+    remote_job_list(j, FIRST_PAGE_ENTRIES, listed);
+}
+
+static void listed(struct remote_job *j)
+{
+    struct sweep *w = (struct sweep *)j;
+    enum err e = remote_keys_select(&w->keys, j, is_garbage);
+
+    w->after = j->after;
+    if (e != OK) {
+        remote_job_fail(j, err_cause(e));
+    } else if (w->keys.count > 0 && hash_of(&w->keys) == j->log->session->fenced_hash) {
+        fenced(j); /* a retry: the same keys were listed before an earlier commit */
+    } else if (w->keys.count > 0) {
+        tiered_job_commit(j, fenced);
+    } else {
+        list_more(j);
+    }
+}
+
+static void fenced(struct remote_job *j)
+{
+    j->log->session->fenced_hash = hash_of(&((struct sweep *)j)->keys);
+    remote_job_check_owner(j, compare);
+}
+
+static void compare(struct remote_job *j)
+{
+    tiered_job_compare(j, delete_page);
 }
 
 static void delete_page(struct remote_job *j)
 {
     const struct remote_keys *keys = &((struct sweep *)j)->keys;
-    const struct tiered_session *s = ((struct tiered_log *)j->owner)->session;
+    const struct tiered_session *s = j->log->session;
 
     ASSERT(s->is_store_checked && !s->next.is_taken);
     ASSERT(s->state.published.start <= s->state.range.start);
@@ -160,68 +193,32 @@ static void delete_page(struct remote_job *j)
     remote_job_delete(j, keys, list_more);
 }
 
-static void compare(struct remote_job *j)
-{
-    tiered_job_compare(j, delete_page);
-}
-
-static uint64_t hash_of(const struct remote_keys *keys)
-{
-    uint64_t hash = 0;
-
-    for (uint32_t i = 0; i < keys->count; i++) {
-        hash = bytes_hash(keys->at[i], hash);
-    }
-    return hash;
-}
-
-static void fenced(struct remote_job *j)
-{
-    ((struct tiered_log *)j->owner)->session->fenced_hash = hash_of(&((struct sweep *)j)->keys);
-    remote_job_check_owner(j, compare);
-}
-
-static void listed(struct remote_job *j)
+static void list_more(struct remote_job *j)
 {
     struct sweep *w = (struct sweep *)j;
-    enum err e = remote_keys_select(&w->keys, j, is_garbage);
 
-    w->after = j->after;
-    if (e != OK) {
-        remote_job_fail(j, err_cause(e));
-    } else if (w->keys.count > 0 &&
-               hash_of(&w->keys) == ((struct tiered_log *)j->owner)->session->fenced_hash) {
-        fenced(j); /* a retry */
-    } else if (w->keys.count > 0) {
-        tiered_job_commit(j, fenced);
+    j->after = w->after;
+    if (w->is_done || j->after.len == 0) {
+        finish(w);
     } else {
-        list_more(j);
+        j->key = j->log->session->folder;
+        remote_job_list(j, 0, listed);
     }
 }
 
-static void start(struct remote_job *j)
+static void finish(struct sweep *w)
 {
-    struct sweep *w = (struct sweep *)j;
-    const struct tiered_log *t = j->owner;
-    struct tiered_session *s = t->session;
+    struct remote_job *j = &w->job;
+    struct tiered_session *s = j->log->session;
 
-    w->is_of_incident = !has_expired_objects(s) ||
-                        (s->sweep_due_us != 0 && tiered_until_us(t, s->sweep_due_us) == 0);
-    w->start = s->state.published.start;
-    w->begun_us = j->core->now_us;
-    j->key = s->folder;
-    if (w->is_of_incident) {
-        s->awaits_replica |= has_absent_replica(t->partition);
-        j->after = s->folder;
-        remote_key_add_offset(&j->after, s->next.sweep_from);
+    if (w->kind == SWEEP_INCIDENT) {
+        s->sweep_due_us =
+            s->incident_us == 0 ? 0 : tiering_next_sweep_us(j->core, s->incident_us, w->begun_us);
+    } else {
+        s->next.cleaned_start = w->start;
     }
-    remote_job_list(j, FIRST_PAGE_ENTRIES, listed);
-}
-
-static void deinit(struct remote_job *j)
-{
-    remote_keys_deinit(&((struct sweep *)j)->keys);
+    tiered_job_finish(j);
 }
 
 const struct remote_job_kind remote_sweep_job = {"delete objects", sizeof(struct sweep), start,
-                                                 NULL, deinit};
+                                                 NULL};

@@ -2,8 +2,8 @@
  *
  * RANGE  An object begins exactly where the last one ends, whichever replica wrote that. It holds only records that are synced and
  *        below the last stable offset. It ends with its segment, so retention deletes it when it would delete the segment.
- * DUE    When its segment is closed or it would be full, unless remote.copy.lag.* delays it; when local retention would delete it; and
- *        after weir.remote.lag.max.ms.
+ * DUE    An upload is due when a segment is closed or an object would be full, unless remote.copy.lag.* delays it. It is also due when
+ *        local retention would delete the records, and after weir.remote.lag.max.ms.
  */
 #include "broker/tiering/remote_put.h"
 
@@ -12,12 +12,6 @@
 #include "storage/store.h"
 
 enum { READ_BYTES = 1 << 20 };
-
-struct upload {
-    struct remote_put put;
-    struct plog_read read;
-    bool has_read;
-};
 
 /* ---- when ---- */
 
@@ -104,7 +98,7 @@ static bool has_transactions(const struct remote_writer *w)
     return false;
 }
 
-/* It limits what a restore must download to find the transactions that the last object cuts. */
+/* Advances range.closed_end, which limits how much a restore downloads to find transactions that lack a marker. */
 static void move_closed_end(struct tiered_session *s, const struct remote_writer *w)
 {
     struct remote_range *range = &s->next.range;
@@ -117,14 +111,108 @@ static void move_closed_end(struct tiered_session *s, const struct remote_writer
     ASSERT(range->closed_end <= range->end);
 }
 
+static remote_step read_more, read_done, uploaded;
+static void finish_object(struct remote_put *put);
+
+static void start(struct remote_job *j)
+{
+    struct tiered_log *t = j->log;
+    struct tiered_session *s = t->session;
+    enum err e = remote_put_init((struct remote_put *)j, s->next.range.end,
+                                 tiering_object_bytes(j->core), j->reserved_bytes);
+
+    if (s->closing.end <= s->next.range.end) {
+        s->closing.stable = partition_last_stable(t->partition);
+        s->closing.end = partition_high_watermark(t->partition);
+    }
+    if (s->mark.offset <= s->next.range.end) {
+        s->mark.offset = stable_end(t->partition);
+        s->mark.ms = j->core->wall_ms;
+    }
+    if (e == OK) {
+        read_more(j);
+    } else {
+        remote_job_fail(j, "out of memory");
+    }
+}
+
+static void read_more(struct remote_job *j)
+{
+    const struct remote_put *put = (struct remote_put *)j;
+    struct tiered_log *t = j->log;
+
+    j->read =
+        (struct plog_read){.log = t->partition->log,
+                           .offset = put->writer.summary.end_offset,
+                           .offset_end = t->session->upload_end,
+                           .bytes_max = MIN((size_t)READ_BYTES, tiering_object_bytes(j->core)),
+                           .first_whole = true};
+    remote_job_read_log(j, read_done);
+}
+
+static void read_done(struct remote_job *j)
+{
+    struct remote_put *put = (struct remote_put *)j;
+    const struct plog_read *r = &j->read;
+    struct remote_writer *w = &put->writer;
+    struct tiered_log *t = j->log;
+    int64_t before = w->summary.end_offset;
+    enum err e = r->err;
+
+    if (before < plog_start(t->partition->log)) { /* trimmed meanwhile */
+        remote_job_succeed(j);
+        return;
+    }
+    for (int i = 0; e == OK && i < r->range_count; i++) {
+        e = remote_writer_add(w, r->ranges[i].at);
+    }
+    if (e == OK) {
+        remote_writer_skip_to(w, MIN(r->next_offset, r->offset_end));
+    }
+    plog_read_release(&j->read);
+    if (e != OK) {
+        remote_job_fail(j, e == ERR_CORRUPT ? "the local log is corrupt" : err_text(e));
+    } else if (!w->is_full && w->summary.end_offset > before &&
+               w->summary.end_offset < t->session->upload_end) {
+        remote_job_sleep(j, 0, read_more); /* let requests run between the copies */
+    } else if (w->summary.end_offset > w->summary.base_offset) {
+        finish_object(put);
+    } else {
+        remote_job_fail(j, "the next batch reaches beyond the last stable offset");
+    }
+}
+
+static void finish_object(struct remote_put *put)
+{
+    struct tiered_log *t = put->job.log;
+    const struct partition *p = t->partition;
+    const struct remote_summary *summary = &put->writer.summary;
+    struct buf aborted;
+
+    buf_init(&aborted, REMOTE_OBJECT_BYTES_MAX);
+    enum err e = transactions_aborted(partition_transactions(p), summary->base_offset,
+                                      summary->end_offset, &aborted);
+    int64_t append_ms = plog_stamp_at(p->log, summary->end_offset - 1).append_ms;
+
+    put->entry.append_ms = MAX(expiry_stamp_checked(store_now(p->core->store), append_ms), 0);
+    put->entry.id = (uint32_t)env_random(p->core->env);
+    put->entry.previous_id = t->session->next.range.last_id;
+    if (e == OK) {
+        remote_put_start(put, &aborted, uploaded);
+    } else {
+        remote_job_fail(&put->job, err_cause(e));
+    }
+    buf_deinit(&aborted);
+}
+
 static void uploaded(struct remote_job *j)
 {
     struct remote_put *put = (struct remote_put *)j;
-    struct tiered_log *t = j->owner;
+    struct tiered_log *t = j->log;
     struct tiered_session *s = t->session;
     struct remote_range *range = &s->next.range;
 
-    /* Otherwise the log start has passed it meanwhile, and the sweep that follows deletes it. */
+    /* If the log start has passed the object meanwhile, the next sweep deletes it. */
     if (put->entry.end > range->end) {
         enum err e = remote_list_add(&s->list, &put->entry);
 
@@ -148,114 +236,6 @@ static void uploaded(struct remote_job *j)
     tiered_job_finish(j);
 }
 
-static void release_read(struct remote_job *j)
-{
-    struct upload *u = (struct upload *)j;
-
-    if (u->has_read) {
-        plog_read_release(&u->read);
-        u->has_read = false;
-    }
-}
-
-static void finish_object(struct upload *u)
-{
-    struct tiered_log *t = u->put.job.owner;
-    const struct partition *p = t->partition;
-    const struct remote_summary *summary = &u->put.writer.summary;
-    struct buf aborted;
-
-    buf_init(&aborted, REMOTE_OBJECT_BYTES_MAX);
-    enum err e = transactions_aborted(partition_transactions(p), summary->base_offset,
-                                      summary->end_offset, &aborted);
-    int64_t append_ms = plog_stamp_at(p->log, summary->end_offset - 1).append_ms;
-
-    u->put.entry.append_ms = MAX(expiry_stamp_checked(store_now(p->core->store), append_ms), 0);
-    u->put.entry.id = (uint32_t)env_random(p->core->env);
-    u->put.entry.previous_id = t->session->next.range.last_id;
-    if (e == OK) {
-        remote_put_start(&u->put, &aborted, uploaded);
-    } else {
-        remote_job_fail(&u->put.job, err_cause(e));
-    }
-    buf_deinit(&aborted);
-}
-
-static void read_more(struct remote_job *j);
-
-static void read_done(struct plog_read *r)
-{
-    struct upload *u = r->context;
-    struct remote_job *j = &u->put.job;
-    struct remote_writer *w = &u->put.writer;
-    struct tiered_log *t = j->owner;
-    int64_t before = w->summary.end_offset;
-    enum err e = r->err;
-
-    if (before < plog_start(t->partition->log)) { /* trimmed meanwhile */
-        remote_job_succeed(j);
-        return;
-    }
-    for (int i = 0; e == OK && i < r->range_count; i++) {
-        e = remote_writer_add(w, r->ranges[i].at);
-    }
-    if (e == OK) {
-        remote_writer_skip_to(w, MIN(r->next_offset, r->offset_end));
-    }
-    release_read(j);
-    if (e != OK) {
-        remote_job_fail(j, e == ERR_CORRUPT ? "the local log is corrupt" : err_text(e));
-    } else if (!w->is_full && w->summary.end_offset > before &&
-               w->summary.end_offset < t->session->upload_end) {
-        remote_job_sleep(j, 0, read_more); /* let requests run between the copies */
-    } else if (w->summary.end_offset > w->summary.base_offset) {
-        finish_object(u);
-    } else {
-        remote_job_fail(j, "the next batch reaches beyond the last stable offset");
-    }
-}
-
-static void read_more(struct remote_job *j)
-{
-    struct upload *u = (struct upload *)j;
-    struct tiered_log *t = j->owner;
-
-    u->has_read = true;
-    u->read =
-        (struct plog_read){.log = t->partition->log,
-                           .offset = u->put.writer.summary.end_offset,
-                           .offset_end = t->session->upload_end,
-                           .bytes_max = MIN((size_t)READ_BYTES, tiering_object_bytes(j->core)),
-                           .first_whole = true,
-                           .done = read_done,
-                           .context = u};
-    if (plog_read_start(&u->read)) {
-        read_done(&u->read);
-    }
-}
-
-static void start(struct remote_job *j)
-{
-    struct tiered_log *t = j->owner;
-    struct tiered_session *s = t->session;
-    enum err e = remote_put_init((struct remote_put *)j, s->next.range.end,
-                                 tiering_object_bytes(j->core), j->reserved_bytes);
-
-    if (s->closing.end <= s->next.range.end) {
-        s->closing.stable = partition_last_stable(t->partition);
-        s->closing.end = partition_high_watermark(t->partition);
-    }
-    if (s->mark.offset <= s->next.range.end) {
-        s->mark.offset = stable_end(t->partition);
-        s->mark.ms = j->core->wall_ms;
-    }
-    if (e == OK) {
-        read_more(j);
-    } else {
-        remote_job_fail(j, "out of memory");
-    }
-}
-
 static void deinit(struct remote_job *j)
 {
     struct remote_writer *w = &((struct remote_put *)j)->writer;
@@ -264,5 +244,5 @@ static void deinit(struct remote_job *j)
     remote_writer_deinit(w);
 }
 
-const struct remote_job_kind remote_upload_job = {"upload records", sizeof(struct upload), start,
-                                                  release_read, deinit};
+const struct remote_job_kind remote_upload_job = {"upload records", sizeof(struct remote_put),
+                                                  start, deinit};

@@ -1,6 +1,6 @@
 /* broker/tiering/store_access.c: passes core 0's decision to the other cores.
  *
- * One message makes the round. If the decision has changed meanwhile, it makes another.
+ * One message visits all cores. If the decision changes meanwhile, another message follows.
  */
 #include "broker/tiering/store_access.h"
 

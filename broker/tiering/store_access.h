@@ -17,13 +17,13 @@
     "and only reads; if the other one is gone, run 'weir remote reclaim --all'"
 
 enum store_access {
-    STORE_CHECKING, /* wait; this is no failure */
+    STORE_CHECKING, /* not decided yet; this is not a failure */
     STORE_GRANTED,
     STORE_UNREACHABLE,
     STORE_WRONG,
     STORE_UNCONFIRMED,
     STORE_USED_BY_OTHER,
-    STORE_KEEPS_MORE, /* the metadata is old, and its default retention would delete too much */
+    STORE_KEEPS_MORE, /* the heartbeat has a longer default retention */
 };
 
 static inline bool store_has_heartbeats(const struct core *c)

@@ -35,8 +35,8 @@ static enum err append_batches(struct partition *p, struct buf *batches)
     return OK;
 }
 
-/* A transaction that is still open here has its real marker in the objects, where readers find it. The second one has no records to
- * abort, and only releases the last stable offset. */
+/* Appends the markers, and then aborts the transactions that are still open in the local log. Readers find the real markers of those
+ * in the objects, so the abort affects no record, and only releases the last stable offset. */
 static enum err end_transactions(struct partition *p, struct buf *markers, int64_t end)
 {
     const struct producers *producers = plog_producers(p->log);
@@ -107,6 +107,8 @@ void tiered_session_resume(struct tiered_log *t)
     int64_t end = t->session->next.range.end;
     int32_t epoch = uploaded_epoch(&t->session->list);
 
+    ASSERT(t->session->phase == TIERED_RESUMING);
+    tiered_log_debug(t, "waits for replication", "continue after the uploaded records");
     tiered_log_wake(t, RETRY_US);
     if (plog_end(p->log) < end && p->replica.role.epoch <= epoch) {
         partition_raise_epoch(p, epoch + 1);
@@ -121,6 +123,6 @@ void tiered_session_resume(struct tiered_log *t)
         t->may_be_old = false;
         tiered_session_reconcile(t);
     } else if (e != ERR_AGAIN && e != ERR_LIMIT) {
-        tiered_log_note(t, WORK_LOAD, "continue after the uploaded records", err_text(e));
+        tiered_log_report(t, WORK_LOAD, "continue after the uploaded records", err_text(e));
     }
 }

@@ -123,7 +123,7 @@ void tiering_keep_buffer(struct core *c, size_t bytes, struct buf *b)
 {
     struct tiering *all = c->tiering;
 
-    /* Its length stands for the memory that it has touched, so it must be close to the reservation. */
+    /* A spare is counted by its length, so the length must be close to the reserved memory. */
     if (all->spare_count < TIERING_SPARES_MAX && !c->node->closing &&
         bytes == tiering_object_bytes(c) && b->len > bytes - bytes / SPARE_SLACK_PART &&
         b->len <= bytes + bytes / SPARE_SLACK_PART) {

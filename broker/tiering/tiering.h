@@ -10,19 +10,18 @@ enum { TIERING_FAILURE_BYTES = 400 };
 /* A tiered partition, as its leader sees it. */
 struct tiering_status {
     bool is_loaded; /* false: only the next two fields are valid */
-    const char *
-        failure; /* why the last attempt at some work failed, or NULL; valid until the event loop continues */
+    /* Why some work is failing, or NULL. Valid until the event loop continues. */
+    const char *failure;
     int64_t failing_ms;
-    const char *read_failure; /* the same for consumers' reads */
+    const char *read_failure; /* why consumers' reads are failing, or NULL */
     int64_t read_failing_ms;
     bool is_read_only; /* this cluster neither uploads nor deletes */
     int64_t start;
-    int64_t end; /* the bucket and its manifest have everything before it */
+    int64_t end; /* the manifest covers all offsets before this one */
     int64_t bytes, objects;
-    int64_t
-        missing_offsets; /* that are in neither tier, as far as the list and readers have shown */
+    int64_t missing_offsets;    /* offsets known to be in neither tier */
     int64_t lag_bytes, lag_ms;  /* of the records from `end` on; the size is approximate */
-    int64_t delete_lag_offsets; /* before `start`, whose objects may still exist */
+    int64_t delete_lag_offsets; /* offsets before `start` whose objects may still exist */
 };
 
 /* Returns false if the partition is not tiered, or this replica is not its leader. On the partition's core. */

@@ -11,20 +11,20 @@ enum { TIERING_SPARES_MAX = 4 };
 struct tiering {
     struct core *core;
     struct list logs;       /* struct tiered_log */
-    struct list waiting;    /* those that wait for their turn to start a job */
+    struct list waiting;    /* logs that wait for their turn to start a job */
     struct list jobs;       /* struct remote_job */
-    int64_t opened_version; /* of the image; INT64_MAX if there was none */
+    int64_t opened_version; /* the image's version at startup; INT64_MAX if there was none */
     size_t reserved_bytes;
     struct buf spares[TIERING_SPARES_MAX]; /* buffers of full objects, for the next ones */
     int spare_count;
-    struct timer spare_timer; /* frees them */
+    struct timer spare_timer; /* frees the spare buffers */
     int probe_count;          /* running jobs of write_gate.c */
-    bool is_store_silent; /* one of them got no response in time, and no job has got one since */
-    uint64_t failing_us;  /* start of the first that has failed since the last response; 0: none */
-    struct timer retry;   /* after there was no memory for a tiered_log */
+    bool is_store_silent;     /* a probe timed out, and no job has had a response since */
+    uint64_t failing_us; /* when the first probe that failed since the last response began, or 0 */
+    struct timer retry;  /* runs after there was no memory for a tiered_log */
     struct remote_purge *purge; /* remote_purge.h; core 0 only, NULL until needed */
 
-    /* store_access.c; all but the first only on core 0. */
+    /* For store_access.c. Cores other than 0 use only `access`. */
     enum store_access access, sent_access;
     struct core_collect access_round;
     bool is_sending_access;
@@ -39,7 +39,7 @@ void tiering_leave_queue(struct tiered_log *t);
 void tiering_wake_waiter(struct core *c);
 /* For a job that has reserved `bytes`: replaces its new, empty buffer with a used one if that fits. */
 void tiering_reuse_buffer(struct core *c, size_t bytes, struct buf *b);
-/* May take the memory of a buffer that such a job no longer needs. The caller still calls buf_deinit(). */
+/* May keep a finished job's buffer as a spare. The caller still calls buf_deinit(). */
 void tiering_keep_buffer(struct core *c, size_t bytes, struct buf *b);
 
 /* The broker's upload quota in bytes per second; INT64_MAX if there is none. */

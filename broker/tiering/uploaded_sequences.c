@@ -66,7 +66,7 @@ static size_t keep_last(struct buf *batches)
 /* Returns true if only this partition has lost records, and the rest of the cluster has not gone back in time. */
 static bool is_only_log_old(const struct remote_import *im)
 {
-    const struct tiered_log *t = im->scan.job.owner;
+    const struct tiered_log *t = im->scan.job.log;
 
     return t->forced_term != 0 || t->session->next.range.end > im->common_end;
 }
@@ -88,7 +88,7 @@ static void add_batch(struct remote_import *im, struct producer_batch b, int64_t
 
 static bool visit(struct remote_scan *scan, const struct batch *b)
 {
-    struct remote_import *im = (struct remote_import *)scan;
+    struct remote_import *im = import_at(&scan->job, IMPORT_FINDING_PRODUCERS);
     const struct batch_header *h = &b->header;
 
     if (!batch_is_transactional(h)) {
@@ -122,10 +122,79 @@ static enum err add_empty(struct buf *out, int64_t offset, const struct producer
     return buf_add(out, batch);
 }
 
+static remote_step manifest_read, scan_next;
+static void search_objects(struct remote_import *im);
+
+void uploaded_sequences_find(struct remote_import *im, remote_step *done)
+{
+    struct remote_job *j = &im->scan.job;
+    const struct partition *p = j->log->partition;
+    bool is_mirror = image_mirror(p->core->image, p->key.topic_id) != NULL &&
+                     plog_mirror(p->log, NULL).mode != MIRROR_LOG_PROMOTED;
+
+    im->step = IMPORT_FINDING_PRODUCERS;
+    im->after_step = done;
+    im->sequences_from = im->common_end;
+    if (is_mirror || im->common_end == im->state.range.end) {
+        done(j);
+    } else if (im->newest.name.revision != 0) {
+        remote_job_get_manifest(j, j->log->partition->key.partition, im->newest, manifest_read);
+    } else {
+        search_objects(im);
+    }
+}
+
+static void manifest_read(struct remote_job *j)
+{
+    struct remote_import *im = import_at(j, IMPORT_FINDING_PRODUCERS);
+    struct remote_manifest m = {0};
+    struct producer_batch b;
+    bool is_usable = remote_job_parse_manifest(j, &m) == OK &&
+                     m.range.history == im->state.range.history &&
+                     m.range.end <= im->state.range.end;
+    bool is_foreign = is_usable ? !bytes_equal(m.cluster_id, image_cluster_id(j->image))
+                                : j->folder->reclaim_term != 0;
+
+    if (j->task.arena->exhausted) {
+        remote_job_fail(j, "out of memory");
+        return;
+    }
+    if (is_foreign && !is_only_log_old(im)) {
+        im->after_step(j); /* another cluster's producer ids may belong to other producers here */
+        return;
+    }
+    if (is_usable && (m.producers.at != NULL || m.range.producer_id_max == BATCH_NO_PRODUCER_ID)) {
+        while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
+            add_batch(im, b, m.range.end);
+        }
+        im->sequences_from = MAX(im->sequences_from, m.range.end);
+    }
+    search_objects(im);
+}
+
+static void search_objects(struct remote_import *im)
+{
+    const struct partition *p = im->scan.job.log->partition;
+    size_t first = remote_list_find(&im->list, im->sequences_from);
+
+    im->entry = im->list.count;
+    for (int64_t left = SEARCH_BYTES_MAX; im->entry > first && left > 0;) {
+        left -= im->list.at[--im->entry].summary.data_bytes;
+    }
+    if (im->entry > first) {
+        log_warn(
+            "the manifest lists no producers, so a retry of a batch before this offset would be "
+            "stored twice; restart idempotent producers",
+            "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
+            im->list.at[im->entry].summary.base_offset);
+    }
+    scan_next(&im->scan.job);
+}
+
 static void scan_next(struct remote_job *j)
 {
-    struct remote_import *im = (struct remote_import *)j;
-    const struct tiered_log *t = j->owner;
+    struct remote_import *im = import_at(j, IMPORT_FINDING_PRODUCERS);
+    const struct tiered_log *t = j->log;
 
     if (im->err == OK && im->entry < im->list.count) {
         remote_scan_start(&im->scan, &im->list.at[im->entry++], im->sequences_from, visit,
@@ -146,66 +215,5 @@ static void scan_next(struct remote_job *j)
         im->after_step(j);
     } else {
         remote_job_fail(j, "out of memory for the producers' last batches");
-    }
-}
-
-static void search_objects(struct remote_import *im)
-{
-    const struct partition *p = ((struct tiered_log *)im->scan.job.owner)->partition;
-    size_t first = remote_list_find(&im->list, im->sequences_from);
-
-    im->entry = im->list.count;
-    for (int64_t left = SEARCH_BYTES_MAX; im->entry > first && left > 0;) {
-        left -= im->list.at[--im->entry].summary.data_bytes;
-    }
-    if (im->entry > first) {
-        log_warn(
-            "the manifest lists no producers, so a retry of a batch before this offset would be "
-            "stored twice; restart idempotent producers",
-            "topic=%.*s partition=%d offset=%" PRId64, BYTES_ARG(p->topic), p->key.partition,
-            im->list.at[im->entry].summary.base_offset);
-    }
-    scan_next(&im->scan.job);
-}
-
-static void manifest_read(struct remote_job *j)
-{
-    struct remote_import *im = (struct remote_import *)j;
-    struct remote_manifest m = {0};
-    struct producer_batch b;
-    bool is_usable = manifest_download_parse(&im->newest, j, &m) == OK &&
-                     m.range.history == im->state.range.history &&
-                     m.range.end <= im->state.range.end;
-    bool is_foreign = is_usable ? !bytes_equal(m.cluster_id, image_cluster_id(j->image))
-                                : j->folder->reclaim_term != 0;
-
-    if (is_foreign && !is_only_log_old(im)) {
-        im->after_step(j); /* another cluster's producer ids may belong to other producers here */
-        return;
-    }
-    if (is_usable && (m.producers.at != NULL || m.range.producer_id_max == BATCH_NO_PRODUCER_ID)) {
-        while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
-            add_batch(im, b, m.range.end);
-        }
-        im->sequences_from = MAX(im->sequences_from, m.range.end);
-    }
-    search_objects(im);
-}
-
-void uploaded_sequences_find(struct remote_import *im, remote_step *done)
-{
-    struct remote_job *j = &im->scan.job;
-    const struct partition *p = ((struct tiered_log *)j->owner)->partition;
-    bool is_mirror = image_mirror(p->core->image, p->key.topic_id) != NULL &&
-                     plog_mirror(p->log, NULL).mode != MIRROR_LOG_PROMOTED;
-
-    im->after_step = done;
-    im->sequences_from = im->common_end;
-    if (is_mirror || im->common_end == im->state.range.end) {
-        done(j);
-    } else if (im->newest.name.revision != 0) {
-        manifest_download_start(&im->newest, j, manifest_read);
-    } else {
-        search_objects(im);
     }
 }

@@ -1,26 +1,26 @@
-/* broker/tiering/write_gate.c: keeps a leader whose log may be old from giving out offsets that the bucket already has.
+/* broker/tiering/write_gate.c: keeps a leader whose log may be old from assigning offsets that the bucket already has.
  *
- * WHEN   After startup, because a backup that was put back looks like any restart; after a forced recovery; and after the folder was
- *        reclaimed.
- * TRUST  A follower relies on its leader's check if it has received new records. It also does if the leader's process is older than its
- *        own restart, or has led for a long time; that leader may not have caught up, so it still probes when elected, but briefly.
- * PROBE  It compares only the ends of the log and of the bucket, so producers do not depend on __remote_log_state. They wait for the
- *        full comparison only for a moment, in which it can find an interrupted tiered_resume.c.
- * READS  They wait too, because a consumer may be beyond the end of an old log, or before a gap that is being filled.
- * BLIND  If the store does not respond, writes go ahead, and remote_import.c later keeps both histories. A core waits for that only once.
- *        The first leader after an unclean election waits for the request's whole timeout. After `weir cluster restore` or a recovery
- *        that an operator has forced, clients wait until the store responds or the topic's uploads are paused.
+ * WHEN   The gate closes after startup, because a backup that was put back looks like any restart. It also closes after a forced
+ *        recovery, and after the folder was reclaimed.
+ * READS  Consumers wait too, because their position may be beyond the end of an old log, or before a gap that is being filled.
+ * PROBE  A job that compares only the ends of the log and the bucket, so that producers do not depend on __remote_log_state. They then
+ *        wait briefly for the full comparison, which can find an interrupted catch-up.
+ * TRUST  A follower that has received new records relies on its leader's check. A follower also trusts a leader whose process is older
+ *        than its own, or which has led for a long time. That leader may not have caught up, so the follower probes briefly when elected.
+ * OUTAGE If the store does not respond, writes proceed, and remote_import.c later keeps both histories. A core waits for the store only
+ *        once, but the first leader after an unclean election waits for a whole request timeout. After `weir cluster restore` or a
+ *        recovery that an operator has forced, clients wait until the store responds or the topic's uploads are paused.
  */
 #include "broker/tiering/tiered_log.h"
 
+#include "base/log.h"
 #include "broker/image/restored_topics.h"
 #include "broker/peers/peer_identity.h"
 #include "broker/peers/peers.h"
-#include "broker/tiering/manifest_download.h"
 
 enum {
-    PATIENCE_US = 3 * 1000 * 1000,
-    TRUSTING_PATIENCE_US = 500 * 1000,
+    PROBE_TIMEOUT_US = 3 * 1000 * 1000,
+    TRUSTING_PROBE_TIMEOUT_US = 500 * 1000,
     FOLLOWED_MS = 10 * 1000, /* allows for a difference between the clocks */
     LONG_LEAD_MS = 2 * 60 * 1000,
     RECOVERED_LEAD_MS = 15 * 60 * 1000, /* __remote_log_state may need a recovery first */
@@ -29,14 +29,20 @@ enum {
     PROBES_MAX = 16,
 };
 
+static const char *const gate_names[] = {[GATE_PROBING] = "probing",
+                                         [GATE_COMPARING] = "comparing",
+                                         [GATE_BEHIND] = "behind",
+                                         [GATE_UNCHECKED] = "unchecked",
+                                         [GATE_OPEN] = "open"};
+
 struct probe {
     struct remote_job job;
-    struct manifest_download newest;
+    struct listed_manifest newest;
 };
 
 /* ---- the gate ---- */
 
-/* The first offsets of a restored log are for the markers of the transactions that were cut. */
+/* A restored log must first get the markers of the transactions whose own markers were not uploaded. */
 static bool awaits_markers(const struct tiered_log *t)
 {
     const struct partition *p = t->partition;
@@ -56,11 +62,15 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     struct partition *p = t->partition;
     bool is_resuming = t->session != NULL && t->session->phase == TIERED_RESUMING;
 
+    if (gate != t->gate) {
+        log_debug("write gate changed", "topic=%.*s partition=%d gate=%s", BYTES_ARG(p->topic),
+                  p->key.partition, gate_names[gate]);
+    }
     t->gate = gate;
-    t->trusts_leader = t->trusts_leader && (gate == GATE_BLIND || gate == GATE_PROBING);
+    t->trusts_leader = t->trusts_leader && (gate == GATE_UNCHECKED || gate == GATE_PROBING);
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
     t->is_known_old = t->is_known_old && gate == GATE_PROBING;
-    p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_BLIND) ||
+    p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_UNCHECKED) ||
                                              is_resuming || awaits_markers(t));
 }
 
@@ -92,7 +102,7 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
     t->reclaim_term = folder->reclaim_term;
 }
 
-/* A backup that is put back knows none of the running processes. */
+/* Returns true if this node knew the other node's process before its own restart. A backup knows no running process. */
 static bool ran_before_startup(const struct core *c, int32_t node)
 {
     const struct image_broker *b = image_broker_find(c->image, node);
@@ -128,7 +138,7 @@ void tiered_gate_role_changed(struct tiered_log *t)
     tiered_gate_set(t, t->gate);
 }
 
-/* After a forced recovery or a reclaim, a process that has run all the time may have to catch up too. */
+/* Decides whether a follower trusts its leader. After a forced recovery or a reclaim, even an old process may have to catch up. */
 static void check_leader(struct tiered_log *t)
 {
     const struct partition *p = t->partition;
@@ -140,7 +150,7 @@ static void check_leader(struct tiered_log *t)
 
     if (left_ms <= 0 || (is_ordinary && ran_before_startup(p->core, p->replica.role.leader))) {
         t->trusts_leader = true;
-        tiered_gate_set(t, GATE_BLIND);
+        tiered_gate_set(t, GATE_UNCHECKED);
     } else {
         tiered_log_wake(t, peers_is_alive(p->core, p->replica.role.leader)
                                ? (uint64_t)left_ms * US_PER_MS
@@ -150,11 +160,11 @@ static void check_leader(struct tiered_log *t)
 
 void tiered_gate_check_time(struct tiered_log *t)
 {
-    uint64_t left_us = tiered_until_us(t, t->probed_us + PATIENCE_US);
+    uint64_t left_us = tiered_until_us(t, t->probed_us + PROBE_TIMEOUT_US);
 
     if (t->gate == GATE_PROBING && t->trusts_leader) {
-        if (tiered_until_us(t, t->probed_us + TRUSTING_PATIENCE_US) == 0) {
-            tiered_gate_set(t, GATE_BLIND);
+        if (tiered_until_us(t, t->probed_us + TRUSTING_PROBE_TIMEOUT_US) == 0) {
+            tiered_gate_set(t, GATE_UNCHECKED);
         }
         tiered_log_wake(t, TURN_US);
     } else if (t->gate == GATE_PROBING && follows(t)) {
@@ -174,18 +184,18 @@ bool tiered_gate_needs_probe(struct tiered_log *t)
     const struct remote_job *job = t->session->job;
     bool is_forced = t->forced_term != 0 && t->forced_term == p->replica.role.epoch;
 
-    if ((job != NULL && tiered_until_us(t, t->probed_us + PATIENCE_US) == 0) ||
-        (all->failing_us != 0 && tiered_until_us(t, all->failing_us + PATIENCE_US) == 0)) {
+    if ((job != NULL && tiered_until_us(t, t->probed_us + PROBE_TIMEOUT_US) == 0) ||
+        (all->failing_us != 0 && tiered_until_us(t, all->failing_us + PROBE_TIMEOUT_US) == 0)) {
         all->is_store_silent = true;
     }
-    uint64_t backoff_us = tiered_until_us(t, t->troubles[WORK_LOAD].retry_us);
+    uint64_t backoff_us = tiered_until_us(t, t->retries[WORK_LOAD].due_us);
 
     if (tiered_gate_awaits_store(t) && backoff_us > 0) {
         tiered_log_wake(t, backoff_us);
         return false;
     }
     if (all->is_store_silent && !is_forced && !t->trusts_leader && !tiered_gate_awaits_store(t)) {
-        tiered_gate_set(t, GATE_BLIND);
+        tiered_gate_set(t, GATE_UNCHECKED);
     }
     tiered_log_wake(t, TURN_US);
     return t->gate == GATE_PROBING && job == NULL && all->probe_count < PROBES_MAX;
@@ -197,39 +207,31 @@ void tiered_gate_probe_failed(struct tiered_log *t)
 
     all->failing_us = all->failing_us != 0 ? all->failing_us : t->probed_us;
     if (!tiered_gate_awaits_store(t)) {
-        tiered_gate_set(t, GATE_BLIND);
+        tiered_gate_set(t, GATE_UNCHECKED);
     }
 }
 
 /* ---- the probe ---- */
 
-static void conclude(struct remote_job *j, bool is_behind)
+static remote_step listed, manifest_read;
+static void conclude(struct remote_job *j, bool is_behind);
+
+static void start(struct remote_job *j)
 {
-    struct tiered_log *t = j->owner;
+    struct tiered_log *t = j->log;
 
-    if (t->gate == GATE_PROBING) {
-        tiered_gate_set(t, is_behind          ? GATE_BEHIND
-                           : t->trusts_leader ? GATE_BLIND
-                                              : GATE_COMPARING);
-    }
-    remote_job_succeed(j);
-}
-
-/* If the manifest cannot be used, the comparison with the map decides. */
-static void manifest_read(struct remote_job *j)
-{
-    const struct tiered_log *t = j->owner;
-    struct remote_manifest m;
-
-    conclude(j, manifest_download_parse(&((struct probe *)j)->newest, j, &m) != OK ||
-                    m.range.end > plog_end(t->partition->log));
+    j->core->tiering->probe_count++;
+    t->probed_us = j->core->now_us;
+    j->key = j->after = t->session->folder;
+    remote_key_add_offset(&j->after, plog_end(t->partition->log));
+    remote_job_list(j, 0, listed);
 }
 
 static void listed(struct remote_job *j)
 {
     struct probe *probe = (struct probe *)j;
 
-    ((struct tiered_log *)j->owner)->probed_us = j->core->now_us;
+    j->log->probed_us = j->core->now_us;
     for (uint32_t i = 0; i < j->request.list.entry_count; i++) {
         struct remote_name name = remote_job_listed(j, i);
 
@@ -245,28 +247,38 @@ static void listed(struct remote_job *j)
     if (j->after.len > 0) {
         remote_job_list(j, 0, listed);
     } else if (probe->newest.name.revision != 0) {
-        manifest_download_start(&probe->newest, j, manifest_read);
+        remote_job_get_manifest(j, j->log->partition->key.partition, probe->newest, manifest_read);
     } else {
         conclude(j, false);
     }
 }
 
-static void start(struct remote_job *j)
+/* If the manifest cannot be used, the comparison with the map decides. */
+static void manifest_read(struct remote_job *j)
 {
-    struct tiered_log *t = j->owner;
+    const struct tiered_log *t = j->log;
+    struct remote_manifest m;
 
-    j->core->tiering->probe_count++;
-    t->probed_us = j->core->now_us;
-    j->key = j->after = t->session->folder;
-    remote_key_add_offset(&j->after, plog_end(t->partition->log));
-    remote_job_list(j, 0, listed);
+    conclude(j,
+             remote_job_parse_manifest(j, &m) != OK || m.range.end > plog_end(t->partition->log));
+}
+
+static void conclude(struct remote_job *j, bool is_behind)
+{
+    struct tiered_log *t = j->log;
+
+    if (t->gate == GATE_PROBING) {
+        tiered_gate_set(t, is_behind          ? GATE_BEHIND
+                           : t->trusts_leader ? GATE_UNCHECKED
+                                              : GATE_COMPARING);
+    }
+    remote_job_succeed(j);
 }
 
 static void deinit(struct remote_job *j)
 {
     j->core->tiering->probe_count--;
-    manifest_download_deinit(&((struct probe *)j)->newest);
 }
 
 const struct remote_job_kind remote_probe_job = {"use the object store", sizeof(struct probe),
-                                                 start, NULL, deinit};
+                                                 start, deinit};
