@@ -6,6 +6,7 @@
 #include "tests/sim/tiering_stage.h"
 
 #include "broker/tiering/store_access.h"
+#include "schema/init_producer_id.h"
 #include "tests/sim/command.h"
 #include "tests/sim/sim_disk_copy.h"
 
@@ -113,6 +114,35 @@ static int64_t send_as(struct stage *s, int64_t producer_id)
 
     WAIT(s, (ack = script_try_produce_as(s->model.client, &as, records, 2)).error == KAFKA_NONE);
     return ack.offset;
+}
+
+static int64_t new_producer_id(struct stage *s)
+{
+    struct init_producer_id_request rq = {.producer_id = -1, .producer_epoch = -1};
+    struct init_producer_id_response rs;
+
+    WAIT(s, script_call(s->model.client, 0, API_INIT_PRODUCER_ID, &rq, &rs) &&
+                rs.error_code == KAFKA_NONE);
+    return rs.producer_id;
+}
+
+/* The second producer gets its id before the cluster can know that it is a backup. */
+SCENARIO(tiering_backup_takes_no_new_batch_for_a_retry, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    back_up(s);
+    int64_t offset = send_as(s, new_producer_id(s));
+
+    archive(s, 1);
+    set_down(s, true);
+    put_back(s);
+    int64_t id = new_producer_id(s);
+
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    SCENARIO_CHECK(send_as(s, id) > offset, "a new batch was acknowledged but not stored");
+    end(s);
 }
 
 static bool has_last_record(void *stage)
