@@ -12,9 +12,9 @@
 
 #include "broker/image/cluster_links.h"
 
-struct link_pass;
+struct link_round;
 struct mirror_partition;
-struct surveyed_mirror;
+struct reported_mirror;
 
 struct mirror_mark {
     int64_t offset;
@@ -23,10 +23,10 @@ struct mirror_mark {
 };
 
 struct mirror_marks {
-    int64_t generation;         /* of the mirror that they belong to */
-    int32_t term;               /* in which this replica last got a response */
-    struct mirror_mark reached; /* the newest whose offset the log has reached */
-    struct mirror_mark next;    /* the one that the log will reach next */
+    int64_t generation;         /* of the mirror that the marks belong to */
+    int32_t term;               /* the leader epoch in which this replica last got a response */
+    struct mirror_mark reached; /* the newest mark whose offset the log has reached */
+    struct mirror_mark next;    /* the mark that the log will reach next */
     struct mirror_mark latest;  /* from the source's last response */
 };
 
@@ -39,5 +39,5 @@ int64_t mirror_marks_age_ms(const struct mirror_partition *m);
 /* The mark that the link's task should store now. Zeroed if none is due. */
 struct mirror_mark mirror_marks_due(const struct mirror_partition *m);
 
-/* For the link's task: adds a change of the mirror record to the pass, if a leader has reported a mark. */
-void mirror_marks_store(struct link_pass *p, const struct surveyed_mirror *m);
+/* For the link's task: adds a change of the mirror record to the round, if a leader has reported a mark. */
+void mirror_marks_store(struct link_round *r, const struct reported_mirror *m);

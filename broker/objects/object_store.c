@@ -7,6 +7,8 @@
  */
 #include "broker/objects/object_store.h"
 
+#include "base/backoff.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
@@ -55,6 +57,16 @@ static void set_result(struct object_request *r, enum err e, const char *why)
 
 static void finish(struct object_request *r)
 {
+    static const char *const verbs[] = {[OBJECT_PUT] = "PUT",
+                                        [OBJECT_GET] = "GET",
+                                        [OBJECT_DELETE] = "DELETE",
+                                        [OBJECT_LIST] = "LIST"};
+    struct bytes key = r->verb == OBJECT_DELETE ? r->remove.keys[0] : r->key;
+
+    log_debug("object store request ended",
+              "verb=%s key=%.*s attempts=%u ms=%" PRIu64 " error=\"%s\"", verbs[r->verb],
+              BYTES_ARG(key), r->attempts,
+              (r->progress.store->core->now_us - r->progress.submitted_us) / US_PER_MS, r->why);
     r->progress.state = IDLE;
     r->done(r->progress.store->core, r);
 }
@@ -125,7 +137,7 @@ static const char cancelled[] = "the request was cancelled";
 void object_attempt_end(struct object_request *r, enum err e, const char *why)
 {
     struct object_store *s = r->progress.store;
-    uint64_t backoff_us = (uint64_t)BACKOFF_FIRST_US << (r->attempts - 1);
+    uint64_t backoff_us = backoff(BACKOFF_FIRST_US, UINT64_MAX, r->attempts - 1);
 
     ASSERT(r->progress.state == RUNNING && !s->is_released);
     queue_of(r)->running--;

@@ -4,6 +4,8 @@
  */
 #include "broker/tiering/remote_rebuild.h"
 
+#include "base/sort.h"
+
 #include <stdlib.h>
 
 /* The search for the object before `end`. */
@@ -16,10 +18,10 @@ static int by_id(const void *a, const void *b)
 {
     const struct remote_entry *x = a, *y = b;
 
-    return (x->id > y->id) - (x->id < y->id);
+    return COMPARE(x->id, y->id);
 }
 
-/* Prefers the entry that comes closest to the link, then its history, then the rewritten version, which is the smaller one. */
+/* Prefers the entry that ends closest to link.end, then one of the link's history, then the smaller, rewritten version. */
 static bool is_better(const struct remote_entry *e, const struct remote_entry *best,
                       struct link link)
 {
@@ -39,21 +41,12 @@ static const struct remote_entry *find(const struct remote_entry *found, size_t 
                                        struct link link)
 {
     const struct remote_entry *best = NULL;
-    size_t low = 0, high = count;
+    size_t low = LOWER_BOUND(i, count, found[i].id < link.id);
 
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (found[middle].id >= link.id) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
     for (size_t i = low; i < count && found[i].id == link.id; i++) {
         best = is_better(&found[i], best, link) ? &found[i] : best;
     }
-    /* Offsets may mean other records in another history, so only the chain may lead into one. */
+    /* If the predecessor is missing, another upload may replace it, but only one of the same history. */
     for (size_t i = best == NULL ? 0 : count; i < count; i++) {
         best =
             found[i].history == link.history && is_better(&found[i], best, link) ? &found[i] : best;

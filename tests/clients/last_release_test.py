@@ -26,8 +26,8 @@ def roll(features, binary, level):
         features.use()
 
 
-def has_level(cluster, level):
-    return f"(feature level {level})" in retry(cluster.at, "cluster", "status", "-o", "table")
+def has_level(features, level):
+    return f"(feature level {level})" in retry(features.at, "cluster", "status", "-o", "table")
 
 
 def an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished():
@@ -43,15 +43,25 @@ def an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished():
         retry(features.at, "cluster", "health")
 
 
-def a_quorum_rebuild_names_the_risk_of_an_old_feature_level():
-    for binary in LAST, WEIR:
-        with Cluster(binary) as cluster:
-            retry(cluster.at, "topic", "create", "pair", "-p", "1", "-r", "2")
-            wait_for_replicas(cluster, "pair", 2, 1)
-            until(lambda b=binary: has_level(cluster, LAST_LEVEL if b == LAST else LATEST_LEVEL), "the feature level")
-            cluster.members[0].stop()
-            _, preview = weir(None, "raft", "recover", "-d", cluster.members[0].data, "--dry-run")
-            assert ("with two replicas (1)" in preview) == (binary == LAST), preview
+def a_rebuilt_quorum_is_rolled_back():
+    with Cluster(LAST) as cluster:
+        first, second, _ = cluster.members
+        retry(cluster.at, "topic", "create", "pair", "-p", "3", "-r", "2")
+        wait_for_replicas(cluster, "pair", 2, 3)
+        for member in cluster.members:
+            member.stop()
+        weir(None, "raft", "recover", "-d", first.data, "--yes")
+        first.binary = WEIR
+        first.set(f"weir.feature.level.max={LAST_LEVEL}")
+        first.start()
+        first.stop()
+        first.binary = LAST
+        cluster.start()
+        until(lambda: retry(cluster.at, "raft", "status", "-o", "csv").count(",voter,") == 2, "all voters")
+        retry(cluster.at, "cluster", "health")
+        second.stop()
+        for partition in "012":
+            retry(first.at, "produce", "pair", "-p", partition, "alone")
 
 
 def its_bucket_is_restored():
@@ -101,7 +111,7 @@ def a_link_fails_over_and_goes_back(primary_binary, standby_binary):
 tests = Tests()
 if LAST:
     tests.test(an_upgrade_with_all_features_in_use_is_rolled_back_and_then_finished)
-    tests.test(a_quorum_rebuild_names_the_risk_of_an_old_feature_level)
+    tests.test(a_rebuilt_quorum_is_rolled_back)
     tests.test(its_bucket_is_restored)
     tests.test(a_link_fails_over_and_goes_back, LAST, WEIR)
     tests.test(a_link_fails_over_and_goes_back, WEIR, LAST)

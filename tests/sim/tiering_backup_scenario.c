@@ -6,6 +6,7 @@
 #include "tests/sim/tiering_stage.h"
 
 #include "broker/tiering/store_access.h"
+#include "schema/init_producer_id.h"
 #include "tests/sim/command.h"
 #include "tests/sim/sim_disk_copy.h"
 
@@ -113,6 +114,35 @@ static int64_t send_as(struct stage *s, int64_t producer_id)
 
     WAIT(s, (ack = script_try_produce_as(s->model.client, &as, records, 2)).error == KAFKA_NONE);
     return ack.offset;
+}
+
+static int64_t new_producer_id(struct stage *s)
+{
+    struct init_producer_id_request rq = {.producer_id = -1, .producer_epoch = -1};
+    struct init_producer_id_response rs;
+
+    WAIT(s, script_call(s->model.client, 0, API_INIT_PRODUCER_ID, &rq, &rs) &&
+                rs.error_code == KAFKA_NONE);
+    return rs.producer_id;
+}
+
+/* The second producer gets its id before the cluster can know that it is a backup. */
+SCENARIO(tiering_backup_takes_no_new_batch_for_a_retry, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    back_up(s);
+    int64_t offset = send_as(s, new_producer_id(s));
+
+    archive(s, 1);
+    set_down(s, true);
+    put_back(s);
+    int64_t id = new_producer_id(s);
+
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    SCENARIO_CHECK(send_as(s, id) > offset, "a new batch was acknowledged but not stored");
+    end(s);
 }
 
 static bool has_last_record(void *stage)
@@ -261,6 +291,35 @@ SCENARIO(tiering_interrupted_leader_leaves_the_catch_up_to_the_next, SIM_FEW_SEE
     power_on(s, leader);
     write_batches(s, 1);
     converge(s);
+    end(s);
+}
+
+SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    const struct command offline = {.machine = s->cluster.brokers[0].machine, .arena = run->arena};
+
+    back_up(s);
+    archive(s, 3);
+    set_down(s, true);
+    put_back(s);
+    power_off(s, 0);
+    SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                   "the directory is not restored");
+    power_on(s, 0);
+    run_for(s, 20 * SECOND_US);
+    SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
+                   "uploaded offsets would be used again");
+    if (run->seed % 2 == 0) {
+        WAIT(s, tiered_alter(&s->model, TIERED_TOPIC,
+                             SETTINGS("remote.log.copy.disable", "true", "local.retention.ms",
+                                      "-2")) == KAFKA_NONE);
+        WAIT(s, accepts_writes(s));
+    }
+    set_down(s, false);
+    WAIT(s, has_moved(s));
+    write_batches(s, 1);
+    tiered_check_records(&s->model, 0);
     end(s);
 }
 

@@ -58,14 +58,6 @@ static void print_consequences(const struct quorum_rebuild_plan *p)
                       " of %" PRId64 "),\n    unless one of their nodes comes back.\n",
                       p->partitions_elsewhere, p->partition_count);
     }
-    if (p->unguarded_pairs > 0) {
-        (void)fprintf(stderr,
-                      "  - Recent records of partitions with two replicas (%" PRId64
-                      "), because the feature level is below 5.\n"
-                      "    To prevent that, keep both of their nodes running until the replicas "
-                      "are in sync.\n",
-                      p->unguarded_pairs);
-    }
     if (p->is_broker_only) {
         (void)fprintf(stderr,
                       "\nThis node is only a broker. Before you start it, add the controller "
@@ -84,10 +76,7 @@ static int rebuild(struct cli *c, struct quorum_rebuild *r)
     if (exit != CLI_OK || cli_has(c, CLI_OPT_DRY_RUN)) {
         return exit;
     }
-    exit = cli_confirm(c, "Rebuild the metadata quorum from this directory");
-    if (exit != CLI_OK) {
-        return exit;
-    }
+    CLI_TRY(cli_confirm(c, "Rebuild the metadata quorum from this directory"));
     if (quorum_rebuild_commit(r) != OK) {
         return cli_fail(c, CLI_REFUSED, "cannot rebuild the quorum: %s", err_reason());
     }

@@ -1,0 +1,245 @@
+/* tests/sim/recovery_guard_scenario.c: recoveries that would destroy what a stopped node still has.
+ *
+ * Each scenario has three nodes, and a topic "t" with one partition on nodes 0 and 1.
+ */
+#include "protocol/election_type.h"
+#include "schema/consumer_group_heartbeat.h"
+#include "schema/elect_leaders.h"
+#include "tests/sim/operator/shell.h"
+#include "tests/sim/sim_disk_copy.h"
+
+enum { BATCHES = 12, BATCH_BYTES = 300 * 1000, SETTLE_MS = 8000, SCRATCH_BYTES = 64 << 20 };
+
+static struct site *begin(struct estate *e, struct scenario_run *run, const char *const *settings)
+{
+    const struct sim_profile calm = sim_profile_calm();
+
+    sim_profile_set(run->sim, &calm);
+    *e = (struct estate){.run = run, .sim = run->sim, .desk = sim_node_add(run->sim, "10.0.6.1")};
+    e->bucket = bucket_new(run->sim);
+    arena_init(&e->scratch, SCRATCH_BYTES);
+    e->primary = site_new(
+        run, &(struct site_options){
+                 .count = 3, .settings = settings, .bucket = e->bucket, .scratch = &e->scratch});
+    site_power_on(e->primary, SITE_ALL);
+    shell_await_health(e, e->primary);
+    script_create(
+        e->primary->client,
+        &(struct script_topic){.name = "t", .partitions = 1, .brokers = {0, 1}, .replicas = 2});
+    return e->primary;
+}
+
+static void end(struct estate *e)
+{
+    site_free(e->primary);
+    bucket_free(e->bucket);
+    arena_deinit(&e->scratch);
+}
+
+/* Appends one record, and returns its offset. */
+static int64_t append(const struct site *s, size_t bytes)
+{
+    const struct script_ack ack = script_produce(s->client, script_leader(s->client, "t", 0),
+                                                 &(struct script_batch){"t", 0, -1, bytes, 1});
+
+    SCENARIO_CHECK(ack.error == KAFKA_NONE, "the write fails with error %d", ack.error);
+    return ack.offset;
+}
+
+static enum kafka_error elect_like_kafka(const struct site *s)
+{
+    struct elect_leaders_request_topic_partition topic = {.topic = BYTES("t"),
+                                                          .partitions = {&(int32_t){0}, 1}};
+    const struct elect_leaders_request rq = {.election_type = ELECTION_UNCLEAN,
+                                             .topic_partitions = {&topic, 1}};
+    struct elect_leaders_response rs;
+
+    SCENARIO_CHECK(script_call(s->client, 2, API_ELECT_LEADERS, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE,
+                   "ElectLeaders fails");
+    return rs.replica_election_results.at[0].partition_result.at[0].error_code;
+}
+
+static bool has_copied_some(void *site)
+{
+    const struct partition *p = script_replica(((struct site *)site)->client, 1, "t", 0);
+
+    return p != NULL && plog_end(p->log) > 0;
+}
+
+SCENARIO(recovery_guard_keeps_a_partly_copied_replica_from_leading, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"weir.fill.rate", "200000", "unclean.leader.election.enable",
+                                    run->seed / 2 % 2 ? "true" : "false", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    int64_t kept = BATCHES;
+
+    for (int i = 0; i < BATCHES; i++) {
+        (void)append(s, BATCH_BYTES);
+    }
+    site_power_off(s, 1);
+    sim_disk_remove(site_disk(s, 1), SITE_DATA);
+    site_power_on(s, 1);
+    SCENARIO_CHECK(sim_run_until(run->sim, has_copied_some, s, PATIENCE_US), "nothing is copied");
+    shell_await_voters(&e, s);
+    site_power_off(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    const int64_t copied = plog_end(script_replica(s->client, 1, "t", 0)->log);
+
+    SCENARIO_CHECK(copied < BATCHES, "the copy was too fast");
+    SCENARIO_CHECK(elect_like_kafka(s) == KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                   "the partial copy leads");
+    const struct command_result r = shell_try(&e, s, "partition recover --yes");
+
+    SCENARIO_CHECK(r.status == 1 && strstr(r.err, "--force") != NULL, "no refusal: %s", r.err);
+    if (run->seed % 2) {
+        (void)shell_until(&e, s, "partition recover --yes --force");
+        kept = copied;
+    }
+    site_power_on(s, 0);
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(append(s, 1) == kept, "the log does not end at %" PRId64, kept);
+    end(&e);
+}
+
+/* Node 0 continues alone. The quorum is then rebuilt from a copy of node 2 that does not know that. */
+SCENARIO(recovery_guard_keeps_a_forgotten_takeover_from_being_reversed, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {"weir.feature.level.max", "4", NULL};
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+
+    (void)append(s, 1);
+    estate_sleep(&e, 1000);
+    sim_disk_copy(site_disk(s, 2), SITE_DATA, site_disk(s, 2), "/old");
+    site_power_off(s, 1);
+    estate_sleep(&e, SETTLE_MS);
+    (void)append(s, 1);
+    site_power_off(s, SITE_ALL);
+    sim_disk_copy(site_disk(s, 2), "/old", site_disk(s, 2), SITE_DATA);
+    shell_offline_step(&e, s, 2, "raft recover --yes");
+    sim_net_cut_both(s->stage.brokers[0].machine, s->stage.brokers[1].machine);
+    site_power_on(s, SITE_ALL);
+    estate_sleep(&e, 2 * SETTLE_MS);
+    SCENARIO_CHECK(!script_replica(s->client, 1, "t", 0)->replica.role.serving,
+                   "the stale replica leads");
+    sim_net_heal_all(run->sim);
+    estate_sleep(&e, SETTLE_MS);
+    shell_await_health(&e, s);
+    site_power_off(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    SCENARIO_CHECK(append(s, 1) == 2, "a record is lost");
+    end(&e);
+}
+
+SCENARIO(recovery_guard_tells_a_returned_replica_from_a_restarted_one, SIM_FEW_SEEDS)
+{
+    const char *const settings[] = {NULL}, *const list = "partition replicas -o csv";
+    struct estate e;
+    struct site *s = begin(&e, run, settings);
+    const char *before = shell_until(&e, s, list);
+
+    site_shut_down(s, 1);
+    SCENARIO_CHECK(shell_try(&e, s, list).status == 1, "an incomplete list passes");
+    site_power_on(s, 1);
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(strcmp(before, shell_until(&e, s, list)) == 0, "a restart changes the list");
+    (void)shell_until(&e, s, "partition move t --onto 0,2");
+    (void)shell_until(&e, s, "partition move t --onto 0,1");
+    shell_await_health(&e, s);
+    SCENARIO_CHECK(strcmp(before, shell_until(&e, s, list)) != 0, "the moves leave no trace");
+    end(&e);
+}
+
+/* ---- consumer groups ---- */
+
+static const char *const group_settings[] = {"offsets.topic.num.partitions",
+                                             "1",
+                                             "weir.remote.url",
+                                             "file:///simulated",
+                                             "weir.remote.lag.max.ms",
+                                             "200",
+                                             NULL};
+
+/* Leaves node 1 with one record of three, and node 0 down. Group "g" has read two. */
+static void lose_what_the_group_has_read(struct estate *e, const char *offsets_nodes)
+{
+    struct site *s = e->primary;
+
+    (void)append(s, 1);
+    (void)shell_until(e, s, "group seek g -t t --to start --yes");
+    (void)shell_until(e, s,
+                      estate_text(e, "partition move __consumer_offsets --onto %s", offsets_nodes));
+    site_shut_down(s, 1);
+    estate_sleep(e, SETTLE_MS);
+    (void)append(s, 1);
+    (void)append(s, 1);
+    (void)shell_until(e, s, "group seek g --to 2 --yes");
+    estate_sleep(e, SETTLE_MS);
+    site_power_off(s, 0);
+    site_power_on(s, 1);
+    estate_sleep(e, 2 * SETTLE_MS);
+}
+
+static void expect(struct estate *e, const char *line, int status, const char *text)
+{
+    const struct command_result r = shell_try(e, e->primary, line);
+
+    SCENARIO_CHECK(r.status == status &&
+                       (strstr(r.out, text) != NULL || strstr(r.err, text) != NULL),
+                   "weir %s exits with status %d:\n%s%s", line, r.status, r.out, r.err);
+}
+
+SCENARIO(recovery_guard_moves_a_group_back_only_over_lost_records, SIM_FEW_SEEDS)
+{
+    const bool is_tiered = run->seed % 2;
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    if (is_tiered) {
+        (void)shell_until(&e, s, "topic alter t -c remote.storage.enable=true");
+    }
+    lose_what_the_group_has_read(&e, "2");
+    expect(&e, "partition recover --yes", 0, "moved group g back from offset 2 to 1");
+    expect(&e, "group lag g -o jsonl", 0, is_tiered ? "\"committed\":2" : "\"committed\":1");
+    end(&e);
+}
+
+SCENARIO(recovery_guard_waits_for_the_offsets_of_groups, SIM_FEW_SEEDS)
+{
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    lose_what_the_group_has_read(&e, "0");
+    expect(&e, "partition recover t --yes", 1, "--accept-loss");
+    expect(&e, "partition recover t --yes --accept-loss", 0, "Recovered 1 partition");
+    site_power_on(s, 0);
+    estate_sleep(&e, SETTLE_MS);
+    expect(&e, "group list -o csv", 0, ",past end\r\n");
+    expect(&e, "group seek g --shift 0 --yes", 0, "");
+    expect(&e, "group lag g -o jsonl", 0, "\"committed\":1");
+    end(&e);
+}
+
+SCENARIO(recovery_guard_names_a_group_that_has_members, SIM_FEW_SEEDS)
+{
+    struct bytes topic = BYTES("t");
+    struct consumer_group_heartbeat_request rq;
+    struct consumer_group_heartbeat_response rs;
+    struct estate e;
+    struct site *s = begin(&e, run, group_settings);
+
+    lose_what_the_group_has_read(&e, "2");
+    consumer_group_heartbeat_request_init(&rq);
+    rq.group_id = BYTES("g");
+    rq.member_id = BYTES("m");
+    rq.rebalance_timeout_ms = SETTLE_MS;
+    rq.subscribed_topic_names = (struct string_array){&topic, 1};
+    rq.topic_partitions.len = 0;
+    SCENARIO_CHECK(script_call(s->client, 2, API_CONSUMER_GROUP_HEARTBEAT, &rq, &rs) &&
+                       rs.error_code == KAFKA_NONE,
+                   "the member cannot join");
+    expect(&e, "partition recover --yes", 0, "because it has members");
+    end(&e);
+}
