@@ -1,4 +1,4 @@
-/* protocol/sqs_record.c: the ids of SQS messages, and their text.
+/* protocol/sqs_record.c: the ids of SQS messages.
  *
  * A derived id must never change, because clients keep it: it is the start of the SHA-256 of topic id, partition and offset.
  */
@@ -23,51 +23,4 @@ enum err sqs_derived_id(const struct sqs_record_place *place, struct uuid *out)
     }
     *out = uuid_random(halves[0], halves[1]);
     return OK;
-}
-
-static bool has_hyphen_before(size_t byte)
-{
-    return byte == 4 || byte == 6 || byte == 8 || byte == 10;
-}
-
-void sqs_uuid_text(struct uuid id, char out[SQS_UUID_TEXT_BYTES + 1])
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (size_t i = 0; i < sizeof(id.at); i++) {
-        if (has_hyphen_before(i)) {
-            *out++ = '-';
-        }
-        *out++ = digits[id.at[i] >> 4];
-        *out++ = digits[id.at[i] & 0xf];
-    }
-    *out = 0;
-}
-
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
-bool sqs_uuid_parse(struct bytes text, struct uuid *out)
-{
-    size_t at = 0;
-
-    if (text.len != SQS_UUID_TEXT_BYTES) {
-        return false;
-    }
-    for (size_t i = 0; i < sizeof(out->at); i++, at += 2) {
-        if (has_hyphen_before(i) && text.at[at++] != '-') {
-            return false;
-        }
-        int high = hex_value(text.at[at]), low = hex_value(text.at[at + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        out->at[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
 }

@@ -6,11 +6,9 @@
 
 #include "base/uuid.h"
 
-#define SQS_HEADER_ID     "sqs-id"      /* MessageId, as from sqs_uuid_text() */
+#define SQS_HEADER_ID     "sqs-id"      /* MessageId, as from uuid_dashed_text() */
 #define SQS_HEADER_SENDER "sqs-sender"  /* SenderId */
 #define SQS_HEADER_SENT   "sqs-sent-ms" /* SentTimestamp, if it is not the record's timestamp */
-
-enum { SQS_UUID_TEXT_BYTES = 36 };
 
 /* Where a record is stored. */
 struct sqs_record_place {
@@ -21,7 +19,3 @@ struct sqs_record_place {
 
 /* The MessageId of a record without a valid sqs-id. Fails only as crypto_hash() does. */
 enum err sqs_derived_id(const struct sqs_record_place *place, struct uuid *out);
-
-/* Writes the usual 36 characters and a NUL. */
-void sqs_uuid_text(struct uuid id, char out[SQS_UUID_TEXT_BYTES + 1]);
-bool sqs_uuid_parse(struct bytes text, struct uuid *out);

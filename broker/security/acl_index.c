@@ -69,7 +69,7 @@ static int compare_rules(const struct rule *x, const struct rule *y, enum depth 
         order = a->pattern_type - b->pattern_type;
     }
     if (order == 0 && depth >= BY_PRINCIPAL) {
-        order = (x->principal_hash > y->principal_hash) - (x->principal_hash < y->principal_hash);
+        order = COMPARE(x->principal_hash, y->principal_hash);
     }
     if (order != 0 || depth < BY_ALL) {
         return order;

@@ -7,6 +7,7 @@
 #include "broker/security/quota_rules.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
@@ -103,7 +104,7 @@ static int address_and_rate_compare(const void *a, const void *b)
     const struct address_quota *x = a, *y = b;
     int order = address_compare(a, b);
 
-    return order != 0 ? order : (x->rate > y->rate) - (x->rate < y->rate);
+    return order != 0 ? order : COMPARE(x->rate, y->rate);
 }
 
 /* ---- the index ---- */

@@ -13,7 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-struct uuid sqs_uuid_random(struct core *c)
+struct uuid uuid_dashed_random(struct core *c)
 {
     uint64_t high = env_random(c->env);
 
@@ -24,7 +24,7 @@ void sqs_call_init(struct sqs_call *call)
 {
     buf_init(&call->out, SQS_RESPONSE_BYTES_MAX);
     call->json = (struct json_out){.buf = &call->out};
-    uuid_dashed_text(sqs_uuid_random(call->core), call->request_id);
+    uuid_dashed_text(uuid_dashed_random(call->core), call->request_id);
 }
 
 void sqs_call_deinit(struct sqs_call *call)

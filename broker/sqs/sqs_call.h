@@ -105,4 +105,4 @@ static inline bool sqs_check_service(struct sqs_call *call, const char *service)
                     BYTES_ARG(call->service), service);
 }
 
-struct uuid sqs_uuid_random(struct core *c);
+struct uuid uuid_dashed_random(struct core *c);

@@ -6,6 +6,7 @@
 #include "broker/coordinators/share/share_session.h"
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "broker/core/node.h"
 #include "broker/image/config_view.h"
 
@@ -24,7 +25,7 @@ int share_partition_compare(const void *a, const void *b)
     const struct share_partition_id *x = a, *y = b;
     int order = uuid_compare(x->topic_id, y->topic_id);
 
-    return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
+    return order != 0 ? order : COMPARE(x->partition, y->partition);
 }
 
 /* ---- the map ---- */

@@ -235,7 +235,7 @@ void sqs_create_queue(struct sqs_call *call)
         r->change.replication_factor =
             (int16_t)MIN(config_i64(config, CONFIG_DEFAULT_REPLICATION_FACTOR), (int64_t)INT16_MAX);
     }
-    r->change.queue_id = sqs_uuid_random(call->core);
+    r->change.queue_id = uuid_dashed_random(call->core);
     send_change(r, start_queue);
 }
 

@@ -154,7 +154,7 @@ void sqs_start_message_move_task(struct sqs_call *call)
                  "Value for parameter DestinationArn is invalid. It is too long.");
     } else if (sqs_authorize_consumer(call)) {
         mc->change.rate = rate == absent ? 0 : (int32_t)rate;
-        mc->change.task_id = sqs_uuid_random(call->core);
+        mc->change.task_id = uuid_dashed_random(call->core);
         sqs_catch_up(call, sqs_queue_of(call) == NULL, count_messages);
     }
 }

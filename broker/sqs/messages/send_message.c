@@ -218,7 +218,7 @@ static enum err make_record(struct sqs_call *call, const struct sqs_queue_record
     struct sqs_message *m = &e->message;
     struct arena *a = call->arena;
 
-    m->id = sqs_uuid_random(call->core);
+    m->id = uuid_dashed_random(call->core);
     m->sender = call->sender;
     m->delay_ms = (queue->fifo ? queue->delay_seconds : e->delay_seconds) * SQS_MS_PER_SECOND;
     m->deduplicates = queue->fifo;

@@ -203,7 +203,7 @@ struct sqs_failure sns_message_read(struct sqs_call *call, const struct sns_topi
     struct bytes subject = sns_form_get(form, "Subject");
     struct bytes structure = sns_form_get(form, "MessageStructure");
     bool has_trace = call->trace.len <= SQS_TRACE_BYTES_MAX && sqs_is_text(call->trace);
-    struct sqs_message m = {.id = sqs_uuid_random(call->core),
+    struct sqs_message m = {.id = uuid_dashed_random(call->core),
                             .body = sns_form_get(form, "Message"),
                             .sender = call->sender,
                             .trace = has_trace ? call->trace : BYTES_NULL};

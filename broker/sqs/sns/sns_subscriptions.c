@@ -91,7 +91,7 @@ void sns_subscribe(struct sns_request *r)
             endpoint.at == NULL ? BYTES("") : bytes_slice(endpoint, 0, SNS_ARN_BYTES_MAX + 1);
         r->change.topic_arn = sns_topic_arn(r->call, r->change.name);
         r->change.base_url = bytes_slice(r->call->base_url, 0, URL_BYTES_MAX);
-        r->change.subscription_id = sqs_uuid_random(r->call->core);
+        r->change.subscription_id = uuid_dashed_random(r->call->core);
         sns_send_change(r, SNS_SUBSCRIPTION_LIMIT_EXCEEDED, subscribed);
     }
 }
