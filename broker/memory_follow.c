@@ -16,7 +16,7 @@ enum { STEP_BYTES = 256 << 10 };
 
 bool memory_follow(struct core *c)
 {
-    size_t held = memory_held(c), partitions = c->partitions.len * MEMORY_PARTITION_BYTES;
+    size_t held = memory_held(c), partitions = c->partitions.by_key.len * MEMORY_PARTITION_BYTES;
     size_t moved = held > c->memory_held ? held - c->memory_held : c->memory_held - held;
 
     if (c->groups_memory.bytes_max > 0 && moved < STEP_BYTES) {

@@ -118,6 +118,10 @@ def reaches(folder, target):
 def broker_sees(path, name):
     """May the file broker/... at `path` include the header `name` of broker/?"""
     folder, target = path.split("/")[1], name.split("/")[1]
+    if path == "broker/core/core.h" and name.endswith("/core_state.h"):
+        return True
+    if path.endswith("/core_state.h"):
+        return target == "core"
     return reaches(folder, target) or path.count("/") == 1 or path.startswith("broker/cluster/")
 
 

@@ -83,13 +83,13 @@ static void noted(struct core *c, struct core_job *job)
 
 static void begin(struct core *zero)
 {
-    struct first_peer *f = zero->first_peer;
+    struct first_peer *f = zero->cluster.first_peer;
 
     if (zero->peers != NULL || zero->metadata == NULL || (f != NULL && f->under_way)) {
         return;
     }
     if (f == NULL) {
-        f = zero->first_peer = mem_zalloc(1, sizeof(*f));
+        f = zero->cluster.first_peer = mem_zalloc(1, sizeof(*f));
     }
     if (f == NULL || (f->lane == NULL && env_lane_new(zero->env, "neighbour", 1, &f->lane) != OK)) {
         return;
@@ -104,12 +104,12 @@ static void begin(struct core *zero)
 static void notification_returned(struct core *on, struct message *m)
 {
     (void)m;
-    on->knocking = false;
+    on->cluster.knocking = false;
 }
 
 static void notified(struct core *zero, struct message *m)
 {
-    struct core *from = CONTAINER_OF(m, struct core, knock);
+    struct core *from = CONTAINER_OF(m, struct core, cluster.knock);
 
     begin(zero);
     m->run = notification_returned;
@@ -122,10 +122,10 @@ bool first_peer_adopt(struct core *c, const struct core_handoff *s)
         wire_load_u32(s->received.at) != PEER_MAGIC) {
         return false;
     }
-    if (!c->knocking) {
-        c->knocking = true;
-        c->knock.run = notified;
-        mailbox_send(c, 0, &c->knock);
+    if (!c->cluster.knocking) {
+        c->cluster.knocking = true;
+        c->cluster.knock.run = notified;
+        mailbox_send(c, 0, &c->cluster.knock);
     }
     struct transport transport = s->transport;
     transport_close(&transport); /* the other node reconnects */
@@ -134,7 +134,7 @@ bool first_peer_adopt(struct core *c, const struct core_handoff *s)
 
 void first_peer_free(struct core *c)
 {
-    struct first_peer *f = c->first_peer;
+    struct first_peer *f = c->cluster.first_peer;
 
     if (f == NULL) {
         return;
@@ -144,5 +144,5 @@ void first_peer_free(struct core *c)
         core_jobs_drop(c);
     }
     mem_free(f);
-    c->first_peer = NULL;
+    c->cluster.first_peer = NULL;
 }

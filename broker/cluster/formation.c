@@ -457,7 +457,7 @@ static void look(struct formation *f)
 
 void formation_peer_changed(struct core *on, int32_t node, bool alive)
 {
-    struct formation *f = on->formation;
+    struct formation *f = on->cluster.formation;
 
     members_peer_changed(on);
     if (alive && on->index == 0 && node >= 0) {
@@ -515,10 +515,10 @@ void formation_image_changed(struct core *c, const struct image *old)
     if (c->index != 0 || c->peers == NULL || is_settled(c)) {
         return;
     }
-    if (c->formation == NULL) {
+    if (c->cluster.formation == NULL) {
         (void)formation_open(c); /* on failure, retried with the next image */
-    } else if (c->formation->over || c->formation->count == 0) {
-        (void)begin(c->formation); /* on failure, retried with the next image */
+    } else if (c->cluster.formation->over || c->cluster.formation->count == 0) {
+        (void)begin(c->cluster.formation); /* on failure, retried with the next image */
     }
 }
 
@@ -533,7 +533,7 @@ enum err formation_open(struct core *c)
     if (f == NULL) {
         return fail(ERR_NOMEM, "no memory to join a cluster");
     }
-    c->formation = f;
+    c->cluster.formation = f;
     f->core = c;
     peers_on_refusal(c, rejoin_refused);
     for (int i = 0; i < n->options.voter_count; i++) {
@@ -550,7 +550,7 @@ enum err formation_open(struct core *c)
 
 void formation_free(struct core *c)
 {
-    struct formation *f = c->formation;
+    struct formation *f = c->cluster.formation;
 
     if (f == NULL) {
         return;
@@ -562,5 +562,5 @@ void formation_free(struct core *c)
         }
     }
     mem_free(f);
-    c->formation = NULL;
+    c->cluster.formation = NULL;
 }

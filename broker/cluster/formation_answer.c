@@ -62,13 +62,13 @@ struct formation_state {
 
 static struct formation_state *state_of(struct core *c)
 {
-    if (c->formation_state == NULL) {
-        c->formation_state = mem_zalloc(1, sizeof(*c->formation_state));
-        if (c->formation_state != NULL) {
-            c->formation_state->core = c;
+    if (c->cluster.formation_state == NULL) {
+        c->cluster.formation_state = mem_zalloc(1, sizeof(*c->cluster.formation_state));
+        if (c->cluster.formation_state != NULL) {
+            c->cluster.formation_state->core = c;
         }
     }
-    return c->formation_state;
+    return c->cluster.formation_state;
 }
 
 /* ---- addresses ---- */
@@ -350,7 +350,7 @@ void formation_try_address(struct core *c, int32_t node, const struct env_endpoi
  * vote may be needed to elect one. */
 static void admit_node(struct core *c, int32_t node, const struct formation_message *m)
 {
-    struct formation_state *d = c->formation_state;
+    struct formation_state *d = c->cluster.formation_state;
     struct env_endpoint at;
 
     for (int i = 0; d != NULL && i < GRANTS_MAX; i++) {
@@ -425,7 +425,7 @@ void formation_announce(struct core *c, int32_t node)
 
 void formation_state_free(struct core *c)
 {
-    struct formation_state *d = c->formation_state;
+    struct formation_state *d = c->cluster.formation_state;
 
     if (d == NULL) {
         return;
@@ -436,5 +436,5 @@ void formation_state_free(struct core *c)
         core_jobs_drop(c);
     }
     mem_free(d);
-    c->formation_state = NULL;
+    c->cluster.formation_state = NULL;
 }

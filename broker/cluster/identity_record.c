@@ -31,12 +31,12 @@ static bool is_due(const struct core *c, const struct image *image)
 static bool must_skip_ids(const struct core *c)
 {
     return c->node->history != NULL && c->node->history->is_on_copy &&
-           !c->identity_record->has_skipped_ids;
+           !c->cluster.identity_record->has_skipped_ids;
 }
 
 bool identity_record_is_pending(const struct core *c)
 {
-    return c->identity_record != NULL && metadata_decides(c) &&
+    return c->cluster.identity_record != NULL && metadata_decides(c) &&
            (must_skip_ids(c) || is_due(c, c->image));
 }
 
@@ -97,7 +97,7 @@ static void submit(struct timer *t)
 
 void identity_record_image_changed(struct core *c, const struct image *old)
 {
-    struct identity_record *r = c->identity_record;
+    struct identity_record *r = c->cluster.identity_record;
 
     (void)old;
     if (identity_record_is_pending(c) && !r->under_way && !timer_pending(&r->timer)) {
@@ -110,20 +110,20 @@ enum err identity_record_open(struct core *c)
     if (c->index != 0) {
         return OK;
     }
-    c->identity_record = mem_alloc(sizeof(*c->identity_record));
-    if (c->identity_record == NULL) {
+    c->cluster.identity_record = mem_alloc(sizeof(*c->cluster.identity_record));
+    if (c->cluster.identity_record == NULL) {
         return fail(ERR_NOMEM, "no memory for the cluster's identity");
     }
-    *c->identity_record = (struct identity_record){.core = c, .timer.fire = submit};
+    *c->cluster.identity_record = (struct identity_record){.core = c, .timer.fire = submit};
     identity_record_image_changed(c, NULL);
     return OK;
 }
 
 void identity_record_free(struct core *c)
 {
-    if (c->identity_record != NULL) {
-        timer_wheel_cancel(&c->timers, &c->identity_record->timer);
-        mem_free(c->identity_record);
-        c->identity_record = NULL;
+    if (c->cluster.identity_record != NULL) {
+        timer_wheel_cancel(&c->timers, &c->cluster.identity_record->timer);
+        mem_free(c->cluster.identity_record);
+        c->cluster.identity_record = NULL;
     }
 }

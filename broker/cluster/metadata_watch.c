@@ -53,15 +53,16 @@ static void poll_log(struct timer *t)
 
 enum err metadata_watch_open(struct core *c)
 {
-    if (c->index != 0 || c->peers == NULL || c->metadata == NULL || c->metadata_watch != NULL) {
+    if (c->index != 0 || c->peers == NULL || c->metadata == NULL ||
+        c->cluster.metadata_watch != NULL) {
         return OK;
     }
-    c->metadata_watch = mem_alloc(sizeof(*c->metadata_watch));
-    if (c->metadata_watch == NULL) {
+    c->cluster.metadata_watch = mem_alloc(sizeof(*c->cluster.metadata_watch));
+    if (c->cluster.metadata_watch == NULL) {
         return fail(ERR_NOMEM, "no memory to watch the metadata");
     }
-    *c->metadata_watch = (struct metadata_watch){.core = c, .timer.fire = poll_log};
-    core_timer(c, &c->metadata_watch->timer, POLL_US);
+    *c->cluster.metadata_watch = (struct metadata_watch){.core = c, .timer.fire = poll_log};
+    core_timer(c, &c->cluster.metadata_watch->timer, POLL_US);
     return OK;
 }
 
@@ -73,9 +74,9 @@ void metadata_watch_image_changed(struct core *c, const struct image *old)
 
 void metadata_watch_free(struct core *c)
 {
-    if (c->metadata_watch != NULL) {
-        timer_wheel_cancel(&c->timers, &c->metadata_watch->timer);
-        mem_free(c->metadata_watch);
-        c->metadata_watch = NULL;
+    if (c->cluster.metadata_watch != NULL) {
+        timer_wheel_cancel(&c->timers, &c->cluster.metadata_watch->timer);
+        mem_free(c->cluster.metadata_watch);
+        c->cluster.metadata_watch = NULL;
     }
 }

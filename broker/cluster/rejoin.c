@@ -36,10 +36,11 @@ struct rejoin {
 
 static struct rejoin *rejoin_of(struct core *c)
 {
-    if (c->rejoin == NULL && (c->rejoin = mem_zalloc(1, sizeof(*c->rejoin))) != NULL) {
-        c->rejoin->core = c;
+    if (c->cluster.rejoin == NULL &&
+        (c->cluster.rejoin = mem_zalloc(1, sizeof(*c->cluster.rejoin))) != NULL) {
+        c->cluster.rejoin->core = c;
     }
-    return c->rejoin;
+    return c->cluster.rejoin;
 }
 
 static void restart(struct core *c)
@@ -55,7 +56,7 @@ void rejoin_give_up(struct core *zero, const char *why)
 {
     if (!zero->node->rejoins && rejoin_of(zero) != NULL) {
         log_error("this node cannot take part in its cluster, and stops", "reason=\"%s\"", why);
-        zero->rejoin->gave_up = why;
+        zero->cluster.rejoin->gave_up = why;
         zero->node->is_cut_off = true;
         restart(zero);
     }
@@ -134,7 +135,7 @@ static void met_other_cluster(struct core *c, const struct peer_refusal *refusal
 void rejoin_image_changed(struct core *c, const struct image *old)
 {
     (void)old;
-    if (c->rejoin != NULL && !may_adopt_id(c)) {
+    if (c->cluster.rejoin != NULL && !may_adopt_id(c)) {
         peers_forget(c, PEER_WITHOUT_CLUSTER);
     }
 }
@@ -158,7 +159,7 @@ void rejoin_refused(struct core *c, const struct peer_refusal *refusal)
                rejoin_of(c) != NULL) {
         log_warn("fenced: the metadata quorum was rebuilt; restarting to fetch its metadata",
                  "node=%d term=%" PRIu32, refusal->node, refusal->quorum_term);
-        c->rejoin->quorum_term = refusal->quorum_term;
+        c->cluster.rejoin->quorum_term = refusal->quorum_term;
         restart(c);
     }
 }
@@ -212,11 +213,11 @@ void rejoin_set_aside(const struct node *n, struct identity *id)
 
 void rejoin_free(struct core *c)
 {
-    struct rejoin *r = c->rejoin;
+    struct rejoin *r = c->cluster.rejoin;
 
     if (r != NULL) {
         timer_wheel_cancel(&c->timers, &r->timer);
         mem_free(r);
-        c->rejoin = NULL;
+        c->cluster.rejoin = NULL;
     }
 }

@@ -15,11 +15,14 @@
 #include "base/hash_map.h"
 #include "base/list.h"
 #include "base/timer_wheel.h"
+#include "broker/cluster/core_state.h"
 #include "broker/core/feature_level.h"
 #include "broker/core/fetch_memory.h"
 #include "broker/core/mailbox.h"
 #include "broker/core/memory_held.h"
 #include "broker/core/metrics.h"
+#include "broker/partition/core_state.h"
+#include "broker/replica/core_state.h"
 
 struct compression;
 struct config;
@@ -49,16 +52,6 @@ struct core_job {
     void (*done)(struct core *c, struct core_job *job);
 };
 
-/* A piece of work done a little at a time, after everything else of a turn: retention, expiry, checks.
- * run() does at most CORE_CHORE_US of it and says in how many microseconds it wants to go on: 0 in the next
- * turn, UINT64_MAX only after core_chore_wake(). Belongs to the module that adds it. */
-struct core_chore {
-    uint64_t (*run)(struct core *c, struct core_chore *chore);
-    struct core *core; /* the rest is the core's */
-    struct timer timer;
-    struct list_link link;
-};
-
 /* broker/core/spare_memory.c's own. */
 struct core_spare {
     struct timer timer; /* pending: the core is busy */
@@ -84,15 +77,6 @@ struct core_resources {
 };
 
 enum { CORE_CHORE_US = 500, CORE_DISK_WHY_BYTES = 256 };
-
-/* broker/partition/maintenance.h's own. */
-struct maintenance {
-    struct maintenance_round {
-        struct list partitions; /* the next to be looked at first */
-        size_t left;            /* in this round */
-        struct core_chore chore;
-    } retention, producers, compaction, in_sync;
-};
 
 /* broker/clients/admission.c's own. */
 struct admission {
@@ -128,41 +112,19 @@ struct core {
     /* What modules keep here, each its own: the core looks at none of it. */
     char disk_why
         [CORE_DISK_WHY_BYTES]; /* node_life.c: why the store refuses appends, "" while it does not */
-    struct map partitions;     /* partition/partition.h: by topic id and number */
-    const struct image *followed; /* partition.c: what they stand for ... */
-    bool partitions_lack;         /* ... but for some that could not be made */
-    struct timer partitions_timer;
-    struct maintenance maintenance;
-    struct map groups;          /* replica/group.h: replicas among others, by topic id and number */
-    uint32_t raft_groups_awake; /* those that are not quiesced */
-    struct timer raft_groups_timer;        /* while some lead and cannot append */
-    struct list raft_groups_gone;          /* while the node is taken apart */
-    struct list raft_groups_throttled;     /* what they are to read for new replicas, and not yet */
-    struct raft_windows *raft_windows;     /* replica/raft_group_window.c; NULL until needed */
-    size_t raft_backlog_bytes;             /* replica/raft_group_backlog.c */
-    struct list room_queue;                /* replica/room_queue.h */
-    struct leader_updates *leader_updates; /* partition/leader_updates.h; NULL until needed */
-    struct reassigning *reassigning;       /* partition/reassign.c; NULL until needed */
-    struct takeover_watch *takeover_watch; /* partition/takeover_watch.h; likewise */
-    struct throttle_state *throttle_state; /* core 0 only: partition/throttle.c; likewise */
-    struct list machines;                  /* partition/machine.h */
-    struct list durable_maps;              /* maps/durable_map.c */
-    struct tiering *tiering;               /* tiering/tiering.h; NULL until needed */
-    struct remote_cache *remote_cache;     /* partition/remote_cache.h; likewise */
+    struct core_raft raft;
+    struct core_partitions partitions;
+    struct core_cluster cluster;
+    struct list durable_maps; /* maps/durable_map.c */
+    struct tiering *tiering;  /* tiering/tiering.h; NULL until needed */
     struct cluster_backup
-        *cluster_backup;       /* restore/cluster_backup.h; on core 0, if there is a store */
-    struct list markings;      /* coordinators/marking.h: ends of transactions under way */
-    struct list markers_asked; /* partition/marker_call.h: of other nodes' transactions */
+        *cluster_backup;  /* restore/cluster_backup.h; on core 0, if there is a store */
+    struct list markings; /* coordinators/marking.h: ends of transactions under way */
     struct list
         transaction_checks; /* coordinators/transaction_check.h: in the order of their requests */
-    uint32_t
-        produce_forwarded; /* partition/produce_forward.h: batches of this core's clients that are with other nodes */
     struct list transactions_asked; /* coordinators/transaction_call.h: questions of other nodes */
     struct peers *peers;            /* peers/peers.h; NULL: the node is in no cluster */
-    struct list
-        fetches_out; /* partition/fetch_part.c: reads of this core's logs that are not given back */
     struct fetch_memory fetch_memory;
-    struct fetch_sessions *fetch_sessions; /* partition/fetch_session.h */
     struct share_core *share_core;         /* queues/share_core.h; NULL until needed */
     struct share_sessions *share_sessions; /* coordinators/share/share_session.h */
     struct compression *compression;       /* handlers/produce.c; NULL until needed */
@@ -172,20 +134,11 @@ struct core {
     struct handshakes *handshakes;         /* security/handshake.h; NULL until needed */
     struct listeners *listeners;           /* core 0 only: clients/listener.h */
     struct metadata *metadata;             /* core 0 only: metadata/metadata.h */
-    struct first_peer *first_peer;         /* core 0 only: first_peer.c */
-    struct message knock;                  /* ... and of each core */
-    bool knocking;
-    struct formation_state
-        *formation_state;        /* core 0 only: formation_answer.c; NULL until needed */
-    struct formation *formation; /* core 0 only: formation.h; NULL: the cluster is there */
-    struct list forwarded;       /* clients/forward_serve.c */
-    struct list kept_responses;  /* clients/kept_responses.c */
-    struct list broker_calls;    /* calls/broker_call.h: requests that are being served here */
-    struct audit *audit;         /* security/audit.c; NULL: there is no audit trail */
-    struct rejoin *rejoin;       /* core 0 only: rejoin.c; NULL until needed */
+    struct list forwarded;                 /* clients/forward_serve.c */
+    struct list kept_responses;            /* clients/kept_responses.c */
+    struct list broker_calls; /* calls/broker_call.h: requests that are being served here */
+    struct audit *audit;      /* security/audit.c; NULL: there is no audit trail */
     struct internal_growth *internal_growth; /* core 0 only: internal_growth.c */
-    struct identity_record *identity_record; /* core 0 only: identity_record.c */
-    struct metadata_watch *metadata_watch;   /* core 0 only: metadata_watch.c */
     struct registering *registering;         /* core 0 only: metadata/registration.c */
     struct broker_watch *broker_watch;       /* core 0 only: metadata/broker_watch.c */
     struct list auto_creations;              /* metadata/auto_create.c, with the next two */
@@ -203,15 +156,12 @@ struct core {
     struct sqs_forwarders *sqs_forwarders; /* sqs/sns/; likewise */
     struct core_spare spare;               /* core/spare_memory.c */
     struct core_resources resources;       /* core 0 only: core/resources.c */
-    struct map departed_traffic;           /* partition/traffic.c */
     struct groups_memory groups_memory;    /* core/memory_held.h */
     size_t memory_held;                    /* when its bounds were last set */
 
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */
     struct timer stop_timer;
-    /* partition/leadership.c */
-    struct timer leadership_timer, named_leadership_timer, fenced_leadership_timer;
     uint64_t crossed_us; /* when a message of another core was last seen */
     int watch_trust;     /* rises when watching the mailboxes pays, falls when it does not */
     int watch_skipped;

@@ -14,7 +14,7 @@ enum { REQUEST_BYTES_MIN = 1 << 20 };
 
 size_t memory_held(const struct core *c)
 {
-    return c->partitions.len * MEMORY_PARTITION_BYTES + c->groups_memory.bytes +
+    return c->partitions.by_key.len * MEMORY_PARTITION_BYTES + c->groups_memory.bytes +
            (size_t)c->stats.registry_bytes + (c->store == NULL ? 0 : store_state_bytes(c->store));
 }
 

@@ -405,7 +405,7 @@ static void create_session(struct fetching *f)
 /* Says which parts the client has to be told of; false: the session is not as it was. */
 static bool choose(struct fetching *f)
 {
-    struct fetch_sessions *sessions = f->fetch.rq->core->fetch_sessions;
+    struct fetch_sessions *sessions = f->fetch.rq->core->partitions.fetch_sessions;
 
     for (int32_t i = 0; i < f->count; i++) {
         f->targets[i].included = true;

@@ -144,7 +144,7 @@ static bool is_produce_forwarded(struct produce_part *part)
 static bool has_overtaken(const struct produce_part *part)
 {
     return part->append.error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER &&
-           part->all->rq->core->produce_forwarded > 0;
+           part->all->rq->core->partitions.produce_forwarded > 0;
 }
 
 static void appended(struct append *a)

@@ -181,7 +181,8 @@ static enum err copy(struct mirror_partition *m, const struct mirror_record *rec
 
 static const struct image_partition *image_of(const struct partition *p)
 {
-    return &image_topic_by_id(p->core->followed, p->key.topic_id)->partitions[p->key.partition];
+    return &image_topic_by_id(p->core->partitions.followed, p->key.topic_id)
+                ->partitions[p->key.partition];
 }
 
 /* Returns OK unless this replica is the one that must truncate the partition, and has not finished. */
@@ -348,7 +349,7 @@ static void rescan_fired(struct timer *t)
 {
     const struct core *c = CONTAINER_OF(t, struct mirror_core, rescan)->core;
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         mirrors_partition_configured(CONTAINER_OF(link, struct partition, link));
     }

@@ -339,7 +339,7 @@ static void retry_later(struct partition *p)
     size_t bytes = CONTAINER_OF(list_first(&p->room_waiting), struct append, link)->batch.len;
 
     /* In a cluster the room would otherwise always go to the entries from other leaders. */
-    if (p->core->raft_windows != NULL && plog_state(p->log) == OK &&
+    if (p->core->raft.windows != NULL && plog_state(p->log) == OK &&
         !plog_has_room(p->log, bytes)) {
         p->room_waiter.log = p->log;
         p->room_waiter.bytes = bytes;

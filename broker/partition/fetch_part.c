@@ -49,7 +49,7 @@ static void release(struct fetch_data *d)
     if (d->is_sent) {
         traffic_fetched(p, d->source.read.bytes, record_count(d));
     }
-    list_remove(&d->home->fetches_out, &d->out);
+    list_remove(&d->home->partitions.fetches_out, &d->out);
     partition_read_release(&d->source);
     mem_free(d);
     partition_leave(p);
@@ -75,8 +75,8 @@ static void chain_home(struct core *on, struct message *m)
 
 void fetch_data_drop(struct core *c)
 {
-    while (!list_empty(&c->fetches_out)) {
-        release(CONTAINER_OF(list_first(&c->fetches_out), struct fetch_data, out));
+    while (!list_empty(&c->partitions.fetches_out)) {
+        release(CONTAINER_OF(list_first(&c->partitions.fetches_out), struct fetch_data, out));
     }
 }
 
@@ -184,7 +184,7 @@ static void read_some(struct fetch_part *part, struct partition *p)
     partition_enter(p);
     d->home = p->core;
     d->partition = p;
-    list_add_last(&d->home->fetches_out, &d->out);
+    list_add_last(&d->home->partitions.fetches_out, &d->out);
     d->source = (struct partition_read){.read = {.offset = part->offset,
                                                  .offset_end = end_for(part),
                                                  .bytes_max = part->budget,

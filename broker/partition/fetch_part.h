@@ -20,7 +20,8 @@ struct fetch_data {
     struct partition *partition; /* kept by it */
     struct message message;
     struct fetch_data *next; /* way home */
-    struct list_link out; /* core->fetches_out of its home, from the read's start to the release */
+    struct list_link
+        out; /* core->partitions.fetches_out of its home, from the read's start to the release */
 };
 
 struct fetch_part {

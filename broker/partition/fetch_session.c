@@ -34,8 +34,8 @@ struct fetch_sessions {
 
 struct fetch_sessions *fetch_sessions_of(struct core *c)
 {
-    if (c->fetch_sessions != NULL) {
-        return c->fetch_sessions;
+    if (c->partitions.fetch_sessions != NULL) {
+        return c->partitions.fetch_sessions;
     }
 
     struct fetch_sessions *s = mem_zalloc(1, sizeof(*s));
@@ -51,18 +51,18 @@ struct fetch_sessions *fetch_sessions_of(struct core *c)
     s->seed = env_random(c->env);
     s->slots = (size_t)(slots / cores + (c->index < slots % cores ? 1 : 0));
     list_init(&s->by_age);
-    c->fetch_sessions = s;
+    c->partitions.fetch_sessions = s;
     return s;
 }
 
 void fetch_sessions_free(struct core *c)
 {
-    struct fetch_sessions *s = c->fetch_sessions;
+    struct fetch_sessions *s = c->partitions.fetch_sessions;
 
     if (s == NULL) {
         return;
     }
-    c->fetch_sessions = NULL;
+    c->partitions.fetch_sessions = NULL;
     list_for_each (&s->by_age, link) {
         fetch_session_drop(s, CONTAINER_OF(link, struct fetch_session, age));
     }

@@ -147,7 +147,8 @@ bool in_sync_check(struct partition *p)
     if (!leads_others(p) || p->deleted) {
         return false;
     }
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
     if (topic == NULL || p->key.partition >= topic->partition_count) {
         return false;
     }

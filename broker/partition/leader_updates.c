@@ -45,15 +45,15 @@ struct row {
 
 static struct leader_updates *updates_of(struct core *c)
 {
-    if (c->leader_updates == NULL) {
-        c->leader_updates = mem_zalloc(1, sizeof(*c->leader_updates));
-        if (c->leader_updates != NULL) {
-            c->leader_updates->core = c;
-            buf_init(&c->leader_updates->changed, (size_t)QUEUED_ROWS_MAX * ROW_BYTES);
-            buf_init(&c->leader_updates->early, (size_t)EARLY_ROWS_MAX * ROW_BYTES);
+    if (c->partitions.leader_updates == NULL) {
+        c->partitions.leader_updates = mem_zalloc(1, sizeof(*c->partitions.leader_updates));
+        if (c->partitions.leader_updates != NULL) {
+            c->partitions.leader_updates->core = c;
+            buf_init(&c->partitions.leader_updates->changed, (size_t)QUEUED_ROWS_MAX * ROW_BYTES);
+            buf_init(&c->partitions.leader_updates->early, (size_t)EARLY_ROWS_MAX * ROW_BYTES);
         }
     }
-    return c->leader_updates;
+    return c->partitions.leader_updates;
 }
 
 static enum err add_row(struct buf *to, const struct row *r)
@@ -93,7 +93,7 @@ static enum err add_partition(struct buf *to, const struct partition *p)
 /* Adds the rows of all partitions that this core announces, as far as there is memory. */
 static void add_all(struct buf *to, struct core *c)
 {
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         const struct partition *p = CONTAINER_OF(link, struct partition, link);
         bool announces = p->replica.role.serving || p->leader_state == LEADER_MISSING_TOLD;
@@ -140,7 +140,7 @@ static void announce_missing(struct timer *t)
     struct core *c = n->core;
     bool waiting = false;
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
@@ -195,7 +195,7 @@ static void try_again(struct timer *t)
 
 bool leader_updates_send(struct core *c)
 {
-    struct leader_updates *n = c->leader_updates;
+    struct leader_updates *n = c->partitions.leader_updates;
     bool sent = true;
 
     if (n == NULL || n->changed.len == 0 || timer_pending(&n->again)) {
@@ -228,7 +228,7 @@ static void announce_all_to(struct core *on, int32_t node)
     add_all(&rows, on);
     start_refresh(on);
     if (!send_rows(on, node, buf_view(&rows)) && updates_of(on) != NULL) {
-        (void)buf_add(&on->leader_updates->changed, buf_view(&rows));
+        (void)buf_add(&on->partitions.leader_updates->changed, buf_view(&rows));
     }
     buf_deinit(&rows);
 }
@@ -240,7 +240,7 @@ void leader_updates_peer_changed(struct core *on, int32_t node, bool alive)
         return;
     }
     /* Update the ISRs at once, because the failed node could be back with an empty disk before the next periodic check. */
-    map_for_each(&on->partitions, link)
+    map_for_each(&on->partitions.by_key, link)
     {
         (void)in_sync_check(CONTAINER_OF(link, struct partition, link));
     }
@@ -311,7 +311,7 @@ static void announce_to_new_brokers(struct core *c, const struct image *old)
 
 void leader_updates_image_changed(struct core *c, const struct image *old)
 {
-    struct leader_updates *n = c->leader_updates;
+    struct leader_updates *n = c->partitions.leader_updates;
 
     if (c->peers != NULL && old != NULL) {
         announce_to_new_brokers(c, old);
@@ -336,13 +336,13 @@ void leader_updates_image_changed(struct core *c, const struct image *old)
 
 void leader_updates_free(struct core *c)
 {
-    if (c->leader_updates != NULL) {
-        timer_wheel_cancel(&c->timers, &c->leader_updates->again);
-        timer_wheel_cancel(&c->timers, &c->leader_updates->missing);
-        timer_wheel_cancel(&c->timers, &c->leader_updates->refresh);
-        buf_deinit(&c->leader_updates->changed);
-        buf_deinit(&c->leader_updates->early);
-        mem_free(c->leader_updates);
-        c->leader_updates = NULL;
+    if (c->partitions.leader_updates != NULL) {
+        timer_wheel_cancel(&c->timers, &c->partitions.leader_updates->again);
+        timer_wheel_cancel(&c->timers, &c->partitions.leader_updates->missing);
+        timer_wheel_cancel(&c->timers, &c->partitions.leader_updates->refresh);
+        buf_deinit(&c->partitions.leader_updates->changed);
+        buf_deinit(&c->partitions.leader_updates->early);
+        mem_free(c->partitions.leader_updates);
+        c->partitions.leader_updates = NULL;
     }
 }

@@ -32,7 +32,7 @@ bool leadership_transferred(struct core *c)
 {
     bool all = true;
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
@@ -63,11 +63,12 @@ static void give_to(struct partition *p, uint64_t id, bool leader_must_go)
 
 static void prefer(struct partition *p)
 {
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     if (replica_is_replicated(&p->replica) && p->replica.role.serving && !p->reassigning &&
         topic != NULL && p->key.partition < topic->partition_count &&
-        !is_fenced(p->core->followed, topic->partitions[p->key.partition].replicas[0])) {
+        !is_fenced(p->core->partitions.followed, topic->partitions[p->key.partition].replicas[0])) {
         give_to(p, image_replica_id(&topic->partitions[p->key.partition], 0), false);
     }
 }
@@ -80,9 +81,9 @@ static uint64_t interval_us(const struct core *c)
 
 static void balance(struct timer *t)
 {
-    struct core *c = CONTAINER_OF(t, struct core, leadership_timer);
+    struct core *c = CONTAINER_OF(t, struct core, partitions.leadership_timer);
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         prefer(CONTAINER_OF(link, struct partition, link));
     }
@@ -103,14 +104,14 @@ static void try_named(struct partition *p, const struct image_partition *now)
 
 static void try_all_named(struct timer *t)
 {
-    struct core *c = CONTAINER_OF(t, struct core, named_leadership_timer);
+    struct core *c = CONTAINER_OF(t, struct core, partitions.named_leadership_timer);
     bool again = false;
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
         const struct image_topic *topic =
-            p->lead_tries == 0 ? NULL : image_topic_by_id(c->followed, p->key.topic_id);
+            p->lead_tries == 0 ? NULL : image_topic_by_id(c->partitions.followed, p->key.topic_id);
 
         if (topic != NULL && p->key.partition < topic->partition_count) {
             try_named(p, &topic->partitions[p->key.partition]);
@@ -133,9 +134,9 @@ void leadership_follow(struct partition *p, const struct image_partition *now)
     }
     p->lead_tries = LEADS_NAMED_MS / TRY_MS;
     try_named(p, now);
-    if (p->lead_tries > 0 && !timer_pending(&c->named_leadership_timer)) {
-        c->named_leadership_timer.fire = try_all_named;
-        core_timer(c, &c->named_leadership_timer, (uint64_t)TRY_MS * US_PER_MS);
+    if (p->lead_tries > 0 && !timer_pending(&c->partitions.named_leadership_timer)) {
+        c->partitions.named_leadership_timer.fire = try_all_named;
+        core_timer(c, &c->partitions.named_leadership_timer, (uint64_t)TRY_MS * US_PER_MS);
     }
 }
 
@@ -167,7 +168,7 @@ static void relieve_fenced(struct timer *t);
 /* The timer runs only while some broker is fenced and alive. */
 static void watch_fenced(struct core *c, uint64_t delay_us)
 {
-    struct timer *t = &c->fenced_leadership_timer;
+    struct timer *t = &c->partitions.fenced_leadership_timer;
 
     for (int32_t i = 0; !timer_pending(t) && i < image_broker_count(c->image); i++) {
         if (is_fenced_but_alive(c, image_broker_at(c->image, i)->id)) {
@@ -179,10 +180,10 @@ static void watch_fenced(struct core *c, uint64_t delay_us)
 
 static void relieve_fenced(struct timer *t)
 {
-    struct core *c = CONTAINER_OF(t, struct core, fenced_leadership_timer);
+    struct core *c = CONTAINER_OF(t, struct core, partitions.fenced_leadership_timer);
 
     if (registration_is_active(c) && image_allows(c->image, FEATURE_LEVEL_1)) {
-        map_for_each(&c->partitions, link)
+        map_for_each(&c->partitions.by_key, link)
         {
             const struct partition *p = CONTAINER_OF(link, struct partition, link);
 
@@ -235,15 +236,15 @@ void leadership_requested(struct core *on, const struct peer_message *m)
 enum err leadership_open(struct core *c)
 {
     if (c->node->options.clustered && config_bool(c->config, CONFIG_AUTO_LEADER_REBALANCE_ENABLE)) {
-        c->leadership_timer.fire = balance;
-        core_timer(c, &c->leadership_timer, interval_us(c));
+        c->partitions.leadership_timer.fire = balance;
+        core_timer(c, &c->partitions.leadership_timer, interval_us(c));
     }
     return OK;
 }
 
 void leadership_free(struct core *c)
 {
-    timer_wheel_cancel(&c->timers, &c->leadership_timer);
-    timer_wheel_cancel(&c->timers, &c->named_leadership_timer);
-    timer_wheel_cancel(&c->timers, &c->fenced_leadership_timer);
+    timer_wheel_cancel(&c->timers, &c->partitions.leadership_timer);
+    timer_wheel_cancel(&c->timers, &c->partitions.named_leadership_timer);
+    timer_wheel_cancel(&c->timers, &c->partitions.fenced_leadership_timer);
 }

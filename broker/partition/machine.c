@@ -25,7 +25,7 @@ struct machine {
     struct partition
         *partition; /* NULL after machine_free(): the queued `step` frees the machine */
     struct core *core;
-    struct list_link link; /* in core->machines */
+    struct list_link link; /* in core->partitions.machines */
     void *state;           /* NULL on a follower, after shutdown, or after a failed load */
     bool active, stopped;
     /* Loading. */
@@ -238,7 +238,7 @@ static void load_begin(struct machine *m)
 
 static void discard(struct machine *m)
 {
-    list_remove(&m->core->machines, &m->link);
+    list_remove(&m->core->partitions.machines, &m->link);
     mem_free(m);
 }
 
@@ -386,18 +386,18 @@ int32_t machine_partition(const struct machine *m)
 struct machine *machine_next(const struct core *core, const struct machine_kind *kind,
                              const struct machine *after)
 {
-    struct list_link *link =
-        after == NULL ? list_first(&core->machines) : list_next(&core->machines, &after->link);
+    struct list_link *link = after == NULL ? list_first(&core->partitions.machines)
+                                           : list_next(&core->partitions.machines, &after->link);
 
     while (link != NULL && CONTAINER_OF(link, struct machine, link)->kind != kind) {
-        link = list_next(&core->machines, link);
+        link = list_next(&core->partitions.machines, link);
     }
     return link == NULL ? NULL : CONTAINER_OF(link, struct machine, link);
 }
 
 void machines_image_changed(struct core *core, const struct image *old)
 {
-    list_for_each (&core->machines, link) {
+    list_for_each (&core->partitions.machines, link) {
         struct machine *m = CONTAINER_OF(link, struct machine, link);
 
         if (m->active && m->kind->image_changed != NULL) {
@@ -416,7 +416,7 @@ static void stop(struct machine *m)
 
 void machines_stop(struct core *core)
 {
-    list_for_each (&core->machines, link) {
+    list_for_each (&core->partitions.machines, link) {
         stop(CONTAINER_OF(link, struct machine, link));
     }
 }
@@ -435,7 +435,7 @@ enum err machine_new(struct partition *p, const struct machine_kind *kind, struc
     m->partition = p;
     m->core = p->core;
     m->stopped = p->core->stopping;
-    list_add_last(&p->core->machines, &m->link);
+    list_add_last(&p->core->partitions.machines, &m->link);
     load_soon(m);
     *out = m;
     return OK;
@@ -455,7 +455,7 @@ void machine_free(struct machine *m)
 
 void machines_close(struct core *core)
 {
-    while (!list_empty(&core->machines)) {
-        discard(CONTAINER_OF(list_first(&core->machines), struct machine, link));
+    while (!list_empty(&core->partitions.machines)) {
+        discard(CONTAINER_OF(list_first(&core->partitions.machines), struct machine, link));
     }
 }

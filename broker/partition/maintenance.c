@@ -186,7 +186,7 @@ static int64_t lag_detection_ms(const struct core *c)
 bool maintenance_may_lack(const struct partition *p)
 {
     const struct core *c = p->core;
-    const struct image_topic *topic = image_topic_by_id(c->followed, p->key.topic_id);
+    const struct image_topic *topic = image_topic_by_id(c->partitions.followed, p->key.topic_id);
 
     return replica_is_replicated(&p->replica) &&
            (topic == NULL || replicas_behind(topic, p->key.partition) != 0 ||
@@ -284,18 +284,18 @@ static void begin(struct core *c, struct maintenance_round *r,
 
 void maintenance_start(struct core *c)
 {
-    begin(c, &c->maintenance.retention, retention_begins);
-    begin(c, &c->maintenance.producers, expire_producers);
-    begin(c, &c->maintenance.in_sync, look_at_some);
+    begin(c, &c->partitions.maintenance.retention, retention_begins);
+    begin(c, &c->partitions.maintenance.producers, expire_producers);
+    begin(c, &c->partitions.maintenance.in_sync, look_at_some);
     if (config_bool(c->config, CONFIG_LOG_CLEANER_ENABLE)) {
-        begin(c, &c->maintenance.compaction, compaction_begins);
+        begin(c, &c->partitions.maintenance.compaction, compaction_begins);
     }
 }
 
 void maintenance_image_changed(struct core *c, const struct image *old)
 {
     struct config_view before = config_view_of(c->config, old);
-    struct core_chore *compaction = &c->maintenance.compaction.chore;
+    struct core_chore *compaction = &c->partitions.maintenance.compaction.chore;
 
     if (compaction->core == NULL) {
         return;
@@ -309,18 +309,18 @@ void maintenance_image_changed(struct core *c, const struct image *old)
 
 void maintenance_make_room(struct core *c)
 {
-    if (c->maintenance.retention.chore.core !=
+    if (c->partitions.maintenance.retention.chore.core !=
         NULL) { /* NULL before maintenance_start() and after maintenance_stop() */
-        core_chore_wake(&c->maintenance.retention.chore);
+        core_chore_wake(&c->partitions.maintenance.retention.chore);
     }
 }
 
 void maintenance_stop(struct core *c)
 {
-    core_chore_cancel(&c->maintenance.retention.chore);
-    core_chore_cancel(&c->maintenance.producers.chore);
-    core_chore_cancel(&c->maintenance.compaction.chore);
-    core_chore_cancel(&c->maintenance.in_sync.chore);
+    core_chore_cancel(&c->partitions.maintenance.retention.chore);
+    core_chore_cancel(&c->partitions.maintenance.producers.chore);
+    core_chore_cancel(&c->partitions.maintenance.compaction.chore);
+    core_chore_cancel(&c->partitions.maintenance.in_sync.chore);
 }
 
 static void link_if(struct list *list, struct list_link *link, bool wanted)
@@ -334,23 +334,23 @@ static void link_if(struct list *list, struct list_link *link, bool wanted)
 
 void maintenance_follow(struct core *c, struct partition *p)
 {
-    link_if(&c->maintenance.retention.partitions, &p->retention_link, true);
-    link_if(&c->maintenance.producers.partitions, &p->producers_link, true);
-    link_if(&c->maintenance.compaction.partitions, &p->compaction_link,
+    link_if(&c->partitions.maintenance.retention.partitions, &p->retention_link, true);
+    link_if(&c->partitions.maintenance.producers.partitions, &p->producers_link, true);
+    link_if(&c->partitions.maintenance.compaction.partitions, &p->compaction_link,
             (p->settings.cleanup & CLEANUP_COMPACT) != 0);
     maintenance_replica_moved(p);
 }
 
 void maintenance_replica_moved(struct partition *p)
 {
-    link_if(&p->core->maintenance.in_sync.partitions, &p->in_sync_link,
+    link_if(&p->core->partitions.maintenance.in_sync.partitions, &p->in_sync_link,
             p->replica.role.serving && list_linked(&p->retention_link));
 }
 
 void maintenance_remove(struct core *c, struct partition *p)
 {
-    link_if(&c->maintenance.retention.partitions, &p->retention_link, false);
-    link_if(&c->maintenance.producers.partitions, &p->producers_link, false);
-    link_if(&c->maintenance.compaction.partitions, &p->compaction_link, false);
-    link_if(&c->maintenance.in_sync.partitions, &p->in_sync_link, false);
+    link_if(&c->partitions.maintenance.retention.partitions, &p->retention_link, false);
+    link_if(&c->partitions.maintenance.producers.partitions, &p->producers_link, false);
+    link_if(&c->partitions.maintenance.compaction.partitions, &p->compaction_link, false);
+    link_if(&c->partitions.maintenance.in_sync.partitions, &p->in_sync_link, false);
 }

@@ -123,7 +123,7 @@ void marker_call_start(struct core *c, int32_t leader, struct marker_call *m)
 /* ---- the leader's node ---- */
 
 struct remote_marker {
-    struct list_link link; /* in core->markers_asked */
+    struct list_link link; /* in core->partitions.markers_asked */
     struct marker marker;
     struct core *core;
     struct peer_request *request;
@@ -145,7 +145,7 @@ static void written(struct marker *marker)
     struct remote_marker *a = CONTAINER_OF(marker, struct remote_marker, marker);
 
     answer(a->core, a->request, &a->marker);
-    list_remove(&a->core->markers_asked, &a->link);
+    list_remove(&a->core->partitions.markers_asked, &a->link);
     mem_free(a);
 }
 
@@ -178,13 +178,13 @@ void marker_serve_peer(struct core *on, const struct peer_message *m, struct pee
     }
     a->core = on;
     a->request = q;
-    list_add_last(&on->markers_asked, &a->link);
+    list_add_last(&on->partitions.markers_asked, &a->link);
     marker_submit(on, &a->marker);
 }
 
 void remote_markers_free(struct core *c)
 {
-    while (!list_empty(&c->markers_asked)) {
-        mem_free(CONTAINER_OF(list_take(&c->markers_asked), struct remote_marker, link));
+    while (!list_empty(&c->partitions.markers_asked)) {
+        mem_free(CONTAINER_OF(list_take(&c->partitions.markers_asked), struct remote_marker, link));
     }
 }

@@ -46,7 +46,7 @@ static bool is_at(const struct map_link *link, const void *key)
 
 struct partition *partition_find(struct core *c, const struct uuid *topic_id, int32_t partition)
 {
-    struct map_link *link = map_find(&c->partitions, hash_of(topic_id, partition), is_at,
+    struct map_link *link = map_find(&c->partitions.by_key, hash_of(topic_id, partition), is_at,
                                      &(struct place){topic_id, partition});
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct partition, link);
@@ -199,7 +199,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     }
     p->replica.acks = acks_of(p, topic);
     p->append_time_ms = plog_max_timestamp(p->log);
-    map_add(&c->partitions, hash_of(&p->key.topic_id, partition), &p->link);
+    map_add(&c->partitions.by_key, hash_of(&p->key.topic_id, partition), &p->link);
     maintenance_follow(c, p);
     throttle_follow(p, topic);
     partition_publish_leader(p, topic);
@@ -237,7 +237,7 @@ void partition_update(struct partition *p, const struct image_topic *topic)
 
 void partition_remove(struct partition *p, enum kafka_error error)
 {
-    map_remove(&p->core->partitions, &p->link);
+    map_remove(&p->core->partitions.by_key, &p->link);
     maintenance_remove(p->core, p);
     p->deleted = true;
     replica_confirm_cancel(&p->replica, &p->confirmation);
@@ -254,11 +254,11 @@ void partition_remove(struct partition *p, enum kafka_error error)
 
 void partitions_close(struct core *c)
 {
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
 
-        map_remove(&c->partitions, link);
+        map_remove(&c->partitions.by_key, link);
         maintenance_remove(c, p);
         timer_wheel_cancel(&c->timers, &p->room_timer);
         room_queue_leave(c, &p->room_waiter);
@@ -268,10 +268,10 @@ void partitions_close(struct core *c)
         mem_free((void *)(uintptr_t)p->topic.at);
         mem_free(p);
     }
-    map_deinit(&c->partitions);
+    map_deinit(&c->partitions.by_key);
     traffic_free(c);
     maintenance_stop(c);
-    timer_wheel_cancel(&c->timers, &c->partitions_timer);
-    image_unref(c->followed);
-    c->followed = NULL;
+    timer_wheel_cancel(&c->timers, &c->partitions.retry_timer);
+    image_unref(c->partitions.followed);
+    c->partitions.followed = NULL;
 }

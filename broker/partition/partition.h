@@ -29,7 +29,7 @@ struct traffic {
 
 struct partition {
     struct core *core;
-    struct map_link link; /* core->partitions */
+    struct map_link link; /* core->partitions.by_key */
     struct plog_key key;
     struct bytes topic; /* name; owned */
     struct replica replica;

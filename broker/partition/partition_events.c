@@ -126,7 +126,8 @@ void partition_announce_if_alone(const struct partition *p)
 void partition_role_changed(void *context)
 {
     struct partition *p = context;
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     partition_enter(p);
     maintenance_replica_moved(p);

@@ -116,24 +116,24 @@ static void follow(void *context, const struct image_topic *old, const struct im
 
 static void try_again(struct timer *t)
 {
-    struct core *c = CONTAINER_OF(t, struct core, partitions_timer);
+    struct core *c = CONTAINER_OF(t, struct core, partitions.retry_timer);
 
-    partitions_reconcile(c, c->followed);
+    partitions_reconcile(c, c->partitions.followed);
 }
 
 void partitions_reconcile_soon(struct core *c)
 {
-    c->partitions_lack = true;
-    timer_wheel_cancel(&c->timers, &c->partitions_timer);
-    c->partitions_timer.fire = try_again;
-    core_timer(c, &c->partitions_timer, 0);
+    c->partitions.is_incomplete = true;
+    timer_wheel_cancel(&c->timers, &c->partitions.retry_timer);
+    c->partitions.retry_timer.fire = try_again;
+    core_timer(c, &c->partitions.retry_timer, 0);
 }
 
 static void followed(struct core *c, const struct image *image)
 {
-    const struct image *old = c->followed;
+    const struct image *old = c->partitions.followed;
 
-    c->followed = image_ref(image);
+    c->partitions.followed = image_ref(image);
     image_unref(old);
 }
 
@@ -148,16 +148,16 @@ void partitions_reconcile(struct core *c, const struct image *image)
     struct following f = {.core = c, .is_new = true, .may_open = is_registered(c, image)};
 
     ASSERT_ON_CORE(c);
-    image_topics_changed(c->followed, image, follow, &f);
-    if (c->partitions_lack) {
+    image_topics_changed(c->partitions.followed, image, follow, &f);
+    if (c->partitions.is_incomplete) {
         f.err = OK;
         image_topics_changed(NULL, image, follow, &f);
     }
     followed(c, image);
-    c->partitions_lack = f.err != OK;
-    if (c->partitions_lack && !timer_pending(&c->partitions_timer)) {
-        c->partitions_timer.fire = try_again;
-        core_timer(c, &c->partitions_timer, RETRY_US);
+    c->partitions.is_incomplete = f.err != OK;
+    if (c->partitions.is_incomplete && !timer_pending(&c->partitions.retry_timer)) {
+        c->partitions.retry_timer.fire = try_again;
+        core_timer(c, &c->partitions.retry_timer, RETRY_US);
     }
 }
 
@@ -169,7 +169,7 @@ enum err partitions_open(struct core *c)
     followed(c, c->image);
     maintenance_start(c);
     if (!f.may_open) { /* an unregistered disk has no logs to recover */
-        c->partitions_lack = true;
+        c->partitions.is_incomplete = true;
         return OK;
     }
     return f.err;

@@ -94,7 +94,7 @@ static void answered(struct core *on, struct peer_call *call, enum err e, struct
         answer = NULL;
         may_be_there = false;
     }
-    on->produce_forwarded--;
+    on->partitions.produce_forwarded--;
     p->done(p, answer, may_be_there ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NOT_LEADER_OR_FOLLOWER);
     request_release(rq);
 }
@@ -116,7 +116,7 @@ bool produce_forward_start(struct request *rq, struct produce_forward *p)
         return false;
     }
     request_hold(rq);
-    rq->core->produce_forwarded++;
+    rq->core->partitions.produce_forwarded++;
     send_request(p, leader.broker);
     return true;
 }

@@ -108,7 +108,7 @@ static int32_t collect(struct reassigning *r, struct reassignment_complete_row *
 {
     int32_t count = 0;
 
-    map_for_each(&r->core->partitions, link)
+    map_for_each(&r->core->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
         bool reports = is_done(p) || p->replica.wants_new_id;
@@ -179,15 +179,15 @@ static void report(struct timer *t)
 /* Returns the core's reassignment state, and allocates it on first use. Returns NULL if out of memory. */
 static struct reassigning *reassigning_of(struct core *c)
 {
-    if (c->reassigning == NULL) {
-        c->reassigning = mem_zalloc(1, sizeof(*c->reassigning));
-        if (c->reassigning == NULL) {
+    if (c->partitions.reassigning == NULL) {
+        c->partitions.reassigning = mem_zalloc(1, sizeof(*c->partitions.reassigning));
+        if (c->partitions.reassigning == NULL) {
             return NULL;
         }
-        c->reassigning->core = c;
-        arena_init(&c->reassigning->arena, ARENA_BYTES);
+        c->partitions.reassigning->core = c;
+        arena_init(&c->partitions.reassigning->arena, ARENA_BYTES);
     }
-    return c->reassigning;
+    return c->partitions.reassigning;
 }
 
 /* Schedules a request to the controller. Returns false if out of memory; the partition's next event then retries. */
@@ -196,17 +196,17 @@ static bool report_soon(struct core *c)
     if (reassigning_of(c) == NULL) {
         return false;
     }
-    if (!c->reassigning->has_news) {
-        c->reassigning->has_news = true;
-        timer_wheel_cancel(&c->timers, &c->reassigning->timer);
-        report_later(c->reassigning, SOON_US);
+    if (!c->partitions.reassigning->has_news) {
+        c->partitions.reassigning->has_news = true;
+        timer_wheel_cancel(&c->timers, &c->partitions.reassigning->timer);
+        report_later(c->partitions.reassigning, SOON_US);
     }
     return true;
 }
 
 void reassignment_apply_free(struct core *c)
 {
-    struct reassigning *r = c->reassigning;
+    struct reassigning *r = c->partitions.reassigning;
 
     if (r == NULL) {
         return;
@@ -217,7 +217,7 @@ void reassignment_apply_free(struct core *c)
     timer_wheel_cancel(&c->timers, &r->timer);
     arena_deinit(&r->arena);
     mem_free(r);
-    c->reassigning = NULL;
+    c->partitions.reassigning = NULL;
 }
 
 /* ---- changing the membership ---- */
@@ -426,7 +426,8 @@ static void advance_reassignment(struct partition *p, const struct image_partiti
 
 void reassignment_apply_continue(struct partition *p)
 {
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     if (p->replica.role.serving && topic != NULL && p->key.partition < topic->partition_count) {
         advance_reassignment(p, &topic->partitions[p->key.partition]);

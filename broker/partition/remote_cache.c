@@ -54,8 +54,8 @@ void remote_wait_cancel(struct core *c, struct remote_wait *w)
 void remote_waits_wake(struct core *c, struct list *list)
 {
     while (!c->node->closing && !list_empty(list)) {
-        wait_add(&c->remote_cache->woken, wait_take(list));
-        core_chore_wake(&c->remote_cache->chore);
+        wait_add(&c->partitions.remote_cache->woken, wait_take(list));
+        core_chore_wake(&c->partitions.remote_cache->chore);
     }
 }
 
@@ -79,17 +79,17 @@ static bool is_turn_over(struct remote_cache *cache)
 
 void remote_cache_charge(struct core *c, size_t bytes)
 {
-    (void)is_turn_over(c->remote_cache);
-    c->remote_cache->turn_bytes += bytes;
+    (void)is_turn_over(c->partitions.remote_cache);
+    c->partitions.remote_cache->turn_bytes += bytes;
 }
 
 bool remote_cache_yield(struct core *c, struct remote_wait *w)
 {
-    if (c->remote_cache == NULL || !is_turn_over(c->remote_cache)) {
+    if (c->partitions.remote_cache == NULL || !is_turn_over(c->partitions.remote_cache)) {
         return false;
     }
-    wait_add(&c->remote_cache->woken, w);
-    core_chore_wake(&c->remote_cache->chore);
+    wait_add(&c->partitions.remote_cache->woken, w);
+    core_chore_wake(&c->partitions.remote_cache->chore);
     return true;
 }
 
@@ -131,24 +131,24 @@ static uint64_t run(struct core *c, struct core_chore *chore)
 
 struct remote_cache *remote_cache_of(struct core *c)
 {
-    if (c->remote_cache == NULL) {
-        c->remote_cache = mem_zalloc(1, sizeof(*c->remote_cache));
-        if (c->remote_cache != NULL) {
-            c->remote_cache->core = c;
-            c->remote_cache->chore.run = run;
-            core_chore_add(c, &c->remote_cache->chore);
+    if (c->partitions.remote_cache == NULL) {
+        c->partitions.remote_cache = mem_zalloc(1, sizeof(*c->partitions.remote_cache));
+        if (c->partitions.remote_cache != NULL) {
+            c->partitions.remote_cache->core = c;
+            c->partitions.remote_cache->chore.run = run;
+            core_chore_add(c, &c->partitions.remote_cache->chore);
         }
     }
-    return c->remote_cache;
+    return c->partitions.remote_cache;
 }
 
 void remote_cache_free(struct core *c)
 {
-    if (c->remote_cache != NULL) {
-        core_chore_cancel(&c->remote_cache->chore);
-        cache_clear(c->remote_cache);
-        mem_free(c->remote_cache);
-        c->remote_cache = NULL;
+    if (c->partitions.remote_cache != NULL) {
+        core_chore_cancel(&c->partitions.remote_cache->chore);
+        cache_clear(c->partitions.remote_cache);
+        mem_free(c->partitions.remote_cache);
+        c->partitions.remote_cache = NULL;
     }
 }
 
@@ -333,9 +333,9 @@ enum err remote_cache_index(struct core *c, const struct remote_object *object,
 
     TRY(object_of(c, object, &o));
     if (o->index_bytes == NULL) {
-        return miss(c->remote_cache, o, NULL, w);
+        return miss(c->partitions.remote_cache, o, NULL, w);
     }
-    free_empty_pieces(c->remote_cache, o);
+    free_empty_pieces(c->partitions.remote_cache, o);
     *out = &o->index;
     return OK;
 }
@@ -352,9 +352,9 @@ enum err remote_cache_find(struct core *c, const struct remote_object *object,
     }
     TRY(object_of(c, object, &o));
     if (o->index_bytes == NULL) {
-        return miss(c->remote_cache, o, l, w);
+        return miss(c->partitions.remote_cache, o, l, w);
     }
-    free_empty_pieces(c->remote_cache, o);
+    free_empty_pieces(c->partitions.remote_cache, o);
     l->index = &o->index;
     l->block = remote_index_find(&o->index, l->offset);
     if (l->block == o->index.block_count) {
@@ -363,10 +363,10 @@ enum err remote_cache_find(struct core *c, const struct remote_object *object,
     struct remote_piece *piece = piece_at(o, remote_index_block(l->index, l->block).position, NULL);
 
     if (piece == NULL) {
-        return miss(c->remote_cache, o, l, w);
+        return miss(c->partitions.remote_cache, o, l, w);
     }
     if (piece->state != PIECE_READY) {
-        return await(c->remote_cache, piece, w);
+        return await(c->partitions.remote_cache, piece, w);
     }
     l->piece = piece;
     return OK;
@@ -396,8 +396,8 @@ enum err remote_cache_block(struct core *c, struct remote_lookup *l, struct remo
         /* Readers of the blocks before it get their own download, which can succeed. */
         piece->from = b.position;
         piece->to = b.end_position;
-        download_failed(c->remote_cache, piece, ERR_CORRUPT, err_reason());
-        return await(c->remote_cache, piece, w);
+        download_failed(c->partitions.remote_cache, piece, ERR_CORRUPT, err_reason());
+        return await(c->partitions.remote_cache, piece, w);
     }
     piece->verified_from = b.position == piece->verified_to ? piece->verified_from : b.position;
     piece->verified_to = b.end_position;
@@ -407,7 +407,7 @@ enum err remote_cache_block(struct core *c, struct remote_lookup *l, struct remo
 
 void remote_cache_served(struct core *c, struct remote_piece *piece, const uint8_t *end)
 {
-    struct remote_cache *cache = c->remote_cache;
+    struct remote_cache *cache = c->partitions.remote_cache;
 
     piece->is_wanted = false;
     piece->is_served = true;
@@ -439,7 +439,7 @@ enum err remote_cache_failure(struct core *c, const struct remote_object *object
 
 struct remote_ahead remote_ahead_start(struct core *c, const struct remote_piece *piece)
 {
-    const struct remote_cache *cache = c->remote_cache;
+    const struct remote_cache *cache = c->partitions.remote_cache;
 
     if (cache->is_blocked) {
         return (struct remote_ahead){.position = piece->to};
@@ -496,7 +496,7 @@ bool remote_ahead_fill(struct core *c, struct remote_ahead *a, const struct remo
         if (o == NULL && object_of(c, object, &o) != OK) {
             return false;
         }
-        const struct remote_piece *piece = piece_ahead(c->remote_cache, a, o);
+        const struct remote_piece *piece = piece_ahead(c->partitions.remote_cache, a, o);
 
         if (piece == NULL || piece->state == PIECE_FAILED) {
             return false;

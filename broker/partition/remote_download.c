@@ -102,7 +102,7 @@ static enum err index_adopt(struct remote_cache *cache, struct cached_object *o,
 
 static void downloaded(struct core *c, struct object_request *r)
 {
-    struct remote_cache *cache = c->remote_cache;
+    struct remote_cache *cache = c->partitions.remote_cache;
     struct remote_piece *piece = CONTAINER_OF(r, struct remote_piece, request);
     struct cached_object *o = piece->object;
     const struct remote_summary *s = &o->object.summary;

@@ -55,7 +55,7 @@ static void set_result(struct search *s, int64_t offset, int64_t timestamp, int3
 
 static void search_free(struct core *c, struct search *s)
 {
-    list_remove(&c->remote_cache->searches, &s->link);
+    list_remove(&c->partitions.remote_cache->searches, &s->link);
     timer_wheel_cancel(&c->timers, &s->timer);
     remote_wait_cancel(c, &s->wait);
     mem_free(s->copy);
@@ -211,8 +211,8 @@ static enum err open_batch(struct search *s, const struct batch *b)
 {
     struct core *c = s->core;
 
-    if (c->remote_cache->search_lane == NULL) {
-        TRY(env_lane_new(c->env, "remote-search", 1, &c->remote_cache->search_lane));
+    if (c->partitions.remote_cache->search_lane == NULL) {
+        TRY(env_lane_new(c->env, "remote-search", 1, &c->partitions.remote_cache->search_lane));
     }
     s->copy = mem_alloc(b->bytes.len);
     if (s->copy == NULL) {
@@ -224,7 +224,7 @@ static enum err open_batch(struct search *s, const struct batch *b)
     s->batch_epoch = b->header.leader_epoch;
     s->cursor = batch_next_offset(&b->header);
     s->job = (struct core_job){.job = {.run = job_run, .home = c->poller}, .done = job_done};
-    env_job_submit(c->env, c->remote_cache->search_lane, &s->job.job);
+    env_job_submit(c->env, c->partitions.remote_cache->search_lane, &s->job.job);
     return ERR_AGAIN;
 }
 
@@ -359,7 +359,7 @@ static bool start(struct partition *p, struct plog_find *f, uint64_t timeout_us,
                          .wait = {.wake = woken},
                          .target = f->timestamp_ms};
     f->err = ERR_NOT_FOUND;
-    list_add_last(&c->remote_cache->searches, &s->link);
+    list_add_last(&c->partitions.remote_cache->searches, &s->link);
     core_timer(c, &s->timer, MIN(timeout_us, (uint64_t)CHECK_US));
     enum err e = step(s);
 
@@ -383,17 +383,17 @@ bool remote_search_await_log(struct partition *p, struct plog_find *f, uint64_t 
 
 void remote_searches_release(struct core *c)
 {
-    if (c->remote_cache != NULL && c->remote_cache->search_lane != NULL) {
-        env_lane_free(c->env, c->remote_cache->search_lane);
-        c->remote_cache->search_lane = NULL;
+    if (c->partitions.remote_cache != NULL && c->partitions.remote_cache->search_lane != NULL) {
+        env_lane_free(c->env, c->partitions.remote_cache->search_lane);
+        c->partitions.remote_cache->search_lane = NULL;
     }
 }
 
 void remote_searches_free(struct core *c)
 {
-    if (c->remote_cache != NULL && !list_empty(&c->remote_cache->searches)) {
+    if (c->partitions.remote_cache != NULL && !list_empty(&c->partitions.remote_cache->searches)) {
         core_jobs_drop(c);
-        list_for_each (&c->remote_cache->searches, link) {
+        list_for_each (&c->partitions.remote_cache->searches, link) {
             search_free(c, CONTAINER_OF(link, struct search, link));
         }
     }

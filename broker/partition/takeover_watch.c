@@ -61,7 +61,8 @@ struct batch_of_needs {
 
 static const struct image_partition *image_of(const struct partition *p)
 {
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     return topic == NULL || p->key.partition >= topic->partition_count
                ? NULL
@@ -91,7 +92,7 @@ static enum need need_of(struct partition *p, struct takeover_request *request)
     }
     *request = (struct takeover_request){p->replica.id, (int32_t)s.term, (int32_t)s.log_term};
     if (s.may_take_over && takeover_is_allowed(now, request) &&
-        !takeover_awaits_node(p->core->followed, now)) {
+        !takeover_awaits_node(p->core->partitions.followed, now)) {
         uint64_t wait_us = (uint64_t)(s.voter_is_absent ? ABSENT_US : SILENT_US) +
                            (s.led_last ? 0 : FOLLOWER_US) + (s.yields ? CORRUPT_US : 0) +
                            (s.is_removed ? REMOVED_US : 0);
@@ -176,7 +177,7 @@ static bool collect(struct takeover_watch *w, enum need wanted, struct batch_of_
 {
     bool any = false;
 
-    map_for_each(&w->core->partitions, link)
+    map_for_each(&w->core->partitions.by_key, link)
     {
         struct partition *p = CONTAINER_OF(link, struct partition, link);
         struct takeover_request request;
@@ -236,15 +237,15 @@ static void stalled(void *context)
     if (now != NULL && now->replica_count > 2 && need_of(p, &request) == NEED_NOTHING) {
         return;
     }
-    if (c->takeover_watch == NULL) {
-        c->takeover_watch = mem_zalloc(1, sizeof(*c->takeover_watch));
-        if (c->takeover_watch == NULL) {
+    if (c->partitions.takeover_watch == NULL) {
+        c->partitions.takeover_watch = mem_zalloc(1, sizeof(*c->partitions.takeover_watch));
+        if (c->partitions.takeover_watch == NULL) {
             return;
         }
-        c->takeover_watch->core = c;
-        arena_init(&c->takeover_watch->arena, ARENA_BYTES);
+        c->partitions.takeover_watch->core = c;
+        arena_init(&c->partitions.takeover_watch->arena, ARENA_BYTES);
     }
-    look_later(c->takeover_watch);
+    look_later(c->partitions.takeover_watch);
 }
 
 static bool is_assigned(void *context, uint64_t replica_id)
@@ -290,7 +291,7 @@ void takeover_watch_image_changed(struct core *c, const struct image *old)
     if (image_allows(old, FEATURE_LEVEL_1) || !image_allows(c->image, FEATURE_LEVEL_1)) {
         return;
     }
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         takeover_watch_role_changed(CONTAINER_OF(link, struct partition, link));
     }
@@ -314,7 +315,7 @@ void takeover_watch_serve_peer(struct core *on, const struct peer_message *m,
 
 void takeover_watch_free(struct core *c)
 {
-    struct takeover_watch *w = c->takeover_watch;
+    struct takeover_watch *w = c->partitions.takeover_watch;
 
     if (w == NULL) {
         return;
@@ -325,5 +326,5 @@ void takeover_watch_free(struct core *c)
     timer_wheel_cancel(&c->timers, &w->timer);
     arena_deinit(&w->arena);
     mem_free(w);
-    c->takeover_watch = NULL;
+    c->partitions.takeover_watch = NULL;
 }

@@ -269,12 +269,12 @@ static void look(struct timer *t)
 
 static struct throttle_state *state_of(struct core *zero)
 {
-    if (zero->throttle_state == NULL &&
-        (zero->throttle_state = mem_zalloc(1, sizeof(struct throttle_state)))) {
-        zero->throttle_state->zero = zero;
-        zero->throttle_state->timer.fire = look;
+    if (zero->partitions.throttle_state == NULL &&
+        (zero->partitions.throttle_state = mem_zalloc(1, sizeof(struct throttle_state)))) {
+        zero->partitions.throttle_state->zero = zero;
+        zero->partitions.throttle_state->timer.fire = look;
     }
-    return zero->throttle_state;
+    return zero->partitions.throttle_state;
 }
 
 static void arrives(struct core *zero, struct message *m)
@@ -309,7 +309,8 @@ void throttle_follow(struct partition *p, const struct image_topic *topic)
 /* Records which of Kafka's throttles list this replica. Returns false if the read is not throttled at all. */
 static bool classify(const struct partition *p, struct replica_throttle *r)
 {
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
 
     if (topic == NULL) {
         return false;
@@ -335,9 +336,10 @@ bool throttle_submit(const struct partition *p, struct replica_throttle *r)
 
 void throttle_free(struct core *zero)
 {
-    if (zero->throttle_state != NULL) { /* waiting requests are owned by their replicas */
-        timer_wheel_cancel(&zero->timers, &zero->throttle_state->timer);
-        mem_free(zero->throttle_state);
-        zero->throttle_state = NULL;
+    if (zero->partitions.throttle_state !=
+        NULL) { /* waiting requests are owned by their replicas */
+        timer_wheel_cancel(&zero->timers, &zero->partitions.throttle_state->timer);
+        mem_free(zero->partitions.throttle_state);
+        zero->partitions.throttle_state = NULL;
     }
 }

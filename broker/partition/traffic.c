@@ -7,7 +7,7 @@
 #include "base/mem.h"
 
 struct kept {
-    struct map_link link; /* core->departed_traffic */
+    struct map_link link; /* core->partitions.departed_traffic */
     struct uuid topic_id;
     struct traffic traffic;
 };
@@ -50,7 +50,7 @@ static bool is_of_topic(const struct map_link *link, const void *topic_id)
 static struct kept *find(const struct core *c, const struct uuid *topic_id)
 {
     struct map_link *link =
-        map_find(&c->departed_traffic, hash_of(topic_id), is_of_topic, topic_id);
+        map_find(&c->partitions.departed_traffic, hash_of(topic_id), is_of_topic, topic_id);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct kept, link);
 }
@@ -68,7 +68,7 @@ void traffic_keep(const struct partition *p)
             return;
         }
         k->topic_id = p->key.topic_id;
-        map_add(&p->core->departed_traffic, hash_of(&k->topic_id), &k->link);
+        map_add(&p->core->partitions.departed_traffic, hash_of(&k->topic_id), &k->link);
     }
     traffic_add(&k->traffic, &p->traffic);
 }
@@ -85,17 +85,17 @@ void traffic_forget(struct core *c, const struct uuid *topic_id)
     struct kept *k = find(c, topic_id);
 
     if (k != NULL) {
-        map_remove(&c->departed_traffic, &k->link);
+        map_remove(&c->partitions.departed_traffic, &k->link);
         mem_free(k);
     }
 }
 
 void traffic_free(struct core *c)
 {
-    map_for_each(&c->departed_traffic, link)
+    map_for_each(&c->partitions.departed_traffic, link)
     {
-        map_remove(&c->departed_traffic, link);
+        map_remove(&c->partitions.departed_traffic, link);
         mem_free(CONTAINER_OF(link, struct kept, link));
     }
-    map_deinit(&c->departed_traffic);
+    map_deinit(&c->partitions.departed_traffic);
 }

@@ -480,7 +480,7 @@ enum err raft_group_new(const struct raft_group_config *config, struct raft_grou
     }
     g->clock.us = g->core->now_us;
     raft_group_clock_start(g);
-    map_add(&g->core->groups, raft_group_hash(&g->config.key), &g->link);
+    map_add(&g->core->raft.groups, raft_group_hash(&g->config.key), &g->link);
     g->timer.fire = timer_fired;
     core_timer(g->core, &g->timer, 0);
     raft_group_corruption_open(g);
@@ -510,7 +510,7 @@ void raft_group_free(struct raft_group *g)
         return;
     }
     g->freed = true;
-    map_remove(&g->core->groups, &g->link);
+    map_remove(&g->core->raft.groups, &g->link);
     raft_group_repair_stop(g);
     raft_group_corruption_close(g);
     stop_raft(g);
@@ -518,7 +518,7 @@ void raft_group_free(struct raft_group *g)
     if (!g->notification_queued) {
         group_destroy(g);
     } else if (g->core->node->closing) { /* the core's message queue still points to the group */
-        list_add_last(&g->core->raft_groups_gone, &g->gone_link);
+        list_add_last(&g->core->raft.gone, &g->gone_link);
     }
 }
 
@@ -533,15 +533,15 @@ void replicas_free(struct core *c)
 {
     struct list_link *link;
 
-    while ((link = list_take_first(&c->raft_groups_gone)) != NULL) {
+    while ((link = list_take_first(&c->raft.gone)) != NULL) {
         group_destroy(CONTAINER_OF(link, struct raft_group, gone_link));
     }
-    while ((link = list_take_first(&c->raft_groups_throttled)) != NULL) {
+    while ((link = list_take_first(&c->raft.throttled)) != NULL) {
         mem_free(CONTAINER_OF(link, struct raft_group_read, throttled_link));
     }
-    map_deinit(&c->groups);
-    mem_free(c->raft_windows);
-    c->raft_windows = NULL;
+    map_deinit(&c->raft.groups);
+    mem_free(c->raft.windows);
+    c->raft.windows = NULL;
 }
 
 /* ---- events ---- */

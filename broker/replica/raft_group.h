@@ -2,7 +2,7 @@
  * the replicas on other nodes. Only broker/replica/replica.c uses it.
  *
  * CALLBACKS  moved() and role_changed() run later in the event loop, never inside a function of this header.
- * OWNER      The partition's core. Incoming messages find the group through core->groups.
+ * OWNER      The partition's core. Incoming messages find the group through core->raft.groups.
  * FAILURE    If the log fails, or memory runs out during a Raft step, the replica stops and the others continue without it.
  *            It restarts when its log accepts appends again.
  */

@@ -29,7 +29,7 @@ static struct waiting_append *waiting_of(struct list_link *link)
 
 static void waiting_free(struct core *c, struct waiting_append *a)
 {
-    c->raft_backlog_bytes -= sizeof(*a) + a->len;
+    c->raft.backlog_bytes -= sizeof(*a) + a->len;
     mem_free(a);
 }
 
@@ -81,14 +81,14 @@ static bool backlog_add(struct raft_group *g, const struct raft_message *m,
 {
     size_t bytes_max = peers_backlog_bytes_max(g->core) * (g->config.persists_commit ? 2 : 1);
     struct waiting_append *a =
-        g->core->raft_backlog_bytes < bytes_max ? mem_alloc(sizeof(*a) + entries.len) : NULL;
+        g->core->raft.backlog_bytes < bytes_max ? mem_alloc(sizeof(*a) + entries.len) : NULL;
 
     if (a == NULL) {
         return false;
     }
     *a = (struct waiting_append){.message = *m, .note = *note, .len = entries.len};
     memcpy(a->entries, entries.at, entries.len);
-    g->core->raft_backlog_bytes += sizeof(*a) + a->len;
+    g->core->raft.backlog_bytes += sizeof(*a) + a->len;
     list_add_last(&g->backlog, &a->link);
     await_room(g);
     if (g->is_quiesced) {

@@ -330,10 +330,10 @@ static void continue_transfer(struct raft_group *g)
 
 static void leave_disk(struct timer *t)
 {
-    struct core *c = CONTAINER_OF(t, struct core, raft_groups_timer);
+    struct core *c = CONTAINER_OF(t, struct core, raft.append_timer);
     bool leads = false;
 
-    map_for_each(&c->groups, link)
+    map_for_each(&c->raft.groups, link)
     {
         struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
 
@@ -350,10 +350,10 @@ static void leave_disk(struct timer *t)
 
 void raft_groups_disk_refuses(struct core *c)
 {
-    if (c->groups.len > 0 && !timer_pending(&c->raft_groups_timer)) {
-        c->raft_groups_timer.fire =
+    if (c->raft.groups.len > 0 && !timer_pending(&c->raft.append_timer)) {
+        c->raft.append_timer.fire =
             leave_disk; /* deferred, so that it does not run inside the refused append */
-        core_timer(c, &c->raft_groups_timer, 0);
+        core_timer(c, &c->raft.append_timer, 0);
     }
 }
 

@@ -23,7 +23,7 @@ enum {
 
 static uint8_t slowdown_of_core(const struct raft_group *g)
 {
-    uint32_t slowdown = 1 + g->core->raft_groups_awake / AWAKE_PER_STEP;
+    uint32_t slowdown = 1 + g->core->raft.awake_count / AWAKE_PER_STEP;
 
     return g->config.persists_commit ? 1 : (uint8_t)MIN(slowdown, (uint32_t)RAFT_WIRE_SLOWDOWN_MAX);
 }
@@ -57,7 +57,7 @@ void raft_group_clock_advance(struct raft_group *g)
 void raft_group_clock_start(struct raft_group *g)
 {
     ASSERT(!g->clock.runs);
-    g->core->raft_groups_awake++;
+    g->core->raft.awake_count++;
     g->clock.runs = true;
     g->clock.real_us = g->core->now_us;
     g->clock.slowdown = 1;
@@ -67,7 +67,7 @@ void raft_group_clock_stop(struct raft_group *g)
 {
     ASSERT(g->clock.runs);
     raft_group_clock_advance(g);
-    g->core->raft_groups_awake--;
+    g->core->raft.awake_count--;
     g->clock.runs = false;
 }
 

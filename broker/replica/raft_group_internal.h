@@ -58,8 +58,7 @@ struct raft_group_read {
     bool is_throttled;  /* the read is for a new replica and subject to the throttle */
     struct core *on;
     struct replica_throttle throttle;
-    struct list_link
-        throttled_link; /* in core->raft_groups_throttled while it waits for the throttle */
+    struct list_link throttled_link; /* in core->raft.throttled while it waits for the throttle */
     /* In the queue of charge.window while the read waits for room there. */
     struct list_link window_link;
 
@@ -86,7 +85,7 @@ struct raft_group {
     struct raft_group_config config;
     struct core *core;
     struct plog *log;
-    struct map_link link; /* core->groups */
+    struct map_link link; /* core->raft.groups */
     struct list_link gone_link;
     struct raft *raft; /* NULL while Raft is stopped and waits for the log to be ready */
     struct timer
@@ -223,7 +222,7 @@ void raft_group_follow_deadline(struct raft_group *g);
 uint64_t raft_group_now_ms(const struct raft_group *g);
 /* Adapts the clock to the core's load. Call it before the Raft core is given the time. */
 void raft_group_clock_advance(struct raft_group *g);
-/* Start and stop the replica's clock. Both also update the count in core->raft_groups_awake. */
+/* Start and stop the replica's clock. Both also update the count in core->raft.awake_count. */
 void raft_group_clock_start(struct raft_group *g);
 void raft_group_clock_stop(struct raft_group *g);
 /* Call during a leader's step. Returns the clock slowdown to announce in an append. The leader uses that slowdown from now on. */
@@ -289,7 +288,7 @@ bool raft_group_backlog_takes(struct raft_group *g, struct raft_message *m,
 void raft_group_backlog_drop(struct raft_group *g);
 
 /* raft_group_window.c */
-/* Allocates core->raft_windows if it is NULL. Can fail with ERR_NOMEM. */
+/* Allocates core->raft.windows if it is NULL. Can fail with ERR_NOMEM. */
 enum err raft_windows_open(struct core *c);
 /* Starts the waiting reads that now fit into their node's window. Returns true if it started any. */
 bool raft_windows_turn_end(struct core *c);

@@ -66,7 +66,7 @@ bool raft_groups_restore_continue(struct core *c)
 {
     bool waits = false;
 
-    map_for_each(&c->groups, link)
+    map_for_each(&c->raft.groups, link)
     {
         struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
 

@@ -145,7 +145,7 @@ static enum err receive(struct raft_group *g, const struct peer_message *m)
 
 struct raft_group *raft_group_of_key(struct core *on, const struct plog_key *key)
 {
-    struct map_link *link = map_find(&on->groups, raft_group_hash(key), is_group, key);
+    struct map_link *link = map_find(&on->raft.groups, raft_group_hash(key), is_group, key);
 
     return link == NULL ? NULL : CONTAINER_OF(link, struct raft_group, link);
 }
@@ -183,7 +183,7 @@ static void peer_changed(struct raft_group *g, const struct raft_member *m, bool
 
 void raft_groups_peer_changed(struct core *on, int32_t node, bool alive)
 {
-    map_for_each(&on->groups, link)
+    map_for_each(&on->raft.groups, link)
     {
         struct raft_group *g = CONTAINER_OF(link, struct raft_group, link);
         struct raft_configuration c = {0};

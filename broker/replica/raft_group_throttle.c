@@ -63,7 +63,7 @@ static void go(struct replica_throttle *p)
     struct raft_group_read *r = CONTAINER_OF(p, struct raft_group_read, throttle);
     struct raft_group *g = r->group;
 
-    list_remove(&r->on->raft_groups_throttled, &r->throttled_link);
+    list_remove(&r->on->raft.throttled, &r->throttled_link);
     if (g == NULL) {
         mem_free(r);
         return;
@@ -90,7 +90,7 @@ bool raft_group_throttle_read(struct raft_group *g, struct raft_group_read *r)
         r->is_throttled = false;
         return false;
     }
-    list_add_last(&g->core->raft_groups_throttled, &r->throttled_link);
+    list_add_last(&g->core->raft.throttled, &r->throttled_link);
     list_add_last(&g->reading, &r->link);
     return true;
 }
@@ -109,7 +109,7 @@ void raft_group_throttle_settle(struct raft_group *g, const struct raft_group_re
     note->throttle.is_settlement = true;
     note->throttle.bytes = (int64_t)bytes - r->throttle.bytes;
     if (g->config.throttle(g->config.context, &note->throttle)) {
-        list_add_last(&g->core->raft_groups_throttled, &note->throttled_link);
+        list_add_last(&g->core->raft.throttled, &note->throttled_link);
     } else {
         mem_free(note);
     }

@@ -33,16 +33,16 @@ struct raft_windows {
 
 enum err raft_windows_open(struct core *c)
 {
-    if (c->raft_windows == NULL) {
-        c->raft_windows = mem_zalloc(1, sizeof(*c->raft_windows));
+    if (c->raft.windows == NULL) {
+        c->raft.windows = mem_zalloc(1, sizeof(*c->raft.windows));
     }
-    return c->raft_windows == NULL ? fail(ERR_NOMEM, "no memory for replication") : OK;
+    return c->raft.windows == NULL ? fail(ERR_NOMEM, "no memory for replication") : OK;
 }
 
 /* Returns the window for the replica's node. Returns NULL if the table of windows is full, and that node is then not limited. */
 static struct raft_window *window_of(const struct raft_group *g, uint64_t replica_id)
 {
-    struct raft_windows *all = g->core->raft_windows;
+    struct raft_windows *all = g->core->raft.windows;
     struct raft_window *unused = NULL;
 
     for (uint32_t i = 0; i < all->count; i++) {
@@ -232,8 +232,8 @@ bool raft_windows_turn_end(struct core *c)
 {
     bool has_started = false;
 
-    for (uint32_t i = 0; c->raft_windows != NULL && i < c->raft_windows->count; i++) {
-        struct raft_window *w = &c->raft_windows->at[i];
+    for (uint32_t i = 0; c->raft.windows != NULL && i < c->raft.windows->count; i++) {
+        struct raft_window *w = &c->raft.windows->at[i];
 
         for (size_t left = w->waiting.len; left > 0 && start_oldest(c, w); left--) {
             has_started = true;

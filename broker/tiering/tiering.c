@@ -216,7 +216,7 @@ static void retry(struct timer *timer)
 {
     struct core *c = CONTAINER_OF(timer, struct tiering, retry)->core;
 
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         tiering_configure(CONTAINER_OF(link, struct partition, link));
     }

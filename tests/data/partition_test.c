@@ -45,15 +45,15 @@ TEST(partitions_there_was_no_memory_for_appear_a_second_later)
         (void)mem_fail_nth(nth);
         partitions_reconcile(c, with);
         reached = mem_fail_nth(0) == 0;
-        CHECK_EQ(c->partitions.len == 4, !reached);
-        CHECK_EQ(timer_pending(&c->partitions_timer), reached);
+        CHECK_EQ(c->partitions.by_key.len == 4, !reached);
+        CHECK_EQ(timer_pending(&c->partitions.retry_timer), reached);
         if (nth % 2 == 0) { /* the topic goes before the second has passed */
             partitions_reconcile(c, rig->image);
-            CHECK_EQ(c->partitions.len, 1);
+            CHECK_EQ(c->partitions.by_key.len, 1);
         }
         c->now_us += 2 * 1000 * 1000;
         (void)timer_wheel_run(&c->timers, c->now_us, 10);
-        CHECK_EQ(c->partitions.len, nth % 2 == 0 ? 1 : 4);
+        CHECK_EQ(c->partitions.by_key.len, nth % 2 == 0 ? 1 : 4);
         image_unref(with);
         rig_end(rig);
     }

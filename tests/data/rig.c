@@ -118,7 +118,7 @@ void rig_end(struct rig *rig)
     for (int i = 0; i < rig->node.core_count; i++) {
         struct core *c = &rig->cores[i];
 
-        map_for_each(&c->partitions, link)
+        map_for_each(&c->partitions.by_key, link)
         {
             const struct partition *p = CONTAINER_OF(link, const struct partition, link);
 

@@ -190,7 +190,7 @@ static int deferred_replicas(const struct cluster_stage *s, int broker)
     int count = 0;
 
     for (int i = 0; n != NULL && i < n->core_count; i++) {
-        map_for_each(&node_core(n, i)->partitions, link)
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
         {
             const struct partition *p = CONTAINER_OF(link, const struct partition, link);
 

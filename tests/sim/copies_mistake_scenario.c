@@ -196,7 +196,7 @@ static struct partition *first_partition(const struct site *t, int node)
     const struct node *n = t->at[node].node;
 
     for (int i = 0; n != NULL && i < n->core_count; i++) {
-        map_for_each(&node_core(n, i)->partitions, link)
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
         {
             struct partition *p = CONTAINER_OF(link, struct partition, link);
 

@@ -105,7 +105,7 @@ static void check_apart(const struct node *n, const struct site *other)
                                peers_incarnation(c, k) != other->at[k].node->incarnation,
                            "node %d is connected to %s", n->broker_id, other->addresses[k].at.host);
         }
-        map_for_each(&c->partitions, link)
+        map_for_each(&c->partitions.by_key, link)
         {
             SCENARIO_CHECK(
                 !replica_is_inconsistent(&CONTAINER_OF(link, struct partition, link)->replica),
@@ -204,7 +204,7 @@ void copies_back_up(struct copies_stage *s, int node, bool is_snapshot)
     struct sim_disk *disk = sim_node_disk(s->home.at[node].machine);
 
     for (int i = 0; n != NULL && i < n->core_count; i++) {
-        map_for_each(&node_core(n, i)->partitions, link)
+        map_for_each(&node_core(n, i)->partitions.by_key, link)
         {
             const struct partition *p = CONTAINER_OF(link, struct partition, link);
 

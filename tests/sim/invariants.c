@@ -56,7 +56,8 @@ static void note_nodes(const struct partition *p, struct shown *shown)
     if (shown->nodes != 0 && p->image_epoch <= shown->partition_epoch) {
         return;
     }
-    const struct image_topic *topic = image_topic_by_id(p->core->followed, p->key.topic_id);
+    const struct image_topic *topic =
+        image_topic_by_id(p->core->partitions.followed, p->key.topic_id);
     const struct image_partition *now = &topic->partitions[p->key.partition];
 
     shown->partition_epoch = now->epoch;

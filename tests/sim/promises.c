@@ -132,7 +132,7 @@ static bool is_group(const struct map_link *link, const void *key)
 
 static const struct raft_group *group_on(const struct core *c, const struct plog_key *key)
 {
-    struct map_link *link = map_find(&c->groups, raft_group_hash(key), is_group, key);
+    struct map_link *link = map_find(&c->raft.groups, raft_group_hash(key), is_group, key);
 
     return link == NULL ? NULL : CONTAINER_OF(link, const struct raft_group, link);
 }
@@ -334,7 +334,7 @@ static void take(struct core *on, const struct peer_message *m)
 
 static bool turn_ended(struct core *c)
 {
-    map_for_each(&c->groups, link)
+    map_for_each(&c->raft.groups, link)
     {
         const struct raft_group *g = CONTAINER_OF(link, const struct raft_group, link);
         struct reign *r = reign_of(listening, &g->config.key);

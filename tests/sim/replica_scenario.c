@@ -226,7 +226,7 @@ SCENARIO(a_silent_leader_is_replaced_within_a_second, SIM_FEW_SEEDS)
 /* Simulates `others` more active replicas on the node's core, until the node restarts. */
 static void crowd(struct replica_node_of *n, uint32_t others)
 {
-    n->core->raft_groups_awake += others;
+    n->core->raft.awake_count += others;
     n->core->feature_level = FEATURE_LEVEL_LATEST;
 }
 

@@ -157,7 +157,7 @@ TEST(a_hidden_end_stays_until_there_is_a_leader_and_the_log_can_be_cut)
     group_set(s);
     CHECK(begins(s));
     s->group.notification_queued = true; /* there are no peers to notify */
-    map_add(&s->core.groups, raft_group_hash(&s->group.config.key), &s->group.link);
+    map_add(&s->core.raft.groups, raft_group_hash(&s->group.config.key), &s->group.link);
     (void)core_act_as(&s->core);
     hear_leader(s, TERM - 1); /* a stale term */
     CHECK(plog_end_is_hidden(s->group.log));
@@ -170,7 +170,7 @@ TEST(a_hidden_end_stays_until_there_is_a_leader_and_the_log_can_be_cut)
     check_fenced(s, 3);
     (void)core_act_as(NULL);
     timer_wheel_cancel(&s->core.timers, &s->group.timer);
-    map_deinit(&s->core.groups);
+    map_deinit(&s->core.raft.groups);
     stage_free(s);
 }
 

@@ -40,7 +40,7 @@ TEST(a_replica_may_lack_records_until_it_is_known_that_none_does)
     CHECK_OK(config_new(&config));
     CHECK_OK(config_set(config, BYTES("replica.lag.time.max.ms"), BYTES("5000"), CONFIG_FROM_SET));
     core->config = config;
-    core->followed = image;
+    core->partitions.followed = image;
     core->now_us = p->opened_us = START_US;
     p->core = core;
     p->key = (struct plog_key){topic_id, PARTITION};

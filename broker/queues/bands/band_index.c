@@ -380,7 +380,7 @@ void band_index_configure(struct partition *p)
 
 void band_indexes_close(struct core *c)
 {
-    map_for_each(&c->partitions, link)
+    map_for_each(&c->partitions.by_key, link)
     {
         struct band_index *x = index_of(CONTAINER_OF(link, struct partition, link));
 

@@ -192,7 +192,7 @@ static struct totals totals_of(const struct node *n)
         t.counted_bytes += c->fetch_memory.lent_bytes;
         t.claims += c->fetch_memory.allowance_count + c->fetch_memory.queue.len +
                     (c->fetch_memory.reserved_bytes > 0) + (c->fetch_memory.express_bytes > 0);
-        list_for_each (&c->fetches_out, link) {
+        list_for_each (&c->partitions.fetches_out, link) {
             t.real_bytes += CONTAINER_OF(link, struct fetch_data, out)->source.read.bytes;
         }
     }

@@ -1,0 +1,20 @@
+/* broker/replica/core_state.h: the state that this folder keeps in each core, as c->raft.
+ *
+ * struct core embeds it, so this header may include nothing above broker/core. Each pointer to a module's state is NULL until needed.
+ */
+#pragma once
+
+#include "base/hash_map.h"
+#include "base/list.h"
+#include "base/timer_wheel.h"
+
+struct core_raft {
+    struct map groups;            /* the Raft groups, by topic id and partition */
+    uint32_t awake_count;         /* groups that are not quiesced */
+    struct timer append_timer;    /* runs while a leader cannot append */
+    struct list gone;             /* groups that were closed during shutdown */
+    struct list throttled;        /* reads for new replicas that wait for the throttle */
+    struct raft_windows *windows; /* raft_group_window.c */
+    size_t backlog_bytes;         /* raft_group_backlog.c */
+    struct list room_queue;       /* room_queue.h */
+};
