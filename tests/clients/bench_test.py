@@ -91,8 +91,9 @@ def the_page_gets_medians_and_a_chart():
         text = " ".join(page.read_text(encoding="utf-8").split())
         elements = list(ElementTree.parse(page.with_suffix(".svg")).iter())
     for expected in ("| Produce 16 KB batches | 200 MB/s | 100 MB/s |", "| Produce 1 MB batches | 400 MB/s | not measured |",
-                     "| First read of 16 KB batches | 300 MB/s | 600 MB/s |", "new data at 800 MB/s.", "worse than in release abc", "(page.svg)", "## Method"):
+                     "| First read of 16 KB batches | 300 MB/s | 600 MB/s |", "new data at 800 MB/s.", "(page.svg)", "## Method"):
         assert expected in text, expected
+    assert "abc" not in text, "only the printed table compares with a release"
     assert "**Three nodes** accept" not in text, "its elections were not measured"
     bars = {label.text: bar.get("class") for bar, label in itertools.pairwise(elements)}
     assert (bars["2.00×"], bars["0.25×"]) == ("better", "worse"), bars

@@ -70,16 +70,11 @@ def measured(summary: Summary) -> list[Headline]:
     return [headline for headline in HEADLINES if (line := headline.lines(summary)[0]) and "weir" in line.medians]
 
 
-def regressions(summary: Summary) -> list[str]:
-    return [f"{headline.title}: {what} is more than 10% worse than in release {release}." for headline in measured(summary)
-            for what, line in zip(("the result", "CPU time"), headline.lines(summary), strict=True) if line for release in line.worse_than]
-
-
 def results_section(summary: Summary) -> str:
     rows = [["Workload", "Weir", "Kafka", "Weir's CPU", "Kafka's CPU"]]
     for headline in measured(summary):
         rows.append([headline.title, *(with_unit(line.medians[side], unit) if line and side in line.medians else "not measured"
                                        for line, (_, unit) in zip(headline.lines(summary), (headline.result, headline.cpu), strict=True)
                                        for side in ("weir", "kafka"))])
-    items = [*filter(None, (fact(summary, template) for template in FACTS)), *regressions(summary)]
+    items = filter(None, (fact(summary, template) for template in FACTS))
     return "\n\n".join(filter(None, (markdown(rows, 1), "\n".join(f"- {item}" for item in items), caption(summary))))
