@@ -1,6 +1,6 @@
 /* broker/metrics/metrics_page.h: one page of metrics of this node, made while everybody goes on.
  *
- * docs/monitoring.md lists the families. metrics_node.h writes those of the node as a whole.
+ * docs/metrics.md lists the families. metrics_node.h writes those of the node as a whole.
  *
  * Those that begin with kafka_ have the names that dashboards and alerts for Kafka know. Lag is never negative, and is
  * not there where it cannot be known: the topic is gone, or is another one of the same name.

@@ -57,7 +57,7 @@ class Script:
 
     def begin(self, member):
         if member.name in INSTANCES and member.epoch > 0:
-            self.leave(member)  # only Weir lets an active static member join again (docs/compatibility.md)
+            self.leave(member)  # only Weir lets an active static member join again (docs/differences.md)
         self.told[member] = []
         self.pulse(member, member_epoch=0, rebalance_timeout_ms=60000, topic_partitions=[], server_assignor="range",
                    subscribed_topic_names=self.topics())
