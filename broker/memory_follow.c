@@ -16,7 +16,7 @@ enum { STEP_BYTES = 256 << 10 };
 
 bool memory_follow(struct core *c)
 {
-    size_t held = memory_held(c), partitions = c->partitions.len * MEMORY_PARTITION_BYTES;
+    size_t held = memory_held(c), partitions = c->partitions.by_key.len * MEMORY_PARTITION_BYTES;
     size_t moved = held > c->memory_held ? held - c->memory_held : c->memory_held - held;
 
     for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
