@@ -197,6 +197,8 @@ class Api:
 class Peer:
     """A connection that asks one thing after the other."""
 
+    client_id = b"oracle"
+
     def __init__(self, address):
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), ANSWER_S)
@@ -223,7 +225,7 @@ class Peer:
         self.correlation += 1
         self.unanswered.append(self.correlation)
         flexible = inside(api.flexible, version)
-        head = struct.pack(">hhih", api.key, version, self.correlation, 6) + b"oracle" + (b"\0" if flexible else b"")
+        head = struct.pack(">hhih", api.key, version, self.correlation, len(self.client_id)) + self.client_id + (b"\0" if flexible else b"")
         try:
             self.socket.sendall(struct.pack(">i", len(head) + len(body)) + head + body)
         except ConnectionError:
