@@ -64,7 +64,7 @@ void rejoin_give_up(struct core *zero, const char *why)
 
 enum err rejoin_outcome(const struct node *n)
 {
-    const struct rejoin *r = n->cores[0]->rejoin;
+    const struct rejoin *r = n->cores[0]->cluster.rejoin;
 
     return r == NULL || r->gave_up == NULL ? OK : fail(ERR_USAGE, "%s", r->gave_up);
 }
@@ -174,7 +174,7 @@ enum err rejoin_open(struct core *c)
 
 enum err rejoin_save(const struct node *n)
 {
-    const struct rejoin *r = n->cores[0]->rejoin;
+    const struct rejoin *r = n->cores[0]->cluster.rejoin;
     struct identity id;
 
     if (!n->rejoins || r->gave_up != NULL) {

@@ -398,7 +398,7 @@ bool fetch_session_note(struct fetch_session *one, struct session_partition *p,
 
 static void *move_take(struct core *from, int32_t id)
 {
-    struct fetch_sessions *s = from->fetch_sessions;
+    struct fetch_sessions *s = from->partitions.fetch_sessions;
     struct fetch_session *one = fetch_session_find(s, id);
 
     if (one != NULL) {

@@ -10,8 +10,8 @@ TEST(partitions_appear_change_and_go_with_the_image)
     struct rig *rig = rig_new(arena, 2);
 
     rig_topic(rig, "t", 3, NULL);
-    CHECK_EQ(rig->cores[0].partitions.len, 2);
-    CHECK_EQ(rig->cores[1].partitions.len, 1);
+    CHECK_EQ(rig->cores[0].partitions.by_key.len, 2);
+    CHECK_EQ(rig->cores[1].partitions.by_key.len, 1);
     struct partition *p = rig_partition(rig, "t", 0);
     CHECK_EQ(p->replica.role.epoch, 0);
     CHECK_BYTES_EQ(p->topic, BYTES("t"));
@@ -19,9 +19,9 @@ TEST(partitions_appear_change_and_go_with_the_image)
     CHECK(rig_partition(rig, "t", 0) == p);
     CHECK_EQ(p->replica.role.epoch, 2);
     CHECK(p->settings.relaxed);
-    CHECK_EQ(rig->cores[0].partitions.len, 3);
+    CHECK_EQ(rig->cores[0].partitions.by_key.len, 3);
     partitions_reconcile(&rig->cores[0], rig->image); /* once more changes nothing */
-    CHECK_EQ(rig->cores[0].partitions.len, 3);
+    CHECK_EQ(rig->cores[0].partitions.by_key.len, 3);
     CHECK_EQ(fake_plog_alive(), 5);
     rig_topic_remove(rig, "t");
     CHECK_EQ(fake_plog_alive(), 0);
@@ -69,7 +69,7 @@ TEST(partitions_of_other_brokers_are_not_here_and_those_that_move_away_go)
     CHECK_EQ(fake_plog_alive(), 3);
     rig_topic(rig, "t", 3, &(struct rig_topic_options){.compression = -1, .broker = 2});
     CHECK_EQ(fake_plog_alive(), 0);
-    CHECK_EQ(rig->cores[0].partitions.len + rig->cores[1].partitions.len, 0);
+    CHECK_EQ(rig->cores[0].partitions.by_key.len + rig->cores[1].partitions.by_key.len, 0);
     rig_end(rig);
 }
 
@@ -83,7 +83,7 @@ TEST(start_up_opens_the_logs_of_this_core)
     }
     CHECK_EQ(fake_plog_alive(), 0);
     CHECK_OK(partitions_open(&rig->cores[1]));
-    CHECK_EQ(rig->cores[1].partitions.len, 1);
+    CHECK_EQ(rig->cores[1].partitions.by_key.len, 1);
     CHECK_EQ(fake_plog_alive(), 1);
     rig_end(rig);
 }

@@ -120,8 +120,7 @@ static enum kafka_error ask(struct place *p, struct asked *a, uint8_t incarnatio
 
 static const struct image_partition *partition_of(const struct place *p, struct bytes topic)
 {
-    return image_topic_by_name(node_core(p->at[CONTROLLER].node, 0)->image, topic)
-        ->partitions.by_key;
+    return image_topic_by_name(node_core(p->at[CONTROLLER].node, 0)->image, topic)->partitions;
 }
 
 TEST(a_broker_with_another_disk_gets_new_replicas_where_there_are_others)
