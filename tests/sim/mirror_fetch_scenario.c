@@ -469,6 +469,23 @@ SCENARIO(mirror_is_compared_with_a_source_that_lacks_its_last_batches, 0)
     fetch_stage_end(&s);
 }
 
+/* One response has time for only one comparison. The lag of a partition is unknown until it is compared. */
+SCENARIO(mirror_compares_all_idle_partitions_with_a_distant_source, 0)
+{
+    struct fetch_stage s = {.replicas = 1};
+
+    fetch_stage_begin(&s, run);
+    write_up_to(&s, HALF);
+    fetch_stage_write(&s);
+    await_all(&s);
+    sim_net_latency_set(s.server.machine, s.cluster.brokers[0].machine, 2 * SECOND_US,
+                        2 * SECOND_US);
+    break_connections(&s);
+    sim_run_for(run->sim, 20 * (uint64_t)SECOND_US);
+    await_all(&s);
+    fetch_stage_end(&s);
+}
+
 SCENARIO(mirror_looks_past_a_source_broker_with_stale_metadata, 0)
 {
     struct fetch_stage s = {0};
