@@ -45,6 +45,7 @@ struct estate {
 
     struct bucket_faults store_faults; /* outside of outages */
     struct sim_event *store_event;     /* begins or ends an outage; NULL: none is pending */
+    bool has_unmarked_backup;          /* a backup was put back without `weir cluster restore` */
     bool is_level_4;                   /* all clusters, until the procedure "upgrade" */
 
     /* Drawn for the whole seed. */

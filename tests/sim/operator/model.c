@@ -73,7 +73,7 @@ void model_acknowledge(struct estate *e, struct model_record *r)
     {
         if ((old->places & IN_BUCKET) != 0 && is_in(old, TIERED, r->partition) &&
             old->offset == r->offset && !old->may_go) {
-            SCENARIO_CHECK(e->has_flaky_store,
+            SCENARIO_CHECK(e->has_flaky_store && e->has_unmarked_backup,
                            "the bucket holds %s, and its offset was given out again",
                            model_describe(e, old));
             split_history(e, old);

@@ -23,6 +23,7 @@ bool run_put_back(struct estate *e)
     if (e->backup.is_rolling || !draw_option(e->run, "forgets_restore", 60)) {
         backup_start_with(e, e->primary, "cluster restore --yes");
     } else {
+        e->has_unmarked_backup = true;
         site_power_on(e->primary, SITE_ALL);
     }
     apps_restart(e);

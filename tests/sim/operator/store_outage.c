@@ -54,7 +54,7 @@ void store_outage_settle(struct estate *e)
     for (; e->has_flaky_store; estate_sleep(e, 1000)) {
         const struct command_result health = shell_try(e, e->primary, "cluster health");
 
-        if (strstr(health.out, "two histories") != NULL) {
+        if (e->has_unmarked_backup && strstr(health.out, "two histories") != NULL) {
             e->model->has_two_histories = false;
             (void)run_upgrade(e); /* the remedy needs feature level 5 */
             (void)shell_try(e, e->primary, "remote reclaim tiered --accept-loss");
