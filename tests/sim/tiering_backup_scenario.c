@@ -7,6 +7,7 @@
 
 #include "broker/tiering/store_access.h"
 #include "schema/init_producer_id.h"
+#include "schema/registry_request.h"
 #include "tests/sim/command.h"
 #include "tests/sim/sim_disk_copy.h"
 
@@ -323,6 +324,30 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     end(s);
 }
 
+SCENARIO(tiering_forced_recovery_waits_for_the_store, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 5, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, 3, {TIERED_FOR_EVER}});
+    struct command how = terminal(s);
+
+    archive(s, 1);
+    power_off(s, 0);
+    archive(s, 3);
+    set_down(s, true);
+    power_off(s, 1);
+    power_off(s, 2);
+    power_on(s, 0);
+    run_for(s, 30 * SECOND_US);
+    WAIT(s, command_run(&how, "partition recover --force --yes" ORIGINAL).status == 0);
+    run_for(s, 20 * SECOND_US);
+    SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
+                   "uploaded offsets would be used again");
+    set_down(s, false);
+    write_batches(s, 1);
+    tiered_check_records(&s->model, 0);
+    end(s);
+}
+
 SCENARIO(tiering_reused_offsets_keep_both_histories, SIM_FEW_SEEDS)
 {
     struct stage *s = begin_with_heartbeats(run, run->seed % 2 == 0 ? 1 : 3);
@@ -409,6 +434,35 @@ SCENARIO(tiering_backup_does_not_apply_its_shorter_default_retention, SIM_FEW_SE
     cluster_stage_configure(&s->cluster, 0, "log.retention.ms", "60000");
     power_on(s, 0);
     WAIT(s, !tiered_bucket_has(&s->model, 0, 0));
+    end(s);
+}
+
+static bool ask_registry(struct stage *s, const char *method, const char *body)
+{
+    enum { HTTP_OK = 200 };
+    const struct registry_request_request rq = {.method = bytes_of(method),
+                                                .target = BYTES("/subjects/later/versions"),
+                                                .body = bytes_of(body)};
+    struct registry_request_response rs;
+
+    return script_call(s->model.client, 0, API_REGISTRY_REQUEST, &rq, &rs) && rs.status == HTTP_OK;
+}
+
+SCENARIO(tiering_backup_gets_later_schemas_even_after_restarts, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+
+    back_up(s);
+    WAIT(s, ask_registry(s, "POST", "{\"schema\":\"\\\"long\\\"\"}"));
+    run_for(s, 10 * SECOND_US);
+    set_down(s, true);
+    put_back(s);
+    for (int i = 0; i < 8; i++) {
+        run_for(s, 3 * SECOND_US);
+        cluster_stage_blackout(&s->cluster);
+    }
+    set_down(s, false);
+    WAIT(s, ask_registry(s, "GET", ""));
     end(s);
 }
 
