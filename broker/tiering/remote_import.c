@@ -268,6 +268,8 @@ static void build_list(struct remote_import *im, const struct remote_range *rang
 
     if (is_just_restored && s->range.end <= restored_end) {
         remote_rebuild_extend(im->found.at, (size_t)im->found.len, restored_end, &s->range);
+        /* A read-only folder gets no manifest, and must not report an upload lag for these objects. */
+        s->published.end = tiered_log_is_owned(t) ? s->published.end : s->range.end;
     } else if (tiered_log_is_owned(t)) {
         remote_rebuild_extend(im->found.at, (size_t)im->found.len, INT64_MAX, &s->range);
     }

@@ -758,6 +758,7 @@ SCENARIO(restore_finds_the_first_object_and_a_snapshot, SIM_FEW_SEEDS)
     }
     write_batches(s, 1);
     SCENARIO_CHECK(acked_end(s) >= 2 * BATCH_RECORDS, "the first object is not restored");
+    WAIT(s, status(s).end >= BATCH_RECORDS);
     tiered_check_records(&s->model, 0);
     end(s);
 }
