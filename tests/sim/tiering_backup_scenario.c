@@ -324,6 +324,7 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     end(s);
 }
 
+/* The list of objects ends with the log, but the survivor cannot know that the list is current. */
 SCENARIO(tiering_forced_recovery_waits_for_the_store, SIM_FEW_SEEDS)
 {
     struct stage *s =
@@ -331,8 +332,8 @@ SCENARIO(tiering_forced_recovery_waits_for_the_store, SIM_FEW_SEEDS)
     struct command how = terminal(s);
 
     archive(s, 1);
+    run_for(s, SECOND_US);
     power_off(s, 0);
-    archive(s, 3);
     set_down(s, true);
     power_off(s, 1);
     power_off(s, 2);
