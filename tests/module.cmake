@@ -97,6 +97,8 @@ foreach(file ${fuzz_files})
   add_dependencies(weir_fuzz fuzz_${name})
 endforeach()
 
+target_link_libraries(fuzz_json_tree PRIVATE jansson) # the parser that it is compared with
+
 # This code takes longer to compile than to run. Without optimization and inline checks, it compiles almost three times as fast and is
 # checked for the same faults. Its stack frames are larger.
 if(WEIR_SANITIZE MATCHES "address" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
