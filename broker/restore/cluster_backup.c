@@ -115,7 +115,8 @@ static void end_run(struct cluster_backup *b, struct cycle *cycle, struct task *
         log_warn("cannot back up the cluster's state to the object store, retrying", "cause=\"%s\"",
                  t->failure);
     }
-    (void)snprintf(cycle->failure, sizeof(cycle->failure), "%s", has_failed ? t->failure : "");
+    (void)snprintf(cycle->failure, sizeof(cycle->failure), "%.*s", (int)sizeof(cycle->failure) - 1,
+                   has_failed ? t->failure : "");
     store_task_clear(t);
     cycle->state = CYCLE_IDLE;
     if (has_failed || !is_writer(b->core) ||
