@@ -42,7 +42,7 @@ static const struct memory_kind_info kinds[MEMORY_KIND_COUNT] = {
     /* The lists of the objects that tiered partitions have in the bucket. */
     [MEMORY_OBJECT_LISTS] = {"object_lists", 5, "uploads pause"},
     /* Metrics that clients push. */
-    [MEMORY_TELEMETRY] = {"telemetry", 0, "client metrics are dropped"},
+    [MEMORY_TELEMETRY] = {"telemetry", 2, "client metrics are dropped"},
 
     /* Requests that are being read or served. */
     [MEMORY_REQUESTS] = {"requests", 120, "requests wait"},
@@ -81,6 +81,7 @@ static size_t less(size_t a, size_t b)
 void memory_budget_init(struct memory_budget *b, size_t total_bytes, size_t state_bytes, int cores)
 {
     ASSERT(state_bytes <= total_bytes && cores >= 1);
+    atomic_init(&b->peak_bytes, 0);
     b->total_bytes = total_bytes;
     b->state_bytes = state_bytes;
     b->state_chunk_bytes =
@@ -151,11 +152,25 @@ void memory_account_open(struct memory_account *a, struct memory_budget *b, enum
     }
 }
 
+/* Of two threads that set a new peak at once, the lower one may win. */
+static void note_peak(struct memory_budget *b)
+{
+    size_t bytes = 0;
+
+    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+        bytes += memory_budget_used(b, k);
+    }
+    if (bytes > atomic_load(&b->peak_bytes)) {
+        atomic_store(&b->peak_bytes, bytes);
+    }
+}
+
 static void borrowed_set(struct memory_account *a, size_t bytes)
 {
     if (a->budget != NULL) {
         /* A negative difference wraps around, and the addition then subtracts. */
         (void)atomic_fetch_add(&a->budget->lent_bytes[a->kind], bytes - a->borrowed_bytes);
+        note_peak(a->budget);
     }
     a->borrowed_bytes = bytes;
 }
@@ -168,7 +183,7 @@ void memory_account_close(struct memory_account *a)
 
 void memory_settle(struct memory_account *a)
 {
-    if (a->bytes > a->borrowed_bytes || a->borrowed_bytes - a->bytes > 2 * a->chunk_bytes) {
+    if (!memory_is_settled(a)) {
         borrowed_set(a, a->bytes + a->chunk_bytes);
     }
 }

@@ -57,6 +57,7 @@ struct memory_budget {
     size_t state_chunk_bytes, buffer_chunk_bytes;
     size_t minimum_bytes[MEMORY_KIND_COUNT];
     _Atomic size_t lent_bytes[MEMORY_KIND_COUNT];
+    _Atomic size_t peak_bytes; /* the most that all kinds together have borrowed */
 };
 
 /* state_bytes <= total_bytes. The number of cores only sets the size of the chunks. */
@@ -115,6 +116,11 @@ void memory_charge(struct memory_account *a, size_t bytes);
 void memory_release(struct memory_account *a, size_t bytes);
 /* Borrows or returns chunks after a->bytes was changed directly. A core does this for its accounts at the end of each turn. */
 void memory_settle(struct memory_account *a);
+
+static inline bool memory_is_settled(const struct memory_account *a)
+{
+    return a->bytes <= a->borrowed_bytes && a->borrowed_bytes - a->bytes <= 2 * a->chunk_bytes;
+}
 
 /* The next three read the counters of all kinds, about 200 instructions. No thread is woken when their results change, so an owner
  * that evicts or waits for memory also checks on a timer. */

@@ -1,4 +1,4 @@
-/* broker/memory_follow.h: adjusts a core's memory limits for requests and log data to what its partitions and groups use. */
+/* broker/memory_follow.h: keeps a core's accounts and buffers in step with the node's memory budget. */
 #pragma once
 
 #include "broker/core/core.h"

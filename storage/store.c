@@ -130,6 +130,11 @@ size_t store_state_bytes(const struct store *s)
     return s->state_bytes;
 }
 
+size_t store_cache_bytes(const struct store *s)
+{
+    return s->chunks->bytes;
+}
+
 enum err store_refusal(const struct store *s)
 {
     return s->journal_err != OK ? s->journal_err : s->flush_err;

@@ -92,6 +92,8 @@ void store_free(struct store *s);
  * where offsets stand, producers, segments). Past the latter, samples are fewer. */
 void store_memory_set(struct store *s, size_t memory_bytes_max, size_t state_bytes_max);
 size_t store_state_bytes(const struct store *s);
+/* The memory of all chunks, dirty and clean. */
+size_t store_cache_bytes(const struct store *s);
 
 /* Once per turn: begins the group commit of what was appended since, starts flushes that are due,
  * and tries to leave the refusing state. `now_us` as env_now_us(). */

@@ -31,13 +31,13 @@ STANDS_ON = {"core": "config", "peers": "core", "replica": "peers", "image": "re
              "security": "calls", "controller": "security", "registry": "controller", "partition": "registry objects", "clients": "controller", "maps": "partition",
              "objects": "core", "tiering": "maps objects", "queues": "tiering",
              "coordinators": "queues", "outbound": "security", "links": "coordinators outbound", "sqs": "coordinators",
-             "metrics": "links sqs telemetry", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "telemetry links restore sqs"}
+             "metrics": "links sqs telemetry", "http": "metrics", "restore": "tiering", "telemetry": "image", "handlers": "metrics restore"}
 LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|wire|varint)\.h",
                "tools": r"broker/(broker_main|http/api_exchange|cluster/(quorum_rebuild|copied_directory)|outbound/outbound_settings|"
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node|memory_reserve)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),

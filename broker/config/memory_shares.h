@@ -1,11 +1,8 @@
 /* broker/config/memory_shares.h: divides the process's memory limit.
  *
- * Fixed costs (program, stacks, journal buffers, allocator overhead) are subtracted first, and then the memory of partitions and
- * groups. Requests, responses that reference log data, and cached log data get equal shares of the rest; some is left free for
- * fragmentation. These are limits: nothing is allocated in advance.
- *
- * Partitions and groups may grow until the other shares are at their minimum, and each of the two may use half of that room.
- * Beyond that, new ones are rejected.
+ * The budget (base/memory_budget.h) is the limit less the program and a part for fragmentation. State may use about two thirds of the
+ * limit. The shares size the buffers: requests, responses and the log cache each get a fifth of what the state leaves now. Nothing is
+ * allocated in advance.
  */
 #pragma once
 
@@ -22,17 +19,16 @@ struct memory_shares {
         request_bytes; /* per core: for requests; responses may reference the same amount of log data */
     size_t frame_bytes; /* largest single request: the request shares of all cores together */
     size_t log_bytes;   /* per core: cached log data */
-    size_t
-        partition_bytes; /* per core: for partitions and the state of their logs, without record data */
     size_t spare_bytes; /* per node: the part of the log share that exceeds its cap and is unused */
-    size_t group_bytes; /* per core: groups */
-    int64_t partition_count; /* per node: the most partitions that fit */
 };
 
 /* `log_bytes` is the configured log cache size of all cores together. It is reduced if it does not fit. If it is 0, the cache gets
- * the same share as requests. `held_bytes` is the memory that the partitions and groups of all cores use. */
+ * the same share as requests. `held_bytes` is the state of the node. */
 struct memory_shares memory_shares_of(uint64_t process_bytes, uint64_t log_bytes, int cores,
                                       uint64_t held_bytes);
+
+/* The smallest request_bytes and log_bytes. */
+size_t memory_share_bytes_min(int cores);
 
 /* Returns how many cores fit in this much memory; at least 1. */
 int memory_core_count_max(uint64_t process_bytes);

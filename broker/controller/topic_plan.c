@@ -267,11 +267,18 @@ void topic_plan_make(struct topic_plan *plan, const struct image *image,
 
 void topic_plan_check_memory(struct topic_plan *plan, const struct metadata *m, struct arena *arena)
 {
-    int64_t most = memory_shares_beside(metadata_core(m)->node, 0).partition_count;
+    struct core *c = metadata_core(m);
+    struct memory_account *memory = &c->memory[MEMORY_PARTITIONS];
+    /* Any node may come to hold every partition. New ones must also fit beside this node's other state. */
+    size_t alone = memory_budget_limit_max(&c->node->memory, MEMORY_PARTITIONS);
+    int64_t most = MIN((int64_t)(alone / MEMORY_PARTITION_BYTES),
+                       image_partition_count(c->image) +
+                           (int64_t)(memory_room(memory) / MEMORY_PARTITION_BYTES));
     int64_t have = image_partition_count(metadata_draft(m));
 
     if (plan->error == KAFKA_NONE && internal_topic_named(plan->topic.name) == NULL &&
         have + plan->topic.partition_count > most) {
+        memory->refusals++;
         (void)refuse_plan(plan, KAFKA_POLICY_VIOLATION,
                           arena_format(arena,
                                        "The broker has memory for %" PRId64

@@ -18,6 +18,8 @@ enum {
     SCRATCH_BYTES_MAX = 256 << 20,
     SCRATCH_STEP_BYTES = 48 << 20,
     BATCH_KEPT_BYTES = 32 << 10, /* a larger buffer is given back when the operation ends */
+    OPERATION_MEMORY_PART = 32,  /* of the budget */
+    OPERATION_BYTES_MIN = 3 << 20,
     ROOM_RETRY_MS = 10,
     ROOM_RETRIES_MAX = 500, /* of a batch */
 };
@@ -139,6 +141,7 @@ bool coordinator_take(struct coordinator *c, struct coordinator_call *call)
     }
     list_add_last(&c->calls, &call->link);
     coordinator_begin(c);
+    c->call = call;
     return true;
 }
 
@@ -156,10 +159,44 @@ bool coordinator_write(struct coordinator *c, struct coordinator_subject *subjec
     return true;
 }
 
+bool coordinator_admits(struct coordinator *c, enum memory_kind kind, enum memory_growth growth,
+                        size_t bytes)
+{
+    const struct image *image = c->host.image(c->host.context);
+    struct memory_claim claim = {
+        .growth = growth,
+        .bytes = bytes,
+        .client_id = BYTES(""),
+        .host = BYTES(""),
+        .has_other_brokers = image != NULL && image_broker_count(image) > 1,
+    };
+
+    if (c->call != NULL) {
+        claim.client_id = c->call->client_id;
+        claim.host = c->call->client_host;
+        claim.port = c->call->caller == NULL ? 0 : c->call->caller->peer.port;
+    }
+    /* What transactions add is freed soon, so it does not show who holds the memory. */
+    if (growth != GROWTH_WORK || kind == MEMORY_GROUPS) {
+        memory_user_adds(&c->host.memory[kind], MEMORY_USER_CLIENT,
+                         claim.client_id.len > 0 ? claim.client_id : claim.host, bytes);
+    }
+    return memory_reserve_admits(c->host.reserve, &c->host.memory[kind], &claim);
+}
+
+size_t coordinator_bytes_max(const struct coordinator *c, size_t bytes)
+{
+    const struct memory_budget *b = c->host.memory[MEMORY_GROUPS].budget;
+
+    return b == NULL ? bytes
+                     : MIN(bytes, MAX(b->total_bytes / OPERATION_MEMORY_PART,
+                                      (size_t)OPERATION_BYTES_MIN));
+}
+
 bool coordinator_step_is_full(const struct coordinator *c, size_t bytes)
 {
-    return c->broken || batch_builder_size(&c->batch) >= bytes ||
-           c->scratch.bytes >= SCRATCH_STEP_BYTES;
+    return c->broken || batch_builder_size(&c->batch) >= coordinator_bytes_max(c, bytes) ||
+           c->scratch.bytes >= coordinator_bytes_max(c, SCRATCH_STEP_BYTES);
 }
 
 bool coordinator_write_for(struct coordinator *c, int64_t producer_id, int16_t producer_epoch)
@@ -294,6 +331,7 @@ void coordinator_end(struct coordinator *c)
 
     ASSERT(c->running);
     c->running = false;
+    c->call = NULL;
     if (must_wait_for_room(c)) {
         wait_for_room(c);
         return;

@@ -21,7 +21,7 @@
 #include "base/timer_wheel.h"
 #include "broker/config/config.h"
 #include "broker/core/caller.h"
-#include "broker/core/memory_held.h"
+#include "broker/core/memory_reserve.h"
 #include "broker/core/metrics.h"
 #include "broker/image/image.h"
 #include "protocol/batch_builder.h"
@@ -41,9 +41,10 @@ struct coordinator_host {
     void *context;
     const struct config *config;
     struct core_stats *stats;
-    struct groups_memory *memory;                    /* of all coordinators of the core */
-    uint64_t (*now_us)(void *context);               /* monotonic */
-    int64_t (*wall_ms)(void *context);               /* since 1970 */
+    struct memory_account *memory;     /* the accounts of the core, by kind */
+    struct memory_reserve *reserve;    /* may be NULL if the accounts have no budget */
+    uint64_t (*now_us)(void *context); /* monotonic */
+    int64_t (*wall_ms)(void *context); /* since 1970 */
     struct expiry_time (*expiry_now)(void *context); /* for stamps and expiry */
     /* For records that carry the age counter of an earlier build: where it stopped on this node, and the node's id. */
     struct expiry_upgrade upgrade;
@@ -123,7 +124,8 @@ struct coordinator {
     int64_t durable_offset; /* of what is durable */
     /* The operation that runs. */
     bool running, broken;
-    bool transactional; /* its batch belongs to a transaction of this producer */
+    const struct coordinator_call *call; /* that began it; NULL for a timer */
+    bool transactional;                  /* its batch belongs to a transaction of this producer */
     int64_t producer_id;
     int16_t producer_epoch;
     struct arena scratch; /* emptied when it ends */
@@ -174,6 +176,11 @@ bool coordinator_write(struct coordinator *c, struct coordinator_subject *subjec
                        const struct batch_builder_record *record);
 /* Returns true if the operation has written `bytes`, has used much of its scratch memory, or has failed. */
 bool coordinator_step_is_full(const struct coordinator *c, size_t bytes);
+/* Inside an operation, before it adds about `bytes` of state. Returns false if the operation must refuse, for lack of memory. */
+bool coordinator_admits(struct coordinator *c, enum memory_kind kind, enum memory_growth growth,
+                        size_t bytes);
+/* Lowers a limit on the records of one operation to what this node's memory allows. An operation holds several copies of them. */
+size_t coordinator_bytes_max(const struct coordinator *c, size_t bytes);
 /* Encodes a message after a 16-bit prefix: a key's kind or a value's version. BYTES_NULL if the arena is exhausted. */
 struct bytes coordinator_encode(struct arena *a, const struct message_info *m, int16_t prefix,
                                 int16_t version, const void *message);

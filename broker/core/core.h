@@ -157,7 +157,7 @@ struct core {
     struct sqs_forwarders *sqs_forwarders; /* sqs/sns/; likewise */
     struct core_spare spare;               /* core/spare_memory.c */
     struct core_resources resources;       /* core 0 only: core/resources.c */
-    struct groups_memory groups_memory;    /* core/memory_held.h */
+    struct memory_seen memory_seen;        /* core/memory_held.h */
     size_t memory_held;                    /* when its bounds were last set */
     struct memory_account memory[MEMORY_KIND_COUNT]; /* of node->memory */
 

@@ -1,21 +1,19 @@
-/* broker/core/memory_held.c: adds up the memory of a core's partitions, groups and store state, and its share of the registry's schemas.
+/* broker/core/memory_held.c: applies the node's settings to the memory shares.
  *
- * OWNER    The core that is measured.
+ * OWNER    Any core may call it.
  */
 #include "broker/core/memory_held.h"
 
 #include "broker/config/config.h"
 #include "broker/core/core.h"
 #include "broker/core/node.h"
-#include "storage/store.h"
 
 /* queued.max.request.bytes never reduces a core's request budget below this. A request larger than the budget is served alone. */
 enum { REQUEST_BYTES_MIN = 1 << 20 };
 
 size_t memory_held(const struct core *c)
 {
-    return c->partitions.by_key.len * MEMORY_PARTITION_BYTES + c->groups_memory.bytes +
-           (size_t)c->stats.registry_bytes + (c->store == NULL ? 0 : store_state_bytes(c->store));
+    return memory_budget_state_used(&c->node->memory) / (size_t)c->node->core_count;
 }
 
 struct memory_shares memory_shares_beside(const struct node *n, size_t held_by_core)

@@ -15,6 +15,7 @@
 #include "broker/core/clock_file.h"
 #include "broker/core/collect.h"
 #include "broker/core/idle_disk.h"
+#include "broker/core/memory_reserve.h"
 
 struct api_exchange;
 struct core_module;
@@ -83,6 +84,9 @@ struct node {
     _Atomic bool is_restoring;     /* restored or forked, and has not fully rejoined */
     struct descriptors descriptors;
     struct memory_budget memory;
+    struct memory_reserve memory_reserve;
+    /* broker/memory_follow.c: the earliest times of the next log line, and of the next wake-up of all cores. */
+    _Atomic uint64_t memory_log_us[MEMORY_KIND_COUNT], memory_wake_us;
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];
     int core_count;

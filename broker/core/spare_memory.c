@@ -23,6 +23,19 @@ static void given_back(struct core *c, struct core_job *job)
     c->stats.memory_returns++;
 }
 
+bool spare_memory_return(struct core *c)
+{
+    struct core_spare *s = &c->spare;
+
+    if (s->giving || c->node->slow_lane == NULL || c->stopping) {
+        return false;
+    }
+    s->giving = true;
+    s->job = (struct core_job){.job = {.run = give_back, .home = c->poller}, .done = given_back};
+    env_job_submit(c->env, c->node->slow_lane, &s->job.job);
+    return true;
+}
+
 static void look(struct timer *t)
 {
     struct core *c = CONTAINER_OF(t, struct core, spare.timer);
@@ -32,11 +45,8 @@ static void look(struct timer *t)
     s->turns_seen = c->stats.turns;
     if (turns > SPARE_QUIET_TURNS) {
         core_timer(c, t, SPARE_LOOK_US);
-    } else if (!s->giving && c->node->slow_lane != NULL) {
-        s->giving = true;
-        s->job =
-            (struct core_job){.job = {.run = give_back, .home = c->poller}, .done = given_back};
-        env_job_submit(c->env, c->node->slow_lane, &s->job.job);
+    } else {
+        (void)spare_memory_return(c);
     }
 }
 

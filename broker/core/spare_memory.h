@@ -14,3 +14,5 @@ enum { SPARE_LOOK_US = 1000000, SPARE_QUIET_TURNS = 100, SPARE_BUSY_TURNS = 1000
 
 /* Call it at the end of each event loop iteration. */
 void spare_memory_turn(struct core *c);
+/* Starts to return freed memory although the core is busy. Returns false if that cannot start now. */
+bool spare_memory_return(struct core *c);

@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "broker/core/node.h"
 #include "broker/image/cordon.h"
+#include "broker/metrics/memory_report.h"
 #include "broker/queues/share_stop.h"
 #include "broker/security/node_tls.h"
 #include "broker/tiering/tiering.h"
@@ -217,6 +218,42 @@ static void add_tls_problems(struct request *rq, struct describe_log_dirs_respon
     }
 }
 
+struct memory_query {
+    struct core_collect collect;
+    struct request *rq;
+    struct memory_report report;
+    struct bytes problems[MEMORY_PROBLEMS_MAX];
+};
+
+static bool add_core_memory(struct core *on, struct core_collect *collect)
+{
+    memory_report_add(&CONTAINER_OF(collect, struct memory_query, collect)->report, on);
+    return false;
+}
+
+static void memory_collected(struct core_collect *collect)
+{
+    struct memory_query *q = CONTAINER_OF(collect, struct memory_query, collect);
+    struct describe_log_dirs_response *out = q->rq->out;
+
+    out->weir_memory_problems.at = q->problems;
+    out->weir_memory_problems.len =
+        memory_report_problems(&q->report, q->rq->core->image, q->rq->arena, q->problems);
+    request_release(q->rq);
+}
+
+static void query_memory(struct request *rq)
+{
+    struct memory_query *q = ARENA_NEW(rq->arena, struct memory_query);
+
+    if (q != NULL) {
+        q->collect = (struct core_collect){.visit = add_core_memory, .done = memory_collected};
+        q->rq = rq;
+        request_hold(rq);
+        core_collect_start(rq->core, &q->collect);
+    }
+}
+
 void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs_request *in,
                               struct describe_log_dirs_response *out)
 {
@@ -226,6 +263,9 @@ void handle_describe_log_dirs(struct request *rq, const struct describe_log_dirs
 
     if (in->weir_version) {
         out->weir_version = bytes_of(weir_version);
+    }
+    if (in->weir_faults) {
+        query_memory(rq);
     }
     if (in->weir_tls) {
         add_tls_problems(rq, out);

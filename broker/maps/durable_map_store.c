@@ -481,7 +481,7 @@ static enum err create(struct machine *m, void **state)
     s->machine = m;
     s->core = machine_core(m);
     s->sweep_timer.fire = sweep_again;
-    durable_map_table_init(&s->table, random_id(s), &s->core->groups_memory.bytes);
+    durable_map_table_init(&s->table, random_id(s), &s->core->memory[MEMORY_QUEUES].bytes);
     buffers_init(s);
     *state = s;
     return OK;

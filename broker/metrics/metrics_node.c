@@ -181,6 +181,8 @@ static void write_resources(struct metrics_text *out, const struct node *n,
     gauge(out, "weir_disk_full", "1 while this node rejects writes because its disk is full",
           summary->disk_is_full);
     gauge(out, "weir_memory_limit_bytes", "memory that this node may use", n->options.memory_bytes);
+    gauge(out, "weir_memory_peak_bytes",
+          "most memory that all kinds together have used since startup", n->memory.peak_bytes);
     gauge(out, "weir_cores", "cores that this node runs on", (uint64_t)n->core_count);
     if (r->has_process) {
         gauge(out, "process_resident_memory_bytes", "resident memory of the process",
@@ -188,6 +190,38 @@ static void write_resources(struct metrics_text *out, const struct node *n,
         time_counter(out, "process_cpu_seconds_total", "user and system CPU time of the process",
                      r->cpu_ms * US_PER_MS);
     }
+}
+
+static void write_memory(struct metrics_text *out, const struct memory_report *r)
+{
+    static const struct {
+        const char *name, *help;
+        bool is_counter;
+    } families[] = {
+        {"weir_memory_used_bytes", "memory in use, by kind", false},
+        {"weir_memory_allowed_bytes", "memory that a kind may use, given what the others use",
+         false},
+        {"weir_memory_refusals_total", "operations refused because their kind of memory was full",
+         true},
+        {"weir_memory_evictions_total", "entries evicted because their kind of memory was full",
+         true},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(families); i++) {
+        metrics_text_family(out, families[i].name, families[i].help,
+                            families[i].is_counter ? METRIC_COUNTER : METRIC_GAUGE);
+        for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+            const struct memory_figures *f = &r->kinds[k];
+            const uint64_t values[] = {f->used_bytes, f->allowed_bytes, f->refusals, f->evictions};
+
+            metrics_text_label(out, "kind", bytes_of(memory_kind_info(k)->name));
+            series(out, values[i]);
+            metrics_text_unlabel(out);
+        }
+    }
+    gauge(out, "weir_memory_waiting_coordinators",
+          "coordinators that are unavailable because their state does not fit in memory",
+          r->waiting_coordinators);
 }
 
 static void write_certificates(struct metrics_text *out, const struct core *zero)
@@ -276,6 +310,7 @@ void metrics_node_write(struct metrics_text *out, const struct core *zero,
     write_counters(out, snapshot, names);
     write_requests(out, zero->node, &snapshot->summary.stats);
     write_resources(out, zero->node, &snapshot->summary);
+    write_memory(out, &snapshot->summary.memory);
     write_certificates(out, zero);
     if (snapshot->image != NULL) {
         write_coordinators(out, zero, snapshot);

@@ -29,6 +29,7 @@ static bool visit(struct core *on, struct core_collect *collect)
         copy_storage_stats(on);
         s->disk_is_full = s->disk_is_full || store_is_full(on->store);
     }
+    memory_report_add(&s->memory, on);
     core_stats_add(&s->stats, &on->stats);
     return false;
 }

@@ -1,7 +1,7 @@
 /* broker/metrics/node_summary.h: the counters of all cores of this node, summed, with its disk and memory usage.
  *
  * It costs one message per core and one helper job, regardless of the number of topics and groups. Counters start at 0 with the
- * process, so a chart shows the difference between two summaries. The struct is about 20 KB.
+ * process, so a chart shows the difference between two summaries. The struct is about 26 KB.
  *
  * OWNER  Core 0, but other cores write to it until done() is called.
  */
@@ -9,12 +9,14 @@
 
 #include "broker/core/collect.h"
 #include "broker/core/resources.h"
+#include "broker/metrics/memory_report.h"
 
 struct node_summary {
     /* The counters in broker/core/metrics.def, and requests[] and latency[] by API key. Traffic is in produced_* and fetched_*. */
     struct core_stats stats;
     struct resources resources; /* broker/core/core.h */
-    bool disk_is_full;          /* appends are refused for lack of space */
+    struct memory_report memory;
+    bool disk_is_full; /* appends are refused for lack of space */
 
     /* Private to node_summary.c. */
     void (*done)(struct node_summary *s);

@@ -2,8 +2,10 @@
  *
  * DESIGN   The state is a function of the log. So startup, a leader change and a failed write all take one path: destroy the state
  *          and replay the log from its start.
- * LOADING  Each event loop iteration replays a chunk of LOAD_BYTES, while a helper thread reads the next. Loading waits for uncommitted
+ * LOADING  Each event loop iteration replays a chunk of the log, while a helper thread reads the next. Loading waits for uncommitted
  *          records at the end of the log. If a chunk cannot be read or parsed, loading starts over after RETRY_US.
+ * MEMORY   A node can inherit more state than it has memory for. A load that runs out of memory_load_room() is dropped, and starts over
+ *          when there is more room than it had. The node and its other machines keep running.
  * WRITING  A batch is appended like a producer's, so consumers of the topic see it once it is committed.
  * OWNER    A machine belongs to its partition, runs on that core, and is freed with it.
  */
@@ -15,7 +17,9 @@
 #include "protocol/compression.h"
 
 enum {
-    LOAD_BYTES = 1 << 20,
+    LOAD_BYTES_MIN = 64 << 10,
+    LOAD_BYTES_MAX = 1 << 20,
+    LOAD_MEMORY_PART = 2048, /* of the budget; hundreds of machines may load at once */
     RETRY_US = 1000 * 1000,
     UNPACKED_BYTES_MAX = 256 << 20,
 };
@@ -38,6 +42,8 @@ struct machine {
     struct plog_read reads[2];
     int current;
     int64_t next_offset, end_offset;
+    size_t loaded_bytes; /* of state, from this load */
+    size_t wanted_bytes; /* the room that the next load waits for; 0: it does not wait */
 };
 
 static void load_soon(struct machine *m);
@@ -59,14 +65,56 @@ static void retry_fired(struct timer *t)
     load_begin(CONTAINER_OF(t, struct machine, retry));
 }
 
+static void retry_later(struct machine *m)
+{
+    m->retry.fire = retry_fired;
+    core_timer(m->core, &m->retry, RETRY_US);
+}
+
+static size_t load_bytes(const struct machine *m)
+{
+    size_t part = m->core->node->memory.total_bytes / LOAD_MEMORY_PART;
+
+    return MIN(MAX(part, (size_t)LOAD_BYTES_MIN), (size_t)LOAD_BYTES_MAX);
+}
+
+/* Reports the core's state to the budget, and returns its size. */
+static size_t settle_state(struct core *c)
+{
+    size_t bytes = 0;
+
+    for (enum memory_kind k = 0; k < MEMORY_STATE_KIND_COUNT; k++) {
+        memory_settle(&c->memory[k]);
+        bytes += c->memory[k].bytes;
+    }
+    return bytes;
+}
+
+/* A small state always loads, so that a flood of one kind does not stop the machines of another. */
+static bool is_out_of_room(const struct machine *m)
+{
+    return m->loaded_bytes > load_bytes(m) && memory_load_room(&m->core->node->memory) == 0;
+}
+
+static void wait_for_memory(struct machine *m)
+{
+    log_error("no memory to load coordinator state",
+              "topic=%.*s partition=%d loaded_kib=%zu do=\"start the missing nodes, raise the "
+              "container's memory or weir.memory.limit.bytes, or delete other groups\"",
+              BYTES_ARG(m->kind->topic), m->partition->key.partition, m->loaded_bytes >> 10);
+    m->wanted_bytes = m->loaded_bytes + load_bytes(m);
+    forget_state(m);
+    (void)settle_state(m->core);
+    retry_later(m);
+}
+
 static void load_failed(struct machine *m, enum err e)
 {
     log_error("cannot load coordinator state, retrying",
               "topic=%.*s partition=%d offset=%" PRId64 " error=%s: %s", BYTES_ARG(m->kind->topic),
               m->partition->key.partition, m->next_offset, err_name(e), err_cause(e));
     forget_state(m);
-    m->retry.fire = retry_fired;
-    core_timer(m->core, &m->retry, RETRY_US);
+    retry_later(m);
 }
 
 static void load_end(struct machine *m)
@@ -170,7 +218,7 @@ static void read_begin(struct machine *m)
     m->reads[m->current] = (struct plog_read){.log = log,
                                               .offset = m->next_offset,
                                               .offset_end = end,
-                                              .bytes_max = LOAD_BYTES,
+                                              .bytes_max = load_bytes(m),
                                               .first_whole = true,
                                               .done = read_done,
                                               .context = m};
@@ -193,12 +241,18 @@ static void piece_read(struct machine *m)
     if (e == OK) {
         m->next_offset = r->next_offset;
         read_begin(m);
+        size_t before = settle_state(m->core);
+
         e = load_ranges(m, r);
+        m->loaded_bytes = MAX(m->loaded_bytes + settle_state(m->core), before) - before;
     }
     plog_read_release(r);
     if (e != OK) {
         read_drop(m);
         load_failed(m, e);
+    } else if (is_out_of_room(m)) {
+        read_drop(m);
+        wait_for_memory(m);
     } else if (!m->reading) {
         load_soon(m);
     }
@@ -219,6 +273,12 @@ static void load_begin(struct machine *m)
 {
     forget_state(m);
     m->stale = false;
+    if (m->partition->replica.role.serving &&
+        m->wanted_bytes > memory_load_room(&m->core->node->memory)) {
+        retry_later(m);
+        return;
+    }
+    m->loaded_bytes = m->wanted_bytes = 0;
     if (!m->partition->replica.role.serving) {
         return; /* machine_role_changed() starts the load later */
     }
@@ -393,6 +453,16 @@ struct machine *machine_next(const struct core *core, const struct machine_kind 
         link = list_next(&core->partitions.machines, link);
     }
     return link == NULL ? NULL : CONTAINER_OF(link, struct machine, link);
+}
+
+size_t machines_waiting_for_memory(const struct core *core)
+{
+    size_t count = 0;
+
+    list_for_each (&core->partitions.machines, link) {
+        count += CONTAINER_OF(link, const struct machine, link)->wanted_bytes > 0;
+    }
+    return count;
 }
 
 void machines_image_changed(struct core *core, const struct image *old)

@@ -82,6 +82,9 @@ int32_t machine_partition(const struct machine *m);
 struct machine *machine_next(const struct core *core, const struct machine_kind *kind,
                              const struct machine *after);
 
+/* How many of the core's machines are not loaded because their state does not fit in memory. */
+size_t machines_waiting_for_memory(const struct core *core);
+
 /* ---- core lifecycle hooks (broker/core/module.h) ---- */
 
 void machines_image_changed(struct core *core, const struct image *old);

@@ -85,7 +85,10 @@ void share_post(struct core *c, int to, struct message *m)
 
 bool share_core_is_full(const struct share_core *sc)
 {
-    return sc->memory > MAX(sc->core->groups_memory.bytes_max, (size_t)MEMORY_BYTES_MIN);
+    const struct node *n = sc->core->node;
+
+    return sc->memory > MAX(memory_budget_limit(&n->memory, MEMORY_QUEUES) / (size_t)n->core_count,
+                            (size_t)MEMORY_BYTES_MIN);
 }
 
 struct buf share_buffer_take(struct core *c)

@@ -80,6 +80,12 @@ static int64_t within_memory(const struct core *c, enum config_key key, uint64_t
     return setting == 0 ? room : MIN(setting, room);
 }
 
+size_t registry_stored_bytes_max(const struct core *c)
+{
+    return MIN((size_t)within_memory(c, CONFIG_WEIR_REGISTRY_MAX_BYTES, STORE_MEMORY_PART),
+               memory_budget_limit(&c->node->memory, MEMORY_SCHEMAS));
+}
+
 /* Has the cluster been linked, restored or rebuilt? Older releases did not record these events in the schema store. */
 static bool shares_records(const struct core *c, const struct image *image)
 {
@@ -92,7 +98,7 @@ struct registry_api_request registry_request_for(const struct core *c, struct re
 {
     const int64_t schema_max =
         within_memory(c, CONFIG_WEIR_REGISTRY_SCHEMA_MAX_BYTES, SCHEMA_MEMORY_PART);
-    const int64_t stored_max = within_memory(c, CONFIG_WEIR_REGISTRY_MAX_BYTES, STORE_MEMORY_PART);
+    const int64_t stored_max = (int64_t)registry_stored_bytes_max(c);
 
     return (struct registry_api_request){
         .place = place,
@@ -139,7 +145,7 @@ bool registry_job_submit(struct registry_core *r, struct core_job *job)
 
 /* ---- lifecycle ---- */
 
-/* Gauges are added up over the cores. Each core reports its share of the bytes, which memory_held() counts too. */
+/* Gauges are added up over the cores. Each core reports its share of the bytes, which the memory budget counts too. */
 static void update_gauges(struct core *c)
 {
     const struct schema_store *s = image_schemas(c->image);

@@ -326,6 +326,7 @@ static void run_ended(struct registry_run *run)
     }
     ASSERT(t->state == RUNNING);
     if (is_complete && run->response.change_count == 0) {
+        t->task.core->memory[MEMORY_SCHEMAS].refusals += run->response.is_store_full;
         registry_audit_denial(t->task.core, &run->caller, t->client_id, &run->response);
         finish(t, run->response.status, buf_view(&run->response.body));
         return;

@@ -47,3 +47,6 @@ void registry_image_changed(struct core *c, const struct image *old);
 void registry_stop(struct core *c);
 void registry_release(struct core *c);
 void registry_free(struct core *c);
+
+/* How large the schema store may be now, by weir.registry.max.bytes and by the memory of this node. */
+size_t registry_stored_bytes_max(const struct core *c);

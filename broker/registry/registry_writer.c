@@ -369,6 +369,7 @@ static void end_step(struct registry_writer *w, const struct step *step, enum er
     if (w->state == SUBMITTED && (e == OK || e == ERR_NOT_LEADER)) {
         respond(w->core, write, KAFKA_NOT_CONTROLLER);
     } else if (e == OK) {
+        w->core->memory[MEMORY_SCHEMAS].refusals += step->response.is_store_full;
         registry_audit_denial(w->core, &write->rq->caller, BYTES_NULL, &step->response);
         respond(w->core, write, KAFKA_NONE);
     } else if (e == ERR_NOT_LEADER) {

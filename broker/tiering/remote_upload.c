@@ -129,7 +129,12 @@ static void start(struct remote_job *j)
         s->mark.offset = stable_end(t->partition);
         s->mark.ms = j->core->wall_ms;
     }
-    if (e == OK) {
+    if (memory_room(&j->core->memory[MEMORY_OBJECT_LISTS]) == 0) {
+        j->core->memory[MEMORY_OBJECT_LISTS].refusals++;
+        remote_job_fail(j,
+                        "the memory for lists of objects is full; raise the node's memory, or "
+                        "shorten retention");
+    } else if (e == OK) {
         read_more(j);
     } else {
         remote_job_fail(j, "out of memory");

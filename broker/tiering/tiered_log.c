@@ -102,6 +102,7 @@ static void step(struct timer *timer)
     struct partition *p = t->partition;
     struct tiered_session *s = t->session;
 
+    tiered_session_charge(t);
     tiered_gate_check_time(t);
     if (s != NULL &&
         (s->must_close || (s->phase == TIERED_LOADED && plog_start(p->log) > s->next.range.end))) {

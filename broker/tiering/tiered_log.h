@@ -70,6 +70,7 @@ struct tiered_session {
     uint64_t map_wait_us;    /* since when a load or commit has been pending, or 0 */
     int64_t missing_offsets; /* offsets in state.range that no object has */
     struct remote_list list; /* from state.range.start to next.range.end */
+    size_t charged_bytes;    /* for the list, to MEMORY_OBJECT_LISTS */
 
     /* While loading. */
     struct remote_pages pages;
@@ -199,6 +200,8 @@ void tiered_job_compare(struct remote_job *j, remote_step *next);
 void tiered_session_open(struct tiered_log *t);
 /* Does nothing if the log has no session. */
 void tiered_session_close(struct tiered_log *t);
+/* Updates the charge for the list of objects, if there is a session. */
+void tiered_session_charge(struct tiered_log *t);
 /* Empties the map of a loaded session, and then closes the session. */
 void tiered_session_drop(struct tiered_log *t);
 /* Ends the import, and takes over the list, which becomes empty. If `found` is NULL, the map's state stays. If `valid_end` is not

@@ -256,6 +256,14 @@ static void map_loaded(void *context, int64_t valid_end)
 {
     struct tiered_log *t = context;
     struct tiered_session *s = t->session;
+
+    if (s->pages.bytes.len >
+        MAX(memory_load_room(&t->partition->core->node->memory), (size_t)REMOTE_PAGE_BYTES_MAX)) {
+        t->partition->core->memory[MEMORY_OBJECT_LISTS].refusals++;
+        tiered_log_report(t, WORK_LOAD, "load the list of objects", "it does not fit in memory");
+        map_lost(t);
+        return;
+    }
     enum err e =
         s->has_state && !s->is_corrupt ? remote_list_load(&s->list, &s->pages, &s->next) : OK;
 
@@ -274,6 +282,7 @@ static void map_loaded(void *context, int64_t valid_end)
     if (t->warnings.other_end != 0 || t->warnings.old_topic_crc != 0) {
         s->next.warnings = t->warnings;
     }
+    tiered_session_charge(t);
     follow_reclaim(t);
     s->valid_end = MIN(valid_end, diverges_at(t));
     s->map_wait_us = 0;
@@ -380,6 +389,19 @@ static void abandon_job(struct tiered_log *t)
     }
 }
 
+void tiered_session_charge(struct tiered_log *t)
+{
+    struct memory_account *a = &t->partition->core->memory[MEMORY_OBJECT_LISTS];
+    struct tiered_session *s = t->session;
+
+    if (s != NULL) {
+        a->bytes -= s->charged_bytes;
+        s->charged_bytes = s->list.cap * sizeof(s->list.at[0]);
+        memory_charge(a, s->charged_bytes);
+        memory_user_holds(a, MEMORY_USER_TOPIC, t->partition->topic, s->charged_bytes);
+    }
+}
+
 void tiered_session_close(struct tiered_log *t)
 {
     struct tiered_session *s = t->session;
@@ -388,6 +410,7 @@ void tiered_session_close(struct tiered_log *t)
         abandon_job(t);
         durable_map_close(s->map);
         remote_list_deinit(&s->list);
+        tiered_session_charge(t);
         buf_deinit(&s->markers);
         buf_deinit(&s->sequences);
         mem_free(s->warning);

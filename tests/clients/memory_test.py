@@ -90,12 +90,12 @@ def more_partitions_than_fit_are_refused():
             "name": name, "num_partitions": partitions, "replication_factor": 1, "configs": []}])["topics"][0]
 
     with Node(f"weir.memory.limit.bytes={LEAST_MIB * MIB}", "weir.cores=1") as node, Client(node.at) as client:
-        assert create(client, "some", 500)["error_code"] == "NONE"
+        assert create(client, "some", 700)["error_code"] == "NONE"
         refused = create(client, "many", 500)
         assert refused["error_code"] == "POLICY_VIOLATION", refused
-        assert "there are 500, and 500 more" in refused["error_message"], refused
+        assert "there are 700, and 500 more" in refused["error_message"], refused
         assert "weir.memory.limit.bytes" in refused["error_message"], refused
-        grown = client.call("create_partitions", 3, topics=[{"name": "some", "count": 1000, "assignments": None}],
+        grown = client.call("create_partitions", 3, topics=[{"name": "some", "count": 1200, "assignments": None}],
                             timeout_ms=10000, validate_only=False)["results"][0]
         assert grown["error_code"] == "POLICY_VIOLATION", grown
         client.delete("some")

@@ -41,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 struct world {
     struct timer_wheel wheel;
     struct core_stats stats;
-    struct groups_memory memory;
+    struct memory_account memory[MEMORY_KIND_COUNT];
     const struct image *image;
     uint64_t now_us;
     int64_t end;
@@ -265,12 +265,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&w, 0, sizeof(w));
     w.image = kept;
     w.now_us = short_us;
-    w.memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&w.wheel, w.now_us);
     struct coordinator_host host = {.context = &w,
                                     .config = config,
                                     .stats = &w.stats,
-                                    .memory = &w.memory,
+                                    .memory = w.memory,
                                     .now_us = now_us,
                                     .wall_ms = wall_ms,
                                     .expiry_now = expiry_now,

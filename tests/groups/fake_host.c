@@ -135,7 +135,6 @@ struct fake_host *fake_host_new(struct arena *arena)
     h->arena = arena;
     h->now_us = START_US;
     h->random = 1;
-    h->memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&h->timers, h->now_us);
     CHECK_OK(config_new(&h->config));
     CHECK_OK(image_edit_new(NULL, &e));
@@ -152,7 +151,9 @@ static void stop(struct fake_host *h)
     groups_free(h->groups);
     h->groups = NULL;
     CHECK_EQ(h->timers.len, 0);
-    CHECK_EQ(h->memory.bytes, 0);
+    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+        CHECK_EQ(h->memory[k].bytes, 0);
+    }
 }
 
 void fake_host_end(struct fake_host *h)
@@ -172,7 +173,8 @@ void fake_start(struct fake_host *h)
     const struct coordinator_host host = {.context = h,
                                           .config = h->config,
                                           .stats = &h->stats,
-                                          .memory = &h->memory,
+                                          .memory = h->memory,
+                                          .reserve = &h->reserve,
                                           .now_us = host_now_us,
                                           .wall_ms = host_wall_ms,
                                           .expiry_now = host_expiry_now,
@@ -511,4 +513,15 @@ struct bytes fake_header(const struct fake_record *r, const char *name)
         }
     }
     return BYTES_NULL;
+}
+
+void fake_memory_limit(struct fake_host *h, size_t state_bytes)
+{
+    memory_budget_init(&h->budget, state_bytes, state_bytes, 1);
+    for (enum memory_kind k = 0; k < MEMORY_KIND_COUNT; k++) {
+        size_t bytes = h->memory[k].bytes;
+
+        memory_account_open(&h->memory[k], state_bytes == SIZE_MAX ? NULL : &h->budget, k);
+        memory_charge(&h->memory[k], bytes);
+    }
 }

@@ -38,7 +38,9 @@ struct fake_host {
     struct arena *arena;
     struct config *config;
     struct core_stats stats;
-    struct groups_memory memory;
+    struct memory_account memory[MEMORY_KIND_COUNT];
+    struct memory_budget budget;
+    struct memory_reserve reserve;
     const struct image *image;
     int64_t image_version;
     struct groups *groups; /* NULL before fake_start() */
@@ -134,3 +136,6 @@ int32_t fake_record_count(struct fake_host *h);
 const struct fake_record *fake_record_last(struct fake_host *h, const struct message_info *key);
 /* The value of a header, BYTES_NULL when it has none of that name. */
 struct bytes fake_header(const struct fake_record *r, const char *name);
+
+/* Gives all state a budget of this size. SIZE_MAX: none, as at first. */
+void fake_memory_limit(struct fake_host *h, size_t state_bytes);

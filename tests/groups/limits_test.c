@@ -355,7 +355,8 @@ static int refused_growths(struct arena *arena, size_t (*bytes_max)(size_t held)
     BEAT(h, .group = "c", .member = "b", .topic = "t");
     share_join(h, "s", "a", names_of(h, 1, 1));
     STREAMS_BEAT(h, .member = "a");
-    h->memory.bytes_max = bytes_max(h->memory.bytes);
+    h->memory[MEMORY_GROUPS].bytes += MIB; /* other groups */
+    fake_memory_limit(h, bytes_max(h->memory[MEMORY_GROUPS].bytes));
 
     CHECK_EQ(BEAT(h, .group = "c", .member = "a", .topic = "t")->error_code, KAFKA_NONE);
     CHECK_EQ(share_join(h, "s", "a", names_of(h, 1, 1)), KAFKA_NONE);
@@ -373,6 +374,7 @@ static int refused_growths(struct arena *arena, size_t (*bytes_max)(size_t held)
         CHECK(errors[i] == KAFKA_NONE || errors[i] == KAFKA_GROUP_MAX_SIZE_REACHED);
         refused += errors[i] != KAFKA_NONE;
     }
+    h->memory[MEMORY_GROUPS].bytes -= MIB;
     end_unharmed(h);
     return refused;
 }

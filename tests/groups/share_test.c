@@ -228,7 +228,7 @@ TEST(share_heartbeats_are_validated)
     CHECK_EQ(partition_count(beat(h, "a", 2, NULL)), 2); /* the response was lost */
     CHECK_EQ(beat(h, "a", 1, NULL)->error_code, KAFKA_FENCED_MEMBER_EPOCH);
     (void)beat(h, "b", -1, NULL);
-    h->memory.bytes_max = 1;
+    fake_memory_limit(h, 1);
     CHECK_EQ(beat(h, "c", 0, "t")->error_code, KAFKA_GROUP_MAX_SIZE_REACHED);
     fake_host_end(h);
 }

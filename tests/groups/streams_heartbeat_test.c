@@ -109,9 +109,9 @@ TEST(a_refused_streams_member_changes_nothing)
     CHECK_STREAMS(h, "42 Topology updates are not supported yet.", .member = "c", .two = true);
     CHECK_STREAMS(h, "42 Topology updates are not supported yet.", .member = "c",
                   .topology_epoch = 1);
-    h->memory.bytes_max = 0;
+    fake_memory_limit(h, 0);
     CHECK_EQ(STREAMS_BEAT(h, .member = "c")->error_code, KAFKA_GROUP_MAX_SIZE_REACHED);
-    h->memory.bytes_max = SIZE_MAX;
+    fake_memory_limit(h, SIZE_MAX);
     fake_set(h, "group.streams.max.size", "2");
     CHECK_STREAMS(h, "81 The streams group has reached its maximum capacity of 2 members.",
                   .member = "c");

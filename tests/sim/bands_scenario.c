@@ -363,7 +363,7 @@ static size_t stored_bytes(const struct bands_stage *s)
     size_t bytes = 0;
 
     for (int i = 0; i < node_core_count(n); i++) {
-        bytes += node_core(n, i)->groups_memory.bytes;
+        bytes += node_core(n, i)->memory[MEMORY_QUEUES].bytes;
     }
     return bytes;
 }

@@ -73,7 +73,7 @@ bool cluster_stage_up(struct cluster_stage *s, int broker)
         .config = b->config,
         .data_dir = bytes_of(data_dir),
         .core_count = (int)sim_random_range(s->random, 1, 3),
-        .memory_bytes = 64 << 20,
+        .memory_bytes = s->memory_bytes > 0 ? s->memory_bytes : 64 << 20,
         .voters = s->voters,
         .voter_count = s->count,
         .clustered = true,

@@ -31,6 +31,7 @@ struct cluster_stage {
     const char *const *settings; /* extra broker settings: name, value, ..., NULL; may be NULL */
     uint32_t pause_us_max;       /* the writers' longest pause after a batch */
     int32_t value_bytes_max;     /* 0: up to 50 */
+    uint64_t memory_bytes;       /* of each broker; 0: 64 MiB */
     const char *user;            /* the login of writers, readers and scripts; NULL: no login */
     struct bucket *bucket;       /* the object store, which the teardown frees; may be NULL */
     /* Before each startup of a broker, to change its settings or its files; may be NULL. */

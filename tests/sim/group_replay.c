@@ -24,7 +24,7 @@ struct replay {
     struct group_world *world;
     struct timer_wheel wheel;
     struct core_stats stats;
-    struct groups_memory memory;
+    struct memory_account memory[MEMORY_KIND_COUNT];
     int64_t end;
     struct groups *groups;
 };
@@ -92,7 +92,7 @@ static void replay_start(struct replay *r, struct group_world *w)
         .context = r,
         .config = w->config,
         .stats = &r->stats,
-        .memory = &r->memory,
+        .memory = r->memory,
         .now_us = replay_now_us,
         .wall_ms = replay_wall_ms,
         .expiry_now = replay_expiry_now,
@@ -108,7 +108,6 @@ static void replay_start(struct replay *r, struct group_world *w)
     memset(r, 0, sizeof(*r));
     r->world = w;
     r->end = w->log_end;
-    r->memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&r->wheel, sim_now(w->sim));
     SCENARIO_CHECK(groups_new(&host, 8, &r->groups) == OK, "no memory");
 }

@@ -247,7 +247,7 @@ static struct coordinator_host host_of(struct group_world *w)
         .context = w,
         .config = w->config,
         .stats = &w->stats,
-        .memory = &w->memory,
+        .memory = w->memory,
         .now_us = host_now_us,
         .wall_ms = host_wall_ms,
         .expiry_now = host_expiry_now,
@@ -386,7 +386,6 @@ struct group_world *group_world_new(struct scenario_run *run)
     w->sim = run->sim;
     w->random = sim_random(run->sim);
     w->check = group_check_new(w);
-    w->memory.bytes_max = SIZE_MAX;
     timer_wheel_init(&w->wheel, sim_now(w->sim));
     SCENARIO_CHECK(config_new(&w->config) == OK, "config");
     SCENARIO_CHECK(image_edit_new(NULL, &e) == OK, "image");

@@ -83,7 +83,7 @@ struct group_world {
     struct sim_random *random;
     struct config *config;
     struct core_stats stats;
-    struct groups_memory memory;
+    struct memory_account memory[MEMORY_KIND_COUNT];
     struct group_trouble trouble;
     struct group_check *check;
 

@@ -264,3 +264,14 @@ enum kafka_error script_try_share_fetch(struct script_client *c, const char *gro
     take_records(r, rs.responses.at[0].partitions.at[0].records, NULL);
     return rs.responses.at[0].partitions.at[0].error_code;
 }
+
+int script_try_coordinator(struct script_client *c, int broker, struct bytes group)
+{
+    const struct find_coordinator_request in = {.coordinator_keys = {&group, 1}};
+    struct find_coordinator_response out;
+
+    return script_try(c, broker, API_FIND_COORDINATOR, &in, &out) &&
+                   out.coordinators.at[0].error_code == KAFKA_NONE
+               ? out.coordinators.at[0].node_id
+               : -1;
+}

@@ -52,3 +52,5 @@ enum kafka_error script_try_join(struct script_client *c, int broker_count, cons
 /* One ShareFetch in a new session, which acknowledges nothing. `next` is ignored. */
 enum kafka_error script_try_share_fetch(struct script_client *c, const char *group,
                                         struct script_reader *r);
+/* Asks this broker for the group's coordinator. Returns -1 if there is no answer or no coordinator. */
+int script_try_coordinator(struct script_client *c, int broker, struct bytes group);

@@ -315,3 +315,38 @@ SCENARIO(tiering_retries_write_nothing_to_the_state_topic, SIM_FEW_SEEDS)
     converge(s);
     end(s);
 }
+
+static void fill_lists(struct stage *s, struct memory_account *others)
+{
+    struct memory_budget *b = &s->cluster.brokers[0].node->memory;
+
+    memory_account_open(others, b, MEMORY_OBJECT_LISTS);
+    memory_charge(others, b->total_bytes);
+}
+
+SCENARIO(tiering_waits_for_memory_for_its_lists, SIM_FEW_SEEDS)
+{
+    struct stage *s =
+        begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {TIERED_FOR_EVER}});
+    struct memory_account others;
+
+    archive(s, 60);
+    const struct memory_account *lists =
+        &tiered_leader(&s->model, 0)->core->memory[MEMORY_OBJECT_LISTS];
+    int64_t uploaded = acked_end(s);
+
+    SCENARIO_CHECK(lists->bytes > 0 && lists->largest.type == MEMORY_USER_TOPIC,
+                   "the list is not counted");
+    fill_lists(s, &others);
+    write_batches(s, 4);
+    WAIT(s, is_failing_with(s, "memory"));
+    SCENARIO_CHECK(local_start(s) == uploaded, "records were uploaded without memory");
+    power_off(s, 0);
+    power_on(s, 0);
+    fill_lists(s, &others);
+    WAIT(s, is_failing_with(s, "does not fit"));
+    memory_account_close(&others);
+    archive(s, 1);
+    converge(s);
+    end(s);
+}

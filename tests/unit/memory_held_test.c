@@ -37,17 +37,16 @@ TEST(buffers_shrink_by_what_is_held_and_grow_again)
     CHECK_OK(node_start(n));
     struct core *c = node_core(n, 0);
     turn(sim, c);
-    CHECK_EQ(c->connections->limits.budget_bytes, 20 * MIB);
-    CHECK(c->groups_memory.bytes_max > 10 * MIB);
-    c->groups_memory.bytes += 50 * MIB;
+    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 20);
+    c->memory[MEMORY_GROUPS].bytes += 50 * MIB;
     turn(sim, c);
-    CHECK_EQ(c->connections->limits.budget_bytes, 10 * MIB);
-    c->groups_memory.bytes += 50 * MIB;
+    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 10);
+    c->memory[MEMORY_GROUPS].bytes += 50 * MIB;
     turn(sim, c);
-    CHECK_EQ(c->connections->limits.budget_bytes, 4 * MIB);
-    c->groups_memory.bytes -= 100 * MIB;
+    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 4);
+    c->memory[MEMORY_GROUPS].bytes -= 100 * MIB;
     turn(sim, c);
-    CHECK_EQ(c->connections->limits.budget_bytes, 20 * MIB);
+    CHECK_EQ((c->connections->limits.budget_bytes + MIB / 2) / MIB, 20);
 
     node_stop_begin(n);
     sim_run_for(sim, SECOND_US);

@@ -14,7 +14,6 @@ static struct core *bare_core(struct arena *arena, struct env *env)
 
     CHECK(c != NULL);
     c->env = env;
-    c->groups_memory.bytes_max = 1 << 20;
     return c;
 }
 
@@ -30,7 +29,7 @@ static void check_empty(struct core *c)
 {
     CHECK_EQ(share_session_count(c), 0);
     CHECK_EQ(c->stats.share_sessions, 0);
-    CHECK_EQ(c->groups_memory.bytes, 0);
+    CHECK_EQ(c->memory[MEMORY_SESSIONS].bytes, 0);
     share_sessions_free(c);
 }
 
@@ -42,12 +41,12 @@ TEST(a_session_takes_its_memory_to_the_new_core)
     struct share_session *s = share_session_open(from, GROUP, MEMBER, &watches);
 
     CHECK(s != NULL && share_session_resize(s, 3));
-    size_t bytes = from->groups_memory.bytes;
+    size_t bytes = from->memory[MEMORY_SESSIONS].bytes;
     close_watches_move(NULL, &watches);
     check_empty(from);
     close_watches_move(to, &watches);
     CHECK(share_session_find(to, GROUP, MEMBER) == s && s->count == 3);
-    CHECK_EQ(to->groups_memory.bytes, bytes);
+    CHECK_EQ(to->memory[MEMORY_SESSIONS].bytes, bytes);
     share_session_drop(s);
     CHECK(list_empty(&watches));
     check_empty(to);

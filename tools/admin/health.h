@@ -5,6 +5,7 @@
  *     controller  the metadata quorum has no leader
  *     node        a node is down, unreachable from here, has not joined yet, or does not follow the metadata
  *     disk        a disk is almost full
+ *     memory      a kind of state has almost used up its memory, or coordinators do not fit
  *     voter       a voter of the metadata quorum does not replicate
  *     storage     replicas on a node are corrupt, inconsistent, or cannot be written
  *     queue       share groups are stopped or lose dead letters; the finding begins with the reason (protocol/queue_stop.h)
@@ -24,7 +25,7 @@
 #include "tools/admin/nodes.h"
 #include "tools/cli/findings.h"
 
-/* Runs the checks controller, node, disk, storage, queue and voter. */
+/* Runs the checks controller, node, disk, memory, storage, queue and voter. */
 void health_check_nodes(struct findings *f, const struct cluster_nodes *n);
 /* True if health_check_nodes() has reported an inconsistent replica of this partition. */
 bool health_is_inconsistent(const struct cluster_nodes *n, struct bytes topic, int32_t partition);

@@ -245,6 +245,19 @@ static void check_queues(struct findings *f, int32_t node,
         "turn validation off on the dead-letter topic that 'weir share status' names");
 }
 
+static void check_memory(struct findings *f, int32_t node, struct string_array problems)
+{
+    for (int32_t i = 0; i < problems.len; i++) {
+        finding_add(f, &(struct finding){
+                           .check = "memory",
+                           .wrong = true,
+                           .what = arena_format(f->cli->arena, "node %d: %.*s", node,
+                                                BYTES_ARG(problems.at[i])),
+                           .advice = BYTES("fix the client or delete what is unused, or raise the "
+                                           "container's memory or weir.memory.limit.bytes")});
+    }
+}
+
 /* Also detects a node that has not joined its cluster: it responds to ApiVersions, but to no other request. */
 static void check_storage(struct findings *f, const struct cluster_nodes *all,
                           const struct cluster_node *n)
@@ -278,6 +291,7 @@ static void check_storage(struct findings *f, const struct cluster_nodes *all,
         }
         check_queues(f, n->id, &rs.results.at[i]);
     }
+    check_memory(f, n->id, rs.weir_memory_problems);
 }
 
 /* ---- the metadata quorum ---- */

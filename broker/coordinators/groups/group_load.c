@@ -13,7 +13,7 @@
 #include "broker/coordinators/groups/groups_internal.h"
 #include "broker/coordinators/groups/offsets/offsets_pending.h"
 
-enum { SLOTS_FIRST = 1024 };
+enum { SLOTS_FIRST = 1024, RECORDS_KEPT_MAX = 256 };
 
 #define NO_SLOT UINT32_MAX
 
@@ -173,7 +173,10 @@ enum err groups_load_end(struct groups *g)
         }
     }
     l->count = l->key_count = l->guess = 0;
-    if (l->slots != NULL) {
+    if (l->cap > RECORDS_KEPT_MAX &&
+        memory_pressure(&g->base.host.memory[MEMORY_OFFSETS]) != MEMORY_PRESSURE_NONE) {
+        group_load_free(l); /* all coordinators of the node may be loading */
+    } else if (l->slots != NULL) {
         memset(l->slots, 0, l->slot_count * sizeof(*l->slots));
     }
     return e;

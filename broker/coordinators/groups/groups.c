@@ -2,11 +2,10 @@
  *
  * WHY      What a coordinator does with calls, records and the log is written once for all kinds
  *          (broker/coordinators/coordinator.c); here it is told of groups.
- * OWNER    One core. LIMITS host.memory: past it no new group or member comes in.
+ * OWNER    One core. LIMITS broker/core/memory_reserve.h.
  */
 #include "broker/coordinators/groups/groups.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "broker/coordinators/groups/classic/classic_internal.h"
 #include "broker/coordinators/groups/groups_internal.h"
@@ -15,10 +14,8 @@
 #include "broker/coordinators/groups/share/share.h"
 #include "broker/coordinators/groups/share/share_queues.h"
 
-enum {
-    FULL_LOG_US = 60 * 1000 * 1000,
-    GROWTH_PART = 4, /* of the memory limit */
-};
+/* Estimates, without names and subscriptions. */
+enum { GROUP_BYTES = 700, MEMBER_BYTES = 700 };
 
 /* ---- groups ---- */
 
@@ -94,7 +91,7 @@ static void group_free(struct groups *g, struct group *group)
 {
     group_drop_type(g, group);
     list_remove(&g->non_share, &group->non_share_link);
-    offsets_deinit(group);
+    offsets_deinit(g, group);
     group_copy_free(group->id);
     mem_counted_free(group);
     g->base.host.stats->groups--;
@@ -249,6 +246,8 @@ void groups_loaded(struct groups *g, int64_t end_offset)
     {
         struct group *group = CONTAINER_OF(link, struct group, link);
 
+        memory_user_holds(&g->base.host.memory[MEMORY_OFFSETS], MEMORY_USER_GROUP, group->id,
+                          (size_t)group->offsets.count * OFFSET_BYTES);
         group->type->loaded(g, group);
     }
     share_queues_follow(g, NULL);
@@ -265,30 +264,21 @@ bool groups_is_loading(const struct groups *g)
 
 /* ---- memory ---- */
 
-bool groups_are_full(struct groups *g)
+bool groups_refuse_group(struct groups *g, struct bytes id)
 {
-    struct groups_memory *m = g->base.host.memory;
-    uint64_t now_us = groups_now_us(g);
+    return !coordinator_admits(&g->base, MEMORY_GROUPS, GROWTH_NEW_ID, GROUP_BYTES + id.len);
+}
 
-    if (m->bytes <= m->bytes_max) {
-        return false;
-    }
-    if (m->told_us == 0 || now_us - m->told_us > FULL_LOG_US) {
-        m->told_us = MAX(now_us, (uint64_t)1);
-        log_warn("no memory for new groups and members",
-                 "held_mib=%zu allowed_mib=%zu do=\"raise the container's memory or "
-                 "weir.memory.limit.bytes, or delete groups\"",
-                 m->bytes >> 20, m->bytes_max >> 20);
-    }
-    return true;
+bool groups_refuse_member(struct groups *g, bool group_exists, size_t bytes)
+{
+    return !coordinator_admits(&g->base, MEMORY_GROUPS, group_exists ? GROWTH_ENTRY : GROWTH_NEW_ID,
+                               bytes + MEMBER_BYTES + (group_exists ? 0 : GROUP_BYTES));
 }
 
 bool groups_refuse_growth(struct groups *g, size_t before, size_t after)
 {
-    const struct groups_memory *m = g->base.host.memory;
-
-    return after > before && groups_are_full(g) &&
-           m->bytes - m->bytes_max > m->bytes_max / GROWTH_PART;
+    return after > before &&
+           !coordinator_admits(&g->base, MEMORY_GROUPS, GROWTH_WORK, after - before);
 }
 
 /* ---- small things ---- */

@@ -239,12 +239,13 @@ bool group_record_is_commit(struct bytes key);
 /* For all that groups keep: cleared, and counted in host.memory. It goes with mem_counted_free(). NULL: no memory. */
 static inline void *group_take(struct groups *g, size_t bytes)
 {
-    return mem_counted_alloc(&g->base.host.memory->bytes, bytes);
+    return mem_counted_alloc(&g->base.host.memory[MEMORY_GROUPS].bytes, bytes);
 }
-/* True: no new group or member may come in. The log says what to do about it. */
-bool groups_are_full(struct groups *g);
-/* True if a member's subscription must not grow from `before` to `after` bytes. Subscriptions grow in ordinary rebalances, so existing
- * members may exceed the memory limit by a quarter. */
+/* These return true if there is no memory: for a new group without members, */
+bool groups_refuse_group(struct groups *g, struct bytes id);
+/* for a new member whose names and subscription take `bytes`, */
+bool groups_refuse_member(struct groups *g, bool group_exists, size_t bytes);
+/* or for a subscription or an assignment that grows from `before` to `after` bytes. */
 bool groups_refuse_growth(struct groups *g, size_t before, size_t after);
 #define GROUPS_NO_MEMORY                                                                 \
     BYTES(                                                                               \

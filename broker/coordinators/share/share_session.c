@@ -66,7 +66,7 @@ static size_t session_bytes(const struct share_session *s)
 static void session_attach(struct share_session *s, struct core *c)
 {
     s->core = c;
-    c->groups_memory.bytes += session_bytes(s);
+    memory_charge(&c->memory[MEMORY_SESSIONS], session_bytes(s));
     c->stats.share_sessions++;
     map_add(&c->share_sessions->by_name, hash_of(c->share_sessions, s->group, s->member), &s->link);
 }
@@ -96,7 +96,7 @@ static void session_free(struct share_session *s)
         share_call_end(&s->release);
         mem_free(s->release.parts);
     }
-    s->core->groups_memory.bytes -= session_bytes(s);
+    memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     detached_free(s);
 }
 
@@ -208,11 +208,16 @@ static void connection_closed(struct core *c, struct close_watch *w)
 
 /* ---- lifecycle ---- */
 
-static void *session_alloc(const struct core *c, size_t bytes)
+static void *session_alloc(struct core *c, struct bytes group, size_t bytes)
 {
-    const struct groups_memory *memory = &c->groups_memory;
+    struct memory_account *memory = &c->memory[MEMORY_SESSIONS];
 
-    return memory->bytes + bytes > memory->bytes_max ? NULL : mem_zalloc(1, bytes);
+    if (bytes > memory_room(memory)) {
+        memory->refusals++;
+        return NULL;
+    }
+    memory_user_adds(memory, MEMORY_USER_GROUP, group, bytes);
+    return mem_zalloc(1, bytes);
 }
 
 static struct share_sessions *sessions_of(struct core *c)
@@ -249,7 +254,7 @@ static void connection_moved(struct core *to, struct close_watch *w)
     }
     session_unlist(s);
     fetches_end(s); /* the fetches of other connections */
-    s->core->groups_memory.bytes -= session_bytes(s);
+    memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     s->core = NULL;
 }
 
@@ -258,7 +263,7 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
 {
     struct share_sessions *all = sessions_of(c);
     struct share_session *s =
-        all == NULL ? NULL : session_alloc(c, sizeof(*s) + group.len + member.len);
+        all == NULL ? NULL : session_alloc(c, group, sizeof(*s) + group.len + member.len);
 
     if (s == NULL) {
         return NULL;
@@ -277,16 +282,16 @@ struct share_session *share_session_open(struct core *c, struct bytes group, str
 bool share_session_resize(struct share_session *s, int32_t count)
 {
     struct share_partition_id *partitions =
-        session_alloc(s->core, (size_t)count * sizeof(*partitions) + 1);
+        session_alloc(s->core, s->group, (size_t)count * sizeof(*partitions) + 1);
 
     if (partitions == NULL) {
         return false;
     }
-    s->core->groups_memory.bytes -= session_bytes(s);
+    memory_release(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     mem_free(s->partitions);
     s->partitions = partitions;
     s->count = count;
-    s->core->groups_memory.bytes += session_bytes(s);
+    memory_charge(&s->core->memory[MEMORY_SESSIONS], session_bytes(s));
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* broker/coordinators/share/share_session.h: share sessions: the partitions that a member reads from this broker.
  *
  * A session is identified by group and member. It lives on the core of the connection that opened it. When that connection closes,
- * the session ends and the member's locks are released. Its memory is charged to the core's group memory. All functions run on the
+ * the session ends and the member's locks are released. Its memory is charged to MEMORY_SESSIONS. All functions run on the
  * session's core.
  *
  * A session moves to another core with its connection. During the move, a request on another connection does not find it.

@@ -136,6 +136,17 @@ static enum kafka_error check(const struct txn *one, const struct adding *a)
     return txn_is_prepared(one) ? KAFKA_CONCURRENT_TRANSACTIONS : KAFKA_NONE;
 }
 
+static bool has_memory(struct txns *t, const struct adding *a)
+{
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < a->topics->len; i++) {
+        bytes += sizeof(struct txn_topic) + a->topics->at[i].name.len +
+                 (size_t)MAX(a->topics->at[i].partitions.len, 0) * sizeof(int32_t);
+    }
+    return coordinator_admits(&t->base, MEMORY_TRANSACTIONS, GROWTH_WORK, bytes);
+}
+
 static enum kafka_error add(struct txns *t, struct txn *one, const struct adding *a)
 {
     enum kafka_error error = a->id.len == 0 ? KAFKA_INVALID_REQUEST : check(one, a);
@@ -146,6 +157,9 @@ static enum kafka_error add(struct txns *t, struct txn *one, const struct adding
     bool ongoing = one->value.transaction_status == TXN_ONGOING;
     if (ongoing && has_all(one, a)) {
         return KAFKA_NONE;
+    }
+    if (!has_memory(t, a)) {
+        return KAFKA_COORDINATOR_LOAD_IN_PROGRESS; /* retried while other transactions end */
     }
     struct transaction_log_value v = txn_value(t, one);
     v.transaction_last_update_timestamp_ms = txns_wall_ms(t);

@@ -88,7 +88,8 @@ void txn_init_producer(struct txns *t, struct coordinator_call *c)
         return;
     }
     if (one == NULL) {
-        if (t->base.host.memory->bytes > t->base.host.memory->bytes_max) {
+        if (!coordinator_admits(&t->base, MEMORY_TRANSACTIONS, GROWTH_NEW_ID,
+                                sizeof(*one) + in->transactional_id.len)) {
             answer(t, one, c, KAFKA_COORDINATOR_NOT_AVAILABLE);
         } else {
             begin(t, one, c);

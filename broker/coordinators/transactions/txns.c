@@ -3,7 +3,7 @@
  * FORMAT   key:   int16 0, TransactionLogKey
  *          value: int16 1, TransactionLogValue; null for a tombstone, which deletes the id
  *          This is Kafka's format. The header weir.age_ms holds the time of the id's last change (coordinator_stamp_header()).
- * OWNER    One core. Once host.memory is over its limit, new transactional ids are rejected.
+ * OWNER    One core. broker/core/memory_reserve.h limits new transactional ids.
  */
 #include "broker/coordinators/transactions/txns_internal.h"
 
@@ -86,7 +86,7 @@ static int64_t txns_stamp_ms(const struct txns *t)
 
 static void *take_memory(struct txns *t, size_t bytes)
 {
-    return mem_counted_alloc(&t->base.host.memory->bytes, bytes);
+    return mem_counted_alloc(&t->base.host.memory[MEMORY_TRANSACTIONS].bytes, bytes);
 }
 
 static struct txn *txn_new(struct txns *t, struct bytes id)

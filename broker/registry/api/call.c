@@ -228,14 +228,18 @@ bool rest_has_room(struct rest_call *x, size_t bytes)
 {
     int64_t max = x->request->stored_bytes_max;
 
-    return max <= 0 || schema_store_bytes(x->store) + bytes <= (uint64_t)max ||
-           rest_refuse(x, REST_TOO_LARGE,
-                       "The registry is full: it may hold %" PRId64
-                       " bytes. Delete unused "
-                       "subjects permanently, or raise %s",
-                       max,
-                       x->request->memory_limits_store ? "the memory limit of the nodes"
-                                                       : "weir.registry.max.bytes");
+    if (max <= 0 || schema_store_bytes(x->store) + bytes <= (uint64_t)max) {
+        return true;
+    }
+    (void)rest_refuse(x, REST_TOO_LARGE,
+                      "The registry is full: it may hold %" PRId64
+                      " bytes. Delete unused "
+                      "subjects permanently, or raise %s",
+                      max,
+                      x->request->memory_limits_store ? "the memory limit of the nodes"
+                                                      : "weir.registry.max.bytes");
+    x->response->is_store_full = true;
+    return false;
 }
 
 bool rest_change_setting(struct rest_call *x, enum schema_setting_kind kind, struct bytes scope,

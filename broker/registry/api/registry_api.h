@@ -72,7 +72,8 @@ struct registry_api_response {
     int32_t error_code; /* as in the body; 0 for success */
     struct buf body;    /* JSON, except for the routes that return a bare schema */
 
-    bool lacks_memory; /* the request failed, and may succeed with a larger work_bytes_max */
+    bool lacks_memory;  /* the request failed, and may succeed with a larger work_bytes_max */
+    bool is_store_full; /* the request was refused because of stored_bytes_max */
 
     /* To be committed together and in this order. Only on the controller, and only on success. They may point into the
      * store that was passed, so keep it until they are encoded. */

@@ -12,7 +12,6 @@
 #include "schema/alter_mirrors.h"
 #include "schema/create_link.h"
 #include "schema/create_partitions.h"
-#include "schema/find_coordinator.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
 #include "tests/sim/everything/link_schemas.h"
@@ -235,19 +234,6 @@ static void try_end(struct world *w, struct links *l)
                   out.error_code == KAFKA_NONE;
 }
 
-/* Returns -1 if the broker does not say. */
-static int find_coordinator(struct script_client *c, int broker)
-{
-    struct bytes group = GROUP;
-    struct find_coordinator_response out;
-
-    return script_try(c, broker, API_FIND_COORDINATOR,
-                      &(struct find_coordinator_request){.coordinator_keys = {&group, 1}}, &out) &&
-                   out.coordinators.at[0].error_code == KAFKA_NONE
-               ? out.coordinators.at[0].node_id
-               : -1;
-}
-
 static void try_commit(struct links *l)
 {
     struct offset_commit_request_partition partition = {.committed_offset = l->acked[0].end,
@@ -260,7 +246,8 @@ static void try_commit(struct links *l)
     offset_commit_request_init(&in);
     in.group_id = GROUP;
     in.topics = (struct offset_commit_request_topics){&topic, 1};
-    if (script_try(l->writer, find_coordinator(l->writer, 0), API_OFFSET_COMMIT, &in, &out) &&
+    if (script_try(l->writer, script_try_coordinator(l->writer, 0, GROUP), API_OFFSET_COMMIT, &in,
+                   &out) &&
         out.topics.at[0].partitions.at[0].error_code == KAFKA_NONE) {
         l->committed = partition.committed_offset;
     }
@@ -423,9 +410,10 @@ static void verify_group(struct world *w, const struct links *l)
         .group_id = GROUP, .member_epoch = -1, .topics.len = -1};
     struct offset_fetch_response out;
 
-    for (int i = 0; !script_try(w->admin, find_coordinator(w->admin, 0), API_OFFSET_FETCH,
-                                &(struct offset_fetch_request){.groups = {&group, 1}}, &out) ||
-                    out.groups.at[0].error_code != KAFKA_NONE;
+    for (int i = 0;
+         !script_try(w->admin, script_try_coordinator(w->admin, 0, GROUP), API_OFFSET_FETCH,
+                     &(struct offset_fetch_request){.groups = {&group, 1}}, &out) ||
+         out.groups.at[0].error_code != KAFKA_NONE;
          i++) {
         SCENARIO_CHECK(i < REQUEST_TRIES, "without faults, a group has no coordinator");
         script_sleep(w->admin, SECOND_US / 2);

@@ -9,7 +9,8 @@ extern const struct part settings_part, levels_part, logins_part, switches_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
     validation_part, links_part, reassignments_part, fetch_memory_part, stalls_part, splits_part,
     restarts_part, outages_part, derived_files_part, full_disks_part, bit_flips_part,
-    new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part;
+    new_disks_part, histories_part, replicas_part, health_part, restore_part, redrive_part,
+    memory_part;
 
 #define NEMESIS(kind) .nemesis = 1U << NEMESIS_##kind
 
@@ -31,6 +32,7 @@ const struct part_row part_rows[] = {
     {.name = "levels",         .percent = 100, .part = &levels_part},
     {.name = "logins",         .percent = 60,  .part = &logins_part, .excludes = "level_0"},
     {.name = "switches",       .percent = 15,  .part = &switches_part, .excludes = "level_0"},
+    {.name = "memory",         .percent = 100, .part = &memory_part},
     {.name = "stream",         .percent = 100, .part = &stream_part},
     {.name = "idle",           .percent = 60,  .part = &idle_part},
     {.name = "compaction",     .percent = 50,  .part = &compaction_part},

@@ -401,8 +401,10 @@ void group_join(struct groups *g, struct coordinator_call *c)
         refuse_join(g, NULL, c, KAFKA_INCONSISTENT_GROUP_PROTOCOL, BYTES(""));
         return;
     }
-    if ((comes_new(g, in) && groups_are_full(g)) ||
-        groups_refuse_growth(g, stored_bytes(g, in), classic_metadata_bytes(&in->protocols))) {
+    if (comes_new(g, in)
+            ? groups_refuse_member(g, known != NULL, join_group_request_size(in, c->version))
+            : groups_refuse_growth(g, stored_bytes(g, in),
+                                   classic_metadata_bytes(&in->protocols))) {
         refuse_join(g, NULL, c, KAFKA_GROUP_MAX_SIZE_REACHED, BYTES(""));
         return;
     }

@@ -66,17 +66,35 @@ static void reason_forget(struct classic_group *cg)
     cg->reason = BYTES_NULL;
 }
 
-static void give_up(struct groups *g, struct group *group)
+static void give_up(struct groups *g, struct group *group, enum kafka_error error)
 {
     list_for_each (&group->classic->members, link) {
         struct classic_member *m = CONTAINER_OF(link, struct classic_member, link);
 
         if (m->sync != NULL) {
-            classic_sync_refuse(g, m, KAFKA_UNKNOWN_SERVER_ERROR);
+            classic_sync_refuse(g, m, error);
             classic_session_start(g, m);
         }
     }
     classic_prepare(g, group, BYTES("the assignments were too large to store"));
+}
+
+static bool has_memory(struct groups *g, const struct classic_group *cg,
+                       const struct sync_group_request_assignments *said)
+{
+    size_t before = 0, after = 0, subscriptions = 0;
+
+    list_for_each (&cg->members, link) {
+        const struct classic_member *m = CONTAINER_OF(link, const struct classic_member, link);
+
+        before += m->assignment.len;
+        subscriptions += classic_metadata(m).len;
+    }
+    for (int32_t i = 0; i < said->len; i++) {
+        after += said->at[i].assignment.len;
+    }
+    return subscriptions + after <= coordinator_bytes_max(&g->base, SIZE_MAX) &&
+           !groups_refuse_growth(g, before, after);
 }
 
 /* The leader has spoken. */
@@ -85,9 +103,13 @@ static void stable(struct groups *g, struct group *group,
 {
     struct classic_group *cg = group->classic;
 
+    if (!has_memory(g, cg, said)) {
+        give_up(g, group, KAFKA_GROUP_MAX_SIZE_REACHED);
+        return;
+    }
     assign_all(g, group, said);
     if (!classic_put(g, group, cg->reason, pause_ms(g, cg))) {
-        give_up(g, group);
+        give_up(g, group, KAFKA_UNKNOWN_SERVER_ERROR);
         return;
     }
     classic_state_set(g, cg, CLASSIC_STABLE);

@@ -403,6 +403,7 @@ void group_consumer_heartbeat(struct groups *g, struct coordinator_call *c)
                               .join = b.in->member_epoch == EPOCH_JOIN};
     struct group_refusal why;
 
+    a.request_bytes = a.join ? consumer_group_heartbeat_request_size(b.in, c->version) : 0;
     /* The room is checked before the group is created, and again if an upgrade has brought members into it. */
     if (refuse_unsound(&b) || refuse_full(&b, group_find(g, b.in->group_id), &a) ||
         !group_get(&b)) {

@@ -16,7 +16,7 @@
 
 /* An assignment needs memory for each pair of a member and a topic that it reads. Members cannot be refused for that, because a regular
  * expression matches more as topics are created. So it has an arena of its own, and a lack of memory affects only its group. */
-enum { PLAN_BYTES_MAX = 256 << 20 };
+enum { PLAN_BATCHES = 4 }; /* the arena's limit, in batches of the largest size */
 
 /* ---- topics that are read ---- */
 
@@ -238,7 +238,6 @@ static bool plan_make(struct groups *g, const struct group *group, struct plan *
     struct arena *a = &p->arena;
     int32_t count = (int32_t)group->consumer->base.members.len;
 
-    p->topics = topics_read(g, group, by_topic_id);
     p->members = ARENA_ARRAY(a, struct consumer_member *, count);
     p->group.members = ARENA_ARRAY(a, struct assignor_member, count);
     struct assignor_topic *topics = ARENA_ARRAY(a, struct assignor_topic, p->topics.len);
@@ -294,8 +293,17 @@ void consumer_target_compute(struct groups *g, struct group *group)
 {
     struct consumer_group *cg = group->consumer;
     struct plan p = {0};
+    size_t partitions = 0;
 
-    arena_init(&p.arena, PLAN_BYTES_MAX);
+    p.topics = topics_read(g, group, by_topic_id);
+    for (int32_t i = 0; i < p.topics.len; i++) {
+        partitions += (size_t)p.topics.at[i]->partition_count;
+    }
+    if (epoch_refuses_target(g, &cg->base, partitions)) {
+        return; /* the next heartbeat tries again */
+    }
+    arena_init(&p.arena,
+               PLAN_BATCHES * coordinator_bytes_max(&g->base, COORDINATOR_BATCH_BYTES_MAX));
     if (plan_make(g, group, &p) && consumer_assignor(g, group)->assign(&p.group, &p.arena) == OK) {
         plan_put(g, group, &p);
         consumer_put_target_epoch(g, group, cg->base.epoch, groups_wall_ms(g));

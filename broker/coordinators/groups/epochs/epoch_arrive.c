@@ -37,7 +37,7 @@ struct group_refusal epoch_check_room(struct groups *g, const struct epoch_group
     if (!a->join || (eg != NULL && epoch_find_sender(g, eg, a) != NULL)) {
         return ACCEPTED;
     }
-    if (groups_are_full(g)) {
+    if (groups_refuse_member(g, eg != NULL, a->request_bytes)) {
         return (struct group_refusal){KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY};
     }
     if (eg == NULL) {

@@ -292,3 +292,16 @@ enum kafka_error epoch_check_fetch(const struct groups *g, const struct epoch_gr
     }
     return m->epoch == member_epoch ? KAFKA_NONE : KAFKA_STALE_MEMBER_EPOCH;
 }
+
+bool epoch_refuses_target(struct groups *g, const struct epoch_group *eg, size_t count)
+{
+    enum { OVERHEAD_BYTES = 48 }; /* of a holder, in the allocator and the map */
+    const size_t part_bytes =
+        sizeof(struct holder) + OVERHEAD_BYTES + 2 * sizeof(struct group_part);
+    size_t before = 0;
+
+    list_for_each (&eg->members, link) {
+        before += (size_t)epoch_member_of(link)->target.len;
+    }
+    return groups_refuse_growth(g, before * part_bytes, count * part_bytes);
+}

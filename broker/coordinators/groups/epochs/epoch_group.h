@@ -176,9 +176,10 @@ struct epoch_arrival {
     struct bytes member_id, instance_id; /* instance_id is null for a dynamic member */
     int32_t epoch;
     struct epoch_owned owned;
-    bool join;      /* the request has member epoch 0 */
-    bool classic;   /* the request is a JoinGroup, which has no epoch to check */
-    bool restarted; /* the member that has this instance id no longer runs */
+    size_t request_bytes; /* of a join: an estimate of what the member brings */
+    bool join;            /* the request has member epoch 0 */
+    bool classic;         /* the request is a JoinGroup, which has no epoch to check */
+    bool restarted;       /* the member that has this instance id no longer runs */
 };
 
 /* Finds the sender by instance id, or by member id if the request has no instance id. Returns NULL if there is no such member. */
@@ -212,3 +213,5 @@ void epoch_rebalance_watch(struct groups *g, struct epoch_member *m);
 void epoch_target_update(struct groups *g, struct epoch_group *eg);
 /* Call when the last member has left, so that the next member gets its target without waiting. */
 void epoch_target_reset(struct groups *g, struct epoch_group *eg);
+/* Returns true if there is no memory for a target assignment of `count` partitions or tasks. The old target then stays. */
+bool epoch_refuses_target(struct groups *g, const struct epoch_group *eg, size_t count);

@@ -18,6 +18,9 @@
 /* Metadata in so many bytes stays where it is, however short the next one is. */
 enum { METADATA_KEPT_BYTES = 64, METADATA_SHRINK = 4, VALUE_VERSION = 0 };
 
+/* The first bucket array of a map. Larger arrays fit in the overhead that is counted for each offset. */
+enum { MAP_BYTES = 144 };
+
 /* ---- finding ---- */
 
 static bool has_name(const struct map_link *link, const void *name)
@@ -129,7 +132,7 @@ static struct offsets_topic *topic_get(struct groups *g, struct group *group, st
     if (t != NULL) {
         return t;
     }
-    t = group_take(g, sizeof(*t) + name.len);
+    t = offsets_take(g, sizeof(*t) + name.len);
     if (t == NULL) {
         return NULL;
     }
@@ -141,12 +144,18 @@ static struct offsets_topic *topic_get(struct groups *g, struct group *group, st
     return t;
 }
 
-static void topic_drop_if_empty(struct group *group, struct offsets_topic *t)
+static void topic_free(struct groups *g, struct offsets_topic *t)
+{
+    g->base.host.memory[MEMORY_OFFSETS].bytes -= t->partitions.buckets == NULL ? 0 : MAP_BYTES;
+    map_deinit(&t->partitions);
+    mem_counted_free(t);
+}
+
+static void topic_drop_if_empty(struct groups *g, struct group *group, struct offsets_topic *t)
 {
     if (t->partitions.len == 0) {
         map_remove(&group->offsets.topics, &t->link);
-        map_deinit(&t->partitions);
-        mem_counted_free(t);
+        topic_free(g, t);
     }
 }
 
@@ -166,7 +175,7 @@ static struct committed_offset *partition_get(struct groups *g, struct group *gr
     if (old != NULL && metadata_fits(old, metadata_len)) {
         return old;
     }
-    struct committed_offset *o = group_take(g, sizeof(*o) + metadata_len);
+    struct committed_offset *o = offsets_take(g, sizeof(*o) + metadata_len);
     if (o == NULL) {
         return NULL;
     }
@@ -177,7 +186,12 @@ static struct committed_offset *partition_get(struct groups *g, struct group *gr
         mem_counted_free(old);
     }
     *o = (struct committed_offset){.partition = partition, .metadata_max = (uint32_t)metadata_len};
+    bool had_buckets = t->partitions.buckets != NULL;
+
     map_add(&t->partitions, hash_of(g, partition), &o->link);
+    if (!had_buckets && t->partitions.buckets != NULL) {
+        g->base.host.memory[MEMORY_OFFSETS].bytes += MAP_BYTES;
+    }
     return o;
 }
 
@@ -191,7 +205,7 @@ static void forget(struct groups *g, const struct offset_commit_key *key)
         map_remove(&t->partitions, &o->link);
         mem_counted_free(o);
         group->offsets.count--;
-        topic_drop_if_empty(group, t);
+        topic_drop_if_empty(g, group, t);
     }
 }
 
@@ -222,7 +236,7 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     }
     struct committed_offset *o = partition_get(g, group, t, key->partition, value->metadata.len);
     if (o == NULL) {
-        topic_drop_if_empty(group, t);
+        topic_drop_if_empty(g, group, t);
         return ERR_NOMEM;
     }
     o->topic_id = value->topic_id;
@@ -238,7 +252,7 @@ enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
     return OK;
 }
 
-void offsets_deinit(struct group *group)
+void offsets_deinit(struct groups *g, struct group *group)
 {
     map_for_each(&group->offsets.topics, topic_link)
     {
@@ -248,8 +262,7 @@ void offsets_deinit(struct group *group)
         {
             mem_counted_free(CONTAINER_OF(link, struct committed_offset, link));
         }
-        map_deinit(&t->partitions);
-        mem_counted_free(t);
+        topic_free(g, t);
     }
     map_deinit(&group->offsets.topics);
     group->offsets.count = 0;

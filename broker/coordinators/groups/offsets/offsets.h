@@ -12,8 +12,11 @@
 #include "broker/coordinators/groups/groups_internal.h"
 #include "schema/group_records.h"
 
+/* About what a committed offset takes without its metadata, and a topic of a group without its name. */
+enum { OFFSET_BYTES = 104, OFFSETS_TOPIC_BYTES = 272 };
+
 /* Frees all; writes nothing. */
-void offsets_deinit(struct group *group);
+void offsets_deinit(struct groups *g, struct group *group);
 /* The OffsetCommit record: makes a classic group without members if there is none. */
 enum err offsets_apply(struct groups *g, const struct offset_commit_key *key,
                        const struct offset_commit_value *value, int64_t stamp_ms);

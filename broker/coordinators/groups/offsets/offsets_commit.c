@@ -11,7 +11,8 @@
  *          copy cannot undo a commit after a failover. An offset below one that a client has committed gets OFFSET_OUT_OF_RANGE.
  *          An unchanged offset is written only now and then, so that it does not expire.
  * LIMITS   offset.metadata.max.bytes counts UTF-16 units, as Kafka does; REQUEST_RECORDS_BYTES_MAX for all records
- *          of a request, INVALID_COMMIT_OFFSET_SIZE beyond.
+ *          of a request, INVALID_COMMIT_OFFSET_SIZE beyond. Without memory, a new group gets GROUP_MAX_SIZE_REACHED. In an existing
+ *          group only the partitions that need more memory fail, with INVALID_COMMIT_OFFSET_SIZE.
  */
 #include "broker/coordinators/groups/offsets/offsets_internal.h"
 #include "broker/image/cluster_links.h"
@@ -41,6 +42,7 @@ struct commit {
     int64_t now_ms;
     size_t valid;         /* partitions that exist */
     size_t records_bytes; /* at most */
+    size_t growth_bytes;  /* of the committed offsets in memory */
     int32_t metadata_max;
 };
 
@@ -156,7 +158,7 @@ static enum kafka_error as_caller_knows(const struct commit *c, enum kafka_error
 
 static enum kafka_error check_group(struct commit *c)
 {
-    if (c->records_bytes > REQUEST_RECORDS_BYTES_MAX) {
+    if (c->records_bytes > coordinator_bytes_max(&c->g->base, REQUEST_RECORDS_BYTES_MAX)) {
         return KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     }
     if (c->by.transactional && c->records_bytes > COORDINATOR_ROOM_BYTES &&
@@ -164,10 +166,9 @@ static enum kafka_error check_group(struct commit *c)
         return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     }
     if (c->group == NULL) {
-        return c->by.generation < 0 && groups_are_full(c->g) ? KAFKA_GROUP_MAX_SIZE_REACHED
-               : c->by.generation < 0                        ? KAFKA_NONE
-               : c->by.version >= GROUP_ID_NOT_FOUND_FROM    ? KAFKA_GROUP_ID_NOT_FOUND
-                                                             : KAFKA_ILLEGAL_GENERATION;
+        return c->by.generation < 0                       ? KAFKA_NONE
+               : c->by.version >= GROUP_ID_NOT_FOUND_FROM ? KAFKA_GROUP_ID_NOT_FOUND
+                                                          : KAFKA_ILLEGAL_GENERATION;
     }
     if (c->group->type->check_commit == NULL) {
         return c->by.version >= GROUP_ID_NOT_FOUND_FROM ? KAFKA_GROUP_ID_NOT_FOUND
@@ -175,6 +176,70 @@ static enum kafka_error check_group(struct commit *c)
     }
     enum kafka_error error = c->group->type->check_commit(c->g, c->group, &c->by, BYTES_NULL, -1);
     return error == KAFKA_NONE ? each_valid(c, check_partition) : error;
+}
+
+static size_t growth_of(const struct commit *c, int32_t topic, int32_t at)
+{
+    const struct offset_commit_request_partition *in = &c->in->topics.at[topic].partitions.at[at];
+    struct bytes name = c->topics[topic]->name;
+    size_t len = in->committed_metadata.len;
+    const struct committed_offset *old =
+        c->group == NULL ? NULL : offsets_find(c->g, c->group, name, in->partition_index);
+
+    if (old == NULL) {
+        return OFFSET_BYTES + len + (at == 0 ? OFFSETS_TOPIC_BYTES + name.len : 0);
+    }
+    return len - MIN(len, (size_t)old->metadata_max);
+}
+
+static enum kafka_error add_growth(struct commit *c, int32_t topic, int32_t at)
+{
+    c->growth_bytes += growth_of(c, topic, at);
+    return KAFKA_NONE;
+}
+
+static enum kafka_error refuse_growth(struct commit *c, int32_t topic, int32_t at)
+{
+    if (growth_of(c, topic, at) > 0) {
+        c->out->topics.at[topic].partitions.at[at].error_code = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
+    }
+    return KAFKA_NONE;
+}
+
+/* True if offsets stay below a third of their limit, whatever the commit adds. That spares a look-up per partition. */
+static bool has_ample_memory(const struct commit *c)
+{
+    const struct memory_budget *b = c->g->base.host.memory[MEMORY_OFFSETS].budget;
+    size_t most = c->records_bytes + c->valid * OFFSETS_TOPIC_BYTES;
+
+    return b == NULL || memory_budget_used(b, MEMORY_OFFSETS) + most <
+                            memory_budget_limit(b, MEMORY_OFFSETS) / 3;
+}
+
+static enum kafka_error check_memory(struct commit *c)
+{
+    struct coordinator *base = &c->g->base;
+    bool is_new = c->group == NULL;
+
+    if (is_new && groups_refuse_group(c->g, c->in->group_id)) {
+        return KAFKA_GROUP_MAX_SIZE_REACHED;
+    }
+    if (!is_new && has_ample_memory(c)) {
+        return KAFKA_NONE;
+    }
+    (void)each_valid(c, add_growth);
+    if (c->growth_bytes > 0 &&
+        !coordinator_admits(base, MEMORY_OFFSETS, is_new ? GROWTH_NEW_ID : GROWTH_ENTRY,
+                            c->growth_bytes)) {
+        return is_new                ? KAFKA_GROUP_MAX_SIZE_REACHED
+               : c->by.transactional ? KAFKA_INVALID_COMMIT_OFFSET_SIZE
+                                     : each_valid(c, refuse_growth);
+    }
+    /* Pending offsets are freed when their transactions end, so the producer retries. */
+    return c->by.transactional &&
+                   !coordinator_admits(base, MEMORY_OFFSETS, GROWTH_WORK, c->records_bytes)
+               ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
+               : KAFKA_NONE;
 }
 
 static void refuse_valid(struct commit *c, enum kafka_error error)
@@ -288,6 +353,7 @@ struct group *offsets_commit(struct groups *g, struct arena *a, const struct off
     if (answer_begin(&c, a) && c.valid > 0) {
         enum kafka_error error = as_caller_knows(&c, check_group(&c));
 
+        error = error == KAFKA_NONE ? check_memory(&c) : error;
         if (error == KAFKA_NONE && what->by.transactional &&
             !coordinator_write_for(&g->base, what->producer_id, what->producer_epoch)) {
             error = KAFKA_INVALID_PRODUCER_EPOCH;

@@ -68,3 +68,9 @@ const struct committed_offset **offsets_sorted(struct arena *a, const struct off
 /* Writes the record that deletes it; it is gone when this returns, and its topic if it was the last one. */
 void offsets_put_tombstone(struct groups *g, struct group *group, struct bytes topic,
                            int32_t partition);
+
+/* Like group_take(), but counted as offsets. */
+static inline void *offsets_take(struct groups *g, size_t bytes)
+{
+    return mem_counted_alloc(&g->base.host.memory[MEMORY_OFFSETS].bytes, bytes);
+}

@@ -107,7 +107,7 @@ static struct pending_transaction *transaction_of(struct groups *g, int64_t prod
     if (t != NULL) {
         return t;
     }
-    t = group_take(g, sizeof(*t));
+    t = offsets_take(g, sizeof(*t));
     if (t != NULL) {
         t->producer_id = producer_id;
         map_add(&g->pending.by_producer, map_hash_u64((uint64_t)producer_id, g->seed),
@@ -135,7 +135,7 @@ enum err pending_add(struct groups *g, int64_t producer_id, const struct offset_
     struct pending_offset *o =
         t == NULL
             ? NULL
-            : group_take(g, sizeof(*o) + key->group.len + key->topic.len + value->metadata.len);
+            : offsets_take(g, sizeof(*o) + key->group.len + key->topic.len + value->metadata.len);
 
     if (o == NULL) {
         return fail(ERR_NOMEM, "out of memory for an offset of a transaction");

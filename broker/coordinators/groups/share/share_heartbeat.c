@@ -115,7 +115,10 @@ static bool check_room(const struct beat *b)
                                    " members (group.share.max.size).",
                                    most));
     }
-    return !groups_are_full(b->g) || refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
+    size_t bytes = share_group_heartbeat_request_size(b->in, b->call->version);
+
+    return !groups_refuse_member(b->g, b->group != NULL, bytes) ||
+           refuse(b, KAFKA_GROUP_MAX_SIZE_REACHED, GROUPS_NO_MEMORY);
 }
 
 static bool check_growth(const struct beat *b)

@@ -346,7 +346,7 @@ void group_share_reset(struct groups *g, struct coordinator_call *c)
     struct group *group = group_find(g, work->group);
 
     if (group == NULL && group_id_ok(work->group)) {
-        if (groups_are_full(g)) {
+        if (groups_refuse_group(g, work->group)) {
             group_call_refuse(g, NULL, c, KAFKA_GROUP_MAX_SIZE_REACHED);
             return;
         }

@@ -71,7 +71,7 @@ enum err streams_set_topology(struct groups *g, struct streams_group *sg,
     if (value == NULL) {
         return OK;
     }
-    TRY(streams_topology_new(&g->base.host.memory->bytes, value, &sg->topology));
+    TRY(streams_topology_new(&g->base.host.memory[MEMORY_GROUPS].bytes, value, &sg->topology));
     return sources_index(g, sg);
 }
 

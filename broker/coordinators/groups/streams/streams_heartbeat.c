@@ -438,6 +438,8 @@ void group_streams_heartbeat(struct groups *g, struct coordinator_call *c)
                                  .epoch = in->member_epoch,
                                  .join = in->member_epoch == EPOCH_JOIN}};
 
+    b.arrival.request_bytes =
+        b.arrival.join ? streams_group_heartbeat_request_size(in, c->version) : 0;
     run(&b);
     if (g->base.broken) {
         return;

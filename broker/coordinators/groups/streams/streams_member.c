@@ -106,7 +106,8 @@ static void offsets_set(struct groups *g, const struct streams_topology *t,
     }
     mem_counted_free(offsets->at);
     *offsets = (struct streams_offsets){0};
-    if (count == 0 || groups_are_full(g)) {
+    if (count == 0 ||
+        memory_pressure(&g->base.host.memory[MEMORY_GROUPS]) == MEMORY_PRESSURE_FULL) {
         return;
     }
     offsets->at = group_take(g, (size_t)count * sizeof(offsets->at[0]));

@@ -163,6 +163,9 @@ void streams_put_targets(struct groups *g, struct group *group)
     struct streams_group *sg = group->streams;
 
     streams_epoch_update(g, sg, BYTES_NULL); /* a timer may be the first to see a change */
+    if (!g->base.broken && epoch_refuses_target(g, &sg->base, (size_t)sg->layout->task_total)) {
+        return; /* the next heartbeat tries again */
+    }
     const struct sticky_member *result = g->base.broken ? NULL : assign(&g->base.scratch, sg);
     if (result == NULL) {
         groups_break(g);

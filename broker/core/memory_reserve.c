@@ -1,0 +1,116 @@
+/* broker/core/memory_reserve.c: the ledgers of who has taken how much of a reserve.
+ *
+ * LEDGER   A count-min sketch: each taker adds to two slots, and the smaller slot is its total. Nothing is subtracted. A total counts
+ *          only as far as the kind is still beyond its limit, and the ledger is cleared once the kind is well below it.
+ * CEILINGS All state together stays below state_bytes plus one reserve. GROWTH_WORK may use a second one, and loading a little more.
+ */
+#include "broker/core/memory_reserve.h"
+
+enum {
+    RESERVE_PART = 16, /* of state_bytes */
+    FAILOVER_PART = 4, /* of a kind's limit */
+    WORK_PART =
+        64, /* one GROWTH_WORK claim gets this part of what is left, so large claims fail first */
+};
+
+enum taker { TAKER_CONNECTION, TAKER_CLIENT, TAKER_HOST, TAKER_ALL_NEW_IDS, TAKER_COUNT };
+
+static const size_t percent_of_reserve[TAKER_COUNT] = {6, 25, 50, 75};
+
+static_assert(MEMORY_GROUPS == MEMORY_TRANSACTIONS + 1 && MEMORY_OFFSETS == MEMORY_GROUPS + 1,
+              "the kinds with a reserve are consecutive");
+
+static bool has_reserve(enum memory_kind kind)
+{
+    return kind >= MEMORY_TRANSACTIONS && kind <= MEMORY_OFFSETS;
+}
+
+static size_t room_below(const struct memory_budget *b, size_t ceiling)
+{
+    return ceiling - MIN(memory_budget_state_used(b), ceiling);
+}
+
+size_t memory_load_room(const struct memory_budget *b)
+{
+    return room_below(b, b->state_bytes + (b->total_bytes - b->state_bytes) / 2);
+}
+
+size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind,
+                            bool has_other_brokers)
+{
+    size_t limit = memory_budget_limit(b, kind);
+
+    return has_other_brokers && has_reserve(kind) ? limit - limit / FAILOVER_PART : limit;
+}
+
+static void ledger_clear(struct reserve_ledger *l)
+{
+    l->is_used = false;
+    for (int i = 0; i < RESERVE_SLOTS; i++) {
+        l->slots[i] = 0;
+    }
+}
+
+/* Enters the claim, unless one of its takers has had its part. With the claim, the kind is `beyond` bytes over its limit. */
+static bool ledger_take(struct reserve_ledger *l, const struct memory_claim *claim, size_t reserve,
+                        size_t beyond)
+{
+    /* Entries are counted apart, so that a flood of new ids does not stop the existing groups of the same host. Work counts against
+     * new ids, because a new group's assignment is most of its size. */
+    const uint64_t host = bytes_hash(claim->host, claim->growth == GROWTH_ENTRY);
+    const uint64_t client = bytes_hash(claim->client_id, host);
+    const struct bytes port = {(const uint8_t *)&claim->port, sizeof(claim->port)};
+    const uint64_t hashes[TAKER_COUNT] = {bytes_hash(port, host), client, host, 0};
+    const int count = claim->growth == GROWTH_NEW_ID ? TAKER_COUNT : TAKER_ALL_NEW_IDS;
+    _Atomic size_t *slots[TAKER_COUNT][2];
+
+    for (int i = 0; i < count; i++) {
+        slots[i][0] = &l->slots[hashes[i] % (RESERVE_SLOTS / 2)];
+        slots[i][1] = &l->slots[(hashes[i] >> 32) % (RESERVE_SLOTS / 2) + RESERVE_SLOTS / 2];
+        size_t first = *slots[i][0], second = *slots[i][1];
+        size_t taken = MIN(first, second) + claim->bytes;
+
+        if (claim->growth != GROWTH_WORK &&
+            MIN(taken, beyond) > reserve * percent_of_reserve[i] / 100) {
+            return false;
+        }
+    }
+    l->is_used = true;
+    for (int i = 0; i < count; i++) {
+        *slots[i][0] += claim->bytes;
+        *slots[i][1] += claim->bytes;
+    }
+    return true;
+}
+
+bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
+                           const struct memory_claim *claim)
+{
+    const struct memory_budget *b = a->budget;
+
+    if (b == NULL || claim->bytes == 0) {
+        return true;
+    }
+    ASSERT(has_reserve(a->kind));
+    memory_settle(a);
+    struct reserve_ledger *l = &r->ledgers[a->kind - MEMORY_TRANSACTIONS];
+    size_t limit = memory_reserve_start(b, a->kind, claim->has_other_brokers);
+    size_t wanted = memory_budget_used(b, a->kind) + claim->bytes;
+
+    if (wanted <= limit) {
+        if (l->is_used && wanted < limit / 100 * MEMORY_HIGH_PERCENT) {
+            ledger_clear(l);
+        }
+        return true;
+    }
+    size_t reserve = b->state_bytes / RESERVE_PART;
+    size_t room = claim->growth == GROWTH_WORK
+                      ? room_below(b, b->state_bytes + 2 * reserve) / WORK_PART
+                      : room_below(b, b->state_bytes + reserve);
+
+    if (claim->bytes <= room && ledger_take(l, claim, reserve, wanted - limit)) {
+        return true;
+    }
+    a->refusals++;
+    return false;
+}

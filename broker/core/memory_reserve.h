@@ -1,0 +1,47 @@
+/* broker/core/memory_reserve.h: decides who may still add groups, offsets and transactional ids when their memory is full.
+ *
+ * These kinds cannot be evicted, so a client that fills one would lock out all others. Each therefore has a reserve beyond its limit,
+ * of which one connection, one client id and one host each get only a part. A flood uses up its own part and is then refused, while
+ * ordinary clients, which need little, are still admitted.
+ *
+ * Any core may call these functions. The reserve is written only while a kind is full.
+ */
+#pragma once
+
+#include "base/memory_budget.h"
+
+enum { RESERVE_KINDS = 3, RESERVE_SLOTS = 1024 };
+
+/* Belongs to the node. Zeroed is empty. */
+struct memory_reserve {
+    struct reserve_ledger {
+        _Atomic bool is_used;
+        _Atomic size_t slots[RESERVE_SLOTS]; /* bytes taken, by the hash of who took them */
+    } ledgers[RESERVE_KINDS];
+};
+
+enum memory_growth {
+    GROWTH_NEW_ID, /* a group or transactional id that does not exist yet */
+    GROWTH_ENTRY,  /* a member or an offset of an existing group */
+    GROWTH_WORK, /* what existing members and producers need: subscriptions, assignments, open transactions */
+};
+
+struct memory_claim {
+    enum memory_growth growth;
+    size_t bytes; /* an estimate */
+    struct bytes client_id, host;
+    uint16_t port;
+    bool has_other_brokers;
+};
+
+/* The limit beyond which the reserve begins; memory_budget_limit() for a kind without a reserve. A broker in a cluster keeps a quarter
+ * free for the coordinators that it inherits in a failover. */
+size_t memory_reserve_start(const struct memory_budget *b, enum memory_kind kind,
+                            bool has_other_brokers);
+
+/* Returns true if the account may grow by the claim. Does not charge the account. Counts a refusal. */
+bool memory_reserve_admits(struct memory_reserve *r, struct memory_account *a,
+                           const struct memory_claim *claim);
+
+/* How many more bytes of state the node may load from its logs. This leaves room for all that the node has admitted itself. */
+size_t memory_load_room(const struct memory_budget *b);

@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""Floods of offsets, groups, assignments, transactional ids and partitions in a cgroup: each is refused, reported and survived."""
+import itertools
+
+from ask import Client, Refused, accept, patiently
+from health import finding, is_healthy
+from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
+from metrics import numbers
+from node import Node, Tests, free_port, until
+
+NOTE = "x" * 4000
+SERIAL = itertools.count()
+
+
+def offer(node, kind, unit_bytes, attempt, error):
+    """Repeats attempt(client, unique number) until it has offered TIMES what fits."""
+    count = TIMES * node.figure("allowed_bytes", kind) // unit_bytes
+    refused, is_reported = 0, False
+    with Client(node.at) as client:
+        client.client_id = FLOOD
+        for i in range(count):
+            try:
+                attempt(client, next(SERIAL))
+            except Refused as refusal:
+                assert refusal.name == error, refusal
+                refused += 1
+            if not is_reported and i >= count // TIMES * 0.9:
+                is_reported = "client flood" in finding(node.at, "memory", f"for {kind} ")["what"]
+    assert is_reported and count * 0.8 < refused < count * 0.95, (refused, count)
+    assert node.figure("refusals_total", kind) > 0
+    assert f'"memory is full" kind={kind} ' in node.log_of_this_start()
+
+
+def commit(client, group):
+    patiently(client.commit, group, "wide", dict.fromkeys(range(50), 1), "", -1, NOTE)
+
+
+def offsets(node):
+    with Client(node.at) as client:
+        client.create("wide", 50)
+    offer(node, "offsets", 50 * len(NOTE), lambda client, i: commit(client, f"g{i}"), "GROUP_MAX_SIZE_REACHED")
+
+
+def assignments(node):
+    data = bytes(200_000)
+    offer(node, "groups", len(data), lambda client, i: patiently(join, client, f"g{i}", b"", data), "GROUP_MAX_SIZE_REACHED")
+
+
+def init_producer(client, name):
+    def attempt():
+        answer = client.call("init_producer_id", 4, transactional_id=name, transaction_timeout_ms=60000)
+        return answer["error_code"] not in ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR") and answer
+
+    accept(until(attempt), "a transactional id")
+
+
+def transactional_ids(node):
+    def ordinary():
+        with Client(node.at) as client:
+            until(lambda: client.call("find_coordinator", 3, key="t", key_type=1)["error_code"] == "NONE")
+            init_producer(client, f"ordinary-{next(SERIAL)}")
+
+    ordinary()
+    offer(node, "transactions", 30_000, lambda client, i: init_producer(client, f"{i:<30000}"), "COORDINATOR_NOT_AVAILABLE")
+    ordinary()
+    return ordinary
+
+
+def one_kind_after_another(node):
+    offsets(node)
+    after_restart = transactional_ids(node)
+    with Client(node.at) as client:
+        client.create("new", 10)
+    return after_restart
+
+
+def partitions(node):
+    count = node.figure("allowed_bytes", "partitions") // 4096 // 20
+    with Client(node.at) as client:
+        for i in range(20 * TIMES):
+            try:
+                client.create(f"t{i}", count + (i == 3))
+            except Refused as refusal:
+                assert refusal.name == "POLICY_VIOLATION" and i >= 18, refusal
+    assert "topic t3." in finding(node.at, "memory", "for partitions")["what"]
+
+
+def state_that_does_not_fit_is_loaded_when_there_is_room():
+    """A smaller limit stands in for a failover, after which a node leads more than it has admitted."""
+    def delete_all(client):
+        results = client.call("delete_groups", 2, groups_names=groups)["results"]
+        return all(result["error_code"] == "GROUP_ID_NOT_FOUND" for result in results)
+
+    groups, port = [f"g{i}" for i in range(250)], free_port()
+    with Node(f"weir.memory.limit.bytes={256 * MIB}", f"weir.metrics.listener=127.0.0.1:{port}") as node:
+        node.metrics_port = port
+        with Client(node.at) as client:
+            client.create("wide", 50)
+            patiently(client.coordinator, "g0")
+            for group in groups:
+                commit(client, group)
+        node.kill9()
+        node.set(f"weir.memory.limit.bytes={64 * MIB}")
+        node.start()
+        finding(node.at, "memory", "does not fit")
+        assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 32 * MIB
+        with Client(node.at) as client:
+            until(lambda: delete_all(client), "every group is loaded and deleted")
+        until(lambda: is_healthy(node.at))
+
+
+def main():
+    tests = Tests()
+    for flood in one_kind_after_another, assignments, partitions:
+        flood_tests(tests, flood)
+    tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
+    tests.end()
+
+
+main()
