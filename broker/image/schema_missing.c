@@ -82,6 +82,30 @@ bool schema_missing_is_at_risk(const struct image *image, struct schema_missing 
            !skips_schemas(link_of(image, entry.topic));
 }
 
+/* Is this subject, which is not in the default context, named like the entry's? */
+static bool is_namesake(struct bytes subject, struct schema_missing entry)
+{
+    const size_t prefix_len = schema_subject_context(subject).len + strlen("::");
+
+    return bytes_equal(bytes_slice(subject, prefix_len, SIZE_MAX), entry.subject);
+}
+
+bool schema_missing_is_taken(const struct schema_store *s, struct schema_missing entry)
+{
+    struct stored_schema schema;
+    bool is_taken = schema_store_schema(s, SCHEMA_DEFAULT_CONTEXT, entry.id, &schema);
+
+    for (int32_t i = 0; !is_taken && i < schema_store_context_count(s); i++) {
+        const struct schema_range uses =
+            schema_store_uses(s, schema_store_context_at(s, i).name, entry.id);
+
+        for (int32_t at = uses.first; !is_taken && at < uses.end; at++) {
+            is_taken = is_namesake(schema_store_use_at(s, at).subject, entry);
+        }
+    }
+    return is_taken && entry.id > 0;
+}
+
 /* Would storing the version change which schema a consumer of the entry's records gets? */
 static bool would_resolve(const struct schema_store *s, struct schema_missing entry,
                           struct stored_version v)
@@ -93,8 +117,7 @@ static bool would_resolve(const struct schema_store *s, struct schema_missing en
     if (bytes_equal(context, SCHEMA_DEFAULT_CONTEXT)) {
         return !schema_store_schema(s, context, v.id, &existing);
     }
-    return uses.first == uses.end &&
-           bytes_equal(bytes_slice(v.subject, context.len + strlen("::"), SIZE_MAX), entry.subject);
+    return uses.first == uses.end && is_namesake(v.subject, entry);
 }
 
 enum err schema_missing_check_id(const struct image *image, const struct schema_store *s,

@@ -31,6 +31,9 @@ struct schema_missing schema_missing_at(const struct schema_store *s, int32_t at
  * topic's link skips schemas, so that its consumers use another registry. */
 bool schema_missing_is_at_risk(const struct image *image, struct schema_missing entry);
 
+/* Would a consumer of the entry's records get a schema? The cost grows with the number of contexts. */
+bool schema_missing_is_taken(const struct schema_store *s, struct schema_missing entry);
+
 /* May `link` store a new schema for `version`? `link` is NULL for any other writer. ERR_USAGE, with a reason that says what to do, if
  * records from another source would be decoded with that schema. It reads the whole list. */
 enum err schema_missing_check_id(const struct image *image, const struct schema_store *s,

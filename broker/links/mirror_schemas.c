@@ -7,7 +7,8 @@
  * HELD       Its records wait, and the source is asked again after HELD_US.
  * SUSPECT    It has a schema here, and nothing suggests that this schema came from the source. It is held until it is confirmed.
  * A MISS     The source has no schema for it. Binary data can look like a new id in every record. So after MISSES_MAX misses in a row, the
- *            topic's unknown ids are ignored for a while. That time grows unless the topic has a subject.
+ *            topic's ids are ignored for a while unless they are plausible. That time grows unless the topic has a subject.
+ * PLAUSIBLE  It is in a header, or in a block of ids that either registry uses or will use next.
  */
 #include "broker/links/mirror_schemas.h"
 
@@ -21,6 +22,10 @@
 #include "broker/links/missing_schemas.h"
 #include "broker/links/schema_copy.h"
 #include "protocol/batch_copy.h"
+#include "protocol/registry/client/registry_call.h"
+#include "protocol/registry/client/registry_version.h"
+#include "schema/apis.h"
+#include "schema/registry_request.h"
 
 #include <stdio.h>
 
@@ -39,7 +44,9 @@ enum {
     SUSPENDED_US = 60 * US_PER_S,
     HELD_US = 3 * US_PER_S,
     HELD_REASON_BYTES = 256,
-    PROBE_BYTES_MAX = 1 << 20,
+    BLOCKS_US = 5 * US_PER_S, /* how long the list of blocks is used */
+    BLOCKS_MAX = 1 << 14,     /* of each registry */
+    PROBE_BYTES_MAX = 8 << 20,
     LOG_INTERVAL_US = 60 * US_PER_S,
 };
 
@@ -72,7 +79,7 @@ struct found_id {
 };
 
 struct mirror_schemas {
-    enum { SCHEMAS_IDLE, SCHEMAS_PROBING, SCHEMAS_COPYING } state;
+    enum { SCHEMAS_IDLE, SCHEMAS_PROBING, SCHEMAS_LISTING, SCHEMAS_COPYING } state;
     struct core *core;
     struct map subjects;
     uint64_t retry_us, log_us; /* the earliest times of the next request and the next warning */
@@ -90,6 +97,12 @@ struct mirror_schemas {
     struct api_versions_request probe_request;
     struct api_versions_response probe_response;
     struct arena arena;
+
+    /* For SCHEMAS_LISTING, which reads the source's blocks of ids. It also uses `probe` and `arena`. */
+    struct id_set blocks;
+    uint64_t blocks_until_us;
+    struct registry_request_request list_request;
+    struct registry_request_response list_response;
 };
 
 /* The search for ids in one batch. */
@@ -351,6 +364,79 @@ static void start_probe(const struct mirror_fetcher *f)
     outbound_start(f->client->source, f->broker, &s->probe);
 }
 
+/* ---- plausible ids ---- */
+
+static void add_block(struct mirror_schemas *s, int32_t block)
+{
+    if (s->blocks.hashes.len < 2 * BLOCKS_MAX && !has_hash(&s->blocks, (uint64_t)block)) {
+        add_hash(&s->blocks, (uint64_t)block);
+    }
+}
+
+/* `listed` is the source's JSON array of blocks, or NULL. */
+static void renew_blocks(struct mirror_schemas *s, const struct json_node *listed)
+{
+    const struct schema_store *store = image_schemas(s->core->image);
+    int32_t block = 0;
+
+    s->blocks.hashes.len = 0;
+    s->blocks_until_us = s->core->now_us + BLOCKS_US;
+    for (size_t i = 0; listed != NULL && i < (size_t)listed->count; i++) {
+        if (registry_json_number(&listed->items[i], 0, &block)) {
+            add_block(s, block);
+        }
+    }
+    for (int32_t i = 0; i < schema_store_schema_count(store); i++) {
+        add_block(s, schema_store_schema_at(store, i).id / SCHEMA_BLOCK_IDS);
+    }
+}
+
+/* A source of an older release has no such list. */
+static void listing_ended(struct outbound_call *call, enum err e)
+{
+    struct mirror_schemas *s = CONTAINER_OF(call, struct mirror_schemas, probe);
+    struct registry_call reply = {.status = s->list_response.status, .text = s->list_response.body};
+
+    ASSERT(s->state == SCHEMAS_LISTING);
+    s->state = SCHEMAS_IDLE;
+    if (e == OK || e == ERR_UNSUPPORTED) {
+        const bool is_list = e == OK && reply.status == REGISTRY_OK &&
+                             registry_parse_reply(&s->arena, &reply) == OK &&
+                             reply.json->kind == JSON_KIND_ARRAY;
+
+        renew_blocks(s, is_list ? reply.json : NULL);
+    } else {
+        s->retry_us = s->core->now_us + RETRY_US;
+    }
+    arena_reset(&s->arena);
+}
+
+static void start_listing(const struct mirror_fetcher *f)
+{
+    struct mirror_schemas *s = f->client->schemas;
+
+    s->state = SCHEMAS_LISTING;
+    s->list_request = (struct registry_request_request){
+        .method = BYTES("GET"),
+        .target = arena_format(&s->arena, "/weir/id-blocks?limit=%d", BLOCKS_MAX),
+        .body = BYTES("")};
+    s->probe = (struct outbound_call){.api = API_REGISTRY_REQUEST,
+                                      .channel = f->channel,
+                                      .in = &s->list_request,
+                                      .out = &s->list_response,
+                                      .arena = &s->arena,
+                                      .done = listing_ended};
+    outbound_start(f->client->source, f->broker, &s->probe);
+}
+
+static bool is_plausible(const struct mirror_schemas *s, const struct wire_field *field)
+{
+    const uint64_t block = (uint64_t)field->id / SCHEMA_BLOCK_IDS;
+
+    return !field->has_guid &&
+           (block == 0 || has_hash(&s->blocks, block) || has_hash(&s->blocks, block - 1));
+}
+
 /* ---- scanning ---- */
 
 static bool is_busy(const struct mirror_schemas *s)
@@ -363,12 +449,14 @@ static struct found_id look_up(const struct scan *scan, bool is_key, const struc
 {
     const struct core *c = scan->mirror->partition->core;
     const bool may_be_number = is_key && field->data.len + WIRE_FORMAT_ID_BYTES == sizeof(int64_t);
-    struct found_id id = {
-        .subject = scan->sides[is_key].subject,
-        .field = {.has_guid = field->has_guid, .id = field->id, .guid = field->guid},
-        .hash = hash,
-        .resolves = schema_copy_resolves(c, field),
-        .is_unique = field->has_guid || schema_id_is_from_range(field->id)};
+    struct found_id id = {.subject = scan->sides[is_key].subject,
+                          .field = {.has_guid = field->has_guid,
+                                    .is_in_header = field->is_in_header,
+                                    .id = field->id,
+                                    .guid = field->guid},
+                          .hash = hash,
+                          .resolves = schema_copy_resolves(c, field),
+                          .is_unique = field->has_guid || schema_id_is_from_range(field->id)};
 
     id.is_own = id.resolves && is_registered(c, id.subject->name, field);
     id.is_listed =
@@ -403,8 +491,15 @@ static enum err check_id(struct scan *scan, struct found_id id)
     if (id.hash == subject->held_hash && s->core->now_us < subject->held_until_us) {
         return fail(ERR_USAGE, "%s", subject->held_reason);
     }
-    if ((!id.resolves && s->core->now_us < subject->ignored_until_us) ||
-        (id.is_own && id.is_unique)) {
+    const bool may_ignore =
+        !id.resolves && !id.field.is_in_header && s->core->now_us < subject->ignored_until_us;
+
+    if (may_ignore && has_url && s->core->now_us >= s->blocks_until_us) {
+        renew_blocks(s, NULL); /* the step `schemas` copies all of a named registry */
+    }
+    const bool has_blocks = s->core->now_us < s->blocks_until_us;
+
+    if ((may_ignore && has_blocks && !is_plausible(s, &id.field)) || (id.is_own && id.is_unique)) {
         return OK;
     }
     if (!scan->may_ask || is_busy(s)) {
@@ -412,6 +507,9 @@ static enum err check_id(struct scan *scan, struct found_id id)
     }
     if (!has_url && s->source == SOURCE_UNKNOWN) {
         start_probe(m->fetcher);
+    } else if (may_ignore && !has_blocks) {
+        scan->makes_progress = true;
+        start_listing(m->fetcher);
     } else {
         scan->makes_progress = s->failing_us == 0 && id.hash != subject->held_hash;
         start_copy(m->fetcher, &id, has_url);
@@ -535,6 +633,7 @@ void mirror_schemas_free(struct mirror_schemas *s)
         outbound_cancel(&s->probe);
         arena_deinit(&s->arena);
         forget_subjects(s);
+        mem_free(s->blocks.hashes.at);
         map_deinit(&s->subjects);
         mem_free(s);
     }

@@ -6,6 +6,7 @@
 enum {
     SCHEMA_RANGES_START = 100 * 1000 * 1000,
     SCHEMA_RANGES_END = 2100 * 1000 * 1000, /* exclusive */
+    SCHEMA_BLOCK_IDS = 16, /* an id divided by this is its block in GET /weir/id-blocks */
 };
 
 static inline bool schema_id_is_from_range(int32_t id)

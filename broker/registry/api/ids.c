@@ -1,4 +1,4 @@
-/* broker/registry/api/ids.c: assigns schema ids, and serves /weir/import and /weir/missing.
+/* broker/registry/api/ids.c: assigns schema ids, and serves the routes under /weir.
  *
  * Ids count up from a context's highest, as in Confluent, until the cluster may have records from another cluster. From then on they come
  * from the cluster's range (broker/image/schema_ids.h).
@@ -69,27 +69,12 @@ bool rest_accept_id(struct rest_call *x, int32_t id)
            rest_change(x, change);
 }
 
-/* Would a consumer of the entry's records get a schema? */
-static bool has_schema(struct rest_call *x, struct schema_missing entry)
-{
-    struct stored_schema s;
-    bool is_found = schema_store_schema(x->store, SCHEMA_DEFAULT_CONTEXT, entry.id, &s);
-    struct bytes other;
-    int32_t cursor = 0;
-
-    while (!is_found && (other = rest_next_namesake(x, entry.subject, &cursor)).at != NULL) {
-        const struct schema_range uses = schema_store_uses_in(x->store, other, entry.id);
-
-        is_found = uses.first < uses.end;
-    }
-    return is_found && entry.id > 0;
-}
-
 bool rest_check_missing_entry(struct rest_call *x)
 {
     const struct schema_missing entry = schema_missing_parse(x->subject);
 
-    return !rest_target_flag(&x->target, "weirUnlessTaken") || !has_schema(x, entry) ||
+    return !rest_target_flag(&x->target, "weirUnlessTaken") ||
+           !schema_missing_is_taken(x->store, entry) ||
            rest_refuse(x, REST_NOT_PERMITTED,
                        "Id %d has a schema, so it cannot be listed as missing", entry.id);
 }
@@ -114,6 +99,27 @@ bool rest_get_missing(struct rest_call *x)
             json_out_int_member(&x->out, "id", entry.id);
             json_out_close(&x->out, '}');
         }
+    }
+    return rest_page_end(x);
+}
+
+/* Lists each context's blocks of ids that have a schema. A link uses the list to tell schema ids from binary data. */
+bool rest_get_id_blocks(struct rest_call *x)
+{
+    struct rest_page page;
+    int32_t previous = -1;
+
+    if (!rest_require(x, REGISTRY_MAY_DESCRIBE_CONFIGS, BYTES("")) || !rest_page_begin(x, &page)) {
+        return false;
+    }
+    for (int32_t at = 0; at < schema_store_schema_count(x->store) && rest_page_is_open(x, &page);
+         at++) {
+        const int32_t block = schema_store_schema_at(x->store, at).id / SCHEMA_BLOCK_IDS;
+
+        if (block != previous && rest_page_takes(x, &page)) {
+            json_out_int_member(&x->out, NULL, block);
+        }
+        previous = block;
     }
     return rest_page_end(x);
 }

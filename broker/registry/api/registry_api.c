@@ -115,6 +115,7 @@ static const struct route {
     {"GET", {"master_available"}, get_controller_state},
     {"GET", {"weir", "import"}, rest_get_import},
     {"POST", {"weir", "import"}, rest_begin_import},
+    {"GET", {"weir", "id-blocks"}, rest_get_id_blocks},
     {"GET", {"weir", "missing"}, rest_get_missing},
     {"GET", {NULL}, get_root},
     {"POST", {NULL}, get_root},

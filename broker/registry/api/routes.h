@@ -29,6 +29,7 @@ bool rest_register(struct rest_call *x);
 bool rest_test_compatibility(struct rest_call *x);
 
 /* ids.c */
+bool rest_get_id_blocks(struct rest_call *x);
 bool rest_get_missing(struct rest_call *x);
 bool rest_get_import(struct rest_call *x);
 bool rest_begin_import(struct rest_call *x);
