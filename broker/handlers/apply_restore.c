@@ -14,6 +14,7 @@
 #include "broker/metadata/producer_id_floor.h"
 #include "broker/metadata/schema_records.h"
 #include "broker/restore/backup_records.h"
+#include "broker/restore/cluster_files.h"
 #include "broker/restore/version_clash.h"
 
 struct application {
@@ -115,12 +116,20 @@ static void decide_topic(struct metadata *m, struct application *a)
 /* The first pass only looks for conflicts, so that all records are added or none. */
 static void decide_records(struct metadata *m, struct application *a)
 {
+    const bool is_own =
+        bytes_equal(a->in->source, cluster_own_name(metadata_draft(m), a->rq->arena));
+
     for (int pass = 0; pass < (a->in->validate_only ? 1 : 2); pass++) {
         for (struct bytes rest = a->in->records; rest.len > 0;) {
             struct backup_record r;
 
             if (backup_record_next(&rest, a->rq->arena, &r) != OK) {
                 refuse(a, KAFKA_INVALID_REQUEST, BYTES("A record of the snapshot cannot be read."));
+                return;
+            }
+            if (pass == 0 && !is_own && backup_record_check_id(metadata_draft(m), &r) != OK) {
+                refuse(a, KAFKA_POLICY_VIOLATION,
+                       arena_format(a->rq->arena, "An id is reserved, because %s", err_reason()));
                 return;
             }
             enum backup_verdict verdict = backup_record_compare(metadata_draft(m), &r);

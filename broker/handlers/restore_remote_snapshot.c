@@ -6,6 +6,8 @@
 #include "schema/restore_remote_snapshot.h"
 #include "broker/handlers/handler.h"
 
+#include "base/array.h"
+#include "base/sort.h"
 #include "broker/core/node.h"
 #include "broker/image/restored_topics.h"
 #include "broker/image/schema_missing.h"
@@ -14,6 +16,7 @@
 #include "broker/restore/store_task.h"
 #include "broker/security/acl_lockout.h"
 #include "broker/security/peer_login.h"
+#include "protocol/registry/schema_id_range.h"
 #include "schema/apply_restore.h"
 
 enum { CHUNK_BYTES = 512 << 10, RECORD_ARENA_BYTES = 16 << 20 };
@@ -26,9 +29,10 @@ struct snapshot_restore {
     uint32_t entry_at; /* the listing is read from its end */
     bool is_second_read;
     bool is_recorded;
-    int32_t earlier_kinds; /* bits of the kinds that an earlier restore has completed */
-    struct bytes rest;     /* the records that are still to be sent */
-    struct arena scratch;  /* for one record, or one call */
+    int32_t earlier_kinds;        /* bits of the kinds that an earlier restore has completed */
+    struct bytes rest;            /* the records that are still to be sent */
+    struct arena scratch;         /* for one record, or one call */
+    ARRAY_OF(int32_t) schema_ids; /* of the snapshot's default context, ascending */
     struct apply_restore_response applied;
 };
 
@@ -86,7 +90,6 @@ static bool describe_completion(struct snapshot_restore *s, struct apply_restore
         return false;
     }
     s->is_recorded = true;
-    in->source = s->in->cluster;
     in->snapshot_ms = s->out->written_ms;
     in->completed_kinds = s->earlier_kinds;
     for (int kind = 0; kind < s->out->kinds.len; kind++) {
@@ -99,17 +102,41 @@ static bool describe_completion(struct snapshot_restore *s, struct apply_restore
 }
 
 /* A snapshot of this cluster itself has the right schemas for the ids that are missing here. */
-static void check_missing_id(struct snapshot_restore *s, const struct subject_version_record *r)
+static void check_missing_id(struct snapshot_restore *s, const struct backup_record *r)
 {
     const struct image *image = s->rq->image;
-    const struct stored_version version = {.subject = r->subject, .id = r->id};
     struct bytes *refusal = &s->out->kinds.at[BACKUP_SCHEMAS].refusal;
 
-    if (refusal->at == NULL &&
-        schema_missing_check_id(image, image_schemas(image), NULL, version) != OK &&
+    if (refusal->at == NULL && backup_record_check_id(image, r) != OK &&
         !bytes_equal(s->in->cluster, cluster_own_name(image, s->rq->arena))) {
         *refusal = arena_format(s->rq->arena, "An id is reserved, because %s", err_reason());
     }
+}
+
+/* Looks for an id that the snapshot lists as missing, and that has a schema here. A snapshot has its schemas before that list. */
+static enum err find_taken_id(struct snapshot_restore *s, const struct backup_record *r)
+{
+    if (r->type == &schema_record_message) {
+        const struct schema_record *x = r->record;
+
+        if (bytes_equal(x->context, SCHEMA_DEFAULT_CONTEXT) &&
+            !ARRAY_APPEND(s->store.task.arena, s->schema_ids.at, s->schema_ids.len,
+                          s->schema_ids.capacity, x->id)) {
+            return fail(ERR_NOMEM, "out of memory for the schema ids");
+        }
+    } else if (r->type == &schema_setting_record_message && s->out->taken_schema_id == 0) {
+        const struct schema_setting_record *x = r->record;
+        const struct schema_missing entry = schema_missing_parse(x->scope);
+        const int32_t at = LOWER_BOUND(i, s->schema_ids.len, s->schema_ids.at[i] < entry.id);
+        const bool is_in_snapshot = at < s->schema_ids.len && s->schema_ids.at[at] == entry.id;
+
+        if (entry.topic.len > 0 && !is_in_snapshot && !schema_id_is_from_range(entry.id) &&
+            access_checked_topic(s->rq->image, entry.topic) == NULL &&
+            schema_missing_is_taken(image_schemas(s->rq->image), entry)) {
+            s->out->taken_schema_id = entry.id;
+        }
+    }
+    return OK;
 }
 
 static void count_record(struct snapshot_restore *s, const struct backup_record *r)
@@ -121,9 +148,7 @@ static void count_record(struct snapshot_restore *s, const struct backup_record 
         kind->added += verdict == BACKUP_MISSING;
         kind->present += verdict == BACKUP_PRESENT;
     }
-    if (r->type == &subject_version_record_message) {
-        check_missing_id(s, r->record);
-    }
+    check_missing_id(s, r);
     if (verdict == BACKUP_CONFLICT) {
         kind->refusal = BYTES(
             "This cluster has other schemas under the same ids or versions. Restore into a cluster "
@@ -221,8 +246,10 @@ static enum err read_metadata(struct snapshot_restore *s)
     }
     TRY(cluster_file_read(s->store.content, s->store.task.arena, &metadata_backup_message,
                           &backup));
+    s->schema_ids.len = s->out->taken_schema_id = 0;
     for (struct bytes rest = backup.records; rest.len > 0;) {
         TRY(next_record(s, &rest, &r));
+        TRY(find_taken_id(s, &r));
         if (!is_skipped(s, &r)) {
             count_record(s, &r);
         }
@@ -358,6 +385,7 @@ static void send_chunk(struct task *t)
         return;
     }
     apply_restore_request_init(&in);
+    in.source = s->in->cluster;
     for (struct bytes rest = s->rest; rest.len > 0 && in.records.len < CHUNK_BYTES;
          s->rest = rest) {
         if (next_record(s, &rest, &r) != OK) {

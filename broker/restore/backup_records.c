@@ -7,6 +7,7 @@
 #include "broker/image/config_view.h"
 #include "broker/image/image_records.h"
 #include "broker/image/schema_ids.h"
+#include "broker/image/schema_missing.h"
 #include "broker/metadata/metadata_encode.h"
 #include "broker/metadata/metadata_state.h"
 #include "broker/restore/version_clash.h"
@@ -215,4 +216,21 @@ enum backup_verdict backup_record_compare(const struct image *image, const struc
         return verdict_of(own_config(own, x->name).at != NULL, true);
     }
     return compare_schemas(image_schemas(image), r);
+}
+
+enum err backup_record_check_id(const struct image *image, const struct backup_record *r)
+{
+    struct stored_version version = {.subject = BYTES("")};
+
+    if (r->type == &schema_record_message) {
+        const struct schema_record *x = r->record;
+
+        version.id = bytes_equal(x->context, SCHEMA_DEFAULT_CONTEXT) ? x->id : 0;
+    } else if (r->type == &subject_version_record_message) {
+        const struct subject_version_record *x = r->record;
+
+        version = (struct stored_version){.subject = x->subject, .id = x->id};
+    }
+    return version.id <= 0 ? OK
+                           : schema_missing_check_id(image, image_schemas(image), NULL, version);
 }

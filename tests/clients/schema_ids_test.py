@@ -94,6 +94,26 @@ def a_restore_is_refused_if_records_use_one_of_its_ids():
             weir(new.at, "remote", "restore", "--all", "--force")
 
 
+def a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema():
+    with directory() as (store, settings):
+        with Node(*settings) as old:
+            weir(old.at, "topic", "create", "orders", "-p", "1", *TIERED)
+            archive(old.at, "orders", "a")
+            add(old.at, "same", record("Same"))
+            for number in 1, 2:
+                weir(old.at, "schema", "config", f"weir-missing-schema/orders-value/{number}", "--compatibility", "none")
+            await_snapshots(store, b"orders-value/2")
+        for subject in "stock-value", ":.team:orders-value":
+            with Node(*settings) as new:
+                add(new.at, "same", record("Same"))
+                add(new.at, ":.team:same", record("Same"))
+                assert add(new.at, subject, record("Stock")) == 2
+                for how in "orders", "--all":
+                    assert "schema id 2" in weir(new.at, "remote", "restore", how, "--force", expect=REFUSED)[1]
+                assert rows(new.at, "topic", "list") == []
+                assert "schema id 2" in weir(new.at, "remote", "restore", "--all", "--read-only", "--accept-schema-conflicts")[1]
+
+
 def a_restored_cluster_leaves_the_old_range():
     with directory() as (store, settings):
         with Node(*settings) as old:
@@ -148,6 +168,7 @@ if __name__ == "__main__":
     tests.test(a_topic_is_restored_and_used_before_its_schemas)
     tests.test(a_restore_is_refused_if_an_id_means_another_schema)
     tests.test(a_restore_is_refused_if_records_use_one_of_its_ids)
+    tests.test(a_restore_is_refused_if_an_id_that_its_records_lack_has_a_schema)
     tests.test(a_restored_cluster_leaves_the_old_range)
     tests.test(a_rebuilt_quorum_leaves_the_old_range)
     tests.test(an_import_needs_force_for_an_id_that_records_use)

@@ -1,8 +1,10 @@
 /* tests/unit/link_schemas_test.c: between Weir clusters a schema arrives before its first record, and its id keeps its meaning. */
 #include "broker/image/schema_ids.h"
 #include "broker/links/missing_schemas.h"
+#include "broker/restore/backup_records.h"
 #include "protocol/registry/wire_format.h"
 #include "protocol/wire.h"
+#include "schema/apply_restore.h"
 #include "schema/registry_request.h"
 #include "schema/registry_write.h"
 #include "tests/sim/link_stage.h"
@@ -241,6 +243,39 @@ TEST(link_schemas_that_are_refused_or_unknown_stop_no_record)
     copy_id(&s, add(&s.source, "jobs-value", SCHEMA("~long~")));
     CHECK(resolves(&s.target, 2, "long"));
     AWAIT(&s.target, step_says(&s.target, "schema 1 for jobs-value"));
+    link_stage_free(&s);
+}
+
+TEST(link_schemas_arrive_first_among_binary_data)
+{
+    enum { BINARY = 40, LATENCY_US = 200 * US_PER_MS };
+    static const int32_t ids[] = {1, 70000, SCHEMA_RANGES_START + 12345};
+    struct link_stage s;
+
+    link_stage_start(&s, arena, 1, NULL);
+    link_jobs(&s, link_request(SOURCE_ADDRESS));
+    for (size_t i = 0; i < COUNT_OF(ids); i++) {
+        (void)rest(&s.source, "POST", TEXT(&s.source, "/subjects/s%zu/versions?weirImport=true", i),
+                   TEXT(&s.source, WITH("{~type~:~fixed~,~name~:~P~,~size~:%zu}", "'id':%d"), i + 1,
+                        ids[i]));
+    }
+    for (size_t i = 0; i < COUNT_OF(ids); i++) {
+        for (int32_t k = 0; k < BINARY; k++) {
+            (void)produce_id(&s.source, ids[i] + 1000 + k);
+        }
+        copy_id(&s, ids[i]);
+        CHECK(resolves(&s.target, ids[i], "fixed"));
+    }
+
+    /* Binary data costs no round trip per record. */
+    sim_net_latency_set(s.source.at[0].machine, s.target.at[0].machine, LATENCY_US, LATENCY_US);
+    const uint64_t began_us = sim_now(s.source.sim);
+
+    for (int32_t k = 0; k < 4 * BINARY; k++) {
+        (void)produce_id(&s.source, 5000 + k * CODEC_COUNT);
+    }
+    copy_id(&s, 1);
+    CHECK(sim_now(s.source.sim) - began_us < 2 * (uint64_t)BINARY * LATENCY_US);
     link_stage_free(&s);
 }
 
@@ -519,5 +554,27 @@ TEST(link_schemas_race_with_an_import_needs_an_override)
     (void)rest(t, "POST", "/subjects/jobs-value/versions?weirSupplyMissing=true", body);
     CHECK(resolves(t, 1, "long"));
     CHECK_STR_EQ(rest(t, "GET", "/weir/missing", ""), "[]");
+    link_stage_free(&s);
+}
+
+/* The restoring broker has checked the snapshot before the id was listed. */
+TEST(link_schemas_race_with_a_restore_is_decided_on_the_controller)
+{
+    struct apply_restore_request in;
+    struct apply_restore_response out;
+    struct link_stage s;
+    struct buf records;
+
+    start_with_refused_schema(&s, arena);
+    AWAIT(&s.target, mirror_end(&s.target, "jobs") == 1);
+    buf_init(&records, 1 << 20);
+    CHECK_OK(backup_records_write(trio_image(&s.source, 0), &records));
+    apply_restore_request_init(&in);
+    in.source = BYTES("another");
+    in.records = buf_view(&records);
+    link_call(&s.target, NULL, API_APPLY_RESTORE, &in, &out);
+    CHECK_EQ(out.error_code, KAFKA_POLICY_VIOLATION);
+    CHECK(text_has(out.error_message, "reserved") && resolves(&s.target, 1, "not found"));
+    buf_deinit(&records);
     link_stage_free(&s);
 }

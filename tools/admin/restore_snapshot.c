@@ -50,6 +50,16 @@ schemas_of(const struct restore_remote_snapshot_response *response)
     return (struct restore_remote_snapshot_response_kind){0};
 }
 
+static int refuse_taken_id(struct cli *c, int32_t id)
+{
+    return cli_fail(
+        c, CLI_REFUSED,
+        "no topic was restored: the old cluster had records with schema id %d but lacked that "
+        "schema, so they would be decoded with this cluster's\n  restore into a cluster without "
+        "that id; if it is the right schema, add --accept-schema-conflicts",
+        id);
+}
+
 int restore_check_schemas(struct cli *c, struct bytes cluster)
 {
     struct restore_remote_snapshot_request request = {
@@ -62,13 +72,14 @@ int restore_check_schemas(struct cli *c, struct bytes cluster)
     struct bytes refusal = schemas_of(&response).refusal;
 
     if (refusal.at == NULL) {
-        return CLI_OK;
+        return response.taken_schema_id == 0 ? CLI_OK
+                                             : refuse_taken_id(c, response.taken_schema_id);
     }
     if (bytes_starts_with(refusal, BYTES("An id is reserved"))) {
-        return cli_fail(c, CLI_REFUSED, "nothing was restored: %.*s", BYTES_ARG(refusal));
+        return cli_fail(c, CLI_REFUSED, "no topic was restored: %.*s", BYTES_ARG(refusal));
     }
     return cli_fail(c, CLI_REFUSED,
-                    "nothing was restored: this cluster has other schemas under the ids or "
+                    "no topic was restored: this cluster has other schemas under the ids or "
                     "versions of cluster %.*s, so records could be decoded with the wrong "
                     "schema\n  restore into a cluster without those schemas; if the topics "
                     "do not use this registry, add --accept-schema-conflicts",
@@ -82,6 +93,12 @@ static void warn_about_schemas(struct cli *c,
 {
     struct restore_remote_snapshot_response_kind schemas = schemas_of(response);
 
+    if (response->taken_schema_id != 0) {
+        cli_note(c,
+                 "warning: the old cluster lacked schema id %d, so restored records with it are "
+                 "decoded with this cluster's schema",
+                 response->taken_schema_id);
+    }
     if (schemas.refusal.at != NULL) {
         cli_note(c,
                  "warning: this cluster's schemas conflict with the old cluster's, so "
@@ -123,6 +140,8 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster, struct sna
         return exit == CLI_NOT_FOUND;
     }
     out->exists = out->has_acls = true;
+    out->has_schema_conflict =
+        response.taken_schema_id != 0 || schemas_of(&response).refusal.at != NULL;
     warn_about_schemas(r->cli, &response, true);
     for (int32_t i = 0; i < response.kinds.len; i++) {
         const struct restore_remote_snapshot_response_kind *kind = &response.kinds.at[i];

@@ -6,6 +6,7 @@
 
 /* What a cluster's metadata snapshot means for its topics. */
 struct snapshot_findings {
+    bool has_schema_conflict;
     /* The topics to which that cluster limited access with ACLs that this cluster lacks. */
     struct restore_remote_snapshot_response_protections protections;
     bool exists;

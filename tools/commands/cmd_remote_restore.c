@@ -470,7 +470,13 @@ int command_remote_restore(struct cli *c)
         restore_report_count(&r.report, remote_topics_report_hidden(c, &r.list));
     }
     if (cluster.len == 0 || restore_metadata(&r.report, cluster, &r.snapshot)) {
-        restore_topics(&r);
+        /* A client or a link may have taken a schema id since the first check. */
+        if (r.snapshot.has_schema_conflict && !cli_has(c, CLI_OPT_ACCEPT_SCHEMA_CONFLICTS) &&
+            check_schemas(&r) != CLI_OK) {
+            restore_report_count(&r.report, CLI_REFUSED);
+        } else {
+            restore_topics(&r);
+        }
     }
     if (cluster.len > 0 && r.report.exit != CLI_NO_SERVER) {
         restore_offsets(&r.report, cluster);
