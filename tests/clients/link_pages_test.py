@@ -5,6 +5,7 @@
     link_pages_test.py --kafka    it is Apache Kafka (needs Java and Maven)
 """
 import contextlib
+import fcntl
 import json
 import pathlib
 import sys
@@ -97,6 +98,16 @@ def a_disaster_and_the_return():
         calm_id = rows(east.at, "topic", "describe", "calm")[0]["id"]
         page.follow("Go back")
         [saved] = pathlib.Path(folder).glob("saved/*/*.jsonl")
+        assert "from the topic orders" in weir(west.at, "link", "append", "calm", str(saved), expect=REFUSED)[1]
+        copy = pathlib.Path(folder, "copy")
+        copy.write_bytes(saved.read_bytes())
+        assert "mirror" in weir(east.at, "link", "append", "orders", str(copy), expect=PARTLY)[1]
+        with small_node() as other:
+            weir(other.at, "topic", "create", "review", "-p", "2")
+            assert rows(other.at, "link", "append", "review", str(copy), "--force")[0]["appended"] == 2
+        with saved.open("a") as locked:
+            fcntl.lockf(locked, fcntl.LOCK_EX)
+            assert "another run" in weir(west.at, "link", "append", "orders", str(saved), expect=REFUSED)[1]
         assert rows(west.at, "link", "append", "orders", str(saved)) == [{"file": str(saved), "present": 2, "appended": 0}]
         assert [json.loads(line)["value"] for line in saved.read_text().splitlines()] == ["never copied", "torn"]
         assert rows(east.at, "topic", "describe", "calm")[0]["id"] == calm_id

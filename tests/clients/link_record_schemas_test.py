@@ -2,6 +2,8 @@
 """A link copies a record's schema from the right registry, reports one that it cannot copy, and lets no id change its meaning."""
 import http.server
 import json
+import pathlib
+import tempfile
 import threading
 import time
 import uuid
@@ -127,6 +129,18 @@ def a_schema_that_the_link_may_not_read_is_reported_and_copied_later():
         retry(target.at, "link", "promote", "dr", "--dry-run")
 
 
+def appending_warns_about_a_schema_that_was_never_copied():
+    with Node() as old, Node() as live, tempfile.TemporaryDirectory() as folder:
+        fill(old, "pay-value")
+        saved = pathlib.Path(folder, "saved.jsonl")
+        saved.write_text(weir(old.at, "consume", "pay", "-e", "-o", "jsonl")[0], encoding="utf-8")
+        weir(live.at, "topic", "create", "pay", "-p", "1")
+        assert "weir schema import" in weir(live.at, "link", "append", "pay", str(saved))[1]
+        weir(live.at, "schema", "import", "-", stdin=weir(old.at, "schema", "export", "-")[0])
+        assert weir(live.at, "link", "append", "pay", str(saved))[1] == ""
+        assert weir(live.at, "consume", "pay", "-e", "--decode")[0] == '{"cents":7}\n'
+
+
 if __name__ == "__main__":
     tests = Tests()
     tests.test(an_id_that_means_another_schema_holds_its_records)
@@ -134,4 +148,5 @@ if __name__ == "__main__":
     tests.test(a_schema_that_the_link_may_not_read_is_reported_and_copied_later)
     tests.test(many_schemas_of_a_slow_registry_are_copied_without_pauses)
     tests.test(the_ids_of_a_second_source_are_compared_but_not_copied)
+    tests.test(appending_warns_about_a_schema_that_was_never_copied)
     tests.end()

@@ -418,6 +418,9 @@ SCENARIO(saved_records_are_appended_once, SIM_FEW_SEEDS)
     put_saved_file(w, "/a");
     put_saved_file(w, "/b");
     must_refuse(w, "link append " TOPIC " /a" EAST, "line 37 is not");
+    sim_disk_fault_add(sim_node_disk(w->how.machine),
+                       &(struct sim_disk_fault){.op = SIM_DISK_LOCK, .nth = 1, .err = ERR_IO});
+    must_refuse(w, "link append live /a" EAST, "cannot append /a");
     struct command how = w->how;
 
     for (how.dies_at = 5; command_run(&how, "link append live /a" EAST).status != 0;

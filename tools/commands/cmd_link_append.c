@@ -8,11 +8,13 @@
 
 #include "base/durable_file.h"
 #include "protocol/record_batch.h"
+#include "protocol/registry/wire_format.h"
 #include "protocol/wire.h"
 #include "tools/client/producer.h"
 #include "tools/links/partition_pair.h"
 #include "tools/links/saved_file.h"
 #include "tools/records/record_json.h"
+#include "tools/registry/schema_lookup.h"
 
 enum {
     SCRATCH_BYTES_MAX = 1 << 30,
@@ -28,6 +30,8 @@ struct appending {
     struct topic_side topic;
     struct arena scratch;
     struct producer *producer;
+    struct schema_lookup schemas;
+    bool has_warned; /* about a schema */
     const char *folder, *progress_name;
     uint64_t hash; /* of the topic's id and the file's lines */
     int64_t line_count, appended;
@@ -55,12 +59,62 @@ static enum err parse_line(struct appending *a, struct bytes line, struct record
     return OK;
 }
 
+/* A link copies no schema that only the saved records use. This is just a warning, because binary data can look like an id. */
+static void check_schema(struct appending *a, const struct record_json *r, bool is_key)
+{
+    const struct bytes header =
+        is_key ? BYTES(WIRE_FORMAT_KEY_HEADER) : BYTES(WIRE_FORMAT_VALUE_HEADER);
+    struct record framed = {.value = is_key ? r->key : r->value};
+    struct wire_field field;
+    struct cached_schema found;
+
+    for (int32_t i = 0; i < r->header_count; i++) {
+        framed.value = bytes_equal(r->headers[i].key, header) ? r->headers[i].value : framed.value;
+    }
+    if (a->has_warned || !wire_format_find(&framed, false, &field) ||
+        (!field.has_guid && field.id <= 0)) {
+        return;
+    }
+    const struct schema_name name = {.id = field.id, .guid = field.guid};
+    const struct bytes subject = arena_format(
+        &a->scratch, "%.*s-%s", BYTES_ARG(a->topic.topic.name), is_key ? "key" : "value");
+
+    if (a->schemas.find(&a->schemas, &name, subject, &found) != OK) {
+        a->has_warned = true;
+        cli_note(a->cli,
+                 "warning: line %" PRId64
+                 " seems to use a schema that is unavailable here: %s\n  copy the old cluster's "
+                 "schemas with 'weir schema export' and 'weir schema import'",
+                 a->line + 1, err_reason());
+        err_crumbs_reset();
+    }
+}
+
+/* A saved line begins with its topic, whose name needs no escapes. */
+static enum err check_topic(const struct appending *a, struct bytes line)
+{
+    const struct bytes prefix = BYTES("{\"topic\":\"");
+    struct bytes rest = bytes_slice(line, prefix.len, SIZE_MAX);
+    const struct bytes topic = bytes_take_until(&rest, '"');
+
+    if (!bytes_starts_with(line, prefix) || bytes_equal(topic, a->topic.topic.name) ||
+        cli_has(a->cli, CLI_OPT_FORCE)) {
+        return OK;
+    }
+    return fail(ERR_USAGE,
+                "line %" PRId64 " was saved from the topic %.*s; name that topic, or add --force",
+                a->line + 1, BYTES_ARG(topic));
+}
+
 static enum err check_line(void *appending, struct bytes line)
 {
     struct appending *a = appending;
     struct record_json record;
 
+    TRY(check_topic(a, line));
     TRY(parse_line(a, line, &record));
+    check_schema(a, &record, false);
+    check_schema(a, &record, true);
     a->hash = bytes_hash(line, a->hash);
     a->line++;
     return OK;
@@ -207,6 +261,8 @@ static enum err append_line(void *appending, struct bytes line)
 static enum err append_locked(struct appending *a, struct bytes path)
 {
     TRY(read_progress(a));
+    const bool is_first_run = a->section_line == 0 && a->section_offset < 0;
+
     TRY(producer_new(&(struct producer_options){.env = a->cli->env,
                                                 .client = a->cli->client,
                                                 .topic = &a->topic.topic,
@@ -218,6 +274,13 @@ static enum err append_locked(struct appending *a, struct bytes path)
 
     e = e == OK ? flush(a) : e;
     a->appended = producer_outcome(a->producer)->sent;
+    /* The topic is a mirror, so the file must stay usable for the other cluster. */
+    if (is_first_run && a->appended == 0 &&
+        producer_outcome(a->producer)->error == KAFKA_POLICY_VIOLATION) {
+        (void)env_unlink(a->cli->env,
+                         cli_cstr(a->cli->arena, arena_format(a->cli->arena, "%s/%s", a->folder,
+                                                              a->progress_name)));
+    }
     producer_free(a->producer);
     return e == OK ? write_progress(a, -1) : e;
 }
@@ -265,6 +328,7 @@ int command_link_append(struct cli *c)
         struct appending a = {.cli = c, .section_offset = -1, .partition = -1};
 
         arena_init(&a.scratch, SCRATCH_BYTES_MAX);
+        schema_lookup_init(&a.schemas, c);
         if (append_file(&a, c->arguments[i]) == OK) {
             cli_cell(table, c->arguments[i]);
             cli_cell_number(table, a.line_count - a.appended);
@@ -273,6 +337,7 @@ int command_link_append(struct cli *c)
             exit = cli_fail(c, i > 1 || a.partition >= 0 ? CLI_PARTLY : CLI_REFUSED,
                             "cannot append %.*s: %s", BYTES_ARG(c->arguments[i]), err_reason());
         }
+        schema_lookup_deinit(&a.schemas);
         arena_deinit(&a.scratch);
     }
     CLI_TRY(cli_table_end(table));
