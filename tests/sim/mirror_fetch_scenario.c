@@ -486,6 +486,62 @@ SCENARIO(mirror_compares_all_idle_partitions_with_a_distant_source, 0)
     fetch_stage_end(&s);
 }
 
+/* The source has kept only a record that the mirror must read from a failing disk. */
+SCENARIO(mirror_waits_while_its_own_log_cannot_be_compared, SIM_FEW_SEEDS)
+{
+    struct fetch_stage s = {.replicas = 1};
+    struct source_partition *p = &s.partitions[0];
+    struct mirror_status status = {0};
+
+    fetch_stage_begin(&s, run);
+    p->start = 0;
+    for (p->available = 0; p->available < HALF; p->available++) {
+        p->log.batches[p->available] = keyed_batch_at(&s, p->available, "old");
+    }
+    fetch_stage_write(&s);
+    await_all(&s);
+    const int leader = script_leader(s.client, s.topic, 0);
+    struct sim_disk *disk = sim_node_disk(s.cluster.brokers[leader].machine);
+    struct sim_profile profile = sim_profile_calm();
+
+    profile.cache_miss_ppm = 1000 * 1000; /* reads from the page cache never fail */
+    sim_profile_set(run->sim, &profile);
+    p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    node_stop_begin(s.cluster.brokers[leader].node); /* a restart empties the cache */
+    cluster_stage_stop_end(&s.cluster, leader);
+    break_connections(&s);
+    (void)sim_node_restart(s.cluster.brokers[leader].machine);
+    SCENARIO_CHECK(cluster_stage_up(&s.cluster, leader), "the leader does not start");
+    sim_run_for(run->sim, 20 * (uint64_t)SECOND_US);
+    sim_disk_fault_add(
+        disk,
+        &(struct sim_disk_fault){
+            .op = SIM_DISK_READ, .path_part = "/copy/", .nth = 1, .for_ever = true, .err = ERR_IO});
+    p->log.batches[1] = keyed_batch_at(&s, HALF, "new");
+    p->available = p->log.count = 2;
+    p->error = KAFKA_NONE;
+    bool is_reported = false;
+
+    for (int i = 0; i < 20; i++) {
+        sim_run_for(run->sim, SECOND_US);
+        is_reported |=
+            fetch_stage_status(&s, 0, &status) && strstr(status.error, "unreadable here") != NULL;
+    }
+    SCENARIO_CHECK(is_reported && status.end == HALF, "the mirror ends at offset %" PRId64 ": %s",
+                   status.end, status.error);
+    if (run->seed % 2 == 0) {
+        sim_disk_faults_clear(disk);
+    } else {
+        s.mirror.accepts_loss = true;
+        fetch_stage_write(&s);
+    }
+    sim_run_for(run->sim, 20 * (uint64_t)SECOND_US);
+    SCENARIO_CHECK(fetch_stage_status(&s, 0, &status) && status.end == HALF + 1,
+                   "the mirror stays at offset %" PRId64 ": %s", status.end, status.error);
+    sim_disk_faults_clear(disk);
+    fetch_stage_end(&s);
+}
+
 SCENARIO(mirror_looks_past_a_source_broker_with_stale_metadata, 0)
 {
     struct fetch_stage s = {0};

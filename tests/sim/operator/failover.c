@@ -3,6 +3,51 @@
  * The old primary keeps its disks, so nothing may be lost: what the standby lacks must stay there or be saved.
  */
 #include "tests/sim/operator/procedures.h"
+#include "tests/sim/operator/survey.h"
+
+enum { FILE_BYTES_MAX = 16 << 20 };
+
+/* From now on the primary must serve each record of the file once, at a new offset. */
+static void append_file(struct estate *e, enum topic topic, const char *path)
+{
+    struct buf content;
+
+    shell_step(e, e->primary, estate_text(e, "link append %s %s", topic_names[topic], path));
+    buf_init(&content, FILE_BYTES_MAX);
+    ASSERT(sim_disk_peek(sim_node_disk(e->desk), path, &content) == OK);
+    struct bytes text = buf_view(&content);
+
+    for (struct model_record *r; (r = survey_next_record(e, &text)) != NULL;) {
+        r->offset = -1;
+        r->places |= model_place(e->primary);
+    }
+    buf_deinit(&content);
+}
+
+/* The model has no place for a record that replaces a newer value, or that has two offsets in the bucket. */
+static void append_saved(struct estate *e)
+{
+    static const enum topic topics[] = {PLAIN, TRANSACTIONAL};
+    struct buf paths;
+
+    standby_catch_up(e);
+    buf_init(&paths, FILE_BYTES_MAX);
+    ASSERT(sim_disk_files(sim_node_disk(e->desk), &paths) == OK);
+    for (struct bytes rest = buf_view(&paths); rest.len > 0;) {
+        const struct bytes path = bytes_take_until(&rest, 0);
+
+        for (size_t i = 0; i < COUNT_OF(topics); i++) {
+            const char *folder = estate_text(e, MODEL_SAVED "/%s/", topic_names[topics[i]]);
+
+            if (bytes_starts_with(path, bytes_of(folder)) &&
+                bytes_ends_with(path, BYTES(".jsonl"))) {
+                append_file(e, topics[i], (const char *)path.at);
+            }
+        }
+    }
+    buf_deinit(&paths);
+    model_check(e);
+}
 
 bool run_failover(struct estate *e)
 {
@@ -27,6 +72,11 @@ bool run_failover(struct estate *e)
         apps_work(e, 2 * WINDOW_MS);
     }
     site_power_on(old, SITE_ALL);
+    const bool has_earlier_files = sim_disk_exists(sim_node_disk(e->desk), MODEL_SAVED);
+
     standby_reverse(e, old);
+    if (!has_earlier_files && draw_option(e->run, "append_saved", 60)) {
+        append_saved(e);
+    }
     return true;
 }

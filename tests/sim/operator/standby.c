@@ -1,4 +1,4 @@
-/* tests/sim/operator/standby.c: the remedies are those that docs/links.md and the status name.
+/* tests/sim/operator/standby.c: the remedies are those that docs/link-problems.md and the status name.
  *
  * A mirror is saved before it is deleted, because it may have records that the primary has lost.
  */
