@@ -161,8 +161,8 @@ static void topic_drop_if_empty(struct groups *g, struct group *group, struct of
 
 static bool metadata_fits(const struct committed_offset *o, size_t len)
 {
-    return len <= o->metadata_max &&
-           (o->metadata_max <= METADATA_KEPT_BYTES || len * METADATA_SHRINK >= o->metadata_max);
+    return len <= (size_t)o->metadata_max && (o->metadata_max <= METADATA_KEPT_BYTES ||
+                                              len * METADATA_SHRINK >= (size_t)o->metadata_max);
 }
 
 /* The object of that partition, with room for the metadata; NULL: no memory. */
@@ -185,7 +185,8 @@ static struct committed_offset *partition_get(struct groups *g, struct group *gr
         map_remove(&t->partitions, &old->link);
         mem_counted_free(old);
     }
-    *o = (struct committed_offset){.partition = partition, .metadata_max = (uint32_t)metadata_len};
+    *o = (struct committed_offset){.partition = partition,
+                                   .metadata_max = (uint32_t)metadata_len & INT32_MAX};
     bool had_buckets = t->partitions.buckets != NULL;
 
     map_add(&t->partitions, hash_of(g, partition), &o->link);

@@ -26,8 +26,9 @@ struct committed_offset {
     int64_t retention_ms; /* that commits of old versions ask for; OFFSET_NO_RETENTION */
     int32_t partition;
     int32_t leader_epoch; /* of the last record read; -1: not known */
-    uint32_t metadata_len, metadata_max;
-    bool is_copied; /* by a cluster link */
+    uint32_t metadata_len;
+    uint32_t metadata_max : 31; /* sharing a word saves 16 bytes in the allocator */
+    bool is_copied : 1;         /* by a cluster link */
     uint8_t metadata[];
 };
 
