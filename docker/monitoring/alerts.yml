@@ -57,6 +57,16 @@ groups:
 
   - name: weir-storage
     rules:
+      - alert: WeirMemoryAlmostFull
+        expr: |
+          weir_memory_used_bytes{kind!~"requests|responses|log_cache|journal|replication|compaction"}
+          / weir_memory_allowed_bytes > 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The memory for {{ $labels.kind }} on {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+          runbook_url: docs/monitoring.md#weirmemoryalmostfull
+
       - alert: WeirDiskFilling
         expr: |
           predict_linear(weir_disk_free_bytes[1h], 6 * 3600) < 0

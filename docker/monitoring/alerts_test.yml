@@ -133,6 +133,23 @@ tests:
               summary: "The disk of n1 will be full within 6 hours."
               runbook_url: docs/monitoring.md#weirdiskfilling
 
+  # A full cache is quiet.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_memory_allowed_bytes{job="a", instance="n1", kind="offsets"}', values: 1000x30}
+      - {series: 'weir_memory_allowed_bytes{job="a", instance="n1", kind="log_cache"}', values: 1000x30}
+      - {series: 'weir_memory_used_bytes{job="a", instance="n1", kind="offsets"}', values: 700x9 900x20}
+      - {series: 'weir_memory_used_bytes{job="a", instance="n1", kind="log_cache"}', values: 1000x30}
+    alert_rule_test:
+      - {alertname: WeirMemoryAlmostFull, eval_time: 9m, exp_alerts: []}
+      - alertname: WeirMemoryAlmostFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: n1, kind: offsets}
+            exp_annotations:
+              summary: "The memory for offsets on n1 is 90% full."
+              runbook_url: docs/monitoring.md#weirmemoryalmostfull
+
   # A disk with 11% free is quiet.
   - interval: 1m
     input_series:
