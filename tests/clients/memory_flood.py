@@ -133,7 +133,7 @@ def flood_and_restart(node, flood):
     node.kill9()
     node.start()
     with Client(node.at) as client:
-        until(lambda: client.call("list_groups", 4)["error_code"] == "NONE", "all groups are loaded")
+        until(lambda: client.call("list_groups", 4, states_filter=["Dead"])["error_code"] == "NONE", "all groups are loaded")
         assert patiently(client.end_of, "ordinary", 0) == first.rounds + second.rounds
         assert patiently(client.committed, first.group)["ordinary", 0][0] == first.rounds
     with Ordinary(node):

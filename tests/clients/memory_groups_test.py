@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Floods of offsets, groups, assignments, transactional ids and partitions in a cgroup: each is refused, reported and survived."""
 import itertools
+import signal
 
 from ask import Client, Refused, accept, patiently
+from cluster import Cluster
 from health import finding, is_healthy
 from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
 from metrics import numbers
@@ -31,8 +33,12 @@ def offer(node, kind, unit_bytes, attempt, error):
     assert f'"memory is full" kind={kind} ' in node.log_of_this_start()
 
 
+def commit_once(client, group):
+    client.commit(group, "wide", dict.fromkeys(range(50), 1), metadata=NOTE)
+
+
 def commit(client, group):
-    patiently(client.commit, group, "wide", dict.fromkeys(range(50), 1), "", -1, NOTE)
+    patiently(commit_once, client, group)
 
 
 def offsets(node):
@@ -109,12 +115,38 @@ def state_that_does_not_fit_is_loaded_when_there_is_room():
         until(lambda: is_healthy(node.at))
 
 
+def full_brokers_take_over_the_groups_of_a_dead_one():
+    def at_coordinator(group, function):
+        found = accept(clients[1].call("find_coordinator", 3, key=group, key_type=0), "the coordinator")
+        if found["node_id"] not in clients:
+            raise Refused("NOT_COORDINATOR", group)
+        return function(clients[found["node_id"]], group)
+
+    with Cluster().set(f"weir.memory.limit.bytes={64 * MIB}") as cluster:
+        until(lambda: is_healthy(cluster.at))
+        clients, stored = {member.number: Client(member.at) for member in cluster.members}, []
+        clients[1].create("wide", 50, replicas=3)
+        until(lambda: all("wide" in client.topics() for client in clients.values()))
+        for group in (f"g{i}" for i in range(200)):
+            try:
+                patiently(at_coordinator, group, commit_once)
+                stored.append(group)
+            except Refused as refusal:
+                assert refusal.name == "GROUP_MAX_SIZE_REACHED", refusal
+        assert 40 < len(stored) < 200, len(stored)
+        cluster.members[2].stop(signal.SIGKILL)
+        del clients[3]
+        assert all(len(patiently(at_coordinator, group, Client.committed)) == 50 for group in stored)
+
+
 def main():
     tests = Tests()
     for flood in one_kind_after_another, assignments, partitions:
         flood_tests(tests, flood)
     tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
+    tests.test(full_brokers_take_over_the_groups_of_a_dead_one)
     tests.end()
 
 
-main()
+if __name__ == "__main__":
+    main()
