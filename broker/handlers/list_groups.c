@@ -2,6 +2,7 @@
  *
  * FILTERS  States are compared without case and without blanks around them, types without case. An empty filter
  *          lets all through, a word that means nothing lets none.
+ * MEMORY   A node that is full of groups must still list them. So a listing of all states first counts them, and allocates once.
  * FAILURE  While a coordinator loads its log, its groups are not known: COORDINATOR_LOAD_IN_PROGRESS and no group at
  *          all, so that nobody takes a part for the whole.
  */
@@ -10,10 +11,14 @@
 #include "broker/coordinators/group_machine.h"
 #include "broker/core/collect.h"
 #include "broker/handlers/handler.h"
+#include "broker/handlers/listing_memory.h"
+
+enum { LISTED_PART = 3 }; /* an entry of the response takes less than this part of its group */
 
 struct groups_listing {
     struct core_collect collect;
     struct request *rq;
+    struct memory_account loan;
     const struct list_groups_request *in;
     struct list_groups_response *out;
     int32_t room;  /* in out->groups */
@@ -38,6 +43,11 @@ static bool passes(const struct string_array *filter, struct bytes word, bool is
     return filter->len <= 0;
 }
 
+static struct bytes copy_or_share(struct arena *a, struct bytes text, struct bytes earlier)
+{
+    return earlier.at != NULL && bytes_equal(text, earlier) ? earlier : arena_copy(a, text);
+}
+
 static void each(void *context, const struct group_listing *in)
 {
     struct groups_listing *l = context;
@@ -53,10 +63,13 @@ static void each(void *context, const struct group_listing *in)
         return;
     }
     struct list_groups_response_group *out = &l->out->groups.at[l->out->groups.len++];
+    const struct list_groups_response_group last =
+        l->out->groups.len > 1 ? out[-1] : (struct list_groups_response_group){0};
+
     out->group_id = arena_copy(a, in->id);
-    out->protocol_type = arena_copy(a, in->protocol_type);
-    out->group_state = arena_copy(a, in->state);
-    out->group_type = arena_copy(a, in->type);
+    out->protocol_type = copy_or_share(a, in->protocol_type, last.protocol_type);
+    out->group_state = copy_or_share(a, in->state, last.group_state);
+    out->group_type = copy_or_share(a, in->type, last.group_type);
 }
 
 static bool visit(struct core *on, struct core_collect *collect)
@@ -81,7 +94,25 @@ static void done(struct core_collect *collect)
     if (l->out->error_code != KAFKA_NONE) {
         l->out->groups.len = 0;
     }
+    memory_account_close(&l->loan);
     request_release(l->rq);
+}
+
+static bool count(struct core *on, struct core_collect *collect)
+{
+    CONTAINER_OF(collect, struct groups_listing, collect)->room += (int32_t)on->stats.groups;
+    return false;
+}
+
+static void counted(struct core_collect *collect)
+{
+    struct groups_listing *l = CONTAINER_OF(collect, struct groups_listing, collect);
+
+    l->out->groups = list_groups_response_groups_new(l->rq->arena, l->room);
+    l->room = l->out->groups.len;
+    l->out->groups.len = 0;
+    l->collect = (struct core_collect){.visit = visit, .done = done};
+    core_collect_start(l->rq->core, &l->collect);
 }
 
 void handle_list_groups(struct request *rq, const struct list_groups_request *in,
@@ -97,6 +128,10 @@ void handle_list_groups(struct request *rq, const struct list_groups_request *in
                                  .in = in,
                                  .out = out,
                                  .sees_all = access_whole_cluster(rq, ACL_DESCRIBE)};
+    if (l->sees_all && in->states_filter.len <= 0) {
+        l->collect = (struct core_collect){.visit = count, .done = counted};
+    }
+    listing_memory_borrow(rq, &l->loan, MEMORY_GROUPS, LISTED_PART);
     request_hold(rq);
     core_collect_start(rq->core, &l->collect);
 }

@@ -13,8 +13,13 @@
 #include "broker/coordinators/groups/topic_pattern.h"
 #include "broker/coordinators/transactions/transaction_machine.h"
 #include "broker/core/collect.h"
+#include "broker/handlers/listing_memory.h"
 
 #include <stdlib.h>
+
+enum {
+    LISTED_PART = 2
+}; /* an entry of the response takes less than this part of its transactional id */
 
 struct found {
     struct found *next;
@@ -24,6 +29,7 @@ struct found {
 struct listing {
     struct core_collect collect;
     struct request *rq;
+    struct memory_account loan;
     const struct list_transactions_request *in;
     struct list_transactions_response *out;
     struct found *found;
@@ -127,6 +133,7 @@ static void done(struct core_collect *collect)
     if (l->out->error_code != KAFKA_NONE) {
         l->out->transaction_states.len = l->out->unknown_state_filters.len = 0;
     }
+    memory_account_close(&l->loan);
     request_release(l->rq);
 }
 
@@ -185,6 +192,7 @@ void handle_list_transactions(struct request *rq, const struct list_transactions
                           .now_ms = rq->core->wall_ms};
     read_states(l);
     read_producers(l);
+    listing_memory_borrow(rq, &l->loan, MEMORY_TRANSACTIONS, LISTED_PART);
     request_hold(rq);
     core_collect_start(rq->core, &l->collect);
 }

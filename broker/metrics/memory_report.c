@@ -13,6 +13,7 @@
 
 enum {
     MIB = 1 << 20,
+    SCRAPE_PART = 6, /* of what the state leaves */
     BLAME_PART = 64, /* a client is named only if it has added this part of a kind */
 };
 
@@ -23,6 +24,13 @@ size_t memory_allowed_bytes(const struct core *c, enum memory_kind kind)
     }
     return memory_reserve_start(&c->node->memory, kind,
                                 c->image != NULL && image_broker_count(c->image) > 1);
+}
+
+size_t memory_scrape_bytes_max(const struct core *c)
+{
+    const struct memory_budget *b = &c->node->memory;
+
+    return (b->total_bytes - MIN(memory_budget_state_used(b), b->state_bytes)) / SCRAPE_PART;
 }
 
 static void merge_user(struct memory_user *all, const struct memory_user *one, size_t account_bytes)

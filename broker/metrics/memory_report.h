@@ -19,6 +19,9 @@ void memory_report_add(struct memory_report *r, const struct core *on);
 /* What the kind may use on the node now, including any lower limit that a setting gives it. */
 size_t memory_allowed_bytes(const struct core *c, enum memory_kind kind);
 
+/* How large the metrics page may be, given the node's state. Many groups make the page large and the memory short at once. */
+size_t memory_scrape_bytes_max(const struct core *c);
+
 enum { MEMORY_PROBLEMS_MAX = MEMORY_KIND_COUNT + 1 };
 
 /* Writes one sentence for each kind that is nearly full, and returns their number. Caches and buffers are meant to be full. */

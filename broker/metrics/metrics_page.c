@@ -172,7 +172,8 @@ enum err metrics_page_start(struct core *zero, enum metrics_names names,
     p->names = names;
     p->done = done;
     p->context = context;
-    metrics_text_init(&p->text, METRICS_SERIES_MAX, METRICS_TEXT_BYTES_MAX);
+    metrics_text_init(&p->text, METRICS_SERIES_MAX,
+                      MIN((size_t)METRICS_TEXT_BYTES_MAX, memory_scrape_bytes_max(zero)));
     metrics_tour_start(zero, &p->tour, toured);
     *out = p;
     return OK;

@@ -424,6 +424,7 @@ void metrics_tour_start(struct core *zero, struct metrics_tour *t,
     t->done = done;
     t->oldest_transaction_ms = INT64_MAX;
     t->coordinator = -1;
+    t->taken_max = MIN((size_t)METRICS_TOUR_BYTES_MAX, memory_scrape_bytes_max(zero) / 2);
     arena_init(&t->arena,
                (size_t)ARENA_FACTOR * (METRICS_TOUR_BYTES_MAX + METRICS_CLIENTS_BYTES_MAX));
     metrics_clients_init(&t->clients, zero->config, &t->arena);

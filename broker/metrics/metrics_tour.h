@@ -95,8 +95,8 @@ struct metrics_tour {
     /* The tour's own. */
     struct core *zero;
     void (*done)(struct metrics_tour *t);
-    size_t taken;        /* of METRICS_TOUR_BYTES_MAX */
-    int32_t coordinator; /* the last one visited on this core; -1: none yet */
+    size_t taken, taken_max; /* bytes; METRICS_TOUR_BYTES_MAX, or less if memory is short */
+    int32_t coordinator;     /* the last one visited on this core; -1: none yet */
     int32_t topic, partition;
     int visits_left; /* in this turn */
     /* First round: whose offsets are arriving; NULL: it is left out. Second round: whose lag is next, with `position`. */
@@ -108,10 +108,10 @@ struct metrics_tour {
 
 enum { METRICS_ALIGN_BYTES = 16 }; /* the most padding that the arena adds to an allocation */
 
-/* Reserves memory within METRICS_TOUR_BYTES_MAX. If there is none, counts `series` as left out and returns false. */
+/* Reserves memory within taken_max. If there is none, counts `series` as left out and returns false. */
 static inline bool metrics_tour_has_room(struct metrics_tour *t, size_t bytes, size_t series)
 {
-    if (t->arena.exhausted || METRICS_TOUR_BYTES_MAX - t->taken < bytes + METRICS_ALIGN_BYTES) {
+    if (t->arena.exhausted || t->taken_max - t->taken < bytes + METRICS_ALIGN_BYTES) {
         t->left_out += series;
         return false;
     }

@@ -3,11 +3,11 @@
 import itertools
 import signal
 
-from ask import Client, Refused, accept, patiently
+from ask import Client, Refused, accept, api, patiently
 from cluster import Cluster
 from health import finding, is_healthy
 from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
-from metrics import numbers
+from metrics import get, numbers
 from node import Node, Tests, free_port, until
 
 NOTE = "x" * 4000
@@ -80,6 +80,20 @@ def one_kind_after_another(node):
     return after_restart
 
 
+def small_groups(node):
+    """An operator must be able to list and scrape a node that is full of them."""
+    request, depth = api("offset_commit"), 500
+    body = request.request.write({"group_id": "#" * 36, "topics": [{"name": "ordinary", "partitions": [{"partition_index": 0}]}]}, 2)
+    with Client(node.at) as client:
+        for _ in range(node.limit_bytes // 2000 // depth):
+            for _ in range(depth):
+                client.send_bytes(request, 2, body.replace(b"#" * 36, b"%036d" % next(SERIAL)))
+            last = [client.receive(request, 2) for _ in range(depth)][-1]
+        assert last["topics"][0]["partitions"][0]["error_code"] == "GROUP_MAX_SIZE_REACHED"
+        assert len(client.call("list_groups", 4)["groups"]) > node.limit_bytes // 3000
+    assert len(get(node)[0]) < node.limit_bytes // 10
+
+
 def partitions(node):
     count = node.figure("allowed_bytes", "partitions") // 4096 // 20
     with Client(node.at) as client:
@@ -141,7 +155,7 @@ def full_brokers_take_over_the_groups_of_a_dead_one():
 
 def main():
     tests = Tests()
-    for flood in one_kind_after_another, assignments, partitions:
+    for flood in one_kind_after_another, assignments, small_groups, partitions:
         flood_tests(tests, flood)
     tests.test(state_that_does_not_fit_is_loaded_when_there_is_room)
     tests.test(full_brokers_take_over_the_groups_of_a_dead_one)
