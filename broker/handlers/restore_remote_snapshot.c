@@ -83,6 +83,11 @@ static bool is_left_out(const struct snapshot_restore *s, int kind)
     return !s->in->repeats && (s->earlier_kinds & 1 << kind) != 0;
 }
 
+static bool has_outdated_acls(const struct snapshot_restore *s)
+{
+    return s->out->corrupt_count > 0 && !s->in->repeats;
+}
+
 /* Fills the last request, which records the kinds that are complete. Returns false if none is needed. */
 static bool describe_completion(struct snapshot_restore *s, struct apply_restore_request *in)
 {
@@ -94,7 +99,7 @@ static bool describe_completion(struct snapshot_restore *s, struct apply_restore
     in->completed_kinds = s->earlier_kinds;
     for (int kind = 0; kind < s->out->kinds.len; kind++) {
         if (s->out->kinds.at[kind].refusal.at == NULL &&
-            !(kind == BACKUP_ACLS && s->in->skips_acls)) {
+            !(kind == BACKUP_ACLS && (s->in->skips_acls || has_outdated_acls(s)))) {
             in->completed_kinds |= 1 << kind;
         }
     }
@@ -256,6 +261,12 @@ static enum err read_metadata(struct snapshot_restore *s)
     }
     if (s->out->kinds.at[BACKUP_ACLS].added > 0) {
         TRY(check_acls(s, backup.records));
+    }
+    if (has_outdated_acls(s) && s->out->kinds.at[BACKUP_ACLS].added > 0) {
+        s->out->kinds.at[BACKUP_ACLS].refusal = BYTES(
+            "The newest snapshot is corrupt, and an older one may grant rights that were revoked. "
+            "Add --again to restore the older ACLs, or add the right ones yourself and use --skip "
+            "acls.");
     }
     s->earlier_kinds = earlier_kinds(s);
     for (int i = 0; i < BACKUP_KIND_COUNT; i++) {

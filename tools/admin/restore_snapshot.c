@@ -139,7 +139,8 @@ bool restore_metadata(struct restore_report *r, struct bytes cluster, struct sna
         restore_report_count(r, exit);
         return exit == CLI_NOT_FOUND;
     }
-    out->exists = out->has_acls = true;
+    out->exists = true;
+    out->has_acls = response.corrupt_count == 0 || cli_has(r->cli, CLI_OPT_AGAIN);
     out->has_schema_conflict =
         response.taken_schema_id != 0 || schemas_of(&response).refusal.at != NULL;
     warn_about_schemas(r->cli, &response, true);

@@ -10,8 +10,7 @@ struct snapshot_findings {
     /* The topics to which that cluster limited access with ACLs that this cluster lacks. */
     struct restore_remote_snapshot_response_protections protections;
     bool exists;
-    bool
-        has_acls; /* false if it is missing, or if a newer one is corrupt and the user was not told */
+    bool has_acls; /* false if the newest snapshot is missing, or is corrupt without --again */
 };
 
 /* Fails if a schema id or version of that cluster means another schema here. Changes nothing; returns an exit status. */
