@@ -162,7 +162,7 @@ static const char *const group_settings[] = {"offsets.topic.num.partitions",
                                              "200",
                                              NULL};
 
-/* Leaves node 1 with one record of three, and node 0 down. Group "g" has read two. */
+/* Leaves node 1 with one record of three, and node 0 down. Group "g" has read two, and group "idle" all. */
 static void lose_what_the_group_has_read(struct estate *e, const char *offsets_nodes)
 {
     struct site *s = e->primary;
@@ -176,6 +176,7 @@ static void lose_what_the_group_has_read(struct estate *e, const char *offsets_n
     (void)append(s, 1);
     (void)append(s, 1);
     (void)shell_until(e, s, "group seek g --to 2 --yes");
+    (void)shell_until(e, s, "group seek idle -t t --to end --yes");
     estate_sleep(e, SETTLE_MS);
     site_power_off(s, 0);
     site_power_on(s, 1);
@@ -240,6 +241,8 @@ SCENARIO(recovery_guard_names_a_group_that_has_members, SIM_FEW_SEEDS)
     SCENARIO_CHECK(script_call(s->client, 2, API_CONSUMER_GROUP_HEARTBEAT, &rq, &rs) &&
                        rs.error_code == KAFKA_NONE,
                    "the member cannot join");
-    expect(&e, "partition recover --yes", 0, "because it has members");
+    expect(&e, "partition recover --yes", 1, "because it has members");
+    expect(&e, "partition recover --yes --accept-loss", 0,
+           "moved group idle back from offset 3 to 1");
     end(&e);
 }

@@ -38,13 +38,10 @@ static int report_failure(struct cli *c, struct bytes group, enum kafka_error er
         error != KAFKA_TOPIC_AUTHORIZATION_FAILED) {
         return cli_fail_kafka(c, group, error, BYTES_NULL);
     }
-    cli_note(c,
-             "group %.*s is not moved back, because %s. Consumers that do not check leader epochs "
-             "may skip new records: "
-             "stop them, and move them back to END with 'weir group seek'",
-             BYTES_ARG(cli_plain(c->arena, group)),
-             has_members ? "it has members" : "you may not read it");
-    return CLI_OK;
+    return cli_fail(c, CLI_REFUSED, "group %.*s is not moved back, because %s",
+                    BYTES_ARG(cli_plain(c->arena, group)),
+                    has_members ? "it has members: stop its consumers"
+                                : "you may not read it: you need Read on the group and its topics");
 }
 
 static int move_back(struct cli *c, struct group_rewind *r, const struct group_view_group *g)
@@ -112,8 +109,34 @@ int group_rewind_before(struct cli *c, struct group_rewind *r)
         }
     }
     return v.homeless || v.unsettled
-               ? cli_fail(c, CLI_REFUSED, "some partitions of __consumer_offsets are unavailable")
+               ? cli_fail(c, CLI_REFUSED,
+                          "some partitions of __consumer_offsets are unavailable: run 'weir "
+                          "partition recover __consumer_offsets'")
                : exit;
+}
+
+void group_rewind_undo(struct cli *c, struct group_rewind *r)
+{
+    for (int32_t i = 0; i < r->plan_count; i++) {
+        struct group_plan *plan = &r->plans[i];
+        const int32_t count = plan->count;
+
+        plan->count = 0;
+        for (int32_t k = 0; k < count; k++) {
+            struct group_move m = plan->moves[k];
+
+            m.to = m.old;
+            m.to_metadata = m.old_metadata;
+            if (m.error == KAFKA_NONE) {
+                plan->moves[plan->count++] = m;
+            }
+        }
+        if (plan->count > 0 && group_plan_apply(c, plan) == OK &&
+            plan->moves[0].error == KAFKA_NONE) {
+            cli_note(c, "group %.*s has its old offsets again",
+                     BYTES_ARG(cli_plain(c->arena, plan->group)));
+        }
+    }
 }
 
 /* ---- after the recovery ---- */

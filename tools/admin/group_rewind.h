@@ -23,8 +23,10 @@ struct group_rewind {
     int32_t plan_count;
 };
 
-/* Lowers the committed offsets that are beyond a point, and names each group. A group that has members, or that the user may not
- * read, only gets a warning. Prints any other failure, and returns an exit code. */
+/* Lowers the committed offsets that are beyond a point, and names each group. Prints each failure, such as a group that has
+ * members, and returns an exit code. */
 int group_rewind_before(struct cli *c, struct group_rewind *r);
+/* Puts the old offsets back, if the recovery does not take place. */
+void group_rewind_undo(struct cli *c, struct group_rewind *r);
 /* Raises those offsets again, as far as their records have survived. After a failure they stay as they are. */
 void group_rewind_after(struct cli *c, struct group_rewind *r);

@@ -268,7 +268,7 @@ static void explain(const struct recovery *r)
             "Each survivor becomes the leader and keeps its records before offset END.\n"
             "Records that only the unavailable replicas have are lost, even if they were\n"
             "acknowledged. The other replicas delete their logs and copy the survivor's.\n"
-            "Consumer groups without members that have read past END are moved back.\n"
+            "Consumer groups that have read past END are moved back; stop their consumers first.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
     }
     if (r->only_empty > 0) {
@@ -376,10 +376,11 @@ static int recover_with_groups(struct recovery *r, int32_t *recovered)
         }
     }
     if (group_rewind_before(c, &groups) != CLI_OK && !cli_has(c, CLI_OPT_ACCEPT_LOSS)) {
+        group_rewind_undo(c, &groups);
         return cli_fail(
             c, *recovered > 0 ? CLI_PARTLY : CLI_REFUSED,
             "consumer groups could skip new records, because they cannot be moved back\n"
-            "  run 'weir partition recover __consumer_offsets' and try again, or add "
+            "  fix the cause above and try again, or add "
             "--accept-loss");
     }
     CLI_TRY(recover(r, false, recovered));
