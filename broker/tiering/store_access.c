@@ -64,8 +64,10 @@ const char *store_access_failure(enum store_access access)
             "store on all brokers, and __remote_log_state needs a leader",
         [STORE_USED_BY_OTHER] = REMOTE_IS_COPY,
         [STORE_KEEPS_MORE] =
-            "the cluster had a longer default retention after this backup; apply the values in the "
-            "broker's log with 'weir config set', or run 'weir remote reclaim --all'",
+            "the cluster had a longer default retention, so this may be a backup; apply the values "
+            "in the "
+            "broker's log with 'weir config set', after which you may lower them again, or run "
+            "'weir remote reclaim --all'" RECLAIM_LEVEL,
     };
 
     return texts[access];

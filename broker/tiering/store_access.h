@@ -12,9 +12,11 @@
     "it does not have this cluster's heartbeat; weir.remote.url must name the same store on all " \
     "brokers"
 
+#define RECLAIM_LEVEL " (needs feature level 5)"
+
 #define REMOTE_IS_COPY                                                                          \
     "another cluster with this one's identity has been using the store, so this one is a copy " \
-    "and only reads; if the other one is gone, run 'weir remote reclaim --all'"
+    "and only reads; if the other one is gone, run 'weir remote reclaim --all'" RECLAIM_LEVEL
 
 enum store_access {
     STORE_CHECKING, /* not decided yet; this is not a failure */

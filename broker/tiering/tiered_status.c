@@ -60,15 +60,18 @@ static const char *warning_of(const struct tiered_log *t)
             s->warning, TIERING_FAILURE_BYTES,
             "the partition has two histories, because some offsets below %" PRId64
             " were used twice; read the other records in a spare cluster with 'weir remote restore "
-            "--read-only --history %08x', then run 'weir remote reclaim --accept-loss' here",
-            s->state.warnings.other_end, s->state.warnings.other_history);
+            "--read-only --history %08x', then run 'weir remote reclaim --accept-loss' here%s",
+            s->state.warnings.other_end, s->state.warnings.other_history,
+            image_allows(t->partition->core->image, FEATURE_LEVEL_5)
+                ? ""
+                : " once the upgrade to feature level 5 is finished");
         return s->warning;
     }
     return s->state.warnings.old_topic_crc != t->topic_crc
                ? NULL
                : "retention is paused, because the store had a longer retention or more partitions "
                  "for the topic; apply the values in the broker's log with 'weir topic alter', or "
-                 "run 'weir remote reclaim --accept-loss'";
+                 "run 'weir remote reclaim --accept-loss'" RECLAIM_LEVEL;
 }
 
 static void describe_reads(const struct tiered_log *t, struct tiering_status *out)
