@@ -53,6 +53,7 @@ static enum err mark_restoring(const struct copied_directory *d)
     enum err e = history_file_read(d->env, d->path, (uint32_t)d->found.starts, f);
 
     f->state = HISTORY_RESTORING;
+    f->restored_ms = env_wall_ms(d->env);
     e = e == OK ? history_file_write(d->env, d->path, f) : e;
     mem_free(f);
     return e;

@@ -1,7 +1,7 @@
 /* broker/cluster/history_file.c: the format of <data>/history.
  *
  *     u8 version, u8 state, u32 known from, u16 runs, u16 sightings, mark..., sighting...,
- *     u8 is copied, u16 nodes left out, i32 node..., u32 CRC-32C
+ *     u8 is copied, u16 nodes left out, i32 node..., optional i64 time of the restore, u32 CRC-32C
  *     mark: u64 incarnation, u32 start, u32 step          sighting: i32 node, u32 quorum term, uuid directory, mark
  */
 #include "broker/cluster/history_file.h"
@@ -15,7 +15,7 @@ enum {
     VERSION = 1,
     HEAD_BYTES = 10,
     SIGHTING_BYTES = 24 + HISTORY_MARK_BYTES,
-    TAIL_BYTES_MAX = 3 + 4 * HISTORY_SIGHTINGS_MAX,
+    TAIL_BYTES_MAX = 11 + 4 * HISTORY_SIGHTINGS_MAX,
     CRC_BYTES = 4,
     FILE_BYTES_MAX = HEAD_BYTES + HISTORY_RUNS_MAX * HISTORY_MARK_BYTES +
                      HISTORY_SIGHTINGS_MAX * SIGHTING_BYTES + TAIL_BYTES_MAX + CRC_BYTES,
@@ -56,6 +56,7 @@ static bool parse(struct bytes in, struct history_file *out)
     for (int i = 0; i < out->left_out.count; i++) {
         out->left_out.nodes[i] = wire_i32(&r);
     }
+    out->restored_ms = r.end - r.at > CRC_BYTES ? wire_i64(&r) : 0;
     uint32_t crc = wire_u32(&r);
     return r.err == OK && crc == crc32c(0, bytes_slice(in, 0, in.len - CRC_BYTES));
 }
@@ -103,6 +104,9 @@ enum err history_file_write(struct env *env, const char *data_dir, const struct 
     wire_put_u16(&w, (uint16_t)f->left_out.count);
     for (int i = 0; i < f->left_out.count; i++) {
         wire_put_i32(&w, f->left_out.nodes[i]);
+    }
+    if (f->restored_ms != 0) {
+        wire_put_u64(&w, (uint64_t)f->restored_ms);
     }
     wire_put_u32(&w, crc32c(0, (struct bytes){memory, (size_t)(w.at - memory)}));
     return small_file_write(env, data_dir, name, (struct bytes){memory, (size_t)(w.at - memory)});

@@ -22,7 +22,8 @@ struct history_left_out {
 
 struct history_file {
     enum history_state state;
-    bool is_copied; /* set by copy_detect(); cleared when the node has rejoined */
+    bool is_copied;      /* set by copy_detect(); cleared when the node has rejoined */
+    int64_t restored_ms; /* as in struct peer_history */
     struct history_runs runs;
     struct history_sightings sightings;
     struct history_left_out left_out;

@@ -13,6 +13,7 @@
 #include "broker/cluster/rejoin.h"
 #include "broker/controller/registration.h"
 #include "broker/core/node.h"
+#include "broker/objects/object_store.h"
 #include "broker/peers/peer_identity.h"
 #include "broker/replica/raft_group_restore.h"
 #include "protocol/wire.h"
@@ -385,6 +386,7 @@ enum err history_keeper_load(struct node *n, uint32_t starts)
     k->is_dirty = copy_detect(n->env, n->data_dir, &k->file);
     k->shared.is_on_copy = n->is_restoring || k->file.is_copied;
     k->left_out = k->file.left_out;
+    k->shared.restored_ms = k->file.restored_ms;
     k->shared.earlier = k->file.runs;
     k->shared.at_startup = k->file.sightings;
     return OK;
@@ -392,17 +394,20 @@ enum err history_keeper_load(struct node *n, uint32_t starts)
 
 enum err history_keeper_open(struct core *c)
 {
-    struct history_keeper *k = running(c);
+    struct history_keeper *k = keeper_of(c);
 
-    if (k == NULL) {
+    if (k == NULL || c->node->repairs) {
         return OK;
     }
-    if (takes_steps(k)) { /* save a step now, so that the first hello carries it */
+    /* Save a step now, so that it precedes the first hello and the first heartbeat in the object store. */
+    if (takes_steps(k) || (c->peers == NULL && object_store_exists(c->node))) {
         take_step(k);
         save(&k->job.job);
         (void)note_saved(k);
     }
-    core_timer(c, &k->timer, HISTORY_STEP_US);
+    if (has_rounds(c)) {
+        core_timer(c, &k->timer, HISTORY_STEP_US);
+    }
     return OK;
 }
 

@@ -5,7 +5,7 @@
  * COPY     A witness is a node that has seen a later step. A node that meets one before registering stops for good, because the
  *          witness may be down next time. A registered node only refuses the witness, because a quorum has accepted its history.
  *          It remembers that witness, and the nodes that were absent from its restore, so that they cannot stop it after a restart.
- * LEVEL    Steps are taken from feature level 5 on, and never on a single node.
+ * LEVEL    Steps are taken from feature level 5 on. A single node takes one at startup, and only if it has an object store.
  * OWNER    Core 0, through its module hooks (broker/node_modules.c).
  */
 #pragma once

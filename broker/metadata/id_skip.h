@@ -8,6 +8,10 @@
 #include "broker/image/image_edit.h"
 #include "broker/metadata/metadata.h"
 
+/* Producer ids from here on follow a random gap, so two clusters are very unlikely to share one. A cluster with tiered topics assigns
+ * no lower ids. */
+#define PRODUCER_ID_RANDOM_MIN (INT64_C(1) << 32)
+
 /* Makes schema ids and producer ids continue far ahead. Call it if the cluster's state may be old or a copy. */
 void metadata_skip_ids(struct metadata *m);
 /* Like metadata_skip_ids(), but only for schema ids. */

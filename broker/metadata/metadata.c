@@ -399,10 +399,14 @@ void metadata_put_record(struct metadata *m, const struct message_info *type, co
 
 int64_t metadata_producer_id(struct metadata *m)
 {
-    if (m->producer_id_next == m->producer_id_block_end) {
+    bool is_tiered = image_record_count(m->draft, RECORDS_REMOTE_FOLDER) > 0;
+
+    if (m->producer_id_next == m->producer_id_block_end ||
+        (is_tiered && m->producer_id_next < PRODUCER_ID_RANDOM_MIN)) {
         /* This state may be an unrecognized backup, and uploaded records may have the next ids already. */
-        if (image_record_count(m->draft, RECORDS_REMOTE_FOLDER) > 0) {
-            m->producer_id_next += (int64_t)(env_random(m->core->env) % UINT32_MAX);
+        if (is_tiered) {
+            m->producer_id_next = MAX(m->producer_id_block_end, PRODUCER_ID_RANDOM_MIN) +
+                                  (int64_t)(env_random(m->core->env) % UINT32_MAX);
         }
         m->producer_id_block_end = m->producer_id_next + PRODUCER_ID_BLOCK;
         metadata_write_producer_ids(&m->writer, m->core->node->broker_id, m->producer_id_block_end);

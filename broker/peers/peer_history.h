@@ -43,6 +43,7 @@ struct history_runs {
 struct peer_history {
     struct history_runs earlier;
     struct history_sightings at_startup;
+    int64_t restored_ms; /* wall-clock time of the directory's last restore or fork; 0: none */
     /* True if the directory was restored, forked or detected as a copy, and the node has not fully rejoined. Only core 0 changes this
      * field. */
     bool is_on_copy;

@@ -13,6 +13,7 @@
 #include "broker/controller/registration.h"
 #include "broker/image/remote_folders.h"
 #include "broker/image/schema_store.h"
+#include "broker/peers/peer_history.h"
 #include "broker/security/authorizer.h"
 #include "broker/tiering/remote_layout.h"
 #include "broker/tiering/tiering.h"
@@ -158,8 +159,19 @@ static void observe(struct store_claim *claim)
     }
 }
 
+/* Returns true if the heartbeat lists a process that ran on this directory. A backup does not know the processes that started after it. */
+static bool lists_earlier_run(const struct cluster_heartbeat *h, const struct peer_history *history)
+{
+    for (int i = 0; history != NULL && i < history->earlier.count; i++) {
+        if (lists_process(h, (int64_t)history->earlier.at[i].incarnation)) {
+            return history->restored_ms < h->written_ms;
+        }
+    }
+    return false;
+}
+
 /* Returns true if the takeover must wait, because the heartbeat has a longer default retention. Old metadata is not always recognized,
- * so a shorter default is accepted only if the configuration file has caused it. */
+ * so a shorter default is accepted only if the configuration file was changed after the heartbeat's process had run here. */
 static bool pause_for_retention(struct store_claim *claim)
 {
     const struct core *c = claim->store.task.core;
@@ -170,6 +182,7 @@ static bool pause_for_retention(struct store_claim *claim)
         return store_access(c) == STORE_KEEPS_MORE;
     }
     bool is_intended = !claim->watch.is_old && h->is_retention_static &&
+                       lists_earlier_run(h, c->node->history) &&
                        !retention_defaults_differ(c, c->image, NULL);
 
     if (is_intended || !retention_keeps_more(

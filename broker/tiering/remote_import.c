@@ -15,6 +15,7 @@
 #include "broker/config/config_value.h"
 #include "broker/image/config_view.h"
 #include "broker/image/restored_topics.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/tiering/remote_rebuild.h"
 
 enum { FOUND_BYTES_MAX = 1 << 30, OPEN_BYTES_MAX = 1 << 20 };
@@ -242,7 +243,7 @@ static void build_list(struct remote_import *im, const struct remote_range *rang
     int64_t restored_end = image_restored_end(j->image, p->key.topic_id, p->key.partition);
     bool is_just_restored = !t->session->has_state &&
                             image_restored_topic(j->image, p->key.topic_id) != NULL &&
-                            plog_start(p->log) == restored_end;
+                            (plog_start(p->log) == restored_end || restored_start_due(p) != 0);
 
     if (range != NULL) {
         s->range = *range;
@@ -282,7 +283,13 @@ static void build_list(struct remote_import *im, const struct remote_range *rang
     if (plog_end(p->log) <= s->range.end) {
         tiered_gate_set(t, GATE_BEHIND);
     }
-    log_match_start(im, matched);
+    if (restored_start_due(p) != 0) { /* the log has no records to compare */
+        im->common_end = plog_end(p->log);
+        t->session->starts_only = s->range.end != restored_end;
+        cut_transactions_find(im, find_sequences);
+    } else {
+        log_match_start(im, matched);
+    }
 }
 
 static void matched(struct remote_job *j)

@@ -36,6 +36,7 @@ struct remote_import {
     /* cut_transactions.c and uploaded_sequences.c */
     struct buf last_batches; /* struct producer_batch */
     int64_t sequences_from;  /* the offset from which objects are searched for them */
+    bool may_be_foreign;     /* another cluster may have uploaded those objects */
     ARRAY_OF(struct batch_end_transaction) open; /* the transactions without a marker so far */
     size_t entry; /* the index in `list` of the next object to search */
     enum err err;

@@ -52,6 +52,9 @@ void remote_state_put_extended(const struct remote_state *s,
     wire_put_u64(&w, (uint64_t)s->warnings.other_end);
     wire_put_u32(&w, s->warnings.other_history);
     wire_put_u32(&w, s->warnings.old_topic_crc);
+    wire_put_u64(&w, (uint64_t)s->checked.restored_ms);
+    wire_put_i32(&w, s->checked.forced_term);
+    wire_put_u32(&w, s->checked.quorum_term);
     ASSERT(w.at == w.end);
 }
 
@@ -83,6 +86,11 @@ enum err remote_state_read(struct bytes value, struct remote_state *out)
         out->warnings.other_end = wire_i64(&r);
         out->warnings.other_history = wire_u32(&r);
         out->warnings.old_topic_crc = wire_u32(&r);
+        if (r.at != r.end) { /* these fields are optional */
+            out->checked.restored_ms = wire_i64(&r);
+            out->checked.forced_term = wire_i32(&r);
+            out->checked.quorum_term = wire_u32(&r);
+        }
         is_valid =
             is_valid && out->range.closed_end >= 0 && out->range.closed_end <= out->range.end;
     }

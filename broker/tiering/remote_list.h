@@ -12,7 +12,7 @@ enum {
     REMOTE_PAGE_ENTRIES = 16,
     REMOTE_PAGE_BYTES_MAX = 8 + REMOTE_PAGE_ENTRIES * REMOTE_ENTRY_BYTES,
     REMOTE_STATE_BYTES = 64 + REMOTE_RANGE_BYTES + 8,
-    REMOTE_STATE_EXTENDED_BYTES = REMOTE_STATE_BYTES + 32,
+    REMOTE_STATE_EXTENDED_BYTES = REMOTE_STATE_BYTES + 48,
     REMOTE_STATE_KEY = 0,
 };
 
@@ -41,6 +41,12 @@ struct remote_state {
         uint32_t other_history;
         uint32_t old_topic_crc; /* retention is paused while the settings have this checksum */
     } warnings;
+    /* The latest events that could make the log old, and after which a leader has compared it with the bucket. */
+    struct remote_recoveries {
+        int64_t restored_ms;  /* wall-clock time of `weir cluster restore` */
+        int32_t forced_term;  /* of a forced recovery */
+        uint32_t quorum_term; /* of a quorum rebuild */
+    } checked;
 };
 
 void remote_state_put(const struct remote_state *s, uint8_t out[REMOTE_STATE_BYTES]);

@@ -131,6 +131,9 @@ static void pass(struct remote_job *j)
     if (!t->session->must_close) {
         t->may_be_old = false;
         tiered_gate_set(t, GATE_OPEN);
+        if (tiered_gate_note_checked(t)) {
+            tiered_log_save(t);
+        }
     }
     remote_job_succeed(j);
 }

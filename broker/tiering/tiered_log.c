@@ -6,8 +6,6 @@
 
 #include "base/mem.h"
 #include "broker/image/remote_folders.h"
-#include "broker/partition/mirror_access.h"
-#include "broker/partition/mirror_log.h"
 #include "broker/partition/trim.h"
 
 enum {
@@ -70,25 +68,12 @@ static void log_free(struct tiered_log *t)
     mem_free(t);
 }
 
-/* A restored partition's local log first moves to the end of its objects. The session then finds that its map lacks them, and imports them. */
-static void start_restored_log(struct tiered_log *t)
-{
-    enum err e = partition_start_at(t->partition, restored_start_due(t->partition));
-
-    if (e != OK && e != ERR_AGAIN) {
-        tiered_log_report(t, WORK_LOAD, "start the restored log", err_cause(e));
-    }
-    tiered_log_wake(t, e == OK ? 0 : APPEND_CHECK_US);
-}
-
 static void open_if_leader(struct tiered_log *t)
 {
     const struct partition *p = t->partition;
     uint64_t wait_us = tiered_until_us(t, t->retries[WORK_LOAD].due_us);
 
-    if (p->replica.role.serving && restored_start_due(p) != 0) {
-        start_restored_log(t);
-    } else if (p->replica.role.serving && plog_is_known(p->log)) {
+    if (p->replica.role.serving && plog_is_known(p->log)) {
         if (wait_us == 0) {
             tiered_session_open(t);
         }

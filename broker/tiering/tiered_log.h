@@ -82,6 +82,7 @@ struct tiered_session {
     struct buf sequences; /* the first empty batches of the gap; see uploaded_sequences.c */
     struct buf markers;   /* batches that end the transactions which are open at next.range.end */
     uint64_t start_mark;  /* of replica_start_set() while resuming; 0: none */
+    bool starts_only;     /* the session closes when the log has reached its restored end */
     bool must_close;      /* the next step() closes the session, and opens a new one */
 
     struct remote_job *job;
@@ -129,7 +130,6 @@ struct tiered_log {
     /* 1 + the base offset of the last missing object that caused a read-only list to be imported again. */
     int64_t refreshed_base;
     bool may_be_old;     /* not compared with the bucket since startup or a forced recovery */
-    bool is_known_old;   /* an operator has restored this node or forced a recovery */
     bool trusts_leader;  /* this replica relies on a leader's check; see write_gate.c */
     uint64_t probed_us;  /* when the probe last made progress */
     int64_t followed_ms; /* wall-clock time since which another replica has led; 0: none has */
@@ -187,6 +187,8 @@ bool tiered_gate_needs_probe(struct tiered_log *t);
 void tiered_gate_probe_failed(struct tiered_log *t);
 /* Returns true if clients are held until the store responds, because the log is known to be old. */
 bool tiered_gate_awaits_store(const struct tiered_log *t);
+/* Notes in the session's `next` that the log is not older than the bucket. Returns true if that has changed the state. */
+bool tiered_gate_note_checked(struct tiered_log *t);
 
 /* ---- remote_store_check.c ---- */
 

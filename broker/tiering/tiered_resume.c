@@ -3,10 +3,13 @@
  * ORDER  The leader epoch rises above that of the objects, because clients distrust a leader with a lower one. Empty batches then fill
  *        the gap, markers end the open transactions, and the local start moves past the gap. The map changes only when all that is
  *        committed, so the next leader repeats an interrupted attempt.
+ * RESTORE A restored log gets its markers only after its local start has reached the restored end, because a log that has grown beyond
+ *        that end no longer counts as waiting for its restore.
  */
 #include "broker/tiering/tiered_log.h"
 
 #include "base/log.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
 #include "protocol/batch_builder.h"
 #include "storage/plog_raft.h"
@@ -101,20 +104,33 @@ static enum err move_log(struct tiered_log *t, int64_t end)
                : ERR_AGAIN;
 }
 
+static enum err start_restored_log(struct tiered_log *t)
+{
+    TRY(append_sequences(t->partition, &t->session->sequences));
+    TRY(partition_start_at(t->partition, restored_start_due(t->partition)));
+    tiered_log_wake(t, 0);
+    return ERR_AGAIN;
+}
+
 void tiered_session_resume(struct tiered_log *t)
 {
     struct partition *p = t->partition;
     int64_t end = t->session->next.range.end;
     int32_t epoch = uploaded_epoch(&t->session->list);
+    bool is_starting = restored_start_due(p) != 0;
 
     ASSERT(t->session->phase == TIERED_RESUMING);
     tiered_log_debug(t, "waits for replication", "continue after the uploaded records");
     tiered_log_wake(t, RETRY_US);
-    if (plog_end(p->log) < end && p->replica.role.epoch <= epoch) {
+    if (!is_starting && t->session->starts_only) {
+        t->session->must_close = true;
+        return;
+    }
+    if (!is_starting && plog_end(p->log) < end && p->replica.role.epoch <= epoch) {
         partition_raise_epoch(p, epoch + 1);
         return;
     }
-    enum err e = move_log(t, end);
+    enum err e = is_starting ? start_restored_log(t) : move_log(t, end);
 
     if (e == OK) {
         log_warn("the local log continues after the uploaded records",

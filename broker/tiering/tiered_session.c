@@ -17,6 +17,7 @@
 #include "broker/image/internal_topics.h"
 #include "broker/image/restored_topics.h"
 #include "broker/maps/durable_map.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
 #include "protocol/wire.h"
 
@@ -277,7 +278,11 @@ static void map_loaded(void *context, int64_t valid_end)
     follow_reclaim(t);
     s->valid_end = MIN(valid_end, diverges_at(t));
     s->map_wait_us = 0;
-    if (needs_import(t)) {
+    if (restored_start_due(t->partition) != 0) {
+        s->starts_only = s->has_state;
+        s->phase = s->has_state ? TIERED_RESUMING : TIERED_IMPORTING;
+        tiered_log_wake(t, 0);
+    } else if (needs_import(t)) {
         s->phase = TIERED_IMPORTING;
         tiered_log_wake(t, 0);
     } else {
@@ -365,6 +370,9 @@ void tiered_session_reconcile(struct tiered_log *t)
     t->reload = RELOAD_NONE;
     t->may_be_old = t->may_be_old && !s->next.is_taken && tiered_log_is_owned(t);
     tiered_gate_set(t, t->may_be_old ? t->gate : GATE_OPEN);
+    if (!t->may_be_old) {
+        (void)tiered_gate_note_checked(t);
+    }
     tiered_map_store(t);
 }
 

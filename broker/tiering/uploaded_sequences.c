@@ -10,6 +10,9 @@
 #include "base/log.h"
 #include "base/sort.h"
 #include "broker/image/cluster_links.h"
+#include "broker/image/restored_topics.h"
+#include "broker/metadata/id_skip.h"
+#include "broker/partition/mirror_access.h"
 #include "broker/partition/mirror_log.h"
 #include "protocol/batch_copy_range.h"
 
@@ -17,6 +20,7 @@
 
 enum {
     SEARCH_BYTES_MAX = 1 << 30,
+    RESTORE_SEARCH_BYTES_MAX = 64 << 20,         /* a restore searches every partition */
     BATCHES_MAX = 10000 * PRODUCER_BATCHES_SENT, /* a log remembers no more */
 };
 
@@ -71,13 +75,23 @@ static bool is_only_log_old(const struct remote_import *im)
     return t->forced_term != 0 || t->session->next.range.end > im->common_end;
 }
 
-/* The broker's own producers derive their ids from offsets in other logs, which an old cluster uses again for new records. */
+/* Returns true if the id may belong to another producer here, whose new batch would then be dropped as a retry. The broker's own
+ * producers derive their ids from offsets in other logs, which an old cluster uses again for new records. */
+static bool is_ambiguous(const struct remote_import *im, int64_t producer_id)
+{
+    return producer_id >= COPY_RANGE_PRODUCER_MIN
+               ? !is_only_log_old(im)
+               : im->may_be_foreign && producer_id < PRODUCER_ID_RANDOM_MIN;
+}
+
 static void add_batch(struct remote_import *im, struct producer_batch b, int64_t end)
 {
+    int64_t restored_end = restored_start_due(im->scan.job.log->partition);
+
+    end = restored_end != 0 ? MIN(end, restored_end) : end;
     if (b.producer_id < 0 || b.epoch < 0 || b.base_sequence < 0 || b.last_offset_delta < 0 ||
         b.last_offset_delta == INT32_MAX || b.base_offset < im->sequences_from ||
-        b.base_offset >= end - b.last_offset_delta ||
-        (b.producer_id >= COPY_RANGE_PRODUCER_MIN && !is_only_log_old(im))) {
+        b.base_offset >= end - b.last_offset_delta || is_ambiguous(im, b.producer_id)) {
         return;
     }
     if (im->last_batches.len / sizeof(b) == 2 * (size_t)BATCHES_MAX) {
@@ -135,7 +149,11 @@ void uploaded_sequences_find(struct remote_import *im, remote_step *done)
     im->step = IMPORT_FINDING_PRODUCERS;
     im->after_step = done;
     im->sequences_from = im->common_end;
-    if (is_mirror || im->common_end == im->state.range.end) {
+    im->may_be_foreign =
+        j->folder->reclaim_term != 0 || !tiered_log_is_owned(j->log) ||
+        im->common_end < image_restored_end(j->image, p->key.topic_id, p->key.partition);
+    if (is_mirror || im->common_end == im->state.range.end ||
+        (restored_start_due(p) != 0 && !tiered_log_is_owned(j->log))) {
         done(j);
     } else if (im->newest.name.revision != 0) {
         remote_job_get_manifest(j, j->log->partition->key.partition, im->newest, manifest_read);
@@ -152,18 +170,15 @@ static void manifest_read(struct remote_job *j)
     bool is_usable = remote_job_parse_manifest(j, &m) == OK &&
                      m.range.history == im->state.range.history &&
                      m.range.end <= im->state.range.end;
-    bool is_foreign = is_usable ? !bytes_equal(m.cluster_id, image_cluster_id(j->image))
-                                : j->folder->reclaim_term != 0;
 
     if (j->task.arena->exhausted) {
         remote_job_fail(j, "out of memory");
         return;
     }
-    if (is_foreign && !is_only_log_old(im)) {
-        im->after_step(j); /* another cluster's producer ids may belong to other producers here */
-        return;
-    }
-    if (is_usable && (m.producers.at != NULL || m.range.producer_id_max == BATCH_NO_PRODUCER_ID)) {
+    im->may_be_foreign |= is_usable && !bytes_equal(m.cluster_id, image_cluster_id(j->image));
+    if (is_usable &&
+        (m.producers.at != NULL ||
+         m.range.producer_id_max < (im->may_be_foreign ? PRODUCER_ID_RANDOM_MIN : 0))) {
         while (im->err == OK && remote_manifest_next_batch(&m.producers, &b)) {
             add_batch(im, b, m.range.end);
         }
@@ -176,9 +191,10 @@ static void search_objects(struct remote_import *im)
 {
     const struct partition *p = im->scan.job.log->partition;
     size_t first = remote_list_find(&im->list, im->sequences_from);
+    int64_t left = restored_start_due(p) != 0 ? RESTORE_SEARCH_BYTES_MAX : SEARCH_BYTES_MAX;
 
     im->entry = im->list.count;
-    for (int64_t left = SEARCH_BYTES_MAX; im->entry > first && left > 0;) {
+    while (im->entry > first && left > 0) {
         left -= im->list.at[--im->entry].summary.data_bytes;
     }
     if (im->entry > first) {

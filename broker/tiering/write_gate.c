@@ -8,8 +8,9 @@
  * TRUST  A follower that has received new records relies on its leader's check. A follower also trusts a leader whose process is older
  *        than its own, or which has led for a long time. That leader may not have caught up, so the follower probes briefly when elected.
  * OUTAGE If the store does not respond, writes proceed, and remote_import.c later keeps both histories. A core waits for the store only
- *        once, but the first leader after an unclean election waits for a whole request timeout. After `weir cluster restore` or a
- *        recovery that an operator has forced, clients wait until the store responds or the topic's uploads are paused.
+ *        once, but the first leader after an unclean election waits for a whole request timeout. 
+ * KNOWN  After `weir cluster restore`, a quorum rebuild or a recovery that an operator has forced, clients wait until the store responds
+ *        or the topic's uploads are paused. Every leader waits, until the map records a comparison that came after the event.
  */
 #include "broker/tiering/tiered_log.h"
 
@@ -52,9 +53,50 @@ static bool awaits_markers(const struct tiered_log *t)
            (t->session == NULL || t->session->phase < TIERED_STORING);
 }
 
+static struct remote_recoveries latest_recoveries(const struct tiered_log *t)
+{
+    const struct core *c = t->partition->core;
+
+    return (struct remote_recoveries){
+        .restored_ms = c->node->history == NULL ? 0 : c->node->history->restored_ms,
+        .forced_term = t->partition->settings.unclean_election ? 0 : t->forced_term,
+        .quorum_term = image_allows(c->image, FEATURE_LEVEL_5) ? c->node->quorum_term : 0};
+}
+
+/* A later manifest or upload also proves a comparison. Below feature level 5, the map has no other proof. */
+static bool is_known_old(const struct tiered_log *t)
+{
+    const struct tiered_session *s = t->session;
+    struct remote_recoveries latest = latest_recoveries(t), checked = {0};
+
+    if (s != NULL && s->phase != TIERED_LOADING) {
+        int32_t epoch = s->list.count == 0 ? 0 : s->list.at[s->list.count - 1].summary.leader_epoch;
+
+        checked = s->next.checked;
+        checked.restored_ms = MAX(checked.restored_ms, s->next.revision);
+        checked.forced_term = MAX(checked.forced_term, epoch);
+    }
+    return checked.restored_ms < latest.restored_ms || checked.forced_term < latest.forced_term ||
+           checked.quorum_term < latest.quorum_term;
+}
+
 bool tiered_gate_awaits_store(const struct tiered_log *t)
 {
-    return t->gate == GATE_PROBING && t->is_known_old && !t->partition->settings.remote.is_paused;
+    return t->gate == GATE_PROBING && is_known_old(t) && !t->partition->settings.remote.is_paused;
+}
+
+bool tiered_gate_note_checked(struct tiered_log *t)
+{
+    const struct core *c = t->partition->core;
+    struct remote_recoveries latest = latest_recoveries(t);
+
+    if (!is_known_old(t) || !tiered_log_is_owned(t) || !object_store_exists(c->node)) {
+        return false;
+    }
+    /* The other replicas' nodes may have been restored a little later. */
+    latest.restored_ms = MAX(latest.restored_ms, c->wall_ms);
+    t->session->next.checked = latest;
+    return true;
 }
 
 void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
@@ -69,7 +111,6 @@ void tiered_gate_set(struct tiered_log *t, enum tiered_gate gate)
     t->gate = gate;
     t->trusts_leader = t->trusts_leader && (gate == GATE_UNCHECKED || gate == GATE_PROBING);
     t->may_be_old = t->may_be_old || (gate == GATE_BEHIND && tiered_log_is_owned(t));
-    t->is_known_old = t->is_known_old && gate == GATE_PROBING;
     p->holds_writes = t->generation != 0 && ((gate != GATE_OPEN && gate != GATE_UNCHECKED) ||
                                              is_resuming || awaits_markers(t));
 }
@@ -88,9 +129,6 @@ void tiered_gate_configure(struct tiered_log *t, const struct remote_folder_reco
     } else if (is_first || forced_term != t->forced_term ||
                folder->reclaim_term != t->reclaim_term) {
         t->may_be_old = true;
-        t->is_known_old |= is_first
-                               ? p->core->node->is_restoring
-                               : forced_term != t->forced_term && !p->settings.unclean_election;
         t->followed_ms = 0;
         t->trusts_leader = false;
         tiered_gate_set(t, GATE_PROBING);
@@ -163,7 +201,8 @@ void tiered_gate_check_time(struct tiered_log *t)
     uint64_t left_us = tiered_until_us(t, t->probed_us + PROBE_TIMEOUT_US);
 
     if (t->gate == GATE_PROBING && t->trusts_leader) {
-        if (tiered_until_us(t, t->probed_us + TRUSTING_PROBE_TIMEOUT_US) == 0) {
+        if (tiered_until_us(t, t->probed_us + TRUSTING_PROBE_TIMEOUT_US) == 0 &&
+            !(t->partition->replica.role.serving && tiered_gate_awaits_store(t))) {
             tiered_gate_set(t, GATE_UNCHECKED);
         }
         tiered_log_wake(t, TURN_US);

@@ -3,76 +3,14 @@
  * PROMISES  A backup and the bucket give the whole log. Offsets are reused only while the store is down, and both histories then stay.
  *           A copy beside its original changes nothing in the bucket.
  */
-#include "tests/sim/tiering_stage.h"
+#include "tests/sim/tiering_backup_stage.h"
 
 #include "broker/tiering/store_access.h"
-#include "schema/init_producer_id.h"
 #include "schema/registry_request.h"
-#include "tests/sim/command.h"
-#include "tests/sim/sim_disk_copy.h"
 
 #include <stdio.h>
 
-#define ORIGINAL  " -b 10.0.0.1"
 #define COPY_HOST "10.0.7.1"
-
-static struct stage *begin_with_heartbeats(struct scenario_run *run, int count)
-{
-    struct stage *s = begin(
-        run, count, &(struct script_topic){TIERED_TOPIC, 1, {0, 1, 2}, count, {TIERED_FOR_EVER}});
-
-    for (int i = 0; i < count; i++) {
-        power_off(s, i);
-        cluster_stage_configure(&s->cluster, i, "weir.remote.heartbeat.interval.ms", "4000");
-        power_on(s, i);
-    }
-    archive(s, 3);
-    return s;
-}
-
-static struct sim_disk *disk_of(const struct stage *s, int broker)
-{
-    return sim_node_disk(s->cluster.brokers[broker].machine);
-}
-
-/* The last batch is only on the disks, and its object will also have later records. */
-static void back_up(struct stage *s)
-{
-    set_down(s, true);
-    write_batches(s, 1);
-    for (int i = 0; i < s->cluster.count; i++) {
-        sim_disk_copy(disk_of(s, i), "/data0", disk_of(s, i), "/backup");
-    }
-    write_batches(s, 1);
-    set_down(s, false);
-}
-
-static void put_back(struct stage *s)
-{
-    for (int i = 0; i < s->cluster.count; i++) {
-        power_off(s, i);
-    }
-    promises_free(s->cluster.promises);
-    s->cluster.promises = promises_new();
-    for (int i = 0; i < s->cluster.count; i++) {
-        sim_disk_copy(disk_of(s, i), "/backup", disk_of(s, i), "/data0");
-        power_on(s, i);
-    }
-}
-
-static struct command terminal(const struct stage *s)
-{
-    return (struct command){.machine = sim_node_add(s->sim, "10.0.6.1"),
-                            .arena = s->cluster.run->arena};
-}
-
-static bool has_moved(void *stage)
-{
-    const struct stage *s = stage;
-    const struct partition *p = tiered_leader(&s->model, 0);
-
-    return p != NULL && plog_end(p->log) >= acked_end(s);
-}
 
 SCENARIO(tiering_backup_and_bucket_give_the_whole_log, SIM_FEW_SEEDS)
 {
@@ -104,27 +42,6 @@ SCENARIO(tiering_backup_and_bucket_give_the_whole_log, SIM_FEW_SEEDS)
                        "the leader epoch went back");
     }
     end(s);
-}
-
-/* Sends the first batch of an idempotent producer, and returns its offset. */
-static int64_t send_as(struct stage *s, int64_t producer_id)
-{
-    const struct script_producer as = {.id = producer_id, .topic = TIERED_TOPIC};
-    const struct batch_builder_record records[] = {{.value = BYTES("x")}, {.value = BYTES("y")}};
-    struct script_ack ack;
-
-    WAIT(s, (ack = script_try_produce_as(s->model.client, &as, records, 2)).error == KAFKA_NONE);
-    return ack.offset;
-}
-
-static int64_t new_producer_id(struct stage *s)
-{
-    struct init_producer_id_request rq = {.producer_id = -1, .producer_epoch = -1};
-    struct init_producer_id_response rs;
-
-    WAIT(s, script_call(s->model.client, 0, API_INIT_PRODUCER_ID, &rq, &rs) &&
-                rs.error_code == KAFKA_NONE);
-    return rs.producer_id;
 }
 
 /* The second producer gets its id before the cluster can know that it is a backup. */
@@ -295,22 +212,53 @@ SCENARIO(tiering_interrupted_leader_leaves_the_catch_up_to_the_next, SIM_FEW_SEE
     end(s);
 }
 
+/* Neither an election nor a restart ends the wait, even after the followers have begun to trust their leader. */
+static void check_waits_for_store(struct stage *s)
+{
+    for (int round = 0; round < 3; round++) {
+        run_for(s, (round == 0 ? 150 : 20) * SECOND_US);
+        SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
+                       "uploaded offsets would be used again in round %d", round);
+        int leader = script_leader(s->model.client, TIERED_TOPIC, 0);
+
+        power_off(s, leader);
+        run_for(s, 5 * SECOND_US);
+        power_on(s, leader);
+    }
+}
+
+/* Once a leader has compared the log with the store, a restart during an outage is an ordinary one. */
+static void check_waits_only_once(struct stage *s)
+{
+    WAIT(s, accepts_writes(s) && status(s).is_loaded && status(s).failure == NULL);
+    run_for(s, 5 * SECOND_US);
+    set_down(s, true);
+    cluster_stage_power_cut(&s->cluster, script_leader(s->model.client, TIERED_TOPIC, 0));
+    write_batches(s, 1);
+    set_down(s, false);
+    WAIT(s, status(s).is_loaded && status(s).failure == NULL);
+}
+
 SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
 {
-    struct stage *s = begin_with_heartbeats(run, 1);
-    const struct command offline = {.machine = s->cluster.brokers[0].machine, .arena = run->arena};
+    struct stage *s = begin_with_heartbeats(run, run->seed / 2 % 2 == 0 ? 1 : 3);
 
     back_up(s);
     archive(s, 3);
     set_down(s, true);
     put_back(s);
-    power_off(s, 0);
-    SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
-                   "the directory is not restored");
-    power_on(s, 0);
-    run_for(s, 20 * SECOND_US);
-    SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
-                   "uploaded offsets would be used again");
+    for (int i = 0; i < s->cluster.count; i++) {
+        power_off(s, i);
+    }
+    for (int i = 0; i < s->cluster.count; i++) {
+        const struct command offline = {.machine = s->cluster.brokers[i].machine,
+                                        .arena = run->arena};
+
+        SCENARIO_CHECK(command_run(&offline, "cluster restore --yes -d /data0").status == 0,
+                       "the directory is not restored");
+        power_on(s, i);
+    }
+    check_waits_for_store(s);
     if (run->seed % 2 == 0) {
         WAIT(s, tiered_alter(&s->model, TIERED_TOPIC,
                              SETTINGS("remote.log.copy.disable", "true", "local.retention.ms",
@@ -319,7 +267,7 @@ SCENARIO(tiering_restored_node_waits_for_the_store, SIM_FEW_SEEDS)
     }
     set_down(s, false);
     WAIT(s, has_moved(s));
-    write_batches(s, 1);
+    check_waits_only_once(s);
     tiered_check_records(&s->model, 0);
     end(s);
 }
@@ -340,11 +288,12 @@ SCENARIO(tiering_forced_recovery_waits_for_the_store, SIM_FEW_SEEDS)
     power_on(s, 0);
     run_for(s, 30 * SECOND_US);
     WAIT(s, command_run(&how, "partition recover --force --yes" ORIGINAL).status == 0);
-    run_for(s, 20 * SECOND_US);
-    SCENARIO_CHECK(!accepts_writes(s) && is_failing_with(s, "clients wait for the store"),
-                   "uploaded offsets would be used again");
+    for (int i = 1; run->seed % 2 == 0 && i <= 2; i++) {
+        power_on(s, i);
+    }
+    check_waits_for_store(s);
     set_down(s, false);
-    write_batches(s, 1);
+    check_waits_only_once(s);
     tiered_check_records(&s->model, 0);
     end(s);
 }
@@ -434,6 +383,34 @@ SCENARIO(tiering_backup_does_not_apply_its_shorter_default_retention, SIM_FEW_SE
     power_off(s, 0);
     cluster_stage_configure(&s->cluster, 0, "log.retention.ms", "60000");
     power_on(s, 0);
+    WAIT(s, !tiered_bucket_has(&s->model, 0, 0));
+    end(s);
+}
+
+SCENARIO(tiering_backup_does_not_apply_the_retention_of_its_configuration_file, SIM_FEW_SEEDS)
+{
+    struct stage *s = begin_with_heartbeats(run, 1);
+    struct command how = terminal(s);
+
+    WAIT(s,
+         command_run(&how, "topic alter " TIERED_TOPIC " --unset retention.ms" ORIGINAL).status ==
+             0);
+    back_up(s);
+    cluster_stage_blackout(&s->cluster);
+    archive(s, 3);
+    run_for(s, 70 * SECOND_US);
+    set_down(s, true);
+    put_back(s);
+    for (int i = 0; i < 8; i++) {
+        power_off(s, 0);
+        cluster_stage_configure(&s->cluster, 0, "log.retention.ms", "60000");
+        power_on(s, 0);
+        run_for(s, 3 * SECOND_US);
+    }
+    set_down(s, false);
+    run_for(s, 60 * SECOND_US);
+    SCENARIO_CHECK(tiered_bucket_has(&s->model, 0, 0), "uploaded records have expired");
+    WAIT(s, command_run(&how, "remote reclaim --all --force" ORIGINAL).status == 0);
     WAIT(s, !tiered_bucket_has(&s->model, 0, 0));
     end(s);
 }
@@ -656,110 +633,6 @@ SCENARIO(tiering_trim_gives_up_the_lost_objects_of_a_partition, SIM_FEW_SEEDS)
     alter(s, SETTINGS(TIERED_FOR_EVER));
     archive(s, 1);
     tiered_check_bucket(&s->model);
-    tiered_check_records(&s->model, 0);
-    end(s);
-}
-
-/* Replaces the only broker with a new cluster. */
-static void lose_cluster(struct stage *s)
-{
-    power_off(s, 0);
-    promises_free(s->cluster.promises);
-    s->cluster.promises = promises_new();
-    s->cluster.brokers[0].disks++;
-    power_on(s, 0);
-    run_for(s, 3 * SECOND_US);
-}
-
-static void expect(const struct command *how, const char *line, const char *refusal)
-{
-    struct command_result r = command_run(how, "%s" ORIGINAL, line);
-
-    SCENARIO_CHECK(refusal == NULL ? r.status == 0
-                                   : r.status != 0 && strstr(r.err, refusal) != NULL,
-                   "weir %s exits with status %d: %s", line, r.status, r.err);
-}
-
-/* Returns BYTES_NULL if no key of the bucket contains the text. */
-static struct bytes key_with(const struct stage *s, const char *text)
-{
-    for (uint32_t i = 0; i < bucket_object_count(s->model.bucket); i++) {
-        struct bytes key = bucket_key_at(s->model.bucket, i);
-
-        if (memmem(key.at, key.len, text, strlen(text)) != NULL) {
-            return key;
-        }
-    }
-    return BYTES_NULL;
-}
-
-SCENARIO(restore_refuses_a_topic_that_is_newer_than_its_clusters_backup, SIM_FEW_SEEDS)
-{
-    struct stage *s = begin_with_heartbeats(run, 1);
-    struct command how = terminal(s);
-
-    power_off(s, 0);
-    cluster_stage_configure(&s->cluster, 0, "authorizer.class.name",
-                            "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-    cluster_stage_configure(&s->cluster, 0, "super.users", "User:ANONYMOUS");
-    power_on(s, 0);
-    back_up(s);
-    expect(&how, "acl add User:eve --deny --operation read --topic secret", NULL);
-    expect(&how, "topic create secret -c remote.storage.enable=true", NULL);
-    WAIT(s, key_with(s, "topics/secret").at != NULL);
-    put_back(s);
-    run_for(s, 30 * SECOND_US);
-    lose_cluster(s);
-    if (run->seed % 2 == 0) {
-        power_off(s, 0);
-        cluster_stage_configure(&s->cluster, 0, "authorizer.class.name", "");
-        power_on(s, 0);
-        run_for(s, 3 * SECOND_US);
-    }
-    expect(&how, "remote restore secret --force", "ACLs that protected it are unknown");
-    expect(&how, "remote restore --all --force", "secret is not restored");
-    expect(&how, "remote restore secret --force --skip acls", NULL);
-    tiered_check_records(&s->model, 0);
-    end(s);
-}
-
-static bool has_first_record(void *stage)
-{
-    return tiered_bucket_has(&((const struct stage *)stage)->model, 0, 0);
-}
-
-/* The cluster is lost at the moment at which its first object appears. */
-SCENARIO(restore_finds_the_first_object_and_a_snapshot, SIM_FEW_SEEDS)
-{
-    struct stage *s = begin(run, 1, &(struct script_topic){TIERED_TOPIC, 1, {0}, 1, {NULL}});
-    struct command how = terminal(s);
-
-    power_off(s, 0);
-    cluster_stage_configure(&s->cluster, 0, "weir.remote.heartbeat.interval.ms", "4000");
-    power_on(s, 0);
-    write_batches(s, 1);
-    alter(s, SETTINGS(TIERED_FOR_EVER, "weir.remote.lag.max.ms", "0"));
-    SCENARIO_CHECK(sim_run_until(s->sim, has_first_record, s, PATIENCE_STEPS * STEP_US),
-                   "no upload");
-    lose_cluster(s);
-    if (run->seed % 3 == 0) {
-        SCENARIO_CHECK(key_with(s, "/metadata-").at != NULL,
-                       "records came before the first snapshot");
-        while (key_with(s, "/metadata-").at != NULL) {
-            bucket_lose(s->model.bucket, key_with(s, "/metadata-"));
-        }
-        expect(&how, "remote restore --all --force --skip acls", "--accept-loss");
-        expect(&how, "remote restore " TIERED_TOPIC " --force", "--accept-loss");
-        expect(&how, "remote restore " TIERED_TOPIC " --force --accept-loss", NULL);
-    } else {
-        expect(&how,
-               run->seed % 3 == 1 ? "remote restore " TIERED_TOPIC
-                                  : "remote restore --read-only " TIERED_TOPIC,
-               NULL);
-    }
-    write_batches(s, 1);
-    SCENARIO_CHECK(acked_end(s) >= 2 * BATCH_RECORDS, "the first object is not restored");
-    WAIT(s, status(s).end >= BATCH_RECORDS);
     tiered_check_records(&s->model, 0);
     end(s);
 }

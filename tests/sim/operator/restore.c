@@ -1,4 +1,4 @@
-/* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/tiered-storage.md. The lost cluster may turn up again afterwards.
+/* tests/sim/operator/restore.c: "Restore a lost cluster" of docs/remote-restore.md. The lost cluster may turn up again afterwards.
  *
  * Everything that a manifest covered must come back. The other topics are created again.
  */
