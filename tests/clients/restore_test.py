@@ -516,7 +516,10 @@ def an_invalid_record_does_not_reach_the_metadata(store, settings):
     body[body.index(b"\x07secret") - 1] = 100  # the ACL's resource type
     newest.with_name(f"metadata-{int(newest.name[-20:]) + 1:020}").write_bytes(body + crc32c(bytes(body)).to_bytes(4, "big"))
     with Node(*settings, *SECURED, SUPER_USER) as new:
-        assert "are corrupt" in weir(new.at, "remote", "restore", "--all", "--force", expect=PARTLY)[1]
+        refused = attempt(new.at, "remote", "restore", "--all", "--force")
+        assert refused.returncode != 0 and "--again" in refused.stderr, refused
+        assert not rows(new.at, "acl", "list") and "secret" not in weir(new.at, "topic", "list")[0]
+        assert "are corrupt" in weir(new.at, "remote", "restore", "--all", "--force", "--again", expect=PARTLY)[1]
         assert len(rows(new.at, "acl", "list")) == 2 and consume(new.at, "secret") == ["a"]
 
 
@@ -576,7 +579,7 @@ def run_examples(text, node):
 
 
 def the_manuals_examples_work():
-    before, after = PAGE.read_text(encoding="utf-8").split("\n## Restore a lost cluster\n")
+    before, after = (page.read_text(encoding="utf-8") for page in (PAGE, PAGE.with_name("remote-restore.md")))
     with directory() as (store, settings):
         with Node(*settings) as old:
             run_examples(before, old)
