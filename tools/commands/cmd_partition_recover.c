@@ -271,6 +271,11 @@ static void explain(const struct recovery *r)
             "Consumer groups that have read past END are moved back; stop their consumers first.\n"
             "If the unavailable nodes can be started again, do that instead: it loses nothing.\n");
     }
+    if (r->count > r->planned + r->stuck) {
+        (void)fprintf(stderr,
+                      "If a partition stays 'electing' after a quorum rebuild during an upgrade,\n"
+                      "upgrade all running nodes, and then run this command again.\n");
+    }
     if (r->only_empty > 0) {
         (void)fprintf(stderr,
                       "%d partition%s only an empty or partly copied replica running, so a "
