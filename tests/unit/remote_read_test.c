@@ -328,3 +328,69 @@ TEST(remote_share_group_starts_at_a_time_in_the_object_store)
     CHECK_ACQUIRED(stage_fetch(&s->trio, "a", 9, 5000), 2, 3);
     remote_free(s);
 }
+
+/* Appends an empty batch of ten offsets, as a log does that catches up with its objects. */
+static void append_gap(struct remote_stage *s)
+{
+    uint8_t batch[BATCH_HEADER_BYTES];
+
+    batch_empty_write(batch, remote_end(s), remote_end(s) + 10);
+    remote_append(s, (struct bytes){batch, sizeof(batch)});
+    stage_run_ms(&s->trio, 2000);
+}
+
+static void mark_tiered(struct remote_stage *s, int node)
+{
+    struct partition *p = remote_enter_at(s, node);
+
+    p->settings.remote.enabled = true;
+    trio_leave(p->core);
+}
+
+TEST(remote_gap_after_the_last_record_is_passed_on_no_replica)
+{
+    struct remote_stage *s = remote_start((struct trio){.count = TRIO_NODES, .arena = arena}, NULL);
+
+    remote_fill(s, 1, 1);
+    append_gap(s);
+    for (int node = 0; node < TRIO_NODES; node++) {
+        mark_tiered(s, node);
+        for (int64_t offset = 0; offset <= 1; offset++) {
+            struct fetch_request in = remote_fetch_request(s, offset);
+            struct fetch_response_partition out = remote_send(s, node, &in);
+
+            CHECK_EQ(out.records.len, 0);
+            CHECK_EQ(out.error_code,
+                     node == stage_leader(&s->trio) ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+        }
+    }
+    remote_free(s);
+}
+
+/* The test supplies the result of the local read, because a simulated disk cannot be made to respond at the right moment. */
+TEST(remote_gap_is_refused_when_a_local_read_ends)
+{
+    struct remote_stage *s = ten_objects(arena, 1);
+
+    remote_fill(s, 1, 1);
+    mark_tiered(s, 0);
+    for (int is_overtaken = 0; is_overtaken <= 1; is_overtaken++) {
+        struct partition *p = remote_enter(s);
+        bool is_read = false;
+        struct partition_read r = {
+            .read = {.offset = 100, .offset_end = 101, .first_whole = true, .context = &is_read},
+            .done = read_ended};
+
+        CHECK(partition_read_start(p, &r) && r.read.err == OK && r.read.range_count == 1);
+        if (is_overtaken) {
+            r.offset = r.read.offset = 90; /* it has skipped offsets that are remote by now */
+        } else {
+            r.read.next_offset = 110; /* it has skipped offsets after its last batch */
+        }
+        r.read.done(&r.read);
+        CHECK(is_read && r.read.err == ERR_LIMIT && r.read.next_offset == r.offset);
+        partition_read_release(&r);
+        trio_leave(p->core);
+    }
+    remote_free(s);
+}
