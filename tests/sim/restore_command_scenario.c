@@ -1,4 +1,7 @@
-/* tests/sim/restore_command_scenario.c: `weir remote restore` and `weir remote reclaim` after the loss of a single node. */
+/* tests/sim/restore_command_scenario.c: `weir remote restore` and `weir remote reclaim` after the loss of a single node.
+ *
+ * PROMISES  No topic comes back without its ACLs or schemas. A retry is stored once, and no new batch is mistaken for a retry.
+ */
 #include "tests/sim/tiering_backup_stage.h"
 
 /* Replaces the only broker with a new cluster. */
