@@ -4,7 +4,8 @@
  *          lets all through, a word that means nothing lets none.
  * MEMORY   A node that is full of groups must still list them. So a listing of all states first counts them, and allocates once.
  * FAILURE  While a coordinator loads its log, its groups are not known: COORDINATOR_LOAD_IN_PROGRESS and no group at
- *          all, so that nobody takes a part for the whole.
+ *          all, so that nobody takes a part for the whole. If coordinators only wait for memory, the error comes with the groups of
+ *          the others, because deleting some of those is the remedy.
  */
 #include "schema/list_groups.h"
 #include "base/array.h"
@@ -21,7 +22,8 @@ struct groups_listing {
     struct memory_account loan;
     const struct list_groups_request *in;
     struct list_groups_response *out;
-    int32_t room;  /* in out->groups */
+    int32_t room; /* in out->groups */
+    bool is_loading;
     bool sees_all; /* the caller may describe the cluster */
 };
 
@@ -82,6 +84,7 @@ static bool visit(struct core *on, struct core_collect *collect)
             groups_list(group_machine_groups(at), each, l);
         } else if (!machine_is_elsewhere(at)) {
             l->out->error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+            l->is_loading = l->is_loading || !machine_waits_for_memory(at);
         }
     }
     return false;
@@ -91,7 +94,7 @@ static void done(struct core_collect *collect)
 {
     struct groups_listing *l = CONTAINER_OF(collect, struct groups_listing, collect);
 
-    if (l->out->error_code != KAFKA_NONE) {
+    if (l->is_loading) {
         l->out->groups.len = 0;
     }
     memory_account_close(&l->loan);

@@ -455,12 +455,17 @@ struct machine *machine_next(const struct core *core, const struct machine_kind 
     return link == NULL ? NULL : CONTAINER_OF(link, struct machine, link);
 }
 
+bool machine_waits_for_memory(const struct machine *m)
+{
+    return m->wanted_bytes > 0;
+}
+
 size_t machines_waiting_for_memory(const struct core *core)
 {
     size_t count = 0;
 
     list_for_each (&core->partitions.machines, link) {
-        count += CONTAINER_OF(link, const struct machine, link)->wanted_bytes > 0;
+        count += machine_waits_for_memory(CONTAINER_OF(link, const struct machine, link));
     }
     return count;
 }

@@ -82,7 +82,8 @@ int32_t machine_partition(const struct machine *m);
 struct machine *machine_next(const struct core *core, const struct machine_kind *kind,
                              const struct machine *after);
 
-/* How many of the core's machines are not loaded because their state does not fit in memory. */
+/* True if the machine is not loaded because its state does not fit in memory. */
+bool machine_waits_for_memory(const struct machine *m);
 size_t machines_waiting_for_memory(const struct core *core);
 
 /* ---- core lifecycle hooks (broker/core/module.h) ---- */

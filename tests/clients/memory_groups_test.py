@@ -4,6 +4,7 @@ import itertools
 import signal
 
 from ask import Client, Refused, accept, api, patiently
+from cli import attempt
 from cluster import Cluster
 from health import finding, is_healthy
 from memory_flood import FLOOD, MIB, TIMES, flood_tests, join
@@ -14,15 +15,15 @@ NOTE = "x" * 4000
 SERIAL = itertools.count()
 
 
-def offer(node, kind, unit_bytes, attempt, error):
-    """Repeats attempt(client, unique number) until it has offered TIMES what fits."""
+def offer(node, kind, unit_bytes, add, error):
+    """Repeats add(client, unique number) until it has offered TIMES what fits."""
     count = TIMES * node.figure("allowed_bytes", kind) // unit_bytes
     refused, is_reported = 0, False
     with Client(node.at) as client:
         client.client_id = FLOOD
         for i in range(count):
             try:
-                attempt(client, next(SERIAL))
+                add(client, next(SERIAL))
             except Refused as refusal:
                 assert refusal.name == error, refusal
                 refused += 1
@@ -53,11 +54,11 @@ def assignments(node):
 
 
 def init_producer(client, name):
-    def attempt():
+    def answer_once_loaded():
         answer = client.call("init_producer_id", 4, transactional_id=name, transaction_timeout_ms=60000)
         return answer["error_code"] not in ("COORDINATOR_LOAD_IN_PROGRESS", "NOT_COORDINATOR") and answer
 
-    accept(until(attempt), "a transactional id")
+    accept(until(answer_once_loaded), "a transactional id")
 
 
 def transactional_ids(node):
@@ -74,6 +75,7 @@ def transactional_ids(node):
 
 def one_kind_after_another(node):
     offsets(node)
+    assert attempt(node.at, "group", "list").returncode == 0
     after_restart = transactional_ids(node)
     with Client(node.at) as client:
         client.create("new", 10)
@@ -107,9 +109,9 @@ def partitions(node):
 
 def state_that_does_not_fit_is_loaded_when_there_is_room():
     """A smaller limit stands in for a failover, after which a node leads more than it has admitted."""
-    def delete_all(client):
-        results = client.call("delete_groups", 2, groups_names=groups)["results"]
-        return all(result["error_code"] == "GROUP_ID_NOT_FOUND" for result in results)
+    def delete_all():
+        attempt(node.at, "group", "delete", "-r", "g.*", "--yes", "--timeout", "2")
+        return is_healthy(node.at)
 
     groups, port = [f"g{i}" for i in range(250)], free_port()
     with Node(f"weir.memory.limit.bytes={256 * MIB}", f"weir.metrics.listener=127.0.0.1:{port}") as node:
@@ -124,9 +126,7 @@ def state_that_does_not_fit_is_loaded_when_there_is_room():
         node.start()
         finding(node.at, "memory", "does not fit")
         assert numbers(node)["weir_memory_used_bytes", 'kind="offsets"'] < 32 * MIB
-        with Client(node.at) as client:
-            until(lambda: delete_all(client), "every group is loaded and deleted")
-        until(lambda: is_healthy(node.at))
+        until(delete_all, "every coordinator is loaded")
 
 
 def full_brokers_take_over_the_groups_of_a_dead_one():

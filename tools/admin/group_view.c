@@ -336,6 +336,16 @@ static enum err list(struct cli *c, struct chosen *by, struct group_view *v)
 
 /* ---- many at a time ---- */
 
+/* A broker closes the connection if it has no memory for a response. So batches start small, and grow while responses stay small. */
+enum { FIRST_BATCH_GROUPS = 16, BATCH_GROWTH = 16, BATCH_BYTES = 2 << 20 };
+
+static int32_t next_batch_size(int32_t count, size_t bytes)
+{
+    size_t fit = (size_t)count * BATCH_BYTES / MAX(bytes, (size_t)BATCH_BYTES / BATCH_GROWTH);
+
+    return (int32_t)MIN(MAX(fit, (size_t)1), (size_t)GROUPS_AT_ONCE);
+}
+
 enum err group_batches(struct cli *c, struct group_view *v, group_wanted *wanted, group_ask *ask,
                        uint32_t parts)
 {
@@ -346,20 +356,23 @@ enum err group_batches(struct cli *c, struct group_view *v, group_wanted *wanted
     if (taken == NULL || b.groups == NULL) {
         return fail(ERR_NOMEM, "out of memory for %d groups", v->count);
     }
-    for (int32_t first = 0; first < v->count; first++) {
+    for (int32_t first = 0, size = FIRST_BATCH_GROUPS; first < v->count; first++) {
         if (taken[first] || !wanted(&v->groups[first], parts)) {
             continue;
         }
         b.coordinator = v->groups[first].coordinator;
         b.count = 0;
-        for (int32_t i = first; i < v->count && b.count < GROUPS_AT_ONCE; i++) {
+        for (int32_t i = first; i < v->count && b.count < size; i++) {
             if (!taken[i] && v->groups[i].coordinator == b.coordinator &&
                 wanted(&v->groups[i], parts)) {
                 taken[i] = true;
                 b.groups[b.count++] = &v->groups[i];
             }
         }
+        size_t before = c->arena->bytes;
+
         TRY(ask(c, &b));
+        size = next_batch_size(b.count, c->arena->bytes - before);
     }
     return OK;
 }

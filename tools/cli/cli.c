@@ -135,6 +135,7 @@ int cli_fail_err(const struct cli *c, enum err e, const char *doing)
                             : "";
     struct describe_quorum_response_partition log;
 
+    why = why.at == NULL ? bytes_of(err_text(e)) : why; /* the arena is exhausted */
     if (e == ERR_UNSUPPORTED) {
         return cli_fail(c, client_is_denial(c->refusal) ? CLI_DENIED : cli_exit_of(e),
                         "%s: %.*s%s%s", doing, BYTES_ARG(why), doubt, cli_advice(c, c->refusal));

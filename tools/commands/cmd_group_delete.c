@@ -202,13 +202,14 @@ static int check_selection(const struct cli *c)
 int command_group_delete(struct cli *c)
 {
     struct group_view v;
+    bool needs_offsets =
+        !cli_has(c, CLI_OPT_YES) || cli_has(c, CLI_OPT_DRY_RUN) || cli_has(c, CLI_OPT_TOPIC);
+    uint32_t parts =
+        GROUP_VIEW_MEMBERS | GROUP_VIEW_TO_DELETE | (needs_offsets ? GROUP_VIEW_OFFSETS : 0);
     int exit = check_selection(c);
 
     exit = exit == CLI_OK ? cli_connect(c) : exit;
-    exit =
-        exit == CLI_OK
-            ? group_view_load(c, GROUP_VIEW_MEMBERS | GROUP_VIEW_OFFSETS | GROUP_VIEW_TO_DELETE, &v)
-            : exit;
+    exit = exit == CLI_OK ? group_view_load(c, parts, &v) : exit;
     if (exit != CLI_OK) {
         return exit;
     }
