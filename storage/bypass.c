@@ -36,17 +36,14 @@ void bypass_note_group(struct plog *l, uint64_t bytes)
 {
     struct bypass *m = &l->bypass;
 
-    /* Each bypassing log may need its own block of the journal space that is reserved for SYNCED entries. */
-    size_t bypasses_max = journal_kept_bytes(&l->store->journal) / JOURNAL_BLOCK_BYTES;
-
     l->store->reporter.bytes += bytes;
-    if (m->way != BYPASS_NOT || l->store->bypasses.len >= bypasses_max || l->failure != OK ||
-        l->role != PLOG_RECORDS) {
+    if (m->way != BYPASS_NOT || l->failure != OK || l->role != PLOG_RECORDS) {
         return;
     }
     l->store->reporter.moderate_bytes += bypass_is_moderate(l->store, bytes) ? bytes : 0;
     m->heavy = bypass_is_heavy(l->store, bytes) ? m->heavy + 1 : 0;
-    if (m->heavy >= (bypass_is_crowded(l->store) ? 1 : HEAVY_GROUPS)) {
+    if (m->heavy >= (bypass_is_crowded(l->store) ? 1 : HEAVY_GROUPS) &&
+        journal_bypass_add(&l->store->journal)) {
         *m = (struct bypass){.way = BYPASS_BEGINS};
         list_add_last(&l->store->bypasses, &m->link);
     }
@@ -102,7 +99,7 @@ static void set_goal(struct plog *l, const struct mark *to)
     ASSERT(!l->bypass.has_goal);
     ASSERT(l->stable.at <= to->at && to->at <= l->end.at);
     l->bypass.goal = *to;
-    l->bypass.goal_from = journal_generation(&l->store->journal);
+    l->bypass.goal_from = l->store->journal.generation;
     l->bypass.has_goal = true;
     l->bypass.synced = false;
 }
@@ -192,8 +189,8 @@ static void add_synced_entry(struct plog *l)
     ASSERT(m->way == BYPASS_BEGINS || (bypass_flows(l) && m->goal.at >= l->journaled.at));
     ASSERT_SLOW(m->synced || is_synced(l));
 
-    struct journal *j = &l->store->journal;
-    if (!journal_wants(j, 0) && !may_use_reserve(m, journal_generation(j))) {
+    struct journal_member *j = &l->store->journal;
+    if (!journal_wants(j, 0) && !may_use_reserve(m, j->view.generation)) {
         return;
     }
     if (plog_journal(l, &(struct journal_entry){.kind = JOURNAL_SYNCED,
@@ -303,11 +300,12 @@ void bypass_run(struct store *s)
             refuse(l, e);
         }
     }
+    journal_bypass_keep(&s->journal, s->bypasses.len);
     bypass_policy_update(s);
     if (e != OK || s->sync_busy || list_empty(&s->bypasses)) {
         return;
     }
-    if (!step_all(s) && bypass_round_is_due(s)) {
+    if (!step_all(s) && bypass_round_is_due(s) && !store_lacks_memory(s)) {
         start_round(s);
     }
     /* Check all logs again, because a new goal may need no flush. A round syncs the files that it writes, but new files and files that

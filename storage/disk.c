@@ -9,6 +9,56 @@
 
 enum { DROPPED_EVENTS = 64 };
 
+static enum err join_journal(struct store *s)
+{
+    const struct store_config *c = &s->config;
+    struct shared_journal *j = &s->disk->journals[s->member % STORE_JOURNALS];
+
+    if (j->member_count == 0) {
+        TRY(shared_journal_init(j, s->env));
+        journal_init(&j->files, s->env, s->journal_dir, s->member, s->recovery->incarnation);
+        if (c->journal_file_bytes != 0) {
+            ASSERT(c->journal_file_bytes % JOURNAL_BLOCK_BYTES == 0);
+            j->files.file_bytes = c->journal_file_bytes;
+            j->files.bytes_max = 8 * c->journal_file_bytes;
+        }
+        if (c->journal_bytes_max != 0) {
+            j->files.bytes_max = MAX(c->journal_bytes_max, 2 * j->files.file_bytes);
+        }
+    }
+    shared_journal_join(j, &s->journal, c->home);
+    s->journal.makes_way = s->reserve.path;
+    return OK;
+}
+
+static void leave_journal(struct store *s)
+{
+    struct shared_journal *j = s->journal.shared;
+
+    if (j != NULL) {
+        shared_journal_leave(&s->journal);
+        if (j->present == 0) {
+            shared_journal_deinit(j);
+        }
+    }
+}
+
+void disk_expect_appends(struct disk *d, uint64_t stores)
+{
+    uint64_t members[STORE_JOURNALS] = {0};
+
+    for (; stores != 0; stores &= stores - 1) {
+        const int i = __builtin_ctzll(stores);
+
+        members[i % STORE_JOURNALS] |= UINT64_C(1) << (i / STORE_JOURNALS);
+    }
+    for (int k = 0; k < STORE_JOURNALS; k++) {
+        if ((members[k] & (members[k] - 1)) != 0) { /* a single member has nobody to wait for */
+            shared_journal_expect(&d->journals[k], members[k]);
+        }
+    }
+}
+
 enum err disk_join(struct store *s, const struct store *other)
 {
     struct disk *d = other != NULL ? other->disk : mem_zalloc(1, sizeof(*d));
@@ -23,7 +73,8 @@ enum err disk_join(struct store *s, const struct store *other)
     s->member = d->count++;
     d->members[s->member].home = s->config.home;
     d->users++;
-    return OK;
+    d->lock = other == NULL ? -1 : d->lock;
+    return join_journal(s);
 }
 
 /* Drops the messages that are still queued for stores that closed earlier. The memory of those messages is part of the disk, which is
@@ -46,11 +97,15 @@ static void drop_messages(struct env *env, const struct disk *d)
 
 void disk_leave(struct store *s)
 {
+    leave_journal(s);
     if (s->disk != NULL && --s->disk->users == 0) {
         if (s->inline_jobs) { /* called from store_close(), so the pollers still work */
             drop_messages(s->env, s->disk);
         }
         store_recover_free(s->disk->recovery);
+        if (s->disk->lock >= 0) {
+            (void)env_close(s->env, s->disk->lock);
+        }
         mem_free(s->disk);
     }
     s->disk = NULL;

@@ -6,11 +6,13 @@
 
 #include "base/env.h"
 #include "storage/bypass_report.h"
+#include "storage/journal/shared_journal.h"
+#include "storage/store.h"
 
 struct store;
 struct store_recovery;
 
-enum { DISK_STORES_MAX = 64 };
+enum { DISK_STORES_MAX = STORE_JOURNALS * JOURNAL_PARTS_MAX };
 
 /* A request to free space, passed from store to store and back to its sender (held_space.c). The core that has it owns it. */
 struct space_request {
@@ -22,6 +24,9 @@ struct space_request {
 struct disk {
     /* Number of stores that have joined, and number that have not left yet. */
     uint32_t count, users;
+    int lock; /* of the data directory; -1: none */
+    struct shared_journal
+        journals[STORE_JOURNALS]; /* store i writes to journal i % STORE_JOURNALS */
 
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct bypass_trial trial;       /* belongs to the core of the first store */
@@ -38,3 +43,5 @@ enum err disk_join(struct store *s, const struct store *other);
 /* Removes `s` from its disk. The last store to leave frees the disk. If that happens in store_close(), it first drops the pending job
  * events of all members. It is safe to call this for a store that has not joined. */
 void disk_leave(struct store *s);
+/* Any core: the stores with these bits are about to get appends that belong into the same groups. */
+void disk_expect_appends(struct disk *d, uint64_t stores);

@@ -6,7 +6,7 @@
  * QUARANTINE Journal files with its entries cannot be reused, and the journal has only a few files. So once none of its entries is
  *            in flight, a job copies them to a separate file (journal/quarantine.c), and the journal continues without them.
  * LIMIT      Quarantine files may be as large as the journal itself. If the entries do not fit or cannot be written, all logs of the
- *            core refuse appends until the next startup. On a full disk the copy is retried.
+ *            journal refuse appends until the next startup. On a full disk the copy is retried.
  * READS      Records in memory are served until other logs need the space. The rest is read from the file. A bad checksum there is
  *            ERR_IO and not corruption, because the journal has the data.
  */
@@ -172,9 +172,9 @@ static bool has_no_entries_in_flight(const struct plog *l)
            !list_linked(&l->failed_link);
 }
 
-static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
+static enum err quarantine_fill(struct store *s, const struct journal *j,
+                                struct quarantine_order *o)
 {
-    const struct journal *j = &s->journal;
     uint64_t from = UINT64_MAX;
 
     list_for_each (&s->stranded, link) {
@@ -193,7 +193,7 @@ static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
         }
     }
     o->incarnation = j->incarnation;
-    o->core = j->core;
+    o->core = (uint32_t)s->config.core;
     o->number = ++s->quarantine_count;
     o->bytes_max = j->bytes_max - MIN(j->bytes_max, s->quarantine_bytes);
     return OK;
@@ -201,7 +201,8 @@ static enum err quarantine_fill(struct store *s, struct quarantine_order *o)
 
 void quarantine_run(struct store *s)
 {
-    if (list_empty(&s->stranded) || s->quarantine_busy || store_refusal(s) != OK) {
+    if (list_empty(&s->stranded) || s->quarantine_busy || store_refusal(s) != OK ||
+        store_lacks_memory(s)) {
         return;
     }
     struct quarantine_job *x = mem_zalloc(1, sizeof(*x));
@@ -211,7 +212,9 @@ void quarantine_run(struct store *s)
     x->job = (struct store_job){
         .work = quarantine_work, .done = quarantine_done, .drop = quarantine_drop, .store = s};
     quarantine_order_init(&x->order, s->journal_dir);
-    if (quarantine_fill(s, &x->order) != OK || x->order.key_count == 0) {
+    enum err e = quarantine_fill(s, journal_lock(&s->journal), &x->order);
+    journal_unlock(&s->journal);
+    if (e != OK || x->order.key_count == 0) {
         quarantine_drop(&x->job);
         return;
     }

@@ -421,7 +421,7 @@ static void batch_done(struct store *s, struct store_job *j)
 void flush_note_entry(struct plog *l)
 {
     struct store *s = l->store;
-    uint64_t generation = journal_generation(&s->journal);
+    uint64_t generation = s->journal.generation;
 
     if (l->failure != OK) {
         return; /* nothing of it is flushed any more */
@@ -544,7 +544,7 @@ void flush_add(struct plog *l)
     f->covers_all = f->upto >= l->stable.at &&
                     (!l->must_checkpoint || (f->checkpoint.len > 0 && f->covers_control));
     bool pending = list_linked(&l->open_link) || list_linked(&l->flying_link);
-    l->after_flush = pending ? journal_generation(&s->journal) : 0;
+    l->after_flush = pending ? s->journal.generation : 0;
     if (f->count == 0 && f->checkpoint.len == 0 && !f->cut.pending && !f->trim.exists) {
         if (f->covers_all) {
             leave_dirty(l, l->after_flush);
@@ -587,7 +587,8 @@ static void want_all_dirty(struct store *s)
 
 void flush_run(struct store *s)
 {
-    if (s->flush_err != OK && (s->flush_err != ERR_NOSPACE || s->now_us < s->retry_us)) {
+    if (store_lacks_memory(s) ||
+        (s->flush_err != OK && (s->flush_err != ERR_NOSPACE || s->now_us < s->retry_us))) {
         return;
     }
     if (s->flush_err != OK) {

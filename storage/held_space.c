@@ -41,7 +41,7 @@ uint64_t held_space_allowance(const struct plog *l)
 /* True if journal files can be freed now. A journal file is freed by flushing its logs, so flushes must be working. */
 static bool journal_is_releasable(const struct store *s)
 {
-    return s->journal.bytes > RESERVE_OWN_BYTES && s->flush_err == OK && s->kept_from == 0 &&
+    return s->journal.view.bytes > RESERVE_OWN_BYTES && s->flush_err == OK && s->kept_from == 0 &&
            !s->deferred.keeps_journals;
 }
 
@@ -52,8 +52,9 @@ static bool holds_space(const struct store *s)
             return true;
         }
     }
-    return journal_is_releasable(s) || !list_empty(&s->journal.spare) || s->journal.removing ||
-           !list_empty(&s->removals) || s->removing || s->unlinked_file.file >= 0;
+    return journal_is_releasable(s) || s->journal.view.spare_files > 0 ||
+           s->journal.view.is_removing || !list_empty(&s->removals) || s->removing ||
+           s->unlinked_file.file >= 0;
 }
 
 bool held_space_exists(const struct store *s)
@@ -144,7 +145,7 @@ bool held_space_is_short(const struct store *s)
 /* Does nothing while earlier retired journal files still wait for removal: retiring the current file too would only take more space. */
 void held_space_release_journal(struct store *s)
 {
-    if (journal_is_releasable(s) && !journal_is_draining(&s->journal)) {
+    if (journal_is_releasable(s) && !s->journal.view.is_draining && !s->erasure.retire_wanted) {
         erasure_release_journal(s);
     }
 }
@@ -158,10 +159,11 @@ void held_space_run(struct store *s)
         h->short_until_us = s->now_us + SHORT_US;
         held_space_release_journal(s);
     }
-    s->journal.sparing = s->reserve.lent || held_space_is_short(s);
+    journal_sparing_set(&s->journal, s->reserve.lent || held_space_is_short(s));
     if (held_space_is_short(s)) {
         bypass_drop_padding(s);
-        if (journal_discard_spares(&s->journal)) {
+        if (s->journal.view.spare_files > 0) {
+            journal_free_spares(&s->journal);
             trash_journals(s);
         }
     }
@@ -173,5 +175,8 @@ void held_space_run(struct store *s)
 
 uint64_t held_space_deadline_us(const struct store *s)
 {
-    return held_space_is_reclaiming(s) ? s->held.reclaim_until_us : UINT64_MAX;
+    /* An idle store must wake up to let the other members of its journal use large files again. */
+    uint64_t at = held_space_is_short(s) ? s->held.short_until_us : UINT64_MAX;
+
+    return held_space_is_reclaiming(s) ? MIN(at, s->held.reclaim_until_us) : at;
 }

@@ -39,7 +39,7 @@ static void check_bypass(const struct plog *l)
 
 void bypass_check(const struct store *s)
 {
-    ASSERT(s->bypasses.len <= journal_kept_bytes(&s->journal) / JOURNAL_BLOCK_BYTES);
+    ASSERT(s->bypasses.len <= s->journal.bypass_count);
     ASSERT(s->batch == NULL);
     list_for_each (&s->bypasses, link) {
         check_bypass(CONTAINER_OF(link, const struct plog, bypass.link));
@@ -71,24 +71,42 @@ static void check_files(const struct journal *j)
     ASSERT(bytes == j->bytes);
 }
 
+static void check_members(const struct shared_journal *j)
+{
+    uint64_t promised = 0;
+
+    for (uint64_t rest = j->present; rest != 0; rest &= rest - 1) {
+        const struct journal_member *m = shared_journal_first(j, rest);
+
+        ASSERT(list_linked(&m->link) == ((j->handed_in & m->bit) != 0));
+        ASSERT(m->busy || ((j->handed_in | j->in_group) & m->bit) == 0);
+        ASSERT(m->pin > j->files.recycled && m->open.len <= m->credit && !(m->busy && m->kept));
+        promised += m->credit + (list_linked(&m->link) ? journal_padded(m->flying.len) : 0);
+    }
+    ASSERT(promised == j->files.promised && (j->handed_in & j->in_group) == 0);
+    ASSERT(j->files.busy ? (j->owing & ~j->in_group) == 0 : (j->in_group | j->queued) == 0);
+    ASSERT(j->bypass_count <= journal_kept_bytes(&j->files) / JOURNAL_BLOCK_BYTES);
+}
+
 static void check_groups(const struct store *s)
 {
-    const struct journal *j = &s->journal;
+    const struct journal_member *m = &s->journal;
+    const struct journal *j = &m->shared->files;
 
     ASSERT(j->sequence_durable < j->sequence_next);
-    ASSERT(!j->busy || (j->current != NULL && !j->kept));
+    ASSERT(!j->busy || j->current != NULL);
     /* The next group begins where the last synced one ends, so no acknowledged block is written again. */
     ASSERT(j->current == NULL || j->position <= j->current->bytes);
     ASSERT(j->current == NULL || j->current->durable == 0 ||
            j->current->durable == (j->busy ? j->write.position : j->position));
-    ASSERT(list_empty(&s->flying_logs) || j->busy || j->kept);
-    ASSERT(list_empty(&s->open_logs) || j->open.entry_count > 0);
+    ASSERT(list_empty(&s->flying_logs) || m->busy || m->kept);
+    ASSERT(list_empty(&s->open_logs) || m->open.entry_count > 0);
     ASSERT(s->ticket_durable <= s->ticket_flying && s->ticket_flying <= s->ticket_next);
 }
 
 static void check_failure(const struct store *s)
 {
-    const struct journal *j = &s->journal;
+    const struct journal_member *j = &s->journal;
 
     ASSERT(s->journal_err != OK || (list_empty(&s->failed_logs) && !s->trying && !j->kept));
     /* After a journal failure, only a retry writes: the failed group if it is kept, and the state of the affected logs. */
@@ -102,10 +120,11 @@ void journal_check(const struct store *s)
 {
     const struct deferred *d = &s->deferred;
 
-    check_files(&s->journal);
+    check_files(&s->journal.shared->files);
+    check_members(s->journal.shared);
     check_groups(s);
     check_failure(s);
-    ASSERT(sync_oldest_needed(s) > s->journal.recycled);
+    ASSERT(sync_oldest_needed(s) >= s->journal.pin);
     list_for_each (&s->dirty_logs, link) {
         const struct plog *l = CONTAINER_OF(link, const struct plog, dirty_link);
 

@@ -728,6 +728,8 @@ enum err plog_append_measured(struct plog *l, struct appending *a, struct plog_a
     enum err e = append_with(l, a, &header);
     buf_deinit(&header);
     TRY(e);
+    s->has_copies |= a->copy;
+    s->has_originals |= !a->copy;
     s->stats.appends++;
     s->stats.append_bytes += a->batches.len;
     *out = (struct plog_appended){base, l->end.offset - 1, store_ticket(s)};

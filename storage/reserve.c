@@ -46,7 +46,6 @@ void reserve_init(struct store *s)
 
     *r = (struct reserve){.share_bytes = UINT64_MAX, .free_bytes = UINT64_MAX};
     (void)snprintf(r->path, sizeof(r->path), "%.900s/%s%d", s->data_dir, prefix, s->config.core);
-    s->journal.makes_way = r->path;
 }
 
 enum err reserve_remove_all(struct env *env, const char *data_dir)
@@ -150,7 +149,8 @@ static void made(struct store *s, const struct reserve_job *x)
     if (r->there && !r->wanted) {
         r->lent = false;
     } else if (x->job.err == ERR_NOSPACE) {
-        r->lent = s->journal.sparing = true;
+        r->lent = true;
+        journal_sparing_set(&s->journal, true);
         held_space_request(s);
         if (!x->could_free) {
             held_space_end_reclaim(s);
@@ -185,8 +185,8 @@ void reserve_lend(struct store *s)
     held_space_request(s);
     r->lent = true;
     r->wanted = r->there || r->busy;
-    s->journal.sparing = true;
-    s->journal.wanted = true; /* so that failed journal files are flushed and removed */
+    journal_sparing_set(&s->journal, true);
+    journal_want_room(&s->journal); /* so that failed journal files are flushed and removed */
 }
 
 uint64_t reserve_dirty_max(const struct store *s)
@@ -222,7 +222,7 @@ void reserve_run(struct store *s)
     (void)snprintf(x->path, sizeof(x->path), "%s", r->path);
     x->remove = r->there;
     x->bytes = store_dirty_max(s) + RESERVE_OWN_BYTES;
-    x->beside_bytes = s->journal.file_bytes;
+    x->beside_bytes = s->journal.shared->files.file_bytes;
     x->was_full = r->lent;
     if (held_space_is_reclaiming(s) && r->share_bytes != UINT64_MAX) {
         x->share_bytes = r->share_bytes; /* keep the previous size */
@@ -239,7 +239,8 @@ void reserve_run(struct store *s)
  * deferred logs still need the old journals. */
 static bool is_journal_scarce(const struct store *s)
 {
-    return s->deferred.keeps_journals && journal_used(&s->journal) > s->journal.bytes_max / 2;
+    return s->deferred.keeps_journals &&
+           s->journal.view.used_bytes > s->journal.shared->files.bytes_max / 2;
 }
 
 enum err reserve_refusal(const struct store *s, enum plog_role role)

@@ -10,7 +10,7 @@
 #include "storage/disk.h"
 #include "storage/held_space.h"
 #include "storage/journal/erasure.h"
-#include "storage/journal/journal.h"
+#include "storage/journal/member.h"
 #include "storage/journal/sync_set.h"
 #include "storage/plog_load.h"
 #include "storage/plog_raft.h"
@@ -263,7 +263,6 @@ static inline bool plog_is_committed(const struct plog *l, const struct segment 
 /* I/O errors of the journal (commit.c). */
 struct journal_errors {
     uint32_t count; /* since the last quiet period */
-    uint64_t last_us;
     bool
         switching; /* the first attempt with a new file is under way: appends wait and are not refused */
     bool restating; /* the state of the affected logs is being added to the open group */
@@ -273,8 +272,8 @@ struct store {
     struct store_config config;
     struct env *env;
     char data_dir[ENV_PATH_BYTES], journal_dir[ENV_PATH_BYTES];
-    struct journal journal;
-    struct env_lane *journal_lane, *flush_lane;
+    struct journal_member journal;
+    struct env_lane *flush_lane;
     struct store_job write_job, journal_job; /* one group at a time */
     struct chunk_pool *chunks;
     struct list logs, jobs;
@@ -295,6 +294,9 @@ struct store {
     struct journal_errors journal_errors;
     enum err state_told;
     uint64_t now_us, retry_us, idle_us;
+    uint64_t
+        no_memory_until_us; /* a job found no memory: flushes pause until then; 0: they do not */
+    size_t buffers_charged; /* to MEMORY_JOURNAL */
     uint64_t kept_from; /* journal generation of logs closed before they were flushed; 0: none */
     bool sync_busy, quarantine_busy, trying, inline_jobs;
     bool told_written;         /* logs were told so of the group that is not synced yet */
@@ -324,8 +326,9 @@ struct store {
     struct compaction *compaction; /* of one log at a time; NULL: none */
     size_t lent_bytes;             /* store_memory_lend() */
     struct store_recovery *recovery;
-    size_t files_max; /* descriptors of segments */
-    int lock;         /* of the data directory; -1: another store has it */
+    size_t files_max;               /* descriptors of segments */
+    bool has_copies, has_originals; /* the open part has appends from leaders; other appends */
+    bool has_announced;             /* store_announce_appends() was called in this turn */
     struct store_stats stats;
 };
 
@@ -362,7 +365,12 @@ static inline int store_direct_files(const struct store *s)
 }
 /* The journal or a file failed, or works again. */
 void store_state_changed(struct store *s, const char *what);
+/* After ERR_NOMEM the job is only repeated a little later; the store refuses nothing. */
 void store_flush_failed(struct store *s, enum err e, const char *what);
+static inline bool store_lacks_memory(const struct store *s)
+{
+    return s->no_memory_until_us != 0 && !s->inline_jobs;
+}
 /* What may pass by itself is called ERR_NOSPACE, the rest ERR_IO. */
 enum err store_refusal_of(enum err e);
 uint64_t store_ticket(struct store *s);
@@ -377,7 +385,6 @@ void commit_start(struct store *s);     /* the open group flies, if the journal 
 void commit_try_again(struct store *s); /* after a failure, when it is time */
 /* Has the journal failed, and will it try another file? */
 bool commit_will_retry(const struct store *s);
-void store_journal_failed(struct store *s, enum err e);
 static inline void plog_tell(struct plog *l, enum err e)
 {
     if (l->on_durable != NULL) {

@@ -3,7 +3,7 @@
  * TURN     store_job_done() for every event, then store_commit(): the open group goes to the journal's lane if it
  *          is free, due flushes and syncs to the flush lane. Nothing here blocks. In the turn in which a
  *          group has ended the next one waits for one more turn, and longer under load: fewer and larger groups.
- * LANES    journal (width 1): groups, so nothing delays a commit. flush (width 1): everything else that
+ * LANES    journal (width 1, the journal's own): groups, so nothing delays a commit. flush (width 1): everything else that
  *          writes, in order. The read lane is shared by all cores and brought by the caller.
  * FAILURE  journal_err and flush_err say why the core refuses appends. The journal retries in another file (commit.c); a
  *          flush_err of ERR_IO stays until the next start. A file of one log that fails concerns that log alone (failure.c).
@@ -14,10 +14,12 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/memory_budget.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
 
+enum { NO_MEMORY_PAUSE_US = 10 * 1000 };
 enum { GATHER_US = 200, GATHER_BYTES_MAX = 64 << 10 };
 enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_WAIT_US = 10 * 1000 * 1000 };
 
@@ -172,12 +174,21 @@ enum err store_refusal_of(enum err e)
 
 void store_flush_failed(struct store *s, enum err e, const char *what)
 {
+    if (e == ERR_NOMEM) {
+        log_debug("out of memory for a write; will retry", "core=%d what=\"%s\"", s->config.core,
+                  what);
+        s->no_memory_until_us = env_now_us(s->env) + NO_MEMORY_PAUSE_US;
+        return;
+    }
     if (e == ERR_NOSPACE) {
         reserve_lend(s);
     }
     if (s->flush_err != ERR_IO) {
         s->flush_err = store_refusal_of(e);
         s->retry_us = s->now_us + held_space_retry_us(s);
+    }
+    if (s->flush_err == ERR_IO) {
+        journal_declare_stuck(&s->journal);
     }
     store_state_changed(s, what);
 }
@@ -188,9 +199,13 @@ void store_flush_failed(struct store *s, enum err e, const char *what)
  * at once. And after a group of several entries, a turn that added some is probably followed by another. */
 static bool should_gather(struct store *s)
 {
-    const struct journal *j = &s->journal;
+    const struct journal_member *j = &s->journal;
 
-    if (j->busy || j->open.entry_count <= s->gathered) {
+    if (j->is_awaited && !j->busy && j->open.entry_count == 0) {
+        return !s->gathering &&
+               !s->group_ended; /* an announced append wakes the core one turn before it is handled */
+    }
+    if (j->busy || j->is_queued || j->open.entry_count <= s->gathered) {
         return false;
     }
     if (!s->gathering) {
@@ -200,9 +215,28 @@ static bool should_gather(struct store *s)
                               s->now_us < s->gather_until_us);
 }
 
+/* The buffers have bounds of their own. They are charged so that the caches make room for them. */
+static void charge_buffers(struct store *s, size_t bytes)
+{
+    if (s->config.memory != NULL) {
+        s->config.memory[MEMORY_JOURNAL].bytes += bytes - s->buffers_charged;
+        s->buffers_charged = bytes;
+    }
+}
+
+void store_announce_appends(struct store *s, uint64_t cores)
+{
+    if (!s->has_announced) {
+        s->has_announced = true;
+        disk_expect_appends(s->disk, cores);
+    }
+}
+
 void store_commit(struct store *s, uint64_t now_us)
 {
     s->now_us = now_us;
+    s->has_announced = false;
+    s->no_memory_until_us = now_us < s->no_memory_until_us ? s->no_memory_until_us : 0;
     held_space_run(s);
     commit_try_again(s);
     quarantine_run(s);
@@ -220,6 +254,9 @@ void store_commit(struct store *s, uint64_t now_us)
     }
     erasure_run(s);
     sync_run(s);
+    if (s->journal.has_garbage) {
+        trash_journals(s);
+    }
     flush_run(s);
     loads_run(s);
     if (s->journal.busy || s->journal.open.entry_count > 0 || s->flushes + s->rounds.count > 0) {
@@ -232,6 +269,7 @@ void store_commit(struct store *s, uint64_t now_us)
         bypass_idle(s);
         flush_run(s);
     }
+    charge_buffers(s, journal_memory_bytes(&s->journal) + (s->stage.at == NULL ? 0 : s->stage.len));
 }
 
 uint64_t store_deadline_us(const struct store *s)
@@ -242,7 +280,10 @@ uint64_t store_deadline_us(const struct store *s)
     at = MIN(at, MIN(erasure_deadline_us(s), scrub_deadline_us(s)));
     at = MIN(at, MIN(bypass_deadline_us(s), held_space_deadline_us(s)));
     at = MIN(at, MIN(deferred_deadline_us(s), loads_deadline_us(s)));
-    if (s->gathering) {
+    at = s->no_memory_until_us == 0 ? at : MIN(at, s->no_memory_until_us);
+    at = MIN(at, MAX(s->journal.due_us, s->now_us));
+    if (s->gathering || journal_has_news(&s->journal) ||
+        (s->journal.credit > 0 && s->journal.open.entry_count == 0)) {
         return s->now_us;
     }
     if (commit_will_retry(s) || s->flush_err == ERR_NOSPACE) {
@@ -256,7 +297,7 @@ void store_stats(const struct store *s, struct store_stats *out)
     *out = s->stats;
     out->chunk_bytes = s->chunks->bytes;
     out->dirty_bytes = s->chunks->dirty_bytes;
-    out->journal_files = s->journal.used.len + s->journal.spare.len;
+    out->journal_files = s->journal.view.used_files + s->journal.view.spare_files;
 }
 
 /* -- life -- */
@@ -299,21 +340,6 @@ void store_init_scratch(struct store *scratch, const struct store *of)
     memcpy(scratch->data_dir, of->data_dir, sizeof(scratch->data_dir));
 }
 
-static void journal_setup(struct store *s)
-{
-    const struct store_config *c = &s->config;
-
-    journal_init(&s->journal, s->env, s->journal_dir, (uint32_t)c->core, s->recovery->incarnation);
-    if (c->journal_file_bytes != 0) {
-        ASSERT(c->journal_file_bytes % JOURNAL_BLOCK_BYTES == 0);
-        s->journal.file_bytes = c->journal_file_bytes;
-        s->journal.bytes_max = 8 * c->journal_file_bytes;
-    }
-    if (c->journal_bytes_max != 0) {
-        s->journal.bytes_max = MAX(c->journal_bytes_max, 2 * s->journal.file_bytes);
-    }
-}
-
 enum err store_new(const struct store_config *config, struct store **out)
 {
     ASSERT(config->recovery != NULL && config->read_lane != NULL);
@@ -327,21 +353,16 @@ enum err store_new(const struct store_config *config, struct store **out)
     s->env = config->env;
     s->recovery = config->recovery;
     s->state_bytes_max = SIZE_MAX;
-    s->lock = s->unlinked_file.file = -1;
+    s->unlinked_file.file = -1;
     s->files_max = (size_t)(config->files_max > 0 ? MAX(config->files_max, (int)STORE_FILES_MIN)
                                                   : (int)STORE_FILES_DEFAULT);
     (void)snprintf(s->data_dir, sizeof(s->data_dir), "%s", s->recovery->data_dir);
     (void)snprintf(s->journal_dir, sizeof(s->journal_dir), "%s", s->recovery->journal_dir);
-    journal_setup(s);
     reserve_init(s);
     erasure_init(s);
     scrub_init(s);
     enum err e = chunk_pool_new((uint32_t)config->core, config->memory_bytes_max, &s->chunks);
     if (e == OK) {
-        e = env_lane_new(s->env, "journal", 1, &s->journal_lane);
-    }
-    if (e == OK) {
-        env_lane_run_in_place(s->env, s->journal_lane);
         e = env_lane_new(s->env, "flush", 1, &s->flush_lane);
     }
     if (e == OK) {
@@ -360,8 +381,8 @@ enum err store_new(const struct store_config *config, struct store **out)
 
 static void lanes_free(struct store *s)
 {
-    if (s->journal_lane != NULL) {
-        env_lane_free(s->env, s->journal_lane);
+    if (s->journal.shared != NULL) {
+        shared_journal_stop(s->journal.shared);
     }
     if (s->flush_lane != NULL) {
         env_lane_free(s->env, s->flush_lane);
@@ -369,7 +390,7 @@ static void lanes_free(struct store *s)
     if (s->reporter.lane != NULL) {
         env_lane_free(s->env, s->reporter.lane);
     }
-    s->journal_lane = s->flush_lane = s->reporter.lane = NULL;
+    s->flush_lane = s->reporter.lane = NULL;
 }
 
 /* Logs become shells; chunks that readers hold keep their pool alive. */
@@ -403,12 +424,8 @@ void store_free(struct store *s)
     removals_free(s);
     erasure_deinit(&s->erasure);
     ASSERT(list_empty(&s->files));
-    if (s->lock >= 0) {
-        (void)env_close(s->env, s->lock);
-    }
-    journal_close(&s->journal);
-    journal_deinit(&s->journal);
     mem_free(s->stage.at);
+    charge_buffers(s, 0);
     chunk_pool_free(s->chunks);
     disk_leave(s);
     mem_free(s);
@@ -435,24 +452,6 @@ static void drain(struct store *s)
     }
 }
 
-/* Oldest first, as everywhere. */
-static enum err journals_remove(struct store *s)
-{
-    struct list *all[] = {&s->journal.gone, &s->journal.spare, &s->journal.used};
-
-    ASSERT(sync_oldest_needed(s) == UINT64_MAX && !s->journal.busy && !s->journal.kept);
-    journal_close(&s->journal);
-    for (size_t i = 0; i < COUNT_OF(all); i++) {
-        list_for_each (all[i], link) {
-            char path[ENV_PATH_BYTES];
-
-            journal_path(&s->journal, CONTAINER_OF(link, struct journal_file, link)->number, path);
-            TRY(journal_remove(s->env, s->journal_dir, path));
-        }
-    }
-    return OK;
-}
-
 static enum err close_cleanly(struct store *s)
 {
     commit_start(s);
@@ -461,11 +460,12 @@ static enum err close_cleanly(struct store *s)
         return fail(ERR_NOSPACE, "the disk is still too full to replay the journal; it is kept");
     }
     TRY(bypass_close(s));
-    if (s->journal.open.entry_count > 0) {
+    if (s->journal.busy || s->journal.open.entry_count > 0) {
         return fail(ERR_LIMIT, "the journal has no room for the last writes before shutdown");
     }
     TRY(flush_all_now(s));
-    TRY(journals_remove(s));
+    ASSERT(sync_oldest_needed(s) == UINT64_MAX);
+    TRY(shared_journal_finish(&s->journal));
     return s->stats.failed_logs == 0
                ? OK
                : fail(
@@ -480,6 +480,8 @@ enum err store_close(struct store *s)
     lanes_free(s);
     drain(s);
     s->inline_jobs = true;
+    journal_group_adopt(&s->journal);
+    (void)store_take_news(s);
     scrub_close(s);
     reserve_close(s);
     enum err e = close_cleanly(s);

@@ -1,4 +1,4 @@
-/* storage/store.h: what one core keeps on disk: its logs, its journal, its memory for log bytes.
+/* storage/store.h: what one core keeps on disk: its logs, its part in a journal, its memory for log bytes.
  *
  * START    1. store_recover() (B) reads every journal of the data directory, whichever core wrote it.
  *          2. store_new() per core, then plog_open() (B) for each log that the metadata knows (the
@@ -21,10 +21,14 @@
 
 struct store_recovery;
 
-/* Descriptors of segment files per core. Beside them a store has one per journal file (journal_bytes_max /
- * journal_file_bytes, and 8 as a rule), and up to STORE_FILES_BESIDE for what its helpers open and close at once. */
+/* Descriptors of segment files per core. Beside them a journal has one per file (journal_bytes_max /
+ * journal_file_bytes, and 8 as a rule), and a store up to STORE_FILES_BESIDE for what its helpers open and close at once. */
 enum { STORE_BYPASS_BYTES = 512 << 10, STORE_FREED_BYTES = 1 << 20 };
 enum { STORE_FILES_DEFAULT = 512, STORE_FILES_MIN = 32, STORE_FILES_BESIDE = 8 };
+
+/* Journals per disk, which its stores share. With two, one writes while the other syncs. More
+ * would only divide the same appends into more syncs. */
+enum { STORE_JOURNALS = 2 };
 
 struct store_config {
     struct env *env;
@@ -95,6 +99,11 @@ size_t store_state_bytes(const struct store *s);
 /* The memory of all chunks, dirty and clean. */
 size_t store_cache_bytes(const struct store *s);
 
+/* Once per turn, with the events: handles what other cores have done in the shared journal (durable events). True: there was news. */
+bool store_take_news(struct store *s);
+/* This turn is about to send appends to the cores with these bits, so the journals wait for all of them. Only the first call of a turn
+ * counts: a core with more requests is busy enough to fill its groups anyway. */
+void store_announce_appends(struct store *s, uint64_t cores);
 /* Once per turn: begins the group commit of what was appended since, starts flushes that are due,
  * and tries to leave the refusing state. `now_us` as env_now_us(). */
 void store_commit(struct store *s, uint64_t now_us);

@@ -147,10 +147,13 @@ void store_close_file(struct store *s, int file)
 /* A file stays in journal.gone until it is removed, so that no newer one is removed before it. */
 static void journals_done(struct store *s, struct store_job *j)
 {
+    struct journal *files = journal_lock(&s->journal);
+
     for (size_t n = CONTAINER_OF(j, struct trash_job, job)->removed; n > 0; n--) {
-        mem_free(CONTAINER_OF(list_take(&s->journal.gone), struct journal_file, link));
+        mem_free(CONTAINER_OF(list_take(&files->gone), struct journal_file, link));
     }
-    s->journal.removing = false;
+    files->removing = false;
+    journal_unlock(&s->journal);
     if (j->err != OK) {
         log_warn("cannot remove a journal file; will retry", "core=%d cause=\"%s\"", s->config.core,
                  j->why);
@@ -160,18 +163,19 @@ static void journals_done(struct store *s, struct store_job *j)
     trash_drop(j);
 }
 
-void trash_journals(struct store *s)
+/* With the journal's lock. Returns NULL if there is nothing to do, or no memory. */
+static struct trash_job *journals_job(struct store *s, struct journal *files)
 {
     char path[ENV_PATH_BYTES];
-    struct trash_job *t = s->journal.removing || list_empty(&s->journal.gone) ? NULL : trash_new(s);
+    struct trash_job *t = files->removing || list_empty(&files->gone) ? NULL : trash_new(s);
 
     if (t == NULL) {
-        return;
+        return NULL;
     }
-    list_for_each (&s->journal.gone, link) {
+    list_for_each (&files->gone, link) {
         struct journal_file *f = CONTAINER_OF(link, struct journal_file, link);
 
-        journal_path(&s->journal, f->number, path);
+        journal_path(files, f->number, path);
         enum err e = f->file < 0 ? OK : trash_file(t, f->file);
         f->file = e == OK ? -1 : f->file;
         if (e != OK || trash_path(t, path) != OK) {
@@ -179,8 +183,19 @@ void trash_journals(struct store *s)
         }
     }
     t->job.done = journals_done;
-    s->journal.removing = true;
-    store_submit(s, s->flush_lane, &t->job);
+    files->removing = true;
+    return t;
+}
+
+void trash_journals(struct store *s)
+{
+    struct trash_job *t = journals_job(s, journal_lock(&s->journal));
+
+    s->journal.has_garbage = false;
+    journal_unlock(&s->journal);
+    if (t != NULL) {
+        store_submit(s, s->flush_lane, &t->job);
+    }
 }
 
 void trash_log(const struct plog *l)

@@ -37,7 +37,7 @@ LET_THROUGH = {"storage": r"protocol/(record_batch|record|batch_\w+|compression|
                         r"config/(config|config_value|properties))\.h"}  # `weir broker`
 
 # Calls with the files they may stand in, and what others use instead; tests/ obeys the last two rows only.
-ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node|memory_reserve)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
+ENV, ATOMICS = r"base/env_linux\w*\.[ch]", r"(broker/core/(mailbox|node|memory_reserve)|broker/image/(image(_tree|_records)?|leaders|schema_store)|broker/security/(oauth_keys|quota_buckets)|base/tls(_internal|_revocation)?|storage/journal/(member|shared_journal)|broker/clients/core_load|broker/outbound/outbound_core|base/(env_linux\w*|log|memory_budget))\.[ch]"  # image: any core counts
 CALLS = [
     ("clock_gettime gettimeofday time usleep sleep nanosleep timerfd_create", ENV, "env_now_us, env_wall_ms"),
     ("rand srand rand_r random srandom drand48 getrandom", ENV, "env_random"),
@@ -47,7 +47,7 @@ CALLS = [
      r"base/(env_linux\w*|log|assert)\.c", "env.h's files"),
     (r"socket accept accept4 connect bind listen send recv sendmsg recvmsg sendto recvfrom shutdown setsockopt "
      r"getaddrinfo eventfd poll select epoll_\w+", r"base/(env_linux\w*|log)\.c", "env.h's sockets and pollers"),
-    (r"pthread_\w+ thrd_\w+ mtx_\w+ cnd_\w+ sem_\w+ fork", r"base/(env_linux\w*|log)\.[ch]", "env's actors and lanes"),
+    (r"pthread_\w+ thrd_\w+ mtx_\w+ cnd_\w+ sem_\w+ fork", r"base/(env_linux\w*|log|mutex)\.[ch]", "env's actors and lanes"),
     ("malloc calloc realloc free aligned_alloc posix_memalign strdup strndup asprintf vasprintf",
      r"base/mem\.c", "base/mem.h, an arena or a pool"),
     (r"atomic_\w+ __atomic_\w+ __sync_\w+", ATOMICS, "mailbox_send"),
@@ -59,7 +59,7 @@ WORDS = [
     (r"\b(_Thread_local|__thread)\b", r"base/(mem|log|err|env_linux\w*)\.c|broker/(core/)?core\.c", "state of a thread belongs to its core"),
     (r"\b_Atomic\b|<stdatomic\.h>", ATOMICS, "atomics live in the mailbox"),
     (r"<(assert|threads)\.h>", "", "base.h has ASSERT, env.h has threads"),
-    (r"<(pthread|sys/epoll|sys/socket|netdb)\.h>", r"base/(env_linux\w*|log)\.[ch]", "env.h is the only door"),
+    (r"<(pthread|sys/epoll|sys/socket|netdb)\.h>", r"base/(env_linux\w*|log|mutex)\.[ch]", "env.h is the only door"),
     (r"\bimage_topic_by_\w+", r"(?!broker/handlers/).*", "handlers look topics up through broker/security/access.h"),
 ]
 STATICS = r"base/(log|err|mem|assert|crc32c|env_linux\w*)\.c|broker/(core/)?core\.c|tests/.*"  # may keep state of a file

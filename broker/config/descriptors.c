@@ -1,13 +1,14 @@
 /* broker/config/descriptors.c: computes the descriptor shares at startup.
  *
- * LIMITS   Each core needs its journal files, SEGMENTS_MIN to SEGMENTS_MAX segments, and CORE_OTHERS for its poller, its wake-up
- *          descriptor and briefly opened files. The process needs PROCESS_OTHERS for standard streams, locks, listeners and metrics
- *          clients. Segments get half of the remainder, up to their maximum.
+ * LIMITS   Each journal needs its files. Each core needs SEGMENTS_MIN to SEGMENTS_MAX segments, and CORE_OTHERS for its poller,
+ *          its wake-up descriptor and briefly opened files. The process needs PROCESS_OTHERS for standard streams, locks, listeners
+ *          and metrics clients. Segments get half of the remainder, up to their maximum.
  *          If the limit is too low for all that, clients still get CONNECTIONS_MIN, and opening a file may fail.
  */
 #include "broker/config/descriptors.h"
 
 #include "storage/journal/journal.h"
+#include "storage/store.h"
 
 enum {
     JOURNAL_FILES_MIN = 8,
@@ -22,7 +23,8 @@ struct descriptors descriptors_share(uint64_t limit, int cores, uint64_t journal
 {
     uint64_t count = (uint64_t)cores;
     uint64_t journal = MAX(journal_bytes / JOURNAL_FILE_BYTES, (uint64_t)JOURNAL_FILES_MIN);
-    uint64_t others = PROCESS_OTHERS + count * (journal + CORE_OTHERS);
+    uint64_t others =
+        PROCESS_OTHERS + MIN(count, (uint64_t)STORE_JOURNALS) * journal + count * CORE_OTHERS;
     uint64_t least = others + count * SEGMENTS_MIN + CONNECTIONS_MIN;
 
     if (limit == 0) {

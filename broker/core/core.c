@@ -450,6 +450,10 @@ bool core_turn(void *context)
     for (int i = 0; i < n; i++) {
         handle_event(c, &events[i]);
     }
+    if (c->store != NULL) {
+        err_event_begin();
+        (void)store_take_news(c->store);
+    }
     if (timer_wheel_run(&c->timers, c->now_us, CORE_TIMERS_PER_TURN) == CORE_TIMERS_PER_TURN) {
         c->again = true;
     }

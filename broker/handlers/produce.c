@@ -22,6 +22,7 @@
 
 #include "base/mem.h"
 #include "broker/coordinators/transactions/transaction_check.h"
+#include "broker/core/node.h"
 #include "broker/image/cluster_view.h"
 #include "broker/image/leaders.h"
 #include "broker/partition/append.h"
@@ -31,6 +32,7 @@
 #include "broker/security/audit_topic.h"
 #include "broker/sqs/sqs_sender.h"
 #include "protocol/batch_validate.h"
+#include "storage/store.h"
 
 enum {
     PRODUCE_TOPIC_IDS = 13,       /* from here on topics are ids */
@@ -492,8 +494,29 @@ static bool has_transactional(const struct producing *p)
     return false;
 }
 
+/* Lets the cores of the request's partitions share their syncs. */
+static void announce_appends(const struct producing *p)
+{
+    const struct core *c = p->rq->core;
+    uint64_t cores = 0;
+
+    if (p->count < 2 || c->node->core_count <= STORE_JOURNALS || c->store == NULL) {
+        return;
+    }
+    for (int32_t i = 0; i < p->count; i++) {
+        const struct produce_part *part = &p->parts[i];
+
+        if (part->topic_error == KAFKA_NONE && part->in->index >= 0 &&
+            part->in->index < part->topic->partition_count) {
+            cores |= UINT64_C(1) << core_of_partition(c->node, &part->topic->id, part->in->index);
+        }
+    }
+    store_announce_appends(c->store, cores);
+}
+
 static void begin_all(struct producing *p)
 {
+    announce_appends(p);
     for (int32_t i = 0; i < p->count; i++) {
         begin_part(&p->parts[i]);
     }

@@ -1,7 +1,8 @@
 /* storage/journal/commit.c: the group commit of a core. Appends either become durable or are rolled back.
  *
- * GROUPS   All appends of one turn of the event loop share one write and one fsync. One group is in flight (`flying`) while the
- *          next one collects (`open`). Each has a list of logs, and marks in each log (storage_internal.h) track its progress.
+ * GROUPS   All appends of one turn of the event loop share one write and one fsync, also with other cores (member.h). One part is in
+ *          flight (`flying`) while the next one collects (`open`). Each has a list of logs, and marks in each log
+ *          (storage_internal.h) track its progress.
  * WRITTEN  Once write() has returned, the bytes survive a crash of the process. A log that requested it (plog_want_written) is
  *          notified then, before the fsync. The helper starts the fsync without waiting for that. If no log requested it, write
  *          and fsync are a single job.
@@ -11,15 +12,12 @@
  *          reported as written, if there is one, then with the start, end and note of every log that lost entries. So a failed
  *          group that did reach the disk is truncated again at the next startup. Appends are accepted when that is durable.
  * LIMIT    A full disk is retried once a second for ever. After an I/O error the first attempt starts at once, and the other logs
- *          only wait for it. Further attempts follow once a second. After ERRORS_MAX errors without a quiet minute between them,
- *          the core refuses appends until the next startup.
+ *          only wait for it. Further attempts follow once a second. After JOURNAL_ERRORS_MAX errors without a quiet minute between them,
+ *          the journal's cores refuse appends until the next startup.
  */
-#include "base/log.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
-
-enum { ERRORS_MAX = 16, ERRORS_FORGOTTEN_US = 60 * 1000 * 1000 };
 
 /* Rolls the log's end back to l->flying. Its files are truncated later, when the journal has recorded the new end. */
 static void take_back(struct store *s, struct plog *l)
@@ -64,41 +62,17 @@ static void take_back_all(struct store *s, bool kept)
 
 bool commit_will_retry(const struct store *s)
 {
-    return s->journal_err != OK && s->journal_errors.count < ERRORS_MAX;
+    return s->journal_err != OK && s->journal_errors.count < JOURNAL_ERRORS_MAX;
 }
 
-/* Counts an I/O error of the journal towards ERRORS_MAX. Call it before journal_err is set. */
-static void count_io_error(struct store *s)
-{
-    struct journal_errors *x = &s->journal_errors;
-    uint64_t now_us = env_now_us(s->env);
-    uint64_t quiet_us = s->journal_err != OK ? 0 : x->count == 0 ? UINT64_MAX : now_us - x->last_us;
-
-    x->count = quiet_us >= ERRORS_FORGOTTEN_US ? 1 : x->count + 1;
-    x->last_us = now_us;
-    x->switching = quiet_us >= RETRY_US && x->count < ERRORS_MAX;
-    journal_abandon(&s->journal);
-    if (x->count < ERRORS_MAX) {
-        log_error("a journal write or fsync failed; continuing in another journal file",
-                  "core=%d errors=%" PRIu32 " cause=\"%s\"", s->config.core, x->count, s->cause);
-    } else {
-        log_error(
-            "the journal keeps failing; the partitions of this core accept no writes until the "
-            "broker restarts",
-            "core=%d errors=%" PRIu32 " cause=\"%s\"", s->config.core, x->count, s->cause);
-    }
-}
-
-void store_journal_failed(struct store *s, enum err e)
+static void parts_failed(struct store *s, enum err e, bool is_first_error)
 {
     /* If a retry has failed, the logs' owners already know of the failure and have appended nothing since. The exception is a group
      * that was already reported as written: its owners are still waiting for the result. */
     bool known = s->trying && !s->told_written;
 
-    s->trying = s->journal_errors.switching = false;
-    if (store_refusal_of(e) == ERR_IO) {
-        count_io_error(s);
-    }
+    s->trying = false;
+    s->journal_errors.switching = is_first_error && s->journal_err == OK;
     s->journal_err = store_refusal_of(e);
     s->retry_us = s->journal_errors.switching ? s->now_us : env_now_us(s->env) + RETRY_US;
     if (e == ERR_NOSPACE) {
@@ -107,7 +81,7 @@ void store_journal_failed(struct store *s, enum err e)
 
     bool keep = s->told_written && commit_will_retry(s);
 
-    journal_fail(&s->journal, keep);
+    journal_drop(&s->journal, keep);
     take_back_all(s, keep);
     s->told_written = keep;
     store_state_changed(s, "journal");
@@ -125,13 +99,14 @@ void store_journal_failed(struct store *s, enum err e)
 
 static void write_work(struct store_job *j)
 {
-    j->err = journal_write(&j->store->journal.write);
+    j->err = journal_write(&j->store->journal.shared->files.write);
 }
 
 static void sync_work(struct store_job *j)
 {
-    if (j->store->journal.write.err == OK) { /* otherwise the write has reported the error */
-        j->err = journal_sync(&j->store->journal.write);
+    if (j->store->journal.shared->files.write.err ==
+        OK) { /* otherwise the write has reported the error */
+        j->err = journal_sync(&j->store->journal.shared->files.write);
     }
 }
 
@@ -141,7 +116,7 @@ static void write_and_sync_work(struct store_job *j)
     sync_work(j);
 }
 
-static void journal_drop(struct store_job *j)
+static void job_drop(struct store_job *j)
 {
     (void)j; /* the job is embedded in the store */
 }
@@ -157,12 +132,9 @@ static void accept_again(struct store *s)
     store_state_changed(s, "journal");
 }
 
-/* The group is written but not synced yet. A write error is handled when the sync job returns. */
-static void write_done(struct store *s, struct store_job *j)
+/* The part is written but not synced yet. */
+static void part_written(struct store *s)
 {
-    if (j->err != OK) {
-        return;
-    }
     s->told_written = true;
     list_for_each (&s->flying_logs, link) {
         struct plog *l = CONTAINER_OF(link, struct plog, flying_link);
@@ -177,26 +149,14 @@ static void write_done(struct store *s, struct store_job *j)
     }
 }
 
-static void journal_done(struct store *s, struct store_job *j)
+static void part_durable(struct store *s)
 {
     bool kept = s->trying && s->told_written; /* this was the retry of a failed group */
 
-    (void)j;
-    if (s->journal.write.err != OK) {
-        store_journal_failed(s, s->journal.write.err);
-        return;
-    }
     s->told_written = false;
     s->group_ended = true;
     s->stats.groups++;
-    s->stats.group_bytes += s->journal.write.len;
-    journal_end(&s->journal);
     bypass_report_end_group(s);
-    if (s->journal.write.was_full) {
-        (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file");
-        reserve_lend(s);
-        store_state_changed(s, "journal");
-    }
     ASSERT(s->ticket_flying >= s->ticket_durable);
     s->ticket_durable = s->ticket_flying;
     if (kept && !list_empty(&s->failed_logs)) {
@@ -220,11 +180,75 @@ static void journal_done(struct store *s, struct store_job *j)
     }
 }
 
-/* Moves the logs of the open group to the in-flight list. Returns true if one of them wants a callback before the fsync. */
-static bool move_logs_in_flight(struct store *s)
+bool store_take_news(struct store *s)
 {
-    bool wanted = false;
+    struct journal_news news;
 
+    if (!journal_has_news(&s->journal)) {
+        return false;
+    }
+    journal_take_news(&s->journal, &news);
+    if (news.is_written && !news.is_durable && news.err == OK) {
+        part_written(s);
+    }
+    if (news.was_full) {
+        (void)snprintf(s->cause, sizeof(s->cause), "no space for a new journal file");
+        reserve_lend(s);
+        store_state_changed(s, "journal");
+    }
+    if (news.is_durable) {
+        part_durable(s);
+    }
+    if (news.err != OK) {
+        store_note_cause(s, news.err, news.cause);
+        s->journal_errors.count = news.error_count;
+        parts_failed(s, news.err, news.is_first_error);
+    }
+    if (s->journal.view.is_stuck && s->flush_err != ERR_IO) {
+        store_note_cause(s, ERR_IO, "another core of the same journal has failed");
+        store_flush_failed(s, ERR_IO, "journal");
+    }
+    return true;
+}
+
+/* A write error is handled when the sync job returns. */
+static void write_done(struct store *s, struct store_job *j)
+{
+    if (j->err == OK) {
+        journal_group_written(&s->journal);
+        (void)store_take_news(s);
+    }
+}
+
+static void sync_done(struct store *s, struct store_job *j)
+{
+    journal_group_end(&s->journal, j->err != OK ? j->why : s->write_job.why);
+    (void)store_take_news(s);
+}
+
+/* Writes and syncs the journal's next group, if it is ready. */
+static bool write_group(struct store *s)
+{
+    const struct journal_write *w = journal_group_begin(&s->journal);
+
+    if (w == NULL) {
+        return false;
+    }
+    s->stats.group_bytes += w->len;
+    s->write_job = (struct store_job){.work = write_work, .done = write_done, .drop = job_drop};
+    s->journal_job =
+        (struct store_job){.work = w->reports_written ? sync_work : write_and_sync_work,
+                           .done = sync_done,
+                           .drop = job_drop};
+    if (w->reports_written) {
+        store_submit(s, s->journal.shared->lane, &s->write_job);
+    }
+    store_submit(s, s->journal.shared->lane, &s->journal_job);
+    return true;
+}
+
+static void move_logs_in_flight(struct store *s)
+{
     while (!list_empty(&s->open_logs)) {
         struct plog *l = CONTAINER_OF(list_take_first(&s->open_logs), struct plog, open_link);
 
@@ -232,35 +256,33 @@ static bool move_logs_in_flight(struct store *s)
         l->flying = l->journaled;
         l->flying_wants_written = l->wants_written;
         l->wants_written = l->wants_written && l->end.at > l->flying.at;
-        wanted = wanted || l->flying_wants_written;
         list_add_last(&s->flying_logs, &l->flying_link);
     }
-    return wanted;
+}
+
+static struct journal_offer offer_of(const struct store *s)
+{
+    struct journal_offer offer = {.is_allowed = s->journal_err == OK || s->trying,
+                                  .is_copy = s->has_copies && !s->has_originals};
+
+    if (!s->journal.busy && !s->journal.is_queued) {
+        list_for_each (&s->open_logs, link) {
+            offer.wants_written |= CONTAINER_OF(link, const struct plog, open_link)->wants_written;
+        }
+    }
+    return offer;
 }
 
 void commit_start(struct store *s)
 {
-    bool begun;
-
-    if ((s->journal_err != OK && !s->trying) || s->journal.busy) {
-        return;
-    }
-    if (journal_begin(&s->journal, &begun) != OK || !begun) {
-        return; /* nothing to write, no memory or no free file: a later turn retries */
-    }
-    s->ticket_flying = s->ticket_next;
-    bypass_report_begin_group(s);
-
-    bool wanted = move_logs_in_flight(s);
-
-    s->write_job = (struct store_job){.work = write_work, .done = write_done, .drop = journal_drop};
-    s->journal_job = (struct store_job){.work = wanted ? sync_work : write_and_sync_work,
-                                        .done = journal_done,
-                                        .drop = journal_drop};
-    if (wanted) {
-        store_submit(s, s->journal_lane, &s->write_job);
-    }
-    store_submit(s, s->journal_lane, &s->journal_job);
+    do {
+        if (journal_hand_in(&s->journal, offer_of(s))) {
+            s->has_copies = s->has_originals = false;
+            s->ticket_flying = s->ticket_next;
+            bypass_report_begin_group(s);
+            move_logs_in_flight(s);
+        }
+    } while (write_group(s) && s->inline_jobs);
 }
 
 static enum err restate_failed_logs(struct store *s)
@@ -290,11 +312,18 @@ void commit_try_again(struct store *s)
         return;
     }
     if (list_empty(&s->failed_logs)) {
+        journal_retry_needless(&s->journal);
         accept_again(s);
         return;
     }
-    if (restate_failed_logs(s) != OK) {
-        store_journal_failed(s, ERR_NOSPACE);
+    const enum err e = restate_failed_logs(s);
+    if (e == ERR_NOMEM) {
+        parts_failed(s, s->journal_err, false);
+        return;
+    }
+    if (e != OK) {
+        journal_retry_impossible(&s->journal, s->cause);
+        parts_failed(s, ERR_NOSPACE, false);
         return;
     }
     (void)store_ticket(s);

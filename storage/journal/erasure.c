@@ -1,9 +1,10 @@
 /* storage/journal/erasure.c: removes deleted records from the files in the journal directory.
  *
- * ROUND    All journal files of the core are marked as retired, and new groups go to a new file. sync.c flushes and syncs what
+ * ROUND    All files of the core's journal are marked as retired, and new groups go to a new file. sync.c flushes and syncs what
  *          the retired files cover, as it does when the journal fills up, and then removes them instead of reusing them.
  * REUSE    Reuse does not erase a file: when a large group does not fit, the file's old tail stays.
- * COST     One round serves all deletions of a delay. It costs one early sync of the written segments, and new journal files.
+ * COST     One round serves all deletions of a delay, on all cores of the journal.
+ *          It costs one early sync of the written segments, and new journal files.
  * CRASH    The schedule is in memory only. Startup removes the old journal files anyway.
  */
 #include "storage/journal/erasure.h"
@@ -35,7 +36,7 @@ void erasure_deinit(struct erasure *e)
 void erasure_schedule(struct store *s)
 {
     if (s->erasure.due_us == 0 && s->config.erase_delay_us != 0) {
-        s->erasure.due_us = env_now_us(s->env) + s->config.erase_delay_us;
+        s->erasure.due_us = journal_erasure_due_us(&s->journal, s->config.erase_delay_us);
     }
 }
 
@@ -59,7 +60,10 @@ void erasure_log_deleted(const struct plog *l)
 
 void erasure_release_journal(struct store *s)
 {
+    const struct journal_member *m = &s->journal;
+
     s->erasure.retire_wanted = true;
+    s->erasure.retire_after = m->parts_durable + (m->busy || m->kept) + (m->open.entry_count > 0);
 }
 
 /* -- corrupt journal files and quarantine files -- */
@@ -142,16 +146,26 @@ static void begin_round(struct store *s)
     buf_init(&e->deleted_keys, KEYS_BYTES_MAX);
     e->due_us = 0;
     e->trimmed_us = s->config.erases_trimmed ? s->now_us : 0;
-    e->busy = e->retire_wanted = true;
+    e->busy = true;
+    erasure_release_journal(s);
     store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }
 
 /* -- the journal's own files -- */
 
+/* False while deleted records in memory could still reach a newer file. */
+static bool are_entries_in_files(const struct store *s)
+{
+    const struct journal_member *m = &s->journal;
+
+    return m->parts_durable >= s->erasure.retire_after ||
+           (!m->busy && !m->kept && m->open.entry_count == 0);
+}
+
 void erasure_run(struct store *s)
 {
     struct erasure *e = &s->erasure;
-    struct journal *j = &s->journal;
+    struct journal_member *j = &s->journal;
 
     if (j->has_deletion) {
         j->has_deletion = false;
@@ -165,10 +179,11 @@ void erasure_run(struct store *s)
     }
     if (e->poll_us != 0 && s->now_us >= e->poll_us) {
         trash_journals(s); /* retries any removal that failed */
-        e->poll_us = journal_is_draining(j) || !list_empty(&j->gone) ? s->now_us + RETRY_US : 0;
+        e->poll_us = j->view.is_draining || j->view.has_gone ? s->now_us + RETRY_US : 0;
     }
     /* While old files cannot be removed, new ones would only fill the disk. */
-    if (e->retire_wanted && list_empty(&j->gone) && journal_retire_all(j)) {
+    if (e->retire_wanted && !j->view.has_gone && are_entries_in_files(s)) {
+        journal_retire(j);
         e->retire_wanted = false;
         e->poll_us = s->now_us + RETRY_US;
         trash_journals(s);

@@ -17,8 +17,10 @@ struct erasure {
     /* When to check next whether the retired journal files are gone; 0 once they are. */
     uint64_t poll_us;
 
-    uint64_t trimmed_us;     /* next call of trimmed_erase_due(); 0: never */
-    bool retire_wanted;      /* retire all journal files as soon as the open group is empty */
+    uint64_t trimmed_us; /* next call of trimmed_erase_due(); 0: never */
+    bool
+        retire_wanted; /* retire all journal files as soon as the entries of that time are in them */
+    uint64_t retire_after;   /* journal_member.parts_durable at which they are, at the latest */
     bool busy;               /* a job is cleaning corrupt journal files and quarantine files */
     struct buf deleted_keys; /* struct plog_key of failed logs that were deleted */
 };

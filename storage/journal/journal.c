@@ -1,4 +1,4 @@
-/* storage/journal/journal.c: group commit of one core.
+/* storage/journal/journal.c: the files of a journal, and how a group gets into them.
  *
  * WHY      64 logs with a sync each cost 64 times the latency of one; and a sync of a file that neither grows
  *          nor changes its extents is nearly twice as fast. So everything of a turn goes into one group
@@ -24,6 +24,7 @@
  */
 #include "storage/journal/journal.h"
 
+#include "base/crc32c.h"
 #include "base/mem.h"
 
 #include <stdio.h>
@@ -42,7 +43,6 @@ void journal_init(struct journal *j, struct env *env, const char *dir, uint32_t 
                   uint64_t incarnation)
 {
     *j = (struct journal){.env = env,
-                          .dir = dir,
                           .core = core,
                           .incarnation = incarnation,
                           .bytes_max = (uint64_t)8 * JOURNAL_FILE_BYTES,
@@ -50,6 +50,7 @@ void journal_init(struct journal *j, struct env *env, const char *dir, uint32_t 
                           .number_next = 1,
                           .generation_next = 1,
                           .sequence_next = 1};
+    (void)snprintf(j->dir, sizeof(j->dir), "%s", dir);
     list_init(&j->used);
     list_init(&j->spare);
     list_init(&j->gone);
@@ -87,16 +88,14 @@ void journal_deinit(struct journal *j)
     list_for_each (&j->gone, link) {
         mem_free(file_of(link));
     }
-    mem_free(j->open.at);
-    mem_free(j->flying.at);
     mem_free(j->header);
     *j = (struct journal){0};
 }
 
 void journal_path(const struct journal *j, uint64_t number, char out[ENV_PATH_BYTES])
 {
-    (void)snprintf(out, ENV_PATH_BYTES, "%s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 ".journal", j->dir,
-                   j->incarnation, j->core, number);
+    (void)snprintf(out, ENV_PATH_BYTES, "%.900s/%" PRIu64 "-%" PRIu32 "-%" PRIu64 ".journal",
+                   j->dir, j->incarnation, j->core, number);
 }
 
 /* -- room -- */
@@ -127,49 +126,13 @@ static bool next_file_fits(const struct journal *j, uint64_t need)
            list_empty(&j->used);
 }
 
-static bool fits(const struct journal *j, uint64_t need)
+bool journal_fits(const struct journal *j, uint64_t need)
 {
     return (j->current != NULL && j->position + need <= j->current->bytes) ||
            next_file_fits(j, need);
 }
 
-static size_t open_len(const struct journal *j)
-{
-    return j->open.entry_count == 0 ? JOURNAL_GROUP_HEADER_BYTES : j->open.len;
-}
-
-static bool group_takes(const struct journal *j, size_t payload)
-{
-    return j->open.entry_count == 0 ||
-           open_len(j) + journal_entry_bytes(payload) <= JOURNAL_GROUP_BYTES_MAX;
-}
-
-static bool has_room(struct journal *j, size_t payload, uint64_t beside)
-{
-    bool room = fits(j, journal_padded(open_len(j) + journal_entry_bytes(payload)) + beside);
-    j->wanted = j->wanted || !room;
-    return room;
-}
-
-/* The room that journal_wants() leaves: for SYNCED entries, and half as much for urgent ones. */
-static uint64_t spared_bytes(const struct journal *j)
-{
-    return journal_kept_bytes(j) + journal_padded(journal_kept_bytes(j) / 2);
-}
-
-bool journal_wants(struct journal *j, size_t payload)
-{
-    return group_takes(j, payload) && has_room(j, payload, spared_bytes(j));
-}
-
-/* The Raft core cannot postpone a vote, a truncation, a snapshot or its own entries. A replica that is refused one has to restart. */
-static bool is_urgent(const struct journal_entry *entry)
-{
-    return entry->is_urgent || entry->kind == JOURNAL_NOTE || entry->kind == JOURNAL_TRUNCATE ||
-           entry->kind == JOURNAL_RESET;
-}
-
-static enum err buffer_reserve(struct journal_buffer *b, size_t need)
+enum err journal_buffer_reserve(struct journal_buffer *b, size_t need, bool is_lasting)
 {
     if (need <= b->room) {
         return OK;
@@ -178,8 +141,9 @@ static enum err buffer_reserve(struct journal_buffer *b, size_t need)
     while (room < need) {
         room *= 2;
     }
-    room = room > BUFFER_BYTES_SMALL ? MAX(room, (size_t)MEM_HUGE_PAGE_BYTES) : room;
-    uint8_t *at = room > BUFFER_BYTES_SMALL ? mem_table(room) : mem_pages(room);
+    const bool is_huge = is_lasting && room > BUFFER_BYTES_SMALL;
+    room = is_huge ? MAX(room, (size_t)MEM_HUGE_PAGE_BYTES) : room;
+    uint8_t *at = is_huge ? mem_table(room) : mem_pages(room);
     if (at == NULL) {
         return fail(ERR_NOMEM, "out of memory for a journal buffer of %zu bytes", room);
     }
@@ -192,29 +156,10 @@ static enum err buffer_reserve(struct journal_buffer *b, size_t need)
     return OK;
 }
 
-enum err journal_add(struct journal *j, const struct journal_entry *entry)
+void journal_buffer_free(struct journal_buffer *b)
 {
-    size_t bytes = journal_entry_bytes(entry->payload.len);
-    size_t len = open_len(j);
-
-    if (entry->payload.len > JOURNAL_PAYLOAD_BYTES_MAX) {
-        return fail(ERR_LIMIT, "an append of %zu bytes is too large for the journal",
-                    entry->payload.len);
-    }
-    if (!is_urgent(entry) && !group_takes(j, entry->payload.len)) {
-        return ERR_LIMIT;
-    }
-    if (!has_room(j, entry->payload.len,
-                  entry->kind == JOURNAL_SYNCED ? 0 : journal_kept_bytes(j))) {
-        return ERR_LIMIT;
-    }
-    TRY(buffer_reserve(&j->open, journal_padded(len + bytes)));
-    j->open.entries_crc = journal_entry_write(j->open.at + len, entry,
-                                              j->open.entry_count == 0 ? 0 : j->open.entries_crc);
-    j->open.len = len + bytes;
-    j->open.entry_count++;
-    j->has_deletion |= entry->kind == JOURNAL_LOGSTART || entry->kind == JOURNAL_RESET;
-    return OK;
+    mem_free(b->at);
+    *b = (struct journal_buffer){0};
 }
 
 /* -- a group's way to the disk -- */
@@ -226,14 +171,11 @@ static void discard(struct journal *j, struct journal_file *f)
 }
 
 /* Files are removed oldest first, so that a scan never misses one between two others. */
-bool journal_discard_spares(struct journal *j)
+void journal_discard_spares(struct journal *j)
 {
-    bool any = !list_empty(&j->spare);
-
     while (!list_empty(&j->spare)) {
         discard(j, file_of(list_take(&j->spare)));
     }
-    return any;
 }
 
 /* Spare files make way for it. */
@@ -300,10 +242,9 @@ static size_t ahead_of(const struct journal_file *f, uint64_t end, size_t len)
     return end <= f->written || len > AHEAD_GROUP_BYTES_MAX ? 0 : (size_t)(upto - end);
 }
 
-/* A retired file takes no further group, as soon as a new file can give the room that journal_wants() has promised. */
-static void leave_retired(struct journal *j)
+void journal_leave_retired(struct journal *j)
 {
-    uint64_t need = journal_padded(open_len(j)) + journal_kept_bytes(j);
+    uint64_t need = MAX(j->promised, (uint64_t)JOURNAL_BLOCK_BYTES) + journal_kept_bytes(j);
 
     if (j->current != NULL && j->current->retired && !j->busy &&
         journal_used(j) + bytes_of_new(j, need) <= j->bytes_max) {
@@ -311,68 +252,47 @@ static void leave_retired(struct journal *j)
     }
 }
 
-enum err journal_begin(struct journal *j, bool *begun)
+enum err journal_begin(struct journal *j, size_t len, const char *makes_way)
 {
-    const struct journal_buffer *next = j->kept ? &j->flying : &j->open;
-    size_t need = journal_padded(next->len);
-    bool fresh = false;
+    const size_t need = journal_padded(len);
+    const bool fresh = j->current == NULL || j->position + need > j->current->bytes;
 
-    *begun = false;
-    leave_retired(j);
-    if (j->busy || next->entry_count == 0 || !fits(j, need)) {
-        return OK;
-    }
-    if (j->current == NULL || j->position + need > j->current->bytes) {
-        size_t wanted = need + (j->sparing ? 0 : spared_bytes(j));
+    ASSERT(!j->busy && need <= j->promised);
+    if (fresh) {
+        uint64_t wanted = j->promised + (j->sparing ? 0 : journal_spared_bytes(j));
 
         /* It may be the last file that can be made, so the room for SYNCED and urgent entries must be in it. */
         if (!j->sparing && !next_file_fits(j, wanted)) {
-            wanted = need + journal_kept_bytes(j);
+            wanted = j->promised + journal_kept_bytes(j);
         }
+        wanted = next_file_fits(j, wanted) ? wanted : j->promised;
         TRY(next_file(j, next_file_fits(j, wanted) ? wanted : need));
-        fresh = true;
     }
-    if (!j->kept) {
-        struct journal_buffer b = j->flying;
-
-        j->flying = j->open;
-        j->open = b;
-        j->open.len = 0;
-        j->open.entry_count = 0;
-    }
-    j->kept = false;
     ASSERT(!j->current->abandoned && j->position + need <= j->current->bytes);
     ASSERT(j->position % JOURNAL_BLOCK_BYTES == 0 && j->position >= j->current->durable);
-    ASSERT(need <= j->flying.room);
-    memset(j->flying.at + j->flying.len, 0, need - j->flying.len);
-    journal_group_seal(j->flying.at,
-                       &(struct journal_group){.salt = j->current->salt,
-                                               .generation = j->current->generation,
-                                               .sequence = j->sequence_next++,
-                                               .core = j->core,
-                                               .entry_count = j->flying.entry_count,
-                                               .bytes = (uint32_t)j->flying.len},
-                       j->flying.entries_crc);
     j->write = (struct journal_write){.env = j->env,
                                       .file = j->current->file,
                                       .create = j->current->file < 0,
                                       .header = fresh ? j->header : NULL,
                                       .reserve = j->current->bytes,
                                       .reserve_least = bytes_of_small(j, need),
-                                      .group = j->flying.at,
+                                      .group = {.salt = j->current->salt,
+                                                .generation = j->current->generation,
+                                                .sequence = j->sequence_next++,
+                                                .core = j->core,
+                                                .bytes = (uint32_t)len},
                                       .len = need,
                                       .ahead = ahead_of(j->current, j->position + need, need),
                                       .position = j->position};
     if (j->write.create) {
         (void)snprintf(j->write.dir, sizeof(j->write.dir), "%s", j->dir);
         (void)snprintf(j->write.makes_way, sizeof(j->write.makes_way), "%s",
-                       j->makes_way == NULL ? "" : j->makes_way);
+                       makes_way == NULL ? "" : makes_way);
         journal_path(j, j->current->number, j->write.path);
     }
     j->position += need;
     j->current->written = MAX(j->current->written, j->position + j->write.ahead);
     j->busy = true;
-    *begun = true;
     return OK;
 }
 
@@ -391,11 +311,34 @@ static enum err create(struct journal_write *w)
     return e;
 }
 
+/* Returns the sealed and padded group. A single part is written from its own buffer. */
+static uint8_t *assemble(const struct journal_write *w)
+{
+    const bool is_single = w->part_count == 1;
+    struct journal_group g = w->group;
+    uint8_t *at = is_single ? w->parts[0]->at : w->merged;
+    size_t len = JOURNAL_GROUP_HEADER_BYTES;
+    uint32_t crc = 0;
+
+    for (uint32_t i = 0; i < w->part_count; i++) {
+        const struct journal_buffer *b = w->parts[i];
+        const struct bytes entries = {b->at + JOURNAL_GROUP_HEADER_BYTES,
+                                      b->len - JOURNAL_GROUP_HEADER_BYTES};
+
+        crc = is_single ? b->entries_crc : crc32c_copy_away(crc, at + len, entries);
+        len += entries.len;
+        g.entry_count += b->entry_count;
+    }
+    ASSERT(len == g.bytes);
+    memset(at + len, 0, w->len - len);
+    journal_group_seal(at, &g, crc);
+    return at;
+}
+
 /* The group, and zeroes behind it as far as there is memory for them. */
 static enum err write_group(const struct journal_write *w)
 {
-    struct env_slice slices[1 + AHEAD_BYTES_MAX / ZEROES_BYTES] = {
-        {(uint8_t *)(uintptr_t)w->group, w->len}};
+    struct env_slice slices[1 + AHEAD_BYTES_MAX / ZEROES_BYTES] = {{assemble(w), w->len}};
     size_t ahead = w->ahead;
     uint8_t *zeroes = ahead == 0 ? NULL : mem_pages(ZEROES_BYTES);
     int count = 1;
@@ -452,6 +395,7 @@ enum err journal_sync(struct journal_write *w)
 {
     if (w->err == OK) {
         w->err = env_sync(w->env, w->file);
+        w->is_synced = w->err == OK;
     }
     return w->err;
 }
@@ -461,7 +405,6 @@ void journal_end(struct journal *j)
     ASSERT(j->busy && j->write.err == OK && j->write.file >= 0);
     ASSERT(j->write.position + j->write.len == j->position);
     j->busy = false;
-    j->kept_from = 0;
     j->current->file = j->write.file;
     if (j->write.was_full) {
         j->bytes -= j->current->bytes - j->write.reserve;
@@ -469,11 +412,6 @@ void journal_end(struct journal *j)
     }
     j->current->durable = j->position;
     j->sequence_durable = j->sequence_next - 1;
-    if (j->flying.room > MEM_HUGE_PAGE_BYTES && j->flying.len < j->flying.room / 4) {
-        mem_free(j->flying.at);
-        j->flying = (struct journal_buffer){0};
-    }
-    j->flying.len = 0;
 }
 
 void journal_abandon(struct journal *j)
@@ -483,46 +421,41 @@ void journal_abandon(struct journal *j)
     }
 }
 
-void journal_fail(struct journal *j, bool keep)
+size_t journal_abandoned_count(const struct journal *j)
 {
-    if (!keep) {
-        j->kept_from = 0;
-    } else if (j->kept_from == 0 && j->current != NULL) {
-        j->kept_from = j->current->generation;
+    size_t count = 0;
+
+    list_for_each (&j->used, link) {
+        count += file_of(link)->abandoned;
     }
-    if (j->current != NULL) {
-        if (j->busy) {
-            j->current->file = j->write.file;
-        }
-        j->current->retired = true;
-        if (j->current->file < 0) { /* it was never made: a full disk must not use up the journal */
-            list_remove(&j->used, &j->current->link);
-            discard(j, j->current);
-        }
+    return count;
+}
+
+void journal_fail(struct journal *j)
+{
+    ASSERT(j->busy);
+    j->current->file = j->write.file;
+    j->current->retired = true;
+    if (j->current->file < 0) { /* it was never made: a full disk must not use up the journal */
+        list_remove(&j->used, &j->current->link);
+        discard(j, j->current);
     }
     j->current = NULL;
-    j->busy = false;
-    j->kept = keep;
-    j->open.len = 0;
-    j->open.entry_count = 0;
-    if (!keep) {
-        j->flying.len = 0;
-    }
-    j->wanted = false;
+    j->busy = j->wanted = false;
 }
 
 /* -- reuse -- */
 
-void journal_recycle(struct journal *j, uint64_t below, bool current_too)
+void journal_recycle(struct journal *j, uint64_t below)
 {
     j->wanted = false;
     list_for_each (&j->used, link) {
         struct journal_file *f = file_of(link);
 
-        if (f->generation >= below ||
-            (f == j->current && (j->busy || j->open.entry_count > 0 || !current_too))) {
-            continue;
+        if (f->generation >= below) {
+            break;
         }
+        ASSERT(f != j->current || !j->busy);
         ASSERT(link == list_first(&j->used)); /* a scan must never find a hole */
         list_remove(&j->used, link);
         j->recycled = f->generation;
@@ -530,7 +463,7 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too)
             j->current = NULL;
         }
         if (f->retired || f->file < 0 || f->bytes != j->file_bytes) {
-            (void)journal_discard_spares(j);
+            journal_discard_spares(j);
             discard(j, f);
         } else {
             list_add_last(&j->spare, link);
@@ -538,17 +471,12 @@ void journal_recycle(struct journal *j, uint64_t below, bool current_too)
     }
 }
 
-bool journal_retire_all(struct journal *j)
+void journal_retire_all(struct journal *j)
 {
-    if (j->kept || j->open.entry_count > 0) {
-        return false;
-    }
-    (void)journal_discard_spares(j);
+    journal_discard_spares(j);
     list_for_each (&j->used, link) {
         file_of(link)->retired = true;
     }
-    leave_retired(j);
-    return true;
 }
 
 bool journal_is_draining(const struct journal *j)
@@ -564,23 +492,4 @@ uint64_t journal_used(const struct journal *j)
         sum += file_of(link)->abandoned ? 0 : file_of(link)->bytes;
     }
     return sum;
-}
-
-static bool buffer_shrink(struct journal_buffer *b)
-{
-    bool held = b->at != NULL;
-
-    mem_free(b->at);
-    *b = (struct journal_buffer){0};
-    return held;
-}
-
-bool journal_shrink(struct journal *j)
-{
-    if (j->busy || j->kept || j->open.entry_count > 0) {
-        return false;
-    }
-    bool open = buffer_shrink(&j->open), flying = buffer_shrink(&j->flying);
-
-    return open || flying;
 }

@@ -1,13 +1,12 @@
-/* storage/journal/journal.h: one core's journal while it runs: its files, the group that collects, the group that is
- * being written. Storage's own.
+/* storage/journal/journal.h: the files of one journal, and the group that is being written. Internal to storage.
  *
- *     journal_add()      copies an entry into the open group                        (the core)
- *     journal_begin()    closes it and says what to write where                     (the core)
+ *     journal_begin()    says where the next group goes                             (a core)
  *     journal_write()    writes: then the kernel has it; blocks                     (a helper)
  *     journal_sync()     syncs; blocks                                              (a helper)
- *     journal_end()      the group is durable; or journal_fail(): it is dropped     (the core)
- *     journal_recycle()  files whose content is safe elsewhere become free          (the core)
+ *     journal_end()      the group is durable; or journal_fail(): it is dropped     (a core)
+ *     journal_recycle()  files whose content is safe elsewhere become free          (a core)
  *
+ * Cores share a journal (member.h), and hold its lock for these calls.
  * One group is in flight at a time, so an older group is durable before a younger one is written. Files
  * come into being when needed: a journal nobody writes to has none.
  */
@@ -20,6 +19,7 @@
 enum {
     JOURNAL_FILE_BYTES = 8 << 20,
     JOURNAL_GROUP_BYTES_MAX = (4 << 20) - (4 << 10), /* two fit into a file beside its header */
+    JOURNAL_PARTS_MAX = 32, /* of a group: one for each core that shares the journal */
     JOURNAL_KEPT_BYTES = 256 << 10,
     JOURNAL_SMALL_FILE_BYTES = 256 << 10, /* on a full disk */
 };
@@ -31,10 +31,11 @@ struct journal_file {
     uint64_t written; /* below: all of it was written before, by groups or zeroes */
     uint64_t durable; /* end of the last synced group of this use; 0: there is none */
     int file;         /* -1: to be created */
-    bool abandoned;   /* after an I/O error: it leaves its share of bytes_max to the next file */
+    bool abandoned;   /* after a failure: it leaves its share of bytes_max to the next file */
     bool retired;     /* removed instead of reused: it failed, or may hold deleted records */
 };
 
+/* Room for a group header, followed by entries. */
 struct journal_buffer {
     uint8_t *at; /* whole pages */
     size_t room, len;
@@ -52,8 +53,12 @@ struct journal_write {
     uint64_t reserve_least; /* on a full disk, when `makes_way` was removed */
     char makes_way[ENV_PATH_BYTES]; /* a file that only takes room; "": none */
     bool was_full;
-    const uint8_t *group;
-    size_t len;
+    struct journal_group group; /* its header, without the count of entries */
+    const struct journal_buffer *parts[JOURNAL_PARTS_MAX];
+    uint32_t part_count;
+    uint8_t *merged; /* `len` bytes in which to join several parts */
+    bool reports_written, is_synced;
+    size_t len;   /* with padding */
     size_t ahead; /* zeroes to write behind the group */
     uint64_t position;
     enum err err; /* of both steps; after a failed write nothing is synced */
@@ -61,10 +66,10 @@ struct journal_write {
 
 struct journal {
     struct env *env;
-    const char *dir;
-    const char *makes_way; /* path of a file to remove when the disk is full; NULL: none */
+    char dir[ENV_PATH_BYTES];
     uint64_t incarnation;
-    uint32_t core;
+    uint32_t core;     /* its number on the disk; the format calls that a core */
+    uint64_t promised; /* bytes for which groups must find room */
     uint64_t bytes_max, file_bytes;
     struct list used;             /* struct journal_file, oldest generation first */
     struct list spare;            /* free for another use */
@@ -76,17 +81,16 @@ struct journal {
     uint64_t recycled; /* the newest generation that was given up; 0: none */
     bool wanted;       /* an append was turned away for lack of a file */
     bool sparing;      /* the disk is full: new files are small */
-    bool has_deletion; /* an entry that deletes records was added; erasure.c clears it */
     bool removing;     /* a job removes the first files of `gone` */
-    struct journal_buffer open, flying;
     struct journal_write write;
-    uint8_t *header;    /* a page */
-    bool busy;          /* flying is on its way */
-    bool kept;          /* flying failed and waits for another file */
-    uint64_t kept_from; /* generation of the file where it was written first; until it is durable */
+    uint8_t *header; /* a page */
+    bool busy;       /* `write` is on its way */
 };
 
-/* dir must outlive it. */
+/* Keeps the content. With `is_lasting`, a large buffer is made of huge pages. ERR_NOMEM. */
+enum err journal_buffer_reserve(struct journal_buffer *b, size_t need, bool is_lasting);
+void journal_buffer_free(struct journal_buffer *b);
+
 void journal_init(struct journal *j, struct env *env, const char *dir, uint32_t core,
                   uint64_t incarnation);
 /* B. Closes its files. */
@@ -101,45 +105,43 @@ static inline uint64_t journal_kept_bytes(const struct journal *j)
            JOURNAL_BLOCK_BYTES;
 }
 
-/* Is there room for an entry that can wait? That leaves some room for those that cannot. If a free file is lacking, j->wanted says so
- * until files are recycled. */
-bool journal_wants(struct journal *j, size_t payload);
-/* ERR_LIMIT: no room, for lack of a free file or because the group is full; ERR_NOMEM. Nothing changed then. */
-enum err journal_add(struct journal *j, const struct journal_entry *entry);
+/* The room that ordinary entries leave: for SYNCED entries, and half as much for urgent ones. */
+static inline uint64_t journal_spared_bytes(const struct journal *j)
+{
+    return journal_kept_bytes(j) + journal_padded(journal_kept_bytes(j) / 2);
+}
+
+/* Do so many bytes fit into the rest of the current file, a spare one, or one that may still be made? */
+bool journal_fits(const struct journal *j, uint64_t need);
 
 /* The generation of the file that takes what is added now, or of one before it. */
 static inline uint64_t journal_generation(const struct journal *j)
 {
-    if (j->kept_from != 0) {
-        return j->kept_from;
-    }
     return j->current == NULL ? j->generation_next : j->current->generation;
 }
 
-/* Closes the open group; j->write says what to do. False: nothing to write, no file is free, or one is in
- * flight. ERR_NOMEM leaves everything as it was. */
-enum err journal_begin(struct journal *j, bool *begun);
+/* Places a group of `len` bytes, which fits and is part of j->promised. The caller adds the parts to j->write. `makes_way` is a file to
+ * remove if the disk is full, or NULL. ERR_NOMEM leaves everything as it was. */
+enum err journal_begin(struct journal *j, size_t len, const char *makes_way);
 enum err journal_write(struct journal_write *w);
 enum err journal_sync(struct journal_write *w);
 void journal_end(struct journal *j);
-/* After a failure: the current file is not written any more. The open group is dropped, the one in flight as
- * well unless `keep`: then the next journal_begin() writes it into another file. */
-void journal_fail(struct journal *j, bool keep);
-/* Before journal_fail(), after an I/O error: a full journal gets room for the next file. The caller bounds how often. */
+/* The group in flight has failed: the current file is not written any more. */
+void journal_fail(struct journal *j);
+/* Before journal_fail(): a full journal gets room for the next file. The caller bounds how often. */
 void journal_abandon(struct journal *j);
+size_t journal_abandoned_count(const struct journal *j);
 
-/* Files of a generation below `below` are free; not the current one unless `current_too`. Those that
- * cannot be used again go to j->gone. */
-void journal_recycle(struct journal *j, uint64_t below, bool current_too);
-/* No file that exists now is reused: spare ones go to j->gone at once, the others when they are recycled. False: nothing was
- * done, because entries in memory would reach a newer file; call again after journal_begin(). */
-bool journal_retire_all(struct journal *j);
-/* Spare files go to j->gone. False: there were none. */
-bool journal_discard_spares(struct journal *j);
+/* Files of a generation below `below` are free. Those that cannot be used again go to j->gone. */
+void journal_recycle(struct journal *j, uint64_t below);
+/* No file that exists now is reused: spare ones go to j->gone at once, the others when they are recycled. */
+void journal_retire_all(struct journal *j);
+/* A retired file takes no further group, as soon as a new file can give the room that was promised. */
+void journal_leave_retired(struct journal *j);
+/* Spare files go to j->gone. */
+void journal_discard_spares(struct journal *j);
 /* Is the oldest file in use a retired one? */
 bool journal_is_draining(const struct journal *j);
 /* Bytes of the files in use, without abandoned ones. */
 uint64_t journal_used(const struct journal *j);
-/* Gives back buffers while nothing is collected or written. True: there were some. */
-bool journal_shrink(struct journal *j);
 void journal_path(const struct journal *j, uint64_t number, char out[ENV_PATH_BYTES]);

@@ -6,7 +6,7 @@
  * NEEDED   A generation of the journal is needed by a log with an unflushed entry in it, by a segment that was
  *          written with one and is not synced yet, and by a log that failed until its entries are set aside.
  * ROUND    1 want a flush of every log with an unflushed entry in a file to be freed; wait until none is left.
- *          2 one sync job for all segments that were written. 3 recycle what is not needed any more.
+ *          2 one sync job for all segments that were written. 3 move the store's pin (member.h).
  *          Descriptors run out before the journal when very many logs are written to: then step 2 comes alone.
  * ORDER    Flush jobs and sync jobs share one lane of width 1, so a sync covers every flush job submitted before
  *          it, and events come back in that order.
@@ -176,7 +176,8 @@ static bool want_older(struct store *s, uint64_t below)
 
 void sync_run(struct store *s)
 {
-    struct journal *j = &s->journal;
+    struct journal_member *m = &s->journal;
+    const uint64_t below = m->view.release_below;
 
     if (s->sync_busy || s->flush_err == ERR_IO || (s->journal_err != OK && !commit_will_retry(s))) {
         return;
@@ -186,26 +187,17 @@ void sync_run(struct store *s)
         sync_start(s);
         return;
     }
-    if (!j->wanted && !journal_is_draining(j) && journal_used(j) <= j->bytes_max / 2 &&
-        j->used.len <= j->bytes_max / j->file_bytes / 2) { /* small files are many */
-        return;
-    }
-    /* An append that no file beside the current one can take needs that one as well. */
-    bool all = j->used.len <= 1 && (j->wanted || journal_used(j) >= j->bytes_max);
-    uint64_t below = all || j->current == NULL ? UINT64_MAX : j->current->generation;
-    if (want_older(s, below)) {
+    /* The quarantine job reads the files, also if its log is deleted meanwhile. */
+    if (m->pin >= below || want_older(s, below) || s->quarantine_busy) {
         return;
     }
     bypass_rest(s, below);
+    journal_bypass_keep(m, s->bypasses.len);
+
+    /* Bypassing logs that hold the newer files need room for a SYNCED entry to release them. */
     uint64_t oldest = sync_oldest_needed(s);
-    if (oldest >= below) {
-        journal_recycle(j, oldest, all);
-        trash_journals(s);
-    } else if (j->wanted && list_empty(&s->unsynced_segments) && j->used.len > 1 &&
-               CONTAINER_OF(list_first(&j->used), struct journal_file, link)->generation < oldest) {
-        /* Bypassing logs hold the newer files, and need room for a SYNCED entry to release them. */
-        journal_recycle(j, oldest, false);
-        trash_journals(s);
+    if (oldest >= below || (m->view.is_wanted && list_empty(&s->unsynced_segments))) {
+        journal_pin_set(m, oldest);
     } else {
         sync_start(s);
     }

@@ -105,7 +105,9 @@ enum err deferred_add(struct plog *l)
 
 void deferred_begin(struct store *s, const char *why)
 {
-    s->deferred.keeps_journals = s->reserve.lent = s->journal.sparing = true;
+    s->deferred.keeps_journals = s->reserve.lent = true;
+    journal_pin_set(&s->journal, sync_oldest_needed(s));
+    journal_sparing_set(&s->journal, true);
     s->deferred.due_us = env_now_us(s->env) + RETRY_US;
     (void)snprintf(s->cause, sizeof(s->cause), "%s", why);
 }

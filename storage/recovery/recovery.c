@@ -140,7 +140,7 @@ enum err recovery_join(struct store_recovery *r, struct store *s)
 {
     TRY(disk_join(s, r->store_count == 0 ? NULL : r->stores[0]));
     if (r->store_count == 0) {
-        s->lock = r->lock;
+        s->disk->lock = r->lock;
         r->lock = -1;
     }
     r->stores[r->store_count++] = s;
@@ -471,7 +471,7 @@ static size_t deferred_count(const struct store_recovery *r)
 static enum err settle(struct store_recovery *r, struct store *home)
 {
     recovery_prove_all(r);
-    r->quarantine_core = home->journal.core;
+    r->quarantine_core = (uint32_t)home->config.core;
     r->quarantine_number = ++home->quarantine_count;
     if (deferred_count(r) > 0) {
         return fail(ERR_NOSPACE, "%s", r->full_why);

@@ -2,7 +2,7 @@
 """Three nodes on disks that forget what was not flushed: one of them loses power, or all at the same moment, or one disk refuses
 writes for a while. A librdkafka producer writes on. Afterwards each acknowledged record is at its place, once and in order.
 
-    power_test.py [turns [records]]        WEIR_SEED=N repeats the choice
+    power_test.py [turns [records]]        WEIR_SEED=N repeats the choice; WEIR_CORES=N,N,N sets the cores
 """
 import os
 import random
@@ -14,7 +14,8 @@ from disk.mounted import EXT4, Disk, inside
 from node import Tests, free_port
 from writer import RDKAFKA, Writer, check_all_is_there
 
-SETTINGS = "weir.cores=2\nweir.journal.bytes=16777216\nlog.segment.bytes=4000000\n"
+SETTINGS = "weir.journal.bytes=16777216\nlog.segment.bytes=4000000\n"
+CORES = os.environ.get("WEIR_CORES", "2,5,16").split(",")  # of the three nodes
 END_S = 180
 BETWEEN = 300  # records that are acknowledged between two troubles, at most
 
@@ -27,7 +28,7 @@ class Machine(PlainMember):
         self.disk = Disk(EXT4)
         self.disk.__enter__()
         os.symlink(self.disk.folder, f"{folder}/{number}")
-        self.set(SETTINGS)
+        self.set(SETTINGS, f"weir.cores={CORES[(number - 1) % len(CORES)]}")
 
 
 class Machines(Cluster):

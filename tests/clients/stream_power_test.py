@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Partitions that write straight to their segments, on a real ext4: the broker is killed, the power fails, or the disk refuses one
-write. Afterwards every acknowledged batch is at its offset, and the files verify.
+write. Afterwards every acknowledged batch is at its offset, and the files verify. The same for journals that many cores share.
 
     stream_power_test.py [seed [turns]]
 """
@@ -120,6 +120,23 @@ def nothing_acknowledged_is_lost(kind, seed, turns):
         run(CLI, "log", "verify", f"{disk.folder}/data")
 
 
+def cores_that_share_journals_lose_nothing(seed, turns):
+    """The records go through the journals, and every startup has another number of cores."""
+    dice = random.Random(seed)
+    with Disk(EXT4) as disk, Node("weir.cores=16", "weir.journal.bytes=16777216", f"log.dirs={disk.folder}/data") as node:
+        with Client(node.at) as client:
+            client.create("t", PARTITIONS)
+        producer = Producer(node)
+        for turn in range(turns):
+            assert producer.send(ROUNDS_BEFORE) == 0
+            make_trouble(turn, dice, disk, producer)
+            node.set(f"weir.cores={(3, 16, 64, 2, 16)[turn % 5]}")
+            node.start()
+            producer.check()
+        node.stop()
+        assert not list(disk.folder.glob("data/journal/*")), "a clean shutdown left journal files"
+
+
 def main():
     seed = int(sys.argv[1]) if len(sys.argv) > 1 else SEED
     turns = int(sys.argv[2]) if len(sys.argv) > 2 else TURNS
@@ -129,6 +146,7 @@ def main():
         tests.end()
     for kind in (EXT4, OVERLAY):
         tests.test(nothing_acknowledged_is_lost, kind, seed, turns)
+    tests.test(cores_that_share_journals_lose_nothing, seed, turns)
     tests.end()
 
 

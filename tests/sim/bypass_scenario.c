@@ -51,7 +51,7 @@ static void check_progress(struct storage_host *h, int log)
         sim_run_for(h->sim, WAIT_US);
     }
     SCENARIO_CHECK(false, "log %d is stuck; the journal uses %zu files", log,
-                   l->store->journal.used.len);
+                   l->store->journal.shared->files.used.len);
 }
 
 SCENARIO(a_full_journal_and_bypassing_logs_never_wait_for_each_other, 0)
@@ -70,7 +70,8 @@ SCENARIO(a_full_journal_and_bypassing_logs_never_wait_for_each_other, 0)
 
         SCENARIO_CHECK(storage_crash_and_restart(h, cores, true) == OK, "start: %s", err_crumb());
         storage_check(h);
-        h->stores[0]->journal.bytes_max = h->journal_file_bytes * (uint64_t)(2 + below(h, 4));
+        h->stores[0]->journal.shared->files.bytes_max =
+            h->journal_file_bytes * (uint64_t)(2 + below(h, 4));
         sim_disk_fault_add(sim_node_disk(h->node),
                            &(struct sim_disk_fault){.op = SIM_DISK_SYNC,
                                                     .path_part = ".log",

@@ -116,10 +116,10 @@ void invariants_of_replica(const struct raft_group *g, struct shown *shown)
 void invariants_of_store(const struct store *s)
 {
     store_check(s);
-    SCENARIO_CHECK(
-        s->flushes <= FLUSHES_MAX && s->closing <= CLOSING_MAX &&
-            (journal_used(&s->journal) <= s->journal.bytes_max || s->journal.used.len == 1),
-        "the store of core %d passes a bound", s->config.core);
+    SCENARIO_CHECK(s->flushes <= FLUSHES_MAX && s->closing <= CLOSING_MAX &&
+                       (s->journal.view.used_bytes <= s->journal.shared->files.bytes_max ||
+                        s->journal.view.used_files == 1),
+                   "the store of core %d passes a bound", s->config.core);
 }
 
 void invariants_of_share_leaders(const struct core *c)

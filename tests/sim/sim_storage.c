@@ -128,6 +128,7 @@ struct storage_host *storage_host_new(struct sim *sim, struct sim_node *node)
     struct storage_host *h = sim_alloc(sizeof(*h));
 
     h->sim = sim;
+    h->core_step = 1;
     h->node = node;
     h->memory_bytes = MEMORY_BYTES;
     sim_disk_put_dir(sim_node_disk(node), DATA_DIR);
@@ -148,7 +149,7 @@ struct storage_host *storage_host_new(struct sim *sim, struct sim_node *node)
 
 void storage_forget(struct storage_host *h)
 {
-    for (int i = 0; i < STORAGE_CORES_MAX; i++) {
+    for (int i = 0; i < STORAGE_CORES_LIMIT; i++) {
         if (h->stores[i] != NULL) {
             store_free(h->stores[i]);
             h->stores[i] = NULL;
@@ -162,7 +163,7 @@ void storage_forget(struct storage_host *h)
         env_lane_free(h->env, h->read_lane);
         h->read_lane = NULL;
     }
-    for (int i = 0; i < STORAGE_CORES_MAX; i++) {
+    for (int i = 0; i < STORAGE_CORES_LIMIT; i++) {
         if (h->pollers[i] != NULL) {
             env_poller_free(h->env, h->pollers[i]);
             h->pollers[i] = NULL;
@@ -202,7 +203,7 @@ static enum err open_logs(struct storage_host *h)
         struct storage_log *g = &h->logs[i];
         struct plog_config c = config_of(h, i);
 
-        g->core = (int)(i % h->cores);
+        g->core = i * h->core_step % h->cores;
         g->failed = false;
         TRY(plog_open(h->stores[g->core], &c, &g->log));
     }
@@ -285,6 +286,7 @@ enum err storage_start(struct storage_host *h, int cores)
     h->env = sim_node_env(h->node);
     h->cores = cores;
     h->up = true;
+    h->touched = UINT64_MAX;
     enum err e = store_recover(h->env, DATA_DIR, &r);
     if (e == OK) {
         STORAGE_CHECK(r->damaged_count == 0 || h->expect_damage, "a journal is called damaged");
@@ -410,6 +412,9 @@ bool storage_turn(struct storage_host *h)
         return false;
     }
     for (int i = 0; i < h->cores; i++) {
+        if (!storage_takes_turn(h, i)) {
+            continue;
+        }
         int n = env_poll(h->env, h->pollers[i], events, EVENTS, 0);
 
         for (int k = 0; k < n; k++) {
@@ -419,8 +424,9 @@ bool storage_turn(struct storage_host *h)
             store_check(h->stores[i]);
             check_ends(h);
         }
-        any = any || n > 0;
+        any = (!h->misses_news && store_take_news(h->stores[i])) || any || n > 0;
         store_commit(h->stores[i], env_now_us(h->env));
+        h->deadlines_us[i] = store_deadline_us(h->stores[i]);
         store_check(h->stores[i]);
         check_ends(h);
     }
@@ -489,6 +495,7 @@ enum err storage_append_built(struct storage_host *h, int log, const struct mode
     struct plog_appended appended = {0};
     enum err e = plog_append(g->log, buf_view(batch), b->epoch, env_wall_ms(h->env), &appended);
 
+    h->touched |= UINT64_C(1) << g->core;
     if (e == OK) {
         STORAGE_CHECK(appended.base_offset == m->end && appended.last_offset == b->next_offset - 1,
                       "offset %" PRId64 " was given where %" PRId64 " is next",
@@ -546,12 +553,6 @@ enum err storage_truncate(struct storage_host *h, int log, int64_t offset)
     STORAGE_CHECK(plog_end(g->log) == g->model.end, "cut to %" PRId64 ", ends at %" PRId64, offset,
                   plog_end(g->log));
     return OK;
-}
-
-void storage_wall_error_set(struct storage_host *h, int64_t ms)
-{
-    sim_node_wall_jump(h->node, ms - h->wall_error_ms);
-    h->wall_error_ms = ms;
 }
 
 enum err storage_start_set(struct storage_host *h, int log, int64_t offset)

@@ -20,7 +20,8 @@
 static const uint64_t storage_bypass_bytes[] = {0, 1, 300, 6000};
 enum {
     STORAGE_LOGS = 5,
-    STORAGE_CORES_MAX = 4,
+    STORAGE_CORES_MAX = 4, /* that most tests draw */
+    STORAGE_CORES_LIMIT = 64,
     STORAGE_PLAIN_PRODUCERS = 3, /* the others send within transactions only */
     STORAGE_PRODUCERS = 5,
 };
@@ -70,13 +71,19 @@ struct storage_host {
     struct sim_node *node;
     struct env *env;
     int cores;
+    int core_step; /* log i is on core i * core_step % cores; with 2, all may share one journal */
+    uint64_t stalled; /* a bit for each core that takes no turns */
+    bool misses_news; /* cores act as if the news of their journal came in the middle of the turn */
+    bool sleeps; /* a core takes a turn only when a real one would be woken, or is in `touched` */
+    uint64_t touched; /* a bit for each core on which the test has acted since its last turn */
     uint64_t journal_file_bytes, bypass_bytes, freed_bytes; /* of store_config */
     size_t memory_bytes;
     int64_t wall_error_ms;         /* storage_wall_error_set() */
     struct expiry_upgrade upgrade; /* that the next start is told */
-    struct env_poller *pollers[STORAGE_CORES_MAX];
+    struct env_poller *pollers[STORAGE_CORES_LIMIT];
+    uint64_t deadlines_us[STORAGE_CORES_LIMIT]; /* as of each core's last turn */
     struct env_lane *read_lane;
-    struct store *stores[STORAGE_CORES_MAX];
+    struct store *stores[STORAGE_CORES_LIMIT];
     struct storage_log logs[STORAGE_LOGS];
     bool up, killed;    /* killed: the last one ended so, and its disk had worked */
     bool expect_damage; /* the test breaks bytes itself */
@@ -138,6 +145,8 @@ enum err storage_start_set(struct storage_host *h, int log, int64_t offset);
 /* Nothing goes that is younger than the limit, or past `limit`; the model follows. */
 enum err storage_retain(struct storage_host *h, int log, const struct plog_retention *r,
                         int64_t limit);
+/* For storage_turn(): false if the core is stalled or asleep. */
+bool storage_takes_turn(struct storage_host *h, int core);
 /* One turn of every core: events, commit. True: something happened. */
 bool storage_turn(struct storage_host *h);
 /* Turns and time until nothing happens; at most a virtual minute. */

@@ -46,7 +46,8 @@ TEST(a_crowded_journal_is_left_to_logs_that_have_no_bypass_yet)
     (void)storage_turn(h);
     CHECK_EQ(first->bypass.way, BYPASS_BEGINS);
 
-    h->stores[0]->journal.bytes_max = 64 << 20; /* so that journal space is not the trigger */
+    h->stores[0]->journal.shared->files.bytes_max =
+        64 << 20; /* so that journal space is not the trigger */
     CHECK(!plog_has_room(first, HEAVY_BYTES));
     CHECK(plog_has_room(late, HEAVY_BYTES));
 

@@ -157,7 +157,9 @@ TEST(rare_journal_failures_never_add_up)
         check_all_accept(h);
         sim_run_for(sim, 61 * UINT64_C(1000000));
     }
-    CHECK_EQ(h->stores[0]->journal.used.len + h->stores[0]->journal.gone.len, 1);
+    CHECK_EQ(h->stores[0]->journal.shared->files.used.len +
+                 h->stores[0]->journal.shared->files.gone.len,
+             1);
     storage_check(h);
     work_end(h, sim);
 }

@@ -1,5 +1,5 @@
 /* tests/unit/journal_test.c: the journal's bytes, and its files as they are filled, recycled and removed. */
-#include "storage/journal/journal.h"
+#include "storage/journal/shared_journal.h"
 
 #include "base/mem.h"
 #include "tests/harness/test.h"
@@ -132,7 +132,8 @@ TEST(entries_that_make_no_sense_are_refused)
 struct bench {
     struct sim *sim;
     struct sim_node *node;
-    struct journal journal;
+    struct shared_journal shared;
+    struct journal_member member;
 };
 
 static void begin(struct bench *b)
@@ -140,15 +141,18 @@ static void begin(struct bench *b)
     b->sim = sim_new(1, NULL);
     b->node = sim_node_add(b->sim, "10.0.0.1");
     sim_disk_put_dir(sim_node_disk(b->node), "/j");
-    journal_init(&b->journal, sim_node_env(b->node), "/j", 0, 1);
-    b->journal.file_bytes = 32 << 10;
-    b->journal.bytes_max = 128 << 10;
+    CHECK_OK(shared_journal_init(&b->shared, sim_node_env(b->node)));
+    journal_init(&b->shared.files, sim_node_env(b->node), "/j", 0, 1);
+    b->shared.files.file_bytes = 32 << 10;
+    b->shared.files.bytes_max = 128 << 10;
+    shared_journal_join(&b->shared, &b->member, NULL);
 }
 
 static void end(struct bench *b)
 {
-    journal_close(&b->journal);
-    journal_deinit(&b->journal);
+    shared_journal_stop(&b->shared);
+    shared_journal_leave(&b->member);
+    shared_journal_deinit(&b->shared);
     CHECK_EQ(sim_node_handle_count(b->node), 0);
     sim_free(b->sim);
 }
@@ -158,18 +162,35 @@ static enum err add(struct bench *b, size_t len)
     static const uint8_t zeroes[200 << 10];
     struct journal_entry e = entry_of(1, (struct bytes){zeroes, len});
 
-    return journal_add(&b->journal, &e);
+    return journal_add(&b->member, &e);
+}
+
+static bool begin_group(struct bench *b)
+{
+    (void)journal_hand_in(&b->member, (struct journal_offer){.is_allowed = true});
+    return journal_group_begin(&b->member) != NULL;
+}
+
+static void end_group(struct bench *b, enum err expected)
+{
+    struct journal_news news;
+
+    journal_group_end(&b->member, "a test");
+    journal_take_news(&b->member, &news);
+    CHECK(news.err == expected && news.is_durable == (expected == OK));
+    if (expected != OK) {
+        journal_drop(&b->member, false);
+    }
 }
 
 static bool commit(struct bench *b)
 {
-    bool begun;
+    bool begun = begin_group(b);
 
-    CHECK_OK(journal_begin(&b->journal, &begun));
     if (begun) {
-        CHECK_OK(journal_write(&b->journal.write));
-        CHECK_OK(journal_sync(&b->journal.write));
-        journal_end(&b->journal);
+        CHECK_OK(journal_write(&b->shared.files.write));
+        CHECK_OK(journal_sync(&b->shared.files.write));
+        end_group(b, OK);
     }
     return begun;
 }
@@ -177,14 +198,12 @@ static bool commit(struct bench *b)
 TEST(a_journal_nobody_writes_to_has_no_file_and_no_memory)
 {
     struct bench b;
-    bool begun;
 
     begin(&b);
 
-    CHECK_OK(journal_begin(&b.journal, &begun));
-    CHECK(!begun);
-    CHECK_EQ(b.journal.bytes, 0);
-    CHECK(b.journal.open.at == NULL && b.journal.header == NULL);
+    CHECK(!begin_group(&b));
+    CHECK_EQ(b.shared.files.bytes, 0);
+    CHECK(b.member.open.at == NULL && b.shared.files.header == NULL);
     end(&b);
 }
 
@@ -203,20 +222,20 @@ TEST(files_fill_one_after_the_other_up_to_the_limit)
     struct journal_entry synced = entry_of(1, BYTES(""));
     synced.kind = JOURNAL_SYNCED;
     for (int i = 0; i < 2; i++) {
-        CHECK_OK(journal_add(&b.journal, &synced));
+        CHECK_OK(journal_add(&b.member, &synced));
         CHECK(commit(&b));
     }
-    CHECK_EQ(b.journal.used.len, 4);
-    CHECK(b.journal.wanted);
+    CHECK_EQ(b.shared.files.used.len, 4);
+    CHECK(b.shared.files.wanted);
     /* Recycled, the oldest takes more. */
-    journal_recycle(&b.journal, 3, false);
-    CHECK_EQ(b.journal.spare.len, 2);
-    CHECK(!b.journal.wanted);
+    journal_pin_set(&b.member, 3);
+    CHECK_EQ(b.shared.files.spare.len, 2);
+    CHECK(!b.shared.files.wanted);
     CHECK_OK(add(&b, 8000));
     CHECK(commit(&b));
-    CHECK_EQ(b.journal.current->generation, 5);
-    CHECK_EQ(b.journal.current->number, 1);
-    CHECK_EQ(b.journal.used.len, 3);
+    CHECK_EQ(b.shared.files.current->generation, 5);
+    CHECK_EQ(b.shared.files.current->number, 1);
+    CHECK_EQ(b.shared.files.used.len, 3);
     end(&b);
 }
 
@@ -227,18 +246,18 @@ TEST(a_full_group_still_takes_the_state_of_a_replica)
     struct journal_entry note = entry_of(1, BYTES("term and vote"));
 
     begin(&b);
-    b.journal.bytes_max = UINT64_C(8) * JOURNAL_FILE_BYTES;
+    b.shared.files.bytes_max = UINT64_C(8) * JOURNAL_FILE_BYTES;
     for (size_t len = 128 << 10; len > 0; len /= 2) {
         while (add(&b, len) == OK) {
-            CHECK(b.journal.open.len <= JOURNAL_GROUP_BYTES_MAX);
+            CHECK(b.member.open.len <= JOURNAL_GROUP_BYTES_MAX);
         }
     }
-    CHECK_ERR(journal_add(&b.journal, &note), ERR_LIMIT);
+    CHECK_ERR(journal_add(&b.member, &note), ERR_LIMIT);
     note.kind = JOURNAL_NOTE;
-    CHECK_OK(journal_add(&b.journal, &note));
-    CHECK_OK(journal_add(&b.journal, &(struct journal_entry){.kind = JOURNAL_TRUNCATE}));
+    CHECK_OK(journal_add(&b.member, &note));
+    CHECK_OK(journal_add(&b.member, &(struct journal_entry){.kind = JOURNAL_TRUNCATE}));
     note.kind = JOURNAL_RESET;
-    CHECK_OK(journal_add(&b.journal, &note));
+    CHECK_OK(journal_add(&b.member, &note));
     CHECK(commit(&b));
     end(&b);
 }
@@ -249,12 +268,12 @@ TEST(records_leave_room_in_the_last_file_for_the_state_of_a_replica)
     struct journal_entry note = entry_of(1, BYTES("term and vote"));
 
     begin(&b);
-    while (journal_wants(&b.journal, 100)) {
+    while (journal_wants(&b.member, 100)) {
         CHECK_OK(add(&b, 100));
         CHECK(commit(&b));
     }
     note.kind = JOURNAL_NOTE;
-    CHECK_OK(journal_add(&b.journal, &note));
+    CHECK_OK(journal_add(&b.member, &note));
     CHECK(commit(&b));
     end(&b);
 }
@@ -268,12 +287,12 @@ TEST(an_append_larger_than_a_file_gets_a_larger_file_that_is_removed_later)
     CHECK(commit(&b));
     CHECK_OK(add(&b, 80 << 10));
     CHECK(commit(&b));
-    CHECK(b.journal.current->bytes > 80 << 10);
+    CHECK(b.shared.files.current->bytes > 80 << 10);
     CHECK_ERR(add(&b, 80 << 10), ERR_LIMIT);
-    journal_recycle(&b.journal, UINT64_MAX, true);
-    CHECK_EQ(b.journal.used.len, 0);
-    CHECK_EQ(b.journal.gone.len, 2); /* with the older one, so that no hole is left */
-    CHECK_OK(add(&b, 200 << 10));    /* alone, it may pass the limit */
+    journal_recycle(&b.shared.files, UINT64_MAX);
+    CHECK_EQ(b.shared.files.used.len, 0);
+    CHECK_EQ(b.shared.files.gone.len, 2); /* with the older one, so that no hole is left */
+    CHECK_OK(add(&b, 200 << 10));         /* alone, it may pass the limit */
     CHECK(commit(&b));
     end(&b);
 }
@@ -281,29 +300,28 @@ TEST(an_append_larger_than_a_file_gets_a_larger_file_that_is_removed_later)
 TEST(a_failed_group_is_dropped_and_its_file_left_alone)
 {
     struct bench b;
-    bool begun;
 
     begin(&b);
 
     CHECK_OK(add(&b, 100));
     CHECK(commit(&b));
     CHECK_OK(add(&b, 100));
-    CHECK_OK(journal_begin(&b.journal, &begun));
-    CHECK(begun && b.journal.busy);
+    CHECK(begin_group(&b));
+    CHECK(b.shared.files.busy);
     CHECK_OK(add(&b, 100));
     sim_disk_fault_add(sim_node_disk(b.node),
                        &(struct sim_disk_fault){.op = SIM_DISK_SYNC, .nth = 1, .err = ERR_IO});
-    CHECK_OK(journal_write(&b.journal.write));
-    CHECK_ERR(journal_sync(&b.journal.write), ERR_IO);
-    journal_fail(&b.journal, false);
-    CHECK_EQ(b.journal.open.entry_count, 0);
+    CHECK_OK(journal_write(&b.shared.files.write));
+    CHECK_ERR(journal_sync(&b.shared.files.write), ERR_IO);
+    end_group(&b, ERR_IO);
+    CHECK_EQ(b.member.open.entry_count, 0);
     CHECK(!commit(&b));
     CHECK_OK(add(&b, 100));
     CHECK(commit(&b));
-    CHECK_EQ(b.journal.current->number, 2);
-    CHECK_EQ(b.journal.sequence_durable, 3);
-    journal_recycle(&b.journal, UINT64_MAX, true);
-    CHECK_EQ(b.journal.gone.len, 1);
+    CHECK_EQ(b.shared.files.current->number, 2);
+    CHECK_EQ(b.shared.files.sequence_durable, 3);
+    journal_recycle(&b.shared.files, UINT64_MAX);
+    CHECK_EQ(b.shared.files.gone.len, 1);
     end(&b);
 }
 
@@ -315,19 +333,19 @@ TEST(a_small_group_in_new_blocks_writes_zeroes_behind_itself_once)
     begin(&b);
     CHECK_OK(add(&b, 100));
     CHECK(commit(&b));
-    CHECK_EQ(b.journal.write.ahead, (32 << 10) - 2 * block);
+    CHECK_EQ(b.shared.files.write.ahead, (32 << 10) - 2 * block);
     CHECK_EQ(sim_disk_used(sim_node_disk(b.node)), 32 << 10);
     for (int i = 0; i < 6; i++) {
         CHECK_OK(add(&b, 100));
         CHECK(commit(&b));
-        CHECK_EQ(b.journal.write.ahead, 0);
+        CHECK_EQ(b.shared.files.write.ahead, 0);
     }
     /* A file that is used again has its blocks. */
-    journal_recycle(&b.journal, UINT64_MAX, true);
+    journal_recycle(&b.shared.files, UINT64_MAX);
     CHECK_OK(add(&b, 100));
     CHECK(commit(&b));
-    CHECK_EQ(b.journal.current->number, 1);
-    CHECK_EQ(b.journal.write.ahead, 0);
+    CHECK_EQ(b.shared.files.current->number, 1);
+    CHECK_EQ(b.shared.files.write.ahead, 0);
     end(&b);
 }
 
@@ -340,10 +358,10 @@ TEST(the_zeroes_that_a_group_waits_for_are_in_proportion_to_its_size)
         struct bench b;
 
         begin(&b);
-        b.journal.file_bytes = b.journal.bytes_max = JOURNAL_FILE_BYTES;
+        b.shared.files.file_bytes = b.shared.files.bytes_max = JOURNAL_FILE_BYTES;
         CHECK_OK(add(&b, payloads[i]));
         CHECK(commit(&b));
-        CHECK_EQ(b.journal.write.ahead, zeroes[i]);
+        CHECK_EQ(b.shared.files.write.ahead, zeroes[i]);
         end(&b);
     }
 }
@@ -351,33 +369,31 @@ TEST(the_zeroes_that_a_group_waits_for_are_in_proportion_to_its_size)
 TEST(a_group_is_written_even_if_there_is_no_memory_for_zeroes)
 {
     struct bench b;
-    bool begun;
 
     begin(&b);
     CHECK_OK(add(&b, 100));
-    CHECK_OK(journal_begin(&b.journal, &begun));
-    CHECK(b.journal.write.ahead > 0);
+    CHECK(begin_group(&b));
+    CHECK(b.shared.files.write.ahead > 0);
     (void)mem_fail_nth(1);
-    CHECK_OK(journal_write(&b.journal.write));
-    CHECK_OK(journal_sync(&b.journal.write));
+    CHECK_OK(journal_write(&b.shared.files.write));
+    CHECK_OK(journal_sync(&b.shared.files.write));
     (void)mem_fail_nth(0);
-    journal_end(&b.journal);
-    CHECK_EQ(b.journal.sequence_durable, 1);
+    end_group(&b, OK);
+    CHECK_EQ(b.shared.files.sequence_durable, 1);
     end(&b);
 }
 
 TEST(a_file_for_which_there_is_no_space_is_not_left_behind)
 {
     struct bench b;
-    bool begun;
 
     begin(&b);
 
     sim_disk_capacity_set(sim_node_disk(b.node), 8192);
     CHECK_OK(add(&b, 100));
-    CHECK_OK(journal_begin(&b.journal, &begun));
-    CHECK_ERR(journal_write(&b.journal.write), ERR_NOSPACE);
-    journal_fail(&b.journal, false);
+    CHECK(begin_group(&b));
+    CHECK_ERR(journal_write(&b.shared.files.write), ERR_NOSPACE);
+    end_group(&b, ERR_NOSPACE);
     CHECK_EQ(sim_disk_used(sim_node_disk(b.node)), 0);
     end(&b);
 }
@@ -388,11 +404,11 @@ TEST(idle_buffers_are_given_back)
 
     begin(&b);
     CHECK_OK(add(&b, 100));
-    CHECK(!journal_shrink(&b.journal));
+    CHECK(!journal_shrink(&b.member));
     CHECK(commit(&b));
-    CHECK(journal_shrink(&b.journal));
-    CHECK(!journal_shrink(&b.journal));
-    CHECK(b.journal.open.at == NULL && b.journal.flying.at == NULL);
+    CHECK(journal_shrink(&b.member));
+    CHECK(!journal_shrink(&b.member));
+    CHECK(b.member.open.at == NULL && b.member.flying.at == NULL);
     CHECK_OK(add(&b, 100));
     CHECK(commit(&b));
     end(&b);
@@ -405,15 +421,15 @@ TEST(without_memory_an_entry_is_refused_and_nothing_changes)
     begin(&b);
     (void)mem_fail_nth(1);
     CHECK_ERR(add(&b, 100), ERR_NOMEM);
-    CHECK_EQ(b.journal.open.entry_count, 0);
+    CHECK_EQ(b.member.open.entry_count, 0);
     CHECK_OK(add(&b, 100));
-    bool begun;
     for (uint64_t nth = 1; nth <= 2; nth++) { /* the header's page, the file's state */
         (void)mem_fail_nth(nth);
-        CHECK_ERR(journal_begin(&b.journal, &begun), ERR_NOMEM);
+        CHECK(!begin_group(&b));
+        sim_run_for(b.sim, 2000);
         (void)mem_fail_nth(0);
-        mem_free(b.journal.header);
-        b.journal.header = NULL;
+        mem_free(b.shared.files.header);
+        b.shared.files.header = NULL;
     }
     CHECK(commit(&b));
     end(&b);
