@@ -281,16 +281,19 @@ static enum err data_open(struct node *n)
     return store_recover_end(r);
 }
 
-/* Descriptors for clients, when other nodes and the HTTP services have theirs. */
-static size_t client_connections(const struct node *n)
+/* Divides the descriptors that the HTTP services and the object store leave between clients and other nodes. */
+static void divide_descriptors(const struct node *n, struct listener_limits *limits)
 {
     size_t all = n->descriptors.connections;
     size_t nodes = LISTENER_NODES_MAX + (size_t)n->core_count * PEER_SOCKETS;
 
-    all -= all == SIZE_MAX
-               ? 0
-               : MIN(http_listeners_descriptors(n) + object_store_descriptors(n), all / 2);
-    return n->options.clustered && all != SIZE_MAX ? all - MIN(nodes, all / 2) : all;
+    if (all != SIZE_MAX) {
+        all -= MIN(http_listeners_descriptors(n) + object_store_descriptors(n), all / 2);
+        nodes = n->options.clustered ? MIN(nodes, all / 2) : 0;
+        all -= nodes;
+        limits->node_descriptors = nodes - MIN(nodes / 2, (size_t)LISTENER_NODES_MAX);
+    }
+    limits->descriptors = all;
 }
 
 static enum err listen(struct node *n)
@@ -299,9 +302,9 @@ static enum err listen(struct node *n)
     struct listener_limits limits = {
         .count_clients = at->count,
         .is_alone = !n->options.clustered,
-        .descriptors = client_connections(n),
     };
 
+    divide_descriptors(n, &limits);
     TRY(listeners_open(n->cores[0], at->listeners, at->count + at->count_controllers, &limits));
     n->port = listeners_port(n->cores[0]);
     n->has_moved = n->options.clustered && own_endpoints_have_moved(n, n->cores[0]->image);
@@ -488,5 +491,6 @@ void node_free(struct node *n)
         }
     }
     sasl_free(n);
+    partition_cores_free(&n->partition_cores);
     mem_free(n);
 }

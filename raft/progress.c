@@ -67,6 +67,9 @@ void raft_progress_snapshot(struct raft *r, struct raft_peer *p)
 
 bool raft_progress_window_open(const struct raft *r, const struct raft_peer *p)
 {
-    return p->sequence - p->answered < r->options->window_messages &&
-           p->sent_bytes - p->answered_bytes < r->options->window_bytes;
+    const struct raft_options *o = r->options;
+    uint64_t bytes = p->sent_bytes - p->answered_bytes;
+    uint64_t more = o->window_bytes_per_message == 0 ? 0 : bytes / o->window_bytes_per_message;
+
+    return p->sequence - p->answered < o->window_messages + more && bytes < o->window_bytes;
 }

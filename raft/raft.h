@@ -220,6 +220,8 @@ struct raft_options {
     uint32_t append_bytes_max; /* of one append */
     uint32_t window_bytes;     /* in flight to one follower */
     uint32_t window_messages;
+    /* If not 0, one more message may be in flight for every so many bytes in flight. So only small messages wait to be merged. */
+    uint32_t window_bytes_per_message;
     /* A new commit index goes to followers at once, not with the next append. */
     bool commit_at_once;
     /* Opt-in: an append may get a ticket that is durable already, although its bytes are not (H2 is given up for
@@ -505,7 +507,7 @@ struct raft_out {
 };
 
 /* The next action, or false. After HARD_STATE, APPEND and INSTALL the host must call raft_ticket() first. A step gives
- * one of each at most; for each other member, window_messages appends and two more actions. */
+ * one of each at most; for each other member, a window of appends and two more actions. */
 bool raft_next(struct raft *r, struct raft_out *out);
 
 /* The ticket of the action just executed: not 0, not less than any before, and larger than any that a RAFT_IN_DURABLE

@@ -19,6 +19,7 @@
 #include "broker/config/ip_overrides.h"
 #include "broker/core/acceptor.h"
 #include "broker/core/node.h"
+#include "broker/peers/peers.h"
 #include "broker/security/quota.h"
 
 enum { FULL_LOG_US = 60 * 1000 * 1000, OVERRIDES_BYTES_MAX = 4 << 20 };
@@ -65,6 +66,7 @@ struct listeners {
     uint64_t hash_seed;
     size_t loads[CORE_COUNT_MAX];
     int last_core;
+    size_t lacking_logged;   /* the largest lack of descriptors that was logged */
     uint64_t full_logged_us; /* 0: never */
 };
 
@@ -80,6 +82,33 @@ static struct config_view settings_of(const struct listeners *ls)
     return config_view_of(ls->core->config, ls->core->image);
 }
 
+/* What the cluster needs beyond the descriptors that were reserved for it at startup. */
+static size_t node_descriptors(const struct listeners *ls)
+{
+    size_t needed = peers_descriptors(ls->core);
+
+    return needed - MIN(needed, ls->limits.node_descriptors);
+}
+
+/* Clients keep an eighth, so that an operator can reach a node whose limit is too low. */
+static size_t client_descriptors(const struct listeners *ls)
+{
+    size_t all = ls->limits.descriptors;
+
+    return all == SIZE_MAX ? all : all - MIN(node_descriptors(ls), all - all / 8);
+}
+
+static void warn_if_nodes_lack_descriptors(struct listeners *ls)
+{
+    size_t needed = node_descriptors(ls), given = ls->limits.descriptors - client_descriptors(ls);
+
+    if (ls->limits.descriptors != SIZE_MAX && needed - given > ls->lacking_logged) {
+        ls->lacking_logged = needed - given;
+        log_warn("too few file descriptors for a cluster of this size: raise the limit",
+                 "lacking=%zu setting=\"%s\"", needed - given, FILES_SETTING);
+    }
+}
+
 /* The setting that leaves no room for another client on this listener; NULL if there is room. */
 static const char *limit_reached(const struct listener *l, const struct config_view *v)
 {
@@ -91,7 +120,7 @@ static const char *limit_reached(const struct listener *l, const struct config_v
     if ((int64_t)l->connections >= listener_limit(v, l->name, CONFIG_MAX_CONNECTIONS)) {
         return "max.connections of the listener";
     }
-    return ls->guests.len + ls->lent >= ls->limits.descriptors ? FILES_SETTING : NULL;
+    return ls->guests.len + ls->lent >= client_descriptors(ls) ? FILES_SETTING : NULL;
 }
 
 static void log_full(struct listeners *ls, const char *setting)
@@ -152,7 +181,7 @@ static size_t lendable(const struct core *zero)
     if (ls == NULL) {
         return 0;
     }
-    size_t all = ls->limits.descriptors;
+    size_t all = client_descriptors(ls);
     return MAX(ls->lent, all - MIN(all, MAX(ls->guests.len, all / 4)));
 }
 
@@ -280,6 +309,7 @@ static void admit(struct acceptor *a, int socket, const struct env_address *peer
         ls->core->stats.connections_refused++;
         return;
     }
+    warn_if_nodes_lack_descriptors(ls);
     rate_count(by, &v);
     g->host = h;
     g->listener = by;

@@ -23,6 +23,8 @@ struct listener_limits {
     int count_clients;  /* of listeners; those that follow are of controllers */
     bool is_alone;      /* then one of controllers that cannot be bound is left out */
     size_t descriptors; /* available to clients; SIZE_MAX: any number */
+    size_t
+        node_descriptors; /* reserved for other nodes besides; a larger cluster takes from the clients' */
 };
 
 /* B. Binds all addresses; zero->listeners is set. The texts outlive the listeners. ERR_IO: cannot be bound;

@@ -16,7 +16,6 @@
  */
 #include "broker/core/core.h"
 
-#include "base/uuid.h"
 #include "broker/core/module.h"
 #include "broker/core/node.h"
 #include "broker/core/spare_memory.h"
@@ -48,21 +47,6 @@ const struct core *core_act_as(const struct core *c)
 
     current = c;
     return before;
-}
-
-int core_of_partition(const struct node *n, const struct uuid *topic_id, int32_t partition)
-{
-    struct {
-        struct uuid topic_id;
-        int32_t partition;
-    } key = {*topic_id, partition};
-
-    static_assert(sizeof(key) == sizeof(struct uuid) + sizeof(int32_t), "no padding is hashed");
-    if (uuid_is_zero(*topic_id)) {
-        return 0;
-    }
-    uint64_t hash = bytes_hash((struct bytes){(const uint8_t *)&key, sizeof(key)}, 0);
-    return (int)(hash % (uint64_t)node_core_count(n));
 }
 
 void core_later(struct core *c, struct message *m)
@@ -429,6 +413,7 @@ static void finish_turn(struct core *c)
     c->mailbox_full = !mailbox_flush(c);
     c->stats.mailbox_overflows += c->mailbox_full;
     if (!mailbox_sleep(c)) {
+        mailbox_awake(c);
         c->again = true;
     }
 }
@@ -442,6 +427,7 @@ bool core_turn(void *context)
     (void)core_act_as(c);
     read_clock(c);
     c->stats.turns++;
+    c->busy_us += c->stats.turns > 1 ? c->now_us - before_us : 0;
     c->stats.turns_slow += before_us > 0 && c->now_us - before_us > TURN_US_MAX;
     int n = poll_events(c, events);
     if (n == ENV_POLL_ENDED) {

@@ -164,6 +164,7 @@ struct core {
     /* The loop's own from here on. */
     struct list chores; /* those that want to run now */
     struct timer stop_timer;
+    uint64_t busy_us;    /* total time not spent waiting for events */
     uint64_t crossed_us; /* when a message of another core was last seen */
     int watch_trust;     /* rises when watching the mailboxes pays, falls when it does not */
     int watch_skipped;
@@ -181,8 +182,8 @@ bool core_is_current(const struct core *c);
  * run; NULL: of none. Returns whose name it was. */
 const struct core *core_act_as(const struct core *c);
 
-/* Which core owns a partition: a hash of the key over the cores of this start. The node's own logs (the
- * zero topic id) belong to core 0. */
+/* Which core owns a partition (broker/core/partition_cores.h). The result can change once, before this node first has a replica of
+ * the partition. The node's own logs (the zero topic id) belong to core 0. */
 struct uuid;
 int core_of_partition(const struct node *n, const struct uuid *topic_id, int32_t partition);
 

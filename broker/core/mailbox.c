@@ -252,6 +252,11 @@ void mailbox_awake(struct core *c)
     (void)atomic_exchange_explicit(&c->mailbox.rings->sleeping, false, memory_order_acq_rel);
 }
 
+bool mailbox_is_awake(const struct core *c)
+{
+    return !atomic_load_explicit(&c->mailbox.rings->sleeping, memory_order_relaxed);
+}
+
 void mailbox_signal(struct core *c)
 {
     atomic_store_explicit(&c->mailbox.rings->signalled, true, memory_order_release);

@@ -63,3 +63,5 @@ bool mailbox_pending(const struct core *c);
 bool mailbox_sleep(struct core *c);
 /* After the wait: whoever sends need not wake it, it will look before it waits again. */
 void mailbox_awake(struct core *c);
+/* True if the core is running or has been woken. Any thread may call it. */
+bool mailbox_is_awake(const struct core *c);

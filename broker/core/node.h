@@ -16,6 +16,7 @@
 #include "broker/core/collect.h"
 #include "broker/core/idle_disk.h"
 #include "broker/core/memory_reserve.h"
+#include "broker/core/partition_cores.h"
 
 struct api_exchange;
 struct core_module;
@@ -79,9 +80,10 @@ struct node {
     bool has_moved;               /* at startup, the metadata had another address for this node */
     struct peer_history *history; /* broker/peers/peer_history.h; NULL without a data directory */
     /* Core 0 sets these three (broker/cluster/history_keeper.h). */
-    _Atomic uint32_t history_step; /* the last saved step of this run */
-    _Atomic bool is_cut_off;       /* it is giving up, and talks to no other node */
-    _Atomic bool is_restoring;     /* restored or forked, and has not fully rejoined */
+    _Atomic uint32_t history_step;     /* the last saved step of this run */
+    _Atomic bool is_cut_off;           /* it is giving up, and talks to no other node */
+    _Atomic bool is_restoring;         /* restored or forked, and has not fully rejoined */
+    _Atomic size_t peer_granted_bytes; /* broker/peers/peer_capacity.c */
     struct descriptors descriptors;
     struct memory_budget memory;
     struct memory_reserve memory_reserve;
@@ -90,6 +92,7 @@ struct node {
     struct sasl_server *sasl; /* broker/security/sasl_server.h; NULL: SASL is not used */
     struct core *cores[CORE_COUNT_MAX];
     int core_count;
+    struct partition_cores partition_cores;
     const struct core_module *parts; /* what the modules do in the life of a core */
     int part_count;
     const struct machine_kind *const *machines; /* broker/partition/machine.h */

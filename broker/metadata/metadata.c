@@ -22,6 +22,7 @@
 #include "broker/image/features.h"
 #include "broker/image/image_records.h"
 #include "broker/image/own_endpoints.h"
+#include "broker/metadata/core_choice.h"
 #include "broker/metadata/id_skip.h"
 #include "broker/metadata/members_follow.h"
 #include "broker/metadata/metadata_fetch.h"
@@ -116,6 +117,7 @@ void metadata_deliver(struct metadata *m)
         return;
     }
     m->publishing = image_ref(m->durable);
+    core_choice_follow(m->core->node, m->published, m->publishing);
     m->delivery.visit = deliver;
     m->delivery.done = delivered;
     core_broadcast_start(m->core, &m->delivery);
@@ -537,6 +539,7 @@ enum err metadata_open(struct core *core_0, struct bytes cluster_id)
     m->published_version = image_version(m->durable);
     m->deciding = !replica_is_replicated(&m->replica);
     m->producer_id_block_end = m->producer_id_durable_end = m->producer_id_next;
+    core_choice_follow(core_0->node, NULL, m->durable);
     core_0->image = image_ref(m->durable);
     metadata_snapshots_grown(m->snapshots, 0, m->durable, m->producer_id_next);
     return OK;

@@ -303,6 +303,32 @@ static void write_coordinators(struct metrics_text *out, const struct core *zero
                     snapshot->transactions_loading > 0);
 }
 
+static void label_core(struct metrics_text *out, int core)
+{
+    char number[NUMBER_BYTES];
+
+    (void)snprintf(number, sizeof(number), "%d", core);
+    metrics_text_unlabel(out);
+    metrics_text_label(out, "core", bytes_of(number));
+}
+
+static void write_cores(struct metrics_text *out, const struct node *n,
+                        const struct node_summary *s)
+{
+    metrics_text_family(out, "weir_core_busy_seconds_total",
+                        "time in which each core was not waiting for events", METRIC_COUNTER);
+    for (int i = 0; i < node_core_count(n); i++) {
+        label_core(out, i);
+        metrics_text_seconds(out, s->cores[i].busy_us);
+    }
+    metrics_text_family(out, "weir_core_replicas", "partition replicas on each core", METRIC_GAUGE);
+    for (int i = 0; i < node_core_count(n); i++) {
+        label_core(out, i);
+        series(out, s->cores[i].replicas);
+    }
+    metrics_text_unlabel(out);
+}
+
 void metrics_node_write(struct metrics_text *out, const struct core *zero,
                         const struct metrics_tour *snapshot, enum metrics_names names)
 {
@@ -311,6 +337,7 @@ void metrics_node_write(struct metrics_text *out, const struct core *zero,
     write_requests(out, zero->node, &snapshot->summary.stats);
     write_resources(out, zero->node, &snapshot->summary);
     write_memory(out, &snapshot->summary.memory);
+    write_cores(out, zero->node, &snapshot->summary);
     write_certificates(out, zero);
     if (snapshot->image != NULL) {
         write_coordinators(out, zero, snapshot);

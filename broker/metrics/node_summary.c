@@ -30,6 +30,7 @@ static bool visit(struct core *on, struct core_collect *collect)
         s->disk_is_full = s->disk_is_full || store_is_full(on->store);
     }
     memory_report_add(&s->memory, on);
+    s->cores[on->index] = (struct core_load){on->busy_us, on->partitions.by_key.len};
     core_stats_add(&s->stats, &on->stats);
     return false;
 }

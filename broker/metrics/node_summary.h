@@ -17,6 +17,10 @@ struct node_summary {
     struct resources resources; /* broker/core/core.h */
     struct memory_report memory;
     bool disk_is_full; /* appends are refused for lack of space */
+    struct core_load {
+        uint64_t busy_us;
+        size_t replicas;
+    } cores[CORE_COUNT_MAX];
 
     /* Private to node_summary.c. */
     void (*done)(struct node_summary *s);

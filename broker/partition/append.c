@@ -557,5 +557,5 @@ void append_cancel(struct append *a)
     ASSERT(!a->answered);
     request_hold(a->rq);
     a->cancel.run = cancel_on_owner;
-    mailbox_send(from, core_of_partition(from->node, &a->op.topic_id, a->op.partition), &a->cancel);
+    mailbox_send(from, a->op.sent_to, &a->cancel);
 }

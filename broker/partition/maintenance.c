@@ -250,7 +250,7 @@ static uint64_t look_at_some(struct core *c, struct core_chore *chore)
         struct list_link *link = take_next(r);
 
         if (link == NULL) {
-            return IN_SYNC_US;
+            return list_empty(&r->partitions) ? UINT64_MAX : IN_SYNC_US;
         }
         if (!in_sync_check(CONTAINER_OF(link, struct partition, in_sync_link))) {
             list_remove(&r->partitions, link);
@@ -343,8 +343,15 @@ void maintenance_follow(struct core *c, struct partition *p)
 
 void maintenance_replica_moved(struct partition *p)
 {
-    link_if(&p->core->partitions.maintenance.in_sync.partitions, &p->in_sync_link,
+    struct maintenance_round *r = &p->core->partitions.maintenance.in_sync;
+    bool was_empty = list_empty(&r->partitions);
+
+    link_if(&r->partitions, &p->in_sync_link,
             p->replica.role.serving && list_linked(&p->retention_link));
+    if (was_empty && !list_empty(&r->partitions) && r->chore.core != NULL &&
+        !timer_pending(&r->chore.timer) && !list_linked(&r->chore.link)) {
+        core_timer(p->core, &r->chore.timer, IN_SYNC_US);
+    }
 }
 
 void maintenance_remove(struct core *c, struct partition *p)

@@ -149,6 +149,7 @@ struct partition_op {
     struct core *owner; /* while it visits */
     struct uuid topic_id;
     int32_t partition;
+    int sent_to; /* index of the core that it was last submitted to; only `from` uses it */
     /* On the owner core. `p` is NULL when it is not here (any more). Must end, now or later, with
      * partition_op_finish(). */
     void (*run)(struct partition_op *op, struct partition *p);

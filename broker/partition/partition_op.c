@@ -35,6 +35,7 @@ void partition_op_submit(struct core *from, struct partition_op *op)
     int owner = core_of_partition(from->node, &op->topic_id, op->partition);
 
     op->from = from;
+    op->sent_to = owner;
     if (owner == from->index) {
         visit(from, op);
         return;

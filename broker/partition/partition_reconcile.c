@@ -1,6 +1,6 @@
 /* broker/partition/partition_reconcile.c: makes the partitions of a core match the metadata image.
  *
- * A hash (core_of_partition) assigns each partition to a core, so partitions never move between cores. A core looks only at the topics
+ * core_of_partition() assigns each partition to a core, and partitions never move between cores. A core looks only at the topics
  * that differ between two images. If a log could not be opened, it compares all of them after RETRY_US or with the next image.
  */
 #include "broker/partition/partition_internal.h"

@@ -5,10 +5,12 @@
  * FLOW     The connection starts on the core that would have served a client, its home core. Core 0 reads the hello and checks for a
  *          duplicate node id. The connection then moves to the core whose index is that of the dialing core, modulo the core count.
  *          After closing it goes back the same way, and the home core frees it.
- * HEARTBEATS  A heartbeat is echoed only after it has passed through every core that may share a partition with the sending core: those
- *          whose index is congruent modulo the GCD of both core counts. With equal counts, that is only the receiving core.
+ * HEARTBEATS  A heartbeat is echoed only after it has passed through the cores whose partitions got messages from the connection.
+ *          The first heartbeat passes through all cores. A sleeping core does not hang, so it is left out.
  *          On the bulk channel a heartbeat may be queued after large messages. There an echo is sent on every tick in which data
  *          arrived or reading was paused for lack of memory.
+ * IDLE     Silence is not counted while core 0 vouches for the other process (peer_monitor.c). The other node may consider the
+ *          connection idle when this node does not, so it is asked for a heartbeat before the connection times out.
  * OWNER    One core at a time. A mailbox message passes the connection to the next.
  * ERRORS   The reason for a refusal is sent to the other node and logged.
  */
@@ -18,6 +20,8 @@
 #include "broker/peers/peer_catch_up.h"
 #include "broker/peers/peer_guard.h"
 #include "protocol/wire.h"
+
+enum { REMINDER_BEATS = 10, IDLE_US_MAX = 3 * PEER_PROBE_US };
 
 static struct peer_inbound *inbound_of(struct peer_link *l)
 {
@@ -54,6 +58,7 @@ static void home_again(struct core *home, struct message *m)
     if (g->offer != NULL) {
         peer_offer_returned(g->offer);
     }
+    memory_release(peers_memory(home), sizeof(*g));
     mem_free(g);
 }
 
@@ -78,8 +83,13 @@ static void ended(struct peer_link *l, const char *why)
     if (c->node->closing) {
         return; /* no more messages can be sent; peer_inbound_free_all() frees it */
     }
+    peer_extra_grant(g, &(struct peer_beat){0});
+    /* When the other node goes away, only the connection between the two cores 0 is logged. */
+    bool is_news =
+        g->core == 0 || (!l->is_disconnected && peer_is_vouched(c->peers, g->incarnation));
+
     /* A declined connection offer (peer_offer.c) is not logged, because a controller declines them until it knows this broker. */
-    if ((g->offer == NULL || g->id != 0) &&
+    if (is_news && (g->offer == NULL || g->id != 0) &&
         peer_log_limit_allows(&c->peers->log_limit, c->now_us, why)) {
         log_info("connection from a node closed", "peer=%s:%u node=%d why=\"%s\"",
                  g->caller.peer.host, (unsigned)g->caller.peer.port, g->node, why);
@@ -102,67 +112,59 @@ static void reject(struct core *on, struct peer_inbound *g, int to,
 
 /* ---- heartbeats ---- */
 
-static int common_divisor(int a, int b)
+static void send_echo(struct peer_inbound *g, uint8_t flags)
 {
-    while (b != 0) {
-        int rest = a % b;
-        a = b;
-        b = rest;
-    }
-    ASSERT(a > 0);
-    return a;
+    g->has_echoed = true;
+    g->echo.flags =
+        (uint8_t)(flags | (g->link.core->peers->has_stuck_core ? PEER_HAS_STUCK_CORE : 0));
+    peer_link_heartbeat(&g->link, PEER_FRAME_ECHO, &g->echo);
 }
 
-static void beat_arrives(struct core *on, struct message *m);
-
-/* Passes the heartbeat from core `from` to the next core, or back to the connection's core after the last. */
-static void beat_on(struct core *from, struct peer_inbound *g)
-{
-    int cores = node_core_count(from->node);
-
-    ASSERT(cores > 0);
-    int step = common_divisor(g->core_count, cores), here = g->core % cores;
-
-    g->beat_at += step;
-    if (g->beat_at == here) {
-        g->beat_at += step;
-    }
-    mailbox_send(from, g->beat_at < cores ? g->beat_at : here, &g->beat);
-}
-
-static void beat_arrives(struct core *on, struct message *m)
+/* Passes the heartbeat to the next core that it must visit. After the last, the connection's core sends the echo. */
+static void pass_beat(struct core *on, struct message *m)
 {
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, beat);
+    int cores = node_core_count(on->node), owner = g->core % cores;
 
-    if (g->beat_at < node_core_count(on->node)) {
-        beat_on(on, g);
+    while (g->beat_cores != 0) {
+        int next = __builtin_ctzll(g->beat_cores);
+
+        g->beat_cores &= g->beat_cores - 1;
+        if (next < cores && next != owner && mailbox_is_awake(node_core(on->node, next))) {
+            mailbox_send(on, next, m);
+            return;
+        }
+    }
+    if (on->index != owner) {
+        mailbox_send(on, owner, m);
         return;
     }
     g->beating = false;
     if (g->leaving) {
         go(g, on, 0, out_again);
     } else {
-        peer_link_heartbeat(&g->link, PEER_FRAME_ECHO);
+        send_echo(g, 0);
     }
 }
 
-static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
+static void heartbeat(struct peer_link *l, enum peer_frame_kind kind, const struct peer_beat *b)
 {
     struct peer_inbound *g = inbound_of(l);
-    int cores = node_core_count(l->core->node);
-    int step = common_divisor(g->core_count, cores);
 
-    if (kind != PEER_FRAME_BEAT || g->beating || l->channel == PEER_BULK) {
+    if (kind != PEER_FRAME_BEAT) {
         return;
     }
-    if (step == cores) {
-        peer_link_heartbeat(l, PEER_FRAME_ECHO);
+    g->echo.number = b->number;
+    if (l->channel == PEER_BULK) {
         return;
     }
-    g->beating = true;
-    g->beat.run = beat_arrives;
-    g->beat_at = g->core % step - step;
-    beat_on(l->core, g);
+    peer_extra_grant(g, b);
+    if (!g->beating) {
+        g->beating = true;
+        g->beat.run = pass_beat;
+        g->beat_cores = g->has_echoed ? g->used_cores : UINT64_MAX;
+        pass_beat(l->core, &g->beat);
+    }
 }
 
 /* ---- on the connection's final core ---- */
@@ -177,7 +179,7 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
                                               .inbound_id = g->id,
                                               .only_requests = g->joining,
                                               .items = items},
-                       load);
+                       load, &g->used_cores);
 }
 
 /* Closes the stale connections from the node that opened `g`: those for the same core and channel, and those from an earlier process
@@ -211,7 +213,8 @@ static void open_on_core(struct core *on, struct message *m)
     list_add_last(&p->inbound, &g->here_link);
     g->link.out = (struct peer_output){.channel = (uint8_t)g->link.channel,
                                        .bytes_max = p->bulk_bytes_max,
-                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY};
+                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY,
+                                       .memory = peers_memory(on)};
     peer_link_open(on, &g->link);
     struct peer_node *n = peers_find(p, g->node);
     if (n != NULL) {
@@ -232,11 +235,26 @@ static bool is_still_admitted(struct peer_inbound *g)
     return c->node->peer_guard->admits(c, &g->caller);
 }
 
-void peer_inbound_tick(struct peer_inbound *g)
+/* True if the other node need not send heartbeats now. */
+static bool may_idle(const struct peer_inbound *g)
+{
+    const struct peer_link *l = &g->link;
+
+    return l->state == PEER_LINK_OPEN && l->has_rich_beats && g->held_bytes == 0 &&
+           l->in.load == NULL && (g->core != 0 || l->channel == PEER_BULK) &&
+           l->core->now_us - g->heard_us < IDLE_US_MAX &&
+           peer_is_vouched(l->core->peers, g->incarnation);
+}
+
+bool peer_inbound_tick(struct peer_inbound *g)
 {
     int most = g->link.state == PEER_LINK_OPEN ? PEER_INBOUND_SILENT_BEATS : PEER_GREETING_BEATS;
     int silent = peer_link_tick(&g->link);
 
+    g->heard_us = silent == 0 ? g->link.core->now_us : g->heard_us;
+    bool is_idle = may_idle(g) && !list_linked(&g->link.paused_link);
+
+    g->link.silent = is_idle ? 0 : silent;
     if (silent >= most) {
         peer_link_end(&g->link, "timed out");
     } else if (peer_identity_objection(&g->link) != NULL) {
@@ -249,8 +267,11 @@ void peer_inbound_tick(struct peer_inbound *g)
                !peer_catch_up_continues(g->link.core->peers, g)) {
         peer_link_end(&g->link, "this node has the metadata to verify it now");
     } else if (silent == 0 && g->link.channel == PEER_BULK) {
-        peer_link_heartbeat(&g->link, PEER_FRAME_ECHO);
+        send_echo(g, 0);
+    } else if (silent == REMINDER_BEATS && g->link.has_rich_beats && !g->beating) {
+        send_echo(g, PEER_WANTS_BEAT);
     }
+    return !is_idle;
 }
 
 /* ---- the handshake on core 0 ---- */
@@ -316,6 +337,10 @@ static enum err check_greeting(const struct peers *p, const struct peer_inbound 
     if (theirs->channel >= PEER_CHANNELS) {
         return fail(ERR_USAGE, "it requests a connection type that this version does not support");
     }
+    if (p->inbound_admitted.len >= p->inbound_count_max) {
+        return fail(ERR_LIMIT, "node %d has reached its limit of %zu connections from other nodes",
+                    mine->node, p->inbound_count_max);
+    }
     TRY(g->catches_up ? check_catch_up(p, g, theirs) : OK);
     return (theirs->flags & PEER_IS_OFFER) != 0 ? check_offer(mine, theirs) : OK;
 }
@@ -364,7 +389,6 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->id = ++p->last_inbound_id;
     g->node = theirs->node;
     g->core = theirs->core;
-    g->core_count = theirs->core_count;
     g->incarnation = theirs->incarnation;
     g->directory_id = theirs->directory_id;
     g->flags = theirs->flags;
@@ -374,6 +398,7 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     g->channel = l->channel = (enum peer_channel)theirs->channel;
     l->frame_bytes_max = theirs->frame_bytes_max;
     l->feature_level = theirs->feature_level;
+    l->has_rich_beats = (h.flags & theirs->flags & PEER_RICH_BEATS) != 0;
     l->identity = theirs->lineage.identity;
     peer_link_leave(l);
     list_remove(&p->inbound, &g->here_link);
@@ -391,7 +416,7 @@ static void await_hello(struct core *zero, struct message *m)
     struct peer_inbound *g = CONTAINER_OF(m, struct peer_inbound, message);
     struct peers *p = zero->peers;
 
-    if (p == NULL || p->inbound_admitted.len >= PEER_INBOUND_COUNT_MAX) {
+    if (p == NULL) {
         reject(zero, g, g->home, home_again);
         return;
     }
@@ -409,6 +434,7 @@ struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
     if (g == NULL) {
         return NULL;
     }
+    memory_charge(peers_memory(c), sizeof(*g));
     g->link.transport = *t;
     g->link.socket.socket = t->socket;
     g->link.state = PEER_LINK_GREETING;

@@ -1,10 +1,12 @@
 /* broker/peers/peer_arrive.c: delivers received messages to the cores that own their partitions.
  *
- * SHARING  A frame holds messages for many partitions. If both nodes have the same core count, all are for the receiving core and are
- *          handled in place. Otherwise the frame is shared, not copied: each target core scans it for its own messages.
+ * SHARING  A frame holds messages for many partitions. If all are for the receiving core, they are handled in place. Otherwise the
+ *          frame is shared: each target core scans it for its own messages.
+ * ONCE     core_of_partition() changes when this node gets a new replica. So the receiving core decides once, and writes each
+ *          message's core into the shared frame.
  * ORDER    A connection stays on one core and mailboxes keep order, so each channel keeps the order of each partition's messages.
  * OWNER    The receiving core owns the frame, and frees it when the last target core is done.
- * ERRORS   If there is no memory to share a frame, the messages for other cores are dropped, as the network might drop them.
+ * ERRORS   If there is no memory to share a frame, its messages are dropped, as the network might drop them.
  */
 #include "base/mem.h"
 #include "broker/peers/peers_internal.h"
@@ -13,7 +15,6 @@
 struct peer_parcel {
     struct message message;
     struct peer_load *load;
-    struct bytes items;
 };
 
 static const struct peer_handler *handler_of(const struct core *on, uint8_t kind)
@@ -45,14 +46,15 @@ static void deliver(struct core *on, const struct peer_arrival *a, const struct 
     }
 }
 
-/* Delivers the messages whose partitions this core owns. */
-static void deliver_own(struct core *on, const struct peer_arrival *a)
+/* Delivers all messages or, from a shared frame, those that are marked for this core. */
+static void deliver_items(struct core *on, const struct peer_arrival *a, bool is_shared)
 {
     struct bytes rest = a->items;
     struct peer_item item;
 
-    while (rest.len > 0 && peer_item_read(&rest, &item) == OK) {
-        if (core_of_partition(on->node, &item.group, item.partition) == on->index) {
+    for (const uint8_t *at = rest.at; rest.len > 0 && peer_item_read(&rest, &item) == OK;
+         at = rest.at) {
+        if (!is_shared || at[PEER_ITEM_SPARE_AT] == on->index) {
             deliver(on, a, &item);
         }
     }
@@ -60,21 +62,24 @@ static void deliver_own(struct core *on, const struct peer_arrival *a)
 
 /* ---- sharing a frame with other cores ---- */
 
-static void back(struct core *home, struct message *m)
+static void release(struct core *home, struct peer_load *load)
 {
-    struct peer_load *load = CONTAINER_OF(m, struct peer_parcel, message)->load;
-
     if (--load->away == 0) {
         list_remove(&home->peers->loads, &load->link);
         peer_load_free(home, load);
     }
 }
 
+static void back(struct core *home, struct message *m)
+{
+    release(home, CONTAINER_OF(m, struct peer_parcel, message)->load);
+}
+
 static void deliver_on_core(struct core *on, struct message *m)
 {
     const struct peer_load *load = CONTAINER_OF(m, struct peer_parcel, message)->load;
 
-    deliver_own(on, &load->arrival);
+    deliver_items(on, &load->arrival, true);
     m->run = back;
     mailbox_send(on, load->arrival.home, m);
 }
@@ -102,11 +107,31 @@ static struct peer_load *to_lend(struct core *c, const struct peer_arrival *a,
     return load;
 }
 
-static void lend(struct core *c, struct peer_load *load, const bool *wanted)
+/* Writes each message's core into the frame. Returns a bit for each of these cores. */
+static uint64_t mark_cores(const struct core *c, struct peer_load *load)
 {
+    struct bytes rest = load->arrival.items;
+    struct peer_item item;
+    uint64_t cores = 0;
+
+    for (const uint8_t *at = rest.at; rest.len > 0 && peer_item_read(&rest, &item) == OK;
+         at = rest.at) {
+        int core = core_of_partition(c->node, &item.group, item.partition);
+
+        load->at[at - load->at + PEER_ITEM_SPARE_AT] = (uint8_t)core;
+        cores |= UINT64_C(1) << core;
+    }
+    return cores;
+}
+
+static void share(struct core *c, struct peer_load *load)
+{
+    uint64_t cores = mark_cores(c, load);
+
     list_add_last(&c->peers->loads, &load->link);
+    load->away = 1;
     for (int i = 0; i < node_core_count(c->node); i++) {
-        if (wanted[i] && i != c->index) {
+        if ((cores >> i & 1) != 0 && i != c->index) {
             struct peer_parcel *p = &load->parcels[i];
             load->away++;
             p->load = load;
@@ -114,10 +139,15 @@ static void lend(struct core *c, struct peer_load *load, const bool *wanted)
             mailbox_send(c, i, &p->message);
         }
     }
+    if ((cores >> c->index & 1) != 0) {
+        deliver_items(c, &load->arrival, true);
+    }
+    release(c, load);
 }
 
-/* Validates the whole frame before anything is delivered, and marks its target cores in `wanted`. Returns false if it is malformed. */
-static bool sort_out(const struct core *c, const struct peer_arrival *a, bool *wanted)
+/* Validates the whole frame before anything is delivered. Returns false if it is malformed. */
+static bool sort_out(const struct core *c, const struct peer_arrival *a, uint64_t *used_cores,
+                     bool *is_shared)
 {
     struct bytes rest = a->items;
     struct peer_item item;
@@ -127,33 +157,33 @@ static bool sort_out(const struct core *c, const struct peer_arrival *a, bool *w
             (a->only_requests && item.form != PEER_FORM_REQUEST)) {
             return false;
         }
-        wanted[core_of_partition(c->node, &item.group, item.partition)] = true;
+        int core = core_of_partition(c->node, &item.group, item.partition);
+
+        *used_cores |= uuid_is_zero(item.group) ? 0 : UINT64_C(1) << core;
+        *is_shared = *is_shared || core != c->index;
     }
     return true;
 }
 
-bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load)
+bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load,
+                 uint64_t *used_cores)
 {
-    bool wanted[CORE_COUNT_MAX] = {false};
-    bool good = sort_out(c, a, wanted), others = false;
+    bool is_shared = false, good = sort_out(c, a, used_cores, &is_shared);
 
-    for (int i = 0; i < node_core_count(c->node); i++) {
-        others = others || (wanted[i] && i != c->index);
-    }
-    if (good && wanted[c->index]) {
-        deliver_own(c, a);
-    }
-    if (!good || !others) {
+    if (good && is_shared) {
+        load = to_lend(c, a, load);
         if (load != NULL) {
-            peer_load_free(c, load);
+            share(c, load);
         }
-        return good;
+        return true;
     }
-    load = to_lend(c, a, load);
+    if (good) {
+        deliver_items(c, a, false);
+    }
     if (load != NULL) {
-        lend(c, load, wanted);
+        peer_load_free(c, load);
     }
-    return true;
+    return good;
 }
 
 void peer_loads_free(struct peers *p)

@@ -4,6 +4,9 @@
  *          is opened on demand, and closed after a minute without messages.
  * LIVENESS A node is alive while it echoes heartbeats on the control connection. When that closes, the bulk connection is closed too:
  *          after a power loss or network partition it can look healthy for minutes.
+ * IDLE     A connection is idle if a heartbeat that followed its last message has been echoed, and core 0 vouches for the other
+ *          process (peer_monitor.c). It then sends a heartbeat only every PEER_PROBE_US, and its silence is not counted.
+ * LOGGING  Core 0 logs that a node has come or gone. Another core logs only the failures that core 0 does not share.
  * BACKOFF  The delay between attempts grows from one heartbeat interval to PEER_WAIT_BEATS_MAX. Half of it is random, so that nodes do
  *          not all reconnect at once. An inbound connection from the other node cancels the delay.
  * ERRORS   Nothing is queued for an unreachable node: messages are refused until the next attempt.
@@ -16,12 +19,27 @@
 enum {
     CONTROL_BYTES_MAX = 2 << 20, /* enough for the heartbeats of 10,000 partitions at once */
     BULK_FRAME_CAPACITY = 64 << 10,
+    UNLOGGED_FAILURES = 2, /* these take long enough for core 0 to notice that the node is gone */
     REFUSALS_WRAP = 1 << 16,
 };
 
 static struct peer_line *line_of(struct peer_link *l)
 {
     return CONTAINER_OF(l, struct peer_line, link);
+}
+
+void peer_line_beat(struct peer_line *line)
+{
+    struct peer_node *n = line->node;
+    struct peer_beat b = {.number = ++line->beat};
+
+    line->needs_beat = false;
+    if (line->link.channel == PEER_CONTROL) {
+        peer_extra_request(n, &b);
+        line->needs_beat = b.extra_bytes > 0 || b.used_bytes > 0; /* until the grant is returned */
+    }
+    peer_link_heartbeat(&line->link, PEER_FRAME_BEAT, &b);
+    peers_wake(n->peers);
 }
 
 /* ---- link callbacks ---- */
@@ -83,8 +101,10 @@ static void greeted(struct peer_link *l, const struct peer_hello *theirs)
     n->core_count = theirs->core_count;
     l->identity = theirs->lineage.identity;
     peer_identity_reached(n, theirs);
+    l->has_rich_beats = (h.flags & theirs->flags & PEER_RICH_BEATS) != 0;
+    line_of(l)->incarnation = theirs->incarnation;
     peer_link_open(l->core, l);
-    peer_link_heartbeat(l, PEER_FRAME_BEAT);
+    peer_line_beat(line_of(l));
     bool makes_offers =
         (h.flags & PEER_MAKES_OFFERS) != 0 && (theirs->flags & PEER_WANTS_OFFERS) != 0;
     bool is_member = n->id >= 0 && h.cluster_id.len > 0;
@@ -106,7 +126,7 @@ static bool messages(struct peer_link *l, struct bytes items, struct peer_load *
     return good;
 }
 
-static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
+static void heartbeat(struct peer_link *l, enum peer_frame_kind kind, const struct peer_beat *b)
 {
     struct peer_line *line = line_of(l);
     struct peer_node *n = line->node;
@@ -115,21 +135,36 @@ static void heartbeat(struct peer_link *l, enum peer_frame_kind kind)
         return;
     }
     line->failures = 0;
-    n->rival.echoes += l->channel == PEER_CONTROL;
-    if (l->channel == PEER_CONTROL && !n->alive) {
-        n->alive = true;
+    line->echo = b->number;
+    if ((b->flags & PEER_WANTS_BEAT) != 0) {
+        line->needs_beat = true;
+        peers_wake(n->peers);
+    }
+    if (l->channel != PEER_CONTROL) {
+        return;
+    }
+    n->rival.echoes++;
+    n->extra.granted_bytes = b->extra_bytes;
+    n->has_stuck_core = (b->flags & PEER_HAS_STUCK_CORE) != 0;
+    if (n->has_stuck_core) {
+        peer_monitor_review(n->peers);
+    }
+    if (!n->alive && (l->core->index == 0 || line->log_limit.why[0] != '\0')) {
         line->log_limit = (struct peer_log_limit){0};
         log_info("connected to a node", "node=%d address=%s:%u core=%d", n->id, n->at.host,
                  (unsigned)n->at.port, l->core->index);
     }
+    n->alive = true;
 }
 
 static void log_failure(struct peer_line *line, const char *why)
 {
     struct peer_node *n = line->node;
     struct core *c = n->peers->core;
+    bool is_own = peer_node_is_vouched(n->peers, n->id) &&
+                  (!line->link.is_disconnected || line->failures >= UNLOGGED_FAILURES);
 
-    if (peer_log_limit_allows(&line->log_limit, c->now_us, why)) {
+    if ((c->index == 0 || is_own) && peer_log_limit_allows(&line->log_limit, c->now_us, why)) {
         log_warn("cannot connect to a node", "node=%d address=%s:%u core=%d why=\"%s\"", n->id,
                  n->at.host, (unsigned)n->at.port, c->index, why);
     }
@@ -142,6 +177,7 @@ static void ended(struct peer_link *l, const char *why)
     int most = (int)backoff(1, PEER_WAIT_BEATS_MAX, line->failures);
 
     line->is_offered = false;
+    peers_wake(n->peers);
     if (line->wanted) {
         log_failure(line, why);
         line->failures++;
@@ -155,6 +191,8 @@ static void ended(struct peer_link *l, const char *why)
         n->peers->lost_us = n->alive && !n->is_data ? l->core->now_us : n->peers->lost_us;
         n->refusals = (n->refusals + !n->alive) % REFUSALS_WRAP;
         n->alive = false;
+        n->extra = (struct peer_extra){0};
+        peer_monitor_review(n->peers);
         bulk->wanted = false; /* avoids logging the same failure twice */
         bulk->wait = line->wait;
         peer_link_end(&bulk->link, why);
@@ -186,7 +224,8 @@ void peer_node_init(struct peers *p, struct peer_node *n, int32_t id, const stru
             (struct peer_output){.channel = (uint8_t)i,
                                  .bytes_max = bulk ? p->bulk_bytes_max : (size_t)CONTROL_BYTES_MAX,
                                  .frame_capacity = bulk ? (size_t)BULK_FRAME_CAPACITY
-                                                        : (size_t)PEER_CONTROL_FRAME_CAPACITY};
+                                                        : (size_t)PEER_CONTROL_FRAME_CAPACITY,
+                                 .memory = peers_memory(p->core)};
     }
 }
 
@@ -227,8 +266,9 @@ enum err peer_line_want(struct peer_line *line)
 {
     struct peer_node *n = line->node;
 
-    line->wanted = true;
-    line->idle = 0;
+    line->wanted = line->needs_beat = true;
+    line->used_us = n->peers->core->now_us;
+    peers_wake(n->peers);
     if (line->link.state != PEER_LINK_CLOSED) {
         return OK;
     }
@@ -253,6 +293,7 @@ void peer_line_take_offer(struct peer_line *line, const struct transport *t)
     peer_link_end(&line->link, "the node has offered a new connection");
     line->wanted = line->is_offered = true;
     line->wait = 0;
+    peers_wake(line->node->peers);
     peer_link_take(line->node->peers->core, &line->link, t);
     secured(&line->link);
 }
@@ -269,7 +310,8 @@ void peer_node_named(struct peer_node *n)
             forget_messages(control);
             forget_messages(&n->lines[PEER_BULK]);
             ended(&control->link, n->naming.why);
-        } else if (peer_log_limit_allows(&n->lookup_log_limit, n->peers->core->now_us,
+        } else if (n->peers->core->index == 0 &&
+                   peer_log_limit_allows(&n->lookup_log_limit, n->peers->core->now_us,
                                          n->naming.why)) {
             log_warn("host name lookup failed, using the last known address",
                      "node=%d address=%s why=\"%s\"", n->id, n->resolved.host, n->naming.why);
@@ -313,7 +355,22 @@ void peer_node_seen(struct peer_node *n)
     }
 }
 
-static void line_tick(struct peer_line *line)
+bool peer_line_lags(const struct peer_line *line)
+{
+    return line->link.has_rich_beats && line->beat - line->echo > PEER_DOUBT_BEATS;
+}
+
+/* True if the connection needs no heartbeats while it carries no messages. */
+static bool may_idle(const struct peer_line *line)
+{
+    const struct peer_link *l = &line->link;
+
+    return l->state == PEER_LINK_OPEN && l->has_rich_beats && !peer_line_lags(line) &&
+           (l->core->index != 0 || l->channel == PEER_BULK) &&
+           peer_is_vouched(line->node->peers, line->incarnation);
+}
+
+static bool line_tick(struct peer_line *line, bool is_probe)
 {
     struct peer_link *l = &line->link;
     bool bulk = l->channel == PEER_BULK;
@@ -323,8 +380,12 @@ static void line_tick(struct peer_line *line)
         if (line->wanted && line->wait == 0) {
             (void)peer_line_want(line);
         }
-        return;
+        return line->wanted || line->wait > 0;
     }
+    line->needs_beat = line->needs_beat || is_probe || !may_idle(line);
+    bool is_idle = !line->needs_beat && line->echo == line->beat;
+
+    l->has_input = l->has_input || is_idle;
     int silent = peer_link_tick(l);
     int most = bulk ? PEER_BULK_SILENT_BEATS : PEER_SILENT_BEATS;
     int most_opening = l->state == PEER_LINK_SECURING ? PEER_SECURING_BEATS : PEER_GREETING_BEATS;
@@ -333,18 +394,23 @@ static void line_tick(struct peer_line *line)
                                                     : "connection or handshake timed out");
     } else if (peer_identity_objection(l) != NULL) {
         peer_link_end(l, peer_identity_objection(l));
-    } else if (bulk && !line->is_offered && ++line->idle >= PEER_BULK_IDLE_BEATS) {
+    } else if (bulk && !line->is_offered && l->core->now_us - line->used_us >= PEER_BULK_IDLE_US) {
         line->wanted = false;
         peer_link_end(l, "idle");
-    } else if (list_empty(&l->out.frames) || !bulk) {
-        peer_link_heartbeat(l, PEER_FRAME_BEAT);
+    } else if (l->state == PEER_LINK_OPEN && line->needs_beat &&
+               (list_empty(&l->out.frames) || !bulk)) {
+        peer_line_beat(line);
     }
+    return !is_idle;
 }
 
-void peer_node_tick(struct peer_node *n)
+bool peer_node_tick(struct peer_node *n, bool is_probe)
 {
+    bool is_busy = false;
+
     for (int i = 0; i < PEER_CHANNELS; i++) {
-        line_tick(&n->lines[i]);
+        is_busy = line_tick(&n->lines[i], is_probe) || is_busy;
     }
     peer_offers_make(n);
+    return is_busy;
 }

@@ -36,6 +36,28 @@ bool peer_frame_intact(const uint8_t at[PEER_FRAME_HEAD_BYTES], struct bytes con
     return crc32c(crc32c(0, content), (struct bytes){at, CRC_AT}) == wire_load_u32(at + CRC_AT);
 }
 
+struct peer_beat peer_beat_read(struct bytes content)
+{
+    struct wire_reader r = wire_reader_of(content);
+    struct peer_beat b;
+
+    b.number = wire_u32(&r);
+    b.extra_bytes = wire_u32(&r);
+    b.used_bytes = wire_u32(&r);
+    b.flags = wire_u8(&r);
+    return b;
+}
+
+void peer_beat_write(uint8_t at[PEER_BEAT_BYTES], const struct peer_beat *b)
+{
+    struct wire_writer w = wire_writer_of(at, PEER_BEAT_BYTES);
+
+    wire_put_u32(&w, b->number);
+    wire_put_u32(&w, b->extra_bytes);
+    wire_put_u32(&w, b->used_bytes);
+    wire_put_u8(&w, b->flags);
+}
+
 enum err peer_item_read(struct bytes *content, struct peer_item *out)
 {
     struct wire_reader r = wire_reader_of(*content);

@@ -1,7 +1,8 @@
 /* broker/peers/peer_frame.h: the wire format of frames between nodes, and of the messages (items) in them. No I/O.
  *
  *     frame     u8 version, u8 channel, u8 kind, u8 0, u32 sequence, u32 length, u32 crc | content
- *     content   PEER_FRAME_MESSAGES: a sequence of items; other kinds: empty
+ *     content   PEER_FRAME_MESSAGES: a sequence of items; other kinds: a beat, or empty without PEER_RICH_BEATS
+ *     beat      u32 number, u32 extra_bytes, u32 used_bytes, u8 flags
  *     item      u8 kind, u8 form, u8 status, u8 0, i32 partition, uuid group, u64 call, u32 head, u32 body | head | body
  *
  * Numbers are big-endian. `crc` is the CRC-32C of the content followed by the first twelve header bytes. The content comes first because
@@ -16,6 +17,8 @@ enum {
     PEER_FRAME_VERSION = 1,
     PEER_FRAME_HEAD_BYTES = 16,
     PEER_ITEM_HEAD_BYTES = 40,
+    PEER_ITEM_SPARE_AT = 3, /* the byte of an item that peer_item_read() ignores */
+    PEER_BEAT_BYTES = 13,
 };
 
 enum peer_frame_kind {
@@ -34,6 +37,25 @@ struct peer_frame peer_frame_read(const uint8_t at[PEER_FRAME_HEAD_BYTES]);
 void peer_frame_write(uint8_t at[PEER_FRAME_HEAD_BYTES], const struct peer_frame *f);
 /* Verifies the frame's checksum. */
 bool peer_frame_intact(const uint8_t at[PEER_FRAME_HEAD_BYTES], struct bytes content);
+
+/* The flags of an echo. */
+enum peer_beat_flag {
+    PEER_HAS_STUCK_CORE = 1, /* all cores of the receiver should check their connections */
+    PEER_WANTS_BEAT = 2,     /* the connection will time out unless a heartbeat arrives */
+};
+
+/* The content of a heartbeat or an echo. */
+struct peer_beat {
+    uint32_t number; /* counts the heartbeats; an echo repeats the last number received */
+    uint32_t
+        extra_bytes; /* the addition to the base window that a heartbeat requests, or an echo grants */
+    uint32_t used_bytes; /* in a heartbeat: how much of the addition is in flight */
+    uint8_t flags;
+};
+
+/* Missing fields are read as 0. */
+struct peer_beat peer_beat_read(struct bytes content);
+void peer_beat_write(uint8_t at[PEER_BEAT_BYTES], const struct peer_beat *b);
 
 enum peer_form {
     PEER_FORM_ONE_WAY, /* one-way: no response is expected */

@@ -34,6 +34,7 @@ enum peer_hello_flag {
     PEER_HAS_VERSION = 8,  /* the sender includes metadata_version, and accepts catch-up offers */
     PEER_CATCHES_UP = 16,  /* this is a catch-up offer (peer_catch_up.h) */
     PEER_HAS_LINEAGE = 32, /* the sender includes `lineage` */
+    PEER_RICH_BEATS = 64, /* if both sides set it, heartbeats and echoes carry a struct peer_beat */
 };
 
 /* Where the sender's data comes from, and what it knows about the receiver's; see peer_identity.h. Zero means unknown. */

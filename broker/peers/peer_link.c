@@ -19,6 +19,7 @@ enum {
     SLICES = 64, /* buffers per send call */
     SENDS_PER_TURN = 4,
     LOAD_BYTES_PER_EVENT = 512 << 10,
+    LOAD_BYTES_MIN = 128 << 10, /* a core may hold this much even if the node has no memory left */
 };
 
 /* ---- poller registration ---- */
@@ -71,6 +72,7 @@ struct peer_load *peer_load_new(struct core *c, size_t size)
     if (load != NULL) {
         *load = (struct peer_load){.size = size};
         c->peers->load_bytes += size;
+        peers_memory(c)->bytes += size;
     }
     return load;
 }
@@ -82,6 +84,7 @@ void peer_load_free(struct core *c, struct peer_load *load)
 
     ASSERT(load->away == 0 && !list_linked(&load->link));
     p->load_bytes -= load->size;
+    peers_memory(c)->bytes -= load->size;
     mem_free(load->parcels);
     mem_free(load);
     while (p->load_bytes <= p->load_bytes_max && (link = list_take_first(&p->paused)) != NULL) {
@@ -145,6 +148,13 @@ void peer_link_end(struct peer_link *l, const char *why)
     }
     l->in = (struct peer_input){0};
     l->user->ended(l, reason);
+    l->is_disconnected = false;
+}
+
+static void disconnected(struct peer_link *l, const char *why)
+{
+    l->is_disconnected = true;
+    peer_link_end(l, why);
 }
 
 /* ---- sending ---- */
@@ -162,7 +172,7 @@ void peer_link_flush(struct peer_link *l)
         enum err e = count == 0 ? transport_flush(&l->transport)
                                 : transport_send(&l->transport, slices, count, &sent);
         if (e != OK && e != ERR_AGAIN) {
-            peer_link_end(l, err_reason());
+            disconnected(l, err_reason());
             return;
         }
         size_t wanted = 0;
@@ -193,9 +203,14 @@ enum err peer_link_put(struct peer_link *l, const struct peer_draft *d)
     return OK;
 }
 
-void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind)
+void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind, const struct peer_beat *b)
 {
-    if (l->state == PEER_LINK_OPEN && peer_output_heartbeat(&l->out, kind) == OK) {
+    uint8_t at[PEER_BEAT_BYTES];
+
+    peer_beat_write(at, b);
+    const struct bytes content = {at, l->has_rich_beats ? sizeof(at) : 0};
+
+    if (l->state == PEER_LINK_OPEN && peer_output_heartbeat(&l->out, kind, content) == OK) {
         dirty(l);
     }
 }
@@ -244,8 +259,8 @@ static void receive_hello(struct peer_link *l)
         note_buffered(l);
         look_at_hello(l);
     } else if (e != ERR_AGAIN) {
-        peer_link_end(l, e == ERR_USAGE ? err_reason()
-                                        : "it closed the connection during the handshake");
+        disconnected(l, e == ERR_USAGE ? err_reason()
+                                       : "it closed the connection during the handshake");
     }
 }
 
@@ -257,7 +272,8 @@ static const char *why_not(const struct peer_link *l, const struct peer_frame *f
                                             : l->core->peers->frame_bytes_max;
 
     if (f->version != PEER_FRAME_VERSION || f->channel != l->channel || f->kind == 0 ||
-        f->kind > PEER_FRAME_ECHO || (f->kind != PEER_FRAME_MESSAGES && f->length > 0)) {
+        f->kind > PEER_FRAME_ECHO ||
+        (f->kind != PEER_FRAME_MESSAGES && f->length > 0 && !l->has_rich_beats)) {
         return "received a frame of a type that this version does not support";
     }
     if (f->length > max) {
@@ -282,7 +298,12 @@ static void take_frame(struct peer_link *l, const uint8_t *head, struct bytes it
     }
     l->in.sequence++;
     if (f.kind != PEER_FRAME_MESSAGES) {
-        l->user->heartbeat(l, (enum peer_frame_kind)f.kind);
+        const struct peer_beat b = peer_beat_read(items);
+
+        if (load != NULL) {
+            peer_load_free(l->core, load);
+        }
+        l->user->heartbeat(l, (enum peer_frame_kind)f.kind, &b);
     } else if (!l->user->messages(l, items, load)) {
         peer_link_end(l, "received a malformed message");
     }
@@ -300,7 +321,7 @@ static bool receive(struct peer_link *l, uint8_t *to, size_t len, size_t *got)
         return true;
     }
     if (e != ERR_AGAIN) {
-        peer_link_end(l, e == ERR_CLOSED ? "it closed the connection" : err_reason());
+        disconnected(l, e == ERR_CLOSED ? "it closed the connection" : err_reason());
     }
     return false;
 }
@@ -368,9 +389,11 @@ static void take_frames(struct peer_link *l, struct bytes in)
 static bool has_room(const struct peer_link *l)
 {
     const struct peers *p = l->core->peers;
+    bool is_control = l->channel == PEER_CONTROL;
+    size_t bytes = p->load_bytes - (is_control ? p->arriving_bytes : 0);
 
-    return l->channel == PEER_CONTROL ? p->load_bytes - p->arriving_bytes <= 2 * p->load_bytes_max
-                                      : p->load_bytes <= p->load_bytes_max;
+    return bytes <= (is_control ? 2 : 1) * p->load_bytes_max &&
+           (bytes <= LOAD_BYTES_MIN || memory_room(peers_memory(l->core)) > 0);
 }
 
 static void receive_frames(struct peer_link *l)
@@ -407,7 +430,7 @@ static void ready(struct core *c, struct core_socket *s, uint32_t bits)
         break;
     case PEER_LINK_CONNECTING:
         if (env_connect_result(c->env, s->socket) != OK) {
-            peer_link_end(l, err_reason());
+            disconnected(l, err_reason());
         } else {
             l->user->connected(l);
         }
@@ -422,6 +445,9 @@ static void ready(struct core *c, struct core_socket *s, uint32_t bits)
         }
         break;
     case PEER_LINK_OPEN:
+        if (l->channel == PEER_BULK) {
+            peers_wake(c->peers); /* the tick sends this channel's echoes */
+        }
         if ((bits & ENV_WRITABLE) != 0 && l->blocked) {
             l->blocked = false;
             dirty(l);

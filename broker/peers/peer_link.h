@@ -26,7 +26,7 @@ struct peer_link_user {
     /* Receives a frame's unvalidated items, and takes ownership of `load`, the buffer that holds them. If `load` is NULL, they are valid
      * only during the call. Returns false if they are malformed. */
     bool (*messages)(struct peer_link *l, struct bytes items, struct peer_load *load);
-    void (*heartbeat)(struct peer_link *l, enum peer_frame_kind kind);
+    void (*heartbeat)(struct peer_link *l, enum peer_frame_kind kind, const struct peer_beat *b);
     /* The link has closed. `why` is valid only during the call. */
     void (*ended)(struct peer_link *l, const char *why);
 };
@@ -46,7 +46,7 @@ struct peer_load {
     struct list_link link; /* in peers->loads while other cores read it */
     size_t size, have;
     struct peer_arrival arrival; /* this and the next two fields belong to peer_arrive.c */
-    int away;                    /* number of other cores that are reading it */
+    int away;                    /* number of cores that are reading it */
     struct peer_parcel *parcels;
     uint8_t at[];
 };
@@ -73,7 +73,10 @@ struct peer_link {
     struct list_link buffered_link; /* in peers->buffered if TLS has read ahead */
     bool blocked;                   /* the socket's send buffer is full */
     bool has_input;                 /* data has arrived since the last peer_link_tick() */
-    int silent;                     /* consecutive ticks without input */
+    bool has_rich_beats;            /* both hellos had PEER_RICH_BEATS */
+    bool
+        is_disconnected; /* the link has closed because its socket failed or the other node closed it */
+    int silent;          /* consecutive ticks without input */
     struct peer_output out;
     size_t frame_bytes_max; /* the largest frame that the other node accepts; 0 until known */
     /* Highest feature level that the other node supports; valid while the link is open. */
@@ -114,7 +117,8 @@ void peer_link_end(struct peer_link *l, const char *why);
 /* Queues a message, to be sent at the end of the event loop iteration or once the link is open. Returns the errors of
  * peer_output_put(), or ERR_LIMIT if the message is larger than the other node accepts. */
 enum err peer_link_put(struct peer_link *l, const struct peer_draft *d);
-void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind);
+/* Queues a heartbeat or an echo if the link is open. `b` is sent only with has_rich_beats. */
+void peer_link_heartbeat(struct peer_link *l, enum peer_frame_kind kind, const struct peer_beat *b);
 /* Sends as much queued output as the socket accepts. */
 void peer_link_flush(struct peer_link *l);
 

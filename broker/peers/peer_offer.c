@@ -38,6 +38,7 @@ static void back_off(struct peer_offer *o)
 {
     o->failures = MIN(o->failures + 1, (int)PEER_WAIT_BEATS_MAX);
     o->wait = o->failures;
+    peers_wake(o->peers);
 }
 
 static void connected(struct peer_link *l)
@@ -178,17 +179,21 @@ void peer_offers_make(const struct peer_node *n)
     }
 }
 
-void peer_offers_tick(struct peers *p)
+bool peer_offers_tick(struct peers *p)
 {
+    bool is_busy = false;
+
     list_for_each (&p->offers, link) {
         struct peer_offer *o = CONTAINER_OF(link, struct peer_offer, link);
 
+        is_busy = is_busy || o->wait > 0 || o->dial.state != PEER_LINK_CLOSED;
         o->wait -= o->wait > 0;
         o->failures -= o->is_taken && o->failures > 0;
         if (o->dial.state != PEER_LINK_CLOSED && peer_link_tick(&o->dial) >= PEER_SECURING_BEATS) {
             peer_link_end(&o->dial, "timed out");
         }
     }
+    return is_busy;
 }
 
 void peer_offers_close(struct peers *p)

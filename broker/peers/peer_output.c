@@ -32,6 +32,10 @@ static struct peer_out_frame *frame_new(struct peer_output *o, enum peer_frame_k
     }
     *s = (struct peer_out_frame){.kind = kind, .len = PEER_FRAME_HEAD_BYTES, .cap = cap};
     o->bytes += sizeof(*s) + cap;
+    if (o->memory != NULL) {
+        o->memory->bytes +=
+            sizeof(*s) + cap; /* most frames are sent before the core settles its accounts */
+    }
     list_add_last(&o->frames, &s->link);
     return s;
 }
@@ -107,9 +111,16 @@ enum err peer_output_put(struct peer_output *o, const struct peer_draft *d)
     return OK;
 }
 
-enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind)
+enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind,
+                               struct bytes content)
 {
-    return frame_new(o, kind, PEER_FRAME_HEAD_BYTES) == NULL ? ERR_NOMEM : OK;
+    struct peer_out_frame *s = frame_new(o, kind, PEER_FRAME_HEAD_BYTES + content.len);
+
+    if (s == NULL) {
+        return ERR_NOMEM;
+    }
+    add(s, content);
+    return OK;
 }
 
 static void frame_close(struct peer_output *o, struct peer_out_frame *s)
@@ -169,6 +180,9 @@ struct peer_out_frame *peer_output_take(struct peer_output *o)
     }
     struct peer_out_frame *s = CONTAINER_OF(link, struct peer_out_frame, link);
     o->bytes -= sizeof(*s) + s->cap;
+    if (o->memory != NULL) {
+        o->memory->bytes -= sizeof(*s) + s->cap;
+    }
     return s;
 }
 

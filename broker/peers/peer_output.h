@@ -6,6 +6,7 @@
 
 #include "base/env.h"
 #include "base/list.h"
+#include "base/memory_budget.h"
 #include "broker/peers/peer_frame.h"
 
 /* One outgoing frame. */
@@ -18,11 +19,12 @@ struct peer_out_frame {
     uint8_t at[];
 };
 
-/* To initialize, zero it and set the first three fields. */
+/* To initialize, zero it and set the first four fields. */
 struct peer_output {
     uint8_t channel;
-    size_t bytes_max;      /* the queue is full when `bytes` reaches this */
-    size_t frame_capacity; /* the default capacity of a frame */
+    size_t bytes_max;              /* the queue is full when `bytes` reaches this */
+    size_t frame_capacity;         /* the default capacity of a frame */
+    struct memory_account *memory; /* is charged with `bytes`; may be NULL */
     struct list frames;
     size_t bytes;  /* memory of all queued frames */
     size_t excess; /* bytes of bodyless messages that were accepted while the queue was full */
@@ -43,7 +45,8 @@ size_t peer_draft_bytes(const struct peer_draft *d);
 /* Queues a message. Returns ERR_LIMIT if the queue is full, or ERR_NOMEM. After an error the queue is unchanged. */
 enum err peer_output_put(struct peer_output *o, const struct peer_draft *d);
 /* Queues a PEER_FRAME_BEAT or PEER_FRAME_ECHO, even if the queue is full. Can fail with ERR_NOMEM. */
-enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind);
+enum err peer_output_heartbeat(struct peer_output *o, enum peer_frame_kind kind,
+                               struct bytes content);
 /* Fills `slices` with the next bytes to send, and returns the number of slices. */
 int peer_output_slices(struct peer_output *o, struct env_slice *slices, int max);
 /* Removes `bytes` sent bytes from the front of the queue. */

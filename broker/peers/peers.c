@@ -1,13 +1,13 @@
 /* broker/peers/peers.c: a core's table of known nodes, and the sending of messages.
  *
- * DESIGN   Each core has its own connections, so that messages never cross cores if both nodes have the same core count:
- *          core 3 dials, core 3 accepts, and both own the same partitions.
+ * DESIGN   Each core has its own connections, so that messages need not cross cores if both nodes have the same core count:
+ *          core 3 dials, core 3 accepts, and both prefer the same partitions (broker/metadata/core_choice.c).
  * FLOW     peers_send() -> the channel's open frame -> one send per connection at the end of the event loop iteration -> peer_accept.c
  *          and peer_arrive.c on the other node. A message to this node itself is queued in a frame too, until the next iteration.
- * TIMER    While a core has peers, one timer ticks every PEER_BEAT_US. Silence is measured in ticks, not by the clock, so that a process
- *          that was suspended reads its pending input before it declares other nodes dead.
+ * TIMER    One timer ticks every PEER_BEAT_US, or every PEER_PROBE_US while all connections of the core are idle. Silence is measured
+ *          in ticks, not by the clock, so that a process that was suspended reads its pending input before it declares other nodes dead.
  * ERRORS   A message that cannot be sent is dropped, and the caller gets an error.
- * LIMITS   See peers.h and peers_internal.h. Memory limits derive from broker/config/memory_shares.h.
+ * LIMITS   See peers.h and peers_internal.h. Frames and connections are charged to MEMORY_REPLICATION.
  */
 #include "broker/peers/peers.h"
 
@@ -20,8 +20,8 @@
 #include <stdio.h>
 
 enum {
-    BULK_MEMORY_PART = 16, /* one node's bulk queue gets 1/16 of the request memory */
-    LOAD_MEMORY_PART = 8,  /* received frames get 1/8 of the request memory */
+    BULK_MEMORY_PART = 128, /* one bulk queue may take 1/128 of the node's memory */
+    LOAD_MEMORY_PART = 64,  /* the frames that one core has received may take 1/64 */
     BULK_BYTES_MIN = 256 << 10,
     BULK_BYTES_MAX = 8 << 20,
 };
@@ -61,33 +61,51 @@ bool peer_log_limit_allows(struct peer_log_limit *t, uint64_t now_us, const char
 static void tick(struct timer *t)
 {
     struct peers *p = CONTAINER_OF(t, struct peers, tick);
+    struct core *c = p->core;
+    bool is_probe = c->now_us >= p->probe_us, is_busy = false;
 
+    p->is_ticking = false;
+    p->image_us = c->image_us;
+    p->probe_us = is_probe ? c->now_us + PEER_PROBE_US : p->probe_us;
     list_for_each (&p->nodes, link) {
-        peer_node_tick(CONTAINER_OF(link, struct peer_node, link));
+        is_busy = peer_node_tick(CONTAINER_OF(link, struct peer_node, link), is_probe) || is_busy;
     }
     list_for_each (&p->inbound, link) {
-        peer_inbound_tick(CONTAINER_OF(link, struct peer_inbound, here_link));
+        is_busy = peer_inbound_tick(CONTAINER_OF(link, struct peer_inbound, here_link)) || is_busy;
     }
-    peer_offers_tick(p);
-    peers_wake(p);
+    is_busy = peer_offers_tick(p) || is_busy;
+    if (list_empty(&p->nodes) && list_empty(&p->inbound) && !is_busy) {
+        return;
+    }
+    if (c->index == 0) {
+        peer_monitor_tick(p);
+    }
+    if (is_busy || c->index == 0) {
+        peers_wake(p);
+    } else if (!p->is_ticking) {
+        core_timer(c, t, p->probe_us - c->now_us);
+    }
 }
 
 void peers_wake(struct peers *p)
 {
-    if (!timer_pending(&p->tick) && (!list_empty(&p->nodes) || !list_empty(&p->inbound))) {
+    if (!p->is_ticking) {
+        p->is_ticking = true;
+        timer_wheel_cancel(&p->core->timers, &p->tick);
         core_timer(p->core, &p->tick, PEER_BEAT_US);
     }
 }
 
 static void bounds_set(struct peers *p)
 {
-    struct memory_shares shares = memory_shares_beside(p->core->node, 0);
-    size_t frame = MIN(shares.frame_bytes, (size_t)FRAME_BYTES_MAX);
-    size_t bulk = shares.request_bytes / BULK_MEMORY_PART;
+    const struct node *n = p->core->node;
+    size_t frame = MIN(memory_shares_beside(n, 0).frame_bytes, (size_t)FRAME_BYTES_MAX);
+    size_t bulk = n->memory.total_bytes / BULK_MEMORY_PART;
 
     p->frame_bytes_max = frame + PEER_CONTROL_FRAME_BYTES_MAX;
     p->bulk_bytes_max = MIN(MAX(bulk, (size_t)BULK_BYTES_MIN), (size_t)BULK_BYTES_MAX);
-    p->load_bytes_max = shares.request_bytes / LOAD_MEMORY_PART;
+    p->load_bytes_max = n->memory.total_bytes / LOAD_MEMORY_PART;
+    p->inbound_count_max = PEER_INBOUND_COUNT_MAX;
 }
 
 static struct peers *peers_new(struct core *c)
@@ -103,7 +121,8 @@ static struct peers *peers_new(struct core *c)
         bounds_set(p);
         p->self = (struct peer_output){.channel = PEER_BULK,
                                        .bytes_max = p->bulk_bytes_max,
-                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY};
+                                       .frame_capacity = PEER_CONTROL_FRAME_CAPACITY,
+                                       .memory = peers_memory(c)};
     }
     return p;
 }
@@ -133,6 +152,9 @@ struct peer_hello peers_hello(const struct peers *p)
     const struct peer_guard *guard = p->core->node->peer_guard;
     struct peer_hello h = p->hello;
 
+    if (h.feature_level >= FEATURE_LEVEL_5) {
+        h.flags |= PEER_RICH_BEATS;
+    }
     if (guard != NULL) {
         h.flags |= PEER_HAS_VERSION;
         h.metadata_version = guard->metadata_version(p->core);
@@ -248,6 +270,7 @@ static enum err add_node(struct peers *p, int32_t id, const struct env_endpoint 
     if (*out == NULL) {
         return fail(ERR_NOMEM, "out of memory for node %d", id);
     }
+    memory_charge(peers_memory(p->core), sizeof(**out));
     peer_node_init(p, *out, id, at);
     list_add_last(&p->nodes, &(*out)->link);
     return OK;
@@ -286,7 +309,6 @@ enum err peers_know(struct core *c, int32_t node, const struct env_endpoint *at)
         n->resolved = (struct env_address){0};
         peer_node_end(n, "its address has changed");
     }
-    peers_wake(p);
     (void)peer_line_want(&n->lines[PEER_CONTROL]); /* on failure the timer retries */
     return OK;
 }
@@ -361,6 +383,21 @@ uint64_t peers_lost_us(const struct core *c)
     return c->peers == NULL ? 0 : c->peers->lost_us;
 }
 
+size_t peers_descriptors(const struct core *zero)
+{
+    if (zero->peers == NULL) {
+        return 0;
+    }
+    size_t own = (size_t)node_core_count(zero->node), dialers = 2 * own;
+
+    list_for_each (&zero->peers->nodes, link) {
+        const struct peer_node *n = CONTAINER_OF(link, struct peer_node, link);
+
+        dialers += n->id < 0 ? 1 : own + (n->core_count > 0 ? n->core_count : own);
+    }
+    return dialers * PEER_CHANNELS;
+}
+
 /* ---- messages ---- */
 
 enum err peers_send(struct core *c, enum peer_channel channel, const struct peer_message *m)
@@ -405,7 +442,8 @@ static void deliver_to_self(struct peers *p)
         struct peer_out_frame *s = peer_output_take(&p->self);
         struct bytes items = {s->at + PEER_FRAME_HEAD_BYTES, s->len - PEER_FRAME_HEAD_BYTES};
         struct peer_arrival a = {.home = c->index, .from = c->node->broker_id, .items = items};
-        bool good = peer_arrive(c, &a, NULL);
+        uint64_t used_cores = 0;
+        bool good = peer_arrive(c, &a, NULL, &used_cores);
         ASSERT(good);
         peer_out_frame_free(s);
     }
@@ -447,6 +485,9 @@ void peers_turn(struct core *c)
     }
     for (int i = 0; i < PEER_NODE_COUNT_MAX && report_one_change(p); i++) {
     }
+    if (p->image_us != c->image_us) {
+        peers_wake(p); /* the tick checks the connections against the new metadata */
+    }
     deliver_to_self(p);
     for (size_t left = p->buffered.len; left > 0 && !list_empty(&p->buffered); left--) {
         peer_link_receive_buffered(
@@ -471,6 +512,7 @@ bool peers_turn_end(struct core *c)
         struct peer_node *n = CONTAINER_OF(gone, struct peer_node, link);
         if (!n->naming.busy) {
             list_remove(&p->gone, gone);
+            memory_release(peers_memory(c), sizeof(*n));
             mem_free(n);
         }
     }
@@ -515,6 +557,7 @@ void peers_free(struct core *c)
     peer_calls_free(p);
     peer_inbound_free_all(p);
     peer_offers_free(p);
+    mem_free(p->pings);
     mem_free(p->scratch);
     mem_free(p);
     c->peers = NULL;

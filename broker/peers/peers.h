@@ -10,14 +10,16 @@
  *           channel is opened on demand and carries large ones. There is no ordering between the channels.
  * DELIVERY  Messages arrive unchanged and at most once, and in order within a channel for as long as its connection lasts. They are
  *           lost when the connection breaks or the channel is full; Raft resends them.
- * LIVENESS  A core sends heartbeats to every node it knows. That node echoes one only after each of its cores that may share a partition
- *           with the sender has run. So a node with a hung core appears dead to the cores that depend on that core.
+ * LIVENESS  Core 0 sends heartbeats to every node it knows. Other cores send them on the connections that they are using, and on all
+ *           connections to a node that core 0 has doubts about. A node withholds its echoes on a connection that has carried messages
+ *           for a core that now hangs. So the node appears dead to the cores that depend on that core.
  * UPGRADES  During a rolling upgrade two versions talk to each other (tests/clients/upgrade_test.py). The rules:
  *           - A message of an unknown kind is dropped, and a request fails with ERR_UNSUPPORTED. The sender must cope with that.
  *           - New fields go at the end. A reader ignores trailing bytes, and gives a missing field the value that means the old
  *             behavior. A format that cannot grow, such as a fixed-size row, needs a new kind.
  *           - Anything that an older node would misread is sent only once all nodes support it: image_allows() in
  *             broker/image/image.h. From then on peers_require_level() keeps older nodes out.
+ *           - What concerns only one connection is agreed in the hello, as PEER_RICH_BEATS is.
  *           - PEER_VERSION changes only with the frame format, and the previous version must stay supported.
  * CORES     All state is per core. Call every function on the core that is passed to it.
  */
@@ -63,8 +65,7 @@ enum {
     PEER_CONTROL_MESSAGE_BYTES_MAX = 60000,
 
     PEER_CALL_COUNT_MAX = 1024, /* pending calls per core */
-    PEER_SOCKETS =
-        32, /* sockets reserved per core: two channels in each direction for eight nodes */
+    PEER_SOCKETS = 32, /* descriptors that each core reserves at startup; see peers_descriptors() */
 
     /* A placeholder node id for peers_know(). This node leaves its cluster id out of the hello that it sends to that address, so a node
      * of any cluster responds. */
@@ -157,6 +158,9 @@ bool peers_is_alive(const struct core *c, int32_t node);
 /* The last time (core->now_us) at which this core saw a node die, or 0. */
 uint64_t peers_lost_us(const struct core *c);
 
+/* How many descriptors all cores need for the nodes that core 0 knows, and for one more that may join. */
+size_t peers_descriptors(const struct core *zero);
+
 /* ---- messages ---- */
 
 /* Copies the message into the channel's queue, which is sent at the end of the event loop iteration. A message to this node itself is
@@ -166,13 +170,14 @@ enum err peers_send(struct core *c, enum peer_channel channel, const struct peer
 
 /* How much a core may send to a node. */
 struct peer_capacity {
-    size_t window_bytes; /* this core's share of that node's peers_backlog_bytes_max() */
+    size_t window_bytes; /* records that may be in flight */
     bool is_congested;   /* a send queue is long: records must wait, or they delay heartbeats */
 };
 /* Fills `out` with how much this core may send to the node. Returns false if the node is not alive. */
 bool peers_capacity(const struct core *c, int32_t node, struct peer_capacity *out);
-/* The memory that this core may use for received records that it cannot store yet. Other nodes derive it from the hello. */
-size_t peers_backlog_bytes_max(const struct core *c);
+/* Call in each event loop iteration while records are in flight to the node. The window then grows as far as the node has memory for.
+ * `has_more` is true if further records wait for room in the window. Returns true if it has queued a request for more. */
+bool peers_window_used(struct core *c, int32_t node, size_t in_flight_bytes, bool has_more);
 
 struct peer_request;
 

@@ -2,6 +2,8 @@
  *
  *     peers.c        known nodes, sending, event loop hooks
  *     peer_dial.c    outbound connections: one per node and channel
+ *     peer_monitor.c core 0 watches the other nodes and this node's cores, so that idle cores can sleep
+ *     peer_capacity.c  the windows for records
  *     peer_name.c    host name lookups
  *     peer_accept.c  inbound connections, from the listener to their core
  *     peer_offer.c   connections that this node opens on behalf of another; peer_catch_up.c: to get missing metadata
@@ -28,9 +30,13 @@ enum {
     PEER_BULK_SILENT_BEATS =
         100, /* silence timeout on the bulk channel; long because a disk may be slow */
     PEER_INBOUND_SILENT_BEATS = 50, /* silence timeout of inbound connections */
-    PEER_BULK_IDLE_BEATS = 600, /* a bulk connection without messages is closed after this time */
-    PEER_WAIT_BEATS_MAX = 10,   /* the longest reconnect backoff */
-    PEER_INBOUND_COUNT_MAX = 4096, /* inbound connections from other nodes */
+    PEER_BULK_IDLE_US =
+        60 * 1000 * 1000, /* a bulk connection without messages is closed after this time */
+    PEER_PROBE_US = 10 * 1000 * 1000, /* heartbeat interval of an idle connection */
+    PEER_DOUBT_BEATS = 2,             /* silence after which core 0 no longer vouches for a node */
+    PEER_WAIT_BEATS_MAX = 10,         /* the longest reconnect backoff */
+    /* The largest cluster's inbound connections. A node that joins gets them before it knows the cluster's size. */
+    PEER_INBOUND_COUNT_MAX = PEER_NODE_COUNT_MAX * CORE_COUNT_MAX * PEER_CHANNELS,
     PEER_REASON_BYTES = 200,
     PEER_LOG_REPEAT_US = 60 * 1000 * 1000,
 };
@@ -46,10 +52,13 @@ struct peer_line {
     struct peer_link link;
     struct peer_node *node;
     bool wanted;
-    bool is_offered; /* the other node has opened the connection: peer_offer.c */
-    int wait;        /* ticks until the next attempt */
-    int failures;    /* failed attempts since it was last open */
-    int idle;        /* ticks without a message */
+    bool is_offered;      /* the other node has opened the connection: peer_offer.c */
+    int wait;             /* ticks until the next attempt */
+    int failures;         /* failed attempts since it was last open */
+    uint64_t used_us;     /* when the last message was queued */
+    uint64_t incarnation; /* of the process at the other end */
+    uint32_t beat, echo;  /* the numbers of the last heartbeat sent and the last echo received */
+    bool needs_beat;      /* the next tick sends a heartbeat, usually because messages were sent */
     struct peer_log_limit log_limit;
 };
 
@@ -71,6 +80,20 @@ struct peer_rival {
     bool is_new;
 };
 
+/* This core's addition to its base window at one node; see peer_capacity.c. */
+struct peer_extra {
+    uint32_t granted_bytes, wanted_bytes;
+    uint64_t wanted_until_us;
+    uint32_t demand_bytes, used_bytes; /* the highest values since the last heartbeat */
+};
+
+/* The processes of other nodes that core 0 vouches for; see peer_monitor.c. */
+struct peer_vouched {
+    size_t count;
+    uint64_t incarnations[PEER_NODE_COUNT_MAX];
+    int32_t nodes[PEER_NODE_COUNT_MAX];
+};
+
 struct peer_node {
     struct list_link link; /* in peers->nodes or peers->gone */
     struct peers *peers;
@@ -87,6 +110,8 @@ struct peer_node {
     bool takes_catch_up;  /* its last hello allowed catch-up offers; only on core 0 */
     int refusals;         /* failed attempts to open the control connection */
     bool alive, alive_reported; /* current liveness, and the value last reported to the handlers */
+    bool has_stuck_core;        /* according to its last echo */
+    struct peer_extra extra;
     struct peer_naming naming;
     struct env_address
         resolved; /* the last address found for its host name; empty before the first lookup */
@@ -106,7 +131,7 @@ struct peer_inbound {
     int home;
     uint64_t id;
     int32_t node;
-    uint16_t core, core_count; /* the dialing core's index, and its node's core count */
+    uint16_t core; /* the dialing core's index */
     enum peer_channel channel;
     int64_t metadata_version; /* from the hello */
     bool catches_up;          /* a catch-up offer (peer_catch_up.h), made or received */
@@ -115,7 +140,13 @@ struct peer_inbound {
     bool joining;        /* the other node is in no cluster yet, and may send only requests */
     bool by_address;     /* the other node dialed an address without knowing this node's id */
     struct message beat; /* carries a heartbeat through the cores before it is echoed */
-    int beat_at;
+    uint64_t beat_cores; /* a bit for each core that `beat` must still visit */
+    uint64_t
+        used_cores; /* a bit for each core whose partitions got messages from this connection */
+    struct peer_beat echo; /* the content of the next echo */
+    uint64_t heard_us;     /* the last tick that saw input */
+    size_t held_bytes;     /* its part of node->peer_granted_bytes */
+    bool has_echoed;
     bool beating, leaving;
     bool lacks_identities;    /* see peer_identity_is_lacking() */
     uint8_t flags;            /* from the hello */
@@ -136,6 +167,14 @@ struct peers {
     struct list nodes, gone;
     struct list offers;
     struct timer tick;
+    bool is_ticking;   /* `tick` is due within PEER_BEAT_US; otherwise at probe_us, or never */
+    uint64_t probe_us; /* when the idle connections send their next heartbeats */
+    uint64_t image_us; /* core->image_us at the last tick */
+    struct peer_vouched vouched;
+    struct peer_ping *pings; /* core 0: one for each core; NULL until needed */
+    int last_pinged;         /* core 0: the core whose turn it was to be pinged even if it sleeps */
+    bool has_stuck_core;     /* core 0 */
+    size_t inbound_count_max;
     uint64_t lost_us;        /* when a node last died; 0: never */
     size_t frame_bytes_max;  /* the largest frame content on PEER_BULK */
     size_t bulk_bytes_max;   /* limit of one node's bulk output queue */
@@ -158,13 +197,18 @@ struct peers {
     struct list requests; /* received requests whose response has not been sent yet */
 };
 
+static inline struct memory_account *peers_memory(struct core *c)
+{
+    return &c->memory[MEMORY_REPLICATION];
+}
+
 /* peers.c */
 struct peer_node *peers_find(const struct peers *p, int32_t node);
 /* Returns the message's destination: the node, or its `data` entry for messages with records. NULL if the node is unknown. */
 struct peer_node *peers_route(const struct peers *p, const struct peer_message *m);
 /* Returns this node's current hello. */
 struct peer_hello peers_hello(const struct peers *p);
-/* Starts the heartbeat timer if the core has any known node or inbound connection. */
+/* Makes the core tick within PEER_BEAT_US. It keeps ticking while any of the *_tick() functions below returns true. */
 void peers_wake(struct peers *p);
 /* Calls peers->refused. `dialled` is as in struct peer_refusal. */
 void peers_report_refusal(const struct peers *p, const struct peer_hello *theirs,
@@ -172,12 +216,31 @@ void peers_report_refusal(const struct peers *p, const struct peer_hello *theirs
 /* True if the caller should log `why`: it differs from the last reason, or PEER_LOG_REPEAT_US have passed. */
 bool peer_log_limit_allows(struct peer_log_limit *t, uint64_t now_us, const char *why);
 
+/* peer_monitor.c */
+/* On core 0, after the connections have ticked. */
+void peer_monitor_tick(struct peers *p);
+/* Call when core 0 may have stopped vouching for a node. Does nothing on other cores. */
+void peer_monitor_review(struct peers *p);
+/* True if core 0 vouches for this process, or for any process of this node. */
+bool peer_is_vouched(const struct peers *p, uint64_t incarnation);
+bool peer_node_is_vouched(const struct peers *p, int32_t node);
+
+/* peer_capacity.c */
+/* Fills in the request of a heartbeat on the control channel. */
+void peer_extra_request(struct peer_node *n, struct peer_beat *b);
+/* Decides the request, and puts the grant into g->echo. A zeroed request returns all that the connection holds. */
+void peer_extra_grant(struct peer_inbound *g, const struct peer_beat *request);
+
 /* peer_dial.c */
 void peer_node_init(struct peers *p, struct peer_node *n, int32_t id,
                     const struct env_endpoint *at);
 /* Connects now if necessary. Returns ERR_CLOSED during the reconnect backoff. */
 enum err peer_line_want(struct peer_line *line);
-void peer_node_tick(struct peer_node *n);
+/* Sends a heartbeat now. The connection must be open. */
+void peer_line_beat(struct peer_line *line);
+/* True if echoes take so long that only a steady stream of them keeps the connection from timing out. */
+bool peer_line_lags(const struct peer_line *line);
+bool peer_node_tick(struct peer_node *n, bool is_probe);
 void peer_node_end(struct peer_node *n, const char *why);
 /* Cancels the reconnect backoff for `n`. Call it when that node has connected to this node, which shows that it is up. */
 void peer_node_seen(struct peer_node *n);
@@ -197,7 +260,7 @@ void peer_names_free(struct peers *p);
 
 /* peer_offer.c */
 void peer_offers_make(const struct peer_node *n);
-void peer_offers_tick(struct peers *p);
+bool peer_offers_tick(struct peers *p);
 /* The node id that the offer was made to. */
 int32_t peer_offer_node(const struct peer_offer *o);
 /* Called when the inbound connection that resulted from this offer has closed. */
@@ -211,14 +274,16 @@ bool peer_awaits_offer(const struct peer_node *n);
 /* Takes over the transport and waits for the hello. Returns NULL if out of memory. */
 struct peer_inbound *peer_inbound_new(struct core *c, const struct transport *t,
                                       const struct caller *caller);
-void peer_inbound_tick(struct peer_inbound *g);
+bool peer_inbound_tick(struct peer_inbound *g);
 void peer_inbound_send_moving(struct peers *p);
 void peer_inbound_close_all(struct peers *p);
 void peer_inbound_free_all(struct peers *p);
 struct peer_inbound *peer_inbound_find(const struct peers *p, uint64_t id);
 
-/* peer_arrive.c. Delivers the items to their cores. `load` is as in peer_link_user.messages. Returns false if they are malformed. */
-bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load);
+/* peer_arrive.c. Delivers the items to their cores. `load` is as in peer_link_user.messages. Sets a bit in *used_cores for each
+ * core that gets a message for a partition. Returns false if the items are malformed. */
+bool peer_arrive(struct core *c, const struct peer_arrival *a, struct peer_load *load,
+                 uint64_t *used_cores);
 void peer_loads_free(struct peers *p);
 
 /* peer_call.c */

@@ -15,6 +15,5 @@ struct core_raft {
     struct list gone;             /* groups that were closed during shutdown */
     struct list throttled;        /* reads for new replicas that wait for the throttle */
     struct raft_windows *windows; /* raft_group_window.c */
-    size_t backlog_bytes;         /* raft_group_backlog.c */
     struct list room_queue;       /* room_queue.h */
 };

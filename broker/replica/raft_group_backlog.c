@@ -5,8 +5,8 @@
  * ORDER    A backlog holds consecutive appends of the current leader, and is dropped when the leader or the term changes.
  * BEATS    An append that is beyond the end of the log and cannot join the backlog is processed as a heartbeat. So the follower
  *          does not campaign, and its leader hears from it, however long the disk takes.
- * LIMITS   peers_backlog_bytes_max() per core, exceeded by at most one append. Leaders stay within that, except those of older
- *          versions. Beyond it an append is refused as busy. The metadata log may use twice the limit, so that it never starves.
+ * LIMITS   Backlogs are charged to the node's MEMORY_REPLICATION. Beyond its limit an append is refused as busy, which the windows
+ *          make rare. The metadata log may always keep one append, so that it never starves.
  */
 #include "base/mem.h"
 #include "broker/replica/raft_group_internal.h"
@@ -29,7 +29,7 @@ static struct waiting_append *waiting_of(struct list_link *link)
 
 static void waiting_free(struct core *c, struct waiting_append *a)
 {
-    c->raft.backlog_bytes -= sizeof(*a) + a->len;
+    memory_release(&c->memory[MEMORY_REPLICATION], sizeof(*a) + a->len);
     mem_free(a);
 }
 
@@ -79,16 +79,22 @@ static void room_found(struct room_waiter *w)
 static bool backlog_add(struct raft_group *g, const struct raft_message *m,
                         const struct raft_wire_note *note, struct bytes entries)
 {
-    size_t bytes_max = peers_backlog_bytes_max(g->core) * (g->config.persists_commit ? 2 : 1);
-    struct waiting_append *a =
-        g->core->raft.backlog_bytes < bytes_max ? mem_alloc(sizeof(*a) + entries.len) : NULL;
+    struct memory_account *memory = &g->core->memory[MEMORY_REPLICATION];
+    size_t bytes = sizeof(struct waiting_append) + entries.len;
 
+    if (g->config.persists_commit && list_empty(&g->backlog)) {
+        memory_charge(memory, bytes);
+    } else if (!memory_try_charge(memory, bytes)) {
+        memory->refusals++;
+        return false;
+    }
+    struct waiting_append *a = mem_alloc(bytes);
     if (a == NULL) {
+        memory_release(memory, bytes);
         return false;
     }
     *a = (struct waiting_append){.message = *m, .note = *note, .len = entries.len};
     memcpy(a->entries, entries.at, entries.len);
-    g->core->raft.backlog_bytes += sizeof(*a) + a->len;
     list_add_last(&g->backlog, &a->link);
     await_room(g);
     if (g->is_quiesced) {

@@ -27,7 +27,7 @@ enum {
     ELECTION_MS =
         450, /* a partitioned leader steps down within twice this time: less than a second */
     BEAT_MS = 100,
-    WINDOW_BYTES = 2 << 20,
+    WINDOW_BYTES = 4 << 20, /* 100 MB/s with 40 ms for the round trip and the follower's sync */
     FIRST_TERM = 1,
     CAMPAIGN_RETRY_MS = 5, /* doubles with each retry */
     LIVES_BITS =
@@ -35,11 +35,12 @@ enum {
     LOG_EVERY_US = 60 * 1000 * 1000,
 };
 
-#define OPTIONS(at_once)                                                           \
-    {                                                                              \
-        .election_ms = ELECTION_MS, .beat_ms = BEAT_MS,                            \
-        .append_bytes_max = RAFT_GROUP_APPEND_BYTES, .window_bytes = WINDOW_BYTES, \
-        .window_messages = RAFT_GROUP_WINDOW_MESSAGES, .commit_at_once = (at_once) \
+#define OPTIONS(at_once)                                                                      \
+    {                                                                                         \
+        .election_ms = ELECTION_MS, .beat_ms = BEAT_MS,                                       \
+        .append_bytes_max = RAFT_GROUP_APPEND_BYTES, .window_bytes = WINDOW_BYTES,            \
+        .window_messages = RAFT_GROUP_WINDOW_MESSAGES,                                        \
+        .window_bytes_per_message = RAFT_GROUP_BYTES_PER_MESSAGE, .commit_at_once = (at_once) \
     }
 
 /* Returns the Raft options for this group. Sending each new commit index at once would double the messages of a lightly loaded

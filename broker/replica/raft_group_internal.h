@@ -20,7 +20,8 @@ enum {
         64, /* messages that wait for an fsync; beyond this the oldest is dropped */
     RAFT_GROUP_CONFIGURATIONS = 4, /* most internal entries in one append message */
     RAFT_GROUP_APPEND_BYTES = 1 << 20,
-    RAFT_GROUP_WINDOW_MESSAGES = 64,        /* most appends in flight to one follower */
+    RAFT_GROUP_WINDOW_MESSAGES = 64,        /* most small appends in flight to one follower */
+    RAFT_GROUP_BYTES_PER_MESSAGE = 8 << 10, /* raft_options.window_bytes_per_message */
     RAFT_GROUP_BULK_BYTES = 32 << 10,       /* an append of this size uses the bulk channel */
     RAFT_GROUP_APPEND_OVERHEAD_BYTES = 256, /* memory of a waiting append besides its entries */
     RAFT_GROUP_SNAPSHOT_BYTES_MAX = 64 << 20,
@@ -290,7 +291,7 @@ void raft_group_backlog_drop(struct raft_group *g);
 /* raft_group_window.c */
 /* Allocates core->raft.windows if it is NULL. Can fail with ERR_NOMEM. */
 enum err raft_windows_open(struct core *c);
-/* Starts the waiting reads that now fit into their node's window. Returns true if it started any. */
+/* Starts the waiting reads that now fit into their node's window. Returns true if there is something new to send. */
 bool raft_windows_turn_end(struct core *c);
 /* Charges the bytes that the group has in flight to the windows of its followers' nodes. Call whenever they may have changed. */
 void raft_group_window_update(struct raft_group *g);

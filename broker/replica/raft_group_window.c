@@ -2,8 +2,8 @@
  *
  * WHY      Raft's window is per group, so hundreds of groups can send far more than a follower can store or a connection can
  *          queue. What is dropped then must be sent again.
- * HOW      The unanswered appends of all groups are charged to one window per node. Its size is this core's share of the backlog
- *          that the node can keep (raft_group_backlog.c). While it is full, entries are treated as if they were only on disk,
+ * HOW      The unanswered appends of all groups are charged to one window per node. The node grants its size, because it may
+ *          have to keep that much (raft_group_backlog.c). While it is full, entries are treated as if they were only on disk,
  *          and their reads wait in arrival order. The entries stay in the log, so waiting costs no memory.
  * CHARGES  They are recomputed from the Raft core's counters, so a lost message needs no handling here. A replica that does not
  *          respond is not charged: it must not block the other groups, and Raft's own window limits it.
@@ -92,7 +92,9 @@ void raft_group_window_update(struct raft_group *g)
     for (uint32_t i = 0; g->charge_count < COUNT_OF(g->charges) && raft_peer_get(g->raft, i, &p);
          i++) {
         if (p.in_flight_bytes > 0 && raft_group_now_ms(g) - p.heard_at_ms < SILENT_MS) {
-            size_t messages = MIN(p.in_flight, (uint32_t)RAFT_GROUP_WINDOW_MESSAGES);
+            size_t messages =
+                MIN((uint64_t)p.in_flight,
+                    RAFT_GROUP_WINDOW_MESSAGES + p.in_flight_bytes / RAFT_GROUP_BYTES_PER_MESSAGE);
 
             charge(&g->charges[g->charge_count++], window_of(g, p.replica_id),
                    p.in_flight_bytes + messages * RAFT_GROUP_APPEND_OVERHEAD_BYTES);
@@ -237,6 +239,10 @@ bool raft_windows_turn_end(struct core *c)
 
         for (size_t left = w->waiting.len; left > 0 && start_oldest(c, w); left--) {
             has_started = true;
+        }
+        if (w->charged >= RAFT_GROUP_BULK_BYTES || !list_empty(&w->waiting)) {
+            has_started =
+                peers_window_used(c, w->node, w->charged, !list_empty(&w->waiting)) || has_started;
         }
     }
     return has_started;

@@ -46,7 +46,7 @@ SCENARIO(acks_all_waits_for_min_insync_replicas, SIM_FEW_SEEDS)
 {
     bool five = run->seed % 2 == 0; /* four of five, or three of three */
     int needed = five ? 4 : 3;
-    struct cluster_stage s = {.run = run, .count = five ? CLUSTER_BROKERS_MAX : BROKERS};
+    struct cluster_stage s = {.run = run, .count = five ? CLUSTER_VOTERS_MAX : BROKERS};
     struct script_client *c = script_client_begin(&s);
 
     script_create(c,

@@ -5,6 +5,7 @@
  */
 #include "tests/sim/cluster_stage.h"
 
+#include "broker/config/memory_shares.h"
 #include "broker/controller/reassignment.h"
 #include "broker/core/node.h"
 #include "broker/image/leaders.h"
@@ -22,6 +23,7 @@
 
 enum {
     PORT = 9092,
+    MEMORY_BYTES = 64 << 20,
     TROUBLE_FREE_US = 180 * 1000 * 1000,
     LEADERS_KNOWN_US = 10 * 1000 * 1000,
     STALL_US = 500 * 1000,
@@ -72,10 +74,11 @@ bool cluster_stage_up(struct cluster_stage *s, int broker)
         .env = sim_node_env(b->machine),
         .config = b->config,
         .data_dir = bytes_of(data_dir),
-        .core_count = (int)sim_random_range(s->random, 1, 3),
-        .memory_bytes = s->memory_bytes > 0 ? s->memory_bytes : 64 << 20,
+        .core_count = b->cores > 0 ? b->cores : (int)sim_random_range(s->random, 1, 3),
+        .memory_bytes = (s->memory_bytes > 0 ? s->memory_bytes : MEMORY_BYTES) +
+                        (uint64_t)MAX(b->cores - 1, 0) * MEMORY_CORE_BYTES,
         .voters = s->voters,
-        .voter_count = s->count,
+        .voter_count = MIN(s->count, (int)CLUSTER_VOTERS_MAX),
         .clustered = true,
         .object_backend = s->bucket == NULL ? NULL : bucket_backend(s->bucket),
     };
@@ -259,7 +262,8 @@ static void move_topic(struct metadata *m, struct move *move, const struct image
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
         int32_t brokers[CLUSTER_BROKERS_MAX];
         int first = (int)sim_random_below(s->random, (uint64_t)s->count);
-        int count = (int)sim_random_range(s->random, 1, (uint64_t)s->count);
+        int count =
+            (int)sim_random_range(s->random, 1, (uint64_t)MIN(s->count, (int)CLUSTER_VOTERS_MAX));
         struct bytes message;
 
         for (int j = 0; j < count; j++) {
@@ -508,11 +512,22 @@ static void clients_add(struct cluster_stage *s)
     readers_add(s);
 }
 
+struct node_voter *cluster_stage_voters(struct scenario_run *run, const char *host)
+{
+    struct node_voter *voters = ARENA_ARRAY(run->arena, struct node_voter, CLUSTER_BROKERS_MAX);
+
+    SCENARIO_CHECK(voters != NULL, "no memory");
+    (void)snprintf(voters[0].at.host, sizeof(voters[0].at.host), "%s", host);
+    voters[0].at.port = PORT;
+    return voters;
+}
+
 void cluster_stage_set(struct cluster_stage *s)
 {
     s->random = sim_random(s->run->sim);
     s->replicas = s->replicas == 0 ? s->count : s->replicas;
     s->promises = promises_new();
+    s->voters = cluster_stage_voters(s->run, "");
     for (int i = 0; i < s->count; i++) {
         s->voters[i].node = i;
         s->voters[i].at.port = PORT;

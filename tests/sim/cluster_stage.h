@@ -18,7 +18,8 @@
 #include "tests/sim/scenario.h"
 
 enum {
-    CLUSTER_BROKERS_MAX = 5,
+    CLUSTER_BROKERS_MAX = 12,
+    CLUSTER_VOTERS_MAX = 5, /* further brokers join the cluster that these have formed */
     CLUSTER_WRITERS = 3,
     CLUSTER_READERS = NODE_TOPIC_PARTITIONS,
     CLUSTER_VALUES_EACH = 150, /* values that each writer sends */
@@ -41,13 +42,14 @@ struct cluster_stage {
 
     struct sim_random *random;
     struct promises *promises;
-    struct node_voter voters[CLUSTER_BROKERS_MAX];
+    struct node_voter *voters; /* the addresses of all brokers; CLUSTER_BROKERS_MAX entries */
     struct cluster_broker {
         struct sim_node *machine;
         struct config *config;
         struct node *node; /* NULL: down */
-        int disks;         /* disks used so far */
-        int starts;        /* startups so far */
+        int cores;  /* at the next startup, with memory for each added; 0: 1 to 3, at random */
+        int disks;  /* disks used so far */
+        int starts; /* startups so far */
     } brokers[CLUSTER_BROKERS_MAX];
     struct sim_node *victims[CLUSTER_BROKERS_MAX]; /* the machines that a nemesis may fail */
     struct move
@@ -58,6 +60,8 @@ struct cluster_stage {
 };
 
 void cluster_stage_set(struct cluster_stage *s);
+/* Allocates `voters` for a stage that is set up by hand. The first has this address. */
+struct node_voter *cluster_stage_voters(struct scenario_run *run, const char *host);
 /* Changes a setting. The broker must be down or starting. */
 void cluster_stage_configure(struct cluster_stage *s, int broker, const char *key,
                              const char *value);

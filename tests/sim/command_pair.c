@@ -10,7 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { PORT = 9092, TRIES_MAX = 200, PAUSE_MS = 500, LINE_BYTES_MAX = 1024 };
+enum { TRIES_MAX = 200, PAUSE_MS = 500, LINE_BYTES_MAX = 1024 };
 
 static void start_source(struct command_pair *p, const char *const *settings)
 {
@@ -37,7 +37,7 @@ void pair_begin(struct command_pair *p, struct scenario_run *run, int target_cou
                 const char *const *settings)
 {
     *p = (struct command_pair){
-        .source = {.run = run, .count = 1, .voters[0].at = {.host = "10.0.9.1", .port = PORT}},
+        .source = {.run = run, .count = 1, .voters = cluster_stage_voters(run, "10.0.9.1")},
         .target = {.run = run, .count = target_count, .settings = settings}};
     p->target_client = script_client_begin(&p->target);
     start_source(p, settings);

@@ -21,7 +21,9 @@ enum {
     RECEIVED_PERCENT_MAX = 120,
 };
 
-static const char *const topics[BROKERS] = {"led-by-0", "led-by-1", "led-by-2"};
+static const char *const topics[CLUSTER_BROKERS_MAX] = {
+    "led-by-0", "led-by-1", "led-by-2", "led-by-3", "led-by-4",  "led-by-5",
+    "led-by-6", "led-by-7", "led-by-8", "led-by-9", "led-by-10", "led-by-11"};
 
 struct load {
     struct cluster_stage stage;
@@ -30,6 +32,7 @@ struct load {
     struct bytes batch;
     uint64_t bytes; /* acknowledged */
     uint64_t requests;
+    uint32_t leaders; /* a bit for each broker whose records the slow one copies */
     uint64_t elections_before;
 };
 
@@ -37,20 +40,23 @@ struct load {
 static struct {
     struct peer_handler handlers[PEER_KIND_MAX];
     void (*take)(struct core *on, const struct peer_message *m);
-    uint64_t bytes; /* of the entries that the slow broker has received */
+    uint64_t bytes;      /* of the entries that the slow broker has received */
+    size_t memory_bytes; /* the most that it has used for replication */
 } received;
 
 static void count_and_take(struct core *on, const struct peer_message *m)
 {
     received.bytes += m->body_count > 0 ? m->body[0].len : 0;
     received.take(on, m);
+    received.memory_bytes =
+        MAX(received.memory_bytes, memory_budget_used(&on->node->memory, MEMORY_REPLICATION));
 }
 
 static uint64_t elections(const struct load *l)
 {
     uint64_t count = 0;
 
-    for (int b = 0; b < BROKERS; b++) {
+    for (int b = 0; b < l->stage.count; b++) {
         struct node *n = l->stage.brokers[b].node;
 
         for (int i = 0; i < n->core_count; i++) {
@@ -92,7 +98,7 @@ static void count_from_now(struct load *l)
         }
     }
     n->peer_takers = received.handlers;
-    received.bytes = 0;
+    received.bytes = received.memory_bytes = 0;
     l->elections_before = elections(l);
 }
 
@@ -144,6 +150,7 @@ static void produce(struct load *l, int broker, int32_t first, int32_t count)
         SCENARIO_CHECK(error == KAFKA_NONE, "broker %d responds with error %d", broker, error);
     }
     l->bytes += broker == SLOW ? 0 : (uint64_t)count * l->batch.len;
+    l->leaders |= broker == SLOW ? 0 : 1U << broker;
     l->requests++;
 }
 
@@ -159,8 +166,8 @@ static void produce_all(struct load *l)
 
 static bool has_caught_up(const struct load *l)
 {
-    for (int b = 0; b < SLOW; b++) {
-        for (int32_t i = 0; i < l->partitions; i++) {
+    for (int b = 0; b < l->stage.count; b++) {
+        for (int32_t i = 0; (l->leaders >> b & 1) != 0 && i < l->partitions; i++) {
             const struct partition *copy = script_replica(l->client, SLOW, topics[b], i);
 
             if (copy == NULL || plog_durable_end(copy->log) <
@@ -243,4 +250,87 @@ SCENARIO(a_follower_that_was_down_receives_each_byte_once, SIM_FEW_SEEDS)
     count_from_now(&l);
     slow_down_disk(&l);
     load_end(&l);
+}
+
+/* ---- large clusters ---- */
+
+static bool is_caught_up(void *load)
+{
+    return has_caught_up(load);
+}
+
+SCENARIO(a_distant_follower_of_one_busy_partition_gets_100_mb_a_second, SIM_FEW_SEEDS)
+{
+    enum { ONE_WAY_US = 10 * 1000, BYTES_PER_US_MIN = 100, SOCKET_BYTES = 4 << 20 };
+    static const int cores[][BROKERS] = {{16, 1, 16}, {8, 1, 16}, {17, 1, 3}};
+    size_t shape = run->seed % COUNT_OF(cores);
+    struct load l = {.stage = {.run = run,
+                               .count = shape == 0 ? CLUSTER_BROKERS_MAX : BROKERS,
+                               .replicas = BROKERS},
+                     .partitions = 1,
+                     .batch = batch_of(run->arena, run->seed % 2 == 0 ? 500 * 1000 : 900 * 1000)};
+    struct cluster_broker *b = l.stage.brokers;
+    struct sim_profile profile = sim_profile_calm();
+
+    for (int i = 0; i < BROKERS; i++) {
+        b[i].cores = cores[shape][i];
+    }
+    l.stage.settings = (const char *const[]){"weir.stream.bytes", "1048576", NULL};
+    l.stage.memory_bytes = 256 << 20;
+    l.client = script_client_begin(&l.stage);
+    profile.buffer_bytes_min = profile.buffer_bytes_max = SOCKET_BYTES;
+    profile.sync_us_max = 5 * profile.sync_us_min; /* the producer waits for each batch */
+    sim_profile_set(run->sim, &profile);
+    script_client_free(l.client); /* only new connections get these buffers */
+    l.client = script_client_new(&l.stage, "10.0.5.2", NULL);
+    sim_net_reset(b[0].machine, b[1].machine);
+    sim_net_reset(b[0].machine, b[SLOW].machine);
+    sim_net_latency_set(b[0].machine, b[SLOW].machine, ONE_WAY_US, ONE_WAY_US);
+    sim_net_latency_set(b[SLOW].machine, b[0].machine, ONE_WAY_US, ONE_WAY_US);
+    sim_run_for(run->sim, 2 * US_PER_S);
+    script_create(l.client, &(struct script_topic){topics[0], 1, {0, 1, SLOW}, BROKERS, {NULL}});
+    sim_run_for(run->sim, US_PER_S);
+    count_from_now(&l);
+    uint64_t begun_us = sim_now(run->sim);
+
+    while (l.bytes < 2 * LOAD_BYTES) {
+        produce(&l, 0, 0, 1);
+    }
+    uint64_t produced_rate = l.bytes / (sim_now(run->sim) - begun_us);
+
+    SCENARIO_CHECK(sim_run_until(run->sim, is_caught_up, &l, CATCH_UP_US),
+                   "the follower does not catch up");
+    uint64_t rate = l.bytes / (sim_now(run->sim) - begun_us);
+
+    sim_note(run->sim, "the follower copies %" PRIu64 " MB/s", rate);
+    SCENARIO_CHECK(rate >= BYTES_PER_US_MIN, "%" PRIu64 " MB/s of %" PRIu64, rate, produced_rate);
+    load_end(&l);
+}
+
+SCENARIO(a_follower_of_many_busy_leaders_stays_within_its_memory, SIM_FEW_SEEDS)
+{
+    enum { NODES = 7, CORES = 8, MEMORY_BYTES = 64 << 20 };
+    struct load l = {.stage = {.run = run, .count = NODES, .replicas = BROKERS},
+                     .partitions = CORES,
+                     .batch = batch_of(run->arena, 100 * 1000)};
+
+    for (int b = 0; b < NODES; b++) {
+        l.stage.brokers[b].cores = b == SLOW ? 1 : CORES;
+    }
+    l.client = script_client_begin(&l.stage);
+    for (int b = 0; b < NODES; b += b + 1 == SLOW ? 2 : 1) {
+        script_create(l.client, &(struct script_topic){
+                                    topics[b], CORES, {b, b == 0 ? 1 : 0, SLOW}, BROKERS, {NULL}});
+    }
+    sim_run_for(run->sim, US_PER_S);
+    count_from_now(&l);
+    slow_down_disk(&l);
+    for (int b = 0; l.bytes < MEMORY_BYTES; b = (b + 1) % NODES) {
+        if (b != SLOW) {
+            produce(&l, b, 0, CORES);
+        }
+    }
+    load_end(&l);
+    SCENARIO_CHECK(received.memory_bytes <= MEMORY_BYTES / 4, "replication has used %zu bytes",
+                   received.memory_bytes);
 }

@@ -146,7 +146,7 @@ SCENARIO(a_controller_whose_disk_hangs_is_replaced, SIM_FEW_SEEDS)
 SCENARIO(a_partition_without_a_majority_has_no_leader, SIM_FEW_SEEDS)
 {
     struct cluster_stage s = {.run = run,
-                              .count = run->seed % 2 == 0 ? CLUSTER_BROKERS_MAX : REPLICAS};
+                              .count = run->seed % 2 == 0 ? CLUSTER_VOTERS_MAX : REPLICAS};
     struct script_client *c = script_client_begin(&s);
     int survivor = (int)(run->seed / 2 % REPLICAS);
     int lost[] = {(survivor + 1) % REPLICAS, (survivor + 2) % REPLICAS};

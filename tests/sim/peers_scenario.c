@@ -277,6 +277,7 @@ static void talk_start(struct scenario_run *run)
         talk->pattern[i] = (uint8_t)(i % PATTERN_SPAN);
     }
     for (int i = 0; i < NODES; i++) {
+        talk->stage.is_old = i == 0 && run->seed % 2 == 0;
         (void)stage_add(&talk->stage, 1 + (int)below(CORES_MAX));
     }
     stage_meet(&talk->stage);

@@ -18,7 +18,7 @@
 
 #include <stdio.h>
 
-enum { STAGE_NODE_MAX = 5, STAGE_PORT = 9092 };
+enum { STAGE_NODE_MAX = 60, STAGE_PORT = 9092 };
 
 struct peers_stage {
     struct sim *sim;
@@ -27,6 +27,8 @@ struct peers_stage {
     const char *cluster_id;      /* NULL: "stage" */
     uint64_t memory_bytes;       /* for nodes added from now on; 0: the minimum */
     const char *connections_max; /* for nodes added from now on; NULL: no limit */
+    uint64_t files_max;          /* for nodes started from now on; 0: no limit */
+    bool is_old;                 /* nodes added from now on lack PEER_RICH_BEATS */
     struct stage_node {
         struct sim_node *machine;
         struct config *config;
@@ -74,6 +76,7 @@ static inline bool stage_up(struct peers_stage *s, int node)
     struct node_options options = {.env = sim_node_env(n->machine),
                                    .config = n->config,
                                    .core_count = n->cores,
+                                   .files_max = s->files_max,
                                    .memory_bytes = n->memory_bytes};
 
     ASSERT(n->node == NULL);
@@ -140,6 +143,7 @@ static inline int stage_add(struct peers_stage *s, int cores)
     n->memory_bytes = s->memory_bytes;
     n->cluster = (struct peer_cluster){
         .cluster_id = bytes_of(s->cluster_id == NULL ? "stage" : s->cluster_id),
+        .feature_level = s->is_old ? FEATURE_LEVEL_4 : FEATURE_LEVEL_5,
         .directory_id = uuid_random((uint64_t)at + 1, 1)};
     stage_ok(config_new(&n->config));
     stage_ok(config_set(n->config, BYTES("listeners"), bytes_of(listeners), CONFIG_FROM_SET));

@@ -16,7 +16,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/sim_mem.h"
 
-enum { NODES_MAX = 8, TAKERS_MAX = 32, PARTS_MAX = 96, TERMS_KEPT = 64 };
+enum { NODES_MAX = 16, TAKERS_MAX = 32, PARTS_MAX = 96, TERMS_KEPT = 64 };
 
 /* The promises that one replica has sent. */
 struct speaker {

@@ -98,7 +98,7 @@ static void start_west(struct reversal_world *w, struct scenario_run *run)
     struct cluster_broker *b = &w->west.brokers[0];
 
     w->west = (struct cluster_stage){
-        .run = run, .count = 1, .voters[0].at = {.host = WEST_HOST, .port = 9092}};
+        .run = run, .count = 1, .voters = cluster_stage_voters(run, WEST_HOST)};
     b->machine = sim_node_add(run->sim, WEST_HOST);
     SCENARIO_CHECK(config_new(&b->config) == OK, "%s", err_crumb());
     cluster_stage_configure(&w->west, 0, "listeners", "PLAINTEXT://" WEST_HOST ":9092");

@@ -117,10 +117,12 @@ struct site *site_new(struct scenario_run *run, const struct site_options *optio
 {
     struct site *s = ARENA_NEW(run->arena, struct site);
 
-    *s = (struct site){
-        .options = *options,
-        .stage = {.run = run, .count = options->count, .random = sim_random(run->sim)},
-        .addresses = ""};
+    *s = (struct site){.options = *options,
+                       .stage = {.run = run,
+                                 .count = options->count,
+                                 .random = sim_random(run->sim),
+                                 .voters = cluster_stage_voters(run, "")},
+                       .addresses = ""};
     for (int i = 0; i < options->count; i++) {
         add_machine(s, i);
     }

@@ -242,7 +242,7 @@ static void split_repeatedly(struct moving *m)
 
 SCENARIO(a_reassignment_of_two_replicas_loses_nothing_in_splits, SIM_FEW_SEEDS)
 {
-    move_with_faults(run, CLUSTER_BROKERS_MAX, split_repeatedly);
+    move_with_faults(run, CLUSTER_VOTERS_MAX, split_repeatedly);
 }
 
 /* ---- a log that starts again below the term of the last grant ---- */

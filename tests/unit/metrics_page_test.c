@@ -191,6 +191,10 @@ TEST(a_page_has_no_zeros_for_coordinators_that_are_loading)
     CHECK_OK(node_stop(e.node));
     node_free(e.node);
     start_node(&e);
+    struct sim_profile slow_reads = *sim_profile_of(e.sim);
+    slow_reads.cache_miss_ppm = 1000 * 1000;
+    slow_reads.read_us_max = 5000;
+    sim_profile_set(e.sim, &slow_reads);
     for (int pages = 0, is_loaded = false; !is_loaded; pages++) {
         struct ask a;
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/clients/connection.h"
+#include "broker/peers/peers_internal.h"
 
 enum { A_WHILE_US = 20 * 1000, SECOND_US = 1000 * 1000, SEEN_MAX = 4096 };
 
@@ -294,10 +295,18 @@ TEST(a_node_with_a_hung_core_is_not_alive_for_those_that_need_that_core)
     (void)stage_add(&s, 4);
     stage_meet(&s);
     CHECK(sim_run_until(s.sim, stage_all_alive, &s, PEER_HEAL_US));
-    node_core(s.nodes[1].node, 3)->stopped = true; /* this core stops running */
+    struct peer_message m = {.node = 1, .kind = PEER_RAFT, .group = {{1}}};
+    struct core *c = stage_enter(&s, 0, 1);
+    while (core_of_partition(s.nodes[1].node, &m.group, m.partition) != 3) {
+        m.partition++;
+    }
+    CHECK_OK(peers_send(c, PEER_CONTROL, &m));
+    stage_leave(c);
+    node_core(s.nodes[1].node, 3)->stopped = true; /* this core stops running after the message */
+    sim_run_for(s.sim, 3 * PEER_BEAT_US); /* it looks asleep until it is its turn to be pinged */
     sim_run_for(s.sim, (PEER_SILENT_BEATS + 2) * PEER_BEAT_US);
     CHECK(stage_alive(&s, 0, 0, 1));
-    CHECK(!stage_alive(&s, 0, 1, 1)); /* this core's partitions map to cores 1 and 3 of that node */
+    CHECK(!stage_alive(&s, 0, 1, 1));
     sim_node_kill(s.nodes[1].machine);
     stage_down(&s, 1);
     stage_end(&s);
@@ -372,6 +381,81 @@ TEST(the_second_node_with_the_same_number_is_refused)
     stage_down(&s, 1);
     sim_run_for(s.sim, PEER_HEAL_US);
     CHECK(stage_alive(&s, 2, 0, 0));
+    stage_end(&s);
+}
+
+TEST(a_connection_beyond_the_limit_is_refused_in_words_that_both_sides_log)
+{
+    struct peers_stage s = stage_of(3, 1);
+
+    node_core(s.nodes[0].node, 0)->peers->inbound_count_max = 1;
+    log_keep();
+    stage_meet(&s);
+    sim_run_for(s.sim, PEER_HEAL_US);
+    CHECK(stage_alive(&s, 1, 0, 0) != stage_alive(&s, 2, 0, 0));
+    CHECK_EQ(times_logged("node 0 has reached its limit of 1 connections"), 2);
+    stage_end(&s);
+}
+
+TEST(a_node_accepts_both_channels_of_59_nodes_with_64_cores)
+{
+    struct peers_stage s = stage_of(1, CORE_COUNT_MAX);
+    struct sim_profile profile = *sim_profile_of(s.sim);
+
+    profile.buffer_bytes_min = profile.buffer_bytes_max = 1024;
+    sim_profile_set(s.sim, &profile);
+    sim_node_handles_max_set(s.nodes[0].machine, 20000);
+    for (int node = 1; node < STAGE_NODE_MAX; node++) {
+        stage_know(&s, stage_add(&s, CORE_COUNT_MAX), 0);
+        for (int i = 0; i < CORE_COUNT_MAX; i++) {
+            struct core *c = stage_enter(&s, node, i);
+            CHECK_OK(peers_send(c, PEER_BULK, &(struct peer_message){.kind = PEER_RAFT}));
+            stage_leave(c);
+        }
+        sim_run_for(s.sim, A_WHILE_US / 10);
+    }
+    sim_run_for(s.sim, A_WHILE_US);
+    CHECK_EQ(seen.count, (STAGE_NODE_MAX - 1) * CORE_COUNT_MAX);
+    CHECK_EQ(seen.come, seen.count);
+    for (int node = 0; node < STAGE_NODE_MAX; node++) {
+        sim_node_kill(s.nodes[node].machine);
+        stage_down(&s, node);
+    }
+    stage_end(&s);
+}
+
+TEST(clients_leave_the_descriptors_that_a_growing_cluster_needs)
+{
+    enum { FILES = 600 };
+    struct peers_stage s = stage_of(0, 0);
+    struct env_endpoint to = stage_address(0);
+    struct sim_node *client = sim_node_add(s.sim, "10.0.1.1");
+    int socket;
+
+    s.files_max = FILES;
+    (void)stage_add(&s, 1);
+    s.files_max = 0;
+    (void)stage_add(&s, CORE_COUNT_MAX);
+    log_keep();
+    stage_know_all(&s, 0);
+    sim_run_for(s.sim, SECOND_US);
+    struct core *zero = node_core(s.nodes[0].node, 0);
+    size_t all = zero->node->descriptors.connections;
+
+    for (size_t i = 0; i < all; i++) {
+        CHECK_OK(env_connect(sim_node_env(client), &to, &socket));
+        sim_run_for(s.sim, A_WHILE_US / 10);
+    }
+    sim_run_for(s.sim, 5 * CONNECTION_GREETING_US);
+    CHECK(peers_descriptors(zero) >= (1 + CORE_COUNT_MAX) * PEER_CHANNELS);
+    CHECK_EQ(zero->stats.connections_open, all - peers_descriptors(zero));
+    CHECK_EQ(times_logged("too few file descriptors"), 0);
+    stage_know(&s, 0, stage_add(&s, CORE_COUNT_MAX));
+    sim_run_for(s.sim, SECOND_US);
+    stage_know(&s, 2, 0);
+    sim_run_for(s.sim, SECOND_US);
+    CHECK_EQ(times_logged("too few file descriptors"), 1);
+    sim_node_kill(client);
     stage_end(&s);
 }
 

@@ -70,6 +70,23 @@ TEST(a_window_of_bytes_closes)
     CHECK_EQ(s->newest[2].sent_bytes, options.window_bytes);
 }
 
+TEST(large_messages_are_limited_only_by_the_window_of_bytes)
+{
+    struct single *s = ARENA_NEW(arena, struct single);
+    struct raft_options options = {.election_ms = 1000,
+                                   .beat_ms = 100,
+                                   .append_bytes_max = 64,
+                                   .window_bytes = 256,
+                                   .window_messages = 2,
+                                   .window_bytes_per_message = 64};
+    struct raft_configuration c = single_voters(3);
+
+    single_init(s, &(struct raft_start){.options = &options, .configuration = &c}, NULL, 0);
+    single_lead(s);
+    single_propose(s, 1000);
+    CHECK_EQ(peer(s, 0).sent, 1 + options.window_bytes);
+}
+
 /* 32 bits are not enough for the messages of a long term: their numbers wrap around. */
 TEST(a_term_has_any_number_of_messages)
 {

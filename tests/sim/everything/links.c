@@ -23,7 +23,6 @@
 #define SOURCE_HOST "10.0.9.1"
 
 enum {
-    PORT = 9092,
     PARTITIONS = 3, /* the last one is added later */
     OFFSETS_MAX = 512,
     LEVEL_TRIES = 20,
@@ -102,7 +101,7 @@ static void set_up(struct world *w, void *state)
         l->ending = FAILS_OVER;
     }
     l->source = (struct cluster_stage){
-        .run = w->run, .count = 1, .voters[0].at = {.host = SOURCE_HOST, .port = PORT}};
+        .run = w->run, .count = 1, .voters = cluster_stage_voters(w->run, SOURCE_HOST)};
     b->machine = sim_node_add(w->sim, SOURCE_HOST);
     SCENARIO_CHECK(config_new(&b->config) == OK, "%s", err_crumb());
     cluster_stage_configure(&l->source, 0, "listeners", "PLAINTEXT://" SOURCE_HOST ":9092");
