@@ -17,7 +17,7 @@
 
 struct node;
 
-enum { LEDGER_PRODUCERS_MAX = 6, LEDGER_SERVERS_MAX = 5 };
+enum { LEDGER_PRODUCERS_MAX = 6, LEDGER_SERVERS_MAX = 12 };
 
 struct ledger_stage_options {
     struct sim *sim;

@@ -1,6 +1,6 @@
 /* tests/sim/everything/logins.c: clients and nodes log in with SASL, and the authorizer is on.
  *
- * Clients use PLAIN, because they reconnect often and SCRAM costs milliseconds. Each node has a user of its own, with PLAIN or
+ * Clients use PLAIN, because they reconnect often and SCRAM costs milliseconds. Each of the first four nodes has a user of its own, with PLAIN or
  * SCRAM. Nodes are super users, or get ClusterAction from an ACL once the cluster exists.
  */
 #include "tests/sim/everything/acls.h"
@@ -11,6 +11,8 @@
 #define USER(name)       " user_" name "=\"" KAFKA_LINK_PASSWORD "\""
 #define CREDENTIALS      " required username=\"node%d\" password=\"" KAFKA_LINK_PASSWORD "\""
 #define SCRAM_USER(name) "SCRAM-SHA-256=[name=" name ",password=" KAFKA_LINK_PASSWORD "]"
+
+enum { NODE_USERS = 4 }; /* further nodes share them */
 
 struct logins {
     bool uses_scram, uses_acls;
@@ -45,7 +47,7 @@ static void starting(struct world *w, void *state, int broker)
                    "org.apache.kafka.common.security.plain.PlainLoginModule" CREDENTIALS USER(
                        WORLD_ADMIN) USER(WORLD_APP) USER("owner") USER("eve") USER("node0")
                        USER("node1") USER("node2") USER("node3") ";",
-                   broker));
+                   broker % NODE_USERS));
     cluster_stage_configure(s, broker, "super.users",
                             l->is_formed && l->uses_acls
                                 ? "User:" WORLD_ADMIN
@@ -55,7 +57,7 @@ static void starting(struct world *w, void *state, int broker)
         cluster_stage_configure(
             s, broker, LISTENER "scram-sha-256.sasl.jaas.config",
             world_text(w, "org.apache.kafka.common.security.scram.ScramLoginModule" CREDENTIALS ";",
-                       broker));
+                       broker % NODE_USERS));
         cluster_stage_configure(s, broker, "weir.sasl.scram.initial.users",
                                 l->is_formed
                                     ? ""
@@ -71,7 +73,7 @@ static void set_up(struct world *w, void *state)
     acl_set(w, &(struct acl){WORLD_APP, ACL_ALLOW, ACL_ALL, ACL_TOPIC, "*"}, true);
     acl_set(w, &(struct acl){WORLD_APP, ACL_ALLOW, ACL_ALL, ACL_GROUP, "*"}, true);
     acl_set(w, &(struct acl){WORLD_APP, ACL_ALLOW, ACL_ALL, ACL_TRANSACTIONAL_ID, "*"}, true);
-    for (int i = 0; l->uses_acls && i < w->cluster.count; i++) {
+    for (int i = 0; l->uses_acls && i < MIN(w->cluster.count, (int)NODE_USERS); i++) {
         acl_set(w,
                 &(struct acl){world_text(w, "node%d", i), ACL_ALLOW, ACL_CLUSTER_ACTION,
                               ACL_CLUSTER, "kafka-cluster"},

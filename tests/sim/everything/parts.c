@@ -4,6 +4,7 @@
  */
 #include "tests/sim/everything/world.h"
 
+extern const struct part many_nodes_part, many_cores_part;
 extern const struct part settings_part, levels_part, logins_part, switches_part, stream_part,
     idle_part, compaction_part, retention_part, tiering_part, transactions_part, streams_part,
     queue_part, sqs_part, sns_part, access_part, quotas_part, telemetry_part, registry_part,
@@ -24,6 +25,10 @@ const struct part_row part_rows[] = {
     {.name = "cold_backlog",   .percent = 20,  .excludes = "level_0,clock_jumps",
      .favours = "queue,key_order,queue_topic,long_log,old_history,jobs=160,job_pause_ms=100,"
                 "log.roll.ms=1500,outages,derived_files,slow_history"},
+
+    /* Machines */
+    {.name = "many_nodes",     .percent = 10,  .part = &many_nodes_part},
+    {.name = "many_cores",     .percent = 25,  .part = &many_cores_part},
 
     /* Features */
     {.name = "four_nodes",     .percent = 20},

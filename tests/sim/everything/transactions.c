@@ -8,6 +8,8 @@
 
 enum { PAUSE_US_MAX = 200 * MS_US };
 
+static_assert((int)LEDGER_SERVERS_MAX >= (int)CLUSTER_BROKERS_MAX, "the ledger knows every broker");
+
 static void start(struct world *w, void *state)
 {
     struct ledger_stage *l = state;
