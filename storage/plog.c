@@ -251,30 +251,45 @@ static struct segment *first_segment(const struct plog *l)
     return first == NULL ? NULL : CONTAINER_OF(first, struct segment, link);
 }
 
-static struct segment *segment_before(const struct plog *l, const struct segment *g)
+enum segment_key { BY_OFFSET, BY_POSITION, BY_INDEX };
+
+static inline uint64_t key_of(const struct segment *g, enum segment_key by)
 {
-    return g->link.prev == &l->segments.head ? NULL
-                                             : CONTAINER_OF(g->link.prev, struct segment, link);
+    return by == BY_OFFSET     ? (uint64_t)g->summary.base_offset
+           : by == BY_POSITION ? g->at
+                               : segment_index(g);
+}
+
+/* All three keys rise from one segment to the next, so one tree serves them all. */
+static inline struct segment *search(const struct plog *l, enum segment_key by, uint64_t key)
+{
+    struct segment *last = plog_last_segment(l), *found = NULL;
+
+    if (last == NULL || key_of(last, by) <= key) {
+        return last;
+    }
+    for (struct ordered_node *node = l->segment_tree.root; node != NULL;) {
+        struct segment *g = CONTAINER_OF(node, struct segment, node);
+
+        found = key_of(g, by) <= key ? g : found;
+        node = found == g ? node->right : node->left;
+    }
+    return found;
 }
 
 struct segment *plog_segment_of(const struct plog *l, int64_t offset)
 {
-    struct segment *g = plog_last_segment(l);
-
-    while (g != NULL && g->summary.base_offset > offset) {
-        g = segment_before(l, g);
-    }
-    return g;
+    return offset < 0 ? NULL : search(l, BY_OFFSET, (uint64_t)offset);
 }
 
 struct segment *plog_segment_at(const struct plog *l, uint64_t at)
 {
-    struct segment *g = plog_last_segment(l);
+    return search(l, BY_POSITION, at);
+}
 
-    while (g != NULL && g->at > at) {
-        g = segment_before(l, g);
-    }
-    return g;
+struct segment *plog_segment_of_index(const struct plog *l, uint64_t index)
+{
+    return search(l, BY_INDEX, index);
 }
 
 struct plog_stamp plog_stamp_at(const struct plog *l, int64_t offset)

@@ -25,6 +25,8 @@ void plog_drop_old(struct plog *l)
         return;
     }
     transactions_start_moved(producers_transactions(l->producers), l->start);
+
+    const size_t count = l->segments.len;
     list_for_each (&l->segments, link) {
         struct segment *g = CONTAINER_OF(link, struct segment, link);
         const struct segment *next =
@@ -32,12 +34,14 @@ void plog_drop_old(struct plog *l)
 
         if (next == NULL || next->summary.base_offset > l->start || !plog_is_found(l, next) ||
             !plog_is_committed(l, next) || l->flushed_at < segment_end(g)) {
-            return;
+            break;
         }
         if (removal_add(l, g, l->settings.delete_delay_ms) != OK) {
-            return; /* it goes with the next flush */
+            break; /* it goes with the next flush */
         }
         segment_drop(g);
+    }
+    if (l->segments.len < count) {
         raft_first_moved(l);
         flush_want(l); /* its checkpoint is to say so soon */
     }

@@ -23,17 +23,7 @@ enum err entries_judge(const struct plog_read *r)
 
 struct segment *entries_segment(const struct plog_read *r)
 {
-    struct segment *found = NULL;
-
-    list_for_each (&r->log->segments, link) {
-        struct segment *g = CONTAINER_OF(link, struct segment, link);
-
-        if (segment_index(g) > r->next_index) {
-            break;
-        }
-        found = g;
-    }
-    return found;
+    return plog_segment_of_index(r->log, r->next_index);
 }
 
 /* The position in the chunk at which to start searching: an index sample before all entries at this offset, or 0. */

@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "storage/load_fill.h"
 #include "storage/load_source.h"
 #include "storage/read_ahead.h"
@@ -45,12 +46,7 @@ static void load_work(struct store_job *j)
 /* How many of the log's epochs begin at or before the offset. */
 static uint32_t epochs_up_to(const struct plog *l, int64_t offset)
 {
-    uint32_t count = l->epoch_count;
-
-    while (count > 0 && l->epochs[count - 1].offset > offset) {
-        count--;
-    }
-    return count;
+    return LOWER_BOUND(i, l->epoch_count, l->epochs[i].offset <= offset);
 }
 
 /* Ends the chunk before the first batch whose leader epoch differs from the one in memory. Returns false if that is the wanted batch. */

@@ -131,15 +131,9 @@ enum err raft_skip_to(struct plog *l, int64_t delta)
 static bool is_needed(const struct plog *l, uint32_t i)
 {
     const struct raft_entry *c = &l->raft->configurations[i];
+    const struct segment *g = plog_segment_of_index(l, c[1].index - 1);
 
-    list_for_each (&l->segments, link) {
-        uint64_t begin = segment_index(CONTAINER_OF(link, const struct segment, link));
-
-        if (begin >= c[0].index && begin < c[1].index) {
-            return true;
-        }
-    }
-    return false;
+    return g != NULL && segment_index(g) >= c[0].index;
 }
 
 /* True if a truncation could make configuration `i` one of the newest two again. Anything that is not durable on this disk can be rolled

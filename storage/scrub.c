@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "storage/scrub_position.h"
 #include "storage/storage_internal.h"
 
@@ -69,11 +70,8 @@ static enum err bytes_at(struct scrub_job *x, uint64_t position, size_t want, st
 
 static bool epoch_fits(const struct scrub_job *x, const struct batch_header *h)
 {
-    uint32_t i = x->epoch_count;
+    uint32_t i = LOWER_BOUND(k, x->epoch_count, x->epochs[k].offset <= h->base_offset);
 
-    while (i > 0 && x->epochs[i - 1].offset > h->base_offset) {
-        i--;
-    }
     return i == 0 || batch_is_internal(h) || x->epochs[i - 1].epoch == h->leader_epoch;
 }
 

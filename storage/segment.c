@@ -34,6 +34,8 @@ enum err segment_new(struct plog *l, const struct segment_summary *summary, uint
     g->file = -1;
     list_init(&g->index_waiters);
     list_add_last(&l->segments, &g->link);
+    g->node = (struct ordered_node){.major = summary->base_offset, .minor = l->segments_made++};
+    ordered_add(&l->segment_tree, &g->node);
     *out = g;
     return OK;
 }
@@ -76,6 +78,7 @@ void segment_drop(struct segment *g)
 
     leave_need(g);
     list_remove(&g->log->segments, &g->link);
+    ordered_remove(&g->log->segment_tree, &g->node);
     segment_settled(g, s);
     g->log = NULL;
     if (g->users == 0) {

@@ -5,6 +5,7 @@
 
 #include "base/env.h"
 #include "base/list.h"
+#include "base/ordered_set.h"
 #include "storage/index.h"
 #include "storage/recovery/checkpoint.h"
 
@@ -28,8 +29,9 @@ struct direct_reads {
 };
 
 struct segment {
-    struct list_link link; /* plog.segments, by base offset */
-    struct plog *log;      /* NULL: cut off or deleted; freed by its last user */
+    struct list_link link;    /* plog.segments, by base offset */
+    struct ordered_node node; /* plog.segment_tree */
+    struct plog *log;         /* NULL: cut off or deleted; freed by its last user */
     struct segment_summary summary;
     struct segment_name name;
     uint64_t at;        /* position of its first byte in the log */

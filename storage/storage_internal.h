@@ -168,8 +168,10 @@ struct plog {
     void (*on_damage)(void *context, enum err e);
     void *context;
 
-    struct list segments; /* struct segment, by base offset */
-    struct list chunks;   /* struct chunk, by position */
+    struct list segments;            /* struct segment, by base offset */
+    struct ordered_set segment_tree; /* the same segments, for searches */
+    int64_t segments_made;           /* orders segments with the same base offset */
+    struct list chunks;              /* struct chunk, by position */
     struct mark end, flying,
         stable;            /* given out; in the group being written; in the journal for good */
     uint64_t flushed_at;   /* below: in segment files */
@@ -401,8 +403,10 @@ void plog_dir(const struct plog *l, char out[ENV_PATH_BYTES]);
 void plog_detach(struct plog *l);
 void plog_unuse(struct plog *l);
 struct segment *plog_last_segment(const struct plog *l);
+/* The last segment that begins at or before this offset, position or Raft index; or NULL. They take logarithmic time. */
 struct segment *plog_segment_of(const struct plog *l, int64_t offset);
 struct segment *plog_segment_at(const struct plog *l, uint64_t at);
+struct segment *plog_segment_of_index(const struct plog *l, uint64_t index);
 /* Takes one batch into the derived state: samples, epochs, timestamps, producers. ERR_NOMEM; ERR_MALFORMED for an internal
  * one that does not parse. */
 enum err plog_note_batch(struct plog *l, struct segment *g, const struct batch *b,

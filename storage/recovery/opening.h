@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/sort.h"
 #include "storage/plog.h"
 #include "storage/storage_internal.h"
 
@@ -37,6 +38,12 @@ static inline const struct segment_name *opening_name(const struct opening *o, s
 {
     ASSERT(i < opening_name_count(o));
     return (const struct segment_name *)(const void *)o->names.at + i;
+}
+
+/* The number of segment files that begin at or before the offset. */
+static inline size_t opening_names_up_to(const struct opening *o, int64_t offset)
+{
+    return LOWER_BOUND(i, opening_name_count(o), opening_name(o, i)->base <= offset);
 }
 
 /* True if the checkpoint ends at or before `position` in the segment with base offset `base`. */

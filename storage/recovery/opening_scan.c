@@ -6,6 +6,7 @@
  *          and is readable up to the bad batch. A bad batch past the floor is a torn write and is truncated.
  */
 #include "base/log.h"
+#include "base/mem.h"
 #include "storage/recovery/opening.h"
 
 void opening_report(struct opening *o, int64_t base, uint64_t position, const char *what)
@@ -216,21 +217,21 @@ static enum err bad_batch(struct opening *o, struct segment *g, struct segment_s
     return OK;
 }
 
-/* Returns the time of a segment's last client append, from its newest journal entry. If there is no entry, or entries may be missing, the
- * records count as appended now. Retention then keeps them too long rather than too briefly. */
-static int64_t journaled_append_ms(const struct opening *o, int64_t base)
+/* Sets append_ms[i] to the time in the newest journal entry of file `i`. Sets nothing if entries may be missing. */
+static void find_append_times(const struct opening *o, int64_t *append_ms)
 {
     if (o->entries == NULL || o->recovery->damaged_count > 0) {
-        return o->now_ms;
+        return;
     }
-    for (size_t i = o->entries->count; i > 0; i--) {
-        const struct recovered_entry *e = &o->entries->entries[i - 1];
+    for (size_t i = 0; i < o->entries->count; i++) {
+        const struct recovered_entry *e = &o->entries->entries[i];
+        size_t n = opening_names_up_to(o, e->segment_base);
 
-        if ((e->kind == JOURNAL_APPEND || e->kind == JOURNAL_SYNCED) && e->segment_base == base) {
-            return e->append_ms < EXPIRY_STAMP_MIN_MS ? o->now_ms : e->append_ms;
+        if ((e->kind == JOURNAL_APPEND || e->kind == JOURNAL_SYNCED) && n > 0 &&
+            opening_name(o, n - 1)->base == e->segment_base) {
+            append_ms[n - 1] = e->append_ms;
         }
     }
-    return o->now_ms;
 }
 
 static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_base)
@@ -241,7 +242,6 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
     char path[ENV_PATH_BYTES];
 
     segment_path(o->dir, &g->name, ".log", path);
-    o->append_ms = journaled_append_ms(o, g->summary.base_offset);
     o->header_ms = INT64_MAX;
     TRY(segment_scan_open(&c, o->env, path, g->summary.bytes));
     enum err e = OK;
@@ -264,7 +264,16 @@ static enum err scan_segment(struct opening *o, struct segment *g, int64_t next_
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-enum err opening_scan(struct opening *o)
+/* The store keeps only a few indexes of sealed segments, so a long scan needs no more memory than a short one. */
+static void seal(struct segment *g)
+{
+    g->sealed = true;
+    if (g->index_loaded) {
+        segment_index_loaded(g, g->log->store, NULL);
+    }
+}
+
+static enum err scan_files(struct opening *o, const int64_t *append_ms)
 {
     struct plog *l = o->log;
     struct segment *g = plog_last_segment(l);
@@ -287,7 +296,7 @@ enum err opening_scan(struct opening *o)
             if (g == NULL) {
                 l->end.offset = base;
             } else {
-                g->sealed = true;
+                seal(g);
             }
             TRY(segment_new(l, &summary, l->end.at, &g));
             g->name = *opening_name(o, i);
@@ -295,8 +304,23 @@ enum err opening_scan(struct opening *o)
             g->index.interval_bytes = (uint64_t)MAX(l->settings.index_interval_bytes, 0);
             l->end.max_timestamp = BATCH_NO_TIMESTAMP;
         }
+        /* Records of unknown age count as appended now. Retention then keeps them too long rather than too briefly. */
+        o->append_ms = append_ms[i] < EXPIRY_STAMP_MIN_MS ? o->now_ms : append_ms[i];
         TRY(scan_segment(o, g, next));
         g->sealed = g->name.end != 0; /* nothing is appended to a compacted segment */
     }
     return OK;
+}
+
+enum err opening_scan(struct opening *o)
+{
+    int64_t *append_ms = mem_zalloc(opening_name_count(o), sizeof(*append_ms));
+
+    if (append_ms == NULL) {
+        return fail(ERR_NOMEM, "out of memory for the times of a log's segments");
+    }
+    find_append_times(o, append_ms);
+    enum err e = scan_files(o, append_ms);
+    mem_free(append_ms);
+    return e;
 }

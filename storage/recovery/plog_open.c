@@ -19,35 +19,26 @@ enum { NAMES_BYTES_MAX = 64 << 20 };
 /* NULL: no file begins there. */
 static const struct segment_name *name_of(const struct opening *o, int64_t base)
 {
-    for (size_t i = 0; i < opening_name_count(o); i++) {
-        if (opening_name(o, i)->base == base) {
-            return opening_name(o, i);
-        }
-    }
-    return NULL;
+    size_t n = opening_names_up_to(o, base);
+
+    return n > 0 && opening_name(o, n - 1)->base == base ? opening_name(o, n - 1) : NULL;
 }
 
 /* Is there a file that compaction made of the segment that began there, and of earlier ones? */
 static bool is_merged(const struct opening *o, int64_t base)
 {
-    for (size_t i = 0; i < opening_name_count(o); i++) {
-        if (opening_name(o, i)->base < base && base < opening_name(o, i)->end) {
-            return true;
-        }
-    }
-    return false;
+    size_t n = opening_names_up_to(o, base); /* the files do not overlap */
+
+    return n > 0 && opening_name(o, n - 1)->base < base && base < opening_name(o, n - 1)->end;
 }
 
 /* Is there a later file that begins at or before the start? Then this one goes. (What a redo made again of
  * a removed segment goes with it.) */
 static bool is_old(const struct opening *o, int64_t base)
 {
-    for (size_t i = 0; i < opening_name_count(o); i++) {
-        if (opening_name(o, i)->base > base && opening_name(o, i)->base <= o->start) {
-            return true;
-        }
-    }
-    return false;
+    size_t n = opening_names_up_to(o, base);
+
+    return n < opening_name_count(o) && opening_name(o, n)->base <= o->start;
 }
 
 static enum err list_names(struct opening *o)
@@ -289,12 +280,10 @@ static enum err check_files(struct opening *o)
         }
     }
     for (size_t i = 0; o->believed && i < opening_name_count(o) && c->segment_count > 0; i++) {
-        bool known = opening_name(o, i)->base > c->segments[c->segment_count - 1].base_offset;
+        int64_t base = opening_name(o, i)->base;
+        uint32_t at = LOWER_BOUND(k, c->segment_count, c->segments[k].base_offset < base);
 
-        for (uint32_t k = 0; !known && k < c->segment_count; k++) {
-            known = c->segments[k].base_offset == opening_name(o, i)->base;
-        }
-        o->believed = known;
+        o->believed = at == c->segment_count || c->segments[at].base_offset == base;
     }
     /* Without segments it may still say where the log begins. */
     o->believed = o->believed && (c->segment_count > 0 ||

@@ -46,10 +46,11 @@ static enum err remove_replaced(struct env *env, const char *dir, struct buf *na
     size_t count = names->len / sizeof(*all), kept = 0;
 
     for (size_t i = 0; i < count; i++) {
-        bool replaced = false;
+        /* The kept files do not overlap, so only the last of them can reach this file. */
+        bool replaced = kept > 0 && is_replaced_by(&all[i], &all[kept - 1]);
 
-        for (size_t k = 0; k < count && all[k].base <= all[i].base && !replaced; k++) {
-            replaced = k != i && is_replaced_by(&all[i], &all[k]);
+        for (size_t k = i + 1; k < count && all[k].base == all[i].base && !replaced; k++) {
+            replaced = is_replaced_by(&all[i], &all[k]);
         }
         if (replaced) {
             TRY(segment_remove(env, dir, &all[i]));
@@ -137,21 +138,20 @@ static enum err take_file(struct redo *o, int64_t base)
     return OK;
 }
 
-/* The segment position up to which the entries from `e` on cover the file without a gap. */
-static uint64_t reach(const struct redo *o, const struct recovered_entry *e)
+/* True if the entries from `e` on cover the file without a gap up to position `size`. */
+static bool reaches(const struct redo *o, const struct recovered_entry *e, uint64_t size)
 {
     const struct recovered_entry *end = o->entries->entries + o->entries->count;
     int64_t base = e->segment_base;
-    uint64_t at = e->position, most = at;
+    uint64_t at = e->position;
 
-    for (; e < end && (e->segment_base != base || e->position <= at); e++) {
+    for (; at < size && e < end && (e->segment_base != base || e->position <= at); e++) {
         if (e->segment_base == base && (e->kind == JOURNAL_APPEND || e->kind == JOURNAL_TRUNCATE ||
                                         e->kind == JOURNAL_SYNCED)) {
             at = e->kind == JOURNAL_TRUNCATE ? e->position : MAX(at, e->position + e->len);
-            most = MAX(most, at);
         }
     }
-    return most;
+    return at >= size;
 }
 
 /* Truncates the file at the entry's position before that part is rewritten (see EXT4 above). Unless the journals record where the log
@@ -161,7 +161,7 @@ static enum err cut_first(struct redo *o, const struct recovered_entry *e)
     uint64_t size;
 
     TRY(env_size(o->env, o->file, &size));
-    return size > e->position && (o->exact || size <= reach(o, e))
+    return size > e->position && (o->exact || reaches(o, e, size))
                ? env_truncate(o->env, o->file, e->position)
                : OK;
 }
