@@ -15,6 +15,7 @@
  */
 #include "base/env_linux_internal.h"
 #include "base/mem.h"
+#include "base/parallel.h"
 
 #include <pthread.h>
 #include <sched.h>
@@ -27,8 +28,6 @@
 
 enum {
     LANE_WIDTH_MAX = 64,
-    EACH_WIDTH_MAX = 32,
-    EACH_STEPS_MIN = 4,
     LOW_NICENESS = 5,            /* about a quarter of a processor that another thread wants */
     SHORT_SLICE_NS = 300 * 1000, /* shorter than the kernel's default, and longer than most steps */
     LOW_SLICE_NS = 4 * 1000 * 1000, /* longer than the kernel's default */

@@ -93,6 +93,11 @@ bool recovery_is_known(const struct store_recovery *r, const struct plog_key *ke
     return log_find(&r->known, key) != NULL;
 }
 
+struct recovered_log *recovery_known_log(const struct store_recovery *r, const struct plog_key *key)
+{
+    return log_find(&r->known, key);
+}
+
 enum err recovery_want(struct store_recovery *r, const struct plog_key *key)
 {
     struct recovered_log *l = log_get(&r->logs, key);

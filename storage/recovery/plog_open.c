@@ -7,6 +7,7 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/recovery/open_ahead.h"
 #include "storage/recovery/opening.h"
 #include "storage/recovery/witness.h"
 
@@ -618,6 +619,11 @@ enum err plog_open(struct store *s, const struct plog_config *config, struct plo
     struct plog *l;
 
     ASSERT(s->recovery != NULL && !s->recovery->is_late);
+    l = open_ahead_take(s, config);
+    if (l != NULL) {
+        *out = l;
+        return OK;
+    }
     struct recovered_log *entries = recovery_log(s->recovery, &config->key);
     enum err e = open_twice(s, config, why, out);
     if (e == ERR_NOSPACE && config->role == PLOG_METADATA) {

@@ -113,6 +113,9 @@ struct recovered_log *recovery_log(const struct store_recovery *r, const struct 
 /* Records that this log was opened, so that its directory is not removed as an orphan. Can fail with ERR_NOMEM. */
 enum err recovery_known(struct store_recovery *r, const struct plog_key *key);
 bool recovery_is_known(const struct store_recovery *r, const struct plog_key *key);
+/* Returns that record, or NULL. Its `log` is set while a log that was opened ahead (open_ahead.h) waits for its owner. */
+struct recovered_log *recovery_known_log(const struct store_recovery *r,
+                                         const struct plog_key *key);
 /* Blocks. Appends the directory of every log that was not opened, each with a NUL. */
 enum err recovery_find_strays(const struct store_recovery *r, struct buf *strays);
 /* Parses the name of a log's directory into its key. Returns false if the name has another form. */

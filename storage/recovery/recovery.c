@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "storage/invariants.h"
 #include "storage/journal/quarantine.h"
+#include "storage/recovery/open_ahead.h"
 #include "storage/recovery/opening.h"
 #include "storage/recovery/portion.h"
 #include "storage/recovery/witness.h"
@@ -163,6 +164,7 @@ void store_recover_free(struct store_recovery *r)
     }
     portion_free(r->syncing);
     portion_free(r->filling);
+    open_ahead_drop(r);
     for (int i = 0; i < r->store_count; i++) {
         ASSERT(r->stores[i] != NULL);
         r->stores[i]->recovery = NULL;
@@ -470,6 +472,7 @@ static size_t deferred_count(const struct store_recovery *r)
 /* ERR_NOSPACE: the journals must stay until there is room. */
 static enum err settle(struct store_recovery *r, struct store *home)
 {
+    open_ahead_drop(r);
     recovery_prove_all(r);
     r->quarantine_core = (uint32_t)home->config.core;
     r->quarantine_number = ++home->quarantine_count;

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "protocol/record.h"
 #include "storage/invariants.h"
+#include "storage/recovery/open_ahead.h"
 #include "storage/storage_internal.h"
 #include "tests/sim/sim_mem.h"
 
@@ -197,7 +198,19 @@ static struct plog_config config_of(struct storage_host *h, int log)
                                 .context = g};
 }
 
-static enum err open_logs(struct storage_host *h)
+/* As in a broker, the node's own log is left out. With four cores, one thread opens two stores. */
+static void open_ahead(struct storage_host *h, struct store_recovery *r)
+{
+    struct open_ahead_log logs[STORAGE_LOGS - 1];
+
+    for (int i = 1; i < STORAGE_LOGS; i++) {
+        logs[i - 1] = (struct open_ahead_log){h->stores[i % h->cores], config_of(h, i)};
+        logs[i - 1].config.on_durable = NULL;
+    }
+    store_recover_open_ahead(r, logs, COUNT_OF(logs), STORAGE_CORES_MAX - 1);
+}
+
+static enum err open_logs(struct storage_host *h, struct store_recovery *r)
 {
     for (int i = 0; i < STORAGE_LOGS; i++) {
         struct storage_log *g = &h->logs[i];
@@ -206,6 +219,9 @@ static enum err open_logs(struct storage_host *h)
         g->core = i * h->core_step % h->cores;
         g->failed = false;
         TRY(plog_open(h->stores[g->core], &c, &g->log));
+        if (i == 0) {
+            open_ahead(h, r);
+        }
     }
     return OK;
 }
@@ -232,7 +248,7 @@ static enum err start_stores(struct storage_host *h, struct store_recovery *r)
                                  .read_lane = h->read_lane};
         TRY(store_new(&c, &h->stores[i]));
     }
-    return open_logs(h);
+    return open_logs(h, r);
 }
 
 /* What was opened against what was promised. */
