@@ -76,7 +76,7 @@ void partition_leave(struct partition *p)
     }
 }
 
-static struct plog_settings log_settings(const struct topic_settings *s)
+struct plog_settings partition_log_settings(const struct topic_settings *s)
 {
     return (struct plog_settings){.segment_bytes = s->segment_bytes,
                                   .segment_ms = s->segment_ms,
@@ -99,7 +99,7 @@ static bool throttle(void *context, struct replica_throttle *r)
 }
 
 /* What lives on partitions of this topic; NULL: nothing. */
-static const struct machine_kind *machine_of(const struct node *n, struct bytes topic)
+const struct machine_kind *partition_machine_kind(const struct node *n, struct bytes topic)
 {
     for (int i = 0; i < n->machine_count; i++) {
         if (bytes_equal(n->machines[i]->topic, topic)) {
@@ -169,12 +169,12 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
     p->settings = topic->settings;
     p->opened_us = c->now_us;
 
-    const struct machine_kind *kind = machine_of(c->node, p->topic);
+    const struct machine_kind *kind = partition_machine_kind(c->node, p->topic);
     uint64_t members[RAFT_MEMBER_MAX];
     struct replica_config config = {
         .key = p->key,
         .topic = p->topic,
-        .settings = log_settings(&p->settings),
+        .settings = partition_log_settings(&p->settings),
         .role = kind == NULL ? PLOG_RECORDS : kind->role,
         .epoch = epoch_of(c, topic, partition),
         .epoch_floor = image_restored_partition(c->image, topic->id, partition).epoch_floor,
@@ -216,7 +216,7 @@ enum err partition_open(struct core *c, const struct image_topic *topic, int32_t
 void partition_update(struct partition *p, const struct image_topic *topic)
 {
     int32_t epoch = epoch_of(p->core, topic, p->key.partition);
-    struct plog_settings settings = log_settings(&topic->settings);
+    struct plog_settings settings = partition_log_settings(&topic->settings);
 
     p->settings = topic->settings;
     p->replica.acks = acks_of(p, topic);

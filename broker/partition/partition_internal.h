@@ -8,6 +8,9 @@
 /* Opens this node's replica and adds it to the core. `is_new` means that it has no files yet. Returns replica_open()'s errors. */
 enum err partition_open(struct core *c, const struct image_topic *topic, int32_t partition,
                         bool is_new);
+/* The state machine that runs on this topic's partitions, or NULL. */
+const struct machine_kind *partition_machine_kind(const struct node *n, struct bytes topic);
+struct plog_settings partition_log_settings(const struct topic_settings *s);
 /* Applies the topic's new settings and assignment. */
 void partition_update(struct partition *p, const struct image_topic *topic);
 /* Fails the waiting requests with `error`. The partition and its files are deleted at the last partition_leave(). */
@@ -33,3 +36,8 @@ void partition_set_own_epoch(struct partition *p, const struct image_topic *topi
 
 /* Compares all partitions of the core with the image, in the next event loop iteration. */
 void partitions_reconcile_soon(struct core *c);
+/* Returns the id of this core's replica of the partition, or 0 if it has none. */
+uint64_t partition_own_replica(const struct core *c, const struct image_topic *topic,
+                               int32_t partition);
+/* False until the metadata has registered this node's disk. */
+bool partitions_may_open(const struct core *c, const struct image *image);

@@ -12,9 +12,8 @@
 
 enum { RETRY_US = 1000 * 1000 };
 
-/* Returns the id of this core's replica of the partition, or 0 if it has none. */
-static uint64_t own_replica(const struct core *c, const struct image_topic *topic,
-                            int32_t partition)
+uint64_t partition_own_replica(const struct core *c, const struct image_topic *topic,
+                               int32_t partition)
 {
     const struct image_partition *p = &topic->partitions[partition];
 
@@ -38,7 +37,7 @@ struct following {
 };
 
 /* Until this disk is registered, the metadata may list the replica ids of a lost disk. The node must not vote with those ids. */
-static bool is_registered(const struct core *c, const struct image *image)
+bool partitions_may_open(const struct core *c, const struct image *image)
 {
     const struct image_broker *b = image_broker_find(image, c->node->broker_id);
 
@@ -77,7 +76,7 @@ static enum err follow_topic(struct following *f, const struct image_topic *topi
     enum err first = OK;
 
     for (int32_t i = 0; i < topic->partition_count; i++) {
-        uint64_t id = own_replica(f->core, topic, i);
+        uint64_t id = partition_own_replica(f->core, topic, i);
         struct partition *p = partition_find(f->core, &topic->id, i);
 
         if (p != NULL && p->replica.id == id) {
@@ -145,7 +144,7 @@ void partitions_image_changed(struct core *c, const struct image *old)
 
 void partitions_reconcile(struct core *c, const struct image *image)
 {
-    struct following f = {.core = c, .is_new = true, .may_open = is_registered(c, image)};
+    struct following f = {.core = c, .is_new = true, .may_open = partitions_may_open(c, image)};
 
     ASSERT_ON_CORE(c);
     image_topics_changed(c->partitions.followed, image, follow, &f);
@@ -163,7 +162,7 @@ void partitions_reconcile(struct core *c, const struct image *image)
 
 enum err partitions_open(struct core *c)
 {
-    struct following f = {.core = c, .is_new = false, .may_open = is_registered(c, c->image)};
+    struct following f = {.core = c, .is_new = false, .may_open = partitions_may_open(c, c->image)};
 
     image_topics_changed(NULL, c->image, follow, &f);
     followed(c, c->image);

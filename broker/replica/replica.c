@@ -106,7 +106,7 @@ static void log_damaged(void *context, enum err e)
 
 /* Mixes the replica's nonce into the storage key. A node that rejoins a group gets a new log, and after a crash must not mistake
  * files or journal entries of the old one for it. The metadata log needs no nonce: its replica id changes only with the disk. */
-static struct plog_key log_key(const struct replica_config *config)
+struct plog_key replica_log_key(const struct replica_config *config)
 {
     struct plog_key key = config->key;
     uint32_t nonce = uuid_is_zero(key.topic_id) ? 0 : replica_nonce(config->id);
@@ -126,7 +126,7 @@ static bool is_alone(const struct replica_config *config)
 
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config)
 {
-    const struct plog_config log = {.key = log_key(config),
+    const struct plog_config log = {.key = replica_log_key(config),
                                     .topic = config->topic,
                                     .settings = config->settings,
                                     .role = config->role,

@@ -152,6 +152,8 @@ static inline bool replica_is_replicated(const struct replica *r)
     return r->group != NULL;
 }
 
+/* The key of the replica's log in storage. Uses only config->key and config->id. */
+struct plog_key replica_log_key(const struct replica_config *config);
 /* Opens the replica and its log. Returns the errors of plog_new() and plog_open(). r->log is NULL after an error. */
 enum err replica_open(struct replica *r, struct core *c, const struct replica_config *config);
 /* Stops the replica and closes its log. Allowed after a failed replica_open(), and more than once. */

@@ -1,0 +1,58 @@
+/* broker/partition/partition_recover.c: lists the node's logs, and has storage open them ahead.
+ *
+ * MEMORY   No client is connected yet, so the threads may use the part of the budget that is kept for buffers.
+ */
+#include "broker/partition/partition_recover.h"
+
+#include "base/array.h"
+#include "base/mem.h"
+#include "broker/core/node.h"
+#include "broker/partition/machine.h"
+#include "broker/partition/partition_internal.h"
+#include "storage/recovery/open_ahead.h"
+
+struct listing {
+    const struct node *node;
+    ARRAY_OF(struct open_ahead_log) logs;
+    int32_t batch_bytes_max;
+};
+
+static void add_topic(void *context, const struct image_topic *old, const struct image_topic *topic)
+{
+    struct listing *all = context;
+    const struct machine_kind *kind = partition_machine_kind(all->node, topic->name);
+
+    (void)old;
+    for (int32_t i = 0; i < topic->partition_count; i++) {
+        const struct core *c = all->node->cores[core_of_partition(all->node, &topic->id, i)];
+        const uint64_t id = partition_own_replica(c, topic, i);
+        struct open_ahead_log *log = id == 0 ? NULL : ARRAY_ADD(ARRAY_HEAP, &all->logs);
+
+        if (log != NULL) {
+            log->store = c->store;
+            log->config = (struct plog_config){
+                .key = replica_log_key(&(struct replica_config){.key = {topic->id, i}, .id = id}),
+                .topic = topic->name,
+                .settings = partition_log_settings(&topic->settings),
+                .role = kind == NULL ? PLOG_RECORDS : kind->role};
+            all->batch_bytes_max = MAX(all->batch_bytes_max, topic->settings.max_message_bytes);
+        }
+    }
+}
+
+enum err partitions_recover(struct core *c)
+{
+    const struct node *n = c->node;
+    struct listing all = {.node = n};
+
+    if (c->index != 0 || !partitions_may_open(c, c->image)) {
+        return OK;
+    }
+    image_topics_changed(NULL, c->image, add_topic, &all);
+    size_t threads = (n->memory.total_bytes - n->memory.state_bytes) /
+                     (OPEN_AHEAD_THREAD_BYTES + 2 * (size_t)all.batch_bytes_max);
+
+    store_recover_open_ahead(n->recovery, all.logs.at, (size_t)all.logs.len, threads);
+    mem_free(all.logs.at);
+    return OK;
+}
