@@ -356,7 +356,6 @@ static void begin_core(struct metrics_tour *t)
 {
     t->coordinator = -1;
     t->topic = t->partition = 0;
-    t->reads_left = MAX(LAG_TIME_READS_MAX / node_core_count(t->zero->node), 1);
     begin_group(t, t->groups);
 }
 
@@ -385,6 +384,7 @@ static bool second_visit(struct core *on, struct core_collect *tour)
     }
     metrics_clients_gather_points(&t->clients, on);
     begin_core(t);
+    t->reads_left += LAG_TIME_READS_MAX / node_core_count(on->node);
     return false;
 }
 
@@ -397,6 +397,9 @@ static void second_done(struct core_collect *tour)
 
 static void first_done(struct core_collect *tour)
 {
+    /* The first core gets at least half of the reads. Each later core gets an equal share, and what the earlier ones left. */
+    CONTAINER_OF(tour, struct metrics_tour, tour)->reads_left =
+        LAG_TIME_READS_MAX / MIN(node_core_count(tour->home->node), 2);
     tour->visit = second_visit;
     tour->done = second_done;
     core_collect_start(tour->home, tour);
