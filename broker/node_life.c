@@ -36,7 +36,7 @@
 #include <stdio.h>
 
 enum {
-    READ_LANE_WIDTH = 4,
+    READ_LANE_WIDTH_MIN = 4,
     SLOW_LANE_WIDTH = 1,
 };
 
@@ -126,8 +126,6 @@ static void store_state(void *context, enum err e)
 
 static enum err store_start(struct node *n, struct core *c)
 {
-    const uint64_t scrub_rate = (uint64_t)config_i64(n->config, CONFIG_WEIR_SCRUB_RATE);
-    const uint64_t cores = (uint64_t)n->core_count;
     struct store_config config = {
         .env = n->env,
         .home = c->poller,
@@ -142,11 +140,10 @@ static enum err store_start(struct node *n, struct core *c)
         .upgrade = n->clock.upgrade,
         .erases_trimmed = true,
         .erase_delay_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_ERASE_DELAY_MS)),
-        .scrub_bytes_per_second = (scrub_rate + cores - 1) / cores,
+        .scrub_bytes_per_second = (uint64_t)config_i64(n->config, CONFIG_WEIR_SCRUB_RATE),
         .scrub_interval_us = us_of_ms(config_i64(n->config, CONFIG_WEIR_SCRUB_INTERVAL_MS)),
         .recovery = n->recovery,
         .read_lane = n->read_lane,
-        .backlog_lane = n->backlog_lane,
         .slow_lane = n->slow_lane,
         .on_state = store_state,
         .context = c,
@@ -260,9 +257,7 @@ static enum err data_open(struct node *n)
 {
     TRY(identity_check(n->env, n->data_dir, n->broker_id,
                        config_text(n->config, CONFIG_CLUSTER_ID)));
-    TRY(env_lane_new(n->env, "read", READ_LANE_WIDTH, &n->read_lane));
-    TRY(env_lane_new(n->env, "backlog", 1, &n->backlog_lane));
-    env_lane_lower_priority(n->env, n->backlog_lane);
+    TRY(env_lane_new(n->env, "read", MAX(n->core_count, (int)READ_LANE_WIDTH_MIN), &n->read_lane));
     TRY(env_lane_new(n->env, "slow", SLOW_LANE_WIDTH, &n->slow_lane));
     enum err e = store_recover(n->env, n->data_dir, &n->recovery);
     if (e == ERR_EXISTS) {
@@ -471,9 +466,6 @@ void node_free(struct node *n)
     sasl_stop(n);
     if (n->read_lane != NULL) {
         env_lane_free(n->env, n->read_lane);
-    }
-    if (n->backlog_lane != NULL) {
-        env_lane_free(n->env, n->backlog_lane);
     }
     if (n->slow_lane != NULL) {
         env_lane_free(n->env, n->slow_lane);

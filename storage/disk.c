@@ -74,6 +74,10 @@ enum err disk_join(struct store *s, const struct store *other)
     d->members[s->member].home = s->config.home;
     d->users++;
     d->lock = other == NULL ? -1 : d->lock;
+    if (other == NULL) {
+        compaction_admission_init(&d->compactions);
+        TRY(background_init(&d->background, s->env));
+    }
     return join_journal(s);
 }
 

@@ -5,7 +5,9 @@
 #pragma once
 
 #include "base/env.h"
+#include "storage/background.h"
 #include "storage/bypass_report.h"
+#include "storage/compaction/admission.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/store.h"
 
@@ -30,6 +32,8 @@ struct disk {
 
     struct store_recovery *recovery; /* owned; kept after startup for deferred logs, or NULL */
     struct bypass_trial trial;       /* belongs to the core of the first store */
+    struct background background;
+    struct compaction_admission compactions;
     struct store_member {
         struct env_poller *home;
         struct space_request

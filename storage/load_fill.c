@@ -56,6 +56,21 @@ static void skip(struct load *d, size_t bytes)
     memmove(d->chunk->at, kept, d->have);
 }
 
+static void note_direct_read(struct load *d, uint64_t took_us)
+{
+    struct read_times *t = &d->place.times;
+
+    d->direct_us += took_us;
+    t->shortest_us = t->shortest_us == 0 ? took_us : MIN(t->shortest_us, took_us);
+    t->longest_us = MAX(t->longest_us, took_us);
+}
+
+/* True while a jump reads only the headers of the batches that it skips. */
+static bool reads_headers(const struct load *d)
+{
+    return d->piece_bytes == LOAD_JUMP_PIECE_BYTES;
+}
+
 /* Reads whole blocks, so *got may be more than `len`. */
 static enum err read_direct(struct env *env, struct load *d, size_t len, size_t *got)
 {
@@ -68,7 +83,7 @@ static enum err read_direct(struct env *env, struct load *d, size_t len, size_t 
 
         TRY(env_read(env, d->direct_file, d->chunk->at + d->have - head, blocks * LOAD_BLOCK_BYTES,
                      position - head, &all));
-        d->direct_us += env_now_us(env) - began_us;
+        note_direct_read(d, env_now_us(env) - began_us);
     }
     *got = MIN(all - MIN(all, head), room_of(d) - d->have);
     return OK;
@@ -97,7 +112,9 @@ static enum err read_piece(struct env *env, struct load *d, size_t len, size_t *
 static enum err read_up_to(struct env *env, struct load *d, size_t len)
 {
     for (len = MIN(len, room_of(d)); d->have < len;) {
-        size_t piece = MIN(len - d->have, MAX(d->piece_bytes, (size_t)LOAD_PIECE_BYTES)), got;
+        size_t piece =
+                   MIN(len - d->have, reads_headers(d) ? (size_t)LOAD_PIECE_BYTES : d->piece_bytes),
+               got;
 
         TRY(read_piece(env, d, piece, &got));
         d->have += got;
@@ -218,7 +235,7 @@ static enum err seek(struct env *env, struct load *d)
         if (e == OK) {
             return OK;
         }
-        if (found == 0 && !(d->piece_bytes < LOAD_PIECE_BYTES && step_over_first(d))) {
+        if (found == 0 && !(reads_headers(d) && step_over_first(d))) {
             TRY(measure_first(d));
         }
     }
@@ -325,7 +342,7 @@ enum err load_fill(struct env *env, struct load *d)
             return e;
         }
         d->source = LOAD_BUFFERED;
-        d->piece_bytes = LOAD_PIECE_BYTES;
+        d->piece_bytes = MIN(d->piece_bytes, (size_t)LOAD_PIECE_BYTES);
     }
     if (d->file < 0) {
         TRY(env_open(env, d->path, ENV_OPEN_WRITE, &d->file));

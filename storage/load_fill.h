@@ -21,6 +21,7 @@ enum load_source {
 
 struct load {
     struct store_job job;
+    struct background_job place; /* if is_backlog */
 
     /* Only the log's core uses these fields. */
     struct plog_read_work *work; /* the read that needs this load; NULL for a read-ahead */
@@ -32,7 +33,7 @@ struct load {
     uint32_t run_bytes;
 
     bool is_only_reader; /* this load continues the log's last load, and no other reader follows */
-    bool is_backlog;     /* the load runs in the backlog lane */
+    bool is_backlog;     /* the load yields to writes (background.h) */
 
     /* What to load. */
     char path[ENV_PATH_BYTES];

@@ -32,12 +32,13 @@ bool load_is_disk_slow(const struct store *s)
 
 /* Decides from the duration of a direct load whether the disk is slow. One fast load outweighs many slow ones, because a busy CPU or
  * newly allocated memory can also make a load slow. */
-static void rate_disk(struct store *s, const struct load *d)
+static void rate_disk(struct store *s, const struct load *d, uint32_t depth)
 {
     struct store_loads *loads = &s->loads;
     uint64_t bytes = d->position - d->from.position + d->have;
 
-    loads->slow_bytes = bytes < d->direct_us * SLOW_BYTES_PER_US ? loads->slow_bytes + bytes : 0;
+    loads->slow_bytes =
+        bytes * depth < d->direct_us * SLOW_BYTES_PER_US ? loads->slow_bytes + bytes : 0;
     if (loads->slow_bytes >= SLOW_BYTES) {
         loads->slow_until_us = s->now_us + SLOW_US;
         loads->slow_bytes = 0;
@@ -57,9 +58,9 @@ static void count_read(const struct store *s, const struct load *d)
     reads->until_us = s->now_us + REPEAT_US;
 }
 
-void load_note_direct(struct store *s, const struct load *d)
+void load_note_direct(struct store *s, const struct load *d, uint32_t depth)
 {
-    rate_disk(s, d);
+    rate_disk(s, d, depth);
     count_read(s, d);
 }
 
@@ -84,7 +85,7 @@ bool load_prefers_direct(const struct segment *g, int64_t offset)
     bool is_worth_caching = load_is_disk_slow(l->store) || is_read_repeatedly(g);
 
     return l->role == PLOG_RECORDS && l->failure == OK &&
-           (!is_worth_caching || (l->store->loads.is_disk_busy && is_single));
+           (!is_worth_caching || (is_single && background_is_busy(l->store)));
 }
 
 /* Small and scattered reads use the page cache, which keeps their bytes for later reads. */

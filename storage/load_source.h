@@ -7,8 +7,8 @@
 
 /* Chooses the source of a reader's load, whose position and size are set. */
 enum load_source load_source_of(const struct load *d);
-/* Call when a direct load has ended. It influences later choices. */
-void load_note_direct(struct store *s, const struct load *d);
+/* Call when a direct load has ended, as one of `depth` jobs that shared the disk. It influences later choices. */
+void load_note_direct(struct store *s, const struct load *d, uint32_t depth);
 
 /* True if a load of this offset should use direct I/O when the page cache does not have the bytes. */
 bool load_prefers_direct(const struct segment *g, int64_t offset);

@@ -161,21 +161,19 @@ int64_t plog_retained_ms(const struct plog *l, const struct plog_retention *r, b
 struct plog_compaction {
     int64_t min_lag_ms, max_lag_ms, delete_retention_ms;
     double dirty_ratio;
-    /* Memory for keys, taken from that for chunks while it lasts, and at most half of it; 0: that half. With more keys there
-     * are more passes. */
+    /* The most memory for the keys of a pass; 0: only the node's budget limits it. With more keys there are more passes. */
     size_t map_bytes;
-    /* One compaction of all stores may have a larger map, also beyond that half: the first that may need it. The stores
-     * share the flag, and a slow lane of width 1: only jobs of that lane touch it. */
-    size_t large_map_bytes; /* 0: none */
-    bool *large_map_taken;
-    double io_bytes_per_second; /* read and written; 0: only as the rests between steps have it */
+    double io_bytes_per_second; /* read and written by all passes on the disk; 0: no limit */
     /* Tombstones and ends of transactions stay, also when their time has come: a replica that has not seen them would keep for
      * ever what they remove and decide. */
     bool keeps_ends;
 };
 /* Begins to compact what lies before `limit` in the background, if there is enough to do and no other log of the core is at
- * it. To be called now and then. ERR_NOMEM and errors of plog_append(): later, then. */
+ * it. To be called now and then. ERR_NOMEM and errors of plog_append(): later, then.
+ * ERR_AGAIN: other cores have the memory; call again within a second to keep the place in their queue. */
 enum err plog_compact(struct plog *l, const struct plog_compaction *c, int64_t limit);
+/* The size of the closed segments that are not fully compacted. */
+uint64_t plog_uncompacted_bytes(const struct plog *l);
 
 /* B. Start-up only, before the core runs: calls fn for every batch from `offset` on (internal ones left
  * out), read from the files and checked; stops at the first error of fn. For logs that are a state

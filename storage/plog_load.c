@@ -4,8 +4,8 @@
  *           epochs in memory here. A batch that fails is neither cached nor served: a read that begins there gets ERR_CORRUPT, and
  *           a read that begins before it ends early.
  * WHERE     The core itself copies from the page cache, up to TURN_BYTES per turn: that is cheaper than waking a helper. Other
- *           loads are jobs, at most LOADS_MAX per core; reads of the same offset share one. While producers write, consumers of a
- *           backlog share one helper of low priority and read small pieces, so that a journal write waits for one piece at most.
+ *           loads are jobs, at most LOADS_MAX per core; reads of the same offset share one. Consumers of a backlog wait in the
+ *           disk's queue (background.h), which also sets the size of their reads.
  * MEMORY    A log's only sequential reader loads into its previous chunk. That memory is likely in the processor's cache, and the
  *           backlog does not evict the chunks that readers at the tail need.
  * JUMPS     A reader of scattered records would not use what follows its batch. In a log that is larger than the cache, such a load
@@ -35,6 +35,9 @@ static void load_work(struct store_job *j)
 {
     struct load *d = CONTAINER_OF(j, struct load, job);
 
+    if (d->place.piece_bytes != 0) {
+        d->piece_bytes = MIN(d->piece_bytes, d->place.piece_bytes);
+    }
     j->err = load_fill(j->env, d);
     if (j->err == ERR_NOT_FOUND) {
         j->err = fail(ERR_CORRUPT, "%s is missing", d->path);
@@ -194,11 +197,12 @@ static void load_done(struct store *s, struct store_job *j)
 {
     struct load *d = CONTAINER_OF(j, struct load, job);
     struct plog_read_work *w = d->work;
+    const uint32_t depth = d->is_backlog ? background_done(s, &d->place) : 1;
 
     s->loads.job_count--;
     s->stats.cold_reads++;
     if (d->source == LOAD_DIRECT) {
-        load_note_direct(s, d);
+        load_note_direct(s, d, depth);
     }
     segment_opened(d->segment, s, d->file);
     enum err e = accept_result(s, d, j->err, j->why);
@@ -420,15 +424,20 @@ static bool load_on_core(struct store *s, struct load *d)
 /* Submits the load as a job. Loads for replicas, state machines and small reads do not queue behind consumers of old records. */
 static void submit(struct store *s, struct load *d, bool is_for_replica)
 {
-    d->is_backlog = s->loads.is_disk_busy && s->config.backlog_lane != NULL && !is_for_replica &&
-                    !d->is_jump && d->log->role == PLOG_RECORDS &&
+    d->is_backlog = !is_for_replica && !d->is_jump && d->log->role == PLOG_RECORDS &&
                     d->limit - d->from.position > LOAD_PIECE_BYTES;
     /* Random-access reads also use large pieces here, because one disk read is cheaper than one read per batch header. */
-    d->piece_bytes =
-        d->source == LOAD_BUFFERED || s->loads.is_disk_busy ? LOAD_PIECE_BYTES : LOAD_BYTES_MAX;
+    d->piece_bytes = d->source == LOAD_BUFFERED ? LOAD_PIECE_BYTES : LOAD_BYTES_MAX;
     d->may_block = true;
     s->loads.job_count++;
-    store_submit(s, d->is_backlog ? s->config.backlog_lane : s->config.read_lane, &d->job);
+    if (d->is_backlog) {
+        d->place.yields_cpu = true;
+        background_submit(s, &d->job, &d->place);
+        return;
+    }
+    background_refresh(s);
+    d->piece_bytes = background_is_busy(s) ? LOAD_PIECE_BYTES : d->piece_bytes;
+    store_submit(s, s->config.read_lane, &d->job);
 }
 
 static struct load *running_load(const struct plog *l, int64_t offset)
@@ -481,7 +490,7 @@ static struct list *queue_for(struct store *s, const struct plog_read_work *w,
     const struct plog_read *r = w->read;
     struct load *running = r->at_once ? NULL : running_load(w->log, r->next_offset);
 
-    if (running != NULL && !(running->is_backlog && r->entries)) {
+    if (running != NULL && !(running->is_backlog && r->entries && background_is_busy(s))) {
         return &running->followers;
     }
     return !r->at_once && g->file >= 0 && s->loads.turn_bytes >= TURN_BYTES ? &s->loads.turn_queue
@@ -588,9 +597,4 @@ void loads_drop(struct store *s)
 {
     resume_all(&s->loads.job_queue, ERR_CLOSED);
     resume_all(&s->loads.turn_queue, ERR_CLOSED);
-}
-
-void store_disk_busy_set(struct store *s, bool is_busy)
-{
-    s->loads.is_disk_busy = is_busy;
 }

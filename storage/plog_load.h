@@ -42,7 +42,6 @@ struct store_loads {
     bool has_resumed;
     uint64_t slow_bytes;    /* bytes in the current run of consecutive slow direct loads */
     uint64_t slow_until_us; /* the disk counts as slow until then */
-    bool is_disk_busy;      /* set by store_disk_busy_set() */
 };
 
 /* Loads the next batches of w->read from segment `g`, whose index must be loaded. On OK, *is_done tells whether the batches are cached

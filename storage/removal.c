@@ -31,7 +31,6 @@ struct removal_job {
     struct removal *next;      /* the file to unlink; NULL: shorten `file` instead */
     struct unlinked_file file; /* the unlinked file whose space is being freed */
     uint64_t more;             /* bytes to free in addition to one step */
-    uint64_t took_us;
 };
 
 static struct removal *removal_of(struct list_link *link)
@@ -88,14 +87,12 @@ static enum err remove_one(struct env *env, const struct removal *r, struct unli
 static void removal_work(struct store_job *j)
 {
     struct removal_job *x = CONTAINER_OF(j, struct removal_job, job);
-    uint64_t begin_us = env_now_us(j->env);
 
     if (x->next != NULL) {
         j->err = remove_one(j->env, x->next, &x->file);
     } else {
         unlinked_file_shrink(j->env, &x->file, x->more);
     }
-    x->took_us = env_now_us(j->env) - begin_us;
 }
 
 /* -- on the core -- */
@@ -118,7 +115,7 @@ static void removal_done(struct store *s, struct store_job *j)
     s->removing = false;
     s->unlinked_file = x->file;
     x->file.file = -1;
-    s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : PAUSE_FACTOR * x->took_us);
+    s->removal_rests_us = env_now_us(s->env) + (s->removal_late ? 0 : PAUSE_FACTOR * j->took_us);
     if (j->err != OK) {
         log_warn("cannot remove a deleted segment; will retry at the next startup",
                  "core=%d cause=\"%s\"", s->config.core, j->why);

@@ -1,6 +1,6 @@
 /* storage/scrub.c: verifies segment files in the background.
  *
- * STEP     A job on the slow lane verifies about STEP_BYTES of one segment, and then the core pauses to keep the configured rate.
+ * STEP     A job on the slow lane verifies about STEP_BYTES of one segment, and then the core pauses to keep the disk's rate.
  *          Between steps the scrubber holds no log, segment or file: it finds its place again by key and name.
  * ORDER    store.logs is a ring. The pass works on its head, and moves a finished log to the tail.
  * MEMORY   Checksums are computed piece by piece, so neither a large batch nor a corrupt length needs more than PIECE_BYTES.
@@ -227,8 +227,8 @@ static void scrub_done(struct store *s, struct store_job *j)
     c->busy = false;
     c->bytes += bytes;
     if (!x->of_suspect) {
-        c->due_us = env_now_us(s->env) + MAX(bytes, (uint64_t)STEP_COST_BYTES_MIN) * US_PER_S /
-                                             s->config.scrub_bytes_per_second;
+        c->due_us = background_pace_scrub(s, MAX(bytes, (uint64_t)STEP_COST_BYTES_MIN) * US_PER_S /
+                                                 s->config.scrub_bytes_per_second);
     }
     if (!is_replaced && x->segment->log != NULL && can_verify(x->log) &&
         x->at.cut_count == x->log->cut_count) {

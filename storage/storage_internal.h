@@ -37,7 +37,8 @@ struct store_job {
     void (*done)(struct store *s, struct store_job *j); /* on the core; frees it */
     void (*drop)(struct store_job *j);                  /* frees it when the store goes first */
     enum err err;
-    char why[160]; /* the helper's breadcrumb */
+    char why[160];    /* the helper's breadcrumb */
+    uint64_t took_us; /* duration of work() */
 };
 
 /* -- the log -- */
@@ -326,7 +327,8 @@ struct store {
     uint64_t removal_appended;          /* stats.append_bytes when a step last made up for them */
     bool removing, removal_late;
     struct compaction *compaction; /* of one log at a time; NULL: none */
-    size_t lent_bytes;             /* store_memory_lend() */
+    struct compaction_claim compaction_claim;
+    struct background_view background;
     struct store_recovery *recovery;
     size_t files_max;               /* descriptors of segments */
     bool has_copies, has_originals; /* the open part has appends from leaders; other appends */
@@ -355,6 +357,8 @@ enum {
 /* A store in which a helper opens logs for `of`, with the group's recovery. It has no journal and no lanes, and needs no deinit. */
 void store_init_scratch(struct store *scratch, const struct store *of);
 void store_submit(struct store *s, struct env_lane *lane, struct store_job *j);
+/* The first part of that, for a caller that submits j->job itself. */
+void store_job_prepare(struct store *s, struct store_job *j);
 enum err store_refusal(const struct store *s);
 /* Keeps why a helper failed, for the log lines that follow. */
 void store_note_cause(struct store *s, enum err e, const char *why);
@@ -377,8 +381,6 @@ static inline bool store_lacks_memory(const struct store *s)
 enum err store_refusal_of(enum err e);
 uint64_t store_ticket(struct store *s);
 size_t store_dirty_max(const struct store *s);
-/* So much of the memory for chunks is used for something else now. Beyond half of it only the cache shrinks. */
-void store_memory_lend(struct store *s, size_t bytes);
 /* Closes descriptors in the background. */
 void store_close_file(struct store *s, int file);
 

@@ -28,9 +28,11 @@ enum { IDLE_US = 1000000, DRAIN_EVENTS = 64, DRAIN_WAIT_US = 10 * 1000 * 1000 };
 static void store_job_run(struct env_job *job)
 {
     struct store_job *j = CONTAINER_OF(job, struct store_job, job);
+    const uint64_t began_us = env_now_us(j->env);
 
     err_crumbs_reset();
     j->work(j);
+    j->took_us = env_now_us(j->env) - began_us;
     if (j->err != OK) {
         (void)snprintf(j->why, sizeof(j->why), "%s", err_cause(j->err));
     }
@@ -56,12 +58,17 @@ struct env_slice store_stage(struct store *s)
     return s->stage;
 }
 
-void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
+void store_job_prepare(struct store *s, struct store_job *j)
 {
     j->store = s;
     j->env = s->env;
     j->err = OK;
     j->job = (struct env_job){.run = store_job_run, .home = s->config.home};
+}
+
+void store_submit(struct store *s, struct env_lane *lane, struct store_job *j)
+{
+    store_job_prepare(s, j);
     if (s->inline_jobs) {
         store_job_run(&j->job);
         store_note_cause(s, j->err, j->why);
@@ -82,6 +89,9 @@ bool store_job_done(struct store *s, struct env_job *job)
         return false;
     }
     list_remove(&s->jobs, &j->link);
+    if (j == &s->journal_job) {
+        background_note_write(s, j->took_us);
+    }
     store_note_cause(s, j->err, j->why);
     j->done(s, j);
     return true;
@@ -107,24 +117,14 @@ int64_t store_accepted_ms(struct store *s)
 
 size_t store_dirty_max(const struct store *s)
 {
-    size_t chunks = s->config.memory_bytes_max - MIN(s->lent_bytes, s->config.memory_bytes_max / 2);
-
-    return (size_t)MIN((uint64_t)chunks / 2, reserve_dirty_max(s));
-}
-
-void store_memory_lend(struct store *s, size_t bytes)
-{
-    enum { KEPT_PART = 16 };
-
-    s->lent_bytes = MIN(bytes, s->config.memory_bytes_max - s->config.memory_bytes_max / KEPT_PART);
-    chunk_pool_limit(s->chunks, s->config.memory_bytes_max - s->lent_bytes);
+    return (size_t)MIN((uint64_t)s->config.memory_bytes_max / 2, reserve_dirty_max(s));
 }
 
 void store_memory_set(struct store *s, size_t memory_bytes_max, size_t state_bytes_max)
 {
     s->config.memory_bytes_max = memory_bytes_max;
     s->state_bytes_max = state_bytes_max;
-    store_memory_lend(s, s->lent_bytes);
+    chunk_pool_limit(s->chunks, memory_bytes_max);
 }
 
 size_t store_state_bytes(const struct store *s)
@@ -386,6 +386,9 @@ static void lanes_free(struct store *s)
     }
     if (s->flush_lane != NULL) {
         env_lane_free(s->env, s->flush_lane);
+    }
+    if (s->disk != NULL) {
+        background_stop(&s->disk->background, s->env);
     }
     if (s->reporter.lane != NULL) {
         env_lane_free(s->env, s->reporter.lane);

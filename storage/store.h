@@ -48,14 +48,13 @@ struct store_config {
     /* storage/journal/erasure.h. The delay from a deletion until the records are erased; 0: never. */
     uint64_t erase_delay_us;
     bool erases_trimmed; /* also from a segment that the log start has passed only in part */
-    /* storage/scrub.h. A rate of 0: off. */
+    /* storage/scrub.h. The stores of a disk share the rate; 0: off. */
     uint64_t scrub_bytes_per_second, scrub_interval_us;
 
     struct expiry_clock clock;       /* the store goes on with its own copy: store_now() */
     struct expiry_upgrade upgrade;   /* converts the segment ages of formats 2 and 3 */
     struct store_recovery *recovery; /* of this start; needed */
     struct env_lane *read_lane;      /* shared by all cores: cold reads */
-    struct env_lane *backlog_lane;   /* shared, width 1: store_disk_busy_set(); NULL: read_lane */
     struct env_lane *slow_lane;      /* shared, width 1: unlink, rename, deferred logs */
     /* Something of the disk changed for the worse or the better; for the log line and metrics. */
     void (*on_state)(void *context, enum err e);
@@ -124,13 +123,8 @@ bool store_is_full(const struct store *s);
 size_t store_flushes_waiting(const struct store *s);
 /* Is a log of it being compacted? */
 bool store_is_compacting(const struct store *s);
-/* The compaction under way may take the whole disk, or no longer. Each begins gently. */
-void store_compaction_hurry(struct store *s, bool hurry);
 /* Replaces plog_compaction.io_bytes_per_second for the running compaction, if any. Its current pause is adjusted too. */
 void store_compaction_limit(struct store *s, double io_bytes_per_second);
-
-/* Does any core append? While one does, consumers that read a backlog from the disk take turns on the backlog lane. */
-void store_disk_busy_set(struct store *s, bool is_busy);
 
 /* How much room the disk has. done() is called once, on the core; err is ERR_CLOSED when the store goes first. */
 struct store_space {

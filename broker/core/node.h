@@ -14,7 +14,6 @@
 #include "broker/config/voters.h"
 #include "broker/core/clock_file.h"
 #include "broker/core/collect.h"
-#include "broker/core/idle_disk.h"
 #include "broker/core/memory_reserve.h"
 #include "broker/core/partition_cores.h"
 
@@ -109,12 +108,10 @@ struct node {
     bool ends_unsaved; /* this start's is not in the directory yet */
     uint32_t starts;   /* of this node in a cluster, this one included: never the same twice */
     struct env_thread *threads[CORE_COUNT_MAX];
-    struct env_lane *read_lane, *backlog_lane, *slow_lane; /* of all cores */
+    struct env_lane *read_lane, *slow_lane; /* of all cores */
     struct node_tls *tls; /* broker/security/node_tls.h; NULL: every listener is PLAINTEXT */
     const struct peer_guard
-        *peer_guard;      /* broker/peers/peer_guard.h; NULL: nodes are not authenticated */
-    bool large_map_taken; /* the slow lane's: struct plog_compaction */
-    struct idle_disk idle_disks[CORE_COUNT_MAX];
+        *peer_guard; /* broker/peers/peer_guard.h; NULL: nodes are not authenticated */
     struct object_store *object_stores[CORE_COUNT_MAX]; /* broker/objects/object_store.h */
     struct store_recovery *recovery;                    /* while it starts */
     uint16_t port;                                      /* of the first listener */

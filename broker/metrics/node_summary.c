@@ -4,6 +4,7 @@
  */
 #include "broker/metrics/node_summary.h"
 
+#include "broker/partition/partition.h"
 #include "storage/scrub.h"
 #include "storage/store.h"
 
@@ -19,6 +20,11 @@ static void copy_storage_stats(struct core *on)
     on->stats.replicas_corrupt = scrub.corrupt_logs;
     on->stats.replica_repairs = store.mended_ranges;
     on->stats.replicas_failed = store.failed_logs;
+    on->stats.compaction_backlog_bytes = 0;
+    list_for_each (&on->partitions.maintenance.compaction.partitions, link) {
+        on->stats.compaction_backlog_bytes +=
+            plog_uncompacted_bytes(CONTAINER_OF(link, struct partition, compaction_link)->log);
+    }
 }
 
 static bool visit(struct core *on, struct core_collect *collect)

@@ -1,11 +1,10 @@
 /* storage/compaction/compaction.c: schedules compaction of a live log, and swaps the new files in for the old segments.
  *
  * WHEN     When enough of the log is dirty (not compacted yet), or the oldest dirty segment is too old. Each core compacts one log
- *          at a time. Each step of clean.c is a helper job.
+ *          at a time. Each step of clean.c is a job in the disk's queue (background.h).
  * THROTTLE Steps are small, because an fsync may have to wait for one, and each is followed by a pause of PAUSE_FACTOR times its
- *          duration. After store_compaction_hurry() they are large and have no pauses, which costs less CPU time.
- * MEMORY   The key map is charged to the chunk cache's budget, so that the store stays within its limit. Each pass reads and writes
- *          the log again, so one compaction at a time may get a larger map from the caller.
+ *          duration. While no core writes, they are large and have no pauses, which costs less CPU time.
+ * MEMORY   A pass begins when the node has memory for its key map and its buffers (admission.h).
  * SWAP     The new file is durable when the job returns. Its segment replaces the old ones in memory, and their files are removed.
  *          Readers that hold an old segment keep using it; a load in flight starts over.
  * POSITIONS  The byte positions (`at`) of the new and all earlier segments are shifted, so that the log has no gap. These segments
@@ -22,7 +21,8 @@
 #include "storage/plog.h"
 
 enum {
-    MAP_MEMORY_PART = 2,
+    BUFFERS = 3, /* of a piece each: one to read, and up to two to write */
+    IDLE_US = 1000 * 1000,
     PIECE_BYTES = 2 << 20,
     GENTLE_PIECE_BYTES = 256 << 10,
     TRIM_EVERY_BYTES = 8 << 20,
@@ -34,18 +34,15 @@ enum {
 
 struct compaction {
     struct store_job job;
+    struct background_job place;
     struct plog *log;
     struct cleaning cleaning;
     enum clean_next next;
-    uint64_t due_us;  /* when the next step may start */
-    uint64_t took_us; /* duration of the last step */
+    uint64_t due_us; /* when the next step may start */
+    uint32_t passes; /* that share the I/O limit */
     double io_bytes_per_second;
     bool running, hurries;
     bool trims; /* a copy of cleaning.trims, because a helper owns `cleaning` while a step runs */
-    size_t
-        large_map_bytes; /* size of the larger map to request; 0: not needed, or already requested */
-    bool *large_map_taken;
-    bool has_large_map;
     uint64_t bytes_before, bytes_after;
 };
 
@@ -69,6 +66,13 @@ int64_t compaction_clean_to(const struct plog *l)
         to = MAX(to, g->name.end);
     }
     return to;
+}
+
+uint64_t plog_uncompacted_bytes(const struct plog *l)
+{
+    const struct segment *g = plog_segment_of(l, MAX(l->clean_to, l->start));
+
+    return g == NULL ? 0 : plog_last_segment(l)->at - g->at;
 }
 
 /* -- is there enough to do? -- */
@@ -131,7 +135,7 @@ static void release(struct compaction *x)
 
     if (s != NULL && s->compaction == x) {
         s->compaction = NULL;
-        store_memory_lend(s, 0);
+        compaction_grant_return(s);
     }
     x->log->compacting = x->log->compact_stop = false;
     if (!x->log->gone && s != NULL) {
@@ -153,10 +157,11 @@ static void drop(struct store_job *j)
 static void end_work(struct store_job *j)
 {
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
+    const bool was_large = x->cleaning.map.bytes >= PIECE_BYTES;
 
     clean_deinit(&x->cleaning);
-    if (x->has_large_map) {
-        *x->large_map_taken = false;
+    if (was_large) {
+        mem_trim(); /* the next pass may run on a thread that cannot reuse this memory */
     }
 }
 
@@ -164,11 +169,6 @@ static void end_done(struct store *s, struct store_job *j)
 {
     (void)s;
     release(CONTAINER_OF(j, struct compaction, job));
-}
-
-static struct env_lane *lane_of(const struct store *s)
-{
-    return s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane;
 }
 
 /* Ends the pass. A helper closes its files and frees its memory. */
@@ -182,7 +182,7 @@ static void finish(struct compaction *x)
         drop(&x->job);
         return;
     }
-    store_submit(s, lane_of(s), &x->job);
+    store_submit(s, s->config.slow_lane != NULL ? s->config.slow_lane : s->flush_lane, &x->job);
 }
 
 /* -- the swap -- */
@@ -256,45 +256,25 @@ static enum err swap(struct plog *l, struct compaction *x)
 
 /* -- steps -- */
 
-void store_compaction_hurry(struct store *s, bool hurry)
-{
-    if (s->compaction != NULL) {
-        s->compaction->hurries = hurry;
-    }
-}
-
-/* Takes the larger map if no other compaction has it. Runs on the helper lane, before the first step. */
-static void take_large_map(struct compaction *x)
-{
-    if (x->large_map_bytes > x->cleaning.map_bytes_max && !*x->large_map_taken) {
-        *x->large_map_taken = x->has_large_map = true;
-        x->cleaning.map_bytes_max = x->large_map_bytes;
-    }
-    x->large_map_bytes = 0;
-}
-
 static void step_work(struct store_job *j)
 {
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
-    uint64_t begin_us = env_now_us(j->env);
     size_t before = x->cleaning.map.bytes;
 
-    take_large_map(x);
     j->err = clean_step(&x->cleaning, &x->next);
     if (x->cleaning.map.bytes / TRIM_EVERY_BYTES > before / TRIM_EVERY_BYTES) {
         mem_trim(); /* the allocator would keep the memory of evicted chunks and outgrown slots */
     }
-    x->took_us = env_now_us(j->env) - begin_us;
 }
 
 /* The pause before the next step. */
 static uint64_t pause_us(const struct compaction *x)
 {
-    double io_us = x->io_bytes_per_second <= 0
-                       ? 0
-                       : (double)x->cleaning.step_bytes * (double)US_PER_S / x->io_bytes_per_second;
+    double io_us = x->io_bytes_per_second <= 0 ? 0
+                                               : (double)(x->cleaning.step_bytes * x->passes) *
+                                                     (double)US_PER_S / x->io_bytes_per_second;
 
-    uint64_t throttle_us = x->hurries ? 0 : PAUSE_FACTOR * x->took_us + PAUSE_US_MIN;
+    uint64_t throttle_us = x->hurries ? 0 : PAUSE_FACTOR * x->job.took_us + PAUSE_US_MIN;
 
     return MAX(throttle_us, (uint64_t)MIN(io_us, (double)PAUSE_US_MAX));
 }
@@ -312,12 +292,11 @@ void store_compaction_limit(struct store *s, double io_bytes_per_second)
     }
 }
 
-/* Takes as much memory from the chunk cache as the map may need after the next step. */
-static void lend(struct store *s, const struct compaction *x)
+/* Large batches need more memory than a pass is granted at first. */
+static size_t used_bytes(const struct cleaning *c)
 {
-    size_t grown = MAX(x->cleaning.map.bytes, key_map_bytes(0)) * KEY_MAP_GROWTH_MAX;
-
-    store_memory_lend(s, x->has_large_map ? grown : MIN(x->cleaning.map_bytes_max, grown));
+    return c->map.bytes + c->scan.piece_bytes + c->out.cap + c->plain.cap + c->records.cap +
+           c->rebased.cap;
 }
 
 /* After an error, asks the scrubber to verify the source segment, so that any corruption is located and repaired. */
@@ -337,7 +316,9 @@ static void step_done(struct store *s, struct store_job *j)
     struct compaction *x = CONTAINER_OF(j, struct compaction, job);
     struct plog *l = x->log;
 
-    lend(s, x);
+    (void)background_done(s, &x->place);
+    x->passes = compaction_grant_update(s, used_bytes(&x->cleaning));
+    x->hurries = env_now_us(s->env) >= s->background.written_us + IDLE_US;
     x->running = false;
     x->due_us = pause_us(x) == 0 ? 0 : env_now_us(s->env) + pause_us(x);
     if (l->gone || l->failure != OK || l->compact_stop) {
@@ -383,7 +364,7 @@ void compaction_run(struct store *s)
     x->running = true;
     x->cleaning.piece_bytes = x->hurries ? PIECE_BYTES : GENTLE_PIECE_BYTES;
     x->job = (struct store_job){.work = step_work, .done = step_done, .drop = drop, .store = s};
-    store_submit(s, lane_of(s), &x->job);
+    background_submit(s, &x->job, &x->place);
 }
 
 uint64_t compaction_deadline_us(const struct store *s)
@@ -395,6 +376,9 @@ void compaction_end(struct store *s)
 {
     if (s->compaction != NULL && !s->compaction->running) {
         drop(&s->compaction->job);
+    }
+    if (s->disk != NULL) {
+        compaction_grant_return(s);
     }
 }
 
@@ -411,10 +395,6 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     to->limit = v->limit;
     to->now = store_now(l->store);
     to->delete_retention_ms = c->delete_retention_ms;
-    to->map_bytes_max = l->store->config.memory_bytes_max / MAP_MEMORY_PART;
-    if (c->map_bytes != 0) {
-        to->map_bytes_max = MIN(to->map_bytes_max, c->map_bytes);
-    }
     to->group_bytes_max = (uint64_t)MAX(l->settings.segment_bytes, 0);
     to->direct_bytes = bypass_large_file_bytes(l->store);
     to->secret[0] = env_random(env);
@@ -445,17 +425,42 @@ static enum err fill(struct plog *l, const struct plog_compaction *c, const stru
     return OK;
 }
 
+/* Sets the limit of the key map, and requests the memory of the pass. Every dirty offset may have a key of its own. */
+static bool admit(const struct plog *l, const struct plog_compaction *c, const struct survey *v,
+                  size_t *map_bytes_max)
+{
+    *map_bytes_max =
+        MIN(compaction_map_bytes_max(l->store), c->map_bytes == 0 ? SIZE_MAX : c->map_bytes);
+
+    size_t map =
+        v->trims ? 0 : MIN(*map_bytes_max, key_map_bytes((uint64_t)(v->end - l->clean_to)));
+    size_t piece = (size_t)MIN(plog_bytes(l), (uint64_t)PIECE_BYTES);
+
+    /* The marks, and a part of the map while it grows, each take up to one part more. */
+    return compaction_admit(
+        l->store, sizeof(struct compaction) + map + 2 * map / KEY_MAP_PARTS + BUFFERS * piece,
+        v->trims);
+}
+
 static enum err begin(struct plog *l, const struct plog_compaction *c, const struct survey *v)
 {
     struct store *s = l->store;
+    size_t map_bytes_max;
+
+    if (!admit(l, c, v, &map_bytes_max)) {
+        return fail(ERR_AGAIN, "other cores use the memory for compaction");
+    }
     struct compaction *x = mem_zalloc(1, sizeof(*x));
 
     if (x == NULL) {
+        compaction_grant_return(s);
         return fail(ERR_NOMEM, "out of memory for a compaction");
     }
     clean_init(&x->cleaning);
+    x->cleaning.map_bytes_max = map_bytes_max;
     enum err e = fill(l, c, v, &x->cleaning);
     if (e != OK) {
+        compaction_grant_return(s);
         clean_deinit(&x->cleaning);
         mem_free(x);
         return e;
@@ -466,11 +471,7 @@ static enum err begin(struct plog *l, const struct plog_compaction *c, const str
     l->compacting = true;
     l->compact_end = v->end;
     x->io_bytes_per_second = c->io_bytes_per_second;
-    x->large_map_bytes =
-        v->trims ? 0 : MIN(c->large_map_bytes, key_map_bytes((uint64_t)(v->end - l->clean_to)));
-    x->large_map_taken = c->large_map_taken;
     s->compaction = x;
-    lend(s, x);
     return OK;
 }
 

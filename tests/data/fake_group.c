@@ -5,7 +5,6 @@
  */
 #include "broker/controller/controller_call.h"
 #include "broker/coordinators/transactions/transaction_check.h"
-#include "broker/core/idle_disk.h"
 #include "broker/partition/leader_updates.h"
 #include "broker/partition/near_replica.h"
 #include "broker/partition/produce_forward.h"
@@ -248,11 +247,6 @@ void transaction_check_add(struct transaction_checks *all, struct transaction_ch
 void transaction_checks_start(struct transaction_checks *all)
 {
     all->done(all);
-}
-
-void idle_disk_look(struct core *c)
-{
-    (void)c;
 }
 
 int64_t raft_group_copied_end(struct raft_group *g, int copies)

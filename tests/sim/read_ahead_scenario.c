@@ -151,7 +151,7 @@ static void step(struct world *w)
     } else if (what == 37) {
         forget_chunks(h);
     } else {
-        store_disk_busy_set(h->stores[0], below(h, 2) == 0);
+        storage_busy_set(h, below(h, 2) == 0 ? READ_PIECE_BYTES_MIN + (size_t)below(h, MIB) : 0);
     }
 }
 

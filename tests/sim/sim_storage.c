@@ -173,6 +173,19 @@ void storage_forget(struct storage_host *h)
     h->up = false;
 }
 
+void storage_busy_set(struct storage_host *h, size_t window_bytes)
+{
+    struct read_window *w = &h->stores[0]->disk->background.window;
+
+    w->written_us = window_bytes == 0 ? 0 : env_now_us(h->env);
+    w->busy_until_us = window_bytes == 0 ? 0 : UINT64_MAX;
+    w->bytes = window_bytes == 0 ? w->bytes : window_bytes;
+    w->is_starting = false;
+    for (int i = 0; i < h->cores; i++) {
+        background_refresh(h->stores[i]);
+    }
+}
+
 void storage_host_free(struct storage_host *h)
 {
     if (h->up) {

@@ -147,6 +147,8 @@ enum err storage_retain(struct storage_host *h, int log, const struct plog_reten
                         int64_t limit);
 /* For storage_turn(): false if the core is stalled or asleep. */
 bool storage_takes_turn(struct storage_host *h, int core);
+/* Makes the stores act as if the node wrote all the time, with this read window (storage/read_window.h). 0: as if it never wrote. */
+void storage_busy_set(struct storage_host *h, size_t window_bytes);
 /* One turn of every core: events, commit. True: something happened. */
 bool storage_turn(struct storage_host *h);
 /* Turns and time until nothing happens; at most a virtual minute. */

@@ -12,7 +12,6 @@ enum { FIRST = 1, SECOND = 2 }; /* logs */
 struct backlog {
     struct sim *sim;
     struct storage_host *host;
-    struct env_lane *lane;
     char path[ENV_PATH_BYTES]; /* of the first log's only segment */
 };
 
@@ -75,8 +74,6 @@ static inline void backlog_close(struct backlog *b)
     storage_settle(b->host);
     CHECK_OK(storage_stop(b->host));
     CHECK_OK(storage_start(b->host, 1));
-    CHECK_OK(env_lane_new(b->host->env, "backlog", 1, &b->lane));
-    b->host->stores[0]->config.backlog_lane = b->lane;
     forget_chunks(b);
     plog_dir(b->host->logs[FIRST].log, dir);
     segment_path(dir, &(struct segment_name){0}, ".log", b->path);
@@ -97,7 +94,6 @@ static inline struct backlog backlog_of(int mib)
 
 static inline void backlog_end(struct backlog *b)
 {
-    env_lane_free(b->host->env, b->lane);
     storage_host_free(b->host);
     sim_free(b->sim);
 }

@@ -87,18 +87,18 @@ static int64_t compact_once(struct keyed_log *k, const struct plog_compaction *h
     for (int i = 0; i < 10; i++) { /* the first calls only trigger a flush and a checkpoint */
         CHECK_OK(plog_compact(l, how, plog_durable_end(l)));
         if (store_is_compacting(s)) {
-            store_compaction_hurry(s, hurry);
             break;
         }
         keyed_log_settle(k);
     }
-    CHECK(store_is_compacting(s) && s->lent_bytes > 0);
+    CHECK(store_is_compacting(s) && s->compaction_claim.bytes > 0);
     uint64_t begin_us = env_now_us(s->env);
     for (int i = 0; i < 10000 && store_is_compacting(s); i++) {
+        storage_busy_set(h, hurry ? 0 : BYTES_MAX);
         sim_run_for(h->sim, 10 * 1000);
         storage_settle(h);
     }
-    CHECK_EQ(s->lent_bytes, 0);
+    CHECK_EQ(s->compaction_claim.bytes, 0);
     return (int64_t)(env_now_us(s->env) - begin_us) / 1000;
 }
 
@@ -222,20 +222,6 @@ static int passes_with(struct plog_compaction how)
 TEST(more_keys_than_memory_take_more_passes)
 {
     CHECK(passes_with(eager) > 5);
-}
-
-TEST(one_compaction_at_a_time_gets_the_large_map)
-{
-    struct plog_compaction how = eager;
-    bool taken = false;
-
-    how.large_map_bytes = 1 << 20;
-    how.large_map_taken = &taken;
-    CHECK(passes_with(how) <= 2); /* the second pass is for data that was only in memory */
-    CHECK(!taken);
-    taken = true;
-    CHECK(passes_with(how) > 5);
-    CHECK(taken);
 }
 
 TEST(a_log_is_left_alone_until_enough_is_dirty_or_old)

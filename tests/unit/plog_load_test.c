@@ -104,7 +104,7 @@ static int time_two_loads(struct backlog *b, bool is_busy, bool entries)
 
     forget_chunks(b);
     forget_repeats(b);
-    store_disk_busy_set(b->host->stores[0], is_busy);
+    storage_busy_set(b->host, is_busy ? READ_PIECE_BYTES_MIN : 0);
     reads[1].entries = entries;
     CHECK(!plog_read_start(&reads[0]) && !plog_read_start(&reads[1]));
     for (; done < 2 && turns < TURNS_MAX; turns++) {
@@ -126,9 +126,9 @@ TEST(consumers_take_turns_on_a_busy_disk_and_replicas_do_not_wait_for_them)
     sim_disk_fault_add(sim_node_disk(b.host->node),
                        &(struct sim_disk_fault){
                            .op = SIM_DISK_READ, .nth = 1, .for_ever = true, .slow_us = 10000});
-    CHECK(time_two_loads(&b, true, false) >= 80);
+    CHECK(time_two_loads(&b, true, false) >= 320);
     CHECK(time_two_loads(&b, false, false) < 60);
-    CHECK(time_two_loads(&b, true, true) < 70);
+    CHECK(time_two_loads(&b, true, true) < 190);
     backlog_end(&b);
 }
 
@@ -178,7 +178,7 @@ static void check_one_flip(struct backlog *b)
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));
     forget_chunks(b);
     b->host->logs[FIRST].log->loads = (struct log_loads){0}; /* this is its only reader */
-    store_disk_busy_set(b->host->stores[0], test_random_below(2) == 0);
+    storage_busy_set(b->host, (size_t)test_random_below(3) * 300 * KIB);
     CHECK_EQ(read_to(b, from, m->end, bytes_max, &e), bad->base_offset);
     CHECK_EQ(e, ERR_CORRUPT);
     CHECK(sim_disk_flip(sim_node_disk(b->host->node), b->path, position, mask));

@@ -311,10 +311,10 @@ TEST(a_slow_disk_is_read_through_the_page_cache_except_by_a_single_reader_beside
         forget_repeats(&b);
     }
     CHECK(!reads_directly(&b));
-    store_disk_busy_set(store_of(&b), true);
+    storage_busy_set(b.host, MIB);
     CHECK(reads_directly(&b));
     forget_repeats(&b);
-    store_disk_busy_set(store_of(&b), false);
+    storage_busy_set(b.host, 0);
     disk_delay_set(&b, 1);
     sim_run_for(b.sim, 31 * UINT64_C(1000000));
     CHECK(reads_directly(&b));
@@ -332,9 +332,9 @@ TEST(a_segment_that_is_read_repeatedly_goes_through_the_page_cache_for_five_minu
         (void)read_slowly(&b, SECOND, false, &offset);
     }
     CHECK(store_of(&b)->chunks->buffer_bytes > 0); /* other segments are still read directly */
-    store_disk_busy_set(store_of(&b), true);
+    storage_busy_set(b.host, MIB);
     CHECK(reads_directly(&b));
-    store_disk_busy_set(store_of(&b), false);
+    storage_busy_set(b.host, 0);
     for (int i = 0; i < 3; i++) {
         sim_run_for(b.sim, 301 * UINT64_C(1000000));
         CHECK(reads_directly(&b));
